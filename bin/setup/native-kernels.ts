@@ -17,10 +17,13 @@ const instructionSets: Readonly<Record<string, { lanes: number; rows: number; fl
   plain: { lanes: 4, rows: 6, flags: [] },
 };
 
+/** What is compiled for each of them, with flags of its own: the loops round as JavaScript does. */
+const units = { addon: [], loops: ['-ffp-contract=off', '-fno-trapping-math'] };
+
 /** Whether they are there, and no older than their source. */
 export async function hasNativeKernels(folder: string): Promise<boolean> {
   const changed = async (name: string) => (await stat(join(folder, name)).catch(() => null))?.mtimeMs ?? 0;
-  const names = ['kernels', 'tiled-convolution', 'threads', 'vectors', 'addon', 'module'];
+  const names = ['kernels', 'tiled-convolution', 'threads', 'vectors', 'loops', 'addon', 'module'];
   const sources = await Promise.all(names.map((name) => changed(`${name}.cc`)));
   return (await changed(nativeKernelsFile())) >= Math.max(...sources);
 }
@@ -53,13 +56,16 @@ export async function buildNativeKernels(folder: string, env: NodeJS.ProcessEnv,
   const compile = (...args: string[]) => runTool(tool, [...shared, ...args], folder, signal);
   try {
     const names = process.arch === 'x64' ? Object.keys(instructionSets) : ['plain'];
-    const objects = names.map((name) => join(draft, `${name}.o`));
-    const compiled = names.map((name, i) => {
+    const compiled = names.flatMap((name) => {
       const { lanes, rows, flags } = instructionSets[name]!;
       const settings = [`-DKERNEL_SET=${name}`, `-DLANES=${lanes}`, `-DTILE_ROWS=${rows}`];
-      return compile(...flags, ...settings, '-c', 'addon.cc', '-o', objects[i]!);
+      return Object.entries(units).map(async ([unit, own]) => {
+        const object = join(draft, `${unit}-${name}.o`);
+        await compile(...flags, ...own, ...settings, '-c', `${unit}.cc`, '-o', object);
+        return object;
+      });
     });
-    await Promise.all(compiled);
+    const objects = await Promise.all(compiled);
     const whole = join(draft, 'whole.node');
     const alone = process.platform === 'darwin' ? ['-undefined', 'dynamic_lookup'] : ['-nostdlib'];
     const ending = process.platform === 'darwin' ? [] : ['-lgcc'];

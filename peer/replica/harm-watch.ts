@@ -1,10 +1,9 @@
 import type { Minibatch } from '../../src/datasets/dataset.ts';
 import { Minibatches, type Source } from '../../src/datasets/minibatches.ts';
-import type { Delta } from '../../src/sum/delta.ts';
+import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { Random } from '../../src/support/random.ts';
 import type { Replica } from './replica.ts';
-import { addScaled } from './returned-updates.ts';
 import type { SharedModel } from './shared-model.ts';
 
 /** Minibatches that the others' updates are tried on, and their size. */
@@ -156,7 +155,7 @@ export class HarmWatch {
 
   #takeBack(delta: Delta): void {
     const { pending, unit } = this.#components.replica;
-    addScaled(pending, delta, -unit / this.#members);
+    addInUnits(pending, delta, -unit / this.#members);
   }
 
   #conductOf(peer: PeerName): Conduct {

@@ -1,6 +1,6 @@
 import type { Kept } from '../../src/compression/replica/replica-compressor.ts';
 import { addScaled, lookAhead } from '../../src/compute/vectors.ts';
-import type { Delta } from '../../src/sum/delta.ts';
+import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import type { Replica } from './replica.ts';
 
 /** What the choice of lookahead depends on, measured by the peer. */
@@ -119,10 +119,8 @@ export class RecentLookahead implements Lookahead {
     addScaled(this.ahead, step, -1);
   }
 
-  published({ positions, offset, values }: Delta): void {
-    for (let k = 0; k < values.length; k++) {
-      this.ahead[positions === null ? offset + k : positions[k]!]! -= values[k]! * this.#unit;
-    }
+  published(delta: Delta): void {
+    addInUnits(this.ahead, delta, -this.#unit);
   }
 }
 

@@ -1,3 +1,4 @@
+import { nativeLoop } from '../../src/compute/native-loop.ts';
 import { overlaps } from './partition-schedule.ts';
 
 export interface RoundTimes {
@@ -66,7 +67,28 @@ export class PendingAge {
 
 /** Sum of |x| over a stretch, without what is pruned: that never leaves. */
 export function mass(values: Float32Array, low: number, high: number, mask: Uint8Array | null = null): number {
-  let total = 0;
-  for (let i = low; i < high; i++) if (mask === null || mask[i] !== 0) total += Math.abs(values[i]!);
-  return total;
+  const stretch = values.subarray(low, high);
+  return mask === null ? wholeMass(stretch) : maskedMass(stretch, mask.subarray(low, high));
 }
+
+const wholeMass = nativeLoop('wholeMass', (values: Float32Array): number => {
+  let total = 0;
+  for (let i = 0; i < values.length; i++) total += Math.abs(values[i]!);
+  return total;
+});
+
+const maskedMass = nativeLoop('maskedMass', (values: Float32Array, mask: Uint8Array): number => {
+  let total = 0;
+  for (let i = 0; i < values.length; i++) if (mask[i] !== 0) total += Math.abs(values[i]!);
+  return total;
+});
+
+/** What stays of it once values of fixed point have left. */
+export const massWithout = nativeLoop(
+  'massWithout',
+  (entries: Float32Array, values: Int32Array, unit: number): number => {
+    let total = 0;
+    for (let i = 0; i < values.length; i++) total += Math.abs(entries[i]! - values[i]! * unit);
+    return total;
+  },
+);

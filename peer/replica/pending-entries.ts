@@ -4,7 +4,7 @@ import type { CodeContext, EncodedDelta } from '../../src/compression/updates/up
 import type { Manifest } from '../../src/manifest.ts';
 import type { Delta, Range } from '../../src/sum/delta.ts';
 import type { Random } from '../../src/support/random.ts';
-import { mass } from './pending-age.ts';
+import { mass, massWithout } from './pending-age.ts';
 import type { Replica } from './replica.ts';
 
 /**
@@ -44,9 +44,7 @@ export class HostEntries implements PendingEntries {
 
   async massBehind(_range: Range, { offset, values }: Delta): Promise<number> {
     const { pending, unit } = this.#replica;
-    let behind = 0;
-    for (let k = 0; k < values.length; k++) behind += Math.abs(pending[offset + k]! - values[k]! * unit);
-    return behind;
+    return massWithout(pending.subarray(offset), values, unit);
   }
 
   async largest(range: Range, wanted: number, mask: Uint8Array | null): Promise<Uint32Array> {

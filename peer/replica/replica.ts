@@ -1,11 +1,12 @@
 import type { Kept } from '../../src/compression/replica/replica-compressor.ts';
 import type { Optimiser, StepInput } from '../../src/optimisers/optimiser.ts';
-import type { Delta } from '../../src/sum/delta.ts';
+import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import { formatFingerprint } from '../../src/sum/fingerprint.ts';
+import { writeFloats } from '../../src/sum/fixed-point.ts';
 import { isOf, type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import { ReplicatedSum, type SumImage, type Update } from '../../src/sum/replicated-sum.ts';
 import type { Standing } from '../../src/sum/version-vector.ts';
-import { addScaled, ReturnedUpdates } from './returned-updates.ts';
+import { ReturnedUpdates } from './returned-updates.ts';
 
 /** What of a replica outlives its process. */
 export interface ReplicaState {
@@ -109,7 +110,7 @@ export class Replica {
    * @param deltas the updates beyond
    */
   giveUp(above: number, deltas: readonly Delta[], next: OriginKey): void {
-    for (const delta of deltas) addScaled(this.pending, delta, this.unit);
+    for (const delta of deltas) addInUnits(this.pending, delta, this.unit);
     this.#past.gaveUp(this.#origin, above);
     this.#origin = next;
   }
@@ -140,14 +141,9 @@ export class Replica {
 
   /** Moves exactly the decoded values of an own update from `pending` into S, and tells its sequence. */
   publish(delta: Delta): number {
-    const { pending, unit } = this;
-    const { positions, offset, values } = delta;
     const from = this.sum.vector.get(this.origin);
     this.sum.apply({ origin: this.origin, from, to: from + 1, delta });
-    for (let k = 0; k < values.length; k++) {
-      const index = positions === null ? offset + k : positions[k]!;
-      pending[index]! -= values[k]! * unit;
-    }
+    addInUnits(this.pending, delta, -this.unit);
     return from + 1;
   }
 
@@ -158,8 +154,6 @@ export class Replica {
 
   /** Writes S in float32 over `into`. */
   shared(into: Float32Array): void {
-    const { values } = this.sum;
-    const { unit } = this;
-    for (let i = 0; i < into.length; i++) into[i] = values[i]! * unit;
+    writeFloats(into, this.sum.values, this.unit);
   }
 }

@@ -1,4 +1,4 @@
-import type { Delta } from '../../src/sum/delta.ts';
+import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 
 type Entries = Iterable<readonly [OriginKey, number]>;
@@ -58,7 +58,7 @@ export class ReturnedUpdates {
     if (!this.mayBePending(origin, to)) return;
     if (this.#givenUp.has(origin)) {
       this.#givenUp.set(origin, to);
-      addScaled(pending, delta, -unit);
+      addInUnits(pending, delta, -unit);
     } else {
       this.#returned.set(origin, to);
       shrink(pending, delta, unit);
@@ -78,12 +78,5 @@ export function shrink(pending: Float32Array, { positions, offset, values }: Del
     const held = pending[index]!;
     if (value > 0) pending[index] = Math.min(held, Math.max(0, held - value));
     else pending[index] = Math.max(held, Math.min(0, held - value));
-  }
-}
-
-/** Adds `scale` times a delta's values. */
-export function addScaled(pending: Float32Array, { positions, offset, values }: Delta, scale: number): void {
-  for (let k = 0; k < values.length; k++) {
-    pending[positions === null ? offset + k : positions[k]!]! += values[k]! * scale;
   }
 }

@@ -1,9 +1,8 @@
-import { createRequire } from 'node:module';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { findBackend } from '@tensorflow/tfjs-core';
 import { nodeDisk } from '../support/disk.ts';
-import { nativeKernelsFile } from './native-builds.ts';
+import { loadAddon } from './native-loop.ts';
 import { type NativeVectors, useNativeVectors } from './vectors.ts';
 import { WASM, type WasmBackend } from './wasm-backend.ts';
 
@@ -103,12 +102,4 @@ function native(): KernelSet {
     return [name, (...given: number[]) => kernel(wasm.asm.memory.buffer, ...given)];
   });
   return Object.fromEntries(bound) as KernelSet;
-}
-
-function loadAddon(): unknown {
-  try {
-    return createRequire(import.meta.url)(`./kernels/${nativeKernelsFile()}`);
-  } catch (error) {
-    throw new Error('its kernels are not compiled for this machine; run: murmur setup kernels', { cause: error });
-  }
 }

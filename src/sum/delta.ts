@@ -1,3 +1,5 @@
+import { nativeLoop } from '../compute/native-loop.ts';
+
 /**
  * Integers to add to a stretch of the shared sum. Sparse: `values[i]` belongs to `positions[i]` (absolute, strictly
  * ascending). Dense: `positions` is null and `values[i]` belongs to `offset + i`.
@@ -9,14 +11,24 @@ export interface Delta {
 }
 
 /** into += values */
-export function addTo(into: Int32Array, values: Int32Array): void {
+export const addTo = nativeLoop('addTo', (into: Int32Array, values: Int32Array): void => {
   for (let i = 0; i < into.length; i++) into[i]! += values[i]!;
-}
+});
 
 /** into -= values */
-export function subtractFrom(into: Int32Array, values: Int32Array): void {
+export const subtractFrom = nativeLoop('subtractFrom', (into: Int32Array, values: Int32Array): void => {
   for (let i = 0; i < into.length; i++) into[i]! -= values[i]!;
+});
+
+/** Adds a delta's values to a whole vector of floats, each `unit` times. */
+export function addInUnits(into: Float32Array, { positions, offset, values }: Delta, unit: number): void {
+  if (positions === null) addUnits(into.subarray(offset, offset + values.length), values, unit);
+  else for (let k = 0; k < values.length; k++) into[positions[k]!]! += values[k]! * unit;
 }
+
+const addUnits = nativeLoop('addUnits', (into: Float32Array, values: Int32Array, unit: number): void => {
+  for (let i = 0; i < into.length; i++) into[i]! += values[i]! * unit;
+});
 
 /** Euclidean, in units of fixed point: the same number wherever the values are the same. */
 export function lengthOf({ values }: Pick<Delta, 'values'>): number {

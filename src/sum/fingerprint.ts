@@ -1,3 +1,4 @@
+import { nativeLoop } from '../compute/native-loop.ts';
 import type { Delta } from './delta.ts';
 
 /** Two 32-bit lanes: an accident that cancels in both has a chance of 2^-64. It finds accidents, not attackers. */
@@ -12,7 +13,7 @@ const LANE_OFFSET = 0x9e3779b9;
 const MOST_KEPT = 2 ** 20;
 
 /** Both lanes' weights of the first entries, for the seed that was last asked for: all replicas of a process have one. */
-let kept = { seed: 0, weights: new Int32Array(0) };
+let kept = { seed: 0, first: new Int32Array(0), second: new Int32Array(0) };
 
 /** Of dense deltas, which nobody changes. */
 const hashes = new WeakMap<Delta, { readonly seed: number; readonly fingerprint: Fingerprint }>();
@@ -45,13 +46,12 @@ export class LinearHash {
   }
 
   #hash({ positions, offset, values }: Delta): Fingerprint {
-    const weights = positions === null ? keptWeights(this.#seed, offset + values.length) : null;
-    const read = weights === null ? 0 : Math.max(0, Math.min(values.length, weights.length / 2 - offset));
-    let first = 0;
-    let second = 0;
-    for (let k = 0; k < read; k++) {
-      first = (first + Math.imul(values[k]!, weights![2 * (offset + k)]!)) | 0;
-      second = (second + Math.imul(values[k]!, weights![2 * (offset + k) + 1]!)) | 0;
+    let [first, second, read] = [0, 0, 0];
+    if (positions === null) {
+      const weights = keptWeights(this.#seed, offset + values.length);
+      read = Math.max(0, Math.min(values.length, weights.first.length - offset));
+      first = weightedSum(values.subarray(0, read), weights.first.subarray(offset));
+      second = weightedSum(values.subarray(0, read), weights.second.subarray(offset));
     }
     for (let k = read; k < values.length; k++) {
       const index = positions === null ? offset + k : positions[k]!;
@@ -62,18 +62,25 @@ export class LinearHash {
   }
 }
 
-/** Of so many entries from the first one on, or of as many as are kept; one lane's after the other's for each. */
-function keptWeights(seed: number, entries: number): Int32Array {
+/** Modulo 2^32. */
+const weightedSum = nativeLoop('weightedSum', (values: Int32Array, weights: Int32Array): number => {
+  let sum = 0;
+  for (let i = 0; i < values.length; i++) sum = (sum + Math.imul(values[i]!, weights[i]!)) | 0;
+  return sum;
+});
+
+/** Of so many entries from the first one on, or of as many as are kept. */
+function keptWeights(seed: number, entries: number): typeof kept {
   const count = Math.min(entries, MOST_KEPT);
-  if (kept.seed !== seed || kept.weights.length < 2 * count) {
-    const weights = new Int32Array(2 * count);
+  if (kept.seed !== seed || kept.first.length < count) {
+    const [first, second] = [new Int32Array(count), new Int32Array(count)];
     for (let index = 0; index < count; index++) {
-      weights[2 * index] = firstWeight(index, seed);
-      weights[2 * index + 1] = secondWeight(index, seed);
+      first[index] = firstWeight(index, seed);
+      second[index] = secondWeight(index, seed);
     }
-    kept = { seed, weights };
+    kept = { seed, first, second };
   }
-  return kept.weights;
+  return kept;
 }
 
 function firstWeight(index: number, seed: number): number {

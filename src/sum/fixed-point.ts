@@ -1,3 +1,4 @@
+import { nativeLoop } from '../compute/native-loop.ts';
 import { MurmurError } from '../support/errors.ts';
 
 /** S wraps at 2^31, which keeps replicas equal and ruins the model: half of that is never learnt, only diverged to. */
@@ -22,11 +23,17 @@ export function fixedPointUnit(bits: number): number {
  */
 export const MAX_MAGNITUDE = 2 ** 28;
 
-/** Whether no value is larger than `bound` either way. A loop: `every` takes ten times as long for a sum of all parameters. */
+/** Whether no value is larger than `bound` either way. */
 export function isWithin(values: Int32Array, bound = MAX_MAGNITUDE): boolean {
-  for (let i = 0; i < values.length; i++) if (values[i]! > bound || values[i]! < -bound) return false;
-  return true;
+  return largestMagnitude(values) <= bound;
 }
+
+const largestMagnitude = nativeLoop('largestMagnitude', (values: Int32Array): number => {
+  let largest = 0;
+  for (let i = 0; i < values.length; i++)
+    if (values[i]! > largest || values[i]! < -largest) largest = Math.abs(values[i]!);
+  return largest;
+});
 
 /**
  * The fixed-point value of a finite number: rounded to the nearest unit and bounded. Both ends of a code call this one.
@@ -39,17 +46,29 @@ export function fixedPointValue(value: number, unit: number): number {
 /** `fixedPointValue` of each entry. */
 export function fixedPointValues(entries: Float32Array, unit: number): Int32Array {
   const values = new Int32Array(entries.length);
-  for (let i = 0; i < entries.length; i++) values[i] = fixedPointValue(entries[i]!, unit);
+  writeFixedPoint(values, entries, unit);
   return values;
 }
 
+const writeFixedPoint = nativeLoop('writeFixedPoint', (into: Int32Array, entries: Float32Array, unit: number): void => {
+  for (let i = 0; i < into.length; i++) into[i] = fixedPointValue(entries[i]!, unit);
+});
+
+/** The way back. */
+export const writeFloats = nativeLoop('writeFloats', (into: Float32Array, values: Int32Array, unit: number): void => {
+  for (let i = 0; i < into.length; i++) into[i] = values[i]! * unit;
+});
+
 /** Whether all are finite numbers. */
 export function areFinite(entries: Float32Array): boolean {
-  // NaN from the first one on that is not.
-  let nothing = 0;
-  for (let i = 0; i < entries.length; i++) nothing += entries[i]! - entries[i]!;
-  return nothing === 0;
+  return countFinite(entries) === entries.length;
 }
+
+const countFinite = nativeLoop('countFinite', (entries: Float32Array): number => {
+  let count = 0;
+  for (let i = 0; i < entries.length; i++) if (Number.isFinite(entries[i])) count++;
+  return count;
+});
 
 /** Whether `value` may stand for a magnitude on the wire. */
 export function isMagnitude(value: number): boolean {

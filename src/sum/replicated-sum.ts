@@ -1,4 +1,4 @@
-import type { Delta } from './delta.ts';
+import { addTo, type Delta } from './delta.ts';
 import { addFingerprints, type Fingerprint, LinearHash, sameFingerprint, zeroFingerprint } from './fingerprint.ts';
 import type { OriginKey } from './origin.ts';
 import { type Standing, VersionVector } from './version-vector.ts';
@@ -88,7 +88,7 @@ export class ReplicatedSum {
 
 function addDelta(values: Int32Array, { positions, offset, values: added }: Delta): void {
   if (positions === null) {
-    for (let k = 0; k < added.length; k++) values[offset + k] = (values[offset + k]! + added[k]!) | 0;
+    addTo(values.subarray(offset, offset + added.length), added);
   } else {
     for (let k = 0; k < added.length; k++) {
       const index = positions[k]!;

@@ -1,4 +1,5 @@
 import type { ModelPart } from '../../../protocols/models/messages.ts';
+import { nativeLoop } from '../../../src/compute/native-loop.ts';
 import type { Mixer, MixerComponents } from './mixer.ts';
 
 /** AD-PSGD: a peer and another one at random take the mean of their models, while both train on (docs/comparison.md). */
@@ -30,6 +31,10 @@ export class PairAverages implements Mixer {
 /** What leads from one model half of the way to the other. What one gains the other loses, to the bit. */
 function halfway(from: Int32Array, to: Int32Array): Int32Array {
   const change = new Int32Array(from.length);
-  for (let i = 0; i < change.length; i++) change[i] = Math.trunc((to[i]! - from[i]!) / 2);
+  writeHalfway(change, from, to);
   return change;
 }
+
+const writeHalfway = nativeLoop('writeHalfway', (into: Int32Array, from: Int32Array, to: Int32Array): void => {
+  for (let i = 0; i < into.length; i++) into[i] = Math.trunc((to[i]! - from[i]!) / 2);
+});

@@ -1,3 +1,4 @@
+import { nativeLoop } from '../../compute/native-loop.ts';
 import { evenPruner, globalPruner } from './magnitude.ts';
 import type { Pruner } from './pruner.ts';
 
@@ -18,8 +19,7 @@ export const damagePruner: Pruner = {
     let gradients = 0;
     return {
       learn(_, gradient) {
-        const share = 1 / Math.min(++gradients, MEMORY);
-        for (let i = 0; i < size; i++) squares[i]! += share * (gradient[i]! ** 2 - squares[i]!);
+        followSquares(squares, gradient, 1 / Math.min(++gradients, MEMORY));
       },
       writeWorths(parameters, into) {
         for (let i = 0; i < size; i++) into[i] = Math.abs(parameters[i]!) * Math.sqrt(squares[i]!);
@@ -27,6 +27,10 @@ export const damagePruner: Pruner = {
     };
   },
 };
+
+const followSquares = nativeLoop('followSquares', (means: Float32Array, values: Float32Array, share: number): void => {
+  for (let i = 0; i < means.length; i++) means[i]! += share * (values[i]! ** 2 - means[i]!);
+});
 
 /**
  * Keeps what moves away from zero, whatever its size: the sum of weight times gradient, negated, over the run (Sanh, Wolf, Rush, Movement

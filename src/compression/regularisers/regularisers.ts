@@ -1,3 +1,4 @@
+import { nativeLoop } from '../../compute/native-loop.ts';
 import type { Layout } from '../../models/layout.ts';
 import { registered } from '../../support/registered.ts';
 import type { Regulariser } from './regulariser.ts';
@@ -6,9 +7,13 @@ import type { Regulariser } from './regulariser.ts';
 const l1: Regulariser = {
   name: 'l1',
   pull(gradient, weights, { offset, size }, factor) {
-    for (let i = offset; i < offset + size; i++) gradient[i]! += factor * Math.sign(weights[i]!);
+    addSigns(gradient.subarray(offset, offset + size), weights.subarray(offset, offset + size), factor);
   },
 };
+
+const addSigns = nativeLoop('addSigns', (into: Float32Array, weights: Float32Array, factor: number): void => {
+  for (let i = 0; i < into.length; i++) into[i]! += factor * Math.sign(weights[i]!);
+});
 
 /**
  * Small weights toward zero and large ones away from it, so that few are left to do the work: the squared sum of magnitudes over the sum
@@ -36,12 +41,24 @@ const groupLasso: Regulariser = {
   pull(gradient, weights, { offset, size, shape }, factor) {
     const columns = shape.at(-1)!;
     const squares = new Float64Array(columns);
-    for (let i = 0; i < size; i++) squares[i % columns]! += weights[offset + i]! ** 2;
+    const kernel = weights.subarray(offset, offset + size);
+    addColumnSquares(squares, kernel);
     // The norm of a larger group counts for more: a filter of equal weights feels what each would feel on its own.
     const pulls = squares.map((sum) => (sum === 0 ? 0 : factor * Math.sqrt(size / columns / sum)));
-    for (let i = 0; i < size; i++) gradient[offset + i]! += pulls[i % columns]! * weights[offset + i]!;
+    addScaledColumns(gradient.subarray(offset, offset + size), kernel, pulls);
   },
 };
+
+const addColumnSquares = nativeLoop('addColumnSquares', (into: Float64Array, matrix: Float32Array): void => {
+  for (let i = 0; i < matrix.length; i++) into[i % into.length]! += matrix[i]! ** 2;
+});
+
+const addScaledColumns = nativeLoop(
+  'addScaledColumns',
+  (into: Float32Array, matrix: Float32Array, factors: Float64Array): void => {
+    for (let i = 0; i < into.length; i++) into[i]! += factors[i % factors.length]! * matrix[i]!;
+  },
+);
 
 /** All regularisers, by the name that `compression.regulariser` gives. */
 export const regularisers = new Map<string, Regulariser>(

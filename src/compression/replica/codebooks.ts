@@ -1,3 +1,4 @@
+import { nativeLoop } from '../../compute/native-loop.ts';
 import type { Layout, TensorSlot } from '../../models/layout.ts';
 import { halves, type LearntValues, nearest, type Quantiser } from '../quantisers/quantiser.ts';
 import { quantiserOf } from '../quantisers/quantisers.ts';
@@ -54,7 +55,9 @@ export class Codebooks {
     this.#values = this.#slots.map((slot, index) => {
       this.#windows.get(index)?.renew(entriesOf(slot, shared));
       const entries = this.#sharedEntries(index, shared);
-      const values = Float32Array.from(kept[index]!, (i) => entries[i - slot.offset]!);
+      const places = kept[index]!;
+      const values = new Float32Array(places.length);
+      for (let k = 0; k < places.length; k++) values[k] = entries[places[k]! - slot.offset]!;
       if (values.length === 0) return values;
       const isFine = slot.size < SMALL_KERNEL || !this.#settings.prunable.includes(slot);
       if (isFine) {
@@ -79,10 +82,9 @@ export class Codebooks {
 
   /** Writes what is kept of the parameters over `into`, with its values. */
   write(parameters: Float32Array, kept: readonly Uint32Array[], into: Float32Array): void {
-    for (const [index, { offset }] of this.#slots.entries()) {
-      const codebook = this.#values[index]!;
+    for (const [index, slot] of this.#slots.entries()) {
       const entries = this.#sharedEntries(index, parameters);
-      for (const i of kept[index]!) into[i] = codebook[nearest(codebook, entries[i - offset]!)]!;
+      writeNearest(entriesOf(slot, into), entries, this.#values[index]!, kept[index]!, slot.offset);
     }
   }
 
@@ -106,6 +108,14 @@ export class Codebooks {
     return shared;
   }
 }
+
+/** Of a tensor that begins at `offset` in the whole vector, of which the places are. */
+const writeNearest = nativeLoop(
+  'writeNearest',
+  (into: Float32Array, entries: Float32Array, codebook: Float32Array, places: Uint32Array, offset: number): void => {
+    for (const i of places) into[i - offset] = codebook[nearest(codebook, entries[i - offset]!)]!;
+  },
+);
 
 /** A view. */
 function entriesOf({ offset, size }: TensorSlot, parameters: Float32Array): Float32Array {

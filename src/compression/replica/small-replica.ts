@@ -1,3 +1,4 @@
+import { nativeLoop } from '../../compute/native-loop.ts';
 import type { Layout, TensorSlot } from '../../models/layout.ts';
 import type { Judge, Passing, Pruner } from '../pruners/pruner.ts';
 import { prunerOf } from '../pruners/pruners.ts';
@@ -133,7 +134,7 @@ export class SmallReplica implements ReplicaCompressor {
     }
     into.fill(0);
     if (codebooks !== null) codebooks.write(parameters, this.#kept, into);
-    else for (const kept of this.#kept) for (const i of kept) into[i] = parameters[i]!;
+    else for (const kept of this.#kept) copyAt(into, parameters, kept);
   }
 
   kept(): Kept {
@@ -219,6 +220,10 @@ export class SmallReplica implements ReplicaCompressor {
     });
   }
 }
+
+const copyAt = nativeLoop('copyAt', (into: Float32Array, from: Float32Array, places: Uint32Array): void => {
+  for (let k = 0; k < places.length; k++) into[places[k]!] = from[places[k]!]!;
+});
 
 function isConvolution({ role, shape }: TensorSlot): boolean {
   return role === 'kernel' && shape.length > 2;

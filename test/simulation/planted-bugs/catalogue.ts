@@ -105,8 +105,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     changes: [
       {
         path: 'peer/replica/replica.ts',
-        sound: 'pending[index]! -= values[k]! * unit;',
-        broken: 'pending[index] = 0;',
+        sound: 'addInUnits(this.pending, delta, -this.unit);',
+        broken: 'for (const k of delta.values.keys()) this.pending[delta.positions?.[k] ?? delta.offset + k] = 0;',
       },
     ],
   },
@@ -116,8 +116,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     changes: [
       {
         path: 'peer/replica/replica.ts',
-        sound: 'for (const delta of deltas) addScaled(this.pending, delta, this.unit);',
-        broken: 'for (const delta of deltas) addScaled(this.pending, delta, 2 * this.unit);',
+        sound: 'for (const delta of deltas) addInUnits(this.pending, delta, this.unit);',
+        broken: 'for (const delta of deltas) addInUnits(this.pending, delta, 2 * this.unit);',
       },
     ],
   },

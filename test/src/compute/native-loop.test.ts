@@ -1,0 +1,84 @@
+import fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import '../../../peer/exchange/mixing/pair-averages.ts';
+import '../../../peer/replica/trainer.ts';
+import { compiledLoops, nativeLoop, portableLoops } from '../../../src/compute/native-loop.ts';
+import { presentBackends } from '../../support/backends.ts';
+
+/** No multiple of any number of lanes. */
+const [ROWS, COLUMNS] = [3, 37];
+const SIZE = ROWS * COLUMNS;
+const length = (entries: number) => ({ minLength: entries, maxLength: entries });
+
+const weights = fc.int32Array(length(SIZE)).map((values) => Float32Array.from(values, (value) => value / 2 ** 31));
+const halves = fc.int8Array(length(SIZE)).map((values) => Float32Array.from(values, (value) => value / 2));
+/** With infinities, NaN and denormal numbers. */
+const floats = fc.oneof(weights, halves, fc.float32Array(length(SIZE)));
+const integers = fc.int32Array(length(SIZE));
+const columns = weights.map((values) => Float64Array.from(values.subarray(0, COLUMNS), (value) => value / 3));
+const number = fc.constantFrom(1, 2 ** -24, -(2 ** -24), 0.1, 3e-5);
+const placesFrom = (offset: number) => fc.uint32Array({ min: offset, max: offset + SIZE - 1, ...length(SIZE) });
+const codebook = fc
+  .uniqueArray(fc.integer({ min: -60, max: 60 }), { minLength: 1, maxLength: 40, size: 'max' })
+  .map((values) => Float32Array.from(values).sort());
+
+const argumentsOf: Readonly<Record<string, fc.Arbitrary<unknown>[]>> = {
+  addTo: [integers, integers],
+  subtractFrom: [integers, integers],
+  writeHalfway: [integers, integers, integers],
+  weightedSum: [integers, integers],
+  largestMagnitude: [integers],
+  countFinite: [floats],
+  writeFixedPoint: [integers, floats, number],
+  writeFloats: [floats, integers, number],
+  addUnits: [floats, integers, number],
+  wholeMass: [floats],
+  maskedMass: [floats, fc.uint8Array({ max: 1, ...length(SIZE) })],
+  massWithout: [floats, integers, number],
+  addSigns: [floats, floats, number],
+  addColumnSquares: [columns, floats],
+  addScaledColumns: [floats, floats, columns],
+  followSquares: [floats, floats, number],
+  copyAt: [floats, floats, placesFrom(0)],
+  writeNearest: [floats, floats, codebook, placesFrom(500), fc.constant(500)],
+};
+
+/** What a loop returns, and what it leaves of its arguments. */
+function outcome(loop: unknown, given: unknown[]): unknown[] {
+  const copies = structuredClone(given);
+  const result = (loop as (...given: unknown[]) => unknown)(...copies);
+  return [result, ...copies.map((each) => (typeof each === 'number' ? each : [...(each as Float32Array)]))];
+}
+
+describe.skipIf(!presentBackends.includes('native'))('native loops (skipped where they are not compiled)', () => {
+  test('each has a twin, and is tried here', () => {
+    const names = Object.keys(argumentsOf).sort();
+    expect([...portableLoops.keys()].sort()).toEqual(names);
+    expect(Object.keys(compiledLoops()).sort()).toEqual(names);
+  });
+
+  test.each(Object.entries(argumentsOf))('%s gives the bits that JavaScript gives', (name, arbitraries) => {
+    fc.assert(
+      fc.property(fc.tuple(...arbitraries), (given) => {
+        expect(outcome(compiledLoops()[name], given)).toEqual(outcome(portableLoops.get(name), given));
+      }),
+    );
+  });
+
+  test('stay within their vectors, and refuse those of another type', () => {
+    const { addTo, copyAt } = compiledLoops() as Record<string, (...given: unknown[]) => void>;
+    const sums = new Int32Array(4);
+    addTo!(sums.subarray(0, 2), Int32Array.of(1, 1, 1, 1));
+    addTo!(sums, Int32Array.of(2, 2, 2, 2).subarray(0, 1));
+    expect([...sums]).toEqual([3, 1, 0, 0]);
+    const copies = new Float32Array(3);
+    copyAt!(copies.subarray(0, 2), Float32Array.of(1, 2, 3), Uint32Array.of(1, 2));
+    expect([...copies]).toEqual([0, 2, 0]);
+    expect(() => addTo!(sums, new Uint8Array(4))).toThrow(TypeError);
+    expect(() => addTo!(sums)).toThrow(TypeError);
+  });
+});
+
+test('a loop without a compiled twin runs in JavaScript', () => {
+  expect(nativeLoop('twice', (value: number) => 2 * value)(4)).toBe(8);
+});
