@@ -114,7 +114,7 @@ async function courseOf(
   paths: ScenarioPaths,
   start?: Uint8Array | null,
 ): Promise<Course> {
-  const time = scenario.mode === 'simulated' ? new VirtualClock(START_MS) : null;
+  const time = scenario.mode === 'simulated' ? new VirtualClock(START_MS, clock) : null;
   const startedAtMs = (time ?? clock).nowMs();
   const startFile = start === undefined ? await startFileOf(scenario, paths.working) : start;
   const manifest = await manifestOf(scenario, paths.working, startFile);

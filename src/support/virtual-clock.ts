@@ -11,6 +11,8 @@ interface Event {
 
 /** So many events pass before the process is let look at signals and sockets: that takes as long as ten of them. */
 const EVENTS_PER_TURN = 1024;
+/** Or so much time on the wall: where a large network trains, those events take many minutes. */
+const LONGEST_TURN_MS = 100;
 /** Cancelled events are cleared away once there are this many, and more than there are others. */
 const MIN_CANCELLED = 1024;
 
@@ -29,8 +31,11 @@ export class VirtualClock implements Clock {
   /** Their times once more, in the same order, close together: in a swarm of a thousand each event looked at is far away in memory. */
   #times: number[] = [];
   #cancelled = 0;
+  readonly #wall: Pick<Clock, 'nowMs'>;
 
-  constructor(startMs = 0) {
+  /** @param wall changes nothing that is simulated */
+  constructor(startMs = 0, wall: Pick<Clock, 'nowMs'> = { nowMs: () => 0 }) {
+    this.#wall = wall;
     this.#nowMs = startMs;
   }
 
@@ -61,7 +66,11 @@ export class VirtualClock implements Clock {
     };
     until.then(settle, settle);
     return new Promise<T>((resolve, reject) => {
-      let events = 0;
+      let [events, turnEndMs] = [0, 0];
+      const beginTurn = () => {
+        [events, turnEndMs] = [0, this.#wall.nowMs() + LONGEST_TURN_MS];
+        step();
+      };
       // Ticks run when every promise that can settle has settled, those included that settle meanwhile.
       const goOn = () => process.nextTick(step);
       const step = () => {
@@ -72,10 +81,10 @@ export class VirtualClock implements Clock {
           return reject(error);
         }
         // Immediates do so, too, and sockets, timers and signals have their turn before.
-        if (++events % EVENTS_PER_TURN === 0) setImmediate(step);
+        if (++events === EVENTS_PER_TURN || this.#wall.nowMs() >= turnEndMs) setImmediate(beginTurn);
         else void DONE.then(goOn);
       };
-      setImmediate(step);
+      setImmediate(beginTurn);
     });
   }
 

@@ -106,3 +106,15 @@ describe('virtual clock', () => {
     expect(await clock.run(sleep(clock, 100), 100)).toBeUndefined();
   });
 });
+
+it('after an event that took long on the wall, the process has its turn before the next one', async () => {
+  let wallMs = 0;
+  const clock = new VirtualClock(0, { nowMs: () => wallMs });
+  const seen: string[] = [];
+  clock.after(1, () => {
+    wallMs += 1000;
+    setImmediate(() => seen.push('signal'));
+  });
+  await clock.run(new Promise((resolve) => clock.after(2, () => resolve(seen.push('event')))));
+  expect(seen).toEqual(['signal', 'event']);
+});
