@@ -30,7 +30,8 @@ interface CompressionFlags {
 /** The scenarios that train networks with small replicas, and what is changed in them. */
 const scenarios = new Map<string, readonly string[]>([
   ['lenet-300-100', []],
-  ['lenet-5', []],
+  // Its scenario's density is chosen for one method.
+  ['lenet-5', ['compression.density=0.02']],
   ['cifar10-cnn', []],
   // Its scenario prunes nothing: all pruners would be one.
   ['gpt-char', ['compression.density=0.5', 'compression.levels=8']],
@@ -98,6 +99,9 @@ async function compareMethods(
       `\n${network}, ${formatShare(result.unpruned)} and a loss of ${result.unprunedLoss?.toFixed(3)} with whole replicas\n`,
     );
     progress.write(`${columns([titles, ...rows], ['method']).join('\n')}\n`);
+    for (const { name, published } of result.methods) {
+      if (published !== null) progress.write(`published for ${name}: ${published.source}\n`);
+    }
     if (json) process.stdout.write(`${JSON.stringify(result)}\n`);
     return exitStatus.reached;
   } finally {

@@ -54,7 +54,8 @@ export function requirePrunable({
 }: Pick<Manifest, 'peers' | 'model' | 'compression'>): void {
   if (!compression.enabled) return;
   for (let shard = 0; shard < peers; shard++) {
-    const { bytes, density, quantiser } = budgetOf({ compression }, shard)!;
+    const budget = budgetOf({ compression }, shard)!;
+    const { bytes, density, quantiser } = budget.student?.budget ?? budget;
     if (!quantiserOf(quantiser).round || (density === 1 && bytes === undefined)) continue;
     const problem = `${quantiser} is for replicas that are not pruned`;
     const hint = 'set compression.density to 1, without a goal, or choose another quantiser';

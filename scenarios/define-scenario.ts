@@ -111,6 +111,7 @@ export const scenarioSchema = z.strictObject({
       quantiser: compression.shape.quantiser,
       regulariser: compression.shape.regulariser,
       coder: compression.shape.coder,
+      distillation: compression.shape.distillation,
     })
     .prefault({}),
   evaluation: z

@@ -65,7 +65,8 @@ export function shrinkContainer(
     const seen = firstOf(samples.standIn, Math.ceil(MOST_SEEN / largestLayer(topology)));
     const passing = (slot: TensorSlot) => compute.layerInputs(layout.tensors.indexOf(slot), trained, seen);
     const trialCost = multiplyAdds * samples.standIn.count;
-    const tensors = await shrink(container.tensors, { layout, loss, accuracyOf, trialCost, passing, search });
+    const curvature = { model: compute, samples: samples.standIn, passing };
+    const tensors = await shrink(container.tensors, { ...curvature, layout, loss, accuracyOf, trialCost, search });
     const smaller = { ...container, tensors };
     const rest = otherHalf(samples);
     return {

@@ -68,6 +68,12 @@ export class SharedModel implements Pick<Compute, 'layout' | 'gradient' | 'evalu
     return this.#compute.layerInputs(place, await this.complete(parameters), this.#seen);
   }
 
+  /** Adds to minibatches what the network with these parameters says of them. */
+  async teacher(parameters: Float32Array): Promise<(batch: Minibatch) => Promise<Minibatch>> {
+    const all = (await this.complete(parameters)).slice();
+    return async (batch) => ({ ...batch, taught: await this.#compute.outputs(all, batch) });
+  }
+
   /** The mean loss alone. */
   loss(parameters: Float32Array, batch: Minibatch): Promise<number> {
     if (!this.#isWhole) this.#take(parameters);

@@ -1,13 +1,16 @@
 import { restoreTensors, type ShippedTensor } from '../../src/compression/replica/coded-tensor.ts';
+import { distil } from '../../src/compression/replica/distillation.ts';
 import { foldNorms } from '../../src/compression/replica/fold-norms.ts';
-import type { ReplicaCompressor } from '../../src/compression/replica/replica-compressor.ts';
+import type { ReplicaCompressor, Student } from '../../src/compression/replica/replica-compressor.ts';
 import { shrink } from '../../src/compression/replica/shrink.ts';
 import { encodeContainer } from '../../src/container/encode-container.ts';
 import type { Dataset, Minibatch } from '../../src/datasets/dataset.ts';
+import { Minibatches } from '../../src/datasets/minibatches.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { learns, type TensorSlot } from '../../src/models/layout.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { formatFingerprint } from '../../src/sum/fingerprint.ts';
+import { seededRandom } from '../../src/support/random.ts';
 import { type MetricName, merit } from '../../src/tasks/metrics.ts';
 import type { Replica } from './replica.ts';
 import type { SharedModel } from './shared-model.ts';
@@ -16,21 +19,23 @@ export interface ShippedReplicaComponents {
   readonly replica: Replica;
   readonly compressor: ReplicaCompressor;
   readonly model: SharedModel;
-  readonly dataset: Pick<Dataset, 'task' | 'preparation'>;
+  readonly dataset: Dataset;
+  /** Numbers of the peer's own samples. */
+  readonly shard: Uint32Array;
 }
 
 /** The shared sum as this peer would ship it, at any moment: as small as the peer keeps it. */
 export class ShippedReplica {
   readonly #components: ShippedReplicaComponents;
-  readonly #named: Manifest['model'];
+  readonly #manifest: Manifest;
   readonly #shared: Float32Array;
   readonly #restored: Float32Array;
-  /** The smallest tensors that lose no more than is allowed, and what they were made of. */
+  /** What a whole replica was last made into, and its fingerprint then. */
   #smallest: { readonly of: string; readonly tensors: readonly ShippedTensor[] } | null = null;
 
-  constructor(components: ShippedReplicaComponents, { model }: Manifest) {
+  constructor(components: ShippedReplicaComponents, manifest: Manifest) {
     this.#components = components;
-    this.#named = model;
+    this.#manifest = manifest;
     this.#shared = new Float32Array(components.replica.size);
     this.#restored = new Float32Array(components.replica.size);
   }
@@ -48,19 +53,33 @@ export class ShippedReplica {
     return compressor.learningMask();
   }
 
-  /** Where the file may lose something for being small, finds out on samples how small that lets it be. */
+  /** Makes a replica small that was trained whole, where its budget asks for it. The samples tell what it loses. */
   async shrink(samples: Minibatch, metric: MetricName): Promise<void> {
+    const { loss, student } = this.#components.compressor;
+    const of = this.#fingerprint();
+    if (this.#smallest?.of === of) return;
+    if (student !== undefined) this.#smallest = { of, tensors: await this.#distilled(student) };
+    else if (loss !== undefined) this.#smallest = { of, tensors: await this.#shrunk(loss, samples, metric) };
+  }
+
+  async #distilled(student: Student): Promise<readonly ShippedTensor[]> {
+    const { model, dataset, shard } = this.#components;
+    const { training, seed } = this.#manifest;
+    const minibatches = new Minibatches(dataset, shard, training.batch, seededRandom(seed).fork('distillation'));
+    const shared = this.#values();
+    const teach = await model.teacher(shared);
+    return distil({ model, lesson: () => teach(minibatches.next()) }, shared, student);
+  }
+
+  #shrunk(loss: number, samples: Minibatch, metric: MetricName): Promise<readonly ShippedTensor[]> {
     const { compressor, model } = this.#components;
-    const { loss } = compressor;
-    if (loss === undefined || this.#smallest?.of === this.#fingerprint()) return;
     const accuracyOf = async (parameters: Float32Array) =>
       merit((await model.evaluate(parameters, samples))[metric]!, metric);
-    const trialCost = modelSpecOf(this.#named.topology).multiplyAdds * samples.count;
+    const trialCost = modelSpecOf(this.#manifest.model.topology).multiplyAdds * samples.count;
     const shared = this.#values();
     const passing = (kernel: TensorSlot) => model.layerInputs(kernel, shared);
     const whole = compressor.tensors(shared);
-    const tensors = await shrink(whole, { layout: model.layout, loss, accuracyOf, trialCost, passing });
-    this.#smallest = { of: this.#fingerprint(), tensors };
+    return shrink(whole, { layout: model.layout, loss, accuracyOf, trialCost, model, samples, passing });
   }
 
   /** Writes what whoever reads the file gets over `into`. */
@@ -76,12 +95,12 @@ export class ShippedReplica {
     const learnt = [...this.#tensors()];
     restoreTensors(learnt, model.layout, this.#restored);
     const all = await model.complete(this.#restored);
-    const { topology, layout } = modelSpecOf(this.#named.topology);
+    const { topology, layout } = modelSpecOf(this.#manifest.model.topology);
     const tensors = layout.tensors.map((slot) =>
       learns(slot) ? learnt.shift()! : all.slice(slot.offset, slot.offset + slot.size),
     );
     const folded = foldNorms({ topology, tensors });
-    const named = { name: this.#named.name, topology: folded.topology };
+    const named = { name: this.#manifest.model.name, topology: folded.topology };
     const usage = preparation && { usage: { task, preparation } };
     return encodeContainer({ model: named, fingerprint, tensors: folded.tensors, ...usage }, compressor.coder);
   }

@@ -129,7 +129,7 @@ export class Trainer {
     this.#schedule = new Schedule(manifest);
     this.#compressor = createCompressor(layout, budget);
     const parts = { replica: this.#replica, compressor: this.#compressor, model: this.#model };
-    this.#shipped = new ShippedReplica({ ...parts, dataset }, manifest);
+    this.#shipped = new ShippedReplica({ ...parts, dataset, shard: this.#shard.indices }, manifest);
     this.#evaluator = new Evaluator(this.#model, components.samples, manifest.target);
     const order = sampleRandom(manifest.seed, shard);
     const minibatches = new Minibatches(dataset, this.#shard.indices, manifest.training.batch, order);

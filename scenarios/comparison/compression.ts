@@ -28,6 +28,7 @@ export const compressionMethods = new Map<string, CompressionMethod>([
   ['8-bit', { quantiser: 'uniform', density: 1, levels: MAX_LEVELS }],
   ['16-bit', { quantiser: '16-bit', density: 1 }],
   ...others(regularisers.keys(), DEFAULT_REGULARISER, (regulariser) => ({ regulariser })),
+  ['distillation', { distillation: 1000 }],
   // Whichever code is shortest is the usual way.
   ...others(codersByName.keys(), null, (coder) => ({ coder })),
   // Other layers, pruned in the usual way. They are compared where somebody names them: some want a learning rate of their own.
@@ -113,6 +114,8 @@ export async function compareCompression(
 ): Promise<CompressionComparison | null> {
   /** By all that training depends on. */
   const trained = new Map<string, TrainedNetwork>();
+  /** Of the first network, the one as it is: a structure has fewer parameters before anything is pruned. */
+  let wholeBytes: number | undefined;
   const resultOf = async (name: string, changed: Partial<Scenario>): Promise<CompressedNetwork | null> => {
     const { coder, ...learning } = changed.compression!;
     const key = JSON.stringify({ ...changed, compression: learning });
@@ -122,11 +125,12 @@ export async function compareCompression(
     if (made === null) return null;
     trained.set(key, made);
     const { container, denseBytes, ...measures } = made;
+    wholeBytes ??= denseBytes;
     const bytes = encodeContainer(container, [coder].flat()[0]).length;
     const result = {
       name,
       bytes,
-      ratio: denseBytes / bytes,
+      ratio: wholeBytes / bytes,
       ...measures,
       published: published[name]?.[network] ?? null,
     };

@@ -11,6 +11,7 @@ import {
 import type { Minibatch } from '../datasets/dataset.ts';
 import { learns } from '../models/layout.ts';
 import type { ModelSpec } from '../models/model-spec.ts';
+import { withSoftTargets } from '../tasks/soft-targets.ts';
 import type { Task } from '../tasks/task.ts';
 import { Recording } from './recorded-step.ts';
 import { inputsOf, runNetwork, variablesOf } from './run-network.ts';
@@ -72,7 +73,7 @@ export class HostGradient {
     const lossOf = customGrad((given) => {
       const outputs = given as Tensor;
       const gradient = new Float32Array(outputs.size);
-      loss = this.#task.loss(outputs.dataSync<'float32'>(), batch.targets, gradient);
+      loss = withSoftTargets(this.#task, batch).loss(outputs.dataSync<'float32'>(), batch.targets, gradient);
       recording?.reachedOutputs(outputs);
       const gradFunc = () => {
         const errors = tensor(gradient, outputs.shape);
@@ -112,7 +113,7 @@ export class HostGradient {
     ];
     const errorsOf = (outputs: TensorInfo) => {
       const gradient = new Float32Array(outputs.shape.reduce((product, side) => product * side, 1));
-      loss = this.#task.loss(on.typedArrayFromHeap(outputs), batch.targets, gradient);
+      loss = withSoftTargets(this.#task, batch).loss(on.typedArrayFromHeap(outputs), batch.targets, gradient);
       return written(gradient, outputs.shape);
     };
     recording.replay(given, errorsOf, (gradient, index) => this.#put(gradient, index, into));

@@ -8,6 +8,7 @@ import { type Layout, learns } from '../models/layout.ts';
 import { type ModelSpec, modelSpecOf } from '../models/model-spec.ts';
 import { MurmurError } from '../support/errors.ts';
 import type { MetricName, Scores } from '../tasks/metrics.ts';
+import { withSoftTargets } from '../tasks/soft-targets.ts';
 import type { Task } from '../tasks/task.ts';
 import { taskOf } from '../tasks/tasks.ts';
 import { chooseBackend, onBackend } from './backends.ts';
@@ -82,7 +83,7 @@ class TensorFlowCompute implements Compute {
     const targets = tensor1d(batch.targets);
     const { seed = 0 } = batch;
     const lossOf = () =>
-      this.#task.lossOn(
+      withSoftTargets(this.#task, batch).lossOn(
         core,
         runNetwork(this.#spec, inputs, variables, { mode: 'train', seed: () => seed }),
         targets,

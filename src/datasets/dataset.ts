@@ -47,6 +47,8 @@ export interface Minibatch {
   readonly inputs: Float32Array;
   /** [count, target size]; classes are whole numbers. */
   readonly targets: Float32Array;
+  /** A teacher's outputs for these samples: a gradient leads to them instead of the targets. */
+  readonly taught?: Float32Array;
   /** What chance has a part in takes its numbers from this; 0 where left out. */
   readonly seed?: number;
 }

@@ -19,6 +19,7 @@ test('ways to make a network small are compared in one table', async () => {
   // All entries of the two large kernels, of a quarter as many values.
   expect(hashed).toMatchObject({ name: 'hashed', multiplyAdds: expect.any(Number) });
   expect(hashed.multiplyAdds).toBeGreaterThan(0.95 * 265_200);
+  expect(hashed.bytes * hashed.ratio).toBeCloseTo(4 * 266_610, 0);
   // Two codes of one and the same network.
   expect(huffman).toEqual({ ...rice, name: 'huffman', bytes: expect.any(Number), ratio: expect.any(Number) });
   expect(huffman.bytes).not.toBe(rice.bytes);

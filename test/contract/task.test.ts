@@ -8,6 +8,7 @@ import { createCompute } from '../../src/compute/tensorflow-compute.ts';
 import { topologyOf } from '../../src/models/zoo.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
 import { type MetricName, metrics, type Scores } from '../../src/tasks/metrics.ts';
+import { withSoftTargets } from '../../src/tasks/soft-targets.ts';
 import type { TaskName, TaskSettings } from '../../src/tasks/task.ts';
 import { taskOf, tasks } from '../../src/tasks/tasks.ts';
 
@@ -73,6 +74,12 @@ describe.each([...tasks])('the task %s', (name, kind) => {
     };
   });
 
+  /** With the task's own loss, or with that of a student. */
+  const losses = fc.tuple(problems, fc.boolean()).map(([{ task, outputs, targets }, isTaught]) => {
+    const taught = outputs.map((output) => Math.sin(7 * output) + output);
+    return { task: isTaught ? withSoftTargets(task, { taught, targets }) : task, outputs, targets };
+  });
+
   test('is registered under its name, and has metrics of which the loss is one', () => {
     const task = kind.create({});
     expect(task.name).toBe(name);
@@ -82,7 +89,7 @@ describe.each([...tasks])('the task %s', (name, kind) => {
 
   test('has the gradient of finite differences, and the same loss without it', () => {
     fc.assert(
-      fc.property(problems, ({ task, outputs, targets }) => {
+      fc.property(losses, ({ task, outputs, targets }) => {
         const gradient = new Float32Array(outputs.length).fill(NaN);
         expect(task.loss(outputs, targets, gradient)).toBe(task.loss(outputs, targets));
         for (let i = 0; i < outputs.length; i++) {
@@ -93,14 +100,14 @@ describe.each([...tasks])('the task %s', (name, kind) => {
           expect(Math.abs(gradient[i]! - slope)).toBeLessThan(1e-4);
         }
       }),
-      { numRuns: 50 },
+      { numRuns: 100 },
     );
   });
 
   test('has the same loss and gradient in operations of TensorFlow.js', async () => {
     await chooseBackend('cpu');
     fc.assert(
-      fc.property(problems, ({ task, outputs, targets }) => {
+      fc.property(losses, ({ task, outputs, targets }) => {
         const gradient = new Float32Array(outputs.length);
         const loss = task.loss(outputs, targets, gradient);
         core.tidy(() => {
@@ -110,7 +117,7 @@ describe.each([...tasks])('the task %s', (name, kind) => {
           grad.dataSync().forEach((entry, i) => expect(entry).toBeCloseTo(gradient[i]!, 5));
         });
       }),
-      { numRuns: 50 },
+      { numRuns: 100 },
     );
   });
 

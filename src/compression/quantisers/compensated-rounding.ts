@@ -1,109 +1,99 @@
-import type { LayerInputs } from '../../compute/compute.ts';
+import type { SecondMoments } from './second-moments.ts';
 
-/** Multiply-adds that may be spent on how inputs go together: of what a layer is given, as many rows are read as that allows. */
-const MOST_PRODUCTS = 2 ** 32;
-/** Added to the square of each input, as a share of the mean: those seldom seen must not take all errors. */
+/** Added to each square, as a share of their mean: what is seldom seen must not take all errors. */
 const DAMPING = 0.1;
 
 /** Rounds an entry of a kernel: its new value, given the one that it would best have. */
 export type Round = (value: number, place: number) => number;
 
+/** Of the rows of a kernel, or of its columns. */
+interface Turns {
+  /** In which they are rounded, from the last one here to the first. */
+  readonly order: Uint32Array;
+  /** For each of that order, how much of its error each one before it takes on; null where none does. */
+  readonly shares: Float64Array | null;
+}
+
 /**
- * Rounds the kernel of a dense layer so that its outputs change little: what an input's weights lose, those of the inputs after it make up for,
- * as far as they go together in the samples (Frantar et al., GPTQ, ICLR 2023, section 3).
+ * Rounds a kernel so that the loss changes little. What an input's weights lose, those of other inputs make up for, as far as the inputs go
+ * together (Frantar et al., GPTQ, ICLR 2023, section 3). So do the weights of other outputs, as far as their gradients go together
+ * (Tseng, Sun, De Sa, Model-Preserving Adaptive Rounding, 2025).
  */
 export class CompensatedRounding {
-  readonly #inputs: number;
-  /** The upper Cholesky factor of the inverse of the inputs' products, row after row. */
-  readonly #factor: Float64Array;
+  readonly #rows: Turns;
+  readonly #columns: Turns;
 
-  constructor({ values }: Pick<LayerInputs, 'values'>, inputs: number) {
-    this.#inputs = inputs;
-    this.#factor = upperFactor(inverseOf(productsOf(values, inputs), inputs), inputs);
+  /** Of either side, how many there are where nothing more is known. */
+  constructor(inputs: SecondMoments | number, outputs: SecondMoments | number) {
+    this.#rows = turnsOf(inputs);
+    this.#columns = turnsOf(outputs);
   }
 
-  /** Calls `round` once for each entry, input after input. */
+  /** Calls `round` once for each entry. */
   round(kernel: Float32Array, round: Round): void {
-    const inputs = this.#inputs;
-    const outputs = kernel.length / inputs;
+    const { order, shares } = this.#rows;
+    const width = this.#columns.order.length;
     const wanted = Float64Array.from(kernel);
-    const errors = new Float64Array(outputs);
-    for (let input = 0; input < inputs; input++) {
-      const own = this.#factor[input * inputs + input]!;
-      for (let output = 0, at = input * outputs; output < outputs; output++, at++) {
-        kernel[at] = round(wanted[at]!, at);
-        errors[output] = (wanted[at]! - kernel[at]!) / own;
-      }
-      for (let other = input + 1; other < inputs; other++) {
-        const share = this.#factor[input * inputs + other]!;
-        const from = other * outputs;
-        for (let output = 0; output < outputs; output++) wanted[from + output]! -= share * errors[output]!;
+    const errors = new Float64Array(width);
+    for (let turn = order.length - 1; turn >= 0; turn--) {
+      const from = order[turn]! * width;
+      const rounded = this.#roundRow(wanted, from, round);
+      for (let i = 0; i < width; i++) errors[i] = kernel[from + i]! - rounded[i]!;
+      kernel.set(rounded, from);
+      for (let other = 0; shares !== null && other < turn; other++) {
+        const [share, to] = [shares[turn * order.length + other]!, order[other]! * width];
+        for (let i = 0; i < width; i++) wanted[to + i]! += share * errors[i]!;
       }
     }
   }
+
+  #roundRow(wanted: Float64Array, from: number, round: Round): Float64Array {
+    const { order, shares } = this.#columns;
+    const { length } = order;
+    const [rounded, taken] = [new Float64Array(length), new Float64Array(length)];
+    for (let turn = length - 1; turn >= 0; turn--) {
+      const place = from + order[turn]!;
+      const value = round(wanted[place]! + taken[turn]!, place);
+      rounded[place - from] = value;
+      if (shares === null) continue;
+      const error = wanted[place]! - value;
+      for (let other = 0; other < turn; other++) taken[other]! += shares[turn * length + other]! * error;
+    }
+    return rounded;
+  }
 }
 
-/** How inputs go together: the lower half is enough for what follows. */
-function productsOf(values: Float32Array, inputs: number): Float64Array {
-  const products = new Float64Array(inputs * inputs);
-  const rows = Math.min(values.length / inputs, Math.ceil(MOST_PRODUCTS / inputs ** 2));
-  for (let row = 0; row < rows; row++) {
-    const from = row * inputs;
-    for (let i = 0; i < inputs; i++) {
-      const value = values[from + i]!;
-      if (value === 0) continue;
-      for (let j = 0; j <= i; j++) products[i * inputs + j]! += value * values[from + j]!;
+/**
+ * The factors L D L' of the moments, of which L has the shares. Nothing makes up for what is rounded last. So that is what counts least: each
+ * pivot is the smallest one that is left.
+ */
+function turnsOf(moments: SecondMoments | number): Turns {
+  if (typeof moments === 'number') return { order: new Uint32Array(moments).map((_, i) => i), shares: null };
+  const { size, sums } = moments;
+  const order = new Uint32Array(size).map((_, i) => i);
+  const squares = Float64Array.from(order, (i) => sums[i * size + i]!);
+  const damping = (DAMPING * squares.reduce((sum, square) => sum + square, 0)) / size || 1;
+  const pivots = squares.map((square) => square + damping);
+  const shares = new Float64Array(size ** 2);
+  for (let turn = 0; turn < size; turn++) {
+    let least = turn;
+    for (let i = turn; i < size; i++) if (pivots[i]! < pivots[least]!) least = i;
+    swap(order, turn, least);
+    swap(pivots, turn, least);
+    for (let k = 0; k < turn; k++) swap(shares, turn * size + k, least * size + k);
+    const own = shares.subarray(turn * size, turn * size + turn).map((share, k) => share * pivots[k]!);
+    for (let i = turn + 1; i < size; i++) {
+      let sum = sums[Math.max(order[i]!, order[turn]!) * size + Math.min(order[i]!, order[turn]!)]!;
+      for (let k = 0; k < turn; k++) sum -= shares[i * size + k]! * own[k]!;
+      shares[i * size + turn] = sum / pivots[turn]!;
+      pivots[i]! -= sum ** 2 / pivots[turn]!;
     }
   }
-  let sum = 0;
-  for (let i = 0; i < inputs; i++) sum += products[i * inputs + i]!;
-  for (let i = 0; i < inputs; i++) products[i * inputs + i]! += (DAMPING * sum) / inputs || 1;
-  return products;
+  return { order, shares };
 }
 
-/** Of a positive definite matrix, of which the lower half is read. */
-function inverseOf(matrix: Float64Array, size: number): Float64Array {
-  const lower = matrix.slice();
-  for (let i = 0; i < size; i++) {
-    for (let j = 0; j <= i; j++) {
-      let sum = lower[i * size + j]!;
-      for (let k = 0; k < j; k++) sum -= lower[i * size + k]! * lower[j * size + k]!;
-      lower[i * size + j] = i === j ? Math.sqrt(sum) : sum / lower[j * size + j]!;
-    }
-  }
-  // Column after column of the factor's inverse, each as a row.
-  const columns = new Float64Array(size * size);
-  for (let column = 0; column < size; column++) {
-    const from = column * size;
-    for (let i = column; i < size; i++) {
-      let sum = i === column ? 1 : 0;
-      for (let k = column; k < i; k++) sum -= lower[i * size + k]! * columns[from + k]!;
-      columns[from + i] = sum / lower[i * size + i]!;
-    }
-  }
-  const inverse = new Float64Array(size * size);
-  for (let i = 0; i < size; i++) {
-    for (let j = 0; j <= i; j++) {
-      let sum = 0;
-      for (let k = i; k < size; k++) sum += columns[i * size + k]! * columns[j * size + k]!;
-      inverse[i * size + j] = sum;
-      inverse[j * size + i] = sum;
-    }
-  }
-  return inverse;
-}
-
-/** U, for a matrix that is the product of U's transpose and U. */
-function upperFactor(matrix: Float64Array, size: number): Float64Array {
-  const upper = new Float64Array(size * size);
-  for (let i = 0; i < size; i++) {
-    const row = matrix.slice(i * size, (i + 1) * size);
-    for (let k = 0; k < i; k++) {
-      const share = upper[k * size + i]!;
-      for (let j = i; j < size; j++) row[j]! -= share * upper[k * size + j]!;
-    }
-    const own = Math.sqrt(row[i]!);
-    for (let j = i; j < size; j++) upper[i * size + j] = row[j]! / own;
-  }
-  return upper;
+function swap(values: Uint32Array | Float64Array, one: number, other: number): void {
+  const held = values[one]!;
+  values[one] = values[other]!;
+  values[other] = held;
 }

@@ -7,6 +7,8 @@ export interface ReplicaBudget {
   readonly bytes?: number | undefined;
   /** What the network may lose when its file is made small in the end. Left out, its tensors are as they have been trained. */
   readonly loss?: number | undefined;
+  /** What is shipped in the place of this replica, once it has learnt from it. */
+  readonly student?: Student | undefined;
   /** Share of all kernels' entries that is left in the end; 1 prunes nothing. */
   readonly density: number;
   /** Different values in a kernel; null leaves all as they are. */
@@ -16,6 +18,12 @@ export interface ReplicaBudget {
   readonly quantiser?: string | undefined;
   readonly regulariser?: string | undefined;
   readonly coder?: string | undefined;
+}
+
+/** A small replica that learns from a whole one, in so many steps. */
+export interface Student {
+  readonly budget: ReplicaBudget;
+  readonly steps: number;
 }
 
 /** Per tensor of a layout, the places in the whole vector of what is not pruned, ascending; null where nothing is. */
@@ -30,6 +38,7 @@ export interface ReplicaCompressor {
   readonly coder?: string | undefined;
   /** See `ReplicaBudget`. */
   readonly loss?: number | undefined;
+  readonly student?: Student | undefined;
   /** Changes the weights that a gradient is taken at, where a pruner learns by that. */
   disturb(weights: Float32Array): void;
   /** Told every gradient, and the weights that it was taken at: pruners may judge by them. */

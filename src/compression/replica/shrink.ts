@@ -3,21 +3,19 @@ import type { Choice } from '../budgets/allocation.ts';
 import { budgetSearchOf } from '../budgets/budget-searches.ts';
 import { countsOf, entropyBits } from '../coding/entropy.ts';
 import { evenPruner } from '../pruners/magnitude.ts';
-import type { Passing } from '../pruners/pruner.ts';
-import { CompensatedRounding } from '../quantisers/compensated-rounding.ts';
+import type { CompensatedRounding } from '../quantisers/compensated-rounding.ts';
 import { inEvenSteps } from '../quantisers/even-steps.ts';
 import { linearKMeans } from '../quantisers/k-means.ts';
 import { halves, nearest } from '../quantisers/quantiser.ts';
 import { shortestCode } from '../tensor-coders/tensor-coders.ts';
 import { type CodedTensor, restoreTensors, type ShippedTensor } from './coded-tensor.ts';
+import { type CurvatureSource, roundingsOf } from './curvature.ts';
 
 /** What a kernel may keep of the entries that it has, and different values that any tensor may have: the dearest first. */
 const SHARES = [1, 0.8, 0.65, 0.5, 0.4, 0.3, 0.2, 0.15, 0.1, 0.07, 0.05, 0.03];
 const LEVELS = [64, 32, 16, 12, 8, 6, 5, 4, 3];
 /** A kernel that has all values gets multiples of a step instead: shares of its entries' root mean square. */
 const STEPS = [0.06, 0.12, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 1, 1.15, 1.3];
-/** Kernels of more inputs are rounded entry by entry: how these go together would take too long to say. */
-const MOST_INPUTS = 1024;
 /** Of the one trial of a tensor: coarse enough that the loss tells. */
 const TRIED_LEVELS = 4;
 const TRIED_STEP = 0.8;
@@ -35,7 +33,7 @@ const [FEWEST_TRIALS, MOST_TRIALS] = [32, 256];
 /** Differences of two accuracies, of which exactly what is allowed must not count as more. */
 const ROUNDING = 1e-9;
 
-export interface ShrinkInit {
+export interface ShrinkInit extends CurvatureSource {
   readonly layout: Layout;
   /** Accuracy that may be lost, as a share of all samples. */
   readonly loss: number;
@@ -43,16 +41,14 @@ export interface ShrinkInit {
   readonly accuracyOf: (parameters: Float32Array) => Promise<number>;
   /** Multiply-adds that this takes. */
   readonly trialCost: number;
-  /** What the layer of a tensor is given for some samples. */
-  readonly passing: Passing;
   /** Of `budgetSearches`; left out, the quickest. */
   readonly search?: string | undefined;
 }
 
 interface TriedTensor extends Choice {
   readonly tensor: ShippedTensor;
-  /** The same, but that its errors make up for each other. */
-  readonly compensated?: (rounding: CompensatedRounding) => CodedTensor;
+  /** The same, but that its errors make up for each other. It takes a while, and is made only where it is chosen. */
+  readonly compensated?: () => CodedTensor;
 }
 
 /**
@@ -73,26 +69,29 @@ export async function shrink(tensors: readonly ShippedTensor[], init: ShrinkInit
   };
   const triesOnce = init.trialCost > MOST_TRIED;
   const most = MOST_ESTIMATED * loss;
+  const whole = layout.tensors.filter(
+    ({ role }, index) => ['kernel', 'embedding'].includes(role) && tensors[index] instanceof Float32Array,
+  );
+  const roundings = await roundingsOf(whole, trained, init);
   const tried: TriedTensor[][] = [];
   for (const [index, slot] of layout.tensors.entries()) {
     const values = trained.subarray(slot.offset, slot.offset + slot.size);
-    const isWhole = ['kernel', 'embedding'].includes(slot.role) && tensors[index] instanceof Float32Array;
-    const shares = slot.role === 'kernel' && !isWhole ? SHARES : [1];
+    const rounding = roundings.get(slot);
+    const shares = slot.role === 'kernel' && !rounding ? SHARES : [1];
     const measured = (smaller: CodedTensor) => lossOf(tensors.with(index, smaller));
-    const lossWith = triesOnce ? await estimate(values, isWhole, measured) : measured;
+    const lossWith = triesOnce ? await estimate(values, rounding, measured) : measured;
     const bytesOf = triesOnce ? aboutBytes : (tensor: ShippedTensor) => exactBytes(tensor, slot.shape);
     const allowed = triesOnce ? most : loss;
-    const choices = await choicesOf(tensors[index]!, { values, shares, isWhole, allowed, lossWith, bytesOf });
+    const choices = await choicesOf(tensors[index]!, { values, shares, rounding, allowed, lossWith, bytesOf });
     tried.push(triesOnce ? choices : withoutLuck(choices, values, loss));
   }
-  const final = new CompensatedTensors(init);
   const stored = (places: readonly number[]) =>
-    Promise.all(places.map((place, index) => final.of(index, tried[index]![place]!)));
+    places.map((place, index) => tried[index]![place]!).map(({ tensor, compensated }) => compensated?.() ?? tensor);
   const places = await budgetSearchOf(init.search).search({
     tensors: tried,
     allowed: loss,
     mostEstimated: most,
-    lossWith: async (places) => lossOf(await stored(places)),
+    lossWith: (places) => lossOf(stored(places)),
     trials: Math.max(FEWEST_TRIALS, Math.min(MOST_TRIALS, Math.floor(SEARCHED / init.trialCost))),
   });
   return stored(places);
@@ -102,9 +101,10 @@ export async function shrink(tensors: readonly ShippedTensor[], init: ShrinkInit
 type LossWith = (smaller: CodedTensor) => Promise<number>;
 
 /** Near its minimum a loss rises with the square of what is changed: one trial tells about all others. */
-async function estimate(values: Float32Array, isWhole: boolean, measured: LossWith): Promise<LossWith> {
-  const trial = isWhole ? inEvenSteps(values, TRIED_STEP * rootMeanSquare(values)) : coded(values, TRIED_LEVELS);
-  const rise = Math.max(LEAST_RISE, await measured(trial));
+async function estimate(values: Float32Array, rounding: Trial['rounding'], measured: LossWith): Promise<LossWith> {
+  const step = TRIED_STEP * rootMeanSquare(values);
+  const trial = rounding ? inEvenSteps(values, step) : coded(values, TRIED_LEVELS);
+  const rise = Math.max(LEAST_RISE, await measured(rounding ? inEvenSteps(values, step, rounding) : trial));
   const perSquare = rise / Math.max(Number.MIN_VALUE, squaresBetween(values, trial));
   return async (smaller) => perSquare * squaresBetween(values, smaller);
 }
@@ -118,8 +118,8 @@ function squaresBetween(values: Float32Array, { codes, codebook }: CodedTensor):
 interface Trial {
   readonly values: Float32Array;
   readonly shares: readonly number[];
-  /** Whether it has all values. */
-  readonly isWhole: boolean;
+  /** Of a kernel that has all values. */
+  readonly rounding: CompensatedRounding | undefined;
   readonly allowed: number;
   readonly lossWith: LossWith;
   readonly bytesOf: (tensor: ShippedTensor) => number;
@@ -128,7 +128,7 @@ interface Trial {
 /** A tensor as it is, and in all smaller ways that lose no more than is allowed. */
 async function choicesOf(
   tensor: ShippedTensor,
-  { values, shares, isWhole, allowed, lossWith, bytesOf }: Trial,
+  { values, shares, rounding, allowed, lossWith, bytesOf }: Trial,
 ): Promise<TriedTensor[]> {
   const choices: TriedTensor[] = [{ tensor, bytes: bytesOf(tensor), loss: 0 }];
   for (const share of shares) {
@@ -137,48 +137,22 @@ async function choicesOf(
     let isAnySmaller = false;
     const length = rootMeanSquare(kept);
     if (length === 0) break;
-    for (const fineness of isWhole ? STEPS : LEVELS) {
-      const stepped = (rounding?: CompensatedRounding) => inEvenSteps(kept, fineness * length, rounding);
-      const smaller = isWhole ? stepped() : coded(kept, fineness);
+    for (const fineness of rounding ? STEPS : LEVELS) {
+      const smaller = rounding ? inEvenSteps(kept, fineness * length) : coded(kept, fineness);
       const bytes = bytesOf(smaller);
       if (bytes >= choices[0]!.bytes) continue;
       isAnySmaller = true;
       const loss = await lossWith(smaller);
       // With fewer values it loses more.
       if (loss > allowed) break;
-      choices.push({ tensor: smaller, bytes, loss, ...(isWhole && { compensated: stepped }) });
+      let made: CodedTensor | undefined;
+      const compensated = () => (made ??= inEvenSteps(kept, fineness * length, rounding));
+      choices.push({ tensor: smaller, bytes, loss, ...(rounding && { compensated }) });
     }
     // And with fewer entries.
     if (isAnySmaller && choices.length === before) break;
   }
   return choices;
-}
-
-/** Of what is chosen in the end, and of nothing else: it takes a while. */
-class CompensatedTensors {
-  readonly #init: ShrinkInit;
-  readonly #roundings = new Map<number, Promise<CompensatedRounding>>();
-  readonly #tensors = new Map<TriedTensor, Promise<CodedTensor>>();
-
-  constructor(init: ShrinkInit) {
-    this.#init = init;
-  }
-
-  async of(index: number, choice: TriedTensor): Promise<ShippedTensor> {
-    const { compensated, tensor } = choice;
-    const slot = this.#init.layout.tensors[index]!;
-    const { name, shape } = slot;
-    const [inputs] = shape as [number];
-    // Others do not take what their layer is given.
-    const isTold = shape.length === 2 && /\/(qkv_)?kernel$/.test(name) && inputs <= MOST_INPUTS;
-    if (!compensated || !isTold) return tensor;
-    const rounding =
-      this.#roundings.get(index) ?? this.#init.passing(slot).then((given) => new CompensatedRounding(given, inputs));
-    this.#roundings.set(index, rounding);
-    const made = this.#tensors.get(choice) ?? rounding.then(compensated);
-    this.#tensors.set(choice, made);
-    return made;
-  }
 }
 
 function rootMeanSquare(values: Float32Array): number {

@@ -115,6 +115,20 @@ void followSquares(Floats means, Floats values, double share) {
   EACH(i, means, values) means[i] += share * ((double)values[i] * values[i] - means[i]);
 }
 
+/** In blocks of rows, so that a row of the sums stays in the cache. */
+void addProducts(Doubles sums, Floats rows, double width) {
+  if (!(width >= 1 && width * width <= sums.size)) return;
+  const size_t size = width, block = 16 * size;
+  for (size_t first = 0; first < rows.size; first += block) {
+    for (size_t i = 0; i < size; i++) {
+      for (size_t from = first; from < first + block && from + size <= rows.size; from += size) {
+        const double value = rows[from + i];
+        if (value != 0) for (size_t j = 0; j <= i; j++) sums[i * size + j] += value * rows[from + j];
+      }
+    }
+  }
+}
+
 void copyAt(Floats into, Floats from, Places places) {
   EACH(k, places) if (places[k] < shortest(into, from)) into[places[k]] = from[places[k]];
 }
@@ -184,6 +198,7 @@ napi_value exportLoops(napi_env env) {
   EXPORT(addColumnSquares)
   EXPORT(addScaledColumns)
   EXPORT(followSquares)
+  EXPORT(addProducts)
   EXPORT(copyAt)
   EXPORT(writeNearest)
   return loops;

@@ -219,21 +219,33 @@ test('what is pruned is not learnt; what is scored is what is shipped, within it
   expect((await compute.evaluate(parametersOf(container), whole)).accuracy).toBeCloseTo(accuracy!, 6);
 });
 
+/** Of a trained replica, whose last score must be that of its file. */
+async function shippedWith(compression: Partial<Manifest['compression']>) {
+  const trainer = trainerOf(0, {}, testManifest({ compression }));
+  await train(trainer, 0, 30);
+  const { accuracy } = await trainer.evaluate('final', 0);
+  const file = await trainer.ship();
+  const { whole } = evaluationSamples(dataset, 1, seededRandom(1));
+  const parameters = parametersOf(await readContainer('file', Readable.from([file])));
+  expect((await compute.evaluate(parameters, whole)).accuracy).toBeCloseTo(accuracy!, 6);
+  return { accuracy: accuracy!, bytes: file.length, state: trainer.checkpoint() };
+}
+
 test('where a loss is allowed, the file is as small as it lets it be, and the last score is that of the file', async () => {
-  const shippedWith = async (compression: Partial<Manifest['compression']>) => {
-    const trainer = trainerOf(0, {}, testManifest({ compression }));
-    await train(trainer, 0, 30);
-    const { accuracy } = await trainer.evaluate('final', 0);
-    const file = await trainer.ship();
-    const { whole } = evaluationSamples(dataset, 1, seededRandom(1));
-    const parameters = parametersOf(await readContainer('file', Readable.from([file])));
-    expect((await compute.evaluate(parameters, whole)).accuracy).toBeCloseTo(accuracy!, 6);
-    return { accuracy: accuracy!, bytes: file.length };
-  };
   const whole = await shippedWith({});
   const small = await shippedWith({ enabled: true, goal: '3 points' });
   expect(small.bytes).toBeLessThan(whole.bytes / 8);
   expect(small.accuracy).toBeGreaterThan(whole.accuracy - 0.06);
+});
+
+test('a student learns to answer as the whole replica does, which stays as it was', async () => {
+  const budget = { enabled: true, density: 0.03, levels: 4 };
+  const whole = await shippedWith({});
+  const hasty = await shippedWith({ ...budget, distillation: 1 });
+  const student = await shippedWith({ ...budget, distillation: 300 });
+  expect(student.bytes).toBeLessThan(whole.bytes / 50);
+  expect(student.accuracy).toBeGreaterThan(Math.max(hasty.accuracy + 0.1, whole.accuracy - 0.06));
+  expect(Buffer.compare(student.state, whole.state)).toBe(0);
 });
 
 test('a replica is shipped with how its samples were made, where their shape does not tell it', async () => {

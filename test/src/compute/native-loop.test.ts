@@ -39,6 +39,7 @@ const argumentsOf: Readonly<Record<string, fc.Arbitrary<unknown>[]>> = {
   addColumnSquares: [columns, floats],
   addScaledColumns: [floats, floats, columns],
   followSquares: [floats, floats, number],
+  addProducts: [columns, floats, fc.constant(ROWS)],
   copyAt: [floats, floats, placesFrom(0)],
   writeNearest: [floats, floats, codebook, placesFrom(500), fc.constant(500)],
 };

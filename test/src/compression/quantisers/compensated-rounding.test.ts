@@ -1,17 +1,42 @@
 import { expect, test } from 'vitest';
 import { CompensatedRounding } from '../../../../src/compression/quantisers/compensated-rounding.ts';
 import { inEvenSteps } from '../../../../src/compression/quantisers/even-steps.ts';
+import { SecondMoments } from '../../../../src/compression/quantisers/second-moments.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 
 const random = seededRandom('compensated');
 
-test('what one input loses, another makes up for that always goes with it', () => {
-  const alike = Float32Array.from({ length: 200 }, (_, i) => (i % 4 < 2 ? 1 : -1));
-  const rounding = new CompensatedRounding({ values: alike }, 2);
+const alike = new SecondMoments(2).addRows(Float32Array.of(1, 1, -1, -1));
+
+test.each([
+  ['input', new CompensatedRounding(alike, 1)],
+  ['output', new CompensatedRounding(1, alike)],
+])('what one %s loses, another makes up for that always goes with it', (_, rounding) => {
   const kernel = Float32Array.of(0.6, 0.6);
   rounding.round(kernel, Math.round);
   // One by one they would become 1 and 1, and give 2 in the place of 1.2.
-  expect([...kernel]).toEqual([1, 0]);
+  expect([...kernel]).toEqual([0, 1]);
+});
+
+test('second moments are sums of products, of rows or of columns', () => {
+  const matrix = Float32Array.of(1, 2, 3, 4, 5, 6);
+  expect([...new SecondMoments(2).addRows(matrix).sums]).toEqual([1 + 9 + 25, 0, 2 + 12 + 30, 4 + 16 + 36]);
+  expect([...new SecondMoments(2).addColumns(matrix).sums]).toEqual([1 + 4 + 9, 0, 4 + 10 + 18, 16 + 25 + 36]);
+});
+
+test('where inputs and outputs both go together, both sides err less than either', () => {
+  const side = 12;
+  // All that counts is then the sum of all entries.
+  const same = new SecondMoments(side).addRows(new Float32Array(side).fill(1));
+  const kernels = Array.from({ length: 100 }, () => Float32Array.from({ length: side ** 2 }, () => random.normal()));
+  const errorOf = (rounding: CompensatedRounding) =>
+    kernels.reduce((error, kernel) => {
+      const rounded = kernel.slice();
+      rounding.round(rounded, Math.round);
+      return error + rounded.reduce((sum, value, i) => sum + value - kernel[i]!, 0) ** 2;
+    }, 0);
+  const either = [new CompensatedRounding(same, side), new CompensatedRounding(side, same)].map(errorOf);
+  expect(errorOf(new CompensatedRounding(same, same))).toBeLessThan(0.3 * Math.min(...either));
 });
 
 test('a layer of mixed inputs gives nearly what it gave, in as few values', () => {
@@ -42,7 +67,9 @@ test('a layer of mixed inputs gives nearly what it gave, in as few values', () =
     }
     return error;
   };
-  expect(errorOf(new CompensatedRounding({ values }, inputs))).toBeLessThan(0.2 * errorOf());
+  expect(errorOf(new CompensatedRounding(new SecondMoments(inputs).addRows(values), outputs))).toBeLessThan(
+    0.2 * errorOf(),
+  );
 });
 
 test('values are multiples of a step that 16 bits hold, and what is pruned stays so', () => {

@@ -30,3 +30,14 @@ test('budgets are dealt out to the shards by turns', () => {
   ]);
   expect(budgetOf(testManifest({ compression: { ...compression, enabled: false } }), 0)).toBeNull();
 });
+
+test('a peer with a student keeps its own replica whole, and a loss is no budget for one', () => {
+  const compression = { enabled: true, density: 0.1, levels: 8, distillation: [50, 0] };
+  const small = { density: 0.1, levels: 8 };
+  expect([0, 1].map((shard) => budgetOf(testManifest({ compression }), shard))).toEqual([
+    { density: 1, levels: null, student: { budget: small, steps: 50 } },
+    small,
+  ]);
+  const withLoss = testManifest({ compression: { ...compression, goal: '1 point' } });
+  expect(() => budgetOf(withLoss, 0)).toThrow(/does not go with a loss/);
+});

@@ -1,6 +1,6 @@
 import { beforeAll, expect, test } from 'vitest';
-import type { Passing } from '../../../../src/compression/pruners/pruner.ts';
 import { restoreTensors, type ShippedTensor } from '../../../../src/compression/replica/coded-tensor.ts';
+import type { CurvatureSource } from '../../../../src/compression/replica/curvature.ts';
 import { shrink } from '../../../../src/compression/replica/shrink.ts';
 import { createCompute } from '../../../../src/compute/tensorflow-compute.ts';
 import type { Container } from '../../../../src/container/container.ts';
@@ -15,7 +15,7 @@ const { layout } = modelSpecOf(topology);
 const dataset = digitsDataset({ seed: 1, train: 1500, test: 500 });
 let container: Container;
 let accuracyOf: (parameters: Float32Array) => Promise<number>;
-let passing: Passing;
+let curvature: CurvatureSource;
 
 beforeAll(async () => {
   container = await trainedContainer(topology, dataset, 150);
@@ -26,7 +26,11 @@ beforeAll(async () => {
   accuracyOf = async (parameters) => (await compute.evaluate(parameters, samples)).accuracy!;
   const trained = new Float32Array(layout.size);
   restoreTensors(container.tensors, layout, trained);
-  passing = (kernel) => compute.layerInputs(layout.tensors.indexOf(kernel), trained, samples);
+  curvature = {
+    model: compute,
+    samples,
+    passing: (kernel) => compute.layerInputs(layout.tensors.indexOf(kernel), trained, samples),
+  };
 });
 
 function accuracyOfTensors(tensors: readonly ShippedTensor[]): Promise<number> {
@@ -36,7 +40,7 @@ function accuracyOfTensors(tensors: readonly ShippedTensor[]): Promise<number> {
 }
 
 test.each([0.004, 0.02])('at most %f of all samples are lost, and more allows for fewer bytes', async (loss) => {
-  const tensors = await shrink(container.tensors, { layout, loss, accuracyOf, trialCost: 1, passing });
+  const tensors = await shrink(container.tensors, { layout, loss, accuracyOf, trialCost: 1, ...curvature });
   const [before, after] = [await accuracyOfTensors(container.tensors), await accuracyOfTensors(tensors)];
   // In samples: two accuracies differ by a little more or less.
   expect(Math.round(500 * (before - after))).toBeLessThanOrEqual(500 * loss);
@@ -57,7 +61,13 @@ test('tensors that lose nothing on their own, and too much together, are made sm
       return sum + changed / squares;
     }, 0);
   const isAlike = async (parameters: Float32Array) => (changeOf(parameters) < 0.8 ? 1 : 0);
-  const tensors = await shrink(container.tensors, { layout, loss: 0.01, trialCost: 1, accuracyOf: isAlike, passing });
+  const tensors = await shrink(container.tensors, {
+    layout,
+    loss: 0.01,
+    trialCost: 1,
+    accuracyOf: isAlike,
+    ...curvature,
+  });
   const ratio = encodeContainer(container).length / encodeContainer({ ...container, tensors }).length;
   expect(ratio).toBeGreaterThan(2);
 });
@@ -71,7 +81,7 @@ test('where every change loses all, no value changes', async () => {
     loss: 0.01,
     trialCost: 1,
     accuracyOf: isUnchanged,
-    passing,
+    ...curvature,
   });
   const after = new Float32Array(layout.size);
   restoreTensors(tensors, layout, after);

@@ -1,0 +1,47 @@
+import { nativeLoop } from '../../compute/native-loop.ts';
+
+/** Multiply-adds that may be spent on them: as many vectors are read as that allows. */
+const MOST_PRODUCTS = 2 ** 32;
+
+/** How the entries of many vectors go together: the sum of the products of each two. */
+export class SecondMoments {
+  /** Entries of a vector. */
+  readonly size: number;
+  /** The lower half of a square, row after row. */
+  readonly sums: Float64Array;
+  #room: number;
+
+  constructor(size: number) {
+    this.size = size;
+    this.sums = new Float64Array(size ** 2);
+    this.#room = Math.ceil(MOST_PRODUCTS / size ** 2);
+  }
+
+  /** Takes in the rows of a matrix. */
+  addRows(matrix: Float32Array): this {
+    const rows = Math.min(this.#room, matrix.length / this.size);
+    this.#room -= rows;
+    addProducts(this.sums, matrix.subarray(0, rows * this.size), this.size);
+    return this;
+  }
+
+  addColumns(matrix: Float32Array): this {
+    if (this.#room === 0) return this;
+    const { size } = this;
+    const columns = matrix.length / size;
+    const turned = new Float32Array(matrix.length);
+    for (let row = 0; row < size; row++) {
+      for (let column = 0; column < columns; column++) turned[column * size + row] = matrix[row * columns + column]!;
+    }
+    return this.addRows(turned);
+  }
+}
+
+const addProducts = nativeLoop('addProducts', (sums: Float64Array, rows: Float32Array, size: number): void => {
+  for (let from = 0; from < rows.length; from += size) {
+    for (let i = 0; i < size; i++) {
+      const value = rows[from + i]!;
+      if (value !== 0) for (let j = 0; j <= i; j++) sums[i * size + j]! += value * rows[from + j]!;
+    }
+  }
+});
