@@ -61,8 +61,9 @@ export const benchmarks: readonly Benchmark[] = [
   ),
   comparison(
     'sixteen-peers-text',
-    10,
+    20,
     'sixteen-peers-text --backend native --strategies partial,dgc,all-reduce --seeds 3',
+    'sixteen-peers-text --backend native --strategies ad-psgd,local-sgd --seeds 3 --set training.rate=0.006 --set limits.samples=120000',
   ),
   {
     name: 'lines-and-steps',
