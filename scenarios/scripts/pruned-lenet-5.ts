@@ -2,13 +2,20 @@ import { defineScenario } from '../define-scenario.ts';
 
 export default defineScenario({
   name: 'pruned-lenet-5',
-  describe: 'LeNet-5 on MNIST, four peers: each ends with a file of seven kilobytes',
+  describe: 'LeNet-5 on MNIST, four peers: each ends with a file a two hundredth the size of its network',
   peers: 4,
   model: 'lenet-5',
   data: { kind: 'mnist' },
   training: { batch: 32, rate: 0.1, schedule: 'warmup-stable-decay', clipNorm: 2, l1: 2e-5 },
   exchange: { warmup: [0.06, 0.015] },
-  compression: { enabled: true, density: 0.02, levels: 8, regulariser: 'group-lasso' },
+  compression: {
+    enabled: true,
+    density: 0.024,
+    levels: 8,
+    pruner: 'optimal-brain-damage',
+    quantiser: 'clip-q',
+    regulariser: 'group-lasso',
+  },
   // Out of reach: a small replica takes the whole of its schedule.
   target: { value: 1 },
   limits: { samples: 768_000 },
