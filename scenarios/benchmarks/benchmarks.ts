@@ -67,7 +67,7 @@ export const benchmarks: readonly Benchmark[] = [
   ),
   {
     name: 'lines-and-steps',
-    minutes: 570,
+    minutes: 600,
     commands: [
       `compare ${SIXTEEN_PEERS} --strategies partial,dgc --seeds 10 \\\n  ${EACH_SHAPE}`,
       `compare ${SIXTEEN_PEERS} --strategies all-reduce,parameter-server --seeds 10 --set training.rate=0.2 \\\n  --links 100mbit,1gbit,10mbit --steps 50ms,5ms,500ms`,
@@ -75,7 +75,7 @@ export const benchmarks: readonly Benchmark[] = [
       `compare ${SIXTEEN_PEERS} ${LOCAL_SGD} --seeds 10 \\\n  --links 100mbit,10mbit,1gbit --steps 50ms,5ms,500ms`,
       `compare ${SIXTEEN_PEERS} ${DILOCO} --seeds 10 \\\n  --links 100mbit,10mbit,1gbit --steps 50ms,5ms,500ms`,
       `compare ${SIXTEEN_PEERS} ${SPARSELOCO} --seeds 10 \\\n  ${EACH_SHAPE}`,
-      ...[DIVSHARE, AKO, '--strategies consgd --set training.rate=0.2', '--strategies dense'].flatMap((slow) =>
+      ...[DIVSHARE, AKO, '--strategies consgd,dynsgd --set training.rate=0.2', '--strategies dense'].flatMap((slow) =>
         PATIENCE.map(
           (steps) => `compare ${SIXTEEN_PEERS} ${slow} --seeds 10 \\\n  --links 10mbit,100mbit,1gbit --steps ${steps}`,
         ),
