@@ -1,7 +1,7 @@
 import { prunerOf } from '../src/compression/pruners/pruners.ts';
 import { quantiserOf } from '../src/compression/quantisers/quantisers.ts';
 import { regulariserOf } from '../src/compression/regularisers/regularisers.ts';
-import { budgetOf } from '../src/compression/replica/create-compressor.ts';
+import { budgetOf } from '../src/compression/replica/budget.ts';
 import { fileGoal } from '../src/compression/replica/file-goal.ts';
 import { codersNamed } from '../src/compression/tensor-coders/tensor-coders.ts';
 import { requireKnownOptions } from '../src/datasets/data-sources.ts';
@@ -54,7 +54,7 @@ export function requirePrunable({
 }: Pick<Manifest, 'peers' | 'model' | 'compression'>): void {
   if (!compression.enabled) return;
   for (let shard = 0; shard < peers; shard++) {
-    const budget = budgetOf({ compression }, shard)!;
+    const budget = budgetOf({ compression, model }, shard)!;
     const { bytes, density, quantiser } = budget.student?.budget ?? budget;
     if (!quantiserOf(quantiser).round || (density === 1 && bytes === undefined)) continue;
     const problem = `${quantiser} is for replicas that are not pruned`;

@@ -16,7 +16,7 @@ export const MAX_PARTITIONS = 65_536;
 /** Statuses and words of what was taken go out whatever is published: no smaller budget can be kept. */
 export const MIN_BUDGET_BYTES_PER_SECOND = 100;
 /** A student takes its steps at one go, while the other peers wait for its verdict. */
-const MAX_DISTILLATION_STEPS = 100_000;
+export const MAX_DISTILLATION_STEPS = 100_000;
 
 const share = z.number().gt(0).lte(1);
 const levels = z.number().int().min(2).max(MAX_LEVELS).nullable();
@@ -163,7 +163,7 @@ export const manifestSchema = z.strictObject({
     /** What pulls weights to zero, by `training.l1`, and what writes the codes of its file; left out likewise, and lists, too. */
     regulariser: dealtName.optional(),
     coder: dealtName.optional(),
-    /** Steps in which a peer's small replica learns from the whole one, in the end; left out or 0, it is small all along. A list likewise. */
+    /** Steps in which a peer's small replica learns from the whole one, in the end; 0 for none, and left out only a loss as the goal has some. A list likewise. */
     distillation: z.union([steps, z.array(steps).min(1).max(MAX_PEERS)]).optional(),
   }),
   evaluation: z.strictObject({

@@ -1,3 +1,4 @@
+import { mostLoss } from '../../src/compression/replica/budget.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { type Goal, merit, reaches, type Scores } from '../../src/tasks/metrics.ts';
 import type { Member } from '../membership/member.ts';
@@ -30,6 +31,8 @@ const MAX_MISSES = 8;
  */
 export class EvaluationPlan {
   readonly #manifest: Manifest;
+  /** The merit at which peers stop: that of the target, and what their files may lose afterwards. */
+  readonly #enough: number;
   #nextSamples: number;
   #lastSamples = 0;
   /** Standard deviation of the stand-in samples' score at the target. */
@@ -42,6 +45,7 @@ export class EvaluationPlan {
 
   constructor(manifest: Manifest) {
     this.#manifest = manifest;
+    this.#enough = merit(manifest.target.value, manifest.target.metric) + mostLoss(manifest);
     this.#nextSamples = manifest.evaluation.everySamples;
     this.#deviation = deviationOfOne(manifest.target) / Math.sqrt(manifest.evaluation.samples);
     this.#wholeOverStandIn = FIRST_DEVIATIONS * this.#deviation;
@@ -75,13 +79,13 @@ export class EvaluationPlan {
     this.#nextSamples += missed * evaluation.everySamples;
     const standIn = await score('stand-in');
     const meritOf = (scores: Scores) => merit(scores[target.metric] ?? Number.NaN, target.metric);
-    const mayReach = meritOf(standIn) + this.#wholeOverStandIn >= merit(target.value, target.metric);
+    const mayReach = meritOf(standIn) + this.#wholeOverStandIn >= this.#enough;
     if (this.#misses >= MAX_MISSES || !mayReach) return [standIn];
     const whole = await score('whole');
     // The target is ruled out.
     if (!whole.whole) return [{ ...standIn, tookMs: standIn.tookMs + whole.tookMs }];
     this.#wholeOverStandIn = meritOf(whole) - meritOf(standIn) + LATER_DEVIATIONS * this.#deviation;
-    if (this.#holds(whole)) this.confirmedAtSamples = swarmSamples;
+    if (this.#holds(whole) && meritOf(whole) >= this.#enough) this.confirmedAtSamples = swarmSamples;
     return [standIn, whole];
   }
 

@@ -1,8 +1,10 @@
 import { restoreTensors, type ShippedTensor } from '../../src/compression/replica/coded-tensor.ts';
 import { distil } from '../../src/compression/replica/distillation.ts';
+import { fileBytes } from '../../src/compression/replica/file-size.ts';
 import { foldNorms } from '../../src/compression/replica/fold-norms.ts';
 import type { ReplicaCompressor, Student } from '../../src/compression/replica/replica-compressor.ts';
 import { shrink } from '../../src/compression/replica/shrink.ts';
+import { smallestStudent } from '../../src/compression/replica/smallest-student.ts';
 import { encodeContainer } from '../../src/container/encode-container.ts';
 import type { Dataset, Minibatch } from '../../src/datasets/dataset.ts';
 import { Minibatches } from '../../src/datasets/minibatches.ts';
@@ -11,7 +13,8 @@ import { learns, type TensorSlot } from '../../src/models/layout.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { formatFingerprint } from '../../src/sum/fingerprint.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { type MetricName, merit } from '../../src/tasks/metrics.ts';
+import { merit } from '../../src/tasks/metrics.ts';
+import type { EvaluationSamples } from './evaluation-samples.ts';
 import type { Replica } from './replica.ts';
 import type { SharedModel } from './shared-model.ts';
 
@@ -32,6 +35,8 @@ export class ShippedReplica {
   readonly #restored: Float32Array;
   /** What a whole replica was last made into, and its fingerprint then. */
   #smallest: { readonly of: string; readonly tensors: readonly ShippedTensor[] } | null = null;
+  /** Fingerprint of the replica whose file has left. */
+  #handedOver: string | null = null;
 
   constructor(components: ShippedReplicaComponents, manifest: Manifest) {
     this.#components = components;
@@ -54,12 +59,36 @@ export class ShippedReplica {
   }
 
   /** Makes a replica small that was trained whole, where its budget asks for it. The samples tell what it loses. */
-  async shrink(samples: Minibatch, metric: MetricName): Promise<void> {
+  async shrink(samples: EvaluationSamples): Promise<void> {
     const { loss, student } = this.#components.compressor;
     const of = this.#fingerprint();
-    if (this.#smallest?.of === of) return;
-    if (student !== undefined) this.#smallest = { of, tensors: await this.#distilled(student) };
-    else if (loss !== undefined) this.#smallest = { of, tensors: await this.#shrunk(loss, samples, metric) };
+    if (this.#smallest?.of === of || this.#handedOver === of) return;
+    if (loss !== undefined) this.#smallest = { of, tensors: await this.#within(loss, samples) };
+    else if (student !== undefined) this.#smallest = { of, tensors: await this.#distilled(student) };
+  }
+
+  /** The replica with fewer values, or a student that is smaller still. Students differ from it on more samples, so all samples judge them. */
+  async #within(loss: number, samples: EvaluationSamples): Promise<readonly ShippedTensor[]> {
+    const { student, coder } = this.#components.compressor;
+    const { layout } = this.#components.model;
+    const shrunk = await this.#shrunk(loss, samples.standIn);
+    if (student === undefined) return shrunk;
+    const own = await this.#meritOf(this.#values(), samples.whole);
+    const target = merit(this.#manifest.target.value, this.#manifest.target.metric);
+    // No student takes away a target that is reached.
+    const least = own >= target ? Math.max(target, own - loss) : own - loss;
+    const toBeat = fileBytes(shrunk, layout, coder);
+    const smallest = await smallestStudent(toBeat, async (bytes) => {
+      const tensors = await this.#distilled({ ...student, budget: { ...student.budget, bytes } });
+      restoreTensors(tensors, layout, this.#restored);
+      return (await this.#meritOf(this.#restored, samples.whole)) >= least ? tensors : null;
+    });
+    return smallest !== null && fileBytes(smallest, layout, coder) < toBeat ? smallest : shrunk;
+  }
+
+  async #meritOf(parameters: Float32Array, samples: Minibatch): Promise<number> {
+    const { metric } = this.#manifest.target;
+    return merit((await this.#components.model.evaluate(parameters, samples))[metric]!, metric);
   }
 
   async #distilled(student: Student): Promise<readonly ShippedTensor[]> {
@@ -71,10 +100,9 @@ export class ShippedReplica {
     return distil({ model, lesson: () => teach(minibatches.next()) }, shared, student);
   }
 
-  #shrunk(loss: number, samples: Minibatch, metric: MetricName): Promise<readonly ShippedTensor[]> {
+  #shrunk(loss: number, samples: Minibatch): Promise<readonly ShippedTensor[]> {
     const { compressor, model } = this.#components;
-    const accuracyOf = async (parameters: Float32Array) =>
-      merit((await model.evaluate(parameters, samples))[metric]!, metric);
+    const accuracyOf = (parameters: Float32Array) => this.#meritOf(parameters, samples);
     const trialCost = modelSpecOf(this.#manifest.model.topology).multiplyAdds * samples.count;
     const shared = this.#values();
     const passing = (kernel: TensorSlot) => model.layerInputs(kernel, shared);
@@ -87,8 +115,17 @@ export class ShippedReplica {
     restoreTensors(this.#tensors(), this.#components.model.layout, into);
   }
 
-  /** The `.mur` file. */
-  async file(): Promise<Uint8Array> {
+  /** The `.mur` file. A score that is taken afterwards is that of this file: the replica is not made smaller any more. */
+  handOver(): Promise<Uint8Array> {
+    this.#handedOver = this.#fingerprint();
+    return this.#file();
+  }
+
+  async bytes(): Promise<number> {
+    return (await this.#file()).length;
+  }
+
+  async #file(): Promise<Uint8Array> {
     const { compressor, model, dataset } = this.#components;
     const { task, preparation } = dataset;
     const fingerprint = this.#fingerprint();

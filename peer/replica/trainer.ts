@@ -1,7 +1,8 @@
 import { decodeToldImage, encodeReplicaImage } from '../../protocols/replica/image.ts';
 import type { MadeImage } from '../../protocols/replica/recent-images.ts';
 import { FrameReader, type ReadUpdate, type UpdateReader } from '../../protocols/updates/update-reader.ts';
-import { budgetOf, compresses, createCompressor } from '../../src/compression/replica/create-compressor.ts';
+import { budgetOf, compresses } from '../../src/compression/replica/budget.ts';
+import { createCompressor } from '../../src/compression/replica/create-compressor.ts';
 import type { ReplicaCompressor } from '../../src/compression/replica/replica-compressor.ts';
 import type { Compute } from '../../src/compute/compute.ts';
 import type { Dataset } from '../../src/datasets/dataset.ts';
@@ -231,10 +232,10 @@ export class Trainer {
     const { clock, samples } = this.#components;
     const startMs = clock.nowMs();
     await this.#keepUp(swarmSamples);
-    if (scope === 'final') await this.#shipped.shrink(samples.standIn, this.#manifest.target.metric);
+    if (scope === 'final') await this.#shipped.shrink(samples);
     this.#shipped.restore(this.#weights);
     const { scores, whole } = await this.#evaluator[scope](this.#weights);
-    const replicaBytes = whole && this.#manifest.target.replicaBytes !== null ? (await this.ship()).length : null;
+    const replicaBytes = whole && this.#manifest.target.replicaBytes !== null ? await this.#shipped.bytes() : null;
     let latentAccuracy: number | null = null;
     if (scope === 'final') {
       await this.settle();
@@ -250,9 +251,8 @@ export class Trainer {
     return this.#replica.snapshot();
   }
 
-  /** The replica as this peer ships it. */
   ship(): Promise<Uint8Array> {
-    return this.#shipped.file();
+    return this.#shipped.handOver();
   }
 
   /** Makes masks and codebooks anew where they are old. */

@@ -7,7 +7,7 @@ export interface ReplicaBudget {
   readonly bytes?: number | undefined;
   /** What the network may lose when its file is made small in the end. Left out, its tensors are as they have been trained. */
   readonly loss?: number | undefined;
-  /** What is shipped in the place of this replica, once it has learnt from it. */
+  /** What is shipped in the place of this replica, once it has learnt from it. With a `loss`, its size is searched for. */
   readonly student?: Student | undefined;
   /** Share of all kernels' entries that is left in the end; 1 prunes nothing. */
   readonly density: number;

@@ -37,6 +37,10 @@ const MEASURED_EVERY = 6;
 const SPARE = 0.02;
 /** It may keep so many times more or less from one measurement to the next. */
 const MOST_CHANGE = 1.5;
+/** From here on a file that has less than so much free is trimmed at once: entries leave below ever more of the threshold, in these steps. */
+const TRIMMED_FROM = 0.9;
+const LEAST_SPARE = 0.01;
+const TRIMMING_STEP = 0.02;
 
 /**
  * A replica of few entries with few values. Gradual magnitude pruning by a cubic schedule (Zhu, Gupta, To prune, or not to
@@ -117,6 +121,7 @@ export class SmallReplica implements ReplicaCompressor {
     if (progress >= PRUNE_TO && this.#renewedAt % MEASURED_EVERY === 0) this.#reachSize(shared);
     if (this.#budget.density < 1) this.#prune(shared, densityAt(progress, this.#density));
     if (progress >= QUANTISE_FROM) this.#codebooks?.renew(shared, this.#kept);
+    if (progress >= TRIMMED_FROM) this.#trim(shared);
   }
 
   compress(parameters: Float32Array, into: Float32Array): void {
@@ -185,14 +190,24 @@ export class SmallReplica implements ReplicaCompressor {
     this.#density = Math.min(1, this.#density * Math.max(1 / MOST_CHANGE, Math.min(MOST_CHANGE, change)));
   }
 
-  #prune(shared: Float32Array, density: number): void {
+  /** Masks follow a lower density late, since entries a little below the threshold stay. */
+  #trim(shared: Float32Array): void {
+    const { bytes } = this.#budget;
+    if (bytes === undefined || !this.#isPruned) return;
+    for (let below = LEAVES_BELOW + TRIMMING_STEP; below < RETURNS_ABOVE; below += TRIMMING_STEP) {
+      if (fileBytes(this.tensors(shared), this.#layout, this.coder) <= (1 - LEAST_SPARE) * bytes) return;
+      this.#prune(shared, this.#density, below);
+    }
+  }
+
+  #prune(shared: Float32Array, density: number, leavesBelow = LEAVES_BELOW): void {
     const kernels = this.#prunable;
     const worths = this.#worthsOf(shared);
     const values = kernels.map(({ offset, size }) => worths.subarray(offset, offset + size));
     const thresholds = this.#pruner.thresholds(values, density);
     for (const [k, { offset, size }] of kernels.entries()) {
       // Who begins late, or again, prunes as the others have by now: all that is below the threshold.
-      const [below, above] = this.#isPruned ? [LEAVES_BELOW, RETURNS_ABOVE] : [1, 1];
+      const [below, above] = this.#isPruned ? [leavesBelow, RETURNS_ABOVE] : [1, 1];
       const [leaves, returns] = [below * thresholds[k]!, above * thresholds[k]!];
       for (let i = offset; i < offset + size; i++) {
         const worth = Math.abs(worths[i]!);

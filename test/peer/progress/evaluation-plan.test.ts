@@ -336,3 +336,13 @@ describe('a loss to reach', () => {
     expect(plan.confirmedAtSamples).toBe(confirmed);
   });
 });
+
+test('where files may lose something, peers stop that much beyond the target, and files need only hold the target', async () => {
+  const compression = { enabled: true, goal: ['10 kB', '2 points'] };
+  const plan = new EvaluationPlan(testManifest({ compression, target: { value: TARGET } }));
+  await plan.evaluate(1000, scoring(0.91, 0.91).score);
+  expect(plan.confirmedAtSamples).toBeNull();
+  await plan.evaluate(2000, scoring(0.93, 0.93).score);
+  expect(plan.confirmedAtSamples).toBe(2000);
+  expect(plan.judge(await scoring(0.91, 0.91).score('final'), 2000)).toBe(true);
+});

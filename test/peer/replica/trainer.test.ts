@@ -1,68 +1,9 @@
-import { Readable } from 'node:stream';
-import { beforeAll, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { decodeTrainerState } from '../../../peer/checkpoint/trainer-state.ts';
-import { evaluationSamples } from '../../../peer/replica/evaluation-samples.ts';
-import type { ArrivedFrame, RoundInput } from '../../../peer/replica/replica-host.ts';
-import { Trainer } from '../../../peer/replica/trainer.ts';
+import type { ArrivedFrame } from '../../../peer/replica/replica-host.ts';
 import { decodeFrame, encodeFrame } from '../../../protocols/updates/frame.ts';
-import type { Compute } from '../../../src/compute/compute.ts';
-import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
-import { parametersOf } from '../../../src/container/container.ts';
-import { readContainer } from '../../../src/container/read-container.ts';
-import type { Usage } from '../../../src/container/usage.ts';
-import type { Dataset } from '../../../src/datasets/dataset.ts';
-import { digitsDataset } from '../../../src/datasets/digits.ts';
-import { picturePreparation } from '../../../src/datasets/input-scaling.ts';
-import type { Manifest } from '../../../src/manifest.ts';
-import { seededRandom } from '../../../src/support/random.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
 import { failureOf } from '../../support/failures.ts';
-import { testManifest } from '../../support/manifest.ts';
-
-let compute: Compute;
-let dataset: Dataset;
-
-beforeAll(async () => {
-  compute = await createCompute({ topology: testManifest().model.topology, backend: 'wasm' });
-  dataset = digitsDataset({ seed: 5, train: 600, test: 200 });
-  return () => compute.dispose();
-});
-
-const originOf = (shard: number) => `peer-${shard}/000000000000000${shard}`;
-const clock = new VirtualClock(1_790_000_000_000);
-
-function trainerOf(
-  shard: number,
-  exchange: Partial<Manifest['exchange']> = {},
-  manifest = testManifest({ exchange }),
-  former: { readonly checkpoint: Uint8Array | null; readonly origin: string } = {
-    checkpoint: null,
-    origin: originOf(shard),
-  },
-): Trainer {
-  const samples = evaluationSamples(dataset, manifest.evaluation.samples, seededRandom(1));
-  return new Trainer({ compute, dataset, samples, clock }, { manifest, shard, ...former });
-}
-
-const input = (fields: Partial<RoundInput> = {}): RoundInput => ({
-  arrived: [],
-  members: 1,
-  swarmSamples: 0,
-  ownSamples: 0,
-  delayRounds: 1,
-  setting: { localSteps: 2, partitions: 4, density: 0.05 },
-  ...fields,
-});
-
-/** Rounds of one trainer; the frames that it published. */
-async function train(trainer: Trainer, shard: number, rounds: number): Promise<ArrivedFrame[]> {
-  const frames: ArrivedFrame[] = [];
-  for (let round = 0; round < rounds; round++) {
-    const { frame } = await trainer.round(input());
-    if (frame !== null) frames.push({ origin: originOf(shard), bytes: frame.bytes });
-  }
-  return frames;
-}
+import { clock, compute, input, originOf, train, trainerOf } from './trainers.ts';
 
 function edited(bytes: Uint8Array, change: object): Uint8Array {
   return encodeFrame({ ...decodeFrame(bytes, { layout: compute.layout, nowMs: clock.nowMs() }), ...change });
@@ -195,69 +136,6 @@ describe('drift', () => {
     expect(error.failure).toMatchObject({ origin: originOf(0), problem: expect.stringContaining(problem) });
     await failureOf(trainerOf(1).round(input({ arrived })), 'REPLICA_DRIFTED');
   });
-});
-
-test('what is pruned is not learnt; what is scored is what is shipped, within its budget', async () => {
-  const manifest = testManifest({
-    exchange: { density: 1 },
-    compression: { enabled: true, density: 0.1, levels: 4 },
-    target: { replicaBytes: 10_000 },
-  });
-  const trainer = trainerOf(0, {}, manifest);
-  const start = trainer.snapshot().values;
-  const late = 0.9 * manifest.limits.samples;
-  for (let round = 0; round < 8; round++) await trainer.round(input({ swarmSamples: late }));
-  const changed = trainer.snapshot().values.filter((value, i) => value !== start[i]);
-  expect(changed.length).toBeGreaterThan(0.02 * start.length);
-  expect(changed.length).toBeLessThan(0.15 * start.length);
-  const { accuracy, replicaBytes } = await trainer.evaluate('whole', late);
-  const file = await trainer.ship();
-  expect(replicaBytes).toBe(file.length);
-  expect(file.length).toBeLessThan(start.length / 5);
-  const container = await readContainer('file', Readable.from([file]));
-  const { whole } = evaluationSamples(dataset, 1, seededRandom(1));
-  expect((await compute.evaluate(parametersOf(container), whole)).accuracy).toBeCloseTo(accuracy!, 6);
-});
-
-/** Of a trained replica, whose last score must be that of its file. */
-async function shippedWith(compression: Partial<Manifest['compression']>) {
-  const trainer = trainerOf(0, {}, testManifest({ compression }));
-  await train(trainer, 0, 30);
-  const { accuracy } = await trainer.evaluate('final', 0);
-  const file = await trainer.ship();
-  const { whole } = evaluationSamples(dataset, 1, seededRandom(1));
-  const parameters = parametersOf(await readContainer('file', Readable.from([file])));
-  expect((await compute.evaluate(parameters, whole)).accuracy).toBeCloseTo(accuracy!, 6);
-  return { accuracy: accuracy!, bytes: file.length, state: trainer.checkpoint() };
-}
-
-test('where a loss is allowed, the file is as small as it lets it be, and the last score is that of the file', async () => {
-  const whole = await shippedWith({});
-  const small = await shippedWith({ enabled: true, goal: '3 points' });
-  expect(small.bytes).toBeLessThan(whole.bytes / 8);
-  expect(small.accuracy).toBeGreaterThan(whole.accuracy - 0.06);
-});
-
-test('a student learns to answer as the whole replica does, which stays as it was', async () => {
-  const budget = { enabled: true, density: 0.03, levels: 4 };
-  const whole = await shippedWith({});
-  const hasty = await shippedWith({ ...budget, distillation: 1 });
-  const student = await shippedWith({ ...budget, distillation: 300 });
-  expect(student.bytes).toBeLessThan(whole.bytes / 50);
-  expect(student.accuracy).toBeGreaterThan(Math.max(hasty.accuracy + 0.1, whole.accuracy - 0.06));
-  expect(Buffer.compare(student.state, whole.state)).toBe(0);
-});
-
-test('a replica is shipped with how its samples were made, where their shape does not tell it', async () => {
-  const names = Array.from({ length: 10 }, (_, digit) => `digit ${digit}`);
-  const usage: Usage = { task: 'classification', preparation: picturePreparation([28, 28], names) };
-  const manifest = testManifest();
-  const samples = evaluationSamples(dataset, manifest.evaluation.samples, seededRandom(1));
-  const named = { ...dataset, preparation: usage.preparation };
-  const init = { manifest, shard: 0, checkpoint: null, origin: originOf(0) };
-  const shipped = (from: Dataset) => new Trainer({ compute, dataset: from, samples, clock }, init).ship();
-  expect(await readContainer('file', Readable.from([shipped(named)]))).toMatchObject({ usage });
-  expect(await readContainer('file', Readable.from([shipped(dataset)]))).not.toHaveProperty('usage');
 });
 
 test('an evaluation changes nothing', async () => {
