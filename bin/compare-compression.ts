@@ -1,14 +1,8 @@
 import { join } from 'node:path';
 import { Command } from 'commander';
-import { requirePrunable } from '../peer/check-manifest.ts';
-import {
-  compareCompression,
-  compressedBy,
-  compressionMethods,
-  suitedMethods,
-} from '../scenarios/comparison/compression.ts';
-import { formatBytes, formatCount, formatSeconds, formatShare } from '../scenarios/format.ts';
-import { modelOf } from '../scenarios/model.ts';
+import { compareCompression } from '../scenarios/comparison/compression.ts';
+import { requireSuited, suitedMethods } from '../scenarios/comparison/compression-methods.ts';
+import { compressionTable } from '../scenarios/comparison/compression-table.ts';
 import { ownPeerCommand } from '../scenarios/runner/peer-process.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { registered } from '../src/support/registered.ts';
@@ -42,7 +36,11 @@ const QUICKER = 8;
 export const compareCompressionCommand = new Command('compare-compression')
   .description('measure which way of pruning and quantising suits a network')
   .argument('<network>', `one of ${[...scenarios.keys()].join(', ')}`)
-  .option('--methods <names>', 'what to compare, such as global,ternary; left out, all that suit it', parseMethods)
+  .option(
+    '--methods <names>',
+    'what to compare, such as global,ternary,global+ternary; left out, all that suit it',
+    parseMethods,
+  )
   .option('--quick', 'train briefly, for a first impression')
   .option('--set <path=value>', 'set any field of the scenario, such as data.path=FOLDER (repeatable)', collect)
   .option('--out <folder>', 'where the comparison has its folder', 'runs')
@@ -52,9 +50,7 @@ export const compareCompressionCommand = new Command('compare-compression')
   });
 
 function parseMethods(text: string): string[] {
-  const names = text.split(',').map((name) => name.trim());
-  for (const name of names) registered(compressionMethods, name, '--methods');
-  return [...new Set(names)];
+  return [...new Set(text.split(',').map((name) => name.trim()))];
 }
 
 async function compareMethods(
@@ -66,11 +62,8 @@ async function compareMethods(
   const { samples } = (await scenarioOf(name, {})).limits;
   const shorter = quick ? [`limits.samples=${Math.round(samples / QUICKER)}`] : [];
   const scenario = await scenarioOf(name, { set: [...changed, ...shorter, ...set] });
-  const model = await modelOf(scenario, process.cwd());
-  for (const method of chosen ?? []) {
-    requirePrunable({ peers: scenario.peers, model, compression: compressedBy(method, scenario.compression) });
-  }
-  const methods = chosen ?? suitedMethods(model);
+  for (const method of chosen ?? []) await requireSuited(scenario, method, process.cwd());
+  const methods = chosen ?? (await suitedMethods(scenario, process.cwd()));
   const signals = stopWhenTold();
   const folder = join(out, `compression-${network}`);
   const progress = json ? process.stderr : process.stdout;
@@ -84,24 +77,8 @@ async function compareMethods(
       return exitStatus.failed;
     }
     await nodeDisk.replace(join(folder, 'compression.json'), Buffer.from(`${JSON.stringify(result, null, 2)}\n`));
-    const rows = result.methods.map(({ name, bytes, ratio, accuracy, loss, multiplyAdds, seconds, published }) => [
-      name,
-      formatBytes(bytes),
-      ratio.toFixed(1),
-      formatShare(accuracy),
-      loss?.toFixed(3) ?? '',
-      formatCount(multiplyAdds),
-      formatSeconds(seconds),
-      published === null ? '' : `${published.ratio}, ${formatShare(published.accuracy)}`,
-    ]);
-    const titles = ['method', 'file', 'ratio', 'accuracy', 'loss', 'multiply-adds', 'time', 'published'];
-    progress.write(
-      `\n${network}, ${formatShare(result.unpruned)} and a loss of ${result.unprunedLoss?.toFixed(3)} with whole replicas\n`,
-    );
-    progress.write(`${columns([titles, ...rows], ['method']).join('\n')}\n`);
-    for (const { name, published } of result.methods) {
-      if (published !== null) progress.write(`published for ${name}: ${published.source}\n`);
-    }
+    const { caption, rows, notes } = compressionTable(result);
+    progress.write(['', `${network}. ${caption}`, ...columns(rows, ['method']), ...notes, ''].join('\n'));
     if (json) process.stdout.write(`${JSON.stringify(result)}\n`);
     return exitStatus.reached;
   } finally {

@@ -4,18 +4,9 @@ import type { comparisonJson } from '../comparison/systems.ts';
 import { formatRate } from '../comparison/tune.ts';
 import { formatBytes, formatCount, formatSeconds, formatShare } from '../format.ts';
 import type { Summary } from '../runner/summary.ts';
-
-/** A figure of the manual: commands that anybody can run, and how their last lines are told. */
-export interface Benchmark {
-  /** Of the block in docs/benchmarks.md that it fills. */
-  readonly name: string;
-  /** On two cores. */
-  readonly minutes: number;
-  /** After `murmur`; DIR stands for a folder with MNIST. */
-  readonly commands: readonly string[];
-  /** @param folder where the commands have put what they left */
-  tell(results: readonly unknown[], folder: string): Promise<string>;
-}
+import type { Benchmark } from './benchmark.ts';
+import { tableOf } from './blocks.ts';
+import { compressionBenchmarks } from './compression.ts';
 
 /** In docs/, drawn from the first benchmark. */
 export const PLOT = 'accuracy-by-bytes.svg';
@@ -88,6 +79,7 @@ export const benchmarks: readonly Benchmark[] = [
   comparison('pytorch-10mbit', 15, `${BESIDE_PYTORCH} --links 10mbit`),
   comparison('pytorch-100mbit', 10, `${BESIDE_PYTORCH} --links 100mbit`),
   comparison('pytorch-no-limit', 8, BESIDE_PYTORCH),
+  ...compressionBenchmarks,
 ];
 
 /** Of one setting, by one command or several. */
@@ -149,10 +141,6 @@ function tellGrid(comparisons: readonly ComparisonJson[]): string {
     ['', ...titles],
     ...[...rows].map(([name, row]) => [`\`${name}\``, ...titles.map((place) => row.get(place) ?? '')]),
   ]);
-}
-
-function tableOf([titles, ...rows]: readonly (readonly string[])[]): string {
-  return [titles!, titles!.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
 }
 
 /** The fastest first. */

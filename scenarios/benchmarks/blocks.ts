@@ -5,3 +5,8 @@ export function withBlock(page: string, name: string, text: string): string {
   if (from < 0 || to < from) throw new Error(`the page has no block ${name}`);
   return `${page.slice(0, from + begin.length)}\n${text}\n${page.slice(to)}`;
 }
+
+/** In Markdown; the first row has the titles. */
+export function tableOf([titles, ...rows]: readonly (readonly string[])[]): string {
+  return [titles!, titles!.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
+}

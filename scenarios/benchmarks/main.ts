@@ -6,21 +6,27 @@ import { parseArgs, promisify } from 'node:util';
 import { ownPeerCommand } from '../runner/peer-process.ts';
 import type { Summary } from '../runner/summary.ts';
 import { accuracyByBytes } from './accuracy-by-bytes.ts';
+import { argumentsOf, USUAL_PAGE } from './benchmark.ts';
 import { benchmarks, headline, PLOT } from './benchmarks.ts';
 import { withBlock } from './blocks.ts';
 
 /**
- * Measures the figures of docs/benchmarks.md anew and writes them there, and the README's plot. What has been measured in the folder
+ * Measures the figures of the manual anew and writes them there, and the README's plot. What has been measured in the folder
  * already is taken from there.
  *
- *     npm run benchmarks -- [--data DIR] [--out FOLDER] [NAME...]
+ *     npm run benchmarks -- [--data DIR] [--cifar CIFAR] [--text TEXT] [--out FOLDER] [NAME...]
  */
-const PAGE = 'docs/benchmarks.md';
+
 /** The longest output is a summary. */
 const MOST_BYTES = 1 << 26;
 
 const { values, positionals } = parseArgs({
-  options: { data: { type: 'string' }, out: { type: 'string', default: 'runs/benchmarks' } },
+  options: {
+    data: { type: 'string' },
+    cifar: { type: 'string' },
+    text: { type: 'string' },
+    out: { type: 'string', default: 'runs/benchmarks' },
+  },
   allowPositionals: true,
 });
 const unknown = positionals.filter((name) => !benchmarks.some((benchmark) => benchmark.name === name));
@@ -33,7 +39,7 @@ if (unknown.length > 0) {
 const chosen = benchmarks.filter(({ name }) => positionals.length === 0 || positionals.includes(name));
 const minutes = chosen.reduce((sum, benchmark) => sum + benchmark.minutes, 0);
 console.log(`${chosen.length} benchmarks, about ${minutes} minutes on two cores`);
-for (const { name, minutes: own, commands, tell } of chosen) {
+for (const { name, page = USUAL_PAGE, minutes: own, commands, tell } of chosen) {
   console.log(`\n${name}, about ${own} minutes`);
   const out = join(values.out, name);
   // A comparison goes on with the runs that it has.
@@ -42,7 +48,7 @@ for (const { name, minutes: own, commands, tell } of chosen) {
   for (const command of commands) results.push(await resultOf(command, out));
   const told = await tell(results, out);
   const lines = commands.map((command) => `murmur ${command}`).join('\n');
-  await fill(PAGE, name, `\`\`\`\n${lines}\n\`\`\`\n\n${told}`);
+  await fill(page, name, `\`\`\`\n${lines}\n\`\`\`\n\n${told}`);
   if (!PLOT.startsWith(name)) continue;
   const [run] = await readdir(out);
   await writeFile(join('docs', PLOT), await accuracyByBytes(join(out, run!)));
@@ -52,9 +58,7 @@ for (const { name, minutes: own, commands, tell } of chosen) {
 /** Runs a command of `murmur`; what its last line says. */
 async function resultOf(command: string, out: string): Promise<unknown> {
   console.log(`murmur ${command}`);
-  // Without a folder, peers fetch MNIST themselves.
-  const words = command.replace(/ --set data\.path=DIR/, values.data === undefined ? '' : '$&').split(/[\s\\]+/);
-  const args = words.map((word) => word.replace('=DIR', `=${values.data}`));
+  const args = argumentsOf(command, { DIR: values.data, CIFAR: values.cifar, TEXT: values.text });
   const { module, execArgv } = ownPeerCommand();
   const running = promisify(execFile)(process.execPath, [...execArgv, module, ...args, '--json', '--out', out], {
     maxBuffer: MOST_BYTES,

@@ -1,12 +1,14 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { argumentsOf, USUAL_PAGE } from '../../scenarios/benchmarks/benchmark.ts';
 import { benchmarks } from '../../scenarios/benchmarks/benchmarks.ts';
 import { withBlock } from '../../scenarios/benchmarks/blocks.ts';
 
-const page = readFileSync(new URL('../../docs/benchmarks.md', import.meta.url), 'utf8');
+const read = (page = USUAL_PAGE) => readFileSync(new URL(`../../${page}`, import.meta.url), 'utf8');
+const named = (name: string) => benchmarks.find((benchmark) => benchmark.name === name)!;
 
-test.each(benchmarks)('the manual tells $name with the command that measures it', ({ name, commands }) => {
-  const [, block] = page.split(`<!-- ${name} -->`);
+test.each(benchmarks)('the manual tells $name with the command that measures it', ({ name, page, commands }) => {
+  const [, block] = read(page).split(`<!-- ${name} -->`);
   const told = block!.split(`<!-- end of ${name} -->`)[0];
   for (const command of commands) expect(told).toContain(`murmur ${command}\n`);
 });
@@ -24,7 +26,7 @@ test('a comparison is told as a table, with who missed the target and who won', 
     { name: 'other', runs: 1, missed: 1, timeToTargetSeconds: null, bytesToTarget: null, samplesToTarget: null },
     { name: 'one', runs: 1, missed: 0, timeToTargetSeconds: { mean: 2, low: null, high: null } },
   ].map((system) => ({ loadingSeconds: mean(1), bytesToTarget: mean(2000), samplesToTarget: mean(300), ...system }));
-  const told = await benchmarks.at(-1)!.tell([{ mode: 'hosts', systems }], '');
+  const told = await named('pytorch-no-limit').tell([{ mode: 'hosts', systems }], '');
   expect(told.split('\n')).toEqual([
     '|  | time to target | of it loading | bytes sent | samples |',
     '| --- | --- | --- | --- | --- |',
@@ -46,11 +48,41 @@ test('a comparison behind many lines is told with a row for each system', async 
       { link: '10mbit', step: '5ms', systems: [{ name: 'other', ...mean(90) }] },
     ],
   ];
-  const told = await benchmarks.find(({ name }) => name === 'lines-and-steps')!.tell(results, '');
+  const told = await named('lines-and-steps').tell(results, '');
   expect(told.split('\n')).toEqual([
     '|  | 1gbit, 5ms | 10mbit, 5ms |',
     '| --- | --- | --- |',
     '| `one` |  | 2.00 s |',
     '| `other` | missed | 1 min 30 s |',
+  ]);
+});
+
+test('a command gets the folder that is given for its data, or none', () => {
+  const command = 'run x --set data.path=TEXT \\\n  --json';
+  expect(argumentsOf(command, { TEXT: 'my $& texts' })).toEqual([
+    'run',
+    'x',
+    '--set',
+    'data.path=my $& texts',
+    '--json',
+  ]);
+  expect(argumentsOf(command, { DIR: 'mnist' })).toEqual(['run', 'x', '--json']);
+});
+
+test('ways to make a network small are told with what was published, and with what diverged', async () => {
+  const published = { ratio: 40, accuracy: 0.98, source: 'a paper' };
+  const methods = [
+    { name: 'one', bytes: 2000, ratio: 50, accuracy: 0.9, loss: 0.5, multiplyAdds: 1234, seconds: 2, published },
+  ];
+  const told = await named('compression').tell(
+    [{ unpruned: 0.95, unprunedLoss: 0.25, methods, diverged: ['other'] }],
+    '',
+  );
+  expect(told).toContain('Whole replicas have 95.00 % and a loss of 0.250.');
+  expect(told.split('\n').slice(-4)).toEqual([
+    '| `one` | 2 kB | 50.0 | 90.00 % | 0.500 | 1,234 | 2.00 s | 40, 98.00 % |',
+    '',
+    '- Training diverged with other: try a lower training.rate.',
+    '- Published for one: a paper.',
   ]);
 });
