@@ -62,20 +62,13 @@ describe('a small replica', () => {
   });
 
   test('trims a file that grows when the run is nearly over', () => {
-    const large = layoutOf([{ name: 'large/kernel', shape: [80, 60] }]);
-    const values = shared.subarray(0, large.size);
-    const replica = new SmallReplica(large, {
-      bytes: 700,
-      density: 1,
-      levels: 8,
-      pruner: 'global',
-      quantiser: 'clip-q',
-    });
-    // Beside one large weight the others have few values, which take few bits.
-    const withOutlier = values.with(0, 5 * Math.max(...values));
-    for (let progress = 0.25; progress < 0.97; progress += 1 / 150) replica.renew(withOutlier, progress);
-    replica.renew(values, 0.99);
-    expect(fileBytes(replica.tensors(values), large)).toBeLessThanOrEqual(700);
+    const replica = new SmallReplica(layout, { bytes: 1200, density: 1, levels: 8, pruner: 'global' });
+    for (let progress = 0.25; progress < 0.97; progress += 1 / 150) replica.renew(shared, progress);
+    // Entries come back, while those that they overtake stay a little below the threshold.
+    const mask = maskOf(replica);
+    const grown = shared.map((value, i) => (mask[i] === 0 && i % 15 === 0 ? 2 * Math.sign(value) + value : value));
+    replica.renew(grown, 0.99);
+    expect(fileBytes(replica.tensors(grown), layout)).toBeLessThanOrEqual(1200);
   });
 
   test('has values that learn by the gradients taken with them', () => {
