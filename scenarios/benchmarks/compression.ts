@@ -31,7 +31,7 @@ export const compressionBenchmarks: readonly Benchmark[] = [
   {
     name: 'compression',
     page: PAGE,
-    minutes: 75,
+    minutes: 65,
     commands: tables.map(({ command }) => command),
     tell: async (results) =>
       results.map((result, at) => tellMethods(tables[at]!.title, result as CompressionComparison)).join('\n\n'),

@@ -51,7 +51,7 @@ export function mostLoss({ compression: { enabled, goal = [] } }: Pick<Manifest,
   return Math.max(0, ...aims.map((aim) => ('loss' in aim ? aim.loss : 0)));
 }
 
-/** What lost least in files of one size (docs/compression.md, What a goal chooses). On colour pictures the usual method did. */
+/** What was most accurate in files of one size (docs/compression.md, What a goal chooses). On colour pictures the usual method was. */
 function bestMethod({ topology }: Manifest['model']): Pick<ReplicaBudget, 'pruner' | 'quantiser'> {
   const [, , channels] = modelSpecOf(topology).inputShape;
   return channels === 3 ? {} : { pruner: damagePruner.name, quantiser: 'clip-q' };
