@@ -63,7 +63,8 @@ async function contentOf(path: string, disk: Disk): Promise<Content> {
   const head = file.read(0, Math.min(HEAD_BYTES, file.size));
   // Text has no zero byte, and a table may begin with the column BMI.
   if (pictureFormat(head) !== undefined && head.includes(0)) return 'picture';
-  const text = new TextDecoder('latin1').decode(head);
+  // A character for each byte: TextDecoder's latin1 is Windows-1252, which has another one for 0x93.
+  const text = Array.from(head, (byte) => String.fromCharCode(byte)).join('');
   if (text.startsWith('\x93NUMPY') || (text.startsWith('PK') && /\.npz$/i.test(path))) return 'arrays';
   return (head[0] === 0 && head[1] === 0 && head.length > 3) || /idx\d[^/\\]*\.gz$/i.test(path) ? 'idx' : 'other';
 }
