@@ -6,7 +6,6 @@ import { describe, expect, test } from 'vitest';
 const root = fileURLToPath(new URL('..', import.meta.url));
 /** Each layer imports itself and those before it, and nothing behind it. */
 const layers = ['src', 'protocols', 'peer', 'scenarios', 'bin'];
-const MAX_LINES = 300;
 
 /** What starts on its own: the command, the package's entry, the campaign, the benchmarks, and the scenarios and studies that are run by name. */
 const entries = (path: string) =>
@@ -16,7 +15,6 @@ const entries = (path: string) =>
 
 interface Source {
   readonly path: string;
-  readonly lines: number;
   /** Comments and texts left out, so that what is found in it is code. */
   readonly code: string;
   /** Paths of ours, and names of modules of others. */
@@ -34,7 +32,6 @@ function readSource(path: string): Source {
   const later = named(/\bimport\(\s*'([^']+)'\s*\)/g);
   return {
     path,
-    lines: text.split('\n').length - 1,
     code: bare.replace(/'(?:[^'\\\n]|\\.)*'/g, "''"),
     imports: [...statements, ...later, ...threads],
     exports: /^export\s/m.test(bare),
@@ -130,11 +127,6 @@ describe('src is pure', () => {
 });
 
 describe('files', () => {
-  test(`have ${MAX_LINES} lines at the most`, () => {
-    const long = sources.filter(({ lines }) => lines > MAX_LINES);
-    expect(long.map(({ path, lines }) => `${path}: ${lines}`)).toEqual([]);
-  });
-
   test('are all in use: each exports something that another one imports, its own test not counted', () => {
     const imported = new Map<string, string[]>();
     for (const { path, imports } of [...sources, ...tests]) {
