@@ -1,0 +1,40 @@
+/** C0, DEL and C1, the Unicode line and paragraph separators, and the bidirectional embeddings, overrides and isolates. */
+const CONTROLS = /[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu;
+const SHORT_ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' };
+
+interface Output {
+  write(text: string): unknown;
+}
+
+/** The original `write` of each guarded stream. */
+const rawWriters = new WeakMap<Output, Output['write']>();
+
+/** Returns `text` as one line that is safe to print. Control characters become JSON escapes, such as `\n` and `\u001b`. */
+export function printable(text: string): string {
+  return text.replace(CONTROLS, escapeControl);
+}
+
+/**
+ * Makes `stream` escape every control character other than line feeds and tabs. JSON stays valid and keeps its value.
+ *
+ * The guard cannot tell a line feed in a name from the end of a line, so lines that contain names also go through `printable`.
+ */
+export function guardOutput(stream: NodeJS.WritableStream): void {
+  const write = stream.write.bind(stream) as (chunk: unknown, ...rest: unknown[]) => boolean;
+  const escapeUnlessLayout = (control: string) =>
+    control === '\n' || control === '\t' ? control : escapeControl(control);
+  rawWriters.set(stream, write);
+  stream.write = (chunk: unknown, ...rest: unknown[]) =>
+    write(typeof chunk === 'string' ? chunk.replace(CONTROLS, escapeUnlessLayout) : chunk, ...rest);
+}
+
+/** Writes the program's own colors and cursor movements past the guard. Names in `text` must already be `printable`. */
+export function writeStyled(output: Output, text: string): void {
+  const write = rawWriters.get(output);
+  if (write === undefined) output.write(text);
+  else write(text);
+}
+
+function escapeControl(control: string): string {
+  return SHORT_ESCAPES[control] ?? `\\u${control.charCodeAt(0).toString(16).padStart(4, '0')}`;
+}
