@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { availableParallelism } from 'node:os';
 import { MurmurError } from '../src/support/errors.ts';
@@ -15,34 +16,93 @@ export interface LaunchedPlace {
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** What launchers call rank, size and local rank. */
-const launchers: readonly (readonly [rank: string, size: string, localRank: string])[] = [
-  ['SLURM_PROCID', 'SLURM_NTASKS', 'SLURM_LOCALID'],
-  ['OMPI_COMM_WORLD_RANK', 'OMPI_COMM_WORLD_SIZE', 'OMPI_COMM_WORLD_LOCAL_RANK'],
-  ['PMI_RANK', 'PMI_SIZE', 'MPI_LOCALRANKID'],
-  // Of an indexed job, whose pods are hosts of their own.
-  ['JOB_COMPLETION_INDEX', 'WORLD_SIZE', 'LOCAL_RANK'],
-  // Last: torchrun sets them within any of the others, and people do by hand.
-  ['RANK', 'WORLD_SIZE', 'LOCAL_RANK'],
-];
+/** A process's position among the peers on its own host. */
+export interface LocalPlace {
+  readonly localRank: number;
+  /** The number of peer processes on this host, or null if the launcher does not report it. */
+  readonly localSize: number | null;
+}
+
+/** The environment variables that a launcher sets. */
+interface Launcher {
+  readonly rank: string;
+  readonly size: string;
+  readonly localRank: string;
+  readonly localSize: string | null;
+}
+
+const SLURM: Launcher = { rank: 'SLURM_PROCID', size: 'SLURM_NTASKS', localRank: 'SLURM_LOCALID', localSize: null };
+const OPEN_MPI: Launcher = {
+  rank: 'OMPI_COMM_WORLD_RANK',
+  size: 'OMPI_COMM_WORLD_SIZE',
+  localRank: 'OMPI_COMM_WORLD_LOCAL_RANK',
+  localSize: 'OMPI_COMM_WORLD_LOCAL_SIZE',
+};
+const MPICH: Launcher = {
+  rank: 'PMI_RANK',
+  size: 'PMI_SIZE',
+  localRank: 'MPI_LOCALRANKID',
+  localSize: 'MPI_LOCALNRANKS',
+};
+/** Set by torchrun, by `murmur launch`, and by hand. */
+const TORCH: Launcher = { rank: 'RANK', size: 'WORLD_SIZE', localRank: 'LOCAL_RANK', localSize: 'LOCAL_WORLD_SIZE' };
+const KUBERNETES: Launcher = { ...TORCH, rank: 'JOB_COMPLETION_INDEX' };
+
+function numberIn(env: Environment, name: string | null): number | null {
+  const text = name === null ? '' : (env[name] ?? '');
+  return /^\d{1,9}$/.test(text) ? Number(text) : null;
+}
+
+/** Launchers nest, and a process inherits the variables of all of them. The innermost one has started this process. */
+function innermostLauncher(env: Environment): Launcher | null {
+  const isTorchrun = env['TORCHELASTIC_RUN_ID'] !== undefined;
+  const usualOrder = isTorchrun ? [TORCH, OPEN_MPI, MPICH] : [OPEN_MPI, MPICH, KUBERNETES, TORCH];
+  const present = usualOrder.filter(({ rank }) => numberIn(env, rank) !== null);
+  if (numberIn(env, SLURM.rank) === null) return present[0] ?? null;
+  return present.find((launcher) => runsInsideSlurm(launcher, env)) ?? SLURM;
+}
+
+/** Whether a Slurm task or batch script has started `launcher`, as opposed to `srun` passing its variables on. */
+function runsInsideSlurm(launcher: Launcher, env: Environment): boolean {
+  if (launcher === KUBERNETES) return false;
+  const taskVariables = slurmTaskVariables(env);
+  if (taskVariables?.includes(`${launcher.rank}=${env[launcher.rank]}`)) return false;
+  // `srun --mpi=pmi2` and wrapper scripts copy Slurm's rank, but not its local rank.
+  const isCopy = env[launcher.rank] === env[SLURM.rank] && env[launcher.size] === env[SLURM.size];
+  if (isCopy && env[launcher.localRank] === undefined) return false;
+  const isStep = (env['SLURM_STEP_ID'] ?? env['SLURM_STEP_NODELIST']) !== undefined;
+  // A launcher of one process does not distinguish the tasks of a step.
+  if (isStep && numberIn(env, launcher.size) === 1 && numberIn(env, SLURM.size) !== 1) return false;
+  if (launcher !== TORCH || env['TORCHELASTIC_RUN_ID'] !== undefined) return true;
+  // A plain RANK is often left over from a batch script, so it counts only if it is known to be newer than Slurm's.
+  const isBatchScript = !isStep && env[SLURM.rank] === '0';
+  return env[TORCH.localRank] !== undefined && (taskVariables !== null || isBatchScript);
+}
+
+/** The `NAME=value` pairs that Slurm started this task with, or null if they cannot be read. */
+function slurmTaskVariables(env: Environment): string[] | null {
+  const pid = numberIn(env, 'SLURM_TASK_PID');
+  if (pid === null) return null;
+  try {
+    const variables = readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0');
+    // In a container, or on another node, this ID belongs to an unrelated process.
+    return variables.includes(`SLURM_TASK_PID=${pid}`) ? variables : null;
+  } catch {
+    return null;
+  }
+}
 
 /** As torchrun, Slurm, Open MPI, MPICH and Kubernetes tell it. Throws CONFIG_INVALID where nobody has, or not all. */
 export function launchedPlace(env: Environment): LaunchedPlace {
-  const numberIn = (name: string) => (/^\d{1,9}$/.test(env[name] ?? '') ? Number(env[name]) : null);
-  // A torchrun that another launcher has started has the last word: it may start several processes a task.
-  const isWithinTorchrun = env['TORCHELASTIC_RUN_ID'] !== undefined;
-  const found = launchers.filter(([rank]) => numberIn(rank) !== null);
-  const names = isWithinTorchrun ? found.at(-1) : found[0];
-  if (names === undefined) {
+  const launcher = innermostLauncher(env);
+  if (launcher === null) {
     const problem = 'is left out, and no launcher has told this process its place';
     const hint = 'give --listen /ip4/0.0.0.0/tcp/4001, or start the peers with srun, torchrun, mpirun or murmur launch';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: '--listen', problem, hint });
   }
-  const [rank, size, localRank] = names.map(numberIn);
-  const nodes = env['SLURM_STEP_NODELIST'] ?? env['SLURM_JOB_NODELIST'];
-  const firstHost = env['MASTER_ADDR'] || (nodes === undefined ? ownHost(env) : firstOf(nodes));
+  const firstHost = env['MASTER_ADDR'] || hostOfRankZero(launcher, env);
   if (!firstHost) {
-    const problem = `is not set, and ${names[0]} alone does not tell where the first peer runs`;
+    const problem = `is not set, and ${launcher.rank} alone does not tell where the first peer runs`;
     throw new MurmurError({
       code: 'CONFIG_INVALID',
       field: 'MASTER_ADDR',
@@ -50,21 +110,47 @@ export function launchedPlace(env: Environment): LaunchedPlace {
       hint: 'set it to the host of rank 0 for all peers',
     });
   }
-  return { rank: rank!, size: size ?? null, localRank: localRank ?? 0, firstHost };
+  const { localRank } = localPlace(env);
+  return { rank: numberIn(env, launcher.rank)!, size: numberIn(env, launcher.size), localRank, firstHost };
 }
 
-/** How launchers tell the number of processes that they have started on this host. Slurm gives each processors of its own instead. */
-const LOCAL_SIZES = ['LOCAL_WORLD_SIZE', 'OMPI_COMM_WORLD_LOCAL_SIZE', 'MPI_LOCALNRANKS'];
+/** The local rank and local size according to the innermost launcher. Without a launcher, the local rank is 0. */
+export function localPlace(env: Environment): LocalPlace {
+  const launcher = innermostLauncher(env) ?? TORCH;
+  return {
+    localRank: numberIn(env, launcher.localRank) ?? 0,
+    localSize: launcher === SLURM ? slurmLocalSize(env) : numberIn(env, launcher.localSize),
+  };
+}
 
-/** A fair share of the processors that this one may use. */
+/** Reads this node's entry from a list such as `2(x3),1`, which means two tasks on each of three nodes and one on the last. */
+function slurmLocalSize(env: Environment): number | null {
+  const list = env['SLURM_STEP_TASKS_PER_NODE'] ?? env['SLURM_TASKS_PER_NODE'] ?? '';
+  let node = numberIn(env, 'SLURM_NODEID') ?? 0;
+  for (const [, tasks, nodes = '1'] of list.matchAll(/(\d+)(?:\(x(\d+)\))?/g)) {
+    node -= Number(nodes);
+    if (node < 0) return Number(tasks);
+  }
+  return null;
+}
+
+/** A fair share of the processors that this one may use. Slurm gives each task processors of its own. */
 export function threadsOfProcess(env: Environment): number {
-  const processes = LOCAL_SIZES.map((name) => Number(env[name])).find((size) => size >= 1) ?? 1;
+  const launcher = innermostLauncher(env);
+  const candidates = launcher === null ? [TORCH, OPEN_MPI, MPICH] : [launcher, TORCH];
+  const processes = candidates.map(({ localSize }) => numberIn(env, localSize)).find(Boolean) ?? 1;
   return Math.max(1, Math.floor(availableParallelism() / processes));
 }
 
-/** This one, where Open MPI has started all processes on it; else null. */
-function ownHost({ OMPI_COMM_WORLD_SIZE: all, OMPI_COMM_WORLD_LOCAL_SIZE: here }: Environment): string | null {
-  return all !== undefined && all === here ? '127.0.0.1' : null;
+function hostOfRankZero(launcher: Launcher, env: Environment): string | null {
+  const isMpi = launcher === OPEN_MPI || launcher === MPICH;
+  const size = numberIn(env, launcher.size);
+  if (isMpi && size !== null && size === numberIn(env, launcher.localSize)) return '127.0.0.1';
+  const step = env['SLURM_STEP_NODELIST'];
+  const job = env['SLURM_JOB_NODELIST'];
+  // mpirun starts its daemons in a step that may omit the node of rank 0.
+  const nodes = isMpi ? (job ?? step) : (step ?? job);
+  return nodes === undefined ? null : firstOf(nodes);
 }
 
 /** The first of the hosts that Slurm writes as `gpu[01-04,7],login`. */

@@ -1,6 +1,8 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
 import { expect, test } from 'vitest';
-import { hostAddress, launchedPlace, threadsOfProcess } from '../../bin/launched-place.ts';
+import { hostAddress, launchedPlace, localPlace, threadsOfProcess } from '../../bin/launched-place.ts';
 import { failureOf } from '../support/failures.ts';
 
 test.each([
@@ -77,4 +79,67 @@ test('processes that one launcher has started on a host share its processors', (
   expect(threadsOfProcess({})).toBe(all);
   expect(threadsOfProcess({ LOCAL_WORLD_SIZE: `${all}` })).toBe(1);
   expect(threadsOfProcess({ OMPI_COMM_WORLD_LOCAL_SIZE: `${8 * all}` })).toBe(1);
+});
+
+const batchScript = { SLURM_PROCID: '0', SLURM_LOCALID: '0', SLURM_NTASKS: '4', SLURM_JOB_NODELIST: 'n[1-2]' };
+const step = {
+  ...batchScript,
+  SLURM_PROCID: '3',
+  SLURM_LOCALID: '1',
+  SLURM_STEP_NODELIST: 'n[1-2]',
+  SLURM_STEP_TASKS_PER_NODE: '2(x2)',
+  SLURM_NODEID: '1',
+};
+const openMpi = (rank: number, size: number, localRank: number, localSize: number) => ({
+  OMPI_COMM_WORLD_RANK: `${rank}`,
+  OMPI_COMM_WORLD_SIZE: `${size}`,
+  OMPI_COMM_WORLD_LOCAL_RANK: `${localRank}`,
+  OMPI_COMM_WORLD_LOCAL_SIZE: `${localSize}`,
+});
+const torch = { RANK: '3', WORLD_SIZE: '4', LOCAL_RANK: '1', LOCAL_WORLD_SIZE: '2' };
+
+test.each([
+  ['Open MPI in a batch script', { ...batchScript, ...openMpi(3, 4, 1, 2) }],
+  [
+    'Open MPI under a daemon whose step omits the first node',
+    { ...batchScript, SLURM_NTASKS: '1', SLURM_STEP_NODELIST: 'n2', ...openMpi(3, 4, 1, 2) },
+  ],
+  [
+    'MPICH in a batch script',
+    { ...batchScript, PMI_RANK: '3', PMI_SIZE: '4', MPI_LOCALRANKID: '1', MPI_LOCALNRANKS: '2' },
+  ],
+  ['torchrun under Open MPI', { ...batchScript, ...openMpi(1, 2, 0, 1), ...torch, TORCHELASTIC_RUN_ID: 'x' }],
+  ['a loop in a batch script', { ...batchScript, ...torch }],
+  ['srun --mpi=pmi2', { ...step, PMI_RANK: '3', PMI_SIZE: '4' }],
+  ['srun under mpirun -n 1', { ...step, ...openMpi(0, 1, 0, 1) }],
+  ['srun with a RANK left over from the batch script', { ...step, RANK: '0', WORLD_SIZE: '4', LOCAL_RANK: '0' }],
+])('the innermost launcher wins: %s', (_, env) => {
+  expect(launchedPlace(env)).toEqual({ rank: 3, size: 4, localRank: 1, firstHost: 'n1' });
+  expect(localPlace(env)).toEqual({ localRank: 1, localSize: 2 });
+});
+
+test.runIf(process.platform === 'linux')('variables that a Slurm task inherited do not override its rank', async () => {
+  const env = { ...step, ...openMpi(0, 4, 0, 4) };
+  const script = `SLURM_TASK_PID=$$ exec sh -c 'echo started; read line'`;
+  const task = spawn('sh', ['-c', script], { env: { ...env, PATH: process.env['PATH'] } });
+  await once(task.stdout, 'data');
+  const inherited = launchedPlace({ ...env, SLURM_TASK_PID: `${task.pid}` });
+  const setLater = launchedPlace({ ...env, ...openMpi(2, 4, 2, 4), SLURM_TASK_PID: `${task.pid}` });
+  task.stdin.end();
+  expect(inherited.rank).toBe(3);
+  expect(setLater.rank).toBe(2);
+});
+
+test.each([
+  [{}, { localRank: 0, localSize: null }],
+  [
+    { LOCAL_RANK: '2', LOCAL_WORLD_SIZE: '4' },
+    { localRank: 2, localSize: 4 },
+  ],
+  [
+    { ...step, SLURM_STEP_TASKS_PER_NODE: '4(x2),3,1', SLURM_NODEID: '2' },
+    { localRank: 1, localSize: 3 },
+  ],
+])('the local place in %o', (env, place) => {
+  expect(localPlace(env)).toEqual(place);
 });
