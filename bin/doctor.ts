@@ -1,6 +1,7 @@
 import { Command } from 'commander';
 import pc from 'picocolors';
 import { MurmurError } from '../src/support/errors.ts';
+import { printable, writeStyled } from '../src/support/printable.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import type { Finding } from './doctor/finding.ts';
 import { exitStatus } from './exit-status.ts';
@@ -29,7 +30,7 @@ export const doctorCommand = new Command('doctor')
     const findings: Finding[] = [];
     for await (const finding of look(flags)) {
       findings.push(finding);
-      if (!flags.json) process.stdout.write(lineOf(finding));
+      if (!flags.json) writeStyled(process.stdout, lineOf(finding));
     }
     const ok = findings.every(({ state }) => state !== 'bad');
     if (flags.json) process.stdout.write(`${JSON.stringify({ ok, findings })}\n`);
@@ -54,5 +55,5 @@ async function* look({ port, run, join = [], key: keyFile }: DoctorFlags): Async
 
 function lineOf({ check, state, found, hint }: Finding): string {
   const mark = process.stdout.isTTY ? marks[state] : { good: 'ok', bad: '!!', unknown: '--' }[state];
-  return `${mark}  ${check.padEnd(22)}  ${found}\n${hint === null ? '' : `${' '.repeat(28)}${hint}\n`}`;
+  return `${mark}  ${printable(check).padEnd(22)}  ${printable(found)}\n${hint === null ? '' : `${' '.repeat(28)}${printable(hint)}\n`}`;
 }

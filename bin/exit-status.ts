@@ -3,6 +3,7 @@ import pc from 'picocolors';
 import { finalLines } from '../scenarios/runner/final-lines.ts';
 import type { Summary } from '../scenarios/runner/summary.ts';
 import { type FailureCode, isFailure } from '../src/support/errors.ts';
+import { printable, writeStyled } from '../src/support/printable.ts';
 
 /** The exit status of a command: how it ended, for the shell. */
 export const exitStatus = { reached: 0, failed: 1, badInput: 2, notReached: 3 } as const;
@@ -21,6 +22,7 @@ const statusOf: Record<FailureCode, 1 | 2> = {
   MESSAGE_INVALID: exitStatus.failed,
   STREAM_CLOSED: exitStatus.failed,
   TIMED_OUT: exitStatus.failed,
+  DEVICE_FAILED: exitStatus.failed,
   PEER_FAILED: exitStatus.failed,
   TRAINING_DIVERGED: exitStatus.failed,
   REPLICA_DRIFTED: exitStatus.failed,
@@ -40,7 +42,7 @@ export function explain(error: unknown): { line: string; status: number } {
 /** Prints the error's line to standard error (with MURMUR_DEBUG=1 its stack too) and returns the exit status. */
 export function complain(error: unknown): number {
   const { line, status } = explain(error);
-  process.stderr.write(`murmur: ${line}\n`);
+  process.stderr.write(`murmur: ${printable(line)}\n`);
   if (process.env['MURMUR_DEBUG'] === '1' && error instanceof Error) process.stderr.write(`${error.stack}\n`);
   return status;
 }
@@ -62,7 +64,8 @@ export function printSummary({ summary, control, reportFile, replicas }: Measure
     const lines = [...finalLines(summary, control), ...trained, ['report', reportFile]] as const;
     // Also where colours are asked for by the environment, a pipe or a file gets none.
     const bold = process.stdout.isTTY ? pc.bold : String;
-    process.stdout.write(`\n${lines.map(([label, text]) => `${bold(label!.padEnd(20))}${text}`).join('\n')}\n`);
+    const rows = lines.map(([label, text]) => `${bold(label!.padEnd(20))}${printable(text!)}`);
+    writeStyled(process.stdout, `\n${rows.join('\n')}\n`);
   }
   return summary.converged ? exitStatus.reached : exitStatus.notReached;
 }

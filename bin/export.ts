@@ -8,6 +8,7 @@ import { usageMetadata } from '../src/interchange/usage-metadata.ts';
 import { layersModelJson, WEIGHTS_FILE } from '../src/interchange/write-layers-model.ts';
 import { encodeSafetensors } from '../src/interchange/write-safetensors.ts';
 import { modelSpecOf } from '../src/models/model-spec.ts';
+import { printable } from '../src/support/printable.ts';
 import { writeFileAt } from './plan-files.ts';
 
 interface ExportFlags {
@@ -49,5 +50,5 @@ export const exportCommand = new Command('export')
       // Last: who finds it finds the weights, too.
       await writeFileAt(join(out, 'model.json'), Buffer.from(json));
     }
-    process.stdout.write(`${name} is in ${out}\n`);
+    process.stdout.write(`${printable(name)} is in ${printable(out)}\n`);
   });

@@ -2,6 +2,7 @@ import { Command } from 'commander';
 import { openContainer } from '../peer/machine/container-file.ts';
 import { formatBytes, formatCount, formatShare } from '../scenarios/format.ts';
 import { type Inspection, inspect } from '../src/container/inspection.ts';
+import { printable } from '../src/support/printable.ts';
 import { columns } from './columns.ts';
 
 export const inspectCommand = new Command('inspect')
@@ -10,7 +11,9 @@ export const inspectCommand = new Command('inspect')
   .option('--json', 'print the same as JSON')
   .action(async (file: string, flags: { json?: boolean }) => {
     const inspection = inspect(await openContainer(file));
-    process.stdout.write(flags.json ? `${JSON.stringify(inspection)}\n` : `${linesOf(inspection).join('\n')}\n`);
+    process.stdout.write(
+      flags.json ? `${JSON.stringify(inspection)}\n` : `${linesOf(inspection).map(printable).join('\n')}\n`,
+    );
   });
 
 function linesOf({ model, fingerprint, parameters, density, bytes, ratio, tensors }: Inspection): string[] {

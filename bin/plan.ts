@@ -3,6 +3,7 @@ import { Command } from 'commander';
 import { manifestOf, requireData } from '../scenarios/manifest.ts';
 import { startFileOf } from '../scenarios/start.ts';
 import { isDownloaded } from '../src/datasets/load.ts';
+import { printable } from '../src/support/printable.ts';
 import { keepFormer, writeFileAt, writeStart } from './plan-files.ts';
 import { makeKey } from './run-key.ts';
 import { type ScenarioFlags, scenarioOf, takesScenario } from './scenario-flags.ts';
@@ -18,12 +19,12 @@ export const planCommand = takesScenario(
     const manifest = await manifestOf(scenario, process.cwd(), startFile);
     // What is to be downloaded each peer downloads where it runs.
     const notes = isDownloaded(manifest.data) ? [] : await requireData(manifest);
-    for (const note of notes) process.stderr.write(`data: ${note}\n`);
+    for (const note of notes) process.stderr.write(`data: ${printable(note)}\n`);
     const start = startFile && { ...manifest.start!, path: await writeStart(dirname(out), startFile) };
     const text = Buffer.from(`${JSON.stringify({ ...manifest, start }, null, 2)}\n`);
     const former = await keepFormer(out, text);
     await writeFileAt(out, text);
-    process.stdout.write(`${manifest.name} for ${manifest.peers} peers is in ${out}\n`);
+    process.stdout.write(`${manifest.name} for ${manifest.peers} peers is in ${printable(out)}\n`);
     if (start !== null) process.stdout.write(`they start from ${join(dirname(out), start.path)}: copy both\n`);
     if (key !== undefined) {
       const made = (await makeKey(key)) ? 'their key is in' : 'their key is the one that was in';

@@ -1,4 +1,5 @@
 import { Command } from 'commander';
+import { printable } from '../src/support/printable.ts';
 import { printSummary } from './exit-status.ts';
 import { readManifest } from './manifest-file.ts';
 
@@ -19,6 +20,6 @@ export const reportCommand = new Command('report')
     // The charts take a while to load, and other commands need none.
     const { reportRun } = await import('../scenarios/report-run.ts');
     const { remarks, ...measured } = await reportRun(manifest, files, out);
-    for (const remark of remarks) process.stderr.write(`murmur: ${remark}\n`);
+    for (const remark of remarks) process.stderr.write(`murmur: ${printable(remark)}\n`);
     process.exitCode = printSummary({ ...measured, control: null }, json === true);
   });

@@ -3,6 +3,7 @@ import { openContainer } from '../peer/machine/container-file.ts';
 import { formatBytes, formatCount, formatScore } from '../scenarios/format.ts';
 import { budgetSearches, budgetSearchOf } from '../src/compression/budgets/budget-searches.ts';
 import { encodeContainer } from '../src/container/encode-container.ts';
+import { printable } from '../src/support/printable.ts';
 import { parseLoss } from './flags.ts';
 import { dataOption, type JudgingFlags, judgeComponents, seedOption } from './judging.ts';
 import { writeFileAt } from './plan-files.ts';
@@ -57,7 +58,7 @@ export const shrinkCommand = new Command('shrink')
         ? `${now} of ${others} are recognised, ${before} before`
         : `${metric} ${now} on ${others}, ${before} before`,
     ];
-    process.stdout.write(`${json ? JSON.stringify(report) : words.join('\n')}\n`);
+    process.stdout.write(`${json ? JSON.stringify(report) : words.map(printable).join('\n')}\n`);
   });
 
 function parseSearch(text: string): string {

@@ -1,3 +1,5 @@
+import { printable } from './printable.ts';
+
 /**
  * Everything that can go wrong in a way that its reader can act on: one union, told apart by `code`.
  * Tests match the code and the fields, never the text. The fields survive a worker boundary as plain data.
@@ -15,6 +17,8 @@ export type Failure =
   | { code: 'STATE_UNUSABLE'; path: string; problem: string; hint: string }
   /** The chosen compute backend cannot run here. */
   | { code: 'BACKEND_UNAVAILABLE'; backend: string; problem: string; hint: string }
+  /** A GPU reported an error during a step, so its results cannot be trusted. */
+  | { code: 'DEVICE_FAILED'; backend: string; problem: string; hint: string }
   /** A listening address cannot be bound. */
   | { code: 'ADDRESS_UNAVAILABLE'; address: string; problem: string; hint: string }
   /** No given address led to a peer. */
@@ -40,7 +44,7 @@ export class MurmurError extends Error {
   readonly failure: Failure;
 
   constructor(failure: Failure) {
-    super(describeFailure(failure));
+    super(printable(describeFailure(failure)));
     this.name = 'MurmurError';
     this.failure = failure;
   }
@@ -64,6 +68,7 @@ export function describeFailure(failure: Failure): string {
     case 'STATE_UNUSABLE':
       return `${failure.path}: ${failure.problem}; ${failure.hint}`;
     case 'BACKEND_UNAVAILABLE':
+    case 'DEVICE_FAILED':
       return `backend ${failure.backend}: ${failure.problem}; ${failure.hint}`;
     case 'ADDRESS_UNAVAILABLE':
     case 'JOIN_FAILED':
