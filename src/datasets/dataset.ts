@@ -34,6 +34,8 @@ export interface Dataset {
   readonly digest: string | null;
   /** What was understood of the files that may have been meant otherwise, and what was left out, a line each. */
   readonly notes?: readonly string[];
+  /** Values that do not fit the training data, one message each. Shown to the user before training starts. */
+  readonly warnings?: readonly string[];
   readonly train: Split;
   readonly test: Split;
   /** What batch norms are measured on, where not all peers have the training samples. */

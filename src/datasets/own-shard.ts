@@ -34,7 +34,8 @@ export async function openOwnShard(data: PlacedData, source: DataSource, open: O
     const problem = `has samples of ${shared.sampleShape.join('x')} numbers, and this peer's of ${alone.sampleShape.join('x')}`;
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.testPath', problem, hint: 'set data.size for both' });
   }
-  return { ...alone, test: shared.test, measured: shared.test, digest: shared.digest };
+  const warnings = [...new Set([...(alone.warnings ?? []), ...(shared.warnings ?? [])])];
+  return { ...alone, warnings, test: shared.test, measured: shared.test, digest: shared.digest };
 }
 
 /**
