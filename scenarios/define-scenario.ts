@@ -143,7 +143,9 @@ export const scenarioSchema = z.strictObject({
 });
 
 /** A scenario as its script writes it. */
-export type ScenarioDefinition = Omit<z.input<typeof scenarioSchema>, 'exchange' | 'simulation' | 'task'> & {
+export type ScenarioDefinition = Omit<z.input<typeof scenarioSchema>, 'exchange' | 'model' | 'simulation' | 'task'> & {
+  /** Defaults to a model that fits the data. */
+  readonly model?: ModelSource;
   /** A name stands for `{ name }`. */
   readonly task?: z.input<typeof scenarioSchema>['task'] | TaskName;
   /** `auto` stands for `{ control: 'auto' }`. */

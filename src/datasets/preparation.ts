@@ -12,6 +12,10 @@ const picturesSchema = z.strictObject({
   shape: z.tuple([z.int().positive(), z.int().positive(), z.int().positive()]),
   mean: z.array(z.number()),
   deviation: z.array(z.number().positive()),
+  /** Significant bits of the samples in 16-bit PNG files. The default is 16. */
+  bitDepth: z.int().min(1).max(16).optional(),
+  /** Gray level that transparent pixels are composited onto. The default is 255 (white). */
+  background: z.int().min(0).max(255).optional(),
 });
 
 /** Numbers of tokens, as many as the network takes at a time. */
