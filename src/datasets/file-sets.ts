@@ -8,6 +8,13 @@ export interface NamedPart {
   readonly part: string;
   /** Of two spellings of one part in a folder the lower one is read. */
   readonly rank: number;
+  /** Whether files like this often accompany other data, so that it is the data set only if nothing else is. */
+  readonly isIncidental?: boolean;
+}
+
+/** A file, or the numbered shards that stand for one. */
+export interface SetFile extends FoundFile {
+  readonly shards?: readonly string[];
 }
 
 /** Files that belong together. */
@@ -16,6 +23,10 @@ export interface FileSet {
   readonly set: string;
   /** Paths by part. */
   readonly files: ReadonlyMap<string, string>;
+  /** Every path of each part, in order. `files` has the first. */
+  readonly shards?: ReadonlyMap<string, readonly string[]>;
+  /** Choices among the files that the user may want to check. */
+  readonly notes?: readonly string[];
 }
 
 export interface FileSets {
@@ -25,7 +36,7 @@ export interface FileSets {
   readonly broken: FileSet | null;
 }
 
-interface Candidate extends FoundFile, NamedPart {}
+interface Candidate extends SetFile, NamedPart {}
 
 /**
  * Brings together the files of each data set, however they lie: side by side, or in folders of their own below one folder.
@@ -34,7 +45,7 @@ interface Candidate extends FoundFile, NamedPart {}
  * @param partOf null for a file of something else
  */
 export function fileSets(
-  files: readonly FoundFile[],
+  files: readonly SetFile[],
   partOf: (name: string) => NamedPart | null,
   needed: readonly string[],
 ): FileSets {
@@ -49,7 +60,7 @@ export function fileSets(
     const unused = below.filter((candidate) => !used.has(candidate));
     for (const [set, parts] of groupBy(unused, (candidate) => candidate.set)) {
       const own = parts.filter((candidate) => candidate.folder === folder);
-      const found = [own, parts].map((parts): FileSet => ({ folder: folder.path, set, files: joined(parts) }));
+      const found = [own, parts].map((parts): FileSet => ({ folder: folder.path, set, ...joined(parts) }));
       const complete = found.find(({ files }) => needed.every((part) => files.has(part)));
       if (complete !== undefined) {
         whole.push(complete);
@@ -62,14 +73,14 @@ export function fileSets(
 }
 
 /** The path of each part. Those that two folders have are left out: nothing tells which is meant. */
-function joined(candidates: readonly Candidate[]): Map<string, string> {
-  const paths = new Map<string, string>();
+function joined(candidates: readonly Candidate[]): Pick<FileSet, 'files' | 'shards'> {
+  const shards = new Map<string, readonly string[]>();
   for (const [part, spellings] of groupBy(candidates, (candidate) => candidate.part)) {
     const [first, ...others] = spellings.sort((a, b) => a.rank - b.rank);
     if (others.some(({ folder }) => folder !== first!.folder)) continue;
-    paths.set(part, join(first!.folder.path, first!.name));
+    shards.set(part, first!.shards ?? [join(first!.folder.path, first!.name)]);
   }
-  return paths;
+  return { files: new Map([...shards].map(([part, paths]) => [part, paths[0]!])), shards };
 }
 
 /** Every folder that has candidates in it or below, with these. */

@@ -2,27 +2,36 @@ import { basename, dirname, join } from 'node:path';
 import type { Disk } from '../support/disk.ts';
 import { MurmurError } from '../support/errors.ts';
 import type { DataSource, FileForm } from './data-source.ts';
-import { type FileSet, type FileSets, fileSets } from './file-sets.ts';
-import { type FolderTree, folderTree } from './folder-tree.ts';
+import { type FileSet, type FileSets, fileSets, type SetFile } from './file-sets.ts';
+import { type FolderTree, type FoundFile, folderTree } from './folder-tree.ts';
 import { tellOtherForm } from './other-forms.ts';
+import { openExisting, openRecords } from './records/open-records.ts';
+import { joinShards } from './records/shards.ts';
+import { kindOfRecords } from './records/text-field.ts';
+import { splitsOf, tableFiles, tableName } from './table/table-files.ts';
 
 /** As many of several data sets are told by name. */
 const MAX_TOLD = 8;
+/** The documentation and loading script that come with a published data set. */
+const CARD_NAME = /^(readme|licen[cs]e|citation|changelog|notice)\b|\.py$/i;
 
 export interface FileSource extends DataSource {
   readonly files: FileForm;
 }
 
+/** What a search needs to know of a source. */
+type Sought = Pick<FileSource, 'name' | 'files'>;
+
 export interface FoundSet extends FileSet {
   /** That read it, the narrowest first: MNIST's files are those of any set in their format. */
-  readonly sources: readonly FileSource[];
+  readonly sources: readonly Sought[];
 }
 
 /** What is looked for, and for whom. */
 export interface Search {
-  readonly sources: readonly FileSource[];
+  readonly sources: readonly Sought[];
   /** Those that are named where their files lie there in place of the wanted ones. */
-  readonly others: readonly FileSource[];
+  readonly others: readonly Sought[];
   /** The flag or setting that names the place. */
   readonly field: string;
 }
@@ -35,46 +44,133 @@ export interface Search {
  * @throws DATA_MISSING with what was found in its place, CONFIG_INVALID where there are several data sets
  */
 export async function findFiles(disk: Disk, place: string, search: Search): Promise<FoundSet> {
+  const found = await locate(disk, place, search, () => true);
+  if ('lacking' in found) throw missing(found.lacking, place, search);
+  return search.sources.length > 1 ? withKindOfContent(disk, found, search) : found;
+}
+
+/** The table at a place, among the files whose names match. Returns null if there is none. Throws CONFIG_INVALID. */
+export async function findTables(disk: Disk, place: string, field: string, names: RegExp): Promise<FileSet | null> {
+  const search = { sources: [{ name: 'table', files: tableFiles }], others: [], field };
+  const found = await locate(disk, place, search, ({ name }) => names.test(name));
+  return 'lacking' in found ? null : found;
+}
+
+/** The files that were seen where no data set was found. */
+interface NotFound {
+  readonly lacking: readonly FoundFile[];
+}
+
+async function locate(
+  disk: Disk,
+  place: string,
+  search: Search,
+  isWanted: (file: FoundFile) => boolean,
+): Promise<FoundSet | NotFound> {
   const own = await folderTree(disk, place, 0);
-  if (own === null) return setOfFile(disk, place, search);
-  const near = setsIn(own.files, search.sources);
-  const usual = near.filter(({ set }) => set === '');
-  if (near.length > 0) return onlyOne(usual.length === 1 ? usual : near, place, search);
+  if (own === null) return setOfFile(disk, place, search, isWanted);
+  const isIncidental = ({ name }: FoundFile) => tableFiles.partOf(name)?.isIncidental === true;
+  const setsAmong = (files: readonly FoundFile[], incidental: boolean) =>
+    setsIn(
+      joinShards(files.filter(isWanted)).filter((file) => incidental || !isIncidental(file)),
+      search.sources,
+    );
+  const near = setsAmong(own.files, false);
+  const isTable = near.some(({ sources }) => sources[0]!.files === tableFiles);
+  if (near.length > 0 && !isTable) return onlyOne(near, place, search);
   const tree = (await folderTree(disk, place)) ?? own;
-  const found = setsIn(tree.files, search.sources);
+  const found = setsAmong(tree.files, false);
+  if (near.length > 0) {
+    // A table beside a data set card summarizes the splits that lie in a subfolder.
+    const splits = found.filter(({ set }) => set === '');
+    const isSummary = own.files.some(({ name }) => name === 'README.md') && near.every(({ set }) => set !== '');
+    const isUpload = splits.length > 0 && splits.every(({ files }) => /-\d+-of-\d+/.test(files.get('train') ?? ''));
+    return onlyOne(isSummary && isUpload ? splits : near, place, search);
+  }
   if (found.length > 0 && !tree.whole) {
     const problem = `${place} holds more files than are looked at`;
     throw invalid(search, problem, `name the folder of the data set itself, as ${found[0]!.folder}`);
   }
   if (found.length > 0) return onlyOne(found, place, search);
-  const whole = wholeSet(tree.files, place, search);
+  const incidental = setsAmong(tree.files, true);
+  const testOnly = incidental.length > 0 ? null : testSplitAlone(joinShards(tree.files.filter(isWanted)), search);
+  const hasTable = incidental.length > 0 || testOnly !== null;
+  const whole = wholeSet(hasTable ? tree.files.filter(({ name }) => !CARD_NAME.test(name)) : tree.files, place, search);
   if (whole !== null) return whole;
-  throw missing(tree.files, place, search);
+  if (incidental.length > 0) return onlyOne(incidental, place, search);
+  return testOnly ?? { lacking: tree.files };
 }
 
 /** The data set that has `path` among its files, which lie beside it or in folders beside its own. */
-async function setOfFile(disk: Disk, path: string, search: Search): Promise<FoundSet> {
+async function setOfFile(
+  disk: Disk,
+  path: string,
+  search: Search,
+  isWanted: (file: FoundFile) => boolean,
+): Promise<FoundSet | NotFound> {
   const [folder, name] = [dirname(path), basename(path)];
   const beside = await folderTree(disk, folder, 0);
-  const file = beside?.files.find((file) => file.name === name);
+  // The listing omits hidden files, and is cut short in a large folder.
+  const file = (await disk.open(path)) === null ? undefined : { folder: { path: folder, parent: null }, name };
   if (file === undefined && search.sources.length > 1) {
     const hint = 'there is no such file or folder: give its path';
     throw new MurmurError({ code: 'DATA_MISSING', field: search.field, path, hint });
   }
-  if (file === undefined) throw missing([], path, search);
+  if (file === undefined || !isWanted(file)) return { lacking: [] };
   const whole = wholeSet([file], path, search);
   const sources = search.sources.filter(({ files }) => files.partOf(name) !== null);
-  if (sources.length === 0 && whole === null) throw missing([file], path, search);
-  for (const tree of [beside!, await folderTree(disk, dirname(folder), 1)]) {
+  if (sources.length === 0 && whole === null) return { lacking: [file] };
+  const table = sources.find(({ files }) => files === tableFiles);
+  const alone = table && { folder, set: '', files: new Map([['train', path]]), sources: [table] };
+  // The training file beside a shared test file is private, and must not decide the columns for all peers.
+  if (alone && search.field === 'data.testPath' && tableFiles.partOf(name)!.part !== 'train') return alone;
+  const format = formatFamily(name);
+  for (const tree of [beside, await folderTree(disk, dirname(folder), 1)]) {
+    const files = (tree?.files ?? []).filter(
+      (each) => isWanted(each) && (!alone || formatFamily(each.name) === format),
+    );
     // Not by its path: of two spellings beside each other one is read, whichever is named.
-    const found = setsIn(tree?.files ?? [], sources).find(
+    const found = setsIn(files, sources).find(
       ({ sources, set, files }) =>
         sources[0]!.files.partOf(name)!.set === set && [...files.values()].some((path) => dirname(path) === folder),
     );
     if (found !== undefined) return { ...found, sources: [...found.sources, ...(whole?.sources ?? [])] };
   }
-  if (whole !== null) return whole;
-  throw missing(beside!.files, path, search);
+  return whole ?? alone ?? { lacking: beside?.files ?? [file] };
+}
+
+/** A named workbook or JSON file is never replaced by a CSV file of the same name, or paired with one. */
+function formatFamily(name: string): string {
+  return /json|xls/.exec(tableName(name)?.extension ?? '')?.[0] ?? '';
+}
+
+/** A table that has no training split. Its test or validation split is then all of the data. */
+function testSplitAlone(files: readonly SetFile[], search: Search): FoundSet | null {
+  const table = search.sources.find((source) => source.files === tableFiles);
+  const [found, ...others] =
+    ['test', 'validation']
+      .map((part) => fileSets(files, tableFiles.partOf, [part]).whole)
+      .find((sets) => sets.length > 0) ?? [];
+  if (table === undefined || found === undefined || others.length > 0 || found.files.has('train')) return null;
+  const { test, validation } = splitsOf(found);
+  const paths = test.length > 0 ? test : validation;
+  return {
+    ...found,
+    files: new Map([['train', paths[0]!]]),
+    shards: new Map([['train', paths]]),
+    notes: search.field === 'data.testPath' ? [] : [`no training split: ${paths[0]} is all of the data`],
+    sources: [table],
+  };
+}
+
+/** Parquet and JSON files hold images and text as well as tables. Only their columns tell which. */
+async function withKindOfContent(disk: Disk, found: FoundSet, { sources }: Search): Promise<FoundSet> {
+  const path = found.files.get('train');
+  if (found.sources[0]!.files !== tableFiles || path === undefined) return found;
+  const records = await openRecords(await openExisting(disk, path));
+  if (records === null) return found;
+  const kind = await kindOfRecords(records);
+  return { ...found, sources: sources.filter(({ name }) => name === kind) };
 }
 
 /** Files that are a data set as a whole; null where no kind takes them so. */
@@ -83,7 +179,7 @@ function wholeSet(files: FolderTree['files'], place: string, search: Search): Fo
   return sources.length === 0 ? null : { folder: place, set: '', files: new Map(), sources };
 }
 
-function setsIn(files: FolderTree['files'], sources: readonly FileSource[]): FoundSet[] {
+function setsIn(files: FolderTree['files'], sources: readonly Sought[]): FoundSet[] {
   const found = new Map<string, FoundSet>();
   for (const source of sources) {
     for (const set of setsOf(files, source.files).whole) {
@@ -100,10 +196,26 @@ function setsOf(files: FolderTree['files'], form: FileForm): FileSets {
 
 function onlyOne(found: readonly FoundSet[], place: string, search: Search): FoundSet {
   if (found.length === 1) return found[0]!;
+  const [usual, ...alsoUsual] = found.filter(({ set }) => set === '');
+  const isBeside = (set: FoundSet) => set.folder === usual?.folder;
+  const isTopLevel = usual?.folder === join(dirname(place), basename(place));
+  if (usual && alsoUsual.length === 0 && found.every(isBeside) && (isTopLevel || usual.files.has('train'))) {
+    const unused = found.filter((set) => set !== usual).map(({ set }) => set);
+    return { ...usual, notes: [`not used: ${unused.slice(0, MAX_TOLD).join(', ')} in ${usual.folder}`] };
+  }
   const names = found.map(({ folder, set }) => (set === '' ? folder : join(folder, set))).sort();
   const more = names.length > MAX_TOLD ? ` and ${names.length - MAX_TOLD} more` : '';
   const problem = `${place} holds ${found.length} data sets: ${names.slice(0, MAX_TOLD).join(', ')}${more}`;
   const [example] = found[0]!.files.values();
+  if (found.some(({ shards }) => (shards?.get('train')?.length ?? 1) > 1)) {
+    const hasFolders = new Set(found.map(({ folder }) => folder)).size === found.length;
+    const hint = `name the folder of the one that you mean, as ${found[0]!.folder}`;
+    throw invalid(
+      search,
+      problem,
+      hasFolders ? hint : 'move the shards of the one that you mean to a folder of their own',
+    );
+  }
   throw invalid(search, problem, `name a file of the one that you mean, as ${example}`);
 }
 

@@ -2,9 +2,13 @@ import type { Disk } from '../../support/disk.ts';
 import { MurmurError } from '../../support/errors.ts';
 import { type DataFields, type Surroundings, usedSamples } from '../data-source.ts';
 import { heldOut, SAMPLES_PER_TEST } from '../held-out-rows.ts';
+import { openExisting } from '../records/open-records.ts';
+import { missingShardsNote } from '../records/shards.ts';
 import { openRows } from './open-rows.ts';
 import { labelOfPictures } from './pixel-table.ts';
 import { readColumns } from './read-columns.ts';
+import { openShards } from './sharded-rows.ts';
+import { splitsOf } from './table-files.ts';
 import type { TableRows } from './table-rows.ts';
 import { columnNamed } from './table-samples.ts';
 import { type LabelledRows, targetColumn } from './table-target.ts';
@@ -22,14 +26,23 @@ export interface TrainAndTest {
  * @throws CONFIG_INVALID, DATA_MISSING, DATA_CORRUPT
  */
 export async function readTrainAndTest(fields: DataFields, around: Surroundings): Promise<TrainAndTest> {
-  const { files } = await around.findFiles();
-  const [path, testPath] = [files.get('train')!, files.get('test')];
-  const rows = await openFile(around.disk, path);
+  const found = await around.findFiles();
+  const splits = splitsOf(found);
+  const path = splits.train[0]!;
+  const rows = await openShards(around.disk, splits.train);
+  requireNoImages(path, rows, fields.target);
   const { index, note } = targetOf(rows, fields.target);
   const name = rows.names[index]!;
-  const notes = [...rows.notes, ...note];
-  const test = testPath === undefined ? null : await readTest(around.disk, testPath, name, fields.test);
-  if (testPath !== undefined && test === null) notes.push(`not used: ${testPath} does not say ${name}`);
+  const notes = [...note];
+  let test: LabelledRows | null = null;
+  for (const shards of [splits.test, splits.validation].filter(({ length }) => length > 0)) {
+    if (test !== null) {
+      notes.push(`not used: ${shards[0]}, because there is a test split`);
+      continue;
+    }
+    test = await readTest(around.disk, shards, name, fields.test);
+    notes.push(...(test === null ? [`not used: ${shards[0]} does not say ${name}`] : missingShardsNote(shards)));
+  }
 
   const holdsOut = around.holdsOut && test === null;
   const isForBoth = !around.holdsOut && test === null;
@@ -51,7 +64,15 @@ export async function readTrainAndTest(fields: DataFields, around: Surroundings)
     usedSamples(part, fields[part], length, parts[part].table.file);
     if (length === 0) throw tooFew(part, parts[part].table.file, name);
   }
-  return { ...parts, notes };
+  return { ...parts, notes: [...(found.notes ?? []), ...missingShardsNote(splits.train), ...rows.notes, ...notes] };
+}
+
+/** A file with images is read as a table only on request, and only if it has other inputs. */
+function requireNoImages(path: string, { names, imageColumns = [] }: TableRows, target: string | undefined): void {
+  if (imageColumns.length === 0 || (target !== undefined && names.length > 1)) return;
+  const problem = `is table, but the column ${imageColumns[0]} of ${path} holds images`;
+  const hint = 'set data.kind=pictures, or set data.target to learn from the other columns alone';
+  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.kind', problem, hint });
 }
 
 function targetOf({ names, headed, head }: TableRows, wanted: string | undefined): { index: number; note: string[] } {
@@ -62,8 +83,14 @@ function targetOf({ names, headed, head }: TableRows, wanted: string | undefined
 }
 
 /** Null where the file does not say what is right, as those of competitions do not. */
-async function readTest(disk: Disk, path: string, name: string, count: number | null): Promise<LabelledRows | null> {
-  const rows = await openFile(disk, path);
+async function readTest(
+  disk: Disk,
+  shards: readonly string[],
+  name: string,
+  count: number | null,
+): Promise<LabelledRows | null> {
+  const path = shards[0]!;
+  const rows = await openShards(disk, shards);
   const target = columnNamed(
     rows.names.map((name) => ({ name })),
     name,
@@ -75,9 +102,7 @@ async function readTest(disk: Disk, path: string, name: string, count: number | 
 }
 
 export async function openFile(disk: Disk, path: string): Promise<TableRows> {
-  const file = await disk.open(path);
-  if (file !== null) return openRows(file);
-  throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: 'put the file back' });
+  return openRows(await openExisting(disk, path));
 }
 
 function tooFew(part: 'train' | 'test', file: string, name: string): MurmurError {

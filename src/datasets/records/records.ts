@@ -1,0 +1,39 @@
+/** What a column's values are. A `nested` column holds lists, or records that are not images. */
+export type ValueType = 'string' | 'number' | 'other' | 'binary' | 'image' | 'nested';
+
+export interface RecordColumn {
+  readonly name: string;
+  readonly type: ValueType;
+  /** The names of a Hugging Face `ClassLabel`, whose values index into them. A negative value means that there is no label. */
+  readonly classNames: readonly string[] | null;
+  /** Whether pandas saved the data frame's index in this column. */
+  readonly isIndex: boolean;
+}
+
+/** Receives one row's values and its location, such as "line 3". Returns false to stop reading. */
+export type RecordVisitor = (values: readonly unknown[], location: string) => boolean;
+
+/** A Parquet or JSON file, whose values are typed and may be nested. */
+export interface RecordFile {
+  readonly path: string;
+  readonly columns: readonly RecordColumn[];
+  /** Reading may add to these. */
+  readonly notes: readonly string[];
+  /**
+   * Visits the named columns of each row, in order. Binary values are `Uint8Array`s, and missing values are null or undefined.
+   *
+   * @throws DATA_CORRUPT
+   */
+  read(names: readonly string[], visit: RecordVisitor): Promise<void>;
+}
+
+/** The named columns of the first `count` rows. */
+export async function firstRecords(file: RecordFile, names: readonly string[], count: number): Promise<unknown[][]> {
+  const rows: unknown[][] = [];
+  await file.read(names, (values) => rows.push([...values]) < count);
+  return rows;
+}
+
+export function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}

@@ -1,0 +1,37 @@
+import { firstRecords, type RecordColumn, type RecordFile } from '../records/records.ts';
+import type { TableRows } from './table-rows.ts';
+
+const HEAD_ROWS = 200;
+
+/** The scalar columns of a Parquet or JSON file, as a CSV file would hold them. Throws DATA_CORRUPT. */
+export async function recordRows(file: RecordFile): Promise<TableRows> {
+  const isScalar = ({ type }: RecordColumn) => type !== 'nested' && type !== 'image';
+  const columns = file.columns.filter(isScalar);
+  const names = columns.map(({ name }) => name);
+  const cellsOf = (values: readonly unknown[]) => values.map((value, at) => cellOf(value, columns[at]!));
+  const nested = file.columns.filter((column) => !isScalar(column));
+  return {
+    names,
+    headed: true,
+    head: (await firstRecords(file, names, HEAD_ROWS)).map(cellsOf),
+    separator: null,
+    indexColumns: columns.filter(({ isIndex }) => isIndex).map(({ name }) => name),
+    imageColumns: nested.filter(({ type }) => type === 'image').map(({ name }) => name),
+    get notes() {
+      return [
+        ...nested.map(({ name }) => `left out: ${name}: holds lists or records, not one value a row`),
+        ...file.notes,
+      ];
+    },
+    read: (take) => file.read(names, (values, location) => take(cellsOf(values), location)),
+  };
+}
+
+function cellOf(value: unknown, { classNames }: RecordColumn): string {
+  if (value === null || value === undefined) return '';
+  if (classNames !== null && typeof value !== 'string')
+    return Number(value) < 0 ? '' : (classNames[Number(value)] ?? String(value));
+  if (value instanceof Date) return Number.isNaN(value.getTime()) ? '' : value.toISOString();
+  if (value instanceof Uint8Array) return new TextDecoder().decode(value);
+  return typeof value === 'object' ? JSON.stringify(value) : String(value);
+}
