@@ -5,7 +5,7 @@ export type Features = Readonly<Record<string, unknown>>;
 
 /** The names of a `ClassLabel` feature, or null for any other feature. */
 export function classNamesOf(feature: unknown): string[] | null {
-  if (!isObject(feature) || feature._type !== 'ClassLabel') return null;
+  if (!isObject(feature) || feature['_type'] !== 'ClassLabel') return null;
   const { names } = feature;
   return Array.isArray(names) && names.length > 0 && names.every((name) => typeof name === 'string') ? names : null;
 }

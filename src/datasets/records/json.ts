@@ -81,7 +81,7 @@ async function* jsonRecords(file: LargeFile): AsyncGenerator<JsonRecord> {
 
 /** Whether an object wraps the records, as `{"data": [...]}` does, rather than being one. */
 function isContainer(object: Record<string, unknown>, file: LargeFile): boolean {
-  return /\.json(\.gz)?$/i.test(file.path) && Array.isArray(object.data) && isObject(object.data[0]);
+  return /\.json(\.gz)?$/i.test(file.path) && Array.isArray(object['data']) && isObject(object['data'][0]);
 }
 
 /** The records of a file that is one JSON value. */
@@ -93,7 +93,7 @@ async function* documentRecords(file: LargeFile, firstLine: string): AsyncGenera
   }
   const document = parse(text);
   if (document === undefined) throw unreadable(file.path, firstLine, 'is not a JSON object', RECORDS_HINT);
-  const records = isObject(document) ? document.data : document;
+  const records = isObject(document) ? document['data'] : document;
   if (!Array.isArray(records) || !records.every(isObject)) {
     throw unreadable(file.path, 'content', 'is JSON, but not a list of records', RECORDS_HINT);
   }

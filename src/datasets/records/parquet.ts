@@ -48,7 +48,7 @@ export function openParquet(file: LargeFile): Promise<RecordFile> {
 
 function columnsOf(metadata: FileMetaData): RecordColumn[] {
   const { info } = metadataEntry(metadata, 'huggingface');
-  const features: Features = isObject(info) && isObject(info.features) ? info.features : {};
+  const features: Features = isObject(info) && isObject(info['features']) ? info['features'] : {};
   const { index_columns: index } = metadataEntry(metadata, 'pandas');
   return parquetSchema(metadata).children.map((column) => {
     const { name } = column.element;
@@ -63,7 +63,7 @@ function columnsOf(metadata: FileMetaData): RecordColumn[] {
 }
 
 function typeOf({ element, children }: SchemaTree, feature: unknown): ValueType {
-  const declared = isObject(feature) ? feature._type : undefined;
+  const declared = isObject(feature) ? feature['_type'] : undefined;
   if (declared === 'Image') return 'image';
   if (children.length > 0) {
     const hasBytes = children.some((child) => child.element.name === 'bytes');

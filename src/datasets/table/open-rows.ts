@@ -1,6 +1,6 @@
 import type { LargeFile } from '../../support/disk.ts';
 import { openRecords } from '../records/open-records.ts';
-import { recordRows } from './record-rows.ts';
+import { recordRows } from '../records/record-rows.ts';
 import { unreadable } from './table-errors.ts';
 import type { TableRows } from './table-rows.ts';
 

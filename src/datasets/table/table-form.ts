@@ -18,6 +18,8 @@ export interface TableForm extends Marks {
   /** Of the columns; their numbers from 1 on where there is no header. */
   readonly names: readonly string[];
   readonly headed: boolean;
+  /** The leading columns that the header leaves unnamed, as pandas and R write a row index. */
+  readonly indexColumns: readonly number[];
   /** What stands above the table, for who wants to check it. */
   readonly titles: readonly string[];
   /** Some of the first rows with data. */
@@ -92,7 +94,8 @@ function headOf(file: string, all: readonly string[][], width: number) {
   const body = all.slice(first).flatMap((row) => (isBlank(row) ? [] : [fitted(row, width) ?? []]));
   if (short?.length === width - 1 && width > 2 && isHeader(['', ...short], body)) {
     titles.pop();
-    return { skipped: first, headed: true, names: distinct(['', ...short]), titles: titles.map(joined), rows: body };
+    const names = distinct(['', ...short]);
+    return { skipped: first, headed: true, names, indexColumns: [0], titles: titles.map(joined), rows: body };
   }
   if (titles.length > MAX_TITLES) {
     const problem = `has ${fitted(all[0]!, width) === null ? all[0]!.length : 1} cells where most have ${width}`;
@@ -101,7 +104,16 @@ function headOf(file: string, all: readonly string[][], width: number) {
   const headed = isHeader(body[0]!, body.slice(1));
   if (headed) first++;
   const names = distinct(headed ? body[0]! : body[0]!.map(() => ''));
-  return { skipped: first, headed, names, titles: titles.map(joined), rows: headed ? body.slice(1) : body };
+  const unnamed = headed ? body[0]!.findIndex((name) => name.trim() !== '') : 0;
+  const indexColumns = Array.from({ length: unnamed }, (_, at) => at);
+  return {
+    skipped: first,
+    headed,
+    names,
+    indexColumns,
+    titles: titles.map(joined),
+    rows: headed ? body.slice(1) : body,
+  };
 }
 
 function joined(row: readonly string[]): string {
@@ -142,10 +154,13 @@ function isNumber(text: string): boolean {
 /** Each name once; a column without one goes by its number. */
 function distinct(names: readonly string[]): string[] {
   const taken = new Set<string>();
+  const nextSuffix = new Map<string, number>();
   return names.map((given, at) => {
     const name = given.trim().replace(/\s+/g, ' ') || `${at + 1}`;
     let free = name;
-    for (let number = 2; taken.has(free); number++) free = `${name} ${number}`;
+    let suffix = nextSuffix.get(name) ?? 2;
+    while (taken.has(free)) free = `${name} ${suffix++}`;
+    nextSuffix.set(name, suffix);
     taken.add(free);
     return free;
   });

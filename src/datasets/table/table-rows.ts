@@ -1,7 +1,7 @@
 import { unreadable } from './table-errors.ts';
 
 /** The most columns that a table may have. */
-export const MAX_COLUMNS = 2 ** 15;
+export const MAX_COLUMNS = 2 ** 16;
 
 export function tooWide(file: string): Error {
   const hint = 'keep fewer columns, or save the values as arrays with numpy.savez';
@@ -20,12 +20,17 @@ export interface TableRows {
   readonly head: readonly (readonly string[])[];
   /** What stands between cells, where that is a mark that a number may have, too. */
   readonly separator: string | null;
-  /** Those of `names` that the file declares to be its row index. They identify rows, and are never inputs or the target. */
-  readonly indexColumns?: readonly string[];
+  /** The positions in `names` of the row index that pandas or R saved. It identifies rows, and is no data. */
+  readonly indexColumns?: readonly number[];
   /** Columns that hold images. They are not among `names`. */
   readonly imageColumns?: readonly string[];
   /** What was understood that may have been meant otherwise. */
   readonly notes: readonly string[];
   /** Gives rows in order, from the first one on, and reads no further than is needed. Throws DATA_CORRUPT. */
-  read(take: RowTaker): Promise<void>;
+  read(take: RowTaker, options?: ReadOptions): Promise<void>;
+}
+
+export interface ReadOptions {
+  /** Whether rows whose cells are all missing are given too, so that row numbers match the file. Empty lines never are. */
+  readonly keepBlankRows?: boolean;
 }

@@ -1,5 +1,4 @@
 import type { LargeFile } from '../../support/disk.ts';
-import { isMissingNumber } from './cells.ts';
 import { fileText, NotUnicode } from './file-text.ts';
 import { fitted, isBlank, misquoted, parseRows } from './parse-rows.ts';
 import { unreadable } from './table-errors.ts';
@@ -38,11 +37,17 @@ async function openEncoded(file: LargeFile, former: boolean): Promise<TableRows>
     ...form,
     head: form.rows,
     notes,
-    read: (take) => readText(file, former, form, take),
+    read: (take, options) => readText(file, former, form, take, options?.keepBlankRows ?? false),
   };
 }
 
-async function readText(file: LargeFile, former: boolean, form: TableForm, take: RowTaker): Promise<void> {
+async function readText(
+  file: LargeFile,
+  former: boolean,
+  form: TableForm,
+  take: RowTaker,
+  keepBlankRows: boolean,
+): Promise<void> {
   const { newline, names } = form;
   let rest = '';
   let skip = form.skipped;
@@ -56,11 +61,17 @@ async function readText(file: LargeFile, former: boolean, form: TableForm, take:
       const place = `line ${line}`;
       line += 1 + (isQuoted ? linesWithin(row, newline) : 0);
       if (skip > 0) skip--;
-      else if (row.length !== names.length || isMissingNumber(row[0]!)) {
-        const cells = isBlank(row) ? null : fitted(row, names.length);
-        if (cells !== null ? !take(cells, place) : !isBlank(row) && unfitting(file.path, place, row, names))
+      else if (!isBlank(row)) {
+        if (!take(fitted(row, names.length) ?? unfitting(file.path, place, row, names), place)) return false;
+      } else if (keepBlankRows && row.length > 1) {
+        if (
+          !take(
+            names.map((_, column) => row[column] ?? ''),
+            place,
+          )
+        )
           return false;
-      } else if (!take(row, place)) return false;
+      }
     }
     rest = rest.slice(end);
     if (rest.length > MAX_ROW_CHARACTERS || (whole && misfit !== null)) throw misquoted(file.path, line);

@@ -1,5 +1,5 @@
-import { firstRecords, type RecordColumn, type RecordFile } from '../records/records.ts';
-import type { TableRows } from './table-rows.ts';
+import type { TableRows } from '../table/table-rows.ts';
+import { firstRecords, type RecordColumn, type RecordFile } from './records.ts';
 
 const HEAD_ROWS = 200;
 
@@ -15,7 +15,7 @@ export async function recordRows(file: RecordFile): Promise<TableRows> {
     headed: true,
     head: (await firstRecords(file, names, HEAD_ROWS)).map(cellsOf),
     separator: null,
-    indexColumns: columns.filter(({ isIndex }) => isIndex).map(({ name }) => name),
+    indexColumns: columns.flatMap(({ isIndex }, at) => (isIndex ? [at] : [])),
     imageColumns: nested.filter(({ type }) => type === 'image').map(({ name }) => name),
     get notes() {
       return [

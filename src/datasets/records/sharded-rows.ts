@@ -1,12 +1,12 @@
 import { basename } from 'node:path';
 import type { Disk } from '../../support/disk.ts';
-import { JSON_NAME, openExisting } from '../records/open-records.ts';
-import { openRows } from './open-rows.ts';
-import { unreadable } from './table-errors.ts';
-import type { RowTaker, TableRows } from './table-rows.ts';
+import { openRows } from '../table/open-rows.ts';
+import { unreadable } from '../table/table-errors.ts';
+import type { TableRows } from '../table/table-rows.ts';
+import { JSON_NAME, openExisting } from './open-records.ts';
 
 /**
- * The rows of several files as one table, without its index columns. Each shard is opened when its rows are needed, and its
+ * The rows of several files as one table. Each shard is opened when its rows are needed, and its
  * columns are matched by name.
  *
  * @throws DATA_MISSING, DATA_CORRUPT
@@ -14,32 +14,28 @@ import type { RowTaker, TableRows } from './table-rows.ts';
 export async function openShards(disk: Disk, paths: readonly string[]): Promise<TableRows> {
   const open = async (path: string) => openRows(await openExisting(disk, path));
   const first = await open(paths[0]!);
-  if (paths.length === 1 && !first.indexColumns?.length) return first;
-  const names = dataColumns(first);
+  if (paths.length === 1) return first;
+  const expected = dataColumns(first);
   const laterNotes = new Set<string>();
   return {
     ...first,
-    names,
-    head: first.head.map(selector(first, names)),
-    indexColumns: [],
     get notes() {
       return [
         ...new Set([...first.notes, ...laterNotes]),
-        ...(paths.length > 1 ? [`${paths.length} shards are read as one table, starting with ${paths[0]}`] : []),
-        ...(first.indexColumns ?? []).map((name) => `left out: ${name}: is the index that pandas saved`),
+        `${paths.length} shards are read as one table, starting with ${paths[0]}`,
       ];
     },
-    async read(take: RowTaker) {
+    async read(take, options) {
       let wantsMore = true;
       for (const path of paths) {
         const shard = path === paths[0] ? first : await open(path);
-        requireSameColumns(path, dataColumns(shard), paths[0]!, names);
-        const select = selector(shard, names);
+        requireSameColumns(path, dataColumns(shard), paths[0]!, expected);
+        const select = selector(shard, first.names);
         const suffix = shard === first ? '' : ` of ${basename(path)}`;
         await shard.read((cells, place) => {
           wantsMore = take(select(cells), place + suffix);
           return wantsMore;
-        });
+        }, options);
         for (const note of shard.notes) laterNotes.add(note);
         if (!wantsMore) return;
       }
@@ -48,7 +44,7 @@ export async function openShards(disk: Disk, paths: readonly string[]): Promise<
 }
 
 function dataColumns({ names, indexColumns = [] }: TableRows): string[] {
-  return names.filter((name) => !indexColumns.includes(name));
+  return names.filter((_, at) => !indexColumns.includes(at));
 }
 
 /** Picks the named cells out of a shard's row. */
