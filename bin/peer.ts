@@ -2,6 +2,7 @@ import { resolve } from 'node:path';
 import { Command } from 'commander';
 import type { PeerEvent } from '../peer/events.ts';
 import { fillDataCache } from '../peer/machine/data-cache.ts';
+import { assignGpu } from '../peer/machine/tensorflow-home.ts';
 import { showDownloads } from '../scenarios/runner/download-bar.ts';
 import { peerSinks } from '../scenarios/sinks/sinks.ts';
 import type { BackendName } from '../src/compute/compute.ts';
@@ -18,12 +19,13 @@ import {
   FIRST_PORT,
   parseBackend,
   parseCheckpointSeconds,
+  parseLocalRank,
   parseLogBytes,
   parseMetricsPort,
   parsePort,
   parseThreads,
 } from './flags.ts';
-import { hostAddress, launchedPlace, threadsOfProcess } from './launched-place.ts';
+import { hostAddress, launchedPlace, localPlace, threadsOfProcess } from './launched-place.ts';
 import { readManifest } from './manifest-file.ts';
 import { givenKey } from './run-key.ts';
 import { stopWhenTold } from './stop-on-signals.ts';
@@ -38,6 +40,7 @@ interface PeerFlags {
   allow?: string;
   shard?: number[];
   threads?: number;
+  localRank?: number;
   data?: string;
   backend?: BackendName;
   state?: string;
@@ -76,6 +79,11 @@ export const peerCommand = new Command('peer')
     '--threads <n>',
     'the most that compute; left out, this process takes its share of the processors',
     parseThreads,
+  )
+  .option(
+    '--local-rank <k>',
+    "index of this process among those on its host, which selects its GPU; defaults to the launcher's local rank",
+    parseLocalRank,
   )
   .option('--data <folder>', "folder with the data set's files on this machine")
   .option('--backend <name>', backendHelp, parseBackend)
@@ -129,6 +137,7 @@ async function peer(given: PeerFlags, signal: AbortSignal): Promise<boolean> {
   };
   await showDownloads(process.stderr, (onProgress) => fillDataCache(manifest.data, onProgress, signal));
   if (signal.aborted) return false;
+  assignGpu(flags.localRank ?? localPlace(process.env).localRank);
   // Only a peer needs the network and TensorFlow.js; other commands start without them.
   const { runPeers } = await import('../peer/main.ts');
   try {

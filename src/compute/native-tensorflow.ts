@@ -1,10 +1,8 @@
 import { createRequire } from 'node:module';
-import { join } from 'node:path';
 import util from 'node:util';
 import { findBackend } from '@tensorflow/tfjs-core';
 import { MurmurError } from '../support/errors.ts';
-import { located } from './located.ts';
-import { NATIVE_ENGINE, type NativeBackend, nativeBuilds } from './native-builds.ts';
+import { locateBuild, NATIVE_ENGINE, type NativeBackend, nativeBuilds } from './native-builds.ts';
 import { installTensorFlowKernels } from './tensorflow-kernels.ts';
 
 /** The build that this process has loaded: two copies of the library in one do not get on. */
@@ -48,14 +46,11 @@ function loadBuild(name: NativeBackend, folder: string | null): NativeBackend {
 
 /** Null where it is loaded, else what stands in the way. */
 function requireBuild(name: NativeBackend, folder: string | null): string | null {
-  const { packageName, folder: own } = nativeBuilds[name];
-  const places = [import.meta.url, ...(folder === null ? [] : [join(folder, own, 'package.json')])];
+  const { packageName } = nativeBuilds[name];
   let problem = 'it is not installed';
-  for (const place of places) {
-    const path = located(packageName, place);
-    if (path === null) continue;
+  for (const path of locateBuild(name, folder)) {
     try {
-      createRequire(place)(path);
+      createRequire(import.meta.url)(path);
       installTensorFlowKernels();
       return null;
     } catch (error) {

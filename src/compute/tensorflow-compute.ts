@@ -5,16 +5,29 @@ import '@tensorflow/tfjs-layers';
 import type { Minibatch } from '../datasets/dataset.ts';
 import { entriesOf } from '../models/layers/layer.ts';
 import { type Layout, learns } from '../models/layout.ts';
-import { type ModelSpec, modelSpecOf } from '../models/model-spec.ts';
+import { type ModelSpec, modelSpecOf, type Topology } from '../models/model-spec.ts';
 import { MurmurError } from '../support/errors.ts';
 import type { MetricName, Scores } from '../tasks/metrics.ts';
 import { withSoftTargets } from '../tasks/soft-targets.ts';
 import type { Task } from '../tasks/task.ts';
 import { taskOf } from '../tasks/tasks.ts';
+import { selectBackend, type Trial } from './backend-selection.ts';
 import { chooseBackend, onBackend } from './backends.ts';
-import type { BackendName, Compute, Differentiate, LayerInputs } from './compute.ts';
+import {
+  type BackendName,
+  backendNames,
+  type Compute,
+  computesInThreads,
+  type Differentiate,
+  type LayerInputs,
+} from './compute.ts';
 import { HostGradient } from './host-gradient.ts';
+import { locateBuild } from './native-builds.ts';
+import { NoGpu } from './native-tensorflow.ts';
+import { probeBackend } from './probe.ts';
 import { inputsOf, runNetwork, variablesOf } from './run-network.ts';
+import { runTrialStep } from './trial-step.ts';
+import { locateWebGpu } from './webgpu/adapter.ts';
 
 /** Samples evaluated at once: enough to keep the backend busy, few enough that wide layers fit into memory. */
 export const EVALUATION_PIECE = 512;
@@ -28,17 +41,62 @@ export interface ComputeInit {
   readonly topology: unknown;
   /** What it is trained for; classification where left out. */
   readonly task?: Task | undefined;
-  /** The one to insist on; null takes the best present. */
+  /** The one to insist on; null takes the best one that passes a trial step. */
   readonly backend: BackendName | null;
   /** Where `murmur setup tensorflow` puts the native backends, if they are wanted from there. */
   readonly tensorflowFolder?: string | undefined;
+  /** Called with one line for each backend that is skipped because it failed its trial step. Defaults to printing on standard error. */
+  readonly onFallback?: (message: string) => void;
 }
 
 /** Gets a model ready on a backend. Throws `CONFIG_INVALID`, `BACKEND_UNAVAILABLE`. */
 export async function createCompute(init: ComputeInit): Promise<Compute> {
   const spec = modelSpecOf(init.topology);
-  const backend = await chooseBackend(init.backend, init.tensorflowFolder);
+  const { tensorflowFolder = null, onFallback = printFallback } = init;
+  let { backend } = init;
+  if (backend === null) {
+    const selection = await selectBackend(backendNames, (name) => tryBackend(name, spec, tensorflowFolder));
+    for (const message of selection.fallbacks) onFallback(message);
+    backend = selection.backend;
+  }
+  await chooseBackend(backend, tensorflowFolder);
   return new TensorFlowCompute(backend, spec, init.task ?? taskOf());
+}
+
+function printFallback(message: string): void {
+  process.stderr.write(`murmur: ${message}\n`);
+}
+
+/** Backends on third-party native libraries are tried in a child process, and only if they are installed. */
+async function tryBackend(backend: BackendName, { topology }: ModelSpec, folder: string | null): Promise<Trial> {
+  if (computesInThreads(backend)) return tryModel(backend, topology, folder);
+  const isInstalled = backend === 'webgpu' ? locateWebGpu(folder) !== null : hasTensorFlow(backend, folder);
+  return isInstalled ? probeBackend({ backend, topology, tensorflowFolder: folder }) : { outcome: 'absent' };
+}
+
+/** The build for GPUs can also serve as `tensorflow`. */
+function hasTensorFlow(backend: BackendName, folder: string | null): boolean {
+  if (locateBuild('tensorflow-gpu', folder).length > 0) return true;
+  return backend === 'tensorflow' && locateBuild('tensorflow', folder).length > 0;
+}
+
+/** Starts a backend in this process and runs one training step of a model on it. Throws if either fails. */
+export async function tryModel(backend: BackendName, topology: Topology, folder: string | null): Promise<Trial> {
+  try {
+    await chooseBackend(backend, folder);
+  } catch (error) {
+    // The native kernels are optional: they are missing wherever the package was installed without a compiler.
+    if (error instanceof NoGpu || backend === 'native') return { outcome: 'absent' };
+    throw error;
+  }
+  const spec = modelSpecOf(topology);
+  const compute = new TensorFlowCompute(backend, spec, taskOf({ name: 'regression' }));
+  try {
+    await runTrialStep(compute, spec);
+  } finally {
+    compute.dispose();
+  }
+  return { outcome: 'passed' };
 }
 
 /** A network whose variables are made of the given parameters at each call. */
