@@ -1,11 +1,25 @@
 import { Command } from 'commander';
 import { openContainer } from '../peer/machine/container-file.ts';
-import { formatCount, formatScore, formatShare } from '../scenarios/format.ts';
-import { metricNames } from '../src/tasks/metrics.ts';
+import { setTensorFlowEnvironment, tensorflowFolder } from '../peer/machine/tensorflow-home.ts';
+import type { ContainerScore } from '../peer/replica/judge-container.ts';
+import { formatCount, formatShare, listed } from '../scenarios/format.ts';
+import type { Container } from '../src/container/container.ts';
+import type { Usage } from '../src/container/usage.ts';
+import { MurmurError } from '../src/support/errors.ts';
+import { printable } from '../src/support/printable.ts';
+import type { TaskName } from '../src/tasks/task.ts';
 import { dataOption, type JudgingFlags, judgeComponents, seedOption } from './judging.ts';
+import { metricsText, printRemarks } from './score-text.ts';
 
 interface EvaluateFlags extends JudgingFlags {
   json?: boolean;
+}
+
+interface Evaluation extends ContainerScore {
+  readonly task: TaskName;
+  /** The kind of data. */
+  readonly data: string;
+  readonly warnings?: readonly string[];
 }
 
 export const evaluateCommand = new Command('evaluate')
@@ -16,19 +30,56 @@ export const evaluateCommand = new Command('evaluate')
   .option('--json', 'print the score as JSON')
   .action(async (file: string, flags: EvaluateFlags) => {
     const container = await openContainer(file);
-    const components = await judgeComponents(flags);
-    // Only here is TensorFlow.js wanted; other commands start without it.
-    const { scoreContainer } = await import('../peer/replica/judge-container.ts');
-    const score = await scoreContainer(container, components);
-    const { accuracy, samples, backend } = score;
-    const { name, task } = components.dataset;
-    const many = `${formatCount(samples)} samples of ${name}`;
-    const scores = metricNames.flatMap((metric) =>
-      score[metric] === undefined ? [] : [`${metric} ${formatScore(score[metric], metric)}`],
-    );
-    const text =
-      task === 'classification' && accuracy !== undefined
-        ? `${formatShare(accuracy)} of ${many} are recognised (${backend})`
-        : `${scores.join(', ')} on ${many} (${backend})`;
-    process.stdout.write(`${flags.json ? JSON.stringify({ ...score, data: name }) : text}\n`);
+    const { usage } = container;
+    const kind = usage?.preparation.input.kind;
+    const { task, ...score } =
+      kind === 'table' || kind === 'numbers'
+        ? await evaluatePrepared(container, usage!, flags.data)
+        : await evaluateTestSet(container, flags);
+    const lines = flags.json ? [JSON.stringify(score)] : linesOf({ task, ...score }, usage).map(printable);
+    process.stdout.write(`${lines.join('\n')}\n`);
   });
+
+async function evaluateTestSet(container: Container, flags: JudgingFlags): Promise<Evaluation> {
+  const components = await judgeComponents(flags);
+  // Only here is TensorFlow.js wanted; other commands start without it.
+  const { scoreContainer } = await import('../peer/replica/judge-container.ts');
+  const { name, task } = components.dataset;
+  return { ...(await scoreContainer(container, components)), data: name, task };
+}
+
+/** Scores every row that has a target, scaled and encoded with the statistics that the model file stores. */
+async function evaluatePrepared(container: Container, { task, preparation }: Usage, path: string): Promise<Evaluation> {
+  setTensorFlowEnvironment();
+  const { predict } = await import('../peer/replica/predict.ts');
+  const { scored, notes, warnings, loss, backend, ...scores } = await predict(
+    container,
+    path,
+    tensorflowFolder(),
+    () => {},
+  );
+  printRemarks({ notes, warnings });
+  const { input } = preparation;
+  if (loss === undefined) {
+    const hint =
+      input.kind === 'table'
+        ? `give a table with values in the column ${input.target}`
+        : 'give an .npz file with x and y, or put y_test.npy beside x_test.npy';
+    const problem = 'no sample has a target that the model knows';
+    throw new MurmurError({ code: 'DATA_CORRUPT', file: path, field: 'targets', problem, hint });
+  }
+  const data = input.kind === 'table' ? 'table' : 'arrays';
+  return { loss, ...scores, samples: scored, backend, data, warnings, task };
+}
+
+function linesOf(evaluation: Evaluation, usage: Usage | undefined): string[] {
+  const { task, accuracy, samples, data, backend } = evaluation;
+  const many = `${formatCount(samples)} samples of ${data}`;
+  if (task === 'classification' && accuracy !== undefined) {
+    return [`${formatShare(accuracy)} of ${many} are recognised (${backend})`];
+  }
+  const line = `${metricsText(evaluation)} on ${many} (${backend})`;
+  if (task !== 'regression') return [line];
+  const targets = listed(usage?.preparation.outputs ?? ['the targets']);
+  return [line, `The error is the mean absolute error in the units of ${targets}.`];
+}

@@ -13,7 +13,7 @@ export interface JudgingFlags {
 
 export const dataOption = new Option(
   '--data <folder>',
-  'the files of MNIST or CIFAR-10, or "digits" for generated ones',
+  'a folder or file with the test data, or "digits" for generated ones',
 ).makeOptionMandatory();
 export const seedOption = new Option('--seed <n>', 'that of the run, from which its digits were generated')
   .argParser(parseSeed)

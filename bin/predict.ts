@@ -1,9 +1,11 @@
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { openContainer } from '../peer/machine/container-file.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../peer/machine/tensorflow-home.ts';
 import { formatCount, formatScore, formatShare } from '../scenarios/format.ts';
-import type { Prediction, PredictionScore } from '../src/prediction/answer.ts';
-import { metricNames } from '../src/tasks/metrics.ts';
+import type { Container } from '../src/container/container.ts';
+import type { PredictedRow, Prediction, PredictionScore } from '../src/prediction/answer.ts';
+import { printable } from '../src/support/printable.ts';
+import { metricsText, printRemarks } from './score-text.ts';
 
 export const predictCommand = new Command('predict')
   .description('ask a trained network about new data')
@@ -13,26 +15,73 @@ export const predictCommand = new Command('predict')
     'a picture, a table, an array or a text of the kind that it learnt from, or a folder of such files',
   )
   .option('--json', 'print what it says as JSON')
-  .action(async (file: string, path: string, { json = false }: { json?: boolean }) => {
+  .addOption(
+    new Option('--csv', "print CSV: one row per input row, with its ID and every class's probability").conflicts(
+      'json',
+    ),
+  )
+  .action(async (file: string, path: string, flags: { json?: boolean; csv?: boolean }) => {
     const container = await openContainer(file);
     setTensorFlowEnvironment();
     // Only here is TensorFlow.js wanted; other commands start without it.
     const { predict } = await import('../peer/replica/predict.ts');
-    let count = 0;
-    const take = (prediction: Prediction) => {
-      // One document, written as it comes: there may be millions.
-      const before = count++ === 0 ? '{"predictions":[' : ',';
-      process.stdout.write(json ? `${before}${JSON.stringify(prediction)}` : `${lineOf(prediction)}\n`);
-    };
-    const { notes, ...score } = await predict(container, path, tensorflowFolder(), take);
-    if (json) {
-      const rest = JSON.stringify({ ...score, notes }).slice(1);
-      process.stdout.write(`${count === 0 ? '{"predictions":[' : ''}],${rest}\n`);
-      return;
-    }
-    for (const note of notes) process.stderr.write(`murmur: ${note}\n`);
-    if (score.scored > 0) process.stdout.write(`\n${scoreLine(score, container.usage?.task)}\n`);
+    const printer = flags.csv ? await csvPrinter(container) : flags.json ? jsonPrinter() : textPrinter(container);
+    printer.end(await predict(container, path, tensorflowFolder(), printer.row));
   });
+
+/** Prints predictions as they come, because there may be millions. */
+interface Printer {
+  row(row: PredictedRow): void;
+  end(score: PredictionScore): void;
+}
+
+function textPrinter({ usage }: Container): Printer {
+  return {
+    row({ prediction }) {
+      if (prediction !== null) process.stdout.write(`${printable(lineOf(prediction))}\n`);
+    },
+    end(score) {
+      printRemarks(score);
+      if (score.scored > 0) process.stdout.write(`\n${scoreLine(score, usage?.task)}\n`);
+    },
+  };
+}
+
+function jsonPrinter(): Printer {
+  const opening = '{"predictions":[';
+  let count = 0;
+  return {
+    row({ prediction }) {
+      if (prediction !== null) process.stdout.write(`${count++ === 0 ? opening : ','}${JSON.stringify(prediction)}`);
+    },
+    end(score) {
+      printRemarks({ notes: [], warnings: score.warnings });
+      process.stdout.write(`${count === 0 ? opening : ''}],${JSON.stringify(score).slice(1)}\n`);
+    },
+  };
+}
+
+/** Standard output gets only the table. The score goes to standard error. */
+async function csvPrinter(container: Container): Promise<Printer> {
+  const { csvLayout, csvRecord } = await import('../src/prediction/csv.ts');
+  const layout = csvLayout(container);
+  const print = (cells: readonly string[]) => {
+    const record = csvRecord(cells);
+    // A file keeps line feeds and tabs inside quoted cells, so that IDs still match the input.
+    process.stdout.write(`${process.stdout.isTTY ? printable(record) : record}\n`);
+  };
+  let count = 0;
+  return {
+    row(row) {
+      if (count++ === 0) print(layout.header(row.idName));
+      print(layout.cells(row));
+    },
+    end(score) {
+      printRemarks(score);
+      if (score.scored > 0) process.stderr.write(`murmur: ${scoreLine(score, container.usage?.task)}\n`);
+    },
+  };
+}
 
 /** Name, what the network says, how certain it is, and what is right where that is something else. */
 function lineOf(prediction: Prediction): string {
@@ -62,13 +111,10 @@ function formatNumber(value: number): string {
   return String(Number(value.toPrecision(6)));
 }
 
-function scoreLine(score: Omit<PredictionScore, 'notes'>, task = 'classification'): string {
+function scoreLine(score: PredictionScore, task = 'classification'): string {
   const { accuracy, scored } = score;
   if (task === 'classification' && accuracy !== undefined) {
     return `${formatShare(accuracy)} of ${formatCount(scored)} are recognised`;
   }
-  const scores = metricNames.flatMap((metric) =>
-    score[metric] === undefined ? [] : [`${metric} ${formatScore(score[metric], metric)}`],
-  );
-  return `${scores.join(', ')} on ${formatCount(scored)} ${task === 'next-token' ? 'tokens' : 'samples'}`;
+  return `${metricsText(score)} on ${formatCount(scored)} ${task === 'next-token' ? 'tokens' : 'samples'}`;
 }

@@ -2,13 +2,14 @@ import type { Compute } from '../../src/compute/compute.ts';
 import type { Usage } from '../../src/container/usage.ts';
 import { entriesOf } from '../../src/models/layers/layer.ts';
 import type { ModelSpec } from '../../src/models/model-spec.ts';
-import { answerOf, type Prediction, type PredictionScore } from '../../src/prediction/answer.ts';
+import { answerOf, type PredictedRow, type PredictionScore } from '../../src/prediction/answer.ts';
 import type { NewSamples } from '../../src/prediction/new-samples.ts';
 import type { MetricName } from '../../src/tasks/metrics.ts';
 import type { Task } from '../../src/tasks/task.ts';
 
 /** Samples that are asked about at once. */
 const PIECE = 256;
+const NO_OUTPUTS = new Float32Array(0);
 
 /** A network that has learnt. */
 export interface TrainedNetwork extends Pick<ModelSpec, 'inputShape' | 'outputShape'> {
@@ -21,31 +22,47 @@ export async function predictSamples(
   { compute, parameters, inputShape, outputShape }: TrainedNetwork,
   samples: NewSamples,
   { usage, task }: { readonly usage: Usage; readonly task: Task },
-  take: (prediction: Prediction) => void,
+  take: (row: PredictedRow) => void,
 ): Promise<PredictionScore> {
   const [size, width] = [entriesOf(inputShape), entriesOf(outputShape)];
   const sums = new Map<MetricName, number>(task.metrics.map((metric) => [metric, 0]));
   let [scored, targets] = [0, 0];
   const inputs = new Float32Array(PIECE * size);
+  const idName = samples.ids?.name ?? 'row';
+  const overflowed: string[] = [];
   for (let from = 0; from < samples.count; from += PIECE) {
-    const read: number[] = [];
-    for (let index = from; index < Math.min(from + PIECE, samples.count); index++) {
-      if (samples.read(index, inputs, read.length * size)) read.push(index);
+    const end = Math.min(from + PIECE, samples.count);
+    /** The position in the batch of each sample that could be read. */
+    const positions = new Map<number, number>();
+    for (let index = from; index < end; index++) {
+      if (samples.read(index, inputs, positions.size * size)) positions.set(index, positions.size);
     }
-    if (read.length === 0) continue;
-    const batch = { count: read.length, inputs: inputs.subarray(0, read.length * size) };
-    const outputs = await compute.outputs(parameters, batch);
-    for (const [row, index] of read.entries()) {
-      const said = outputs.subarray(row * width, (row + 1) * width);
+    const batch = { count: positions.size, inputs: inputs.subarray(0, positions.size * size) };
+    const batchOutputs = batch.count === 0 ? NO_OUTPUTS : await compute.outputs(parameters, batch);
+    for (let index = from; index < end; index++) {
+      const name = samples.name(index);
+      const id = samples.ids?.values[index] ?? name;
+      const position = positions.get(index);
+      const outputs = position === undefined ? null : batchOutputs.subarray(position * width, (position + 1) * width);
+      if (outputs === null || !outputs.every(Number.isFinite)) {
+        if (outputs !== null) overflowed.push(name);
+        take({ idName, id, prediction: null, outputs: NO_OUTPUTS });
+        continue;
+      }
       const right = samples.right(index);
-      take({ name: samples.name(index), ...answerOf(usage, said, right) });
+      take({ idName, id, prediction: { name, ...answerOf(usage, outputs, right) }, outputs });
       if (right === null) continue;
-      const scores = task.scores(said, Float32Array.from(right));
+      const scores = task.scores(outputs, Float32Array.from(right));
       for (const [metric, sum] of sums) sums.set(metric, sum + scores[metric]!);
       scored++;
       targets += right.length;
     }
   }
   const means = [...sums].map(([metric, sum]) => [metric, sum / targets]);
-  return { ...(scored > 0 && Object.fromEntries(means)), scored, notes: samples.notes };
+  const warnings = [...(samples.warnings ?? [])];
+  if (overflowed.length > 0) {
+    const many = `${overflowed.length} of ${samples.count} samples (first: ${overflowed[0]})`;
+    warnings.push(`${many} have no prediction because the model's output is not finite; check them for extreme values`);
+  }
+  return { ...(scored > 0 && Object.fromEntries(means)), scored, notes: samples.notes, warnings };
 }

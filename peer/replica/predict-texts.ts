@@ -2,7 +2,7 @@ import type { TextFile } from '../../src/datasets/text/text-file.ts';
 import { findText } from '../../src/datasets/text/text-files.ts';
 import type { Tokeniser } from '../../src/datasets/text/tokeniser.ts';
 import { entriesOf } from '../../src/models/layers/layer.ts';
-import { likeliest, type Prediction, type PredictionScore } from '../../src/prediction/answer.ts';
+import { likeliest, type PredictedRow, type PredictionScore } from '../../src/prediction/answer.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
 import { scoreClasses } from '../../src/tasks/classification.ts';
 import type { TrainedNetwork } from './predict-samples.ts';
@@ -24,7 +24,7 @@ export async function predictTexts(
   network: TrainedNetwork,
   tokeniser: Tokeniser,
   path: string,
-  take: (prediction: Prediction) => void,
+  take: (row: PredictedRow) => void,
 ): Promise<PredictionScore> {
   const { train, heldOut, notes } = await findText(nodeDisk, path, 'PATH');
   const all: Sums = { loss: 0, accuracy: 0, tokens: 0 };
@@ -38,13 +38,20 @@ export async function predictTexts(
     all.accuracy += accuracy;
     all.tokens += said;
     const { place, certainty } = await nextToken(network, tokens);
-    take({ name: file.path, next: tokeniser.decode([place]), certainty, loss: said > 0 ? loss / said : null });
+    const prediction = {
+      name: file.path,
+      next: tokeniser.decode([place]),
+      certainty,
+      loss: said > 0 ? loss / said : null,
+    };
+    take({ idName: 'file', id: file.path, prediction, outputs: new Float32Array(0) });
   }
   const means = all.tokens > 0 && { loss: all.loss / all.tokens, accuracy: all.accuracy / all.tokens };
   const strange = [...unknown].map((character) => JSON.stringify(character)).join(', ');
   return {
     ...means,
     scored: all.tokens,
+    warnings: [],
     notes: [...notes, ...(strange === '' ? [] : [`left out, since the network has never seen it: ${strange}`])],
   };
 }

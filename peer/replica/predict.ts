@@ -1,3 +1,4 @@
+import type { BackendName } from '../../src/compute/compute.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
 import { type Container, parametersOf } from '../../src/container/container.ts';
 import type { Usage } from '../../src/container/usage.ts';
@@ -5,7 +6,7 @@ import { inputsOf } from '../../src/datasets/table/table-samples.ts';
 import { tokeniserOf } from '../../src/datasets/text/tokens.ts';
 import { entriesOf } from '../../src/models/layers/layer.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
-import type { Prediction, PredictionScore } from '../../src/prediction/answer.ts';
+import type { PredictedRow, PredictionScore } from '../../src/prediction/answer.ts';
 import { openNewSamples } from '../../src/prediction/open-new-samples.ts';
 import { usageOf } from '../../src/prediction/usage-of.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
@@ -24,8 +25,8 @@ export async function predict(
   container: Container,
   path: string,
   tensorflowFolder: string,
-  take: (prediction: Prediction) => void,
-): Promise<PredictionScore> {
+  take: (row: PredictedRow) => void,
+): Promise<PredictionScore & { readonly backend: BackendName }> {
   const { topology } = container.model;
   const usage = usageOf(container);
   requireFit(container, usage);
@@ -36,10 +37,11 @@ export async function predict(
   const samples = input.kind === 'text' ? null : await openNewSamples(usage, path, nodeDisk);
   const compute = await createCompute({ topology, task, backend: null, tensorflowFolder });
   const network = { compute, parameters, ...modelSpecOf(topology) };
+  const { backend } = compute;
   try {
-    if (samples !== null) return await predictSamples(network, samples, { usage, task }, take);
+    if (samples !== null) return { ...(await predictSamples(network, samples, { usage, task }, take)), backend };
     const tokeniser = tokeniserOf((input as TextInput).tokens);
-    return await predictTexts(network, tokeniser, path, take);
+    return { ...(await predictTexts(network, tokeniser, path, take)), backend };
   } finally {
     compute.dispose();
   }

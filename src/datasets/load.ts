@@ -47,7 +47,8 @@ export async function loadTestSet(place: string, seed: number, disk: Disk, field
   const dataset = await firstReadable(kinds, load);
   if (['table', 'numbers'].includes(dataset.preparation?.input.kind ?? '')) {
     const problem = `${place} holds numbers that are scaled by those that were trained on`;
-    const hint = 'score the network with murmur predict, which knows them';
+    const hint =
+      'murmur evaluate and murmur predict take such data for a model that was trained on it; murmur shrink does not';
     throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
   }
   return dataset;

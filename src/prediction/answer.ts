@@ -13,12 +13,25 @@ export type Answer =
 
 export type Prediction = { readonly name: string } & Answer;
 
+/** One input sample and the model's result for it. */
+export interface PredictedRow {
+  /** The name of the table's ID column, or `row` or `file`. */
+  readonly idName: string;
+  readonly id: string;
+  /** Null for a sample that was skipped, such as a blank row or a broken image. */
+  readonly prediction: Prediction | null;
+  /** The model's raw outputs. Empty for texts and skipped samples. */
+  readonly outputs: Float32Array;
+}
+
 /** How good a network was, where the data say what is right. */
 export interface PredictionScore extends Partial<Scores> {
   /** So many that do; of texts these are tokens. */
   readonly scored: number;
   /** What was left out, or may have been meant otherwise. */
   readonly notes: readonly string[];
+  /** Values that do not fit what the model was trained on. */
+  readonly warnings: readonly string[];
 }
 
 /**
@@ -42,11 +55,15 @@ export function answerOf({ task, preparation }: Usage, outputs: Float32Array, ri
   }
   if (task === 'labels') {
     const holding = (values: ArrayLike<number>) => [...Array.from(values).keys()].filter((at) => values[at]! > 0);
-    const labels = holding(outputs).map((at) => [nameOf(at), 1 / (1 + Math.exp(-outputs[at]!))] as const);
+    const labels = holding(outputs).map((at) => [nameOf(at), labelProbability(outputs[at]!)] as const);
     return { labels: Object.fromEntries(labels), ...(right && { right: holding(right).map(nameOf) }) };
   }
   const { place, certainty } = likeliest(outputs);
   return { class: nameOf(place), certainty, ...(right && { right: nameOf(right[0]!) }) };
+}
+
+export function labelProbability(logit: number): number {
+  return 1 / (1 + Math.exp(-logit));
 }
 
 /** The largest of some logits, and its probability. */

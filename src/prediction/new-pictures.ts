@@ -48,6 +48,7 @@ export async function newPictures(
   return {
     count: files.length,
     name: (index) => files[index]!.path,
+    ids: { name: 'file', values: files.map((file) => file.path) },
     read(index, into, offset) {
       const picture = open(files[index]!, leftOut);
       if (picture === null) return false;
