@@ -1,4 +1,4 @@
-import { basename } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import type { Usage } from '../container/usage.ts';
 import { openArrays, type StoredArray } from '../datasets/arrays/array-file.ts';
 import { arrayRole } from '../datasets/arrays/array-names.ts';
@@ -7,10 +7,14 @@ import type { NpyArray } from '../datasets/arrays/npy-array.ts';
 import { type NumbersPreparation, writeNumbers } from '../datasets/arrays/numbers-preparation.ts';
 import type { Disk } from '../support/disk.ts';
 import { MurmurError } from '../support/errors.ts';
+import { arrayWarnings } from './array-warnings.ts';
 import type { NewSamples } from './new-samples.ts';
 
 /** Of a file with several, those that a network has not learnt from come first. */
 const PARTS = ['test', 'validation', null, 'train'] as const;
+
+const NPY_NAME = /\.npy$/i;
+const MAX_SIBLINGS = 10_000;
 
 interface NewArray {
   readonly samples: NpyArray;
@@ -42,12 +46,13 @@ export async function numbersIn(
     },
     right: rightInArray(targets, usage),
     notes,
+    warnings: arrayWarnings(path, values as ArrayLike<number>, input),
   };
 }
 
 /** The samples of a file, with what is right of them. A single one may lack the side that counts them. */
 export async function openNewArray(path: string, disk: Disk, sampleShape: readonly number[]): Promise<NewArray> {
-  const all = (await openArrays(disk, path, basename(path).replace(/\.np[yz]$/i, ''))).map((array) => ({
+  const all = (await openArrays(disk, path, stemOf(path))).map((array) => ({
     array,
     role: arrayRole(array.name),
   }));
@@ -59,13 +64,38 @@ export async function openNewArray(path: string, disk: Disk, sampleShape: readon
   if (typeof found.values[0] === 'string') throw unfit(path, chosen.array.name, 'has texts', 'give numbers');
   const { shape } = found;
   const isSingle = shape[0] !== 1 && sizeOf(shape) === sizeOf(sampleShape);
-  const targets = all.find(({ role }) => role.holds === 'targets' && role.part === chosen.role.part);
+  const inFile = all.find(({ role }) => role.holds === 'targets' && role.part === chosen.role.part);
+  const targets = inFile === chosen ? null : (inFile?.array ?? (await targetsBeside(path, disk)));
+  const count = isSingle ? 1 : shape[0];
+  const matches = targets !== null && (isSingle || targets.shape[0] === count);
   const others = samples.filter((each) => each !== chosen).map(({ array }) => array.name);
   return {
     samples: isSingle ? { ...found, shape: [1, ...shape] } : found,
-    targets: targets === undefined || targets === chosen ? null : await read(targets),
-    notes: others.length > 0 ? [`of ${path} these are looked at: ${chosen.array.name}, not ${others.join(', ')}`] : [],
+    targets: matches ? await read({ array: targets }) : null,
+    notes: [
+      ...(others.length > 0 ? [`of ${path} these are looked at: ${chosen.array.name}, not ${others.join(', ')}`] : []),
+      ...(targets === null || matches
+        ? []
+        : [`not scored: ${targets.name} has ${targets.shape[0] ?? 1} targets for ${count} samples`]),
+    ],
   };
+}
+
+/** The targets that belong to an `.npy` file by their name, as `y_test.npy` does to `x_test.npy`. Null where there are none. */
+async function targetsBeside(path: string, disk: Disk): Promise<StoredArray | null> {
+  const own = arrayRole(stemOf(path));
+  if (own.holds !== 'samples' || !NPY_NAME.test(path)) return null;
+  const sibling = (await disk.list(dirname(path), MAX_SIBLINGS))?.find(({ name }) => {
+    const { holds, part, set } = arrayRole(stemOf(name));
+    return NPY_NAME.test(name) && holds === 'targets' && part === own.part && set === own.set;
+  });
+  if (sibling === undefined) return null;
+  const [targets] = await openArrays(disk, join(dirname(path), sibling.name), stemOf(sibling.name));
+  return targets ?? null;
+}
+
+function stemOf(path: string): string {
+  return basename(path).replace(/\.np[yz]$/i, '');
 }
 
 /** What an array says is right of each sample, where it says the same as the network. */
@@ -75,7 +105,7 @@ export function rightInArray(targets: NpyArray | null, usage: Usage): NewSamples
   if (targets === null || (!isClass && sizeOf(targets.shape.slice(1)) !== size)) return () => null;
   return (index) => {
     const right = Array.from({ length: size }, (_, place) => read(targets, index, place));
-    return isClass && right[0]! < 0 ? null : right;
+    return (isClass && right[0]! < 0) || !right.every(Number.isFinite) ? null : right;
   };
 }
 
