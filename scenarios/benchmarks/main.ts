@@ -9,6 +9,7 @@ import { accuracyByBytes } from './accuracy-by-bytes.ts';
 import { argumentsOf, USUAL_PAGE } from './benchmark.ts';
 import { benchmarks, headline, PLOT } from './benchmarks.ts';
 import { withBlock } from './blocks.ts';
+import { datasetPath, findDataset } from './local-datasets.ts';
 
 /**
  * Measures the figures of the manual anew and writes them there, and the README's plot. What has been measured in the folder
@@ -22,9 +23,10 @@ const MOST_BYTES = 1 << 26;
 
 const { values, positionals } = parseArgs({
   options: {
-    data: { type: 'string' },
-    cifar: { type: 'string' },
-    text: { type: 'string' },
+    data: { type: 'string', default: findDataset('mnist') },
+    // Only unpacked batches can be read.
+    cifar: { type: 'string', default: findDataset('cifar10/test_batch.bin') && datasetPath('cifar10') },
+    text: { type: 'string', default: findDataset('text/tinyshakespeare-input.txt') },
     out: { type: 'string', default: 'runs/benchmarks' },
   },
   allowPositionals: true,

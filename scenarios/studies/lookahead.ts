@@ -1,5 +1,6 @@
 import '../../src/support/polyfill.ts';
 import { parseArgs } from 'node:util';
+import { findDataset } from '../benchmarks/local-datasets.ts';
 import { accuracyOfCell, type Cell } from './mnist-cell.ts';
 
 /**
@@ -22,7 +23,11 @@ const rows: readonly Row[] = [
 ];
 
 const { values } = parseArgs({
-  options: { data: { type: 'string' }, peers: { type: 'string' }, seed: { type: 'string', default: '0' } },
+  options: {
+    data: { type: 'string', default: findDataset('mnist') },
+    peers: { type: 'string' },
+    seed: { type: 'string', default: '0' },
+  },
 });
 for (const { lookaheads, ...row } of rows.filter(({ peers }) => String(peers) === (values.peers ?? String(peers)))) {
   const { peers, localSteps, partitions, delayRounds, labelsPerPeer } = row;

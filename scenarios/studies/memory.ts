@@ -4,6 +4,7 @@ import { cpus, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { systemClock } from '../../src/support/system-clock.ts';
+import { findDataset } from '../benchmarks/local-datasets.ts';
 import { resolveScenario } from '../define-scenario.ts';
 import { manifestOf } from '../manifest.ts';
 import { ownPeerCommand } from '../runner/peer-process.ts';
@@ -21,7 +22,7 @@ import { memoryDrawing, memoryPage } from './memory-page.ts';
  */
 const { values } = parseArgs({
   options: {
-    data: { type: 'string' },
+    data: { type: 'string', default: findDataset('mnist') },
     minutes: { type: 'string', default: '60' },
     out: { type: 'string', default: '.' },
   },

@@ -1,6 +1,7 @@
 import '../../src/support/polyfill.ts';
 import { parseArgs } from 'node:util';
 import { dataCacheFolder } from '../../peer/machine/cache-folder.ts';
+import { findDataset } from '../benchmarks/local-datasets.ts';
 import { type Attack, attacks, runPoisoned } from './poisoned-swarm.ts';
 
 /**
@@ -8,7 +9,9 @@ import { type Attack, attacks, runPoisoned } from './poisoned-swarm.ts';
  *
  *     npm run study:poison -- --data FOLDER [--seed N]
  */
-const { values } = parseArgs({ options: { data: { type: 'string' }, seed: { type: 'string', default: '0' } } });
+const { values } = parseArgs({
+  options: { data: { type: 'string', default: findDataset('mnist') }, seed: { type: 'string', default: '0' } },
+});
 const swarm = {
   peers: 7,
   seed: Number(values.seed),

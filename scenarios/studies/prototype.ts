@@ -1,5 +1,6 @@
 import '../../src/support/polyfill.ts';
 import { parseArgs } from 'node:util';
+import { findDataset } from '../benchmarks/local-datasets.ts';
 import { accuracyOfCell } from './mnist-cell.ts';
 
 /**
@@ -7,7 +8,9 @@ import { accuracyOfCell } from './mnist-cell.ts';
  *
  *     npm run study:prototype -- --data FOLDER [--seeds 3]
  */
-const { values } = parseArgs({ options: { data: { type: 'string' }, seeds: { type: 'string', default: '3' } } });
+const { values } = parseArgs({
+  options: { data: { type: 'string', default: findDataset('mnist') }, seeds: { type: 'string', default: '3' } },
+});
 const accuracies: number[] = [];
 for (let seed = 0; seed < Number(values.seeds); seed++) {
   const setting = { peers: 4, localSteps: 4, partitions: 4, delayRounds: 1, steps: 2000, labelsPerPeer: null };

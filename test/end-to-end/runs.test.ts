@@ -1,15 +1,15 @@
 import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
+import { datasetPath } from '../../scenarios/benchmarks/local-datasets.ts';
 import type { Summary } from '../../scenarios/runner/summary.ts';
 import { MANIFEST_VERSION } from '../../src/manifest.ts';
 import { testManifest } from '../support/manifest.ts';
 import type { Ended } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';
 
-const mnist = fileURLToPath(new URL('../../../shared/datasets/mnist', import.meta.url));
+const mnist = datasetPath('mnist');
 const workplace = new Workplace();
 
 const summaryKeys = [
@@ -205,13 +205,10 @@ test('a peer started by hand finishes by itself', async () => {
   expect(status).toBe(0);
 });
 
-test.skipIf(!existsSync(mnist))(
-  'LeNet-300-100 learns MNIST (skipped where shared/datasets/mnist is absent)',
-  async () => {
-    const limits = ['--set', 'target.value=0.85', '--set', 'limits.samples=20000'];
-    const { ended, summary } = await run('mnist-lenet-300-100', 'mnist', '--set', `data.path=${mnist}`, ...limits);
-    expect(ended.status, ended.stderr).toBe(0);
-    expect(summary).toMatchObject({ converged: true, vectorsEqual: true, fingerprintsEqual: true });
-    expect(summary.peers.map(({ denseBytes }) => denseBytes)).toEqual(Array(4).fill(4 * 266_610));
-  },
-);
+test.skipIf(!existsSync(mnist))('LeNet-300-100 learns MNIST (skipped where MURMUR_DATASETS has no mnist)', async () => {
+  const limits = ['--set', 'target.value=0.85', '--set', 'limits.samples=20000'];
+  const { ended, summary } = await run('mnist-lenet-300-100', 'mnist', '--set', `data.path=${mnist}`, ...limits);
+  expect(ended.status, ended.stderr).toBe(0);
+  expect(summary).toMatchObject({ converged: true, vectorsEqual: true, fingerprintsEqual: true });
+  expect(summary.peers.map(({ denseBytes }) => denseBytes)).toEqual(Array(4).fill(4 * 266_610));
+});

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
 import { beforeAll, describe, expect, it, vi } from 'vitest';
+import { datasetPath } from '../../../scenarios/benchmarks/local-datasets.ts';
 import { CERTAIN, RangeEncoder } from '../../../src/compression/coding/range-coder.ts';
 import type { CodedTensor } from '../../../src/compression/replica/coded-tensor.ts';
 import { SmallReplica } from '../../../src/compression/replica/small-replica.ts';
@@ -19,7 +19,7 @@ import { seededRandom } from '../../../src/support/random.ts';
 import { entropyBytes } from '../../support/coded-tensors.ts';
 import { openData } from '../../support/open-data.ts';
 
-const mnist = fileURLToPath(new URL('../../../../shared/datasets/mnist', import.meta.url));
+const mnist = datasetPath('mnist');
 const STEPS = 400;
 const PRUNED_AT = 300;
 const BATCH = 64;
@@ -79,7 +79,7 @@ function independentBytes(codes: Uint8Array): number {
   return entropyBytes(codes.map((code) => Math.min(1, code))) + entropyBytes(codes.filter((code) => code > 0));
 }
 
-describe.skipIf(!existsSync(mnist))('trained on MNIST (skipped where shared/datasets/mnist is absent)', () => {
+describe.skipIf(!existsSync(mnist))('trained on MNIST (skipped where MURMUR_DATASETS has no mnist)', () => {
   let work: Awaited<ReturnType<typeof trained>>;
   beforeAll(async () => {
     work = await trained();

@@ -2,13 +2,13 @@ import { existsSync } from 'node:fs';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { datasetPath } from '../../../scenarios/benchmarks/local-datasets.ts';
 import { MAX_BATCH_BYTES, RECORD_BYTES } from '../../../src/datasets/cifar10.ts';
 import { sampleSize } from '../../../src/datasets/dataset.ts';
 import { openData } from '../../support/open-data.ts';
 
-const packed = fileURLToPath(new URL('../../../../shared/datasets/cifar10', import.meta.url));
+const packed = datasetPath('cifar10');
 const trainFiles = [1, 2, 3, 4, 5].map((number) => `data_batch_${number}.bin`);
 const all = { train: null, test: null };
 
@@ -94,8 +94,8 @@ describe('CIFAR-10', () => {
     await expect(openData('cifar10', folder, all)).rejects.toEqual(failing({ ...missing, hint: toUnpack }));
   });
 
-  it.skipIf(!existsSync(packed))(
-    'says so of files as they are handed round (skipped where shared/datasets/cifar10 is absent)',
+  it.skipIf(!existsSync(join(packed, 'test_batch.bin.xz')) || existsSync(join(packed, 'test_batch.bin')))(
+    'says so of files as they are handed round (skipped where MURMUR_DATASETS has no packed cifar10)',
     async () => {
       const hint = expect.stringContaining('unpack');
       await expect(openData('cifar10', packed, all)).rejects.toEqual(failing({ code: 'DATA_MISSING', hint }));

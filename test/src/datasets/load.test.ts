@@ -4,15 +4,15 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { datasetPath } from '../../../scenarios/benchmarks/local-datasets.ts';
 import { DIGITS_TEST, DIGITS_TRAIN } from '../../../src/datasets/digits.ts';
 import { fetchDataset, loadDataset } from '../../../src/datasets/load.ts';
 import type { Manifest } from '../../../src/manifest.ts';
 import { nodeDisk } from '../../../src/support/disk.ts';
 import { idxBytes } from './idx-bytes.ts';
 
-const published = fileURLToPath(new URL('../../../../shared/datasets/mnist', import.meta.url));
+const published = datasetPath('mnist');
 const clock = { nowMs: () => 0, after: () => () => {} };
 const digits = { kind: 'digits', path: null, train: null, test: null, labelsPerPeer: null } as const;
 
@@ -69,7 +69,7 @@ describe('a data set', () => {
   });
 
   it.skipIf(!existsSync(published))(
-    'fetches MNIST into the cache once (skipped where shared/datasets/mnist is absent)',
+    'fetches MNIST into the cache once (skipped where MURMUR_DATASETS has no mnist)',
     async () => {
       const requests: string[] = [];
       const server = createServer(async (request, response) => {

@@ -2,9 +2,9 @@ import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { datasetPath } from '../../../scenarios/benchmarks/local-datasets.ts';
 import { parseIdx } from '../../../src/datasets/idx.ts';
 import type { IdxArrays } from '../../../src/datasets/idx-files.ts';
 import { mnistDataset } from '../../../src/datasets/mnist.ts';
@@ -12,7 +12,7 @@ import { openData } from '../../support/open-data.ts';
 import { idxBytes } from './idx-bytes.ts';
 
 const all = { train: null, test: null };
-const published = fileURLToPath(new URL('../../../../shared/datasets/mnist', import.meta.url));
+const published = datasetPath('mnist');
 
 function failing(failure: object) {
   return expect.objectContaining({ failure: expect.objectContaining(failure) });
@@ -170,7 +170,7 @@ describe('MNIST in a folder', () => {
     );
   });
 
-  it.skipIf(!existsSync(published))(`reads MNIST itself (skipped where shared/datasets/mnist is absent)`, async () => {
+  it.skipIf(!existsSync(published))(`reads MNIST itself (skipped where MURMUR_DATASETS has no mnist)`, async () => {
     const { train, test, sampleShape } = await openData('mnist', published, all);
     expect([train.count, test.count, ...sampleShape]).toEqual([60_000, 10_000, 28, 28]);
     // The first labels, and the share of ink that the literature gives as the mean of the training set.

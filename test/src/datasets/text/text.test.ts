@@ -2,8 +2,8 @@ import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { datasetPath } from '../../../../scenarios/benchmarks/local-datasets.ts';
 import type { DataOptions } from '../../../../src/datasets/data-source.ts';
 import type { Dataset, Split } from '../../../../src/datasets/dataset.ts';
 import { fetchDataset, loadDataset } from '../../../../src/datasets/load.ts';
@@ -206,11 +206,9 @@ describe('refused is', () => {
   });
 });
 
-const published = fileURLToPath(
-  new URL('../../../../../shared/datasets/text/tinyshakespeare-input.txt', import.meta.url),
-);
+const published = datasetPath('text/tinyshakespeare-input.txt');
 test.skipIf(!existsSync(published))(
-  'Tiny Shakespeare is that where no path is given, as nanoGPT cuts it (skipped where shared/datasets/text is absent)',
+  'Tiny Shakespeare is that where no path is given, as nanoGPT cuts it (skipped where MURMUR_DATASETS has no text)',
   async () => {
     const cacheFolder = await write({ 'text/input.txt': await readFile(published) });
     const data = { kind: 'text', path: null, train: null, test: null };
