@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { formatBytes } from '../../scenarios/format.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 
 const workplace = new Workplace();
@@ -8,11 +9,14 @@ test('ways to make a network small are compared in one table', async () => {
   const command = ['compare-compression', 'lenet-300-100', '--methods', 'ternary,hashed,rice,huffman', '--json'];
   const compare = () => workplace.run(...command, ...brief.flatMap((field) => ['--set', field]));
   const { stdout, stderr, status } = await compare();
-  expect([status, stderr]).toEqual([0, expect.stringMatching(/^ternary .* 1?\d\.\d kB .*%/m)]);
+  expect(status, stderr).toBe(0);
   const { network, unpruned, methods } = JSON.parse(stdout);
   expect([network, unpruned, methods.length]).toEqual(['lenet-300-100', expect.any(Number), 4]);
   const [{ bytes, ratio, ...ternary }, hashed, rice, huffman] = methods;
   expect(ternary).toMatchObject({ name: 'ternary', accuracy: expect.any(Number), published: null });
+  // The size of a real run varies, so the table is compared with the size that this run reports.
+  expect(stderr).toMatch(new RegExp(`^ternary .* ${formatBytes(bytes)} .*%`, 'm'));
+  expect(bytes).toBeLessThan(20_000);
   expect(bytes * ratio).toBeCloseTo(4 * 266_610, 0);
   // 6 % of the kernels, and what is pruned last is not yet gone.
   expect(ternary.multiplyAdds).toBeLessThan(0.1 * 266_200);

@@ -4,12 +4,24 @@ import { Workplace } from '../end-to-end/workplace.ts';
 const workplace = new Workplace();
 
 test('settings of the exchange are tried one after the other, and the fastest told as it is to be written', async () => {
-  const tune = (trials: string) => workplace.run('tune', 'small.mjs', '--trials', trials, '--json');
+  // Sending half of all entries after every step is a poor setting behind a slow link.
+  const poor = [
+    'simulation.links.uplinkMbits=2',
+    'exchange.localSteps=1',
+    'exchange.partitions=1',
+    'exchange.density=0.5',
+  ];
+  const sets = (fields: readonly string[]) => fields.flatMap((field) => ['--set', field]);
+  const tune = (trials: string) => workplace.run('tune', 'small.mjs', ...sets(poor), '--trials', trials, '--json');
   const { status, stdout, stderr } = await tune('2');
   expect([status, stderr]).toEqual([0, expect.stringMatching(/--set exchange\.localSteps=\d+ --set exchange\.part/)]);
   const { given, best } = JSON.parse(stdout);
   expect(given).toMatchObject({ localSteps: expect.any(Number), timeToTargetSeconds: expect.any(Number) });
-  expect(best.timeToTargetSeconds).toBeLessThanOrEqual(given.timeToTargetSeconds);
+  expect(best.timeToTargetSeconds).toBeLessThan(given.timeToTargetSeconds / 1.5);
+  // A simulated run with the printed flags takes exactly the time that was promised.
+  const advice = stderr.trimEnd().split('\n').at(-1)!.split(' ');
+  const rerun = await workplace.run('run', 'small.mjs', '--mode', 'simulated', ...sets(poor), ...advice, '--json');
+  expect(JSON.parse(rerun.stdout).timeToTargetSeconds).toBe(best.timeToTargetSeconds);
   // The same command goes on where it stood.
   const longer = await tune('3');
   expect(longer.stderr.match(/from before/g)).toHaveLength(3);

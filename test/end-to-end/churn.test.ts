@@ -12,26 +12,26 @@ import { Workplace } from './workplace.ts';
 const workplace = new Workplace();
 /** Room for some 800 updates: of four peers in a few seconds, so that an image two seconds old can be gone on from. */
 const TINY_LOG = ['--log-bytes', '600000'];
-/** How far the shared model may fall when somebody comes back with old weights, in [0, 1]. */
-const MAX_SETBACK = 0.003;
+/** Room for every update of a test, however long a process takes to come back. */
+const AMPLE_LOG = ['--log-bytes', '1000000000'];
 
-/** A live peer that gets no processor time may be waited for so long: far below the patience with a dead one. */
-const HICCUP_SECONDS = 1;
+// These tests wait for events and assert what holds at any speed. How long peers pause, and how accurate they are at a given
+// moment, is asserted on virtual time in test/simulation/churn.test.ts.
 
-/** A run to a target; by a target of 1 one without end. */
-const runTo = (target: number, rate: number) =>
+/** A run that goes on until it is stopped. */
+const endlessRun = (rate: number) =>
   testManifest({
     peers: 4,
     data: { train: 4_000, test: 3_000 },
     training: { rate },
     exchange: { localSteps: 4, density: 0.05 },
     evaluation: { everySamples: 10_000, samples: 3_000 },
-    target: { value: target },
-    limits: { samples: 1e9, seconds: 100 },
+    target: { value: 1 },
+    limits: { samples: 1e9, seconds: 3_600 },
   });
-const endless = runTo(1, 0.05);
+const endless = endlessRun(0.05);
 /** So gently that the shared model does not wander by itself, even where peers wait for the processor. */
-const calm = runTo(1, 0.003);
+const calm = endlessRun(0.003);
 
 interface PeerStart {
   readonly shard: number;
@@ -111,51 +111,35 @@ async function expectEqualEnds(peers: readonly BuiltMurmur[]): Promise<PeerRepor
   return reports;
 }
 
-/** No peer has waited for the exchange at one stretch for longer than three of its rounds take. */
-function expectNoPause(peers: readonly BuiltMurmur[], reports: readonly PeerReport[]): void {
-  for (const [index, { rounds, longestBlockSeconds }] of reports.entries()) {
-    const [started, finishing] = [peers[index]!.event('started')!, peers[index]!.event('finishing')!];
-    const roundSeconds = (finishing.atMs - started.atMs) / 1000 / rounds;
-    expect(longestBlockSeconds).toBeLessThan(Math.max(3 * roundSeconds, HICCUP_SECONDS));
-  }
-}
+const positionOf = (peer: BuiltMurmur, type: PeerEvent['type']) =>
+  peer.events().findIndex((event) => event.type === type);
 
-function accuracies(peers: readonly BuiltMurmur[], fromMs: number, toMs: number): number[] {
-  return peers
-    .flatMap((peer) => ofType(peer, 'evaluation'))
-    .filter(({ atMs }) => atMs >= fromMs && atMs < toMs)
-    .map(({ accuracy }) => accuracy!);
-}
-
-const mean = (values: readonly number[]) => values.reduce((sum, value) => sum + value, 0) / values.length;
-
-test('when one of four is killed for good the others reach the target, and end equal', async () => {
-  const peers = await startFour('lost', runTo(0.85, 0.02));
-  const [victim, survivors] = [peers[3]!, peers.slice(0, 3)];
-  victim.kill('SIGKILL');
-  await victim.ended;
-  expect(survivors.map((peer) => peer.event('finishing'))).toEqual([undefined, undefined, undefined]);
-  expectNoPause(survivors, await expectEqualEnds(survivors));
-  expect(survivors.map((peer) => peer.event('finishing')!.reason)).toEqual(['target', 'target', 'target']);
+test('when one of four is killed for good the others train on, and end equal', async () => {
+  const peers = await startFour('lost', endless);
+  const survivors = peers.slice(0, 3);
+  peers[3]!.kill('SIGKILL');
+  await peers[3]!.ended;
+  // More rounds than the staleness bound allows while a peer is still waited for.
+  await gains(survivors, 10 * endless.exchange.staleness!);
+  await endEqual(survivors);
 });
 
-test('when one of four is killed nobody waits; it comes back from its checkpoint, and all end equal', async () => {
-  const peers = await startFour('killed', endless);
+test('when one of four is killed it comes back from its checkpoint, and all end equal', async () => {
+  const peers = await startFour('killed', endless, AMPLE_LOG);
   const [victim, survivors] = [peers[3]!, peers.slice(0, 3)];
   await until(() => ofType(victim, 'checkpointed').length > 1);
   victim.kill('SIGKILL');
   await victim.ended;
-  const back = await startPeer({ shard: 3, state: 'killed-3', join: [await addressOf(peers[0]!)] });
+  const back = await startPeer({ shard: 3, state: 'killed-3', join: [await addressOf(peers[0]!)], options: AMPLE_LOG });
   await gains([...survivors, back], 50);
   expect(nameOf(back)).toBe(nameOf(victim));
   expect(back.event('restored')!.rounds).toBeGreaterThan(0);
   const reports = await endEqual([...survivors, back]);
-  expectNoPause(survivors, reports.slice(0, 3));
   expect(Object.keys(reports[0]!.vector).filter((origin) => origin.startsWith(nameOf(victim)))).toHaveLength(2);
   expect(ofType(back, 'adopted')).toEqual([]);
 });
 
-test('who returns with a checkpoint 350 rounds old, or joins late, takes a replica first, and sets nobody back', async () => {
+test('who returns with a checkpoint 350 rounds old, or joins late, takes a replica first', async () => {
   const peers = await startFour('old', calm, TINY_LOG);
   const [victim, survivors] = [peers[3]!, peers.slice(0, 3)];
   await until(() => ofType(victim, 'checkpointed').length > 1);
@@ -169,18 +153,18 @@ test('who returns with a checkpoint 350 rounds old, or joins late, takes a repli
 
   const join = [await addressOf(peers[0]!)];
   const back = await startPeer({ run: calm, shard: 3, state: 'old-3', join, options: TINY_LOG });
-  const started = await back.told('started');
-  expect(ofType(back, 'adopted')[0]!.atMs).toBeLessThanOrEqual(started.atMs);
+  await back.told('started');
+  expect(positionOf(back, 'adopted')).toBeGreaterThanOrEqual(0);
+  expect(positionOf(back, 'adopted')).toBeLessThan(positionOf(back, 'started'));
   await gains([...survivors, back], 50);
-  const before = accuracies(survivors, started.atMs - 4_000, started.atMs);
-  const after = accuracies([...survivors, back], started.atMs, Date.now());
-  expect(mean(after)).toBeGreaterThan(mean(before) - MAX_SETBACK);
 
   const late = await startPeer({ run: calm, shard: 0, join, options: TINY_LOG });
   const first = await late.told('evaluation');
-  expect(roundOf(late)).toBeLessThan(50);
+  expect(positionOf(late, 'adopted')).toBeGreaterThanOrEqual(0);
+  expect(positionOf(late, 'adopted')).toBeLessThan(positionOf(late, 'evaluation'));
   expect(first.swarmSamples).toBeGreaterThan(4 * 350 * 4 * 16);
-  expect(first.accuracy).toBeGreaterThan(mean(accuracies(survivors, first.atMs - 3_000, first.atMs + 500)) - 0.01);
+  // An untrained model gets one digit in ten right.
+  expect(first.accuracy).toBeGreaterThan(0.5);
   await gains([...survivors, back, late], 30);
   await endEqual([...survivors, back, late]);
 });
@@ -254,7 +238,7 @@ test('a killed process of several gossiping peers leaves the others with one mod
     peers: 6,
     exchange: { topology: 'gossip', feeds: 3, density: 0.05 },
     target: { value: 1 },
-    limits: { samples: 1e9, seconds: 100 },
+    limits: { samples: 1e9, seconds: 3_600 },
   });
   const staying = await startPeers(run, [0, 2, 4, 5]);
   const killed = await startPeers(run, [1, 3], [await addressOf(staying)]);

@@ -30,13 +30,60 @@ const ofType = <T extends PeerEvent['type']>(events: readonly PeerEvent[], type:
 const originsOf = ({ reports }: Outcome, name: string) =>
   Object.keys(reports[0]!.vector).filter((origin) => origin.startsWith(`${name}/`));
 
+/** No peer has waited for the exchange at one stretch for longer than three rounds take. */
+function expectNoPause(reports: Outcome['reports']): void {
+  for (const { longestBlockSeconds } of reports) expect(longestBlockSeconds).toBeLessThan(3 * 0.08);
+}
+
+test('when one of four crashes for good the others reach the target without a pause', async () => {
+  const reachable = {
+    ...manifest,
+    target: { ...manifest.target, value: 0.7 },
+    limits: { ...manifest.limits, samples: samplesOf(600) },
+  };
+  const outcome = await swarm([{ kind: 'crash', peer: 3, atMs: 1_500 }], { manifest: reachable });
+  expectOneModel(outcome, 3);
+  const finishing = ofType(outcome.events, 'finishing');
+  expect(finishing.map(({ reason }) => reason)).toEqual(['target', 'target', 'target']);
+  for (const { rounds } of outcome.reports) expect(rounds).toBeGreaterThan(1_500 / 80);
+  expectNoPause(outcome.reports);
+});
+
 describe('a peer that crashed and comes back', () => {
+  test('with old weights sets nobody back, and a newcomer starts as accurate as the others', async () => {
+    // At this rate the shared model does not get worse by itself.
+    const calm = {
+      ...manifest,
+      training: { ...manifest.training, rate: 0.01 },
+      evaluation: { ...manifest.evaluation, everySamples: 1_000 },
+    };
+    const outcome = await swarm(
+      [
+        { kind: 'freeze-disk', peer: 3, atMs: 2_500 },
+        { kind: 'crash', peer: 3, atMs: 7_000 },
+        { kind: 'start', peer: 3, atMs: 9_000 },
+        { kind: 'start', peer: 4, atMs: 12_000 },
+      ],
+      { manifest: calm, logBytes: TINY_LOG_BYTES },
+    );
+    const evaluations = ofType(outcome.events, 'evaluation');
+    const meanAccuracy = (fromMs: number) => {
+      const within = evaluations.filter(({ atMs }) => atMs >= fromMs && atMs < fromMs + 2_000);
+      return within.reduce((sum, { accuracy }) => sum + accuracy!, 0) / within.length;
+    };
+    const back = ofType(outcome.events, 'started').findLast(({ peer }) => peer === 'peer-3')!;
+    expect(meanAccuracy(back.atMs)).toBeGreaterThan(meanAccuracy(back.atMs - 2_000) - 0.003);
+    const first = evaluations.find(({ peer }) => peer === 'peer-4')!;
+    expect(first.accuracy).toBeGreaterThan(meanAccuracy(first.atMs - 2_000) - 0.01);
+  });
+
   test('goes on from its checkpoint with what the logs of the others bring, its own later updates included', async () => {
     const outcome = await swarm([
       { kind: 'crash', peer: 3, atMs: 4_700 },
       { kind: 'start', peer: 3, atMs: 6_000 },
     ]);
     expectOneModel(outcome, 4);
+    expectNoPause(outcome.reports.slice(0, 3));
     const [restored] = ofType(outcome.events, 'restored');
     expect(restored!.rounds).toBeGreaterThan(20);
     expect(ofType(outcome.events, 'adopted')).toEqual([]);

@@ -263,7 +263,7 @@ describe('libp2p network', () => {
     await sleep(systemClock, 200);
     await client.stop();
     await sending;
-    await sleep(systemClock, 200);
+    while (!sockets.every(({ destroyed }) => destroyed)) await sleep(systemClock, 20);
     expect(sockets.map(({ destroyed }) => destroyed)).toEqual([true, true]);
   });
 
