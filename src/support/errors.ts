@@ -8,7 +8,7 @@ export type Failure =
   /** A flag, scenario, manifest or `--set` value is not usable. */
   | { code: 'CONFIG_INVALID'; field: string; problem: string; hint: string }
   /** A data set is not where it should be and could not be fetched. */
-  | { code: 'DATA_MISSING'; field: string; path: string; hint: string }
+  | { code: 'DATA_MISSING'; field: string; path: string; problem?: string; hint: string }
   /** A data file was found, but it is not what its name says. */
   | { code: 'DATA_CORRUPT'; file: string; field: string; problem: string; hint: string }
   /** A replica's file is not what its name says. */
@@ -61,7 +61,9 @@ export function describeFailure(failure: Failure): string {
     case 'TRAINING_DIVERGED':
       return `${failure.field}: ${failure.problem}; ${failure.hint}`;
     case 'DATA_MISSING':
-      return `${failure.field}: no data set at ${failure.path}; ${failure.hint}`;
+      return failure.problem === undefined
+        ? `${failure.field}: no data set at ${failure.path}; ${failure.hint}`
+        : `${failure.field}: ${failure.path} ${failure.problem}; ${failure.hint}`;
     case 'DATA_CORRUPT':
     case 'FILE_INVALID':
       return `${failure.file}: ${failure.field}: ${failure.problem}; ${failure.hint}`;
