@@ -20,6 +20,7 @@ const entries = [
   'bin/murmur.ts',
   'peer/replica/replica-threads.ts',
   'peer/replica/start-thread.ts',
+  'src/compute/probe-process.ts',
   'scenarios/index.ts',
   'scenarios/benchmarks/main.ts',
   'scenarios/campaign/main.ts',

@@ -1,12 +1,11 @@
 import { basename, dirname, join } from 'node:path';
 import type { Disk } from '../support/disk.ts';
+import { isSystemName } from './system-files.ts';
 
 /** Folders below the named one that are looked into: torchvision leaves MNIST two folders deep, Kaggle's archives three. */
 const MAX_DEPTH = 4;
 /** Files and folders that are looked at: a data set with a file for each picture has far more, and is known by a few of them. */
 const MAX_ENTRIES = 10_000;
-/** What macOS leaves beside the files that it packs. */
-const LEFTOVERS = '__MACOSX';
 
 export interface Folder {
   readonly path: string;
@@ -47,7 +46,7 @@ export async function folderTree(disk: Disk, path: string, depth = MAX_DEPTH): P
       });
       if (entries === null && folder.parent === null) return null;
       for (const { name, kind } of (entries ?? []).sort(byName).slice(0, left)) {
-        if (name.startsWith('.') || name === LEFTOVERS) continue;
+        if (isSystemName(name)) continue;
         if (kind === 'file') files.push({ folder, name });
         else if (kind === 'folder') next.push({ path: join(folder.path, name), parent: folder });
       }

@@ -36,7 +36,7 @@ test('tells kind, shapes and classes, the first samples in characters, and what 
   expect(stdout).toMatch(/^classes {2}10: 0 \(5\), 1 \(4\), .*, 9 \(4\)$/m);
   expect(stdout).toMatch(/^note {5}left out: other files \(README.txt\)$/m);
   expect(stdout).toMatch(
-    /^note {5}left out: broken pictures \(.*broken.png is no picture, where PNG and JPEG are read\)$/m,
+    /^note {5}left out: broken pictures \(.*broken.png is no picture in PNG, JPEG, WebP or BMP format\)$/m,
   );
   // Digits are light on dark.
   const pictures = lines.slice(-13).join('');

@@ -1,32 +1,26 @@
-import { jpegDecoder } from './jpeg.ts';
-import type { Picture } from './picture.ts';
+import { pictureFormat, SUPPORTED_FORMATS } from './image-formats.ts';
+import type { RenderedImage, Rendering } from './raster.ts';
 
-/** What is read, by the first bytes of a file: names lie. */
-const formats = [
-  ['PNG', [0x89, 0x50, 0x4e, 0x47]],
-  ['JPEG', [0xff, 0xd8]],
-  ['GIF', [0x47, 0x49, 0x46]],
-  ['BMP', [0x42, 0x4d]],
-  ['TIFF', [0x49, 0x49, 0x2a]],
-  ['TIFF', [0x4d, 0x4d, 0]],
-  ['WebP', [0x52, 0x49, 0x46, 0x46]],
-] as const;
+export { pictureFormat };
 
-/** Decodes a PNG or JPEG file; throws what is wrong with it. */
-export type DecodePicture = (content: Uint8Array) => Picture;
-
-/** By a file's first bytes; undefined where it is no picture. */
-export function pictureFormat(head: Uint8Array): string | undefined {
-  return formats.find(([, start]) => start.every((byte, at) => head[at] === byte))?.[0];
-}
+/** Decodes an image file; throws what is wrong with it. */
+export type DecodePicture = (content: Uint8Array, rendering?: Rendering) => RenderedImage;
 
 export async function pictureDecoder(): Promise<DecodePicture> {
-  const [decodeJpeg, { decodePng }] = await Promise.all([jpegDecoder(), import('./png.ts')]);
-  return (content) => {
+  const [decodeJpeg, decodeWebp, { decodePng }, { decodeBmp }] = await Promise.all([
+    import('./jpeg.ts').then(({ jpegDecoder }) => jpegDecoder()),
+    import('./webp.ts').then(({ webpDecoder }) => webpDecoder()),
+    import('./png.ts'),
+    import('./bmp.ts'),
+  ]);
+  return (content, rendering = {}) => {
     const format = pictureFormat(content);
-    if (format === 'PNG') return decodePng(content);
+    if (format === 'PNG') return decodePng(content, rendering);
     if (format === 'JPEG') return decodeJpeg(content);
+    if (format === 'WebP') return decodeWebp(content, rendering);
+    if (format === 'BMP') return decodeBmp(content, rendering);
     if (content.length === 0) throw new Error('is empty');
-    throw new Error(`is ${format === undefined ? 'no picture' : `a ${format} file`}, where PNG and JPEG are read`);
+    if (format === undefined) throw new Error(`is no picture in ${SUPPORTED_FORMATS} format`);
+    throw new Error(`is ${format === 'AVIF' ? 'an' : 'a'} ${format} file: convert it to ${SUPPORTED_FORMATS}`);
   };
 }

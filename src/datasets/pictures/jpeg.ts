@@ -1,67 +1,65 @@
-import { createRequire } from 'node:module';
+import jpegJs from 'jpeg-js';
+import { DAMAGED_JPEG, type NormalizedJpeg, normalizeJpeg } from './jpeg-segments.ts';
+import { type JpegTurbo, loadJpegTurbo } from './jpeg-turbo.ts';
 import { orientationOf, upright } from './orientation.ts';
 import { type Picture, requirePixels } from './picture.ts';
 
-/** What is used of libjpeg-turbo. Its buffers are views of its memory: they hold until the next call. */
-interface Decoder {
-  getEncodedBuffer(length: number): Uint8Array;
-  readHeader(): void;
-  decode(): void;
-  getFrameInfo(): { width: number; height: number; componentCount: number };
-  getDecodedBuffer(): Uint8Array;
-}
+/** jpeg-js needs about 27 bytes for each CMYK pixel, so this allows 2^25 pixels. */
+const MAX_FALLBACK_MEGABYTES = 1024;
+/** Huffman coding spends at least one bit on each block of 8 x 8 pixels. */
+const MAX_PIXELS_PER_BYTE = 512;
 
-const LIBRARY = '@cornerstonejs/codec-libjpeg-turbo-8bit';
-const EXIF = Buffer.from('Exif\0\0');
+/** More than a decoder reads ahead. */
+const FILLER_BYTES = 64;
 
-let decoder: Promise<Decoder> | undefined;
-
-/** A decoder of JPEG files, made once: its WebAssembly is compiled while nobody waits. */
+/** A decoder of JPEG files. Its WebAssembly is compiled once. */
 export async function jpegDecoder(): Promise<(content: Uint8Array) => Picture> {
-  decoder ??= createDecoder();
-  const ready = await decoder;
-  return (content) => decodeJpeg(ready, content);
-}
-
-async function createDecoder(): Promise<Decoder> {
-  const load = createRequire(import.meta.url)(`${LIBRARY}/decodewasmjs`) as (
-    options: object,
-  ) => Promise<{ JPEGDecoder: new () => Decoder }>;
-  const { JPEGDecoder } = await load({ print() {}, printErr() {} });
-  return new JPEGDecoder();
+  const turbo = await loadJpegTurbo();
+  return (content) => decodeJpeg(turbo, content);
 }
 
 /** Throws what is wrong with the file. */
-function decodeJpeg(decoder: Decoder, content: Uint8Array): Picture {
-  decoder.getEncodedBuffer(content.length).set(content);
-  requireSuccess(() => decoder.readHeader());
-  const { width, height } = decoder.getFrameInfo();
-  requirePixels(width, height);
-  requireSuccess(() => decoder.decode());
-  const channels = decoder.getFrameInfo().componentCount === 1 ? 1 : 3;
-  const pixels = decoder.getDecodedBuffer().slice(0, width * height * channels);
-  return upright({ width, height, channels, pixels }, orientationOf(exifOf(content)));
+function decodeJpeg(turbo: JpegTurbo, content: Uint8Array): Picture {
+  const jpeg = normalizeJpeg(content);
+  requirePixels(jpeg.width, jpeg.height);
+  const isSupported = jpeg.components !== 4 && turbo.supports(jpeg.content);
+  return upright(isSupported ? decodeWithTurbo(turbo, jpeg) : decodeWithFallback(jpeg), orientationOf(jpeg.exif));
 }
 
-/** The library throws the address of its exception, and keeps to itself what it was. */
-function requireSuccess(step: () => void): void {
+function decodeWithTurbo(turbo: JpegTurbo, jpeg: NormalizedJpeg): Picture {
+  const pixels = turbo.decode(jpeg.content) ?? recover(turbo, jpeg);
+  if (pixels === null) throw new Error(DAMAGED_JPEG);
+  return { width: jpeg.width, height: jpeg.height, channels: jpeg.components === 1 ? 1 : 3, pixels };
+}
+
+/** Like Pillow, accepts errors within the compressed data, but not a truncated file. */
+function recover(turbo: JpegTurbo, jpeg: NormalizedJpeg): Uint8Array | null {
+  const { content, isTerminated } = jpeg;
+  const pixels = hasPlausibleLength(jpeg) ? turbo.decodeDespiteWarnings(content) : null;
+  if (pixels === null || isTerminated) return pixels;
+  // The data are complete if the image does not depend on what follows them.
+  const extended = Buffer.concat([content.subarray(0, -2), Buffer.alloc(FILLER_BYTES, 0xa5), content.subarray(-2)]);
+  const other = turbo.decodeDespiteWarnings(extended);
+  return other !== null && Buffer.compare(pixels, other) === 0 ? pixels : null;
+}
+
+/** For CMYK, YCCK and unusual chroma subsampling, which this build of libjpeg-turbo rejects. */
+function decodeWithFallback(jpeg: NormalizedJpeg): Picture {
+  if (!hasPlausibleLength(jpeg)) throw new Error(DAMAGED_JPEG);
   try {
-    step();
-  } catch {
-    throw new Error('is damaged, cut short, or saved for printing (CMYK)');
+    const { width, height, data } = jpegJs.decode(jpeg.content, {
+      useTArray: true,
+      formatAsRGBA: false,
+      tolerantDecoding: jpeg.isTerminated,
+      maxMemoryUsageInMB: MAX_FALLBACK_MEGABYTES,
+    });
+    return { width, height, channels: 3, pixels: data };
+  } catch (error) {
+    if (!String(error).includes('maxMemoryUsageInMB')) throw new Error(DAMAGED_JPEG);
+    throw new Error(`needs more than ${MAX_FALLBACK_MEGABYTES} MiB to decode: save it as an RGB JPEG file`);
   }
 }
 
-/** The block that cameras write between the first two bytes and the picture; empty where there is none. */
-function exifOf(content: Uint8Array): Uint8Array {
-  const view = new DataView(content.buffer, content.byteOffset, content.byteLength);
-  for (let at = 2; at + 4 <= content.length && content[at] === 0xff; ) {
-    const end = at + 2 + view.getUint16(at + 2);
-    // Pixels follow.
-    if (content[at + 1] === 0xda) break;
-    if (content[at + 1] === 0xe1 && EXIF.equals(content.subarray(at + 4, at + 10)))
-      return content.subarray(at + 10, end);
-    at = end;
-  }
-  return content.subarray(0, 0);
+function hasPlausibleLength({ content, width, height }: NormalizedJpeg): boolean {
+  return width * height <= content.length * MAX_PIXELS_PER_BYTE;
 }

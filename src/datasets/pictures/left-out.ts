@@ -6,10 +6,15 @@ export class LeftOut {
 
   /** @param example its name; that of the first is told */
   add(reason: string, example: string): void {
+    this.warn(`left out: ${reason}`, example);
+  }
+
+  /** Counts a problem of files that are used nevertheless. */
+  warn(reason: string, example: string): void {
     const known = this.#reasons.get(reason) ?? { line: this.notes.length, first: example, count: 0 };
     known.count++;
     this.#reasons.set(reason, known);
     const others = known.count === 1 ? '' : ` and ${known.count - 1} more`;
-    this.notes[known.line] = `left out: ${reason} (${known.first}${others})`;
+    this.notes[known.line] = `${reason} (${known.first}${others})`;
   }
 }

@@ -23,7 +23,7 @@ export function orientationOf(exif: Uint8Array): number {
 }
 
 /** The picture as it was seen. */
-export function upright(picture: Picture, orientation: number): Picture {
+export function upright<T extends Picture>(picture: T, orientation: number): T {
   if (orientation === UPRIGHT) return picture;
   const { width, height, channels, pixels: from } = picture;
   // From 5 on rows are columns; of each four two run from right to left, and two from bottom to top.
@@ -40,5 +40,5 @@ export function upright(picture: Picture, orientation: number): Picture {
       for (let channel = 0; channel < channels; channel++) pixels[to++] = from[source * channels + channel]!;
     }
   }
-  return { width: newWidth, height: newHeight, channels, pixels };
+  return { ...picture, width: newWidth, height: newHeight, pixels };
 }

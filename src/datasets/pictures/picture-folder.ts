@@ -1,7 +1,16 @@
-import { join } from 'node:path';
+import { extname, join } from 'node:path';
 import type { Disk, FolderEntry } from '../../support/disk.ts';
 import { MurmurError } from '../../support/errors.ts';
 import type { FoundFile } from '../folder-tree.ts';
+import { isSystemName } from '../system-files.ts';
+import {
+  isImageName,
+  isSupportedFormat,
+  isSupportedImageName,
+  pictureFormat,
+  SIGNATURE_BYTES,
+  SUPPORTED_FORMATS,
+} from './image-formats.ts';
 import { LeftOut } from './left-out.ts';
 import { inOrder, type PictureFile } from './picture-order.ts';
 
@@ -9,9 +18,8 @@ import { inOrder, type PictureFile } from './picture-order.ts';
 const MAX_FILES = 4_000_000;
 /** Folders within that of a class are looked into so deep: photos by month, say. */
 const MAX_DEPTH = 4;
-const READ = /\.(png|jpe?g|jfif)$/i;
-/** What systems leave behind: the pictures in it are none. */
-const HIDDEN = /^(\..*|__MACOSX|Thumbs\.db|desktop\.ini)$/i;
+/** Annotations often lie beside every image, and are not worth opening. */
+const SIDECAR = /\.(txt|xml|jsonl?|csv|md|ya?ml|xmp|npy|mat)$/i;
 
 const named = (words: string) => new RegExp(`^(.*[^a-z])?(${words})([^a-z].*)?$`, 'i');
 const TRAINING = named('train|training');
@@ -22,7 +30,7 @@ const HINT = 'make a folder for each class and put its pictures there, in folder
 
 /** Whether a folder with these files is one of pictures by class. */
 export function hasPictures(files: readonly FoundFile[]): boolean {
-  return files.some(({ folder, name }) => folder.parent !== null && READ.test(name));
+  return files.some(({ folder, name }) => folder.parent !== null && isImageName(name));
 }
 
 /** Pictures in folders by class. */
@@ -52,13 +60,13 @@ export async function pictureFolder(disk: Disk, place: string): Promise<PictureF
   const [trainFolder] = await foldersOfClasses(lister, root, folders, TRAINING);
   if (trainFolder === undefined) return numbered(await lister.classes(root), null, leftOut);
   const train = await lister.classes(trainFolder.path);
-  const known = new Set(train.map(({ name }) => name.toLowerCase()));
+  const known = new Set(train.map(({ name }) => foldCase(name)));
   const used = [trainFolder.name];
   let test: readonly ClassFolder[] | null = null;
   for (const pattern of HELD_OUT) {
     for (const { name, path } of await foldersOfClasses(lister, root, folders, pattern)) {
       // Keras wants a folder around pictures whose class nobody tells.
-      if (test !== null || !(await lister.foldersIn(path)).some((each) => known.has(each.toLowerCase()))) continue;
+      if (test !== null || !(await lister.foldersIn(path)).some((each) => known.has(foldCase(each)))) continue;
       test = await lister.classes(path);
       used.push(name);
     }
@@ -83,7 +91,7 @@ function numbered(train: readonly ClassFolder[], test: readonly ClassFolder[] | 
   /** Test folders in other letters than the training ones are the same class, unless there are both. */
   const nameOf = (name: string) => {
     if (own.has(name)) return name;
-    const alike = [...own].filter((each) => each.toLowerCase() === name.toLowerCase() && !others.has(each));
+    const alike = [...own].filter((each) => foldCase(each) === foldCase(name) && !others.has(each));
     return alike.length === 1 ? alike[0]! : name;
   };
   const classes = [...new Set([...own, ...[...others].map(nameOf)])].sort(byName);
@@ -93,8 +101,13 @@ function numbered(train: readonly ClassFolder[], test: readonly ClassFolder[] | 
   return { classes, train: labelled(train), test: test && labelled(test), leftOut };
 }
 
+/** The form in which class names are compared across splits. */
+function foldCase(name: string): string {
+  return name.normalize('NFKC').toLowerCase();
+}
+
 /** Numbers by their size, as they were meant; names as Python sorts them, so that classes have torchvision's numbers. */
-function byName(a: string, b: string): number {
+export function byName(a: string, b: string): number {
   if (/^\d+$/.test(a) && /^\d+$/.test(b) && Number(a) !== Number(b)) return Number(a) - Number(b);
   return a < b ? -1 : 1;
 }
@@ -105,6 +118,8 @@ class Lister {
   /** Of the few folders that are looked at twice. */
   readonly #seen = new Map<string, Promise<FolderEntry[]>>();
   #left = MAX_FILES;
+  /** The first image in a format that is not decoded. */
+  #unsupported: { readonly file: string; readonly format: string } | null = null;
 
   constructor(disk: Disk, leftOut: LeftOut) {
     this.#disk = disk;
@@ -115,7 +130,7 @@ class Lister {
   async descend(path: string): Promise<{ path: string; folders: string[] }> {
     const entries = await this.#listOnce(path);
     const folders = foldersOf(entries);
-    if (folders.length === 1 && !entries.some(({ name }) => READ.test(name))) {
+    if (folders.length === 1 && !entries.some(({ name }) => isSupportedImageName(name))) {
       const within = await this.descend(join(path, folders[0]!));
       if (within.folders.length > 0) return within;
     }
@@ -136,10 +151,21 @@ class Lister {
         const others = await this.#collect(join(path, name), files, 0);
         // An empty folder is a class of which there are pictures elsewhere; one of texts is none.
         if (files.length > 0 || others === 0) classes.push({ name: name.normalize('NFC'), files });
-        else this.#leftOut.add('folders without a PNG or JPEG file', name);
-      } else this.#leftOut.add(READ.test(name) ? 'pictures in no folder of a class' : reasonOf(name), name);
+        else this.#leftOut.add('folders without a supported image', name);
+      } else this.#leftOut.add(isImageName(name) ? 'pictures in no folder of a class' : 'other files', name);
     }
     if (classes.some(({ files }) => files.length > 0)) return classes;
+    if (this.#unsupported !== null) {
+      const { file, format } = this.#unsupported;
+      const hint = `convert the images to ${SUPPORTED_FORMATS}`;
+      throw new MurmurError({
+        code: 'DATA_CORRUPT',
+        file,
+        field: 'format',
+        problem: `${format} is not supported`,
+        hint,
+      });
+    }
     throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: HINT });
   }
 
@@ -148,13 +174,29 @@ class Lister {
     let others = 0;
     for (const { name, kind } of await this.#list(folder)) {
       if (kind === 'folder' && depth < MAX_DEPTH) others += await this.#collect(join(folder, name), into, depth + 1);
-      else if (kind === 'file' && READ.test(name)) into.push({ folder, name });
-      else {
+      else if (kind === 'file' && (isSupportedImageName(name) || (await this.#sniff(folder, name)))) {
+        into.push({ folder, name });
+      } else {
         others++;
-        this.#leftOut.add(kind === 'file' ? reasonOf(name) : 'links to folders, or folders too deep', name);
+        if (kind !== 'file') this.#leftOut.add('links to folders, or folders too deep', name);
       }
     }
     return others;
+  }
+
+  /** Whether a file is a supported image in spite of its name. If not, it is noted as skipped. */
+  async #sniff(folder: string, name: string): Promise<boolean> {
+    const file = join(folder, name);
+    const opened = SIDECAR.test(name) ? null : await this.#disk.open(file).catch(() => null);
+    const detected = pictureFormat(opened?.read(0, Math.min(opened.size, SIGNATURE_BYTES)) ?? new Uint8Array());
+    if (detected !== undefined && isSupportedFormat(detected)) return true;
+    const format = detected ?? (isImageName(name) ? extname(name).slice(1).toUpperCase() : null);
+    if (format === null) this.#leftOut.add('other files', name);
+    else {
+      this.#unsupported ??= { file, format };
+      this.#leftOut.add(`${format} images, which must be converted to ${SUPPORTED_FORMATS}`, file);
+    }
+    return false;
   }
 
   #listOnce(path: string): Promise<FolderEntry[]> {
@@ -173,8 +215,8 @@ class Lister {
       throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.path', problem, hint: 'name a folder with fewer' });
     }
     const visible = entries.filter(({ name }) => {
-      if (HIDDEN.test(name)) this.#leftOut.add('hidden files', name);
-      return !HIDDEN.test(name);
+      if (isSystemName(name)) this.#leftOut.add('hidden files', name);
+      return !isSystemName(name);
     });
     return visible.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
@@ -182,10 +224,4 @@ class Lister {
 
 function foldersOf(entries: readonly FolderEntry[]): string[] {
   return entries.flatMap(({ name, kind }) => (kind === 'folder' ? [name] : []));
-}
-
-function reasonOf(name: string): string {
-  return /\.(gif|bmp|webp|tiff?|heic|avif|pgm|ppm|svg)$/i.test(name)
-    ? 'pictures that are neither PNG nor JPEG'
-    : 'other files';
 }

@@ -4,6 +4,8 @@ export interface PictureFile {
   readonly name: string;
   /** The number of its class. */
   readonly label: number;
+  /** The encoded image, if it is embedded in a table. Then `folder` is that table's path and `name` is the row. */
+  readonly content?: Uint8Array;
 }
 
 /**

@@ -1,5 +1,6 @@
 import { MurmurError } from '../../support/errors.ts';
 import type { Split } from '../dataset.ts';
+import { SUPPORTED_FORMATS } from './image-formats.ts';
 import { openPicture, type PictureReader } from './open-picture.ts';
 import { type Picture, withChannels } from './picture.ts';
 import type { PictureFile } from './picture-order.ts';
@@ -83,7 +84,14 @@ export class PictureSplit implements Split {
       this.#broken.add(at);
     }
     const { folder } = this.#files[index]!;
-    const problem = `are broken, ${this.#broken.size} of them`;
-    throw new MurmurError({ code: 'DATA_CORRUPT', file: folder, field: 'pictures', problem, hint: 'write them anew' });
+    const reason = this.#reader.leftOut.notes.find((note) => note.includes('broken pictures'));
+    const problem = `of one class are broken, all that were tried: ${reason}`;
+    throw new MurmurError({
+      code: 'DATA_CORRUPT',
+      file: folder,
+      field: 'pictures',
+      problem,
+      hint: `save them as ${SUPPORTED_FORMATS}`,
+    });
   }
 }

@@ -12,7 +12,9 @@ import { withDigest } from '../dataset-digest.ts';
 import { dealSamples } from '../held-out-rows.ts';
 import { numbersOfBytes, picturePreparation } from '../input-scaling.ts';
 import { whiteLevel } from '../pixel-range.ts';
+import { describeRendering, detectRendering, renderingOf } from './choose-rendering.ts';
 import { pictureDecoder } from './decode.ts';
+import { SUPPORTED_FORMATS } from './image-formats.ts';
 import { openPicture, type PictureReader } from './open-picture.ts';
 import { isGrey, type Picture } from './picture.ts';
 import { hasPictures, type PictureFolder, pictureFolder } from './picture-folder.ts';
@@ -36,13 +38,16 @@ export const pictures: DataSource = {
     partOf: () => null,
     needed: {},
     takes: hasPictures,
-    hint: 'name a folder that has a folder for each class, with PNG or JPEG files in it',
+    hint: 'name a folder that has a folder for each class, with PNG, JPEG, WebP or BMP files in it',
   },
   options: ['size', 'augment', ...ownShardOptions],
   open: openPictures,
 };
 
-async function openPictures(fields: DataFields, { disk, findFiles, ...dealing }: Surroundings): Promise<Dataset> {
+async function openPictures(
+  fields: DataFields,
+  { disk, findFiles, shared, ...dealing }: Surroundings,
+): Promise<Dataset> {
   const { folder } = await findFiles();
   const listed = await pictureFolder(disk, folder);
   const { classes, leftOut } = listed;
@@ -51,16 +56,20 @@ async function openPictures(fields: DataFields, { disk, findFiles, ...dealing }:
     train: train.slice(0, usedSamples('train', fields.train, train.length, folder)),
     test: test.slice(0, usedSamples('test', fields.test, test.length, folder)),
   };
-  const reader: PictureReader = { disk, decode: await pictureDecoder(), leftOut };
+  const decode = await pictureDecoder();
+  const rendering = shared === null ? detectRendering(listed, { disk, decode }) : renderingOf(shared);
+  leftOut.notes.push(...describeRendering(rendering));
+  const reader: PictureReader = { disk, decode, leftOut, rendering };
   const looked = { train: lookAt(used.train, reader, folder), test: lookAt(used.test, reader, folder) };
   const form = formOf(looked.train, looked.test, fields.size);
   const { height, width, channels } = form;
   const sampleShape = channels === 1 ? [height, width] : [height, width, channels];
+  const preparation = picturePreparation(sampleShape, classes);
   return withDigest({
     name: pictures.name,
     sampleShape,
     ...classesOf(classes.length),
-    preparation: picturePreparation(sampleShape, classes),
+    preparation: { ...preparation, input: { ...preparation.input, ...rendering } },
     notes: leftOut.notes,
     train: new PictureSplit(used.train, reader, form, looked.train.opened),
     test: new PictureSplit(used.test, reader, form, looked.test.opened),
@@ -90,7 +99,7 @@ function lookAt(files: readonly PictureFile[], reader: PictureReader, folder: st
   const sound = [...opened.values()].filter((picture) => picture !== null);
   if (sound.length > 0) return { file: folder, sound, opened };
   const problem = `are broken: ${reader.leftOut.notes.at(-1)}`;
-  throw corrupt(folder, problem, 'write them anew');
+  throw corrupt(folder, problem, `save them as ${SUPPORTED_FORMATS}`);
 }
 
 /** One form for all: of the size that is asked for, or their own; grey where all are. */

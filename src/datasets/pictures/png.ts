@@ -1,14 +1,14 @@
 import { deflateSync, inflateSync } from 'node:zlib';
 import { convertIndexedToRgb, type DecodedPng, decode } from 'fast-png';
 import { orientationOf, upright } from './orientation.ts';
-import { type Picture, requirePixels } from './picture.ts';
+import { requirePixels } from './picture.ts';
+import { type Raster, type RenderedImage, type Rendering, render, WHITE } from './raster.ts';
 
 const SIGNATURE_BYTES = 8;
 const CHANNELS: Readonly<Record<number, number>> = { 0: 1, 2: 3, 3: 1, 4: 2, 6: 4 };
-const WHITE = 255;
 
 /** Throws what is wrong with the file. */
-export function decodePng(content: Uint8Array): Picture {
+export function decodePng(content: Uint8Array, rendering: Rendering): RenderedImage {
   const chunks = chunksOf(content);
   const [header] = chunks.get('IHDR') ?? [];
   if (header?.length !== 13) throw new Error('is cut short');
@@ -25,7 +25,7 @@ export function decodePng(content: Uint8Array): Picture {
   // Unpacked here, where a few bytes cannot become many, and without what cameras and editors add.
   const plain = [content.subarray(0, SIGNATURE_BYTES), ...needed, pngChunk('IDAT', deflateSync(pixels, { level: 0 }))];
   const decoded = decode(Buffer.concat([...plain, pngChunk('IEND', new Uint8Array())]));
-  return upright(onWhite(decoded), orientationOf(chunks.get('eXIf')?.[0] ?? new Uint8Array()));
+  return upright(render(rasterOf(decoded), rendering), orientationOf(chunks.get('eXIf')?.[0] ?? new Uint8Array()));
 }
 
 /** The contents of its chunks by their names, up to the last whole one. */
@@ -63,27 +63,11 @@ function inflate(packed: readonly Uint8Array[], maxOutputLength: number): Uint8A
   }
 }
 
-/** In bytes, and as it looks on a white page where it lets light through. */
-function onWhite(png: DecodedPng): Picture {
+/** Expands palettes and samples of fewer than eight bits. */
+function rasterOf(png: DecodedPng): Raster {
   const { width, height, depth } = png;
-  const isIndexed = png.palette !== undefined || depth < 8;
-  const data = isIndexed ? convertIndexedToRgb({ ...png, palette: png.palette ?? greys(depth) }) : png.data;
-  const given = data.length / (width * height);
-  const channels = given < 3 ? 1 : 3;
-  const clear = isIndexed ? undefined : png.transparency;
-  if (given === channels && data instanceof Uint8Array && clear === undefined) {
-    return { width, height, channels, pixels: data };
-  }
-  const white = depth === 16 ? 65_535 : WHITE;
-  const pixels = new Uint8Array(width * height * channels);
-  for (let from = 0, to = 0; from < data.length; from += given) {
-    const isClear = clear?.every((value, channel) => data[from + channel] === value) ?? false;
-    const alpha = isClear ? 0 : given > channels ? data[from + channels]! / white : 1;
-    for (let channel = 0; channel < channels; channel++) {
-      pixels[to++] = Math.round(WHITE * (1 + (data[from + channel]! / white - 1) * alpha));
-    }
-  }
-  return { width, height, channels, pixels };
+  if (png.palette === undefined && depth >= 8) return { width, height, data: png.data, colorKey: png.transparency };
+  return { width, height, data: convertIndexedToRgb({ ...png, palette: png.palette ?? greys(depth) }) };
 }
 
 /** The shades that fewer than eight bits stand for. */

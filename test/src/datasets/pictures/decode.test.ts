@@ -105,11 +105,6 @@ describe('JPEG', () => {
     expect(() => decode(file.subarray(0, 2))).toThrow('damaged');
     expect(decode(file).width).toBe(16);
   });
-
-  test('for printing is refused', async () => {
-    const file = await fixture('cmyk.jpg');
-    expect(() => decode(file)).toThrow('CMYK');
-  });
 });
 
 test.each([

@@ -168,7 +168,7 @@ describe('what is no picture', () => {
       'train/cat/notes.txt': '',
       'train/.ipynb_checkpoints/a.png': grey(1),
       'train/dog/b.jpg': grey(200),
-      'train/dog/c.webp': '',
+      'train/dog/c.gif': '',
       'train/masks/d.txt': '',
       'train/e.png': grey(1),
       'train/bird/.keep': '',
@@ -180,11 +180,11 @@ describe('what is no picture', () => {
     expect(classesOf(dataset)).toEqual(['bird', 'cat', 'dog']);
     expect(levels(dataset)).toEqual([100, 200]);
     expect([...dataset.notes!].sort()).toEqual([
-      'left out: folders without a PNG or JPEG file (masks)',
+      `left out: GIF images, which must be converted to PNG, JPEG, WebP or BMP (${join(folder, 'train/dog/c.gif')})`,
+      'left out: folders without a supported image (masks)',
       'left out: hidden files (.ipynb_checkpoints and 3 more)',
       'left out: other files (notes.txt and 1 more)',
       'left out: pictures in no folder of a class (e.png)',
-      'left out: pictures that are neither PNG nor JPEG (c.webp)',
     ]);
   });
 
