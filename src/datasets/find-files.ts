@@ -8,12 +8,10 @@ import { tellOtherForm } from './other-forms.ts';
 import { openExisting, openRecords } from './records/open-records.ts';
 import { joinShards } from './records/shards.ts';
 import { kindOfRecords } from './records/text-field.ts';
-import { splitsOf, tableFiles, tableName } from './table/table-files.ts';
+import { CARD_NAME, splitsOf, tableFiles, tableName } from './table/table-files.ts';
 
 /** As many of several data sets are told by name. */
 const MAX_TOLD = 8;
-/** The documentation and loading script that come with a published data set. */
-const CARD_NAME = /^(readme|licen[cs]e|citation|changelog|notice)\b|\.py$/i;
 
 export interface FileSource extends DataSource {
   readonly files: FileForm;
@@ -95,7 +93,11 @@ async function locate(
   const incidental = setsAmong(tree.files, true);
   const testOnly = incidental.length > 0 ? null : testSplitAlone(joinShards(tree.files.filter(isWanted)), search);
   const hasTable = incidental.length > 0 || testOnly !== null;
-  const whole = wholeSet(hasTable ? tree.files.filter(({ name }) => !CARD_NAME.test(name)) : tree.files, place, search);
+  // A README beside data in a format that is not read is no training text.
+  const hasData =
+    hasTable ||
+    tellOtherForm(tree.files.filter(({ name }) => !CARD_NAME.test(name) && !/\.(png|jpe?g|gif)$/i.test(name))) !== null;
+  const whole = wholeSet(hasData ? tree.files.filter(({ name }) => !CARD_NAME.test(name)) : tree.files, place, search);
   if (whole !== null) return whole;
   if (incidental.length > 0) return onlyOne(incidental, place, search);
   return testOnly ?? { lacking: tree.files };
@@ -119,9 +121,14 @@ async function setOfFile(
   if (file === undefined || !isWanted(file)) return { lacking: [] };
   const whole = wholeSet([file], path, search);
   const sources = search.sources.filter(({ files }) => files.partOf(name) !== null);
-  if (sources.length === 0 && whole === null) return { lacking: [file] };
-  const table = sources.find(({ files }) => files === tableFiles);
+  // A file such as iris.data is read as a table if the user says that it is one.
+  const isDeclared =
+    search.sources.length === 1 &&
+    tellOtherForm([file]) === null &&
+    !search.others.some(({ files }) => files.partOf(name) !== null);
+  const table = (isDeclared ? search.sources : sources).find(({ files }) => files === tableFiles);
   const alone = table && { folder, set: '', files: new Map([['train', path]]), sources: [table] };
+  if (sources.length === 0 && whole === null) return alone ?? { lacking: [file] };
   // The training file beside a shared test file is private, and must not decide the columns for all peers.
   if (alone && search.field === 'data.testPath' && tableFiles.partOf(name)!.part !== 'train') return alone;
   const format = formatFamily(name);

@@ -28,6 +28,17 @@ const otherForms: readonly OtherForm[] = [
     description: "CIFAR-100's Python version",
     hint: 'take its binary version, cifar-100-binary.tar.gz, unpacked',
   },
+  {
+    names: /\.(xls|xlsb|ods|numbers)$/i,
+    description: 'a workbook that is not .xlsx',
+    hint: 'save the sheet as CSV or .xlsx',
+  },
+  {
+    names: /\.(sav|dta|sas7bdat|xpt|rds|rdata|rda|arff|db|sqlite3?|duckdb|orc|avro)$/i,
+    description: 'a database, or the table of a statistics program',
+    hint: 'export the table as CSV or Parquet',
+  },
+  { names: /\.(pdf|docx?|odt|rtf|epub)$/i, description: 'formatted documents', hint: 'save their text as .txt files' },
   { names: /\.(zip|tar|tgz|gz|xz|bz2|zst|7z|rar)$/i, description: 'packed files', hint: unpack },
   {
     names: /\.(png|jpe?g|bmp|gif|webp|tiff?|pgm|ppm)$/i,

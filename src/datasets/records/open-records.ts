@@ -5,17 +5,16 @@ import type { RecordFile } from './records.ts';
 
 export const JSON_NAME = /\.(jsonl|ndjson|json)(\.gz)?$/i;
 export const RECORDS_NAME = /\.(parquet|pq|(jsonl|ndjson|json)(\.gz)?)$/i;
+const JSON_START = /^\s*(\[\s*)?\{\s*"/;
 
 /** Opens a Parquet or JSON file, and returns null for any other format. Throws DATA_CORRUPT. */
 export async function openRecords(file: LargeFile): Promise<RecordFile | null> {
-  const start = new TextDecoder('latin1').decode(file.read(0, Math.min(64, file.size)));
-  if (start.startsWith('version https://git-lfs.')) {
-    const hint = 'download the data with "git lfs pull" in its repository';
-    throw unreadable(file.path, 'content', 'is a Git LFS pointer, not the data', hint);
-  }
+  requireDownloaded(file);
+  const start = startOf(file);
   // The readers are loaded on demand, so that peers with other data start without them.
   if (start.startsWith('PAR1')) return (await import('./parquet.ts')).openParquet(file);
-  if (JSON_NAME.test(file.path) || /^\s*\[?\s*\{\s*"/.test(start)) return (await import('./json.ts')).openJson(file);
+  if (JSON_NAME.test(file.path) || (JSON_START.test(start) && !/\.(txt|log)$/i.test(file.path)))
+    return (await import('./json.ts')).openJson(file);
   return null;
 }
 
@@ -31,4 +30,15 @@ export async function openExisting(disk: Disk, path: string): Promise<LargeFile>
   const file = await disk.open(path);
   if (file !== null) return file;
   throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: 'put the file back' });
+}
+
+/** A clone without Git LFS has small text files in place of the data. Throws DATA_CORRUPT. */
+export function requireDownloaded(file: LargeFile): void {
+  if (!startOf(file).startsWith('version https://git-lfs.')) return;
+  const hint = 'download the data with "git lfs pull" in its repository';
+  throw unreadable(file.path, 'content', 'is a Git LFS pointer, not the data', hint);
+}
+
+function startOf(file: LargeFile): string {
+  return new TextDecoder().decode(file.read(0, Math.min(64, file.size)));
 }

@@ -1,10 +1,11 @@
-import type { TableRows } from '../table/table-rows.ts';
+import { MAX_COLUMNS, type TableRows, tooWide } from '../table/table-rows.ts';
 import { firstRecords, type RecordColumn, type RecordFile } from './records.ts';
 
 const HEAD_ROWS = 200;
 
 /** The scalar columns of a Parquet or JSON file, as a CSV file would hold them. Throws DATA_CORRUPT. */
 export async function recordRows(file: RecordFile): Promise<TableRows> {
+  if (file.columns.length > MAX_COLUMNS) throw tooWide(file.path);
   const isScalar = ({ type }: RecordColumn) => type !== 'nested' && type !== 'image';
   const columns = file.columns.filter(isScalar);
   const names = columns.map(({ name }) => name);

@@ -1,6 +1,7 @@
 import { isMissingNumber, readCell, readings } from './cells.ts';
 import { fitted, isBlank, type Marks, misquoted, parseRows } from './parse-rows.ts';
 import { unreadable } from './table-errors.ts';
+import { MAX_COLUMNS, tooWide } from './table-rows.ts';
 
 /** Lines that may stand above a table, as a title and a date do. */
 const MAX_TITLES = 20;
@@ -42,12 +43,17 @@ export function tableForm(file: string, text: string, whole: boolean): TableForm
     const { rows, misfit } = parseRows(text.slice(start), { separator, newline }, whole);
     firstMisfit ??= misfit;
     const width = usualWidth(rows);
-    return width < 2 ? [] : [{ separator, rows, width, score: scoreOf(rows, width, separator) }];
+    if (width > MAX_COLUMNS && separator !== ' ') throw tooWide(file);
+    return width < 2 || width > MAX_COLUMNS ? [] : [{ separator, rows, width, score: scoreOf(rows, width, separator) }];
   });
   const best = parsed.reduce<(typeof parsed)[number] | null>(
     (best, each) => (each.score > (best?.score ?? USUAL_SHARE) ? each : best),
     null,
   );
+  if (best === null && !whole && text.split(newline, 3).length < 3) {
+    const problem = `are too long: the first two have more than ${text.length} characters`;
+    throw unreadable(file, 'the lines', problem, 'keep fewer columns, or save the table as Parquet');
+  }
   if (best === null && firstMisfit !== null) {
     throw misquoted(file, text.slice(0, start + (firstMisfit as { index: number }).index).split(newline).length);
   }
@@ -63,9 +69,9 @@ export function tableForm(file: string, text: string, whole: boolean): TableForm
 function usualWidth(rows: readonly string[][]): number {
   const counts = new Map<number, number>();
   for (const row of rows) if (!isBlank(row)) counts.set(row.length, (counts.get(row.length) ?? 0) + 1);
-  let [width] = [...counts].reduce((best, each) => (each[1] > best[1] ? each : best), [0, 0]);
-  while (width > 1 && rows.every((row) => (row[width - 1] ?? '').trim() === '')) width--;
-  return width;
+  const [width] = [...counts].reduce((best, each) => (each[1] > best[1] ? each : best), [0, 0]);
+  const lastFilled = (row: string[]) => row.findLastIndex((cell, at) => at < width && cell.trim() !== '');
+  return rows.reduce((most, row) => Math.max(most, lastFilled(row) + 1), Math.min(width, 1));
 }
 
 /** How well a separator parts a text: the share of its rows that have the usual width and no other separator within. */
@@ -84,10 +90,12 @@ function scoreOf(rows: readonly string[][], width: number, separator: string): n
   return table.reduce((sum, row) => sum + fits(row), 0) / table.length;
 }
 
-function headOf(file: string, all: readonly string[][], width: number) {
+/** Finds the titles and the header among the first rows of a table. Throws DATA_CORRUPT. */
+export function headOf(file: string, all: readonly string[][], width: number) {
   const isTitle = (row: string[]) => fitted(row, width) === null || isBlank(row.slice(1));
   let first = all.findIndex((row) => !isBlank(row) && !isTitle(row));
   if (first < 0) throw unreadable(file, 'the lines', 'are no table', 'save it as CSV with a row on each line');
+  first = belowCaptions(all, first, width);
   const titles = all.slice(0, first).filter((row) => !isBlank(row));
   // R leaves out the name of the column in which it writes the rows' names.
   const short = titles.at(-1);
@@ -114,6 +122,26 @@ function headOf(file: string, all: readonly string[][], width: number) {
     titles: titles.map(joined),
     rows: headed ? body.slice(1) : body,
   };
+}
+
+/** Notes on what stands above a table's data. */
+export function headerNotes({ titles, headed, names }: Pick<TableForm, 'titles' | 'headed' | 'names'>): string[] {
+  const notes = titles.map((title) => `left out above the header: ${JSON.stringify(title.slice(0, 80))}`);
+  return headed ? notes : [...notes, `no header: columns go by their numbers, 1 to ${names.length}`];
+}
+
+/**
+ * The position of the header if rows such as "Exported,2024-05-01,," stand above it, or else `first`. Spreadsheets pad such rows
+ * to the table's width.
+ */
+function belowCaptions(all: readonly string[][], first: number, width: number): number {
+  const isCaption = (row: readonly string[]) =>
+    row.filter((cell) => cell.trim() !== '').length <= Math.max(2, width / 3) && (row[width - 1] ?? '').trim() === '';
+  const header = all.findIndex((row, at) => at >= first && !isCaption(row));
+  if (header <= first || header > MAX_TITLES) return first;
+  const row = fitted(all[header]!, width);
+  const isNamed = row?.slice(1).every((cell) => cell.trim() !== '' && !isNumber(cell.trim()));
+  return isNamed && isHeader(row!, all.slice(header + 1)) ? header : first;
 }
 
 function joined(row: readonly string[]): string {

@@ -2,11 +2,14 @@ import type { LargeFile } from '../../support/disk.ts';
 import { fileText, NotUnicode } from './file-text.ts';
 import { fitted, isBlank, misquoted, parseRows } from './parse-rows.ts';
 import { unreadable } from './table-errors.ts';
-import { type TableForm, tableForm } from './table-form.ts';
+import { headerNotes, type TableForm, tableForm } from './table-form.ts';
 import type { RowTaker, TableRows } from './table-rows.ts';
 
 /** Text by which a table's form is found. */
 const HEAD_CHARACTERS = 2 ** 18;
+/** The head of a wide table grows to this size, until it has `HEAD_LINES` lines. */
+const MAX_HEAD_CHARACTERS = 2 ** 22;
+const HEAD_LINES = 8;
 /** A longer row is one in which a quote was opened and never closed. */
 const MAX_ROW_CHARACTERS = 2 ** 24;
 
@@ -23,15 +26,17 @@ export async function openText(file: LargeFile): Promise<TableRows> {
 async function openEncoded(file: LargeFile, former: boolean): Promise<TableRows> {
   let text = '';
   let whole = true;
+  let size = HEAD_CHARACTERS;
+  const hasFewLines = () => text.slice(0, size).split(/[\r\n]+/, HEAD_LINES).length < HEAD_LINES;
   for await (const piece of fileText(file, former)) {
     text += piece;
-    whole = text.length < HEAD_CHARACTERS;
+    while (text.length >= size && size < MAX_HEAD_CHARACTERS && hasFewLines()) size *= 2;
+    whole = text.length < size;
     if (!whole) break;
   }
   if (text.trim() === '') throw unreadable(file.path, 'content', 'is empty', 'name another file');
-  const form = tableForm(file.path, text.slice(0, HEAD_CHARACTERS), whole);
-  const notes = form.titles.map((title) => `left out above the header: ${JSON.stringify(title.slice(0, 80))}`);
-  if (!form.headed) notes.push(`no header: columns go by their numbers, 1 to ${form.names.length}`);
+  const form = tableForm(file.path, text.slice(0, size), whole);
+  const notes = headerNotes(form);
   if (former) notes.push('not Unicode: letters are read as Windows-1252');
   return {
     ...form,

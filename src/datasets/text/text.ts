@@ -39,7 +39,7 @@ export const text: DataSource = {
     takes: (files) => 2 * files.filter(({ name }) => TEXT_NAME.test(name)).length > files.length,
     hint: 'name a text file, or a folder of them',
   },
-  options: ['context', 'tokens', 'shards', 'testPath'],
+  options: ['target', 'context', 'tokens', 'shards', 'testPath'],
   shapes({ context = DEFAULT_CONTEXT, tokens = 'characters' }, isPublished) {
     if (!isPublished) return null;
     const vocabulary = tokens === 'characters' ? SHAKESPEARE_CHARACTERS : tokens === 'bytes' ? 256 : null;
@@ -59,7 +59,7 @@ async function openText(fields: DataFields, place: string, disk: Disk): Promise<
   }
   const isSimple = asked === 'characters' || asked === 'bytes';
   const mostBytes = isSimple ? MOST_WHOLE_BYTES : MOST_TOKENISED_BYTES;
-  const found = await findText(disk, place, 'data.path');
+  const found = await findText(disk, place, 'data.path', fields.target);
   const passages = passagesOf(found, mostBytes);
   const tokens = await tokensOf(asked, passages, place, disk);
   const tokeniser = tokeniserOf(tokens);
