@@ -7,6 +7,7 @@ import { type DataSourceName, dataSourceOf } from '../src/datasets/data-sources.
 import { type Dataset, sampleSize } from '../src/datasets/dataset.ts';
 import { firstReadable, kindsAt, loadDataset } from '../src/datasets/load.ts';
 import { nodeDisk } from '../src/support/disk.ts';
+import { printable } from '../src/support/printable.ts';
 import type { TaskName } from '../src/tasks/task.ts';
 import { type Overview, overviewOf } from './data/overview.ts';
 import { collect } from './flags.ts';
@@ -22,8 +23,11 @@ export const dataCommand = new Command('data')
     const given = overrides.findLast(({ path }) => path.join('.') === 'data.kind');
     const kinds = given === undefined ? await kindsAt(path, nodeDisk, 'path') : [String(given.value)];
     const dataset = await firstReadable(kinds, (kind) => {
-      const { data, seed } = resolveScenario(applyOverrides(anyScenario(kind, path), overrides));
-      return loadDataset(data, seed, { disk: nodeDisk, cacheFolder: dataCacheFolder() });
+      const { data, seed, task } = resolveScenario(applyOverrides(anyScenario(kind, path), overrides));
+      return loadDataset({ ...data, task: task.name ?? undefined }, seed, {
+        disk: nodeDisk,
+        cacheFolder: dataCacheFolder(),
+      });
     });
     if (flags.check) readAll(dataset);
     const overview = overviewOf(dataset);
@@ -52,7 +56,7 @@ const learnt: Readonly<Record<TaskName, string>> = {
 };
 
 function linesOf(path: string, overview: Overview): string[] {
-  const { kind, task, samples, shape, classes, scaling, digest, notes, first } = overview;
+  const { kind, task, samples, shape, classes, scaling, digest, notes, warnings, columns, first } = overview;
   const rows = [
     ['samples', `${formatCount(samples.train)} to train on, ${formatCount(samples.test)} to test on`],
     ['shape', shape.join(' x ')],
@@ -66,8 +70,32 @@ function linesOf(path: string, overview: Overview): string[] {
     '',
     ...rows.map(([name, text]) => `${name!.padEnd(8)} ${text}`),
     ...notes.map((note) => `note     ${note}`),
+    ...warnings.map((warning) => `warning  ${warning}`),
     '',
+    ...(columns === null ? [] : [...columnLines(columns), '']),
     ...sampleLines(first),
+  ].map(printable);
+}
+
+/** The text output lists this many columns. The JSON output lists all. */
+const MAX_COLUMNS_SHOWN = 200;
+/** Longer names do not widen the table. */
+const MAX_NAME_WIDTH = 32;
+
+function columnLines(columns: NonNullable<Overview['columns']>): string[] {
+  const shown = columns.filter(({ role }, at) => at < MAX_COLUMNS_SHOWN || role === 'target');
+  const rows = [
+    { name: 'column', type: 'type', role: 'role', inputs: 'inputs', detail: '' },
+    ...shown.map((column) => ({ ...column, name: printable(column.name), inputs: String(column.inputs || '') })),
+  ];
+  const width = Math.min(MAX_NAME_WIDTH, Math.max(...rows.map(({ name }) => name.length)));
+  const hidden = columns.length - shown.length;
+  return [
+    ...rows.map(({ name, type, role, inputs, detail }) =>
+      [name.padEnd(width), type.padEnd(8), role.padEnd(7), inputs.padStart(6), detail].join('  ').trimEnd(),
+    ),
+    ...(hidden > 0 ? [`${formatCount(hidden)} more columns; --json lists all`] : []),
+    'To change a column, use --set data.columns.NAME=number, category or drop, or data.columns in a scenario.',
   ];
 }
 

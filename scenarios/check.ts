@@ -10,6 +10,8 @@ export interface SchemaNode {
   readonly anyOf?: readonly SchemaNode[];
   readonly oneOf?: readonly SchemaNode[];
   readonly properties?: Readonly<Record<string, SchemaNode>>;
+  /** The schema of a record's values, or false for an object with fixed keys. */
+  readonly additionalProperties?: SchemaNode | false;
   readonly required?: readonly string[];
   readonly items?: SchemaNode;
   readonly minimum?: number;
@@ -84,7 +86,9 @@ function nodeAt(root: SchemaNode, path: readonly PropertyKey[]): SchemaNode | nu
   let node: SchemaNode | undefined = root;
   for (const key of path) {
     const forms: readonly SchemaNode[] = formsOf(node ?? {});
-    const parts = forms.map(({ items, properties }) => (typeof key === 'number' ? items : properties?.[String(key)]));
+    const parts = forms.map(({ items, properties, additionalProperties }) =>
+      typeof key === 'number' ? items : (properties?.[String(key)] ?? (additionalProperties || undefined)),
+    );
     node = parts.find((part) => part !== undefined);
   }
   return node ?? null;

@@ -59,6 +59,7 @@ export const scenarioSchema = z.strictObject({
       test: data.shape.test.default(null),
       labelsPerPeer: data.shape.labelsPerPeer.default(null),
       target: data.shape.target,
+      columns: data.shape.columns,
       context: data.shape.context,
       tokens: data.shape.tokens,
       size: data.shape.size,

@@ -25,7 +25,19 @@ export function parseOverride(text: string): Override {
   if (path === 'task') return parseOverride(`task.name${text.slice(equals)}`);
   const fields = leaves(schemaNode(scenarioSchema), '');
   const node = fields.get(currentPath(path.split('.')).join('.'));
+  if (node?.additionalProperties) {
+    const hint = `set its entries one by one, for example --set ${path}.NAME=...`;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: path, problem: 'has an entry for each name', hint });
+  }
   if (node) return { path: path.split('.'), value: typed(node, text.slice(equals + 1).trim()) };
+  // The key of a record is everything after the field, because a column's name may contain dots.
+  const record = [...fields].find(
+    ([field, { additionalProperties }]) => additionalProperties && path.startsWith(`${field}.`),
+  );
+  if (record) {
+    const [field] = record;
+    return { path: [...field.split('.'), path.slice(field.length + 1)], value: text.slice(equals + 1).trim() };
+  }
   const inside = [...fields.keys()].find((field) => field.startsWith(`${path}.`));
   if (inside === undefined) throw unknownField(path, 'unknown', path, [...fields.keys()]);
   throw new MurmurError({

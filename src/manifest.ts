@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import * as z from 'zod';
 import { MAX_LEVELS } from './compression/replica/coded-tensor.ts';
 import { backendNames } from './compute/compute.ts';
+import { columnTypesSchema } from './datasets/table/column-types.ts';
 import { metricNames } from './tasks/metrics.ts';
 
 /** The most peers a run may expect; the direct topology is meant for about 16, gossip for hundreds and more. */
@@ -35,6 +36,8 @@ export const MANIFEST_VERSION = 2;
 const dataOptions = {
   /** The column of a table that is to be learnt. */
   target: z.string().min(1).max(200).optional(),
+  /** Types of a table's columns, by name, in place of the inferred ones. */
+  columns: columnTypesSchema.optional(),
   /** Tokens of a text that a network sees at a time. */
   context: z.int().min(1).max(4096).optional(),
   /** `characters`, `bytes`, or the path of a `tokenizer.json`. */

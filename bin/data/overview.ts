@@ -1,5 +1,6 @@
 import { type Dataset, readTargets, type Split, sampleSize } from '../../src/datasets/dataset.ts';
 import { describeInput } from '../../src/datasets/input-scaling.ts';
+import type { ColumnSummary } from '../../src/datasets/table/column-types.ts';
 import type { TaskName } from '../../src/tasks/task.ts';
 import { sampleText, unscaled } from './sample-text.ts';
 
@@ -20,6 +21,10 @@ export interface Overview {
   readonly digest: string | null;
   /** What may have been meant otherwise, and what was left out. */
   readonly notes: readonly string[];
+  /** Values that do not fit the training data. */
+  readonly warnings: readonly string[];
+  /** The type and role of each column. Null unless the data is a table. */
+  readonly columns: readonly ColumnSummary[] | null;
   /** The first ones to train on, in characters. */
   readonly first: readonly { readonly target: string; readonly lines: readonly string[] }[];
 }
@@ -42,6 +47,8 @@ export function overviewOf(dataset: Dataset): Overview {
     digest,
     // Last: broken files show when they are read.
     notes: [...(dataset.notes ?? [])],
+    warnings: dataset.warnings ?? [],
+    columns: dataset.columns ?? null,
     first,
   };
 }

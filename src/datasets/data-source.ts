@@ -5,6 +5,7 @@ import type { Dataset } from './dataset.ts';
 import type { DownloadComponents, DownloadOptions } from './download.ts';
 import type { FileSet, NamedPart } from './file-sets.ts';
 import type { FoundFile } from './folder-tree.ts';
+import type { ColumnTypes } from './table/column-types.ts';
 
 /** Where samples come from: a kind of data. Each has a file of its own and a line in `data-sources.ts`. */
 export interface DataSource {
@@ -33,6 +34,7 @@ export interface DataSource {
 /** What some sources can be told beside the number of samples; see the manifest's `data`. */
 export interface DataOptions {
   readonly target?: string | undefined;
+  readonly columns?: ColumnTypes | undefined;
   readonly context?: number | undefined;
   readonly tokens?: string | undefined;
   readonly size?: number | undefined;
@@ -44,6 +46,7 @@ export interface DataOptions {
 
 export const optionNames = [
   'target',
+  'columns',
   'context',
   'tokens',
   'size',

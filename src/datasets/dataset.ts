@@ -1,5 +1,7 @@
 import type { TaskName } from '../tasks/task.ts';
 import type { Preparation } from './preparation.ts';
+import type { ColumnSummary } from './table/column-types.ts';
+import type { NumberColumn } from './table/table-preparation.ts';
 
 /** Samples and what a network is to say of them, read one at a time so that a peer touches only those of its own shard. */
 export interface Split {
@@ -36,6 +38,10 @@ export interface Dataset {
   readonly notes?: readonly string[];
   /** Values that do not fit the training data, one message each. Shown to the user before training starts. */
   readonly warnings?: readonly string[];
+  /** The type and role of each column of a table. */
+  readonly columns?: readonly ColumnSummary[];
+  /** The statistics of a table's regression target, against which private tables are checked and clipped. */
+  readonly numericTarget?: NumberColumn;
   readonly train: Split;
   readonly test: Split;
   /** What batch norms are measured on, where not all peers have the training samples. */

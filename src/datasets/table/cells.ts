@@ -78,6 +78,7 @@ function numberOf(text: string, decimal: DecimalMark): number {
   const digits = body.slice(sign.length);
   if (!GROUPED[decimal].test(digits) || !/\d/.test(digits)) return Number.NaN;
   const value = Number(digits.replace(decimal === '.' ? /[^\d.e+-]/gi : /[^\d,e+-]/gi, '').replace(',', '.'));
+  if (!Number.isFinite(value)) return Number.NaN;
   const negative = `${before}${sign}` !== '' && `${before}${sign}` !== '+';
   return (negative ? -value : value) / (percent === undefined ? 1 : 100);
 }

@@ -5,6 +5,26 @@ export const MAX_DIFFERENT = 4096;
 /** Stands for all texts beyond these. */
 const OTHERS = '\0';
 
+/** A column of a wide table is stored as numbers from this many distinct values on, because a `Text` takes ten times the memory. */
+const MAX_DIFFERENT_IF_WIDE = 32;
+
+const NO_NUMBERS = new Float64Array(0);
+
+/** A cell and its place in the file. */
+export interface Cell {
+  readonly text: string;
+  readonly place: string;
+}
+
+/** What a column needs to know of its file. */
+export interface ColumnContext {
+  /** How the column's numbers are written, judged by the cells so far. Null if it holds texts. */
+  readingOf(column: Column): Reading | null;
+  /** The same, but null unless every cell so far is a number that can be read in only one way. */
+  certainReading(column: Column): Reading | null;
+  placeOf(row: number): string;
+}
+
 /** A text that cells of a column hold. */
 export interface Text {
   readonly text: string;
@@ -21,6 +41,8 @@ export interface Text {
  */
 export class Column {
   readonly name: string;
+  /** Whether the file marks it as a row index. */
+  readonly isIndex: boolean;
   count = 0;
   /** In the order in which they came. */
   readonly texts: Text[] = [];
@@ -28,16 +50,20 @@ export class Column {
   stray: Text | null = null;
   /** How its cells are read once they are kept as numbers. */
   reading: Reading | null = null;
+  /** Why its numbers could not be read. It is thrown only if the column is used. */
+  failure: unknown = null;
   /** By what cells hold, spaces around it included. */
   readonly #known = new Map<string, Text>();
-  readonly #readingOf: (column: Column) => Reading | null;
+  readonly #context: ColumnContext;
+  readonly #isCompact: boolean;
   #codes: Uint8Array | Uint16Array = new Uint8Array(64);
-  #numbers = new Float64Array(0);
+  #numbers = NO_NUMBERS;
 
-  /** @param readingOf how the column's numbers are written, judged by the cells so far; null where it has others */
-  constructor(name: string, readingOf: (column: Column) => Reading | null) {
+  constructor(name: string, context: ColumnContext, { isIndex = false, isCompact = false } = {}) {
     this.name = name;
-    this.#readingOf = readingOf;
+    this.isIndex = isIndex;
+    this.#context = context;
+    this.#isCompact = isCompact;
   }
 
   append(cell: string, place: string): void {
@@ -54,9 +80,35 @@ export class Column {
     return this.reading === null ? this.texts[this.#codes[row]!]! : null;
   }
 
+  /** The text of a row. In a column that is stored as numbers, it is the formatted number. */
+  cellAt(row: number): string {
+    if (this.reading === null) return this.textAt(row)!.text;
+    const value = this.#numbers[row]!;
+    if (Number.isNaN(value)) return '';
+    return this.reading.kind === 'date' ? new Date(value * 86_400_000).toISOString() : String(value);
+  }
+
+  placeOf(row: number): string {
+    return this.#context.placeOf(row);
+  }
+
+  /** The cell of `rows` whose number is furthest from `center`, or null if none has a number. */
+  extremeCell(reading: Reading, center: number, rows: Uint32Array): Cell | null {
+    const valueAt = this.numbers(reading);
+    let extreme = -1;
+    let greatest = -1;
+    for (const row of rows) {
+      const distance = Math.abs(valueAt(row) - center);
+      if (!(distance > greatest)) continue;
+      greatest = distance;
+      extreme = row;
+    }
+    return extreme < 0 ? null : { text: this.cellAt(extreme), place: this.placeOf(extreme) };
+  }
+
   /** What a function makes of each text, row by row. */
   codes(numberFor: (text: Text) => number): (row: number) => number {
-    const values = Float64Array.from(this.texts, numberFor);
+    const values = this.texts.map(numberFor);
     const codes = this.#codes;
     return (row) => values[codes[row]!]!;
   }
@@ -74,7 +126,10 @@ export class Column {
     if (known !== undefined) return known;
     if (this.texts.length > MAX_DIFFERENT) return this.texts[MAX_DIFFERENT]!;
     const isFull = this.texts.length === MAX_DIFFERENT;
-    if (isFull) this.reading = this.#readingOf(this);
+    if (isFull) this.reading = this.#finalReading();
+    else if (this.#isCompact && this.texts.length === MAX_DIFFERENT_IF_WIDE) {
+      this.reading = this.#context.certainReading(this);
+    }
     if (this.reading !== null) {
       this.#becomeNumbers(this.reading);
       return null;
@@ -88,7 +143,17 @@ export class Column {
     return text;
   }
 
+  #finalReading(): Reading | null {
+    try {
+      return this.#context.readingOf(this);
+    } catch (error) {
+      this.failure = error;
+      return null;
+    }
+  }
+
   #becomeNumbers(reading: Reading): void {
+    this.stray = this.texts.find(({ text }) => !isMissingNumber(text) && Number.isNaN(readCell(text, reading))) ?? null;
     const numbers = this.codes(({ text }) => readCell(text, reading));
     this.#numbers = Float64Array.from({ length: 2 * this.count }, (_, row) => (row < this.count ? numbers(row) : 0));
     this.#codes = new Uint8Array(0);

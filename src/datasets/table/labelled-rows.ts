@@ -31,7 +31,7 @@ export async function readTrainAndTest(fields: DataFields, around: Surroundings)
   const path = splits.train[0]!;
   const rows = await openShards(around.disk, splits.train);
   requireNoImages(path, rows, fields.target);
-  const { index, note } = targetOf(rows, fields.target);
+  const { index, note } = targetOf(rows, fields);
   const name = rows.names[index]!;
   const notes = [...note];
   let test: LabelledRows | null = null;
@@ -75,10 +75,10 @@ function requireNoImages(path: string, { names, imageColumns = [] }: TableRows, 
   throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.kind', problem, hint });
 }
 
-function targetOf({ names, headed, head }: TableRows, wanted: string | undefined): { index: number; note: string[] } {
-  const pictures = headed || wanted !== undefined ? null : labelOfPictures(head);
+function targetOf(rows: TableRows, fields: DataFields): { index: number; note: string[] } {
+  const pictures = rows.headed || fields.target !== undefined ? null : labelOfPictures(rows.head);
   if (pictures !== null) return { index: pictures, note: [`learns column ${pictures + 1}: the others are pixels`] };
-  const { index, note } = targetColumn(names, wanted ?? null);
+  const { index, note } = targetColumn(rows, fields);
   return { index, note: note === null ? [] : [note] };
 }
 

@@ -1,102 +1,166 @@
-import { isMissing, type Reading } from './cells.ts';
-import type { Column, Text } from './column.ts';
-import { type FileColumns, readingOf, strayCell } from './readings.ts';
+import { MurmurError } from '../../support/errors.ts';
+import { isMissing, isMissingNumber, type Reading } from './cells.ts';
+import { type Column, MAX_DIFFERENT, type Text } from './column.ts';
+import type { ColumnSummary, ColumnType } from './column-types.ts';
+import { type FileColumns, readingOf, requireNumbers, unitOf } from './readings.ts';
+import { rowIndexReason } from './row-index.ts';
+import { mergeSpellings } from './spellings.ts';
+import { spreadOf } from './spread.ts';
 import { unreadable } from './table-errors.ts';
-import { MAX_CATEGORIES, type PreparedColumn } from './table-preparation.ts';
+import { MAX_CATEGORIES, MAX_TEXT_LENGTH, type PreparedColumn, widthOf } from './table-preparation.ts';
+import { examples, quoted, statistics, truncated } from './wording.ts';
 
 /** A text that stands for a category is found in so many rows on average; names and remarks are not. */
 const ROWS_PER_CATEGORY = 2;
-const ID_NAMES = [/(^|[^a-z])(id|idx|index|uuid|guid|rowid|nr|key|unnamed: ?\d+)$/i, /[a-z]I[dD]$/];
+/** A column is free text if most of its distinct texts, and at least this many, are phrases that appear only once. */
+const MIN_UNIQUE_PHRASES = 10;
+const PHRASE = /\S\s+\S+\s+\S/;
+const POSTAL_CODE_NAME = /(^|[^a-z])(zip|zip[ _.-]?code|post(al)?[ _.-]?code|plz|fips)$/i;
+const MAX_NOTES = 50;
 
 export interface PreparedColumns {
   readonly columns: PreparedColumn[];
-  /** Why a column is left out. */
+  /** One for each column but the target, in the order of the file. */
+  readonly summaries: readonly ColumnSummary[];
+  /** Which columns are dropped and why, and which spellings are merged. */
   readonly notes: readonly string[];
 }
+
+/** What becomes of one column. */
+type Decision =
+  | { readonly input: PreparedColumn; readonly note?: string | null }
+  | { readonly type: ColumnSummary['type']; readonly dropped: string };
 
 /**
  * What becomes of each column, learnt from the rows to train on.
  *
- * @throws DATA_CORRUPT where a cell is ambiguous, or no number among numbers
+ * @param types the user's choices, by column position
+ * @throws DATA_CORRUPT where a cell is ambiguous, or no number among numbers; CONFIG_INVALID if a column cannot have its type
  */
-export function prepareColumns(table: FileColumns, target: Column, rows: Uint32Array): PreparedColumns {
+export function prepareColumns(
+  table: FileColumns,
+  target: Column,
+  rows: Uint32Array,
+  types: ReadonlyMap<number, ColumnType>,
+): PreparedColumns {
   const columns: PreparedColumn[] = [];
+  const summaries: ColumnSummary[] = [];
   const notes: string[] = [];
-  for (const column of table.columns) {
+  for (const [position, column] of table.columns.entries()) {
     if (column === target) continue;
-    const reading = readingOf(column, table);
-    const made = reading === null ? categoriesOf(column, rows) : numbersOf(column, reading, rows, table);
-    if (typeof made === 'string') notes.push(`left out: ${column.name}: ${made}`);
-    else columns.push(made);
+    const { name } = column;
+    const decision = decide(table, column, rows, types.get(position));
+    if ('dropped' in decision) {
+      summaries.push({ name, type: decision.type, role: 'dropped', inputs: 0, detail: decision.dropped });
+      notes.push(`left out: ${name}: ${decision.dropped}`);
+    } else {
+      columns.push(decision.input);
+      summaries.push(inputSummary(decision.input));
+      if (decision.note) notes.push(`column ${quoted(name)}: ${decision.note}`);
+    }
   }
-  if (columns.length > 0) return { columns, notes };
+  if (columns.length > 0) return { columns, summaries, notes: truncated(notes, MAX_NOTES, 'notes on columns') };
   const told = notes.slice(0, 3).join('; ') || `there is no column beside ${target.name}`;
-  throw unreadable(table.file, 'columns', told, 'add a column with numbers, or with texts that come again');
+  const hint = 'add a column with numbers or categories, or set the type of one in data.columns';
+  throw unreadable(table.file, 'columns', told, hint);
 }
 
-/** Null where there are none. */
-export function spreadOf(
-  numberIn: (row: number) => number,
-  rows: Uint32Array,
-): { mean: number; deviation: number; missing: boolean } | null {
-  let [sum, present] = [0, 0];
-  for (const row of rows) {
-    const value = numberIn(row);
-    if (Number.isNaN(value)) continue;
-    sum += value;
-    present++;
-  }
-  if (present === 0) return null;
-  const mean = sum / present;
-  let squares = 0;
-  for (const row of rows) {
-    const value = numberIn(row);
-    if (!Number.isNaN(value)) squares += (value - mean) ** 2;
-  }
-  return { mean, deviation: Math.sqrt(squares / present), missing: present < rows.length };
+export function inputSummary(column: PreparedColumn): ColumnSummary {
+  const common = { role: 'input', inputs: widthOf(column) } as const;
+  const gaps = column.missing ? '; has missing values' : '';
+  const { name } = column;
+  if (column.kind === 'category') return { name, type: 'category', ...common, detail: examples(column.values) + gaps };
+  return { name, type: column.unit === 'date' ? 'date' : 'number', ...common, detail: statistics(column) + gaps };
 }
 
-function numbersOf(
-  column: Column,
-  reading: Reading,
-  rows: Uint32Array,
-  { file }: FileColumns,
-): PreparedColumn | string {
-  if (column.stray !== null) throw strayCell(file, column.name, column.stray);
-  const numberIn = column.numbers(reading);
-  const spread = spreadOf(numberIn, rows);
-  if (spread === null) return 'is empty';
-  const { mean, deviation, missing } = spread;
+/** Whether a column holds codes: strings of digits, some of which have a leading zero. */
+export function hasLeadingZeros({ texts }: Column): boolean {
+  const isCode = ({ text }: Text) => /^0\d+(-\d{4})?$/.test(text) && /[1-9]/.test(text);
+  return texts.some(isCode) && !texts.some(({ text }) => /^[-+]\d|\d[.,]\d/.test(text));
+}
+
+function decide(table: FileColumns, column: Column, rows: Uint32Array, type: ColumnType | undefined): Decision {
+  if (type === 'drop') return { type: 'unparsed', dropped: 'is dropped by data.columns' };
+  if (type === 'number') return numbersOf(table, column, requireNumbers(column, table), rows);
+  if (type !== undefined) return categoriesOf(column, rows, type);
+  const indexReason = rowIndexReason(column, column === table.columns[0] && table.columns.length > 2);
+  if (indexReason !== null) return { type: 'index', dropped: indexReason };
+  if (hasLeadingZeros(column) || POSTAL_CODE_NAME.test(column.name)) return codesOf(column, rows);
+  const reading = readingOf(column, table);
+  return reading === null ? categoriesOf(column, rows) : numbersOf(table, column, reading, rows);
+}
+
+function numbersOf(table: FileColumns, column: Column, reading: Reading | null, rows: Uint32Array): Decision {
+  const spread = reading === null ? null : spreadOf(column.numbers(reading), rows);
+  if (reading === null || spread === null) return { type: 'empty', dropped: 'is empty' };
+  const { mean, deviation, missing, maxDeviations } = spread;
+  if (!Number.isFinite(deviation)) {
+    const hint = 'correct it, or drop the column with data.columns';
+    const { text, place } = column.extremeCell(reading, 0, rows)!;
+    throw unreadable(table.file, place, `${column.name} is ${quoted(text)}, which is too large to standardize`, hint);
+  }
   // A rounding error is no difference.
-  if (deviation <= Math.abs(mean) * 1e-12) return missing ? categoriesOf(column, rows) : 'is the same in all rows';
-  if (countsRows(column.count, numberIn)) return 'numbers the rows';
-  if (ID_NAMES.some((form) => form.test(column.name)) && areAllDifferent(rows, numberIn))
-    return 'is another in each row, as its name says';
-  return { kind: 'number', name: column.name, mean, deviation, missing };
-}
-
-function countsRows(count: number, numberIn: (row: number) => number): boolean {
-  const first = numberIn(0);
-  if (count < 3 || (first !== 0 && first !== 1)) return false;
-  for (let row = 1; row < count; row++) if (numberIn(row) !== first + row) return false;
-  return true;
-}
-
-function areAllDifferent(rows: Uint32Array, numberIn: (row: number) => number): boolean {
-  const values = Float64Array.from(rows, numberIn).sort();
-  return values.every((value, at) => Number.isInteger(value) && value !== values[at - 1]);
-}
-
-function categoriesOf(column: Column, rows: Uint32Array): PreparedColumn | string {
-  const values = textsIn(column, rows).map(({ text }) => text);
-  const present = values.filter((text) => !isMissing(text)).sort();
-  const missing = present.length < values.length;
-  if (present.length === 0) return 'is empty';
-  if (values.length === 1) return 'is the same in all rows';
-  if (present.length > MAX_CATEGORIES || present.length * ROWS_PER_CATEGORY > rows.length) {
-    return `has ${present.length > MAX_CATEGORIES ? `more than ${MAX_CATEGORIES}` : present.length} different texts`;
+  if (deviation <= Math.abs(mean) * 1e-12) {
+    return missing ? categoriesOf(column, rows) : { type: 'number', dropped: 'is the same in all rows' };
   }
-  return { kind: 'category', name: column.name, values: present, missing };
+  const unit = unitOf(column, reading);
+  return {
+    input: { kind: 'number', name: column.name, mean, deviation, missing, maxDeviations, ...(unit && { unit }) },
+  };
+}
+
+function codesOf(column: Column, rows: Uint32Array): Decision {
+  const decision = categoriesOf(column, rows);
+  const hint = 'set it to "number" in data.columns if they are quantities';
+  if ('dropped' in decision) {
+    return decision.type === 'text'
+      ? { type: 'text', dropped: `${decision.dropped}, which are codes; ${hint}` }
+      : decision;
+  }
+  return { ...decision, note: `holds codes, which are read as categories; ${hint}` };
+}
+
+/** @param type the user's choice, which overrides the tests for free text */
+function categoriesOf(column: Column, rows: Uint32Array, type?: ColumnType): Decision {
+  const unusable = (reason: string): Decision => {
+    if (type === undefined) return { type: 'text', dropped: reason };
+    const problem = `${quoted(column.name)} cannot be a category because it ${reason}`;
+    throw new MurmurError({
+      code: 'CONFIG_INVALID',
+      field: 'data.columns',
+      problem,
+      hint: 'drop it, or group its values',
+    });
+  };
+  const tooMany = `has more than ${MAX_CATEGORIES} different texts`;
+  if (column.reading !== null) return unusable(`has more than ${column.texts.length} different numbers`);
+  if (column.texts.length > MAX_DIFFERENT) return unusable(tooMany);
+  const texts = textsIn(column, rows);
+  const present = texts.filter(({ text }) => !isMissing(text));
+  const missing = present.length < texts.length;
+  const { values, merged } = mergeSpellings(present, type === 'case-sensitive-category');
+  if (values.length === 0) return { type: 'empty', dropped: 'is empty' };
+  if (values.length === 1 && !missing) return { type: 'category', dropped: 'is the same in all rows' };
+  if (values.length > MAX_CATEGORIES) return unusable(tooMany);
+  if (values.some(({ length }) => length > MAX_TEXT_LENGTH)) {
+    return unusable(`has texts of more than ${MAX_TEXT_LENGTH} characters`);
+  }
+  if (type === undefined && isFreeText(column, rows, present, values.length)) {
+    return unusable(`has ${values.length} different texts`);
+  }
+  return { input: { kind: 'category', name: column.name, values, missing }, note: merged };
+}
+
+/** Only filled cells count, so that a comment in a few rows is free text too. */
+function isFreeText(column: Column, rows: Uint32Array, present: readonly Text[], categories: number): boolean {
+  const isFilled = column.codes(({ text }) => Number(!isMissing(text)));
+  const filled = rows.reduce((sum, row) => sum + isFilled(row), 0);
+  if (categories * ROWS_PER_CATEGORY > filled) return true;
+  // Placeholders such as "-" or "none" do not make the remaining comments categories.
+  const written = present.filter(({ text }) => !isMissingNumber(text));
+  const unique = written.filter(({ cells }) => cells === 1);
+  const suspects = unique.length === written.length ? unique : unique.filter(({ text }) => PHRASE.test(text));
+  return suspects.length >= MIN_UNIQUE_PHRASES && 2 * suspects.length > written.length;
 }
 
 /** The different texts of some rows. */

@@ -1,7 +1,13 @@
 import { isMissing } from './cells.ts';
-import { Column } from './column.ts';
-import { type FileColumns, readingOf } from './readings.ts';
+import { Column, type ColumnContext } from './column.ts';
+import { certainReading, type FileColumns, storageReading } from './readings.ts';
+import { RowPlaces } from './row-places.ts';
+import { unreadable } from './table-errors.ts';
+import { MAX_TEXT_LENGTH } from './table-preparation.ts';
 import type { TableRows } from './table-rows.ts';
+
+/** Tables with more columns store numbers compactly. */
+const WIDE_COLUMNS = 256;
 
 export type Part = 'train' | 'test';
 
@@ -24,12 +30,23 @@ export interface ReadColumns extends FileColumns {
 /** The columns of the rows that are wanted. It reads no further than it takes to have them. Throws DATA_CORRUPT. */
 export async function readColumns(
   file: string,
-  { names, separator, read }: TableRows,
+  { names, separator, indexColumns, read }: TableRows,
   { target, wanted, next }: RowPlan,
 ): Promise<ReadColumns> {
+  requireStorable(file, names);
   const columns: Column[] = [];
   const table: FileColumns = { file, columns, separator };
-  for (const name of names) columns.push(new Column(name, (column) => readingOf(column, table)));
+  const places = new RowPlaces();
+  const context: ColumnContext = {
+    readingOf: (column) => storageReading(column, table),
+    certainReading,
+    placeOf: (row) => places.at(row),
+  };
+  const indexes = new Set(indexColumns);
+  for (const [at, name] of names.entries()) {
+    const isCompact = names.length > WIDE_COLUMNS && at !== target;
+    columns.push(new Column(name, context, { isIndex: indexes.has(at), isCompact }));
+  }
   const rows: Record<Part, number[]> = { train: [], test: [] };
   const isFull = (part: Part) => wanted[part] !== null && rows[part].length >= wanted[part];
   let withoutTarget = 0;
@@ -42,8 +59,16 @@ export async function readColumns(
     const part = next();
     if (isFull(part)) return !isFull('train') || !isFull('test');
     rows[part].push(count++);
+    places.push(place);
     for (let at = 0; at < columns.length; at++) columns[at]!.append(cells[at]!, place);
     return !isFull('train') || !isFull('test');
   });
   return { ...table, rows: { train: Uint32Array.from(rows.train), test: Uint32Array.from(rows.test) }, withoutTarget };
+}
+
+function requireStorable(file: string, names: readonly string[]): void {
+  const long = names.findIndex(({ length }) => length > MAX_TEXT_LENGTH);
+  if (long >= 0) {
+    throw unreadable(file, `column ${long + 1}`, `has a name of over ${MAX_TEXT_LENGTH} characters`, 'shorten it');
+  }
 }

@@ -1,5 +1,5 @@
 import { isMissingNumber, type Reading, readCell, readings } from './cells.ts';
-import type { Column, Text } from './column.ts';
+import { type Cell, type Column, MAX_DIFFERENT, type Text } from './column.ts';
 import { unreadable } from './table-errors.ts';
 
 /** A column has numbers where so many of its cells are some: the others are mistakes. */
@@ -33,22 +33,100 @@ interface Evidence {
  * @throws DATA_CORRUPT where a cell could be two numbers, or is none among numbers
  */
 export function readingOf(column: Column, table: FileColumns): Reading | null {
+  if (column.failure !== null) throw column.failure;
+  if (column.stray !== null) throw strayCell(table.file, column.name, column.stray);
   if (column.reading !== null) return column.reading;
   const { found, cells, stray } = evidenceIn(column);
   if (found === null || found.cells < NUMBERS_SHARE * cells) return null;
   if (stray !== null && found.different <= FEW_NUMBERS) return null;
   if (stray !== null) throw strayCell(table.file, column.name, stray);
-  const way = wayOf(found) ?? wayOf(joinedEvidence(found, table));
-  if (way === 'both') throw contradiction(table.file, column.name, found);
-  return way ?? usualWay(found, table, column.name);
+  return settledWay(found, column, table);
 }
 
-export function strayCell(file: string, column: string, { text, place }: Text): Error {
+/**
+ * Like `readingOf`, for a column that is known to hold numbers or dates. Cells that do not parse are tolerated. Returns null if
+ * no cell parses.
+ *
+ * @throws DATA_CORRUPT if a cell is ambiguous
+ */
+export function majorityReading(column: Column, table: FileColumns): Reading | null {
+  if (column.failure !== null) throw column.failure;
+  if (column.reading !== null) return column.reading;
+  const { found } = evidenceIn(column);
+  return found === null ? null : settledWay(found, column, table);
+}
+
+/** Like `majorityReading`, but throws DATA_CORRUPT if the column holds texts instead. Returns null if it is empty. */
+export function requireNumbers(column: Column, table: FileColumns): Reading | null {
+  const reading = majorityReading(column, table);
+  // Cells beyond the limit of distinct texts were not kept.
+  if (reading !== null && column.texts.length <= MAX_DIFFERENT) return reading;
+  const stray = evidenceIn(column).stray ?? column.texts.find(({ text }) => !isMissingNumber(text));
+  if (stray === undefined) return null;
+  throw strayCell(table.file, column.name, stray);
+}
+
+/** How a column with too many distinct texts is stored from now on. Null if it does not hold numbers. Throws DATA_CORRUPT. */
+export function storageReading(column: Column, table: FileColumns): Reading | null {
+  const { found, cells } = evidenceIn(column);
+  return found === null || found.cells < NUMBERS_SHARE * cells ? null : settledWay(found, column, table);
+}
+
+/** The reading of a column whose cells are all unambiguous numbers, or null. Bytes do not count, because they may be pixels. */
+export function certainReading(column: Column): Reading | null {
+  if (column.texts.every(({ text }) => /^\d{1,3}(\.0+)?$/.test(text) && Number(text) < 256)) return null;
+  const { found, stray } = evidenceIn(column);
+  if (found === null || stray !== null) return null;
+  const way = wayOf(found);
+  return way === 'both' ? null : way;
+}
+
+/** How most cells of a numeric column are written, if not as plain numbers. */
+export function unitOf({ texts }: Column, reading: Reading): 'date' | 'percent' | undefined {
+  if (reading.kind === 'date') return 'date';
+  let balance = 0;
+  for (const { text, cells } of texts) {
+    if (text.endsWith('%')) balance += cells;
+    else if (!isMissingNumber(text)) balance -= cells;
+  }
+  return balance > 0 ? 'percent' : undefined;
+}
+
+function settledWay(found: Evidence, column: Column, table: FileColumns): Reading {
+  const own = wayOf(found);
+  if (own === 'both') throw contradiction(table.file, column.name, found);
+  const way = own ?? wayOf({ ...found, only: decisiveCells(found, column, table) });
+  return way === null || way === 'both' ? usualWay(found, table, column.name) : way;
+}
+
+export function strayCell(file: string, column: string, { text, place }: Cell): Error {
   const problem = `${column} is ${JSON.stringify(text.slice(0, 40))} where others are numbers`;
-  return unreadable(file, place, problem, 'correct it, or leave the cell empty');
+  return unreadable(
+    file,
+    place,
+    problem,
+    'correct it, leave the cell empty, or set the type of the column in data.columns',
+  );
 }
 
-function evidenceIn({ texts }: Column): { found: Evidence | null; cells: number; stray: Text | null } {
+interface ColumnEvidence {
+  readonly found: Evidence | null;
+  readonly cells: number;
+  readonly stray: Text | null;
+}
+
+/** Valid for as long as the column has `count` rows. */
+const evidenceCache = new WeakMap<Column, { count: number; evidence: ColumnEvidence }>();
+
+function evidenceIn(column: Column): ColumnEvidence {
+  const cached = evidenceCache.get(column);
+  if (cached?.count === column.count) return cached.evidence;
+  const evidence = gatherEvidence(column);
+  evidenceCache.set(column, { count: column.count, evidence });
+  return evidence;
+}
+
+function gatherEvidence({ texts }: Column): ColumnEvidence {
   const [point, comma, dayFirst, monthFirst] = readings as [Reading, Reading, Reading, Reading];
   const kinds = [[point, comma] as const, [dayFirst, monthFirst] as const].map(
     (ways): Evidence => ({ ways, only: [null, null], either: null, cells: 0, different: 0 }),
@@ -86,16 +164,26 @@ function wayOf({ ways, only, either }: Evidence): Reading | 'both' | null {
   return either === null ? ways[0] : null;
 }
 
+/** Without this cache, each ambiguous column of a wide table would scan all others. */
+const decisiveCache = new WeakMap<readonly Column[], Map<Reading, { count: number; only: Evidence['only'] }>>();
+
 /** What the other columns of numbers, or dates, tell. */
-function joinedEvidence({ ways, either }: Evidence, { columns }: FileColumns): Evidence {
-  const joined: Evidence = { ways, only: [null, null], either, cells: 0, different: 0 };
+function decisiveCells({ ways }: Evidence, asking: Column, { columns }: FileColumns): Evidence['only'] {
+  const cache = decisiveCache.get(columns) ?? new Map<Reading, { count: number; only: Evidence['only'] }>();
+  decisiveCache.set(columns, cache);
+  const cached = cache.get(ways[0]);
+  // Columns reach the limit of distinct texts at different rows. They share one scan until the table has doubled.
+  const growth = asking.texts.length === MAX_DIFFERENT ? 2 : 1;
+  if (cached !== undefined && asking.count <= growth * cached.count) return cached.only;
+  const only: Evidence['only'] = [null, null];
   for (const column of columns) {
     const { found, cells } = evidenceIn(column);
     if (found?.ways[0] !== ways[0] || found.cells < cells) continue;
-    joined.only[0] ??= found.only[0];
-    joined.only[1] ??= found.only[1];
+    only[0] ??= found.only[0];
+    only[1] ??= found.only[1];
   }
-  return joined;
+  cache.set(ways[0], { count: asking.count, only });
+  return only;
 }
 
 /** What is left where no cell of the file tells. */

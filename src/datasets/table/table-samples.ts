@@ -1,8 +1,17 @@
 import { isMissing } from './cells.ts';
 import type { Column } from './column.ts';
-import { type FileColumns, readingOf, strayCell } from './readings.ts';
+import { columnFinder } from './column-types.ts';
+import { type FileColumns, requireNumbers } from './readings.ts';
+import { folded, normalized } from './spellings.ts';
+import { clipLimit, clipped } from './spread.ts';
 import { unreadable } from './table-errors.ts';
-import { type PreparedColumn, type TablePreparation, widthOf } from './table-preparation.ts';
+import {
+  type CategoryColumn,
+  type NumberColumn,
+  type PreparedColumn,
+  type TablePreparation,
+  widthOf,
+} from './table-preparation.ts';
 
 /** Writes a row of a table as a network takes it. */
 export type RowWriter = (row: number, into: Float32Array, offset: number) => void;
@@ -16,12 +25,13 @@ export function inputsOf({ columns }: TablePreparation): number {
  * Makes samples of a table's rows as it was done for those that a network learnt from. Columns may stand in another order, and
  * further ones are not looked at.
  *
- * @throws DATA_CORRUPT where a column is missing, or has texts for numbers
+ * @throws DATA_CORRUPT where a column is missing, or has only texts for numbers
  */
 export function rowWriter(table: FileColumns, { columns }: TablePreparation): RowWriter {
+  const find = columnFinder(table.columns);
   let width = 0;
   const writers = columns.map((column) => {
-    const write = columnWriter(table, column);
+    const write = columnWriter(table, find(column.name), column);
     const at = width;
     width += widthOf(column);
     return { write, at };
@@ -34,14 +44,10 @@ export function rowWriter(table: FileColumns, { columns }: TablePreparation): Ro
 
 /** The column of a name, however its letters and spaces are written; null where there is none. */
 export function columnNamed<T extends { readonly name: string }>(columns: readonly T[], name: string): T | null {
-  const plain = (name: string) => name.toLowerCase().replace(/[\s_.-]+/g, '');
-  const exact = columns.find((column) => column.name === name);
-  const alike = exact === undefined ? columns.filter((column) => plain(column.name) === plain(name)) : [exact];
-  return alike.length === 1 ? alike[0]! : null;
+  return columnFinder(columns)(name);
 }
 
-function columnWriter(table: FileColumns, prepared: PreparedColumn): RowWriter {
-  const column = columnNamed(table.columns, prepared.name);
+function columnWriter(table: FileColumns, column: Column | null, prepared: PreparedColumn): RowWriter {
   if (column === null) {
     const names = table.columns.map(({ name }) => name).join(', ');
     const problem = `there is no ${prepared.name} among ${names.length > 200 ? `${names.slice(0, 200)} ...` : names}`;
@@ -50,39 +56,56 @@ function columnWriter(table: FileColumns, prepared: PreparedColumn): RowWriter {
   return prepared.kind === 'number' ? numberWriter(table, column, prepared) : categoryWriter(column, prepared);
 }
 
-function numberWriter(table: FileColumns, column: Column, { mean, deviation, missing }: NumberColumn): RowWriter {
-  const reading = readingOf(column, table);
-  const text = column.texts.find(({ text }) => !isMissing(text));
-  if (column.stray !== null) throw strayCell(table.file, column.name, column.stray);
-  if (reading === null && text !== undefined) throw strayCell(table.file, column.name, text);
+function numberWriter(table: FileColumns, column: Column, prepared: NumberColumn): RowWriter {
+  const { mean, deviation, missing } = prepared;
+  const limit = clipLimit(prepared.maxDeviations);
+  const reading = requireNumbers(column, table);
   const numberIn = reading === null ? () => Number.NaN : column.numbers(reading);
   return (row, into, offset) => {
     const value = numberIn(row);
-    if (!Number.isNaN(value)) into[offset] = (value - mean) / deviation;
+    if (!Number.isNaN(value)) into[offset] = clipped((value - mean) / deviation, limit);
     else if (missing) into[offset + 1] = 1;
   };
 }
 
-/** A text that was not there to learn from is in no category. */
-function categoryWriter(column: Column, { values, missing }: CategoryColumn): RowWriter {
-  const placeOf = textFinder(values);
-  const placeIn = column.codes(({ text }) => (isMissing(text) ? (missing ? values.length : -1) : placeOf(text)));
+function categoryWriter(column: Column, prepared: CategoryColumn): RowWriter {
+  const placeIn = categoryReader(column, prepared);
   return (row, into, offset) => {
     const place = placeIn(row);
     if (place >= 0) into[offset + place] = 1;
   };
 }
 
-/** Finds the place of a text among others, also where it is in capitals and theirs are not: programs write True, TRUE and true. */
-export function textFinder(values: readonly string[]): (text: string) => number {
-  const places = new Map(values.map((value, at) => [value, at]));
-  const alike = new Map<string, number>();
-  for (const [at, value] of values.entries()) {
-    const small = value.toLowerCase();
-    alike.set(small, alike.has(small) ? -1 : at);
-  }
-  return (text) => places.get(text) ?? alike.get(text.toLowerCase()) ?? -1;
+/** Returns which of a column's one-hot inputs each row sets. A category that training did not see sets none, which is -1. */
+export function categoryReader(column: Column, { values, missing }: CategoryColumn): (row: number) => number {
+  const placeOf = textFinder(values);
+  const inputOf = (text: string) => (isMissing(text) ? (missing ? values.length : -1) : placeOf(text));
+  return column.reading === null ? column.codes(({ text }) => inputOf(text)) : (row) => inputOf(column.cellAt(row));
 }
 
-type NumberColumn = PreparedColumn & { kind: 'number' };
-type CategoryColumn = PreparedColumn & { kind: 'category' };
+/** Increasingly loose comparisons of texts. The last one is for spreadsheets, which turn 02139 into 2139, and pandas, which turns 1 into 1.0. */
+const TEXT_KEYS: readonly ((text: string) => string)[] = [
+  (text) => text,
+  (text) => text.toLowerCase(),
+  normalized,
+  folded,
+  (text) => /^0*(\d+?)(\.0+)?$/.exec(text.length > 64 ? '' : text)?.[1] ?? text,
+];
+
+/** Returns a function that finds the index of a text in `values`, or -1. Another spelling matches if it fits only one value. */
+export function textFinder(values: readonly string[]): (text: string) => number {
+  const indexes: Map<string, number>[] = [];
+  const indexBy = (keyOf: (text: string) => string) => {
+    const index = new Map<string, number>();
+    for (const [at, value] of values.entries()) index.set(keyOf(value), index.has(keyOf(value)) ? -1 : at);
+    return index;
+  };
+  return (text) => {
+    for (const [level, keyOf] of TEXT_KEYS.entries()) {
+      indexes[level] ??= indexBy(keyOf);
+      const at = indexes[level].get(keyOf(text)) ?? -1;
+      if (at >= 0) return at;
+    }
+    return -1;
+  };
+}

@@ -3,21 +3,28 @@ import type { DataFields, DataSource, Surroundings } from '../data-source.ts';
 import type { Dataset, Split } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
 import { pixelDataset } from '../pixel-dataset.ts';
+import type { Column } from './column.ts';
+import { type ColumnSummary, columnFinder, resolveColumnTypes } from './column-types.ts';
 import { readTrainAndTest, type TrainAndTest } from './labelled-rows.ts';
 import { pictureSide, pixelsOf } from './pixel-table.ts';
-import { prepareColumns } from './prepare-columns.ts';
+import { inputSummary, type PreparedColumns, prepareColumns } from './prepare-columns.ts';
+import { majorityReading, unitOf } from './readings.ts';
+import { isNamedIndex } from './row-index.ts';
+import { clipLimit, clipped, spreadOf } from './spread.ts';
 import { unreadable } from './table-errors.ts';
 import { tableFiles } from './table-files.ts';
-import type { TablePreparation } from './table-preparation.ts';
+import type { NumberColumn, TablePreparation } from './table-preparation.ts';
 import { inputsOf, rowWriter } from './table-samples.ts';
 import { type LabelledRows, type Target, targetAsIn, targetOf, targetReader } from './table-target.ts';
+import { targetWarnings, valueWarnings } from './value-warnings.ts';
+import { examples, quoted, statistics } from './wording.ts';
 
 /** Rows of a CSV, TSV or Parquet file, of which a network learns to say one column. */
 export const table: DataSource = {
   model: 'mlp-64',
   name: 'table',
   files: tableFiles,
-  options: ['target', 'shards', 'testPath'],
+  options: ['target', 'columns', 'shards', 'testPath'],
   open: openTable,
 };
 
@@ -26,14 +33,30 @@ async function openTable(fields: DataFields, surroundings: Surroundings): Promis
   const common = shared?.preparation?.input;
   const name = fields.target ?? (common?.kind === 'table' ? common.target : undefined);
   const { train, test, notes } = await readTrainAndTest({ ...fields, target: name }, surroundings);
-  const target = shared === null ? targetOf([train, test], train.rows, fields.task) : targetAsIn(shared, train);
-  const side = target.classes === null || common?.kind === 'table' ? null : pictureSide(inputsIn(train));
-  if (side !== null) return pictures({ train, test, notes }, target, side);
+  // A private table follows the common one, and need not have the columns that are dropped there.
+  const names = train.table.columns.map((column) => column.name);
+  const types = resolveColumnTypes(names, common?.kind === 'table' ? {} : fields.columns);
+  const options = { task: fields.task, type: types.get(names.indexOf(train.column.name)), isNamed: name !== undefined };
+  const target = shared === null ? targetOf([train, test], train.rows, options) : targetAsIn(shared, train);
+  const merged = target.merged ? [`column ${quoted(train.column.name)}: ${target.merged}`] : [];
+  const dropped = new Set(names.filter((_, at) => types.get(at) === 'drop'));
+  const side = target.classes === null || common?.kind === 'table' ? null : pictureSide(pixelColumns(train, dropped));
+  if (side !== null) return pictures({ train, test, notes: [...notes, ...merged] }, target, side, dropped);
   if (common?.kind === 'pictures') throw unlikePictures(train);
 
-  const { columns, notes: leftOut } =
-    common?.kind === 'table' ? { ...common, notes: [] } : prepareColumns(train.table, train.column, train.rows);
-  const input: TablePreparation = { kind: 'table', columns, target: train.column.name };
+  const prepared =
+    common?.kind === 'table'
+      ? followingCommon(train, common)
+      : prepareColumns(train.table, train.column, train.rows, types);
+  const input: TablePreparation = { kind: 'table', columns: prepared.columns, target: train.column.name };
+  const numeric = target.scale === null ? null : (shared?.numericTarget ?? numericTarget(train, target.scale));
+  const limit = clipLimit(numeric?.maxDeviations);
+  const splits = { train: rowSplit(train, input, target, limit), test: rowSplit(test, input, target, limit) };
+  const warnings = distinctFiles(train, test).flatMap(({ table, column, rows }) => [
+    ...(numeric === null ? [] : targetWarnings(table, column, numeric, rows)),
+    ...valueWarnings(table, input, rows),
+  ]);
+  const summary = targetSummary(train.column.name, target, numeric);
   return withDigest({
     name: table.name,
     task: target.classes === null ? 'regression' : 'classification',
@@ -45,18 +68,64 @@ async function openTable(fields: DataFields, surroundings: Surroundings): Promis
       outputs: target.classes ?? [train.column.name],
       scale: target.scale === null ? [] : [target.scale],
     },
-    notes: [...notes, ...leftOut],
-    train: rowSplit(train, input, target),
-    test: rowSplit(test, input, target),
+    notes: [...notes, ...merged, ...prepared.notes],
+    warnings,
+    ...(numeric !== null && { numericTarget: numeric }),
+    columns: prepared.summaries.toSpliced(train.table.columns.indexOf(train.column), 0, summary),
+    ...splits,
   });
 }
 
-function pictures({ train, test, notes }: TrainAndTest, target: Target, side: number): Dataset {
+/** The columns of a private table, which is prepared like the table that all peers have. */
+function followingCommon({ table, column: target }: LabelledRows, { columns }: TablePreparation): PreparedColumns {
+  const find = columnFinder(table.columns);
+  const inputs = new Map(columns.map((prepared) => [find(prepared.name), prepared]));
+  const summaries = table.columns.flatMap((column): ColumnSummary[] => {
+    if (column === target) return [];
+    const prepared = inputs.get(column);
+    const detail = 'is not an input of the common table';
+    return [
+      prepared ? inputSummary(prepared) : { name: column.name, type: 'unparsed', role: 'dropped', inputs: 0, detail },
+    ];
+  });
+  return { columns, summaries, notes: [] };
+}
+
+/** Describes a regression target like a numeric input, so that it is clipped and checked in the same way. */
+function numericTarget({ table, column, rows }: LabelledRows, scale: NonNullable<Target['scale']>): NumberColumn {
+  const reading = majorityReading(column, table)!;
+  const { maxDeviations } = spreadOf(column.numbers(reading), rows)!;
+  return { kind: 'number', name: column.name, ...scale, missing: false, maxDeviations, unit: unitOf(column, reading) };
+}
+
+function targetSummary(name: string, { classes }: Target, numeric: NumberColumn | null): ColumnSummary {
+  if (numeric === null) return { name, type: 'category', role: 'target', inputs: 0, detail: examples(classes!) };
+  return {
+    name,
+    type: numeric.unit === 'date' ? 'date' : 'number',
+    role: 'target',
+    inputs: 0,
+    detail: statistics(numeric),
+  };
+}
+
+/** The rows that are used of each file. Rows held out of the training file are checked together with it. */
+function distinctFiles(train: LabelledRows, test: LabelledRows): LabelledRows[] {
+  if (train.table !== test.table) return [train, test];
+  return [{ ...train, rows: new Uint32Array(train.column.count).map((_, row) => row) }];
+}
+
+function pictures(
+  { train, test, notes }: TrainAndTest,
+  target: Target,
+  side: number,
+  dropped: ReadonlySet<string>,
+): Dataset {
   const partOf = (part: LabelledRows) => {
     const labelIn = targetReader(part.table, part.column, target);
     return {
       file: part.table.file,
-      pixels: pixelsOf(inputsIn(part), part.rows),
+      pixels: pixelsOf(pixelColumns(part, dropped), part.rows),
       labels: Int32Array.from(part.rows, labelIn),
     };
   };
@@ -72,11 +141,17 @@ function unlikePictures({ table: { file } }: LabelledRows): MurmurError {
   return unreadable(file, 'columns', problem, 'write each pixel as a whole number from 0 to 255');
 }
 
-function inputsIn({ table, column }: LabelledRows) {
-  return table.columns.filter((each) => each !== column);
+/** The columns that may be pixels. A table of images can have an index or an ID too. */
+function pixelColumns({ table, column }: LabelledRows, dropped: ReadonlySet<string>): Column[] {
+  return table.columns.filter((each) => each !== column && !dropped.has(each.name) && !isNamedIndex(each));
 }
 
-function rowSplit({ table, column, rows: all }: LabelledRows, input: TablePreparation, target: Target): Split {
+function rowSplit(
+  { table, column, rows: all }: LabelledRows,
+  input: TablePreparation,
+  target: Target,
+  limit: number,
+): Split {
   const write = rowWriter(table, input);
   const valueIn = targetReader(table, column, target);
   // A cell such as "unknown" is neither a number nor a class to learn.
@@ -88,7 +163,7 @@ function rowSplit({ table, column, rows: all }: LabelledRows, input: TablePrepar
     labels: null,
     read,
     readTargets: (index, into, offset) => {
-      into[offset] = valueIn(rows[index]!);
+      into[offset] = clipped(valueIn(rows[index]!), limit);
     },
   };
 }

@@ -1,29 +1,198 @@
-import { isMissing } from './cells.ts';
+import { isMissing, isMissingNumber, type Reading, readCell } from './cells.ts';
 import type { Column } from './column.ts';
-import { type FileColumns, readingOf } from './readings.ts';
-import type { PreparedColumn, TablePreparation } from './table-preparation.ts';
-import { columnNamed, textFinder } from './table-samples.ts';
+import { columnFinder } from './column-types.ts';
+import { textsIn } from './prepare-columns.ts';
+import { type FileColumns, majorityReading, unitOf } from './readings.ts';
+import { clipLimit, MIN_CLIP_DEVIATIONS, momentsOf, presentValues, rangeLimit } from './spread.ts';
+import type { CategoryColumn, NumberColumn, PreparedColumn } from './table-preparation.ts';
+import { categoryReader } from './table-samples.ts';
+import { examples, quoted, statistics, truncated } from './wording.ts';
 
-const MAX_DEVIATIONS = 10;
+const MAX_WARNINGS = 20;
+/** A single value closer to the mean than this many standard deviations is never reported. */
+const MIN_OUTLIER_DEVIATIONS = 6;
+/** By Chebyshev's inequality, at most a ninth of any distribution lies beyond three standard deviations. */
+const SHIFT_DEVIATIONS = 3;
+const MIN_SHIFTED_SHARE = 0.25;
+const MIN_SHIFTED_VALUES = 3;
+/** A change of unit multiplies mean and standard deviation alike. Smaller factors also occur between sites. */
+const MIN_UNIT_FACTOR = 1.8;
+const MIN_RESCALED_VALUES = 20;
 
-/** One warning for each way in which a column's values in `rows` do not fit a preparation. Call it after `rowWriter`. */
-export function valueWarnings(table: FileColumns, { columns }: TablePreparation, rows: Uint32Array): string[] {
-  return columns.flatMap((prepared) => {
-    const problem = problemOf(table, columnNamed(table.columns, prepared.name)!, prepared, rows);
-    return problem === null ? [] : [`${table.file}: column ${JSON.stringify(prepared.name)}: ${problem}`];
+/**
+ * One warning for each way in which a column's values in `rows` do not fit a preparation. Each names the file, the column
+ * and a count. Call it after `rowWriter`, which checks that the table has the columns.
+ */
+export function valueWarnings(
+  table: FileColumns,
+  { columns }: { readonly columns: readonly PreparedColumn[] },
+  rows: Uint32Array,
+): string[] {
+  const find = columnFinder(table.columns);
+  const warnings = columns.flatMap((prepared) => {
+    const column = find(prepared.name)!;
+    const problems =
+      prepared.kind === 'category'
+        ? categoryProblems(column, prepared, rows)
+        : numberProblems(column, majorityReading(column, table), prepared, rows);
+    return problems.map((problem) => columnWarning(table, column, problem));
   });
+  return truncated(warnings, MAX_WARNINGS, `warnings about values in ${table.file}`);
 }
 
-function problemOf(table: FileColumns, column: Column, prepared: PreparedColumn, rows: Uint32Array): string | null {
-  if (prepared.kind === 'category') {
-    const indexOf = textFinder(prepared.values);
-    const isUnseen = column.codes(({ text }) => Number(!isMissing(text) && indexOf(text) < 0));
-    const { length } = rows.filter(isUnseen);
-    return length === 0 ? null : `${length} of ${rows.length} values are unknown categories`;
+/** The warnings for a regression target, whose rows are skipped if it is not a number. */
+export function targetWarnings(
+  table: FileColumns,
+  column: Column,
+  prepared: NumberColumn,
+  rows: Uint32Array,
+): string[] {
+  const problems = numberProblems(column, majorityReading(column, table), prepared, rows, 'their rows are skipped');
+  return problems.map((problem) => columnWarning(table, column, problem));
+}
+
+function columnWarning({ file }: FileColumns, { name }: Column, problem: string): string {
+  return `${file}: column ${quoted(name)}: ${problem}`;
+}
+
+function share(count: number, rows: Uint32Array): string {
+  return `${count} of ${rows.length} ${rows.length === 1 ? 'value' : 'values'} ${count === 1 ? 'is' : 'are'}`;
+}
+
+function countRows(rows: Uint32Array, matches: (row: number) => number): number {
+  return rows.reduce((count, row) => count + matches(row), 0);
+}
+
+function categoryProblems(column: Column, prepared: CategoryColumn, rows: Uint32Array): string[] {
+  const inputAt = categoryReader(column, prepared);
+  const unseen = new Set<string>();
+  let unseenCount = 0;
+  let missingCount = 0;
+  for (const row of rows) {
+    if (inputAt(row) >= 0) continue;
+    const text = column.cellAt(row);
+    if (isMissing(text)) missingCount++;
+    else {
+      unseen.add(text === '\0' ? '...' : text);
+      unseenCount++;
+    }
   }
-  const reading = readingOf(column, table);
-  if (reading === null) return null;
-  const valueAt = column.numbers(reading);
-  const { length } = rows.filter((row) => Math.abs(valueAt(row) - prepared.mean) > MAX_DEVIATIONS * prepared.deviation);
-  return length === 0 ? null : `${length} of ${rows.length} values are far outside the training range`;
+  const problems: string[] = [];
+  if (unseenCount > 0) {
+    const found = `${share(unseenCount, rows)} in no known category and ignored: ${examples([...unseen])}`;
+    problems.push(`${found}; the known categories are ${examples(prepared.values)}`);
+  }
+  if (missingCount > 0) problems.push(`${share(missingCount, rows)} missing, which the reference data never is`);
+  return problems;
+}
+
+function numberProblems(
+  column: Column,
+  reading: Reading | null,
+  prepared: NumberColumn,
+  rows: Uint32Array,
+  effect = prepared.missing ? 'read as missing' : 'replaced by the mean',
+): string[] {
+  const values = reading === null ? new Float64Array(0) : presentValues(column.numbers(reading), rows);
+  const problems = [gapProblem(column, reading, prepared, rows, rows.length - values.length, effect)];
+  if (reading !== null && values.length > 0) {
+    problems.push(rangeProblem(column, reading, prepared, rows, values) ?? mixedPercentProblem(column, reading, rows));
+  }
+  return problems.filter((problem) => problem !== null);
+}
+
+/** Reports cells that cannot be parsed, and missing cells in a column that had none. */
+function gapProblem(
+  column: Column,
+  reading: Reading | null,
+  { missing, unit }: NumberColumn,
+  rows: Uint32Array,
+  gaps: number,
+  effect: string,
+): string | null {
+  if (gaps === 0) return null;
+  const isGap = (text: string) => reading === null || Number.isNaN(readCell(text, reading));
+  const texts = column.reading === null ? textsIn(column, rows).filter(({ text }) => isGap(text)) : [];
+  const stray = column.stray ?? texts.find(({ text }) => !isMissingNumber(text));
+  if (missing && stray === undefined) return null;
+  const shown = stray ?? texts.find(({ text }) => text !== '');
+  const example = shown === undefined ? '' : `, such as ${quoted(shown.text)} at ${shown.place}`;
+  return `${share(gaps, rows)} missing or not a ${unit === 'date' ? 'date' : 'number'}${example} (${effect})`;
+}
+
+function rangeProblem(
+  column: Column,
+  reading: Reading,
+  prepared: NumberColumn,
+  rows: Uint32Array,
+  values: Float64Array,
+): string | null {
+  const { mean, deviation, maxDeviations } = prepared;
+  const beyond = (deviations: number) =>
+    values.reduce((count, value) => count + Number(Math.abs(value - mean) > deviations * deviation), 0);
+  const describe = (count: number, what: string, hint: string) => {
+    const { text, place } = column.extremeCell(reading, mean, rows)!;
+    const limit = clipLimit(maxDeviations);
+    const clipping = beyond(limit) > 0 ? `; values are clipped to ${limit} standard deviations` : '';
+    const reference = `the reference data has ${statistics(prepared)}`;
+    return `${share(count, rows)} ${what}, such as ${quoted(text)} at ${place} (${reference})${clipping}; ${hint}`;
+  };
+  const distant = (deviations: number) => `more than ${deviations} standard deviations from the mean`;
+
+  const unit = unitOf(column, reading);
+  if (prepared.unit === 'date' && unit !== 'date') {
+    return describe(values.length, 'not written as a date', 'write dates as YYYY-MM-DD, not as serial numbers');
+  }
+  // A preparation without maxDeviations does not record units.
+  if (unit === 'date' && prepared.unit !== 'date' && maxDeviations !== undefined) {
+    return describe(values.length, 'written as a date', 'write numbers in this column');
+  }
+  const shifted = beyond(SHIFT_DEVIATIONS);
+  if (prepared.unit === 'percent' && unit !== 'percent' && shifted > 0) {
+    return describe(shifted, distant(SHIFT_DEVIATIONS), 'add the % sign, or write fractions');
+  }
+  if (shifted >= Math.max(MIN_SHIFTED_VALUES, MIN_SHIFTED_SHARE * values.length)) {
+    return describe(shifted, distant(SHIFT_DEVIATIONS), 'check the unit and the format');
+  }
+  const limit = maxDeviations === undefined ? MIN_CLIP_DEVIATIONS : rangeLimit(maxDeviations, MIN_OUTLIER_DEVIATIONS);
+  const outliers = beyond(limit);
+  if (outliers > 0) return describe(outliers, distant(limit), 'correct such cells, or leave them empty');
+  const factor = unit === 'date' ? null : unitFactor(prepared, values, unit === 'percent' && prepared.unit !== unit);
+  if (factor === null) return null;
+  const ratio = Number(Math.max(factor, 1 / factor).toPrecision(2));
+  const scale = `on a scale about ${ratio} times ${factor > 1 ? 'larger' : 'smaller'}`;
+  return describe(values.length, scale, 'check the unit and the format');
+}
+
+/** The factor by which the values appear to be rescaled, or null. This finds units that stay within the reference range. */
+function unitFactor(
+  { mean, deviation }: NumberColumn,
+  values: Float64Array,
+  hasNewPercentSign: boolean,
+): number | null {
+  const moments = momentsOf(values);
+  const factor = moments.mean / mean;
+  if (!(factor > 0) || Math.abs(moments.mean - mean) < deviation / 2) return null;
+  if (hasNewPercentSign && factor < 0.1) return factor;
+  const magnitude = Math.max(factor, 1 / factor);
+  // A few values suffice for a factor such as that between grams and kilograms.
+  if (magnitude < MIN_UNIT_FACTOR || values.length < (magnitude > 50 ? MIN_SHIFTED_VALUES : MIN_RESCALED_VALUES))
+    return null;
+  if (magnitude < 5 && Math.abs(moments.mean - mean) < deviation) return null;
+  const agreement = moments.deviation / deviation / factor;
+  const tolerance = magnitude > 50 ? 5 : 1.4;
+  return agreement < tolerance && agreement > 1 / tolerance ? factor : null;
+}
+
+function mixedPercentProblem(column: Column, reading: Reading, rows: Uint32Array): string | null {
+  if (column.reading !== null || !column.texts.some(({ text }) => text.endsWith('%'))) return null;
+  const isBare = (text: string) => !text.endsWith('%') && Math.abs(readCell(text, reading)) > 1;
+  const bare = textsIn(column, rows).find(({ text }) => isBare(text));
+  if (bare === undefined) return null;
+  const count = countRows(
+    rows,
+    column.codes(({ text }) => Number(isBare(text))),
+  );
+  const example = `such as ${quoted(bare.text)} at ${bare.place}`;
+  return `${share(count, rows)} without the % sign that others have, ${example}; write all of them in the same way`;
 }

@@ -1,0 +1,99 @@
+import { isMissing, readCell } from './cells.ts';
+import { type Column, MAX_DIFFERENT } from './column.ts';
+import { MAX_CATEGORIES } from './table-preparation.ts';
+
+/** The names that pandas, Dask, R and readr give to a row index that had none. */
+const INDEX_NAME =
+  /^(unnamed: ?0(\.\d+)*(_level_\d+|_[xy])?|__index_level_\d+__|__null_dask_index__|\.\.\.1|row[._]?names?)$/i;
+const ID_NAMES = [
+  /(^|[^a-z])(id|uuid|guid|rowid)$/i,
+  /[a-z]I[dD]$/,
+  /^id[^a-z]/i,
+  /^(index(_[xy]|\.\d+)?|idx|level_\d+|unnamed: ?\d+|\.\.\.\d+|row|obs|no\.?|#)$/i,
+  /^(row|record|serial|case|sample|customer|account|order|invoice|patient|subject|s|sr|sl)[ ._-]*(id|no|nr|num|number|index|idx|#)\.?$/i,
+];
+/** Measurements have such names too ("heat index"), so they only count if no value repeats. */
+const AMBIGUOUS_NAME = /(^|[^a-z])(idx|index|nr|key)$/i;
+/** Consecutive values are a measurement in a column with such a name. */
+const TIME_NAME = /(^|[^a-z])(year|yr|month|week|day|date|hour|minute|second|time|age)s?($|[^a-z])/i;
+/** An ID column with at most this many distinct values names groups, such as stores. */
+const MAX_GROUPS = 20;
+/** So does one whose values each appear this many times on average. */
+const MIN_ROWS_PER_GROUP = 10;
+/** With fewer rows, an ordinary column could hold distinct, nearly consecutive integers by chance. */
+const MIN_SHUFFLED_ROWS = 20;
+const MIN_SUBSET_ROWS = 50;
+
+const POINT = { kind: 'number', decimal: '.' } as const;
+
+/** Whether a column's name says that it is a row index or an ID. */
+export function isIdName(name: string): boolean {
+  return INDEX_NAME.test(name) || ID_NAMES.some((pattern) => pattern.test(name));
+}
+
+/** Whether a column is a row index or an ID according to its file or its name. Such a column is never the default target. */
+export function isNamedIndex(column: Column): boolean {
+  if (column.isIndex || INDEX_NAME.test(column.name)) return true;
+  if (!isIdName(column.name)) return false;
+  const integers = sortedIntegers(column);
+  // reset_index() writes the outer level of a MultiIndex under this name, and that level has few values.
+  if (integers !== null && column.name === 'level_0') return true;
+  if (integers === null && hasFractions(column)) return false;
+  const texts = column.texts.filter(({ text }) => !isMissing(text));
+  const distinct = integers === null ? texts.length : distinctCount(integers);
+  const cells = integers?.length ?? texts.reduce((sum, text) => sum + text.cells, 0);
+  if (distinct === cells) return cells > 1;
+  return distinct > MAX_CATEGORIES || (distinct > MAX_GROUPS && distinct * MIN_ROWS_PER_GROUP > cells);
+}
+
+/** Whether a column counts the rows from 0 or 1, in order or shuffled. */
+export function countsRows(column: Column): boolean {
+  const integers = distinctIntegers(column);
+  if (integers === null || integers.length < 3) return false;
+  const first = integers[0]!;
+  if ((first !== 0 && first !== 1) || integers.at(-1) !== first + column.count - 1) return false;
+  if (column.count >= MIN_SHUFFLED_ROWS) return true;
+  const valueAt = column.numbers(POINT);
+  return integers.every((value, row) => valueAt(row) === value);
+}
+
+/**
+ * Returns why a column identifies rows instead of describing them, or null if it does not. An index leaks the target whenever
+ * the table was once sorted by it.
+ *
+ * @param mayBeSubset whether the column is the first of several inputs, where an index with gaps is likely
+ */
+export function rowIndexReason(column: Column, mayBeSubset: boolean): string | null {
+  if (countsRows(column)) return 'numbers the rows';
+  if (column.isIndex || INDEX_NAME.test(column.name)) return 'is a row index';
+  const isNamed = isNamedIndex(column);
+  if (!isNamed && !mayBeSubset && !AMBIGUOUS_NAME.test(column.name)) return null;
+  const integers = distinctIntegers(column);
+  if (integers === null) return isNamed ? 'is an ID' : null;
+  if (isNamed || AMBIGUOUS_NAME.test(column.name)) return 'is another in each row, as its name says';
+  const isDense = integers.at(-1)! - integers[0]! < 2 * integers.length;
+  return isDense && integers.length >= MIN_SUBSET_ROWS && !TIME_NAME.test(column.name) ? 'numbers the rows' : null;
+}
+
+/** The sorted values of a column that has a different integer in every row, or null. */
+function distinctIntegers(column: Column): Float64Array | null {
+  if (column.reading === null && column.texts.length < Math.min(column.count, MAX_DIFFERENT)) return null;
+  const integers = sortedIntegers(column);
+  return integers !== null && distinctCount(integers) === column.count ? integers : null;
+}
+
+/** The sorted values of a column that holds only integers and missing cells, or null. */
+function sortedIntegers(column: Column): Float64Array | null {
+  if (!column.texts.every(({ text }) => isMissing(text) || Number.isInteger(readCell(text, POINT)))) return null;
+  const valueAt = column.numbers(POINT);
+  const values = new Float64Array(column.count).map((_, row) => valueAt(row)).filter((value) => !Number.isNaN(value));
+  return values.every(Number.isInteger) ? values.sort() : null;
+}
+
+function hasFractions({ texts }: Column): boolean {
+  return texts.every(({ text }) => isMissing(text) || /^[-+]?\d*[.,]?\d+(e[-+]?\d+)?$/i.test(text));
+}
+
+function distinctCount(sorted: Float64Array): number {
+  return sorted.reduce((count, value, at) => count + Number(value !== sorted[at - 1]), 0);
+}

@@ -1,0 +1,53 @@
+import type { Text } from './column.ts';
+import { examples, quoted } from './wording.ts';
+
+/** A column with this many single letters in both cases is an alphabet, in which case is significant. */
+const MIN_LETTER_PAIRS = 5;
+const PLAIN_ASCII = /^[!-~]*$/;
+
+/** Normalizes the Unicode form and whitespace of a text, and removes soft hyphens and zero-width spaces. */
+export function normalized(text: string): string {
+  if (PLAIN_ASCII.test(text)) return text;
+  return text
+    .normalize('NFKC')
+    .replace(/[\u00ad\u200b\u200e\u200f\u2060\ufeff]/g, '')
+    .replace(/\s+/g, ' ')
+    .trim();
+}
+
+/** Normalizes a text and folds its case. Going through upper case also folds the sharp s and the final sigma. */
+export function folded(text: string): string {
+  return normalized(text).toUpperCase().toLowerCase();
+}
+
+export interface Categories {
+  /** The most frequent spelling of each category, sorted. */
+  readonly values: string[];
+  /** Describes the spellings that were merged. Null if there were none. */
+  readonly merged: string | null;
+}
+
+/** Merges texts that differ only in whitespace, Unicode form or, unless `caseSensitive` is set, case. */
+export function mergeSpellings(texts: readonly Text[], caseSensitive: boolean): Categories {
+  const counts = new Map<string, number>();
+  for (const { text, cells } of texts) counts.set(text, (counts.get(text) ?? 0) + cells);
+  const keyOf = caseSensitive || isAlphabet(counts) ? normalized : folded;
+  const groups = new Map<string, string[]>();
+  for (const text of [...counts.keys()].sort().sort((a, b) => counts.get(b)! - counts.get(a)!)) {
+    const key = keyOf(text);
+    const group = groups.get(key);
+    if (group === undefined) groups.set(key, [text]);
+    else group.push(text);
+  }
+  const values = Array.from(groups.values(), (spellings) => spellings[0]!).sort();
+  const merges = [...groups.values()].filter((spellings) => spellings.length > 1);
+  if (merges.length === 0) return { values, merged: null };
+  const shown = merges.slice(0, 3).map(([kept, ...others]) => `${examples(others)} into ${quoted(kept!)}`);
+  const more = merges.length > shown.length ? ` and ${merges.length - shown.length} more` : '';
+  return { values, merged: `merged ${shown.join('; ')}${more}` };
+}
+
+function isAlphabet(texts: ReadonlyMap<string, number>): boolean {
+  const isPaired = (text: string) => text.length === 1 && text !== text.toLowerCase() && texts.has(text.toLowerCase());
+  return [...texts.keys()].filter(isPaired).length >= MIN_LETTER_PAIRS;
+}

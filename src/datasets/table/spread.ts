@@ -1,0 +1,96 @@
+/** Standardized values are never clipped to less than this many standard deviations. */
+export const MIN_CLIP_DEVIATIONS = 10;
+/** New values may lie this much further from the mean than any training value before they count as out of range. */
+const RANGE_MARGIN = 1.5;
+/** Outliers lie at least this many times further from the median than every other value. */
+const OUTLIER_GAP = 8;
+/** Outliers make up at most this share of a column, or two cells. A larger group is part of the distribution. */
+const MAX_OUTLIER_SHARE = 0.02;
+/** For each outlier, this many other values must differ from the median. A column that is mostly zeros has no scale. */
+const MIN_INLIERS_PER_OUTLIER = 10;
+
+export interface Moments {
+  readonly mean: number;
+  readonly deviation: number;
+}
+
+export interface Spread extends Moments {
+  /** The greatest distance from the mean, in standard deviations. */
+  readonly maxDeviations: number;
+  readonly missing: boolean;
+}
+
+/** The values of some rows, without the missing ones. */
+export function presentValues(valueAt: (row: number) => number, rows: Uint32Array): Float64Array {
+  const values = new Float64Array(rows.length);
+  let count = 0;
+  for (const row of rows) {
+    const value = valueAt(row);
+    if (!Number.isNaN(value)) values[count++] = value;
+  }
+  return values.subarray(0, count);
+}
+
+export function momentsOf(values: Float64Array): Moments {
+  let sum = 0;
+  for (const value of values) sum += value;
+  const mean = sum / values.length;
+  let squares = 0;
+  for (const value of values) squares += (value - mean) ** 2;
+  return { mean, deviation: Math.sqrt(squares / values.length) };
+}
+
+/**
+ * The statistics of a column, or null if it has no values. Isolated outliers are excluded, because a single one would
+ * otherwise compress all other values into a point.
+ */
+export function spreadOf(valueAt: (row: number) => number, rows: Uint32Array): Spread | null {
+  const values = presentValues(valueAt, rows);
+  if (values.length === 0) return null;
+  const missing = values.length < rows.length;
+  const all = describe(values);
+  // This check spares most columns the sort. Outliers either stand out or inflate the standard deviation.
+  const isOrdinary = all.maxDeviations < MIN_CLIP_DEVIATIONS && all.meanDeviations > 0.6;
+  const { mean, deviation, maxDeviations } = isOrdinary ? all : describe(withoutOutliers(values));
+  return { mean, deviation, maxDeviations: Math.ceil(10 * maxDeviations) / 10, missing };
+}
+
+/** The number of standard deviations beyond which a value is out of range, and at least `least`. */
+export function rangeLimit(maxDeviations: number, least: number): number {
+  return Math.max(least, Math.ceil(RANGE_MARGIN * maxDeviations));
+}
+
+/** The bound of standardized values. A preparation without `maxDeviations` does not clip. */
+export function clipLimit(maxDeviations: number | undefined): number {
+  return maxDeviations === undefined ? Number.POSITIVE_INFINITY : rangeLimit(maxDeviations, MIN_CLIP_DEVIATIONS);
+}
+
+export function clipped(value: number, limit: number): number {
+  return Math.max(-limit, Math.min(limit, value));
+}
+
+function describe(values: Float64Array): Moments & { maxDeviations: number; meanDeviations: number } {
+  const { mean, deviation } = momentsOf(values);
+  let greatest = 0;
+  let sum = 0;
+  for (const value of values) {
+    const distance = Math.abs(value - mean);
+    greatest = Math.max(greatest, distance);
+    sum += distance;
+  }
+  return { mean, deviation, maxDeviations: greatest / deviation, meanDeviations: sum / values.length / deviation };
+}
+
+function withoutOutliers(values: Float64Array): Float64Array {
+  const median = values.toSorted()[values.length >> 1]!;
+  const distances = values.map((value) => Math.abs(value - median)).sort();
+  const varying = distances.length - 1 - distances.lastIndexOf(0);
+  const most = Math.min(Math.max(2, MAX_OUTLIER_SHARE * values.length), varying / (MIN_INLIERS_PER_OUTLIER + 1));
+  for (let outliers = Math.floor(most); outliers > 0; outliers--) {
+    const bound = distances.at(-outliers - 1)!;
+    if (distances.at(-outliers)! > OUTLIER_GAP * bound) {
+      return values.filter((value) => Math.abs(value - median) <= bound);
+    }
+  }
+  return values;
+}
