@@ -26,12 +26,19 @@ const STRIDE = 4_000_037;
 /** What is kept of an image while others are examined. */
 type ImageStatistics = Pick<RenderedImage, 'peak' | 'foreground'>;
 
-/** Chooses from all listed images, so that the result depends neither on the seed nor on how many samples are used. */
+/** Taken from all listed images, so that it depends neither on the seed nor on how many samples are used. */
+export function renderingSample({ train, test }: PictureFolder): PictureFile[] {
+  const files = [...train, ...(test ?? [])];
+  return Array.from(
+    { length: Math.min(files.length, FULL_SAMPLE) },
+    (_, step) => files[(step * STRIDE) % files.length]!,
+  );
+}
+
 export function detectRendering(
-  { train, test }: PictureFolder,
+  sample: readonly PictureFile[],
   reader: Pick<PictureReader, 'disk' | 'decode'>,
 ): Rendering {
-  const files: readonly PictureFile[] = [...train, ...(test ?? [])];
   const decode: PictureReader['decode'] = (content) => {
     if (pictureFormat(content) === 'JPEG') throw new Error('has neither transparency nor 16-bit samples');
     return reader.decode(content);
@@ -39,9 +46,9 @@ export function detectRendering(
   const silent = { disk: reader.disk, decode, leftOut: new LeftOut() };
   const statistics: ImageStatistics[] = [];
   let pixels = 0;
-  for (let step = 0; step < Math.min(files.length, FULL_SAMPLE); step++) {
+  for (const [step, file] of sample.entries()) {
     if (step >= FIRST_SAMPLE && (statistics.length === 0 || pixels > MAX_SAMPLED_PIXELS)) break;
-    const image = openPicture(files[(step * STRIDE) % files.length]!, silent);
+    const image = openPicture(file, silent);
     if (image === null) continue;
     const { width, height, peak, foreground } = image;
     pixels += width * height;

@@ -15,7 +15,7 @@ import { LeftOut } from './left-out.ts';
 import { inOrder, type PictureFile } from './picture-order.ts';
 
 /** The most files of a data set: ImageNet has 1.3 million. */
-const MAX_FILES = 4_000_000;
+export const MAX_FILES = 4_000_000;
 /** Folders within that of a class are looked into so deep: photos by month, say. */
 const MAX_DEPTH = 4;
 /** Annotations often lie beside every image, and are not worth opening. */
@@ -41,6 +41,8 @@ export interface PictureFolder {
   /** Null where the folder has none apart from the others. */
   readonly test: readonly PictureFile[] | null;
   readonly leftOut: LeftOut;
+  /** Makes these images ready to be opened. Absent if they are files in folders, which always are. */
+  load?(files: readonly PictureFile[]): Promise<void>;
 }
 
 interface ClassFolder {

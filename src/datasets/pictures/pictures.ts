@@ -12,12 +12,12 @@ import { withDigest } from '../dataset-digest.ts';
 import { dealSamples } from '../held-out-rows.ts';
 import { numbersOfBytes, picturePreparation } from '../input-scaling.ts';
 import { whiteLevel } from '../pixel-range.ts';
-import { describeRendering, detectRendering, renderingOf } from './choose-rendering.ts';
+import { describeRendering, detectRendering, renderingOf, renderingSample } from './choose-rendering.ts';
 import { pictureDecoder } from './decode.ts';
 import { SUPPORTED_FORMATS } from './image-formats.ts';
 import { openPicture, type PictureReader } from './open-picture.ts';
 import { isGrey, type Picture } from './picture.ts';
-import { hasPictures, type PictureFolder, pictureFolder } from './picture-folder.ts';
+import { hasPictures, type PictureFolder } from './picture-folder.ts';
 import type { PictureFile } from './picture-order.ts';
 import { type PictureForm, PictureSplit } from './picture-split.ts';
 
@@ -40,24 +40,24 @@ export const pictures: DataSource = {
     takes: hasPictures,
     hint: 'name a folder that has a folder for each class, with PNG, JPEG, WebP or BMP files in it',
   },
-  options: ['size', 'augment', ...ownShardOptions],
+  options: ['target', 'size', 'augment', ...ownShardOptions],
   open: openPictures,
 };
 
-async function openPictures(
-  fields: DataFields,
-  { disk, findFiles, shared, ...dealing }: Surroundings,
-): Promise<Dataset> {
-  const { folder } = await findFiles();
-  const listed = await pictureFolder(disk, folder);
+async function openPictures(fields: DataFields, surroundings: Surroundings): Promise<Dataset> {
+  const { disk, place: folder, shared } = surroundings;
+  const { listImages } = await import('./list-images.ts');
+  const listed = await listImages(surroundings, fields.target);
   const { classes, leftOut } = listed;
-  const { train, test } = withTest(listed, dealing);
+  const { train, test } = withTest(listed, surroundings);
   const used = {
     train: train.slice(0, usedSamples('train', fields.train, train.length, folder)),
     test: test.slice(0, usedSamples('test', fields.test, test.length, folder)),
   };
+  const sample = renderingSample(listed);
+  await listed.load?.([...used.train, ...used.test, ...sample]);
   const decode = await pictureDecoder();
-  const rendering = shared === null ? detectRendering(listed, { disk, decode }) : renderingOf(shared);
+  const rendering = shared === null ? detectRendering(sample, { disk, decode }) : renderingOf(shared);
   leftOut.notes.push(...describeRendering(rendering));
   const reader: PictureReader = { disk, decode, leftOut, rendering };
   const looked = { train: lookAt(used.train, reader, folder), test: lookAt(used.test, reader, folder) };
@@ -98,7 +98,7 @@ function lookAt(files: readonly PictureFile[], reader: PictureReader, folder: st
   const opened = new Map([...new Set(places)].map((place) => [place, openPicture(files[place]!, reader)]));
   const sound = [...opened.values()].filter((picture) => picture !== null);
   if (sound.length > 0) return { file: folder, sound, opened };
-  const problem = `are broken: ${reader.leftOut.notes.at(-1)}`;
+  const problem = `cannot be decoded: ${reader.leftOut.notes.at(-1)}`;
   throw corrupt(folder, problem, `save them as ${SUPPORTED_FORMATS}`);
 }
 
