@@ -3,11 +3,13 @@ import { dirname, join } from 'node:path';
 import { Command } from 'commander';
 import { formatSharedKey, KEY_BYTES } from '../protocols/libp2p/shared-key.ts';
 import { hostsOfPeers } from '../scenarios/launch/hosts-file.ts';
+import { DEFAULT_TIMEOUT_SECONDS } from '../scenarios/launch/remote-host.ts';
 import { START_FILE } from '../scenarios/manifest.ts';
 import type { BackendName } from '../src/compute/compute.ts';
 import { decodeText } from '../src/support/decode-text.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
+import { printable } from '../src/support/printable.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { exitStatus, printSummary } from './exit-status.ts';
 import { backendHelp, FIRST_PORT, parseBackend, parsePort } from './flags.ts';
@@ -24,6 +26,7 @@ interface LaunchFlags {
   state?: string;
   ssh: string;
   murmur: string;
+  timeout: number;
   out: string;
   json?: boolean;
 }
@@ -31,18 +34,29 @@ interface LaunchFlags {
 /** The largest model takes 128 MiB. */
 const MAX_START_BYTES = 2 ** 29;
 const MAX_HOSTS_BYTES = 2 ** 20;
+/** Hosts send a heartbeat every second. */
+const MIN_TIMEOUT_SECONDS = 3;
 
 export const launchCommand = new Command('launch')
   .description('start the peers of a run on other machines by ssh, and measure them')
   .argument('<manifest.json>', 'what murmur plan has written')
-  .requiredOption('--hosts <file>', 'a host a line, with `slots=4` or `:4` for several peers')
+  .requiredOption(
+    '--hosts <file>',
+    'one [user@]host per line, with `slots=4` for several peers and `port=2222` for ssh',
+  )
   .option('--key <file>', 'the key of the run; a new one where left out')
   .option('--port <n>', 'first port of each host', parsePort, FIRST_PORT)
-  .option('--data <folder>', "folder with the data set's files on every host")
+  .option('--data <folder>', "folder with the data set's files on every host, relative to the home folder")
   .option('--backend <name>', backendHelp, parseBackend)
   .option('--state <folder>', 'where each host keeps checkpoints: launched again with it, the run goes on')
   .option('--ssh <command>', 'how a host is reached', 'ssh')
   .option('--murmur <command>', 'what murmur is called there', 'murmur')
+  .option(
+    '--timeout <seconds>',
+    'how long a host may be silent before it counts as lost',
+    parseTimeout,
+    DEFAULT_TIMEOUT_SECONDS,
+  )
   .option('--out <folder>', 'where the run makes a folder for its results', 'runs')
   .option('--json', 'print the summary as JSON on standard output, and progress on standard error')
   .action(async (file: string, flags: LaunchFlags) => {
@@ -53,6 +67,15 @@ async function launchPeers(file: string, flags: LaunchFlags): Promise<number> {
   const manifest = await readManifest(file);
   const hosts = hostsOfPeers(await textOf(flags.hosts), flags.hosts, manifest.peers);
   const { data, backend, state, ssh, murmur, port, out, json = false } = flags;
+  for (const [field, value] of Object.entries({ '--data': data, '--state': state, '--murmur': murmur })) {
+    if (!value?.includes('\n')) continue;
+    throw new MurmurError({
+      code: 'CONFIG_INVALID',
+      field,
+      problem: 'contains a line break',
+      hint: 'write it on one line',
+    });
+  }
   const key = (await givenKey(flags.key)) ?? randomBytes(KEY_BYTES);
   const signals = stopWhenTold();
   // The charts of its report take a while to load.
@@ -60,12 +83,12 @@ async function launchPeers(file: string, flags: LaunchFlags): Promise<number> {
   const start = manifest.start && (await readWhole(manifest.start.path, MAX_START_BYTES, 'start'));
   const files = new Map<string, Uint8Array>([[KEY_FILE, Buffer.from(formatSharedKey(key))]]);
   if (start !== null) files.set(START_FILE, start);
-  const options = { '--data': data, '--backend': backend };
-  const args = Object.entries(options).flatMap(([flag, value]) => (value === undefined ? [] : [flag, value]));
+  const args = backend === undefined ? [] : ['--backend', backend];
+  const warn = (message: string) => void process.stderr.write(`murmur: ${printable(message)}\n`);
   try {
     const progress = json ? process.stderr : process.stdout;
-    const { remarks, ...measured } = await launch(
-      { clock: systemClock, progress, interrupt: signals.signal },
+    const { remarks, hasFailed, ...measured } = await launch(
+      { clock: systemClock, progress, interrupt: signals.signal, warn },
       {
         manifest: { ...manifest, start: manifest.start && { ...manifest.start, path: START_FILE } },
         files,
@@ -73,20 +96,28 @@ async function launchPeers(file: string, flags: LaunchFlags): Promise<number> {
         ssh,
         murmur,
         args,
+        data: data ?? null,
         state: state ?? null,
+        timeoutSeconds: flags.timeout,
         port,
         out,
       },
     );
-    for (const remark of remarks) process.stderr.write(`murmur: ${remark}\n`);
+    for (const remark of remarks) warn(remark);
     const status = printSummary(
       { ...measured, control: null, replicas: join(dirname(measured.reportFile), 'replicas') },
       json,
     );
-    return signals.signal.aborted ? exitStatus.failed : status;
+    return signals.signal.aborted || hasFailed ? exitStatus.failed : status;
   } finally {
     signals.release();
   }
+}
+
+function parseTimeout(text: string): number {
+  if (/^\d{1,6}$/.test(text) && Number(text) >= MIN_TIMEOUT_SECONDS) return Number(text);
+  const hint = `give a whole number of seconds, at least ${MIN_TIMEOUT_SECONDS}`;
+  throw new MurmurError({ code: 'CONFIG_INVALID', field: '--timeout', problem: `got ${text}`, hint });
 }
 
 async function textOf(file: string): Promise<string> {

@@ -1,3 +1,4 @@
+import { isIPv6 } from 'node:net';
 import { MurmurError } from '../../src/support/errors.ts';
 
 interface HostLine {
@@ -6,13 +7,28 @@ interface HostLine {
   readonly slots: number | null;
 }
 
-/** A name or address, and who one is there. What begins with a dash would be an option of ssh. */
-const HOST = /^(?:\[([\da-f:]+)\]|([\w@][\w.@%-]*|[\da-f]*:[\da-f]*:[\da-f:.]*))(?::(\d{1,4}))?$/i;
-const SLOTS = /^slots=(\d{1,4})$/i;
+/** `[ssh://][user@]host[:number]`. A leading dash is excluded, since ssh would read it as an option. */
+const HOST = /^(ssh:\/\/)?(?:(\w[\w.@%-]*)@)?(?:\[([^\]]+)\]|(\w[\w.%-]*)|([^@]*:[^@]*:[^@]*))(?::(\d{1,5}))?$/;
+const USER = /^\w[\w.@%-]*$/;
+const SSH_PORT = 22;
+const MAX_PORT = 65_535;
+const MAX_SLOTS = 9_999;
+/** In `host:N`, a number up to the first limit counts slots, and a number from the second one on is a port. */
+const MAX_PLAIN_SLOTS = 256;
+const MIN_PLAIN_PORT = 1_024;
+/** The settings that Open MPI and MPICH accept after a host, by their meaning here. */
+const SETTINGS = new Map([
+  ['slots', 'slots'],
+  ['cpu', 'slots'],
+  ['count', 'slots'],
+  ['port', 'port'],
+  ['user', 'user'],
+  ['username', 'user'],
+]);
 
 /**
- * The host of each peer, by a file with a host a line, as Open MPI, MPICH and PBS have them: `host`, `user@host`, `host:4` or
- * `host slots=4`. Where no line says how many peers a host takes, they are dealt out evenly. Throws CONFIG_INVALID.
+ * The host of each peer as `[user@]host[:port]`, from a host file of Open MPI, MPICH or PBS: `host`, `user@host:2222`, `host:4`,
+ * or `host slots=4 port=2222 username=me`. If no line has a slot count, the peers are spread evenly. Throws CONFIG_INVALID.
  */
 export function hostsOfPeers(text: string, file: string, peers: number): string[] {
   const lines = text.split(/\r\n|\r|\n/).flatMap((line, index) => readLine(line, `line ${index + 1} of ${file}`));
@@ -34,15 +50,59 @@ function readLine(line: string, where: string): HostLine[] {
     .split(/\s+/)
     .filter((word) => word !== '');
   if (words.length === 0) return [];
-  const [, bracketed, plain, colon] = HOST.exec(words[0]!) ?? [];
-  const name = bracketed ?? plain;
-  const said = words.slice(1).flatMap((word) => SLOTS.exec(word)?.[1] ?? []);
-  const slots = said[0] ?? colon;
-  // Further settings, such as `max_slots=8`, are for others.
-  if (name !== undefined && words.slice(1).every((word) => word.includes('='))) {
-    return [{ name, slots: slots === undefined ? null : Number(slots) }];
+  const refuse = (problem: string, hint: string) => unusable(`${where} ${problem}: ${line.trim().slice(0, 100)}`, hint);
+  const [, scheme, login, bracketed, hostName, bareAddress, suffix] = HOST.exec(words[0]!) ?? [];
+  const address = bracketed ?? bareAddress;
+  const host = address !== undefined && isIPv6(address) ? address : hostName;
+  if (host === undefined || !words.slice(1).every((word) => word.includes('='))) {
+    throw refuse('is no host', 'write for example node1 or me@node1 slots=4');
   }
-  throw unusable(`${where} is no host: ${line.trim().slice(0, 100)}`, 'write for example node1 or me@node1 slots=4');
+
+  const settings = new Map<string, string>(login === undefined ? [] : [['user', login]]);
+  const set = (name: string, value: string) => {
+    if ((settings.get(name) ?? value) !== value) throw refuse(`gives two values for ${name}`, 'keep one');
+    settings.set(name, value);
+  };
+  for (const word of words.slice(1)) {
+    const key = word.slice(0, word.indexOf('=')).toLowerCase();
+    const name = SETTINGS.get(key);
+    // Other settings, such as `max_slots=8`, are ignored unless they seem to affect the login.
+    if (name !== undefined) set(name, word.slice(key.length + 1));
+    else if (/port|user|host/.test(key)) throw refuse(`has the unknown setting ${key}`, 'use port= or username=');
+  }
+  if (suffix !== undefined) {
+    const meaning = scheme === undefined ? meaningOfSuffix(Number(suffix), settings) : 'port';
+    if (meaning === null) throw refuse('is ambiguous', `write ${host} port=${suffix} or ${host} slots=${suffix}`);
+    set(meaning, suffix);
+  }
+
+  const numberOf = (name: string, min: number, max: number) => {
+    const text = settings.get(name);
+    if (text === undefined) return null;
+    if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text);
+    throw refuse(`has an invalid value for ${name}`, `give a number from ${min} to ${max}`);
+  };
+  const user = settings.get('user');
+  if (user !== undefined && !USER.test(user)) throw refuse('has an invalid user name', 'write for example me@node1');
+  const port = numberOf('port', 1, MAX_PORT);
+  const endpoint = port === null ? host : `${host === address ? `[${host}]` : host}:${port}`;
+  return [{ name: user === undefined ? endpoint : `${user}@${endpoint}`, slots: numberOf('slots', 0, MAX_SLOTS) }];
+}
+
+/** MPICH writes `host:slots`, and most other tools write `host:port`. Returns null if either could be meant. */
+function meaningOfSuffix(number: number, settings: ReadonlyMap<string, string>): 'slots' | 'port' | null {
+  if (number >= MIN_PLAIN_PORT) return 'port';
+  if (number <= MAX_PLAIN_SLOTS && number % 100 !== SSH_PORT) return 'slots';
+  if (settings.has('port')) return Number(settings.get('port')) === number ? 'port' : 'slots';
+  if (settings.has('slots')) return Number(settings.get('slots')) === number ? 'slots' : 'port';
+  return number === SSH_PORT && settings.has('user') ? 'port' : null;
+}
+
+/** Splits a host from `hostsOfPeers` into what ssh takes. */
+export function splitPort(name: string): { destination: string; port: number | null } {
+  const [, user = '', address, hostName, port] = /^(.*@)?(?:\[(.+)\]|([^:@]+)):(\d+)$/.exec(name) ?? [];
+  if (port === undefined) return { destination: name, port: null };
+  return { destination: `${user}${address ?? hostName}`, port: Number(port) };
 }
 
 function unusable(problem: string, hint: string): MurmurError {

@@ -1,93 +1,184 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { MurmurError } from '../../src/support/errors.ts';
+import { type Frame, FrameReader, framedScript } from './frames.ts';
+import { splitPort } from './hosts-file.ts';
+import { quoted } from './shell-words.ts';
 
+/** How long a host may be silent before it counts as lost. */
+export const DEFAULT_TIMEOUT_SECONDS = 30;
 /** How much of what a host says is kept to tell what went wrong. */
 const KEPT_STDERR_BYTES = 4096;
-/** The longest answer of a host, which is a network: twice the largest that peers train. */
-const MAX_ANSWER_BYTES = 2 ** 28;
+/** The most that a login shell may print before the script begins. */
+const MAX_GREETING_BYTES = 2 ** 28;
+/** How long ssh may stay open after the script has ended. A background job of the login shell can hold it open forever. */
+const CLOSE_GRACE_MS = 2_000;
 
 export interface RemoteEnd {
+  /** The script's exit status, or null if the connection ended first. */
   readonly status: number | null;
-  /** The last line of its standard error. */
+  /** The last line of the script's standard error, or the reason why the connection ended. */
   readonly said: string;
 }
 
-export interface RemoteProcess {
+/** One script that runs over one ssh connection. */
+export class RemoteProcess {
   readonly ended: Promise<RemoteEnd>;
-  /** Ends its standard input. */
-  stop(): void;
+  /** Whether the login shell has started the script. */
+  hasBegun = false;
+  /** Seconds since the last sign of progress. They are counted in ticks, so a suspended launcher blames no host. */
+  silentSeconds = 0;
+  readonly #child: ChildProcessWithoutNullStreams;
+  readonly #tag: string;
+  readonly #onFrame: (frame: Frame) => void;
+  readonly #ticker = setInterval(() => this.#tick(), 1_000);
+  #resolve!: (end: RemoteEnd) => void;
+  #grace: NodeJS.Timeout | undefined;
+  #heldInput: Uint8Array | null = null;
+  #greetingBytes = 0;
+  #sshErrors = Buffer.alloc(0);
+  #scriptError = '';
+  #heartbeat = '';
+  #status: number | null = null;
+
+  constructor(child: ChildProcessWithoutNullStreams, tag: string, onFrame: (frame: Frame) => void) {
+    this.#child = child;
+    this.#tag = tag;
+    this.#onFrame = onFrame;
+    this.ended = new Promise((resolve) => (this.#resolve = resolve));
+    const reader = new FrameReader(tag);
+    child.stdout.on('data', (chunk: Buffer) => {
+      for (const frame of reader.push(chunk)) this.#receive(frame);
+      if (!this.hasBegun) this.#greetingBytes += chunk.length;
+      if (this.#greetingBytes > MAX_GREETING_BYTES) this.abandon(`wrote more than ${MAX_GREETING_BYTES / 2 ** 20} MiB`);
+    });
+    child.stderr.on('data', (chunk: Buffer) => {
+      this.#sshErrors = Buffer.concat([this.#sshErrors, chunk]).subarray(-KEPT_STDERR_BYTES);
+    });
+    // It has ended before it has read all.
+    child.stdin.on('error', () => {});
+    child.once('error', ({ message }) => this.abandon(message));
+    child.once('exit', () => this.#closeSoon());
+    child.once('close', () => this.#close());
+  }
+
+  /** Ends the script's standard input. Any `input` is held back until the script has begun. */
+  endInput(input?: Uint8Array): void {
+    if (input === undefined || this.hasBegun) this.#child.stdin.end(input);
+    else this.#heldInput = input;
+  }
+
+  /** Drops the connection. `reason` is reported unless the script has already ended. */
+  abandon(reason: string): void {
+    clearInterval(this.#ticker);
+    clearTimeout(this.#grace);
+    this.#child.removeAllListeners('exit').kill();
+    this.#child.unref();
+    for (const stream of [this.#child.stdin, this.#child.stdout, this.#child.stderr]) stream.destroy();
+    this.#resolve({ status: this.#status, said: this.#status === null ? reason : this.#scriptError });
+  }
+
+  #receive(frame: Frame): void {
+    const { kind, payload } = frame;
+    // A heartbeat carries a counter, and shows progress only if that has changed.
+    if (kind !== 'alive' || payload !== this.#heartbeat) this.silentSeconds = 0;
+    if (kind === 'alive') this.#heartbeat = payload;
+    else if (kind === 'begin') this.#begin();
+    else if (kind === 'error') this.#scriptError = payload.trim().slice(0, KEPT_STDERR_BYTES) || this.#scriptError;
+    else if (kind === 'exit') this.#exit(payload);
+    else this.#onFrame(frame);
+  }
+
+  #begin(): void {
+    this.hasBegun = true;
+    this.#sshErrors = Buffer.alloc(0);
+    if (!this.#child.stdin.writable) return;
+    this.#child.stdin.write(`\n${this.#tag}\n`);
+    if (this.#heldInput !== null) this.#child.stdin.end(this.#heldInput);
+  }
+
+  #exit(status: string): void {
+    if (/^\d+$/.test(status)) this.#status = Number(status);
+    this.#child.stdin.end();
+    this.#closeSoon();
+  }
+
+  #tick(): void {
+    this.silentSeconds++;
+    // A startup file that reads a line gets an empty one, never data.
+    if (!this.hasBegun && this.#child.stdin.writable) this.#child.stdin.write('\n');
+  }
+
+  #closeSoon(): void {
+    this.#grace ??= setTimeout(() => this.#close(), CLOSE_GRACE_MS);
+  }
+
+  #close(): void {
+    const lastLine = this.#sshErrors.toString().trim().split('\n').at(-1)!.trim();
+    const fallback = this.hasBegun ? 'the connection was lost' : 'the login shell did not run the command';
+    this.abandon(lastLine || fallback);
+  }
 }
 
 /** A host that is reached by ssh. */
 export class RemoteHost {
   readonly name: string;
+  readonly timeoutSeconds: number;
+  /** Whether the latest `run` timed out before the host answered at all. */
+  isUnresponsive = false;
   readonly #ssh: string;
 
-  /** @param ssh a command with its options, as a shell reads it */
-  constructor(name: string, ssh: string) {
+  /**
+   * @param name as `hostsOfPeers` returns it
+   * @param ssh a command with its options, as a shell reads it
+   */
+  constructor(name: string, ssh: string, timeoutSeconds = DEFAULT_TIMEOUT_SECONDS) {
     this.name = name;
+    this.timeoutSeconds = timeoutSeconds;
     this.#ssh = ssh;
   }
 
-  /** Runs a script of the shell there, whichever shell the user has, and hears what it writes. */
-  start(script: string, onOutput: (chunk: Buffer) => void): RemoteProcess {
-    const child = this.#spawn(script);
-    child.stdout!.on('data', onOutput);
-    return { ended: endOf(child), stop: () => void child.stdin!.end() };
+  /** Starts an sh script there, whichever login shell the user has. See `framedScript` for what it can call. */
+  start(script: string, onFrame: (frame: Frame) => void): RemoteProcess {
+    const tag = randomBytes(12).toString('hex');
+    const { destination, port } = splitPort(this.name);
+    // Always two words before the destination, which wrappers given as --ssh may count on.
+    const options = port === null ? ['-o', 'BatchMode=yes'] : ['-oBatchMode=yes', `-p${port}`];
+    const args = [...options, destination, `exec /bin/sh -c ${quoted(framedScript(tag, script))}`];
+    // In a group of its own: a terminal's Ctrl-C is not for it, as the peers are to end in order.
+    const child = spawn('sh', ['-c', `exec ${this.#ssh} "$@"`, 'sh', ...args], { detached: true });
+    return new RemoteProcess(child, tag, onFrame);
   }
 
-  /** Runs a script to its end and returns what it wrote. Throws PEER_FAILED. */
-  async run(script: string, input: Uint8Array = new Uint8Array()): Promise<Buffer> {
-    const child = this.#spawn(script);
-    const written: Buffer[] = [];
-    let bytes = 0;
-    child.stdout!.on('data', (chunk: Buffer) => {
-      bytes += chunk.length;
-      if (bytes > MAX_ANSWER_BYTES) child.kill();
-      else written.push(chunk);
+  /** Runs a script to its end. Throws PEER_FAILED if it fails or stalls, and whatever `onFrame` throws. */
+  async run(script: string, onFrame: (frame: Frame) => void = () => {}, input?: Uint8Array): Promise<void> {
+    let rejection: unknown = null;
+    const remote = this.start(script, (frame) => {
+      try {
+        onFrame(frame);
+      } catch (error) {
+        rejection ??= error;
+        remote.abandon('');
+      }
     });
-    child.stdin!.end(input);
-    const end = await endOf(child);
-    if (bytes > MAX_ANSWER_BYTES) {
-      const problem = `wrote more than ${MAX_ANSWER_BYTES / 2 ** 20} MiB`;
-      const hint = 'see what its murmur command and its shell write';
-      throw new MurmurError({ code: 'PEER_FAILED', peer: `on ${this.name}`, problem, hint });
-    }
+    remote.endInput(input);
+    this.isUnresponsive = false;
+    const watchdog = setInterval(() => {
+      if (remote.silentSeconds < this.timeoutSeconds) return;
+      this.isUnresponsive = !remote.hasBegun;
+      remote.abandon(`no answer for ${this.timeoutSeconds} s (--timeout)`);
+    }, 1_000);
+    const end = await remote.ended;
+    clearInterval(watchdog);
+    if (rejection !== null) throw rejection;
     if (end.status !== 0) throw this.failure(end);
-    return Buffer.concat(written);
   }
 
   failure({ status, said }: RemoteEnd): MurmurError {
-    const hint = `see what \`ssh ${this.name} murmur --version\` says; it must not ask for anything`;
+    const { destination, port } = splitPort(this.name);
+    const login = port === null ? destination : `-p ${port} ${destination}`;
+    const hint = `see what \`ssh ${login} murmur --version\` says; it must not ask for anything`;
     const problem = said === '' ? `ended with status ${status}` : said;
     return new MurmurError({ code: 'PEER_FAILED', peer: `on ${this.name}`, problem, hint });
   }
-
-  #spawn(script: string): ChildProcess {
-    const args = ['-o', 'BatchMode=yes', this.name, `exec sh -c ${quoted(script)}`];
-    // In a group of its own: a terminal's Ctrl-C is not for it, as the peers are to end in order.
-    const child = spawn('sh', ['-c', `exec ${this.#ssh} "$@"`, 'sh', ...args], {
-      detached: true,
-      stdio: ['pipe', 'pipe', 'pipe'],
-    });
-    // It has ended before it has read all.
-    child.stdin!.on('error', () => {});
-    return child;
-  }
-}
-
-function endOf(child: ChildProcess): Promise<RemoteEnd> {
-  let stderr = Buffer.alloc(0);
-  child.stderr!.on('data', (chunk: Buffer) => {
-    stderr = Buffer.concat([stderr, chunk]).subarray(-KEPT_STDERR_BYTES);
-  });
-  return new Promise((resolve) => {
-    child.once('error', ({ message }) => resolve({ status: null, said: message }));
-    child.once('close', (status) => resolve({ status, said: stderr.toString().trim().split('\n').at(-1)!.trim() }));
-  });
-}
-
-/** As one word of any shell. */
-export function quoted(text: string): string {
-  return `'${text.replaceAll("'", `'\\''`)}'`;
 }
