@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
+import { isIPv6 } from 'node:net';
 import { dirname, join } from 'node:path';
 import type { PeerEvent } from '../../peer/events.ts';
 import type { Manifest } from '../../src/manifest.ts';
@@ -11,6 +12,7 @@ import { parseEvent } from '../runner/event-schema.ts';
 import { LineFile } from '../runner/line-file.ts';
 import { LiveView, type ProgressOutput } from '../sinks/live-view.ts';
 import { RunMetrics } from '../sinks/run-metrics.ts';
+import { splitPort } from './hosts-file.ts';
 import { REPLICAS, RemoteFolder } from './remote-folder.ts';
 import { type RemoteEnd, RemoteHost, type RemoteProcess } from './remote-host.ts';
 import { findNodeBeside, quoted, remotePath } from './shell-words.ts';
@@ -304,6 +306,9 @@ function peerCommand(init: LaunchInit, shard: number, joinArgs: readonly string[
   const localSize = hosts.filter(isLocal).length;
   const files = ['--run', 'manifest.json', '--key', KEY_FILE, '--replicas', REPLICAS];
   const where = ['--shard', `${shard}`, '--listen', `/ip4/0.0.0.0/tcp/${port + localRank}`, ...joinArgs];
+  // A host that is named by an IPv6 address may have no other.
+  const address = splitPort(hosts[shard]!).destination.split('@').at(-1)!;
+  if (isIPv6(address)) where.push('--listen', `/ip6/::/tcp/${port + localRank}`);
   const words = ['peer', '--json', ...files, ...where, ...args].map(quoted);
   if (data !== null) words.push('--data', remotePath(data));
   if (state !== null) words.push('--state', remotePath(`${state}/${shard}`));

@@ -16,6 +16,7 @@ const ADDRESSES = { launcher: ['10.0.0.1'], healthy: ['10.0.0.2'], lost: ['10.0.
 /** The stages run side by side, since they mostly wait for timeouts. */
 const PATIENCE_MS = 600_000;
 
+const MURMUR = `${process.execPath} ${builtModule}`;
 const LOGIN = 'sh -c "$SSH_ORIGINAL_COMMAND"';
 /** A host cuts its own link, so that the moment is exact. Packets then vanish, and no connection is reset. */
 const CUT = 'ip link set dev eth0 down';
@@ -62,6 +63,13 @@ async function startSshd(hosts: Hosts, host: string, folder: string, login: stri
   await until(() => log.includes('listening'));
 }
 
+function startLaunch(hosts: Hosts, hostFile: string, murmur: string, out: string): BuiltMurmur {
+  const options = '-F /dev/null -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o LogLevel=ERROR';
+  const ssh = `${hosts.on('launcher').join(' ')} ssh ${options} -i ${workplace.path('client')}`;
+  const flags = ['--hosts', hostFile, '--ssh', ssh, '--murmur', murmur, '--timeout', '20', '--out', out];
+  return new BuiltMurmur(['launch', 'manifest.json', '--json', ...flags], workplace.folder);
+}
+
 async function filesIn(folder: string): Promise<string[]> {
   return existsSync(folder) ? readdir(folder, { recursive: true }) : [];
 }
@@ -89,14 +97,8 @@ describeOnHosts('murmur launch over OpenSSH with a greeting', () => {
       await startSshd(hosts, 'lost', folder, login);
       if (isCutAtStart) hosts.run('lost', ...CUT.split(' '));
 
-      const options = '-F /dev/null -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o LogLevel=ERROR';
-      const ssh = `${hosts.on('launcher').join(' ')} ssh ${options} -i ${workplace.path('client')}`;
       const out = join(folder, 'runs');
-      const flags = ['--ssh', ssh, '--murmur', `${process.execPath} ${builtModule}`, '--timeout', '20', '--out', out];
-      const launch = new BuiltMurmur(
-        ['launch', 'manifest.json', '--hosts', 'hosts', '--json', ...flags],
-        workplace.folder,
-      );
+      const launch = startLaunch(hosts, 'hosts', MURMUR, out);
       onTestFinished(() => launch.destroy());
       const { status, stdout, stderr } = await launch.ended;
 
@@ -122,4 +124,31 @@ describeOnHosts('murmur launch over OpenSSH with a greeting', () => {
       if (saved) await openContainer(remaining!);
     },
   );
+
+  test
+    .runIf(hasSsh)
+    .concurrent(
+      'ends when a peer hangs, on hosts that have only IPv6 addresses',
+      { timeout: PATIENCE_MS },
+      async ({ expect, onTestFinished }) => {
+        const folder = workplace.path('hung');
+        const hosts = await Hosts.start({ launcher: ['fd00::1'], healthy: ['fd00::2'], hung: ['fd00::3'] });
+        onTestFinished(() => hosts.close());
+        for (const host of ['healthy', 'hung']) await startSshd(hosts, host, folder, LOGIN);
+        await workplace.write('hosts6', 'root@[fd00::2]:2222\nroot@[fd00::3]:2222\n');
+        const script = `printf Loading; ${MURMUR} "$@"; [ $RANK = 0 ] || kill -STOP $$`;
+        const wrapper = await workplace.write('hanging-murmur', script);
+        const out = join(folder, 'runs');
+        const launch = startLaunch(hosts, 'hosts6', `sh ${wrapper}`, out);
+        onTestFinished(() => launch.destroy());
+        const { stdout, stderr } = await launch.ended;
+
+        expect(stderr).toMatch(/peer 2 may not be final \(its peer is still running\).* on root@\[fd00::3\]:2222/);
+        const summary = JSON.parse(stdout) as Summary;
+        expect(summary.fingerprintsEqual).toBe(true);
+        expect(summary.peers.map(({ file }) => file)).toEqual(['replicas/0.mur', 'replicas/1.mur']);
+        expect(await filesIn(join(folder, 'healthy/tmp'))).toEqual([]);
+        expect((await filesIn(join(folder, 'hung/tmp'))).join()).toContain('replicas/1.mur');
+      },
+    );
 });

@@ -107,6 +107,7 @@ test('a swarm that was stopped goes on from its checkpoints when it is launched 
   const before = await stoppedBeyond(0);
   const after = await stoppedBeyond(before.reduce((sum, { samples }) => sum + samples!, 0));
   const newest = (await readdir(workplace.path('runs'))).sort().at(-1);
+  expect(await readdir(workplace.path(`runs/${newest}/replicas`))).toEqual(['0.mur', '1.mur', '2.mur']);
   const events = await readFile(workplace.path(`runs/${newest}/events.jsonl`), 'utf8');
   const restored = wholeLines(events)
     .map((line): PeerEvent => JSON.parse(line))
