@@ -2,12 +2,13 @@ import { createRequire } from 'node:module';
 
 const LIBRARY = '@cornerstonejs/codec-libjpeg-turbo-8bit';
 
-/** The buffers are views of the library's memory, and are valid until the next call. */
+/** The encoded buffer is a view of the library's memory, and is valid until the next call. */
 interface Decoder {
   getEncodedBuffer(length: number): Uint8Array;
   readHeader(): void;
   decode(): void;
   getDecodedBuffer(): Uint8ClampedArray;
+  delete(): void;
 }
 
 /** An Emscripten module. */
@@ -28,7 +29,7 @@ export function loadJpegTurbo(): Promise<JpegTurbo> {
 /** libjpeg-turbo in WebAssembly. It decodes to 8-bit gray or RGB, and throws without a message for errors and warnings alike. */
 export class JpegTurbo {
   readonly #library: Library;
-  readonly #decoder: Decoder;
+  #decoder: Decoder;
 
   constructor(library: Library) {
     this.#library = library;
@@ -47,7 +48,9 @@ export class JpegTurbo {
 
   /** The pixels, or null after a fatal error. A warning lets decoding finish, while a fatal error leaves the output blank. */
   decodeDespiteWarnings(content: Uint8Array): Uint8Array | null {
-    this.#decoder.getDecodedBuffer().fill(0);
+    // A decoder keeps the pixels of its last image, and those must not pass for this one's.
+    this.#decoder.delete();
+    this.#decoder = new this.#library.JPEGDecoder();
     const isClean = this.#attempt(content, 'decode');
     const pixels = this.#decoder.getDecodedBuffer();
     return isClean || pixels.some((value) => value !== 0) ? new Uint8Array(pixels) : null;
