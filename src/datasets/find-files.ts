@@ -1,4 +1,4 @@
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, extname, join } from 'node:path';
 import type { Disk } from '../support/disk.ts';
 import { MurmurError } from '../support/errors.ts';
 import type { DataSource, FileForm } from './data-source.ts';
@@ -8,7 +8,7 @@ import { tellOtherForm } from './other-forms.ts';
 import { openExisting, openRecords } from './records/open-records.ts';
 import { joinShards } from './records/shards.ts';
 import { kindOfRecords } from './records/text-field.ts';
-import { CARD_NAME, splitsOf, tableFiles, tableName } from './table/table-files.ts';
+import { CARD_NAME, tableFiles, tableName } from './table/table-files.ts';
 
 /** As many of several data sets are told by name. */
 const MAX_TOLD = 8;
@@ -143,7 +143,10 @@ async function setOfFile(
     );
     if (found !== undefined) return { ...found, sources: [...found.sources, ...(whole?.sources ?? [])] };
   }
-  return whole ?? alone ?? { lacking: beside?.files ?? [file] };
+  const siblings = (beside?.files ?? []).filter((each) =>
+    sources.some(({ files }) => files.partOf(each.name)?.set === files.partOf(name)!.set),
+  );
+  return whole ?? alone ?? testSplitAlone(siblings, { ...search, sources }) ?? { lacking: beside?.files ?? [file] };
 }
 
 /** A named workbook or JSON file is never replaced by a CSV file of the same name, or paired with one. */
@@ -151,23 +154,24 @@ function formatFamily(name: string): string {
   return /json|xls/.exec(tableName(name)?.extension ?? '')?.[0] ?? '';
 }
 
-/** A table that has no training split. Its test or validation split is then all of the data. */
+/** A table, or arrays, with no training split. The test or validation split is then all of the data. */
 function testSplitAlone(files: readonly SetFile[], search: Search): FoundSet | null {
-  const table = search.sources.find((source) => source.files === tableFiles);
-  const [found, ...others] =
-    ['test', 'validation']
-      .map((part) => fileSets(files, tableFiles.partOf, [part]).whole)
-      .find((sets) => sets.length > 0) ?? [];
-  if (table === undefined || found === undefined || others.length > 0 || found.files.has('train')) return null;
-  const { test, validation } = splitsOf(found);
-  const paths = test.length > 0 ? test : validation;
-  return {
-    ...found,
-    files: new Map([['train', paths[0]!]]),
-    shards: new Map([['train', paths]]),
-    notes: search.field === 'data.testPath' ? [] : [`no training split: ${paths[0]} is all of the data`],
-    sources: [table],
-  };
+  for (const source of search.sources.filter(({ files }) => Object.keys(files.needed).join() === 'train')) {
+    for (const split of ['test', 'validation']) {
+      const [found, ...others] = fileSets(files, source.files.partOf, [split]).whole;
+      if (found === undefined || others.length > 0 || found.files.has('train')) continue;
+      const asTrain = <T>(parts: ReadonlyMap<string, T>) =>
+        new Map(
+          [...parts].flatMap(([part, value]) =>
+            part.startsWith(split) ? [[part.replace(split, 'train'), value] as const] : [],
+          ),
+        );
+      const notes =
+        search.field === 'data.testPath' ? [] : [`no training split: ${found.files.get(split)} is all of the data`];
+      return { ...found, files: asTrain(found.files), shards: asTrain(found.shards!), notes, sources: [source] };
+    }
+  }
+  return null;
 }
 
 /** Parquet and JSON files hold images and text as well as tables. Only their columns tell which. */
@@ -228,7 +232,8 @@ function onlyOne(found: readonly FoundSet[], place: string, search: Search): Fou
 
 /** What to say of files among which there is no whole data set of those that are looked for. */
 function missing(files: FolderTree['files'], place: string, { sources, others, field }: Search): MurmurError {
-  const failure = (path: string, hint: string) => new MurmurError({ code: 'DATA_MISSING', field, path, hint });
+  const failure = (path: string, hint: string, problem?: string) =>
+    new MurmurError({ code: 'DATA_MISSING', field, path, hint, ...(problem === undefined ? {} : { problem }) });
   const forms = sources.map((source) => source.files);
   const hint =
     forms.length === 1
@@ -238,16 +243,31 @@ function missing(files: FolderTree['files'], place: string, { sources, others, f
     const { broken } = setsOf(files, form);
     if (broken === null) continue;
     const [, name] = Object.entries(form.needed).find(([part]) => !broken.files.has(part))!;
-    return failure(join(broken.folder, broken.set === '' ? name : `${broken.set}-${name}`), hint);
+    return failure(
+      join(broken.folder, broken.set === '' ? name : `${broken.set}-${name}`),
+      hint,
+      'is missing from its data set',
+    );
   }
   const other = others.find(
     (source) =>
       !sources.includes(source) &&
       (files.some(({ name }) => source.files.partOf(name) !== null) || source.files.takes?.(files)),
   );
-  if (other !== undefined) return failure(place, `found ${other.files.description}: set data.kind=${other.name}`);
+  if (other !== undefined)
+    return failure(
+      place,
+      `found ${other.files.description}: set data.kind=${other.name}`,
+      'holds another kind of data',
+    );
   const otherForm = tellOtherForm(files);
-  if (otherForm !== null) return failure(place, otherForm);
+  if (otherForm !== null) return failure(place, otherForm, 'is in an unsupported format');
+  if (files.some(({ folder, name }) => join(folder.path, name) === join(place))) {
+    const kinds =
+      'set data.kind=table if it holds rows, or data.kind=text if it holds prose (docs/data.md lists the formats)';
+    const problem = `has ${extname(place) === '' ? 'no extension' : `the extension ${extname(place)}`}`;
+    return failure(place, forms.length === 1 ? hint : kinds, `${problem}, which names no format that is read`);
+  }
   // The name of a file tells what the folder should have held.
   const [name] = forms.length === 1 && files.length === 0 ? Object.values(forms[0]!.needed) : [''];
   return failure(join(place, name!), hint);

@@ -56,7 +56,7 @@ async function read(path: string, maxBytes: number): Promise<Uint8Array | null> 
   } catch (error) {
     const code = systemCode(error);
     if (code === 'ENOENT' || code === 'ENOTDIR') return null;
-    throw code === undefined ? error : unusable(path, `make the file readable (${code})`);
+    throw code === undefined ? error : unreadable(path, `make the file readable (${code})`);
   }
 }
 
@@ -74,7 +74,7 @@ function readNow(path: string, maxBytes: number): Uint8Array | null {
   } catch (error) {
     const code = systemCode(error);
     if (code === 'ENOENT' || code === 'ENOTDIR') return null;
-    throw code === undefined ? error : unusable(path, `make the file readable (${code})`);
+    throw code === undefined ? error : unreadable(path, `make the file readable (${code})`);
   }
 }
 
@@ -88,7 +88,7 @@ async function openLarge(path: string): Promise<LargeFile | null> {
   } catch (error) {
     const code = systemCode(error);
     if (code === 'ENOENT' || code === 'ENOTDIR') return null;
-    throw code === undefined ? error : unusable(path, `make the file readable (${code})`);
+    throw code === undefined ? error : unreadable(path, `make the file readable (${code})`);
   }
 }
 
@@ -107,7 +107,7 @@ function readPart(path: string, from: number, length: number): Uint8Array {
     }
   } catch (error) {
     const code = systemCode(error);
-    throw code === undefined ? error : unusable(path, `make the file readable (${code})`);
+    throw code === undefined ? error : unreadable(path, `make the file readable (${code})`);
   }
   return bytes;
 }
@@ -125,7 +125,7 @@ async function list(path: string, most: number): Promise<FolderEntry[] | null> {
   } catch (error) {
     const code = systemCode(error);
     if (code === 'ENOENT' || code === 'ENOTDIR') return null;
-    throw code === undefined ? error : unusable(path, `make the folder readable (${code})`);
+    throw code === undefined ? error : unreadable(path, `make the folder readable (${code})`);
   }
 }
 
@@ -157,6 +157,10 @@ async function replace(path: string, content: Uint8Array, mode = 0o666): Promise
 function systemCode(error: unknown): string | undefined {
   if (error instanceof MurmurError || !(error instanceof Error)) return undefined;
   return (error as NodeJS.ErrnoException).code;
+}
+
+function unreadable(path: string, hint: string): MurmurError {
+  return new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, problem: 'cannot be read', hint });
 }
 
 function unusable(path: string, hint: string): MurmurError {

@@ -1,3 +1,4 @@
+import { unreadable } from '../table/table-errors.ts';
 import { MAX_COLUMNS, type TableRows, tooWide } from '../table/table-rows.ts';
 import { firstRecords, type RecordColumn, type RecordFile } from './records.ts';
 
@@ -8,6 +9,10 @@ export async function recordRows(file: RecordFile): Promise<TableRows> {
   if (file.columns.length > MAX_COLUMNS) throw tooWide(file.path);
   const isScalar = ({ type }: RecordColumn) => type !== 'nested' && type !== 'image';
   const columns = file.columns.filter(isScalar);
+  if (file.columns.every(({ type }) => type === 'nested')) {
+    const hint = 'save one record per row with a value per field, as DataFrame.to_json(path, orient="records") does';
+    throw unreadable(file.path, 'columns', 'all hold lists or records', hint);
+  }
   const names = columns.map(({ name }) => name);
   const cellsOf = (values: readonly unknown[]) => values.map((value, at) => cellOf(value, columns[at]!));
   const nested = file.columns.filter((column) => !isScalar(column));

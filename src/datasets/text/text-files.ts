@@ -82,7 +82,13 @@ export async function findText(disk: Disk, place: string, field: string, textFie
   const chosen = 2 * sizeOf(plain) > sizeOf(texts) ? plain : texts;
   if (chosen.length === 0) {
     const hint = tellOtherForm(files) ?? 'name a text file, or a folder with text files that are not packed';
-    throw new MurmurError({ code: 'DATA_MISSING', field, path: place, hint });
+    throw new MurmurError({
+      code: 'DATA_MISSING',
+      field,
+      path: place,
+      hint,
+      ...(files.length > 0 && { problem: 'holds no text to train on' }),
+    });
   }
   for (const file of chosen === plain ? texts : []) {
     if (!/\.txt$/i.test(file.path)) leftOut.add('most of the text is in .txt files, and this is not', file.path);

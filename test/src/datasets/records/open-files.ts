@@ -1,0 +1,34 @@
+import { readFileSync } from 'node:fs';
+import type { PlacedData } from '../../../../src/datasets/data-source.ts';
+import type { Dataset } from '../../../../src/datasets/dataset.ts';
+import { kindsAt, loadDataset } from '../../../../src/datasets/load.ts';
+import { openFile } from '../../../../src/datasets/table/labelled-rows.ts';
+import type { ReadOptions } from '../../../../src/datasets/table/table-rows.ts';
+import { memoryDisk } from '../../../support/memory-disk.ts';
+
+export type Files = Readonly<Record<string, Uint8Array | string>>;
+
+/** A file that `parquet/generate.py` wrote. */
+export function parquet(name: string): Uint8Array {
+  return new Uint8Array(readFileSync(new URL(`parquet/${name}.parquet`, import.meta.url)));
+}
+
+export function jsonLines(records: readonly object[]): string {
+  return records.map((record) => `${JSON.stringify(record)}\n`).join('');
+}
+
+/** Opens the files as `murmur data` does: the kind is detected unless it is given. */
+export async function openFiles(files: Files, fields: Partial<PlacedData> = {}): Promise<Dataset> {
+  const disk = memoryDisk(files);
+  const path = fields.path ?? '/data';
+  const kind = fields.kind ?? (await kindsAt(path, disk, 'path'))[0]!;
+  return loadDataset({ train: null, test: null, ...fields, kind, path }, 1, { disk, cacheFolder: '' });
+}
+
+/** One file as a table, with all of its rows. */
+export async function readTable(name: string, content: Uint8Array | string, options?: ReadOptions) {
+  const table = await openFile(memoryDisk({ [name]: content }), `/data/${name}`);
+  const rows: string[][] = [];
+  await table.read((cells) => rows.push([...cells]) > 0, options);
+  return { ...table, rows };
+}
