@@ -1,10 +1,11 @@
 import { basename, dirname, extname, join } from 'node:path';
 import type { Disk } from '../support/disk.ts';
-import { MurmurError } from '../support/errors.ts';
+import { isFailure, MurmurError } from '../support/errors.ts';
 import type { DataSource, FileForm } from './data-source.ts';
 import { type FileSet, type FileSets, fileSets, type SetFile } from './file-sets.ts';
 import { type FolderTree, type FoundFile, folderTree } from './folder-tree.ts';
 import { tellOtherForm } from './other-forms.ts';
+import { findImageColumn, findMetadata, openImageTable } from './pictures/image-metadata.ts';
 import { openExisting, openRecords } from './records/open-records.ts';
 import { joinShards } from './records/shards.ts';
 import { kindOfRecords } from './records/text-field.ts';
@@ -12,6 +13,9 @@ import { CARD_NAME, tableFiles, tableName } from './table/table-files.ts';
 
 /** As many of several data sets are told by name. */
 const MAX_TOLD = 8;
+const SAMPLE_NAME = /\.(png|jpe?g|webp|bmp|txt)$/i;
+/** Fewer images than this illustrate a README rather than being the data. */
+const MIN_SAMPLE_FILES = 4;
 
 export interface FileSource extends DataSource {
   readonly files: FileForm;
@@ -42,9 +46,24 @@ export interface Search {
  * @throws DATA_MISSING with what was found in its place, CONFIG_INVALID where there are several data sets
  */
 export async function findFiles(disk: Disk, place: string, search: Search): Promise<FoundSet> {
+  const images = search.sources.find(({ name }) => name === 'pictures');
+  if (images !== undefined && search.sources.length > 1 && (await hasImageMetadata(disk, place))) {
+    return { folder: place, set: '', files: new Map(), sources: [images] };
+  }
   const found = await locate(disk, place, search, () => true);
   if ('lacking' in found) throw missing(found.lacking, place, search);
   return search.sources.length > 1 ? withKindOfContent(disk, found, search) : found;
+}
+
+/** Whether a `metadata` table at the place lists image files. One that cannot be read is left to the ordinary search. */
+async function hasImageMetadata(disk: Disk, place: string): Promise<boolean> {
+  const [path] = (await findMetadata(disk, place))?.train ?? [];
+  try {
+    return path !== undefined && findImageColumn(await openImageTable(disk, path)) !== undefined;
+  } catch (error) {
+    if (isFailure(error, 'DATA_CORRUPT') || isFailure(error, 'DATA_MISSING')) return false;
+    throw error;
+  }
 }
 
 /** The table at a place, among the files whose names match. Returns null if there is none. Throws CONFIG_INVALID. */
@@ -67,17 +86,18 @@ async function locate(
 ): Promise<FoundSet | NotFound> {
   const own = await folderTree(disk, place, 0);
   if (own === null) return setOfFile(disk, place, search, isWanted);
-  const isIncidental = ({ name }: FoundFile) => tableFiles.partOf(name)?.isIncidental === true;
-  const setsAmong = (files: readonly FoundFile[], incidental: boolean) =>
+  const setsAmong = (files: readonly FoundFile[]) =>
     setsIn(
-      joinShards(files.filter(isWanted)).filter((file) => incidental || !isIncidental(file)),
+      joinShards(files.filter(isWanted)).filter(({ name }) => !tableFiles.partOf(name)?.isIncidental),
       search.sources,
     );
-  const near = setsAmong(own.files, false);
-  const isTable = near.some(({ sources }) => sources[0]!.files === tableFiles);
-  if (near.length > 0 && !isTable) return onlyOne(near, place, search);
+  const beside = setsAmong(own.files);
+  const isTable = beside.some(({ sources }) => sources[0]!.files === tableFiles);
+  if (beside.length > 0 && !isTable) return onlyOne(beside, place, search);
   const tree = (await folderTree(disk, place)) ?? own;
-  const found = setsAmong(tree.files, false);
+  const files = search.sources.length > 1 ? withoutAnnotations(tree.files) : tree.files;
+  const near = setsAmong(files.filter(({ folder }) => folder.parent === null));
+  const found = setsAmong(files);
   if (near.length > 0) {
     // A table beside a data set card summarizes the splits that lie in a subfolder.
     const splits = found.filter(({ set }) => set === '');
@@ -90,17 +110,29 @@ async function locate(
     throw invalid(search, problem, `name the folder of the data set itself, as ${found[0]!.folder}`);
   }
   if (found.length > 0) return onlyOne(found, place, search);
-  const incidental = setsAmong(tree.files, true);
-  const testOnly = incidental.length > 0 ? null : testSplitAlone(joinShards(tree.files.filter(isWanted)), search);
-  const hasTable = incidental.length > 0 || testOnly !== null;
-  // A README beside data in a format that is not read is no training text.
+  const joined = joinShards(files.filter(isWanted));
+  const incidental = setsIn(joined, search.sources);
+  const testOnly = incidental.length > 0 ? null : testSplitAlone(joined, search);
+  // A README beside data is no training text, whether or not the data's format is read.
+  const isProgram = files.filter(({ name }) => name.endsWith('.py')).length > 1;
+  const data = files.filter(({ name }) => !CARD_NAME.test(name) || (isProgram && name.endsWith('.py')));
   const hasData =
-    hasTable ||
-    tellOtherForm(tree.files.filter(({ name }) => !CARD_NAME.test(name) && !/\.(png|jpe?g|gif)$/i.test(name))) !== null;
-  const whole = wholeSet(hasData ? tree.files.filter(({ name }) => !CARD_NAME.test(name)) : tree.files, place, search);
+    incidental.length > 0 ||
+    testOnly !== null ||
+    tellOtherForm(data.filter(({ name }) => !/\.(png|jpe?g|gif)$/i.test(name))) !== null;
+  const whole = wholeSet(hasData ? data : files, place, search);
   if (whole !== null) return whole;
   if (incidental.length > 0) return onlyOne(incidental, place, search);
   return testOnly ?? { lacking: tree.files };
+}
+
+/** Drops the JSON files and workbooks of a folder that mostly holds images or text. They annotate those, whatever their names. */
+function withoutAnnotations(files: readonly FoundFile[]): readonly FoundFile[] {
+  const annotations = files.filter(({ name }) => formatFamily(name) !== '').length;
+  const samples = files.filter(({ name }) => SAMPLE_NAME.test(name) && !CARD_NAME.test(name)).length;
+  return samples >= Math.max(MIN_SAMPLE_FILES, annotations)
+    ? files.filter(({ name }) => formatFamily(name) === '')
+    : files;
 }
 
 /** The data set that has `path` among its files, which lie beside it or in folders beside its own. */

@@ -76,7 +76,7 @@ async function readSheets(file: LargeFile): Promise<Sheet[]> {
     return await readWorkbook(new Blob([bytes]));
   } catch (error) {
     if (!(error instanceof Error) || 'failure' in error) throw error;
-    throw unreadable(file.path, 'workbook', `cannot be read (${error.message})`, SAVE_AS_CSV);
+    throw unreadable(file.path, 'content', `cannot be read as a workbook (${error.message})`, SAVE_AS_CSV);
   }
 }
 

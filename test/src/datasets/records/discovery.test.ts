@@ -2,8 +2,7 @@ import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { kindsAt } from '../../../../src/datasets/load.ts';
 import { findText } from '../../../../src/datasets/text/text-files.ts';
-import { memoryDisk } from '../../../support/memory-disk.ts';
-import { type Files, jsonLines, openFiles, parquet } from './open-files.ts';
+import { type Files, jsonLines, openFiles, parquet, treeDisk } from './open-files.ts';
 
 const card = {
   'README.md': `---\nlicense: mit\n---\n${'About this data set. '.repeat(200)}`,
@@ -19,7 +18,7 @@ const csv = (from: number, to: number) =>
 const documents = (...texts: string[]) => jsonLines(texts.map((text, id) => ({ id, text })));
 
 async function textOf(files: Files, field?: string): Promise<(string | undefined)[]> {
-  const { train, heldOut } = await findText(memoryDisk(files), '/data', 'data.path', field);
+  const { train, heldOut } = await findText(treeDisk(files), '/data', 'data.path', field);
   return [train, heldOut].map((split) => split?.map((file) => file.read(0, file.size)).join(''));
 }
 
@@ -89,8 +88,8 @@ describe('text', () => {
   });
 
   test.each([
-    ['data/train.arrow', Uint8Array.of(255, 0, 0), 'Arrow files'],
-    ['data/train.jsonl.zst', Uint8Array.of(40, 0, 0), 'unpack'],
+    ['data/train.arrow', Uint8Array.of(255, 255, 255, 255, 1, 1, 0, 0), 'Arrow files'],
+    ['data/train.jsonl.zst', Uint8Array.of(0x28, 0xb5, 0x2f, 0xfd, 4, 1), 'unpack'],
     ['data/train.parquet', 'version https://git-lfs.github.com/spec/v1\n', 'git lfs pull'],
   ])('is never the card beside %s', async (name, content, message) => {
     await expect(openFiles({ ...card, [name]: content })).rejects.toThrow(message);
@@ -106,8 +105,11 @@ test.each<[string, Files]>([
   ['table', { 'wine.csv': csv(0, 9), 'notes.json': '{}', 'codebook.xlsx': '' }],
   ['pictures', { ...card, 'data/train-00000-of-00001.parquet': parquet('image') }],
   ['pictures', { 'train/cat/1.png': '', 'train/metadata.jsonl': '{"a": 1}', 'labels.json': '{}' }],
+  ['pictures', { ...Object.fromEntries([1, 2, 3, 4].map((at) => [`cat/${at}.png`, ''])), 'train.json': '{}' }],
+  ['pictures', { 'train/1.png': '', 'train/metadata.csv': 'file_name,label\n1.png,cat\n' }],
+  ['text', { 'a.py': 'a', 'b.py': 'b', 'model.pkl': '\x80\x04' }],
 ])('the kind is detected: %s (%#)', async (kind, files) => {
-  expect(await kindsAt('/data', memoryDisk(files), 'path')).toEqual([kind]);
+  expect(await kindsAt('/data', treeDisk(files), 'path')).toEqual([kind]);
 });
 
 describe('a file that exists', () => {
