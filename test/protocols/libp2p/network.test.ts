@@ -271,9 +271,12 @@ describe('libp2p network', () => {
     const { open } = await connected();
     const channels: Channel[] = [];
     for (let index = 0; index < MAX_STREAMS + 6; index++) channels.push(await open());
-    await sleep(systemClock, 200);
-    const sends = await Promise.allSettled(channels.map((channel) => channel.send(new Uint8Array(1))));
-    const refused = sends.filter((send) => send.status === 'rejected');
+    let refused: PromiseRejectedResult[] = [];
+    while (refused.length < 6) {
+      await sleep(systemClock, 200);
+      const sends = await Promise.allSettled(channels.map((channel) => channel.send(new Uint8Array(1))));
+      refused = sends.filter((send) => send.status === 'rejected');
+    }
     expect(refused).toHaveLength(6);
     for (const { reason } of refused) expect(isFailure(reason, 'STREAM_CLOSED')).toBe(true);
   });
