@@ -8,12 +8,23 @@ describeNetworks('gossip', ({ start, until, world }) => {
     world.run(async () => {
       const heard: string[][] = [];
       const line: Network[] = [];
+      const probed = new Set<number>();
       for (let index = 0; index < 4; index++) {
         heard.push([]);
-        line.push(await start((one) => one.subscribe('t', (from, data) => heard[index]!.push(`${from} ${data}`))));
+        line.push(
+          await start((one) =>
+            one.subscribe('t', (from, data) =>
+              data.length === 1 ? probed.add(index) : heard[index]!.push(`${from} ${data}`),
+            ),
+          ),
+        );
         if (index > 0) await line[index]!.dial(line[index - 1]!.addresses[0]!);
       }
-      await sleep(world.clock, 2000);
+      // One-byte probes tell when the mesh reaches the end of the line.
+      for (let probe = 0; probed.size < 3; probe++) {
+        line[0]!.publish('t', Uint8Array.of(probe));
+        await sleep(world.clock, 250);
+      }
       line[0]!.publish('t', Uint8Array.of(1, 2, 3));
       line[0]!.publish('other', Uint8Array.of(4));
       await until(() => heard.filter((messages) => messages.length > 0).length === 3);
