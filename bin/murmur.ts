@@ -4,11 +4,14 @@ import { CommanderError } from 'commander';
 import { keepCompiledCode } from '../peer/machine/compiled-code.ts';
 import { ARGUMENTS_TO_COME } from '../scenarios/runner/prepared-process.ts';
 import { MurmurError } from '../src/support/errors.ts';
+import { guardOutput } from '../src/support/printable.ts';
 import { argumentsToCome } from './arguments-to-come.ts';
 import { complain } from './exit-status.ts';
 import { programFor } from './program.ts';
 import { endWithoutReader } from './stop-on-signals.ts';
 
+guardOutput(process.stdout);
+guardOutput(process.stderr);
 // A bug, too, is told in one line.
 process.on('uncaughtException', (error) => process.exit(complain(error)));
 endWithoutReader();

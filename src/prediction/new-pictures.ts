@@ -1,23 +1,25 @@
 import { join } from 'node:path';
 import type { Usage } from '../container/usage.ts';
 import { type DecodePicture, pictureDecoder } from '../datasets/pictures/decode.ts';
+import { isImageName } from '../datasets/pictures/image-formats.ts';
+import { isSystemName } from '../datasets/system-files.ts';
 import { LeftOut } from '../datasets/pictures/left-out.ts';
 import { openPicture } from '../datasets/pictures/open-picture.ts';
 import { withChannels } from '../datasets/pictures/picture.ts';
 import { resized } from '../datasets/pictures/resize.ts';
 import { textFinder } from '../datasets/table/table-samples.ts';
 import type { Disk } from '../support/disk.ts';
-import { MurmurError } from '../support/errors.ts';
-import type { NewSamples } from './new-samples.ts';
+import type { NewSamples, SampleIds } from './new-samples.ts';
 import { type PicturesInput, pixelWriter, whiteIn } from './pixel-writer.ts';
 
 /** As many as a data set may have. */
 const MAX_FILES = 4_000_000;
-const READ = /\.(png|jpe?g|jfif)$/i;
 /** The first pictures tell what white is. */
 const LOOKED_AT = 16;
 
-interface PicturePlace {
+export interface PicturePlace {
+  /** The encoded image, if it is embedded in a table. */
+  readonly content?: Uint8Array;
   readonly folder: string;
   readonly name: string;
   /** From the folder on that was asked about. */
@@ -26,29 +28,30 @@ interface PicturePlace {
   readonly className: string | null;
 }
 
-/** A picture, or those in and below a folder. Where folders are named after classes, they say what is right. */
-export async function newPictures(
-  { preparation }: Usage,
-  input: PicturesInput,
-  path: string,
-  disk: Disk,
-): Promise<NewSamples> {
-  const files = (await picturesIn(path, disk)) ?? [{ folder: '', name: path, path, className: null }];
-  if (files.length === 0) {
-    const hint = 'there is no PNG or JPEG file in it: name a picture, or a folder of them';
-    throw new MurmurError({ code: 'DATA_MISSING', field: 'PATH', path, hint });
-  }
+export interface ImageList {
+  readonly images: readonly PicturePlace[];
+  readonly ids: SampleIds;
+}
+
+/** An image file, or the images in and below a folder. Folders that are named after classes give the labels. */
+export async function imageFiles(path: string, disk: Disk): Promise<ImageList> {
+  const images = (await picturesIn(path, disk)) ?? [{ folder: '', name: path, path, className: null }];
+  return { images, ids: { name: 'file', values: images.map((image) => image.path) } };
+}
+
+/** Decodes and scales images as in training. */
+export async function newPictures({ preparation }: Usage, input: PicturesInput, { images: files, ids }: ImageList, disk: Disk): Promise<NewSamples> {
   const classOf = textFinder(preparation.outputs ?? []);
   const decode = await pictureDecoder();
   const leftOut = new LeftOut();
-  const open = openerOf(disk, decode);
+  const open = openerOf(disk, decode, input);
   const looked = files.slice(0, LOOKED_AT).map((file) => open(file, new LeftOut())?.pixels ?? []);
   const write = pixelWriter(input, whiteIn(looked));
   const [height, width, channels] = input.shape;
   return {
     count: files.length,
     name: (index) => files[index]!.path,
-    ids: { name: 'file', values: files.map((file) => file.path) },
+    ids,
     read(index, into, offset) {
       const picture = open(files[index]!, leftOut);
       if (picture === null) return false;
@@ -64,9 +67,9 @@ export async function newPictures(
   };
 }
 
-function openerOf(disk: Disk, decode: DecodePicture) {
-  return ({ folder, name }: PicturePlace, leftOut: LeftOut) =>
-    openPicture({ folder, name, label: 0 }, { disk, decode, leftOut });
+function openerOf(disk: Disk, decode: DecodePicture, rendering: PicturesInput) {
+  return (file: PicturePlace, leftOut: LeftOut) =>
+    openPicture({ ...file, label: 0 }, { disk, decode, leftOut, rendering });
 }
 
 /** In the order of their names, numbers by their size. Null where the path is no folder. */
@@ -76,10 +79,10 @@ async function picturesIn(root: string, disk: Disk): Promise<PicturePlace[] | nu
     const entries = await disk.list(folder, MAX_FILES - found.length);
     const order = new Intl.Collator('en', { numeric: true });
     for (const { name, kind } of (entries ?? []).sort((a, b) => order.compare(a.name, b.name))) {
-      if (name.startsWith('.') || name === '__MACOSX') continue;
+      if (isSystemName(name)) continue;
       const place = path === '' ? name : `${path}/${name}`;
       if (kind === 'folder') await visit(join(folder, name), place, name.normalize('NFC'));
-      else if (READ.test(name)) found.push({ folder, name, path: place, className });
+      else if (isImageName(name)) found.push({ folder, name, path: place, className });
     }
     return entries !== null;
   };

@@ -1,7 +1,8 @@
 import type { Usage } from '../container/usage.ts';
 import type { NpyArray } from '../datasets/arrays/npy-array.ts';
 import { MAX_IDX_BYTES, parseIdx } from '../datasets/idx.ts';
-import { openFile } from '../datasets/table/labelled-rows.ts';
+import { openShards } from '../datasets/records/sharded-rows.ts';
+import { withRowIds } from './row-ids.ts';
 import { labelOfPictures } from '../datasets/table/pixel-table.ts';
 import { readColumns } from '../datasets/table/read-columns.ts';
 import { targetReader } from '../datasets/table/table-target.ts';
@@ -46,8 +47,9 @@ export async function pixelsInIdx(input: PicturesInput, path: string, disk: Disk
 }
 
 /** Pictures in a table with a column for each pixel, and perhaps one for what they show. */
-export async function pixelsInTable(usage: Usage, input: PicturesInput, path: string, disk: Disk): Promise<NewSamples> {
-  const rows = await openFile(disk, path);
+export async function pixelsInTable(usage: Usage, input: PicturesInput, files: readonly string[], disk: Disk): Promise<NewSamples> {
+  const path = files[0]!;
+  const { rows, ids } = withRowIds(await openShards(disk, files), () => false);
   const size = input.shape.reduce((product, side) => product * side, 1);
   const table = await readColumns(path, rows, {
     target: null,
@@ -56,7 +58,9 @@ export async function pixelsInTable(usage: Usage, input: PicturesInput, path: st
   });
   const { names, headed, head } = rows;
   const labelAt = headed ? names.findIndex((name) => LABEL_NAMES.test(name)) : (labelOfPictures(head) ?? -1);
-  const pixels = table.columns.filter((_, at) => at !== labelAt);
+  const rowIds = ids();
+  const isPixel = (name: string, at: number) => at !== labelAt && name !== rowIds?.name && !rows.indexColumns?.includes(at);
+  const pixels = table.columns.filter(({ name }, at) => isPixel(name, at));
   if (pixels.length !== size) {
     const problem = `are ${names.length}, and the network takes pictures of ${input.shape.join(' x ')}`;
     throw unfit(path, 'columns', problem, `give a column for each of the ${size} pixels, or pictures as PNG files`);
@@ -67,11 +71,20 @@ export async function pixelsInTable(usage: Usage, input: PicturesInput, path: st
     const numberIn = column.numbers(POINT);
     for (let row = 0; row < count; row++) values[row * size + at] = numberIn(row);
   }
+  const blank = new Set<number>();
+  for (let row = 0; row < count; row++) {
+    const sample = values.subarray(row * size, (row + 1) * size);
+    if (!sample.every(Number.isNaN)) continue;
+    blank.add(row);
+    sample.fill(0);
+  }
   const label = table.columns[labelAt];
   const classes = [...(usage.preparation.outputs ?? [])];
   const placeIn = label && targetReader(table, label, { classes, scale: null });
   const right = (row: number) => (placeIn && placeIn(row) >= 0 ? [placeIn(row)] : null);
-  return samplesOf(input, { file: path, values, shape: [size], right, notes: rows.notes });
+  const notes = [...rows.notes, ...(blank.size > 0 ? [`left out: ${blank.size} rows without a value`] : [])];
+  const samples = samplesOf(input, { file: path, values, shape: [size], right, notes });
+  return { ...samples, ids: rowIds, read: (row, into, offset) => !blank.has(row) && samples.read(row, into, offset) };
 }
 
 function samplesOf(input: PicturesInput, { file, values, shape, right, notes }: Pixels): NewSamples {

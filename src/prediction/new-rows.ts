@@ -1,6 +1,9 @@
 import type { Usage } from '../container/usage.ts';
 import { isMissing, isMissingNumber } from '../datasets/table/cells.ts';
-import { openFile } from '../datasets/table/labelled-rows.ts';
+import { openShards } from '../datasets/records/sharded-rows.ts';
+import { valueWarnings } from '../datasets/table/value-warnings.ts';
+import { withRowIds } from './row-ids.ts';
+import { columnFinder } from '../datasets/table/column-types.ts';
 import { type ReadColumns, readColumns } from '../datasets/table/read-columns.ts';
 import { readingOf } from '../datasets/table/readings.ts';
 import type { TablePreparation } from '../datasets/table/table-preparation.ts';
@@ -15,20 +18,26 @@ import type { NewSamples } from './new-samples.ts';
 export async function newRows(
   { preparation }: Usage,
   input: TablePreparation,
-  path: string,
+  files: readonly string[],
   disk: Disk,
 ): Promise<NewSamples> {
-  const rows = await openRows(input, path, disk);
-  const table = await readColumns(path, rows, { target: null, wanted: { train: 0, test: null }, next: () => 'test' });
+  const opened = await openRows(input, files, disk);
+  const dataColumn = columnFinder([...input.columns, { name: input.target }]);
+  const { rows, ids } = withRowIds(opened, (at) => dataColumn(opened.names[at]!) !== null);
+  const table = await readColumns(files[0]!, rows, { target: null, wanted: { train: 0, test: null }, next: () => 'test' });
   const write = rowWriter(table, input);
   const { valueIn, notes } = rightIn(table, input.target, preparation);
-  const used = input.columns.map(({ name }) => columnNamed(table.columns, name)!);
-  const others = rows.names.filter((name) => columnNamed([...input.columns, { name: input.target }], name) === null);
+  const tableColumn = columnFinder(table.columns);
+  const used = input.columns.map(({ name }) => tableColumn(name)!);
+  const others = rows.names.filter((name, at) => dataColumn(name) === null && !rows.indexColumns?.includes(at));
   const isEmpty = (row: number) => used.every((column) => isMissingNumber(column.textAt(row)?.text ?? '0'));
-  const empty = table.rows.test.filter(isEmpty).length;
+  const filled = table.rows.test.filter((row) => !isEmpty(row));
+  const empty = table.rows.test.length - filled.length;
   return {
     count: table.rows.test.length,
     name: (index) => `${index + 1}`,
+    ids: ids(),
+    warnings: valueWarnings(table, input, filled),
     read(index, into, offset) {
       write(index, into, offset);
       return !isEmpty(index);
@@ -38,7 +47,7 @@ export async function newRows(
       return Number.isNaN(value) || (preparation.scale?.length === 0 && value < 0) ? null : [value];
     },
     notes: [
-      ...rows.notes,
+      ...opened.notes,
       ...(others.length > 0 ? [`not looked at: ${others.join(', ')}`] : []),
       ...(empty > 0 ? [`left out: ${empty} rows without a value`] : []),
       ...notes,
@@ -46,14 +55,14 @@ export async function newRows(
   };
 }
 
-async function openRows({ columns, target }: TablePreparation, path: string, disk: Disk): Promise<TableRows> {
+async function openRows({ columns, target }: TablePreparation, files: readonly string[], disk: Disk): Promise<TableRows> {
   try {
-    return await openFile(disk, path);
+    return await openShards(disk, files);
   } catch (error) {
     if (columns.length > 1 || !isFailure(error, 'DATA_CORRUPT')) throw error;
     // Nothing tells one column from a text.
     const hint = `add a column ${target} beside ${columns[0]!.name}, which may be empty`;
-    throw new MurmurError({ code: 'DATA_CORRUPT', file: path, field: 'the lines', problem: 'are no table', hint });
+    throw new MurmurError({ code: 'DATA_CORRUPT', file: files[0]!, field: 'the lines', problem: 'are no table', hint });
   }
 }
 

@@ -4,7 +4,7 @@ export interface NewSamples {
   /** Of a file, or the number of a row. */
   name(index: number): string;
   /** What identifies samples in CSV output. Without it they go by `name`, as rows. */
-  readonly ids?: SampleIds;
+  readonly ids?: SampleIds | undefined;
   /** Writes a sample as the network takes it; false where it is broken. */
   read(index: number, into: Float32Array, offset: number): boolean;
   /** What the data say is right of it, as tasks take it; null where they say nothing. */

@@ -1,9 +1,12 @@
 import type { Usage } from '../container/usage.ts';
-import { pictureFormat } from '../datasets/pictures/decode.ts';
+import { pictureFormat, SUPPORTED_FORMATS } from '../datasets/pictures/image-formats.ts';
 import type { Disk } from '../support/disk.ts';
 import { MurmurError } from '../support/errors.ts';
+import { arrayFileIn, tableFilesIn } from './folder-files.ts';
 import { numbersIn } from './new-arrays.ts';
-import { newPictures } from './new-pictures.ts';
+import { imageRows } from './image-rows.ts';
+import type { PicturesInput } from './pixel-writer.ts';
+import { imageFiles, newPictures } from './new-pictures.ts';
 import { pixelsInArray, pixelsInIdx, pixelsInTable } from './new-pixels.ts';
 import { newRows } from './new-rows.ts';
 import type { NewSamples } from './new-samples.ts';
@@ -27,13 +30,17 @@ export async function openNewSamples(usage: Usage, path: string, disk: Disk): Pr
 async function openAs(usage: Usage, path: string, disk: Disk): Promise<NewSamples> {
   const { input } = usage.preparation;
   const content = await contentOf(path, disk);
-  if (input.kind === 'pictures') {
-    if (content === 'folder' || content === 'picture') return newPictures(usage, input, path, disk);
-    if (content === 'arrays') return pixelsInArray(usage, input, path, disk);
-    return content === 'idx' ? pixelsInIdx(input, path, disk) : pixelsInTable(usage, input, path, disk);
-  }
+  if (input.kind === 'pictures') return openImages(usage, input, { path, content }, disk);
   if (input.kind === 'numbers' && content === 'arrays') return numbersIn(usage, input, path, disk);
-  if (input.kind === 'table' && content === 'other') return newRows(usage, input, path, disk);
+  if (input.kind === 'table' && content === 'other') return newRows(usage, input, [path], disk);
+  if (input.kind === 'table' && content === 'folder') {
+    const files = await tableFilesIn(path, disk);
+    if (files !== null) return fromFolder(await newRows(usage, input, files, disk), path, files);
+  }
+  if (input.kind === 'numbers' && content === 'folder') {
+    const file = await arrayFileIn(path, disk);
+    if (file !== null) return fromFolder(await numbersIn(usage, input, file, disk), path, [file]);
+  }
   const found = {
     folder: 'a folder',
     picture: 'a picture',
@@ -43,9 +50,31 @@ async function openAs(usage: Usage, path: string, disk: Disk): Promise<NewSample
   };
   const hint =
     input.kind === 'table'
-      ? `give a table (CSV, TSV or Parquet) with ${listOf(input.columns.map(({ name }) => name))}`
+      ? `give a table (CSV, TSV, JSON Lines, Excel or Parquet) with ${listOf(input.columns.map(({ name }) => name))}`
       : `give an .npy file of samples of ${'shape' in input ? input.shape.join(' x ') : '?'}, or an .npz file with them`;
   throw new MurmurError({ code: 'DATA_CORRUPT', file: path, field: 'content', problem: `is ${found[content]}`, hint });
+}
+
+async function openImages(usage: Usage, input: PicturesInput, { path, content }: { readonly path: string; readonly content: Content }, disk: Disk): Promise<NewSamples> {
+  const fromTable = async (files: readonly string[]) => {
+    const rows = await imageRows(files, disk);
+    return rows === null ? pixelsInTable(usage, input, files, disk) : newPictures(usage, input, rows, disk);
+  };
+  if (content === 'arrays') return pixelsInArray(usage, input, path, disk);
+  if (content === 'idx') return pixelsInIdx(input, path, disk);
+  if (content === 'other') return fromTable([path]);
+  const listed = await imageFiles(path, disk);
+  if (listed.images.length > 0) return newPictures(usage, input, listed, disk);
+  const files = await tableFilesIn(path, disk);
+  if (files !== null) return fromFolder(await fromTable(files), path, files);
+  const hint = `there is no ${SUPPORTED_FORMATS} file and no table in it: name an image, or a folder of them`;
+  throw new MurmurError({ code: 'DATA_MISSING', field: 'PATH', path, hint });
+}
+
+/** Adds a note on which files of a folder are read. */
+function fromFolder(samples: NewSamples, folder: string, files: readonly string[]): NewSamples {
+  const more = files.length > 1 ? ` and ${files.length - 1} more` : '';
+  return { ...samples, notes: [`read from ${folder}: ${files[0]}${more}`, ...samples.notes] };
 }
 
 function listOf(names: readonly string[]): string {

@@ -93,7 +93,7 @@ test('says what follows a text, and how well it knows it', async () => {
 test('refuses data of another kind in one line, with what to give', async () => {
   const { status, stderr } = await murmur(['predict', 'price.mur', 'png'], folder);
   expect(stderr).toBe(
-    'murmur: png: content: is a folder; give a table (CSV, TSV or Parquet) with the columns rooms, age\n',
+    'murmur: png: content: is a folder; give a table (CSV, TSV, JSON Lines, Excel or Parquet) with the columns rooms, age\n',
   );
   expect(status).toBe(2);
 });
