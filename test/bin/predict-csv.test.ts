@@ -1,3 +1,4 @@
+import { encode } from 'fast-png';
 import { mkdir } from 'node:fs/promises';
 import Papa from 'papaparse';
 import { beforeAll, describe, expect, test } from 'vitest';
@@ -88,11 +89,7 @@ describe('predict --csv', () => {
   });
 
   test('reads the images of a table, with or without a label', async () => {
-    const image = (level: number) => {
-      const png = new PNG({ width: 2, height: 2 });
-      png.data.fill(level).forEach((_, at, data) => at % 4 === 3 && (data[at] = 255));
-      return PNG.sync.write(png);
-    };
+    const image = (level: number) => encode({ width: 2, height: 2, channels: 1, data: new Uint8Array(4).fill(level) });
     await workplace.write('white.png', image(255));
     await workplace.write('black.png', image(0));
     const rows = [{ file_name: 'white.png', label: 'light' }, { file_name: 'gone.png' }, { file_name: 'black.png' }];

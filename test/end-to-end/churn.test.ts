@@ -217,7 +217,7 @@ test('a state folder that cannot be used ends the start with one line that tells
   expect(again.stdout).toMatch(/goes on from round 9\d, after 3,\d+ samples/);
 
   expect(await peer('other', { ...alone, seed: 6 })).toMatchObject(
-    refusal(/^murmur: \S*kept\/checkpoint: manifest: is of another run; [^\n]+\n$/),
+    refusal(/^murmur: \S*kept\/checkpoint: seed is 6, but the checkpoint was written with 5; [^\n]+\n$/),
   );
   const file = workplace.path('kept/checkpoint');
   const bytes = await readFile(file);
