@@ -2,10 +2,10 @@ import { findImageColumn, openImageTable } from '../datasets/pictures/image-meta
 import { distinctNames, sourceOf } from '../datasets/pictures/image-records.ts';
 import { findLabelColumn } from '../datasets/pictures/label-column.ts';
 import type { RecordColumn } from '../datasets/records/records.ts';
+import { isIdName } from '../datasets/table/row-index.ts';
 import { unreadable } from '../datasets/table/table-errors.ts';
 import type { Disk } from '../support/disk.ts';
 import type { ImageList, PicturePlace } from './new-pictures.ts';
-import { isIdName } from './row-ids.ts';
 
 /** Encoded images stay in memory, as they do in training. */
 const MAX_EMBEDDED_BYTES = 2 ** 32;
@@ -32,7 +32,12 @@ export async function imageRows(files: readonly string[], disk: Disk): Promise<I
       const source = sourceOf(cellOf(image), path);
       bytes += source.content?.length ?? 0;
       if (bytes > MAX_EMBEDDED_BYTES) {
-        throw unreadable(path, 'images', `take more than ${MAX_EMBEDDED_BYTES / 2 ** 30} GiB`, 'name one shard at a time');
+        throw unreadable(
+          path,
+          'images',
+          `take more than ${MAX_EMBEDDED_BYTES / 2 ** 30} GiB`,
+          'name one shard at a time',
+        );
       }
       const row = `${images.length + 1}`;
       images.push({ folder: path, name: location, ...source, path: row, className: classOf(cellOf(label)) });

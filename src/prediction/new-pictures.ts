@@ -2,11 +2,11 @@ import { join } from 'node:path';
 import type { Usage } from '../container/usage.ts';
 import { type DecodePicture, pictureDecoder } from '../datasets/pictures/decode.ts';
 import { isImageName } from '../datasets/pictures/image-formats.ts';
-import { isSystemName } from '../datasets/system-files.ts';
 import { LeftOut } from '../datasets/pictures/left-out.ts';
 import { openPicture } from '../datasets/pictures/open-picture.ts';
 import { withChannels } from '../datasets/pictures/picture.ts';
 import { resized } from '../datasets/pictures/resize.ts';
+import { isSystemName } from '../datasets/system-files.ts';
 import { textFinder } from '../datasets/table/table-samples.ts';
 import type { Disk } from '../support/disk.ts';
 import type { NewSamples, SampleIds } from './new-samples.ts';
@@ -40,7 +40,12 @@ export async function imageFiles(path: string, disk: Disk): Promise<ImageList> {
 }
 
 /** Decodes and scales images as in training. */
-export async function newPictures({ preparation }: Usage, input: PicturesInput, { images: files, ids }: ImageList, disk: Disk): Promise<NewSamples> {
+export async function newPictures(
+  { preparation }: Usage,
+  input: PicturesInput,
+  { images: files, ids }: ImageList,
+  disk: Disk,
+): Promise<NewSamples> {
   const classOf = textFinder(preparation.outputs ?? []);
   const decode = await pictureDecoder();
   const leftOut = new LeftOut();

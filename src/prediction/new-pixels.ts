@@ -2,7 +2,6 @@ import type { Usage } from '../container/usage.ts';
 import type { NpyArray } from '../datasets/arrays/npy-array.ts';
 import { MAX_IDX_BYTES, parseIdx } from '../datasets/idx.ts';
 import { openShards } from '../datasets/records/sharded-rows.ts';
-import { withRowIds } from './row-ids.ts';
 import { labelOfPictures } from '../datasets/table/pixel-table.ts';
 import { readColumns } from '../datasets/table/read-columns.ts';
 import { targetReader } from '../datasets/table/table-target.ts';
@@ -11,6 +10,7 @@ import { MurmurError } from '../support/errors.ts';
 import { openNewArray, rightInArray } from './new-arrays.ts';
 import type { NewSamples } from './new-samples.ts';
 import { type PicturesInput, pixelWriter, whiteIn } from './pixel-writer.ts';
+import { withRowIds } from './row-ids.ts';
 
 const LABEL_NAMES = /^(label|target|class|y|digit)$/i;
 const POINT = { kind: 'number', decimal: '.' } as const;
@@ -47,7 +47,12 @@ export async function pixelsInIdx(input: PicturesInput, path: string, disk: Disk
 }
 
 /** Pictures in a table with a column for each pixel, and perhaps one for what they show. */
-export async function pixelsInTable(usage: Usage, input: PicturesInput, files: readonly string[], disk: Disk): Promise<NewSamples> {
+export async function pixelsInTable(
+  usage: Usage,
+  input: PicturesInput,
+  files: readonly string[],
+  disk: Disk,
+): Promise<NewSamples> {
   const path = files[0]!;
   const { rows, ids } = withRowIds(await openShards(disk, files), () => false);
   const size = input.shape.reduce((product, side) => product * side, 1);
@@ -59,7 +64,8 @@ export async function pixelsInTable(usage: Usage, input: PicturesInput, files: r
   const { names, headed, head } = rows;
   const labelAt = headed ? names.findIndex((name) => LABEL_NAMES.test(name)) : (labelOfPictures(head) ?? -1);
   const rowIds = ids();
-  const isPixel = (name: string, at: number) => at !== labelAt && name !== rowIds?.name && !rows.indexColumns?.includes(at);
+  const isPixel = (name: string, at: number) =>
+    at !== labelAt && name !== rowIds?.name && !rows.indexColumns?.includes(at);
   const pixels = table.columns.filter(({ name }, at) => isPixel(name, at));
   if (pixels.length !== size) {
     const problem = `are ${names.length}, and the network takes pictures of ${input.shape.join(' x ')}`;

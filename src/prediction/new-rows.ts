@@ -1,18 +1,18 @@
 import type { Usage } from '../container/usage.ts';
-import { isMissing, isMissingNumber } from '../datasets/table/cells.ts';
 import { openShards } from '../datasets/records/sharded-rows.ts';
-import { valueWarnings } from '../datasets/table/value-warnings.ts';
-import { withRowIds } from './row-ids.ts';
+import { isMissing, isMissingNumber } from '../datasets/table/cells.ts';
 import { columnFinder } from '../datasets/table/column-types.ts';
 import { type ReadColumns, readColumns } from '../datasets/table/read-columns.ts';
-import { readingOf } from '../datasets/table/readings.ts';
+import { majorityReading } from '../datasets/table/readings.ts';
 import type { TablePreparation } from '../datasets/table/table-preparation.ts';
 import type { TableRows } from '../datasets/table/table-rows.ts';
 import { columnNamed, rowWriter } from '../datasets/table/table-samples.ts';
 import { targetReader } from '../datasets/table/table-target.ts';
+import { valueWarnings } from '../datasets/table/value-warnings.ts';
 import type { Disk } from '../support/disk.ts';
 import { isFailure, MurmurError } from '../support/errors.ts';
 import type { NewSamples } from './new-samples.ts';
+import { withRowIds } from './row-ids.ts';
 
 /** Rows of a table that has the columns which the network learnt from, in any order, and perhaps the one that it says. */
 export async function newRows(
@@ -24,13 +24,17 @@ export async function newRows(
   const opened = await openRows(input, files, disk);
   const dataColumn = columnFinder([...input.columns, { name: input.target }]);
   const { rows, ids } = withRowIds(opened, (at) => dataColumn(opened.names[at]!) !== null);
-  const table = await readColumns(files[0]!, rows, { target: null, wanted: { train: 0, test: null }, next: () => 'test' });
+  const table = await readColumns(files[0]!, rows, {
+    target: null,
+    wanted: { train: 0, test: null },
+    next: () => 'test',
+  });
   const write = rowWriter(table, input);
   const { valueIn, notes } = rightIn(table, input.target, preparation);
   const tableColumn = columnFinder(table.columns);
   const used = input.columns.map(({ name }) => tableColumn(name)!);
   const others = rows.names.filter((name, at) => dataColumn(name) === null && !rows.indexColumns?.includes(at));
-  const isEmpty = (row: number) => used.every((column) => isMissingNumber(column.textAt(row)?.text ?? '0'));
+  const isEmpty = (row: number) => used.every((column) => isMissingNumber(column.cellAt(row)));
   const filled = table.rows.test.filter((row) => !isEmpty(row));
   const empty = table.rows.test.length - filled.length;
   return {
@@ -55,7 +59,11 @@ export async function newRows(
   };
 }
 
-async function openRows({ columns, target }: TablePreparation, files: readonly string[], disk: Disk): Promise<TableRows> {
+async function openRows(
+  { columns, target }: TablePreparation,
+  files: readonly string[],
+  disk: Disk,
+): Promise<TableRows> {
   try {
     return await openShards(disk, files);
   } catch (error) {
@@ -70,15 +78,18 @@ async function openRows({ columns, target }: TablePreparation, files: readonly s
 function rightIn(table: ReadColumns, name: string, { outputs, scale = [] }: Usage['preparation']) {
   const column = columnNamed(table.columns, name);
   const [numbers] = scale;
-  if (column === null || (numbers && readingOf(column, table) === null)) return { valueIn: null, notes: [] };
-  if (numbers) return { valueIn: targetReader(table, column, { classes: null, scale: numbers }), notes: [] };
-  const valueIn = targetReader(table, column, { classes: [...(outputs ?? [])], scale: null });
-  const strange = table.rows.test.find((row) => !(valueIn(row) >= 0) && !isMissing(column.textAt(row)?.text ?? ''));
-  const notes =
-    strange === undefined
-      ? []
-      : [
-          `not scored: rows as ${strange + 1}, whose ${name} the network does not know: ${column.textAt(strange)!.text}`,
-        ];
-  return { valueIn, notes };
+  if (column === null) return { valueIn: null, notes: [] };
+  const target = numbers ? { classes: null, scale: numbers } : { classes: [...(outputs ?? [])], scale: null };
+  const valueIn =
+    numbers && majorityReading(column, table) === null ? () => Number.NaN : targetReader(table, column, target);
+  const isAbsent = numbers ? isMissingNumber : isMissing;
+  const unknown = table.rows.test.filter((row) => Number.isNaN(valueIn(row)) && !isAbsent(column.cellAt(row)));
+  const [first] = unknown;
+  if (first === undefined) return { valueIn, notes: [] };
+  const problem = numbers ? 'is not a number' : 'is not a class of the model';
+  const example = `row ${first + 1}: ${column.cellAt(first)}`;
+  return {
+    valueIn,
+    notes: [`not scored: ${unknown.length} of ${column.count} rows, whose ${name} ${problem} (${example})`],
+  };
 }

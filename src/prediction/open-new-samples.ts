@@ -3,13 +3,13 @@ import { pictureFormat, SUPPORTED_FORMATS } from '../datasets/pictures/image-for
 import type { Disk } from '../support/disk.ts';
 import { MurmurError } from '../support/errors.ts';
 import { arrayFileIn, tableFilesIn } from './folder-files.ts';
-import { numbersIn } from './new-arrays.ts';
 import { imageRows } from './image-rows.ts';
-import type { PicturesInput } from './pixel-writer.ts';
+import { numbersIn } from './new-arrays.ts';
 import { imageFiles, newPictures } from './new-pictures.ts';
 import { pixelsInArray, pixelsInIdx, pixelsInTable } from './new-pixels.ts';
 import { newRows } from './new-rows.ts';
 import type { NewSamples } from './new-samples.ts';
+import type { PicturesInput } from './pixel-writer.ts';
 
 type Content = 'folder' | 'picture' | 'arrays' | 'idx' | 'other';
 
@@ -55,7 +55,12 @@ async function openAs(usage: Usage, path: string, disk: Disk): Promise<NewSample
   throw new MurmurError({ code: 'DATA_CORRUPT', file: path, field: 'content', problem: `is ${found[content]}`, hint });
 }
 
-async function openImages(usage: Usage, input: PicturesInput, { path, content }: { readonly path: string; readonly content: Content }, disk: Disk): Promise<NewSamples> {
+async function openImages(
+  usage: Usage,
+  input: PicturesInput,
+  { path, content }: { readonly path: string; readonly content: Content },
+  disk: Disk,
+): Promise<NewSamples> {
   const fromTable = async (files: readonly string[]) => {
     const rows = await imageRows(files, disk);
     return rows === null ? pixelsInTable(usage, input, files, disk) : newPictures(usage, input, rows, disk);

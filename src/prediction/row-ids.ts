@@ -1,7 +1,7 @@
+import { isIdName } from '../datasets/table/row-index.ts';
 import type { TableRows } from '../datasets/table/table-rows.ts';
 import type { SampleIds } from './new-samples.ts';
 
-const ID_NAMES = [/(^|[^a-z])(id|idx|index|uuid|guid|rowid|nr|key|unnamed: ?\d+)$/i, /[a-z]I[dD]$/];
 /** Every cell of a candidate is kept in memory. */
 const MAX_CANDIDATES = 4;
 
@@ -36,10 +36,6 @@ export function withRowIds(rows: TableRows, isData: (position: number) => boolea
     );
   const filled = () => candidates.filter(({ values }) => values.some((value) => value !== ''));
   return { rows: { ...rows, read }, ids: () => filled().find(isUnique) ?? filled()[0] };
-}
-
-export function isIdName(name: string): boolean {
-  return ID_NAMES.some((pattern) => pattern.test(name));
 }
 
 function isUnique({ values }: SampleIds): boolean {

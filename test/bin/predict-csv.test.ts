@@ -1,5 +1,5 @@
-import { encode } from 'fast-png';
 import { mkdir } from 'node:fs/promises';
+import { encode } from 'fast-png';
 import Papa from 'papaparse';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { encodeContainer } from '../../src/container/encode-container.ts';
@@ -20,7 +20,10 @@ function writeModel(name: string, usage: Usage, kernel: readonly (readonly numbe
   const layers = [{ class_name: 'Dense', config: { units, batch_input_shape: [null, kernel.length] } }];
   const { topology } = modelSpecOf({ class_name: 'Sequential', config: { layers } });
   const tensors = [Float32Array.from(kernel.flat()), new Float32Array(units)];
-  return workplace.write(name, encodeContainer({ model: { name, topology }, fingerprint: '0'.repeat(16), tensors, usage }));
+  return workplace.write(
+    name,
+    encodeContainer({ model: { name, topology }, fingerprint: '0'.repeat(16), tensors, usage }),
+  );
 }
 
 function npy(shape: readonly number[], values: readonly number[]): Uint8Array {
@@ -34,17 +37,29 @@ beforeAll(async () => {
   const plan = { kind: 'category' as const, name: 'plan', values: ['Basic', 'Pro'], missing: false };
   const table = (target: string) => ({ kind: 'table' as const, columns: [age, plan], target });
   const churn = { input: table('churn'), outputs: ['=no', 'yes'], scale: [] };
-  await writeModel('churn.mur', { task: 'classification', preparation: churn }, [[0, 1], [0, 0], [0, 0]]);
+  await writeModel('churn.mur', { task: 'classification', preparation: churn }, [
+    [0, 1],
+    [0, 0],
+    [0, 0],
+  ]);
   const scale = [{ mean: 0, deviation: 100 }];
   const price = { input: table('price'), outputs: ['price'], scale };
   await writeModel('price.mur', { task: 'regression', preparation: price }, [[1], [0], [0]]);
   const input = { kind: 'numbers' as const, shape: [2], mean: [10, 0], deviation: [2, 1] };
-  const identity = [[1, 0], [0, 1]];
+  const identity = [
+    [1, 0],
+    [0, 1],
+  ];
   await writeModel('labels.mur', { task: 'labels', preparation: { input, outputs: ['a', 'b'] } }, identity);
   const pair = { input, outputs: null, scale: [...scale, ...scale] };
   await writeModel('pair.mur', { task: 'regression', preparation: pair }, identity);
   const preparation = picturePreparation([2, 2], ['dark', 'light']);
-  await writeModel('pixels.mur', { task: 'classification', preparation }, [[0, 1], [0, 1], [0, 1], [0, 1]]);
+  await writeModel('pixels.mur', { task: 'classification', preparation }, [
+    [0, 1],
+    [0, 1],
+    [0, 1],
+    [0, 1],
+  ]);
 });
 
 describe('predict --csv', () => {
@@ -54,15 +69,26 @@ describe('predict --csv', () => {
     const [header, first, blank, idOnly, last, ...rest] = rowsOf(stdout);
     expect([status, rest]).toEqual([0, []]);
     expect(header).toEqual(['customer_id', 'prediction', 'probability_=no', 'probability_yes']);
-    expect([first!.slice(0, 2), first!.slice(2).map(Number)]).toEqual([['007', 'yes'], [near(sigmoid(-2)), near(sigmoid(2))]]);
-    expect([blank, idOnly]).toEqual([['', '', '', ''], ['C-3', '', '', '']]);
+    expect([first!.slice(0, 2), first!.slice(2).map(Number)]).toEqual([
+      ['007', 'yes'],
+      [near(sigmoid(-2)), near(sigmoid(2))],
+    ]);
+    expect([blank, idOnly]).toEqual([
+      ['', '', '', ''],
+      ['C-3', '', '', ''],
+    ]);
     expect(last!.slice(0, 2)).toEqual([`'@a,"b"`, "'=no"]);
   });
 
   test.each([
     ['the row number', 'a.csv', 'age,plan\n8,Pro\n,\n11,Pro\n', 'row,prediction\n1,-100\n2,\n3,50\n'],
     ["pandas' index", 'b.csv', ',age,plan\n41,8,Pro\n7,11,Pro\n', 'index,prediction\n41,-100\n7,50\n'],
-    ['the unique ID', 'c.csv', 'shop_id,OrderID,age,plan\n1,5,8,Pro\n1,6,11,Pro\n', 'OrderID,prediction\n5,-100\n6,50\n'],
+    [
+      'the unique ID',
+      'c.csv',
+      'shop_id,OrderID,age,plan\n1,5,8,Pro\n1,6,11,Pro\n',
+      'OrderID,prediction\n5,-100\n6,50\n',
+    ],
     ['a JSON key', 'd.jsonl', '{"id":"x","age":8,"plan":"Pro"}\n{}\n', 'id,prediction\nx,-100\n,\n'],
   ])('identifies rows by %s, and writes numbers in their own units', async (_, name, content, expected) => {
     await workplace.write(name, content);
@@ -82,7 +108,9 @@ describe('predict --csv', () => {
     await mkdir(workplace.path('images'));
     await workplace.write('images/-broken.png', 'not an image');
     const header = 'prediction,probability_dark,probability_light';
-    expect((await workplace.run('predict', 'pixels.mur', 'images', '--csv')).stdout).toBe(`file,${header}\n"'-broken.png",,,\n`);
+    expect((await workplace.run('predict', 'pixels.mur', 'images', '--csv')).stdout).toBe(
+      `file,${header}\n"'-broken.png",,,\n`,
+    );
     await workplace.write('pixels.csv', 'ImageId,p0,p1,p2,p3\n5,255,255,255,255\n,,,,\n7,255,255,255,0\n');
     const rows = rowsOf((await workplace.run('predict', 'pixels.mur', 'pixels.csv', '--csv')).stdout);
     expect(rows.map((row) => row.slice(0, 2).join())).toEqual(['ImageId,prediction', '5,light', ',', '7,light']);
@@ -95,13 +123,21 @@ describe('predict --csv', () => {
     const rows = [{ file_name: 'white.png', label: 'light' }, { file_name: 'gone.png' }, { file_name: 'black.png' }];
     await workplace.write('metadata.jsonl', rows.map((row) => JSON.stringify(row)).join('\n'));
     const { stdout, stderr } = await workplace.run('predict', 'pixels.mur', 'metadata.jsonl', '--csv');
-    expect(rowsOf(stdout).map((row) => row.slice(0, 2).join())).toEqual(['file_name,prediction', 'white.png,light', 'gone.png,', 'black.png,dark']);
+    expect(rowsOf(stdout).map((row) => row.slice(0, 2).join())).toEqual([
+      'file_name,prediction',
+      'white.png,light',
+      'gone.png,',
+      'black.png,dark',
+    ]);
     expect(stderr).toContain('100.00 % of 1 ');
   });
 
-  test.each(['=1+1', '+1+1', '-1+1', '-', '@SUM(A1)', '\tx', '\rx', ' =1', '=a\nb', '-1\n=2'])('keeps %j as text', (cell) => {
-    expect(csvRecord([cell])).toBe(`"'${cell}"`);
-  });
+  test.each(['=1+1', '+1+1', '-1+1', '-', '@SUM(A1)', '\tx', '\rx', ' =1', '=a\nb', '-1\n=2'])(
+    'keeps %j as text',
+    (cell) => {
+      expect(csvRecord([cell])).toBe(`"'${cell}"`);
+    },
+  );
 
   test('leaves negative numbers alone, and quotes other separators', () => {
     expect(csvRecord(['-1', '-0.5', '-1.5e-7', 'a-b', 'a;=1'])).toBe('-1,-0.5,-1.5e-7,a-b,"a;=1"');
@@ -122,17 +158,25 @@ describe('predict', () => {
   test('warns of array values that do not fit', async () => {
     await workplace.write('odd.npy', npy([2, 2], [900, 0, 10, Number.NaN]));
     const { stderr } = await workplace.run('predict', 'pair.mur', 'odd.npy');
-    expect(stderr).toMatch(/column 1: 1 of 2 values are more than 10 standard deviations.*\n.*column 2: 1 of 2 values are NaN/);
+    expect(stderr).toMatch(
+      /column 1: 1 of 2 values are more than 10 standard deviations.*\n.*column 2: 1 of 2 values are NaN/,
+    );
   });
 });
 
 describe('evaluate', () => {
-  const evaluate = (model: string, data: string, ...flags: string[]) => workplace.run('evaluate', model, '--data', data, ...flags);
+  const evaluate = (model: string, data: string, ...flags: string[]) =>
+    workplace.run('evaluate', model, '--data', data, ...flags);
 
   test("scores a table with the model's own scaling, in the target's units", async () => {
     await workplace.write('prices.csv', 'age,plan,price\n12,Pro,130\n14,Pro,190\n16,Pro,\n');
     const { stdout } = await evaluate('price.mur', 'prices.csv', '--json');
-    expect(JSON.parse(stdout)).toMatchObject({ error: expect.closeTo(20, 3), loss: near(0.05), samples: 2, data: 'table' });
+    expect(JSON.parse(stdout)).toMatchObject({
+      error: expect.closeTo(20, 3),
+      loss: near(0.05),
+      samples: 2,
+      data: 'table',
+    });
     expect((await evaluate('price.mur', 'prices.csv')).stdout).toMatch(/error 20\.0 on 2 samples.*\n.*units of price/);
   });
 
@@ -142,7 +186,10 @@ describe('evaluate', () => {
     await workplace.write('splits/train.jsonl', row(12, '=no'));
     await workplace.write('splits/test-00000-of-00002.jsonl', row(12, 'yes') + row(8, '=no'));
     await workplace.write('splits/test-00001-of-00002.jsonl', row(12, 'yes') + row(8, 'yes'));
-    expect(JSON.parse((await evaluate('churn.mur', 'splits', '--json')).stdout)).toMatchObject({ accuracy: 0.75, samples: 4 });
+    expect(JSON.parse((await evaluate('churn.mur', 'splits', '--json')).stdout)).toMatchObject({
+      accuracy: 0.75,
+      samples: 4,
+    });
   });
 
   test.each(['arrays', 'arrays/x_test.npy'])('scores %s by the targets beside the samples', async (path) => {

@@ -113,7 +113,7 @@ describe('rows of a table', () => {
     expect([samples.right(0), samples.right(41)]).toEqual([[0], null]);
     expect(samples.notes).toEqual([
       'left out: 1 rows without a value',
-      'not scored: rows as 42, whose kind the network does not know: seven',
+      'not scored: 1 of 42 rows, whose kind is not a class of the model (row 42: seven)',
     ]);
   });
 
