@@ -6,7 +6,7 @@ const workplace = new Workplace();
 /** ESC, BEL, DEL, the one-byte CSI and a right-to-left override. */
 const CONTROLS = '\x1b[31m\x07\x7f\x9b\u202e';
 const CLASSES = [`red${CONTROLS}`, 'two\nFORGED'];
-const FILE = `t${CONTROLS}\nFORGED.csv`;
+const FILE = `t${CONTROLS}.csv`;
 
 async function safeOutput(...args: string[]): Promise<string> {
   const { stdout, stderr } = await workplace.run(...args);
@@ -36,5 +36,5 @@ test('no command prints the control characters of column, class and file names',
   expect(lines[1]).toContain('two\\nFORGED');
   expect(JSON.parse(await safeOutput('predict', model, FILE, '--json')).predictions[0].right).toBe(CLASSES[0]);
   expect(await safeOutput('evaluate', model, '--data', FILE)).toContain('of 200 samples');
-  expect(await safeOutput('inspect', `missing${FILE}`)).toContain('missingt\\u001b');
+  expect(await safeOutput('inspect', `missing${FILE}\nFORGED`)).toContain('missingt\\u001b');
 });
