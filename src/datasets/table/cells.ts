@@ -43,12 +43,20 @@ const missingNumbers = new Set(
   ]),
 );
 
+/** No placeholder does, so this is a fast path for numbers. */
+function endsInDigit(text: string): boolean {
+  const code = text.charCodeAt(text.length - 1);
+  return code >= 0x30 && code <= 0x39;
+}
+
 export function isMissing(text: string): boolean {
+  if (endsInDigit(text)) return false;
   return text === '' || (text.length < 12 && missing.has(text.toLowerCase()));
 }
 
 /** Whether a cell among numbers stands for none. */
 export function isMissingNumber(text: string): boolean {
+  if (endsInDigit(text)) return false;
   return isMissing(text) || (text.length < 16 && missingNumbers.has(text.toLowerCase()));
 }
 
@@ -58,6 +66,8 @@ export function readCell(text: string, reading: Reading): number {
 }
 
 const OTHER_BASE = /^0[xbo]/i;
+const PLAIN_FRACTION = /^-?\d+\.\d+$/;
+const THOUSANDS = /^-?[1-9]\d{0,2}\.\d{3}$/;
 const AROUND = /^([-+−(]?)\s*[$€£¥]?\s*([-+−]?[\d.,][^%$€£¥)]*?)\s*[$€£¥]?(\)?)(\s*%)?$/;
 /** Thousands apart by the other mark, a space or an apostrophe, one of these in a number; also India's groups of two. */
 const GROUPED: Readonly<Record<DecimalMark, RegExp>> = {
@@ -71,6 +81,9 @@ function numberOf(text: string, decimal: DecimalMark): number {
   if (Number.isFinite(plain) && text !== '' && !OTHER_BASE.test(text) && (decimal === '.' || !text.includes('.'))) {
     return plain;
   }
+  // Every decimal fraction is also tried with a decimal comma, where its point can only separate thousands.
+  if (decimal === ',' && PLAIN_FRACTION.test(text))
+    return THOUSANDS.test(text) ? Number(text.replace('.', '')) : Number.NaN;
   const [, before, body, closed, percent] = AROUND.exec(text) ?? [];
   if (body === undefined || (before === '(') !== (closed === ')')) return Number.NaN;
   const sign = /^[-+−]/.test(body) ? body[0]! : '';

@@ -9,6 +9,9 @@ const MAX_OUTLIER_SHARE = 0.02;
 /** For each outlier, this many other values must differ from the median. A column that is mostly zeros has no scale. */
 const MIN_INLIERS_PER_OUTLIER = 10;
 
+/** The median of a longer column is estimated from this many evenly spaced values. */
+const MAX_SAMPLE = 4096;
+
 export interface Moments {
   readonly mean: number;
   readonly deviation: number;
@@ -82,10 +85,23 @@ function describe(values: Float64Array): Moments & { maxDeviations: number; mean
 }
 
 function withoutOutliers(values: Float64Array): Float64Array {
-  const median = values.toSorted()[values.length >> 1]!;
-  const distances = values.map((value) => Math.abs(value - median)).sort();
-  const varying = distances.length - 1 - distances.lastIndexOf(0);
-  const most = Math.min(Math.max(2, MAX_OUTLIER_SHARE * values.length), varying / (MIN_INLIERS_PER_OUTLIER + 1));
+  const stride = Math.ceil(values.length / MAX_SAMPLE);
+  const sample = new Float64Array(Math.ceil(values.length / stride)).map((_, at) => values[at * stride]!).sort();
+  const median = sample[sample.length >> 1]!;
+  // Only the tail of the distances needs sorting.
+  const cutoff = sample.map((value) => Math.abs(value - median)).sort()[Math.floor(0.75 * sample.length)]!;
+  const tail: number[] = [];
+  let varying = 0;
+  for (const value of values) {
+    if (value !== median) varying++;
+    if (Math.abs(value - median) >= cutoff) tail.push(Math.abs(value - median));
+  }
+  const distances = Float64Array.from(tail).sort();
+  const most = Math.min(
+    Math.max(2, MAX_OUTLIER_SHARE * values.length),
+    varying / (MIN_INLIERS_PER_OUTLIER + 1),
+    distances.length - 1,
+  );
   for (let outliers = Math.floor(most); outliers > 0; outliers--) {
     const bound = distances.at(-outliers - 1)!;
     if (distances.at(-outliers)! > OUTLIER_GAP * bound) {

@@ -14,7 +14,7 @@ import { clipLimit, clipped, spreadOf } from './spread.ts';
 import { unreadable } from './table-errors.ts';
 import { tableFiles } from './table-files.ts';
 import type { NumberColumn, TablePreparation } from './table-preparation.ts';
-import { inputsOf, rowWriter } from './table-samples.ts';
+import { inputsOf, type RowWriter, rowWriter } from './table-samples.ts';
 import { type LabelledRows, type Target, targetAsIn, targetOf, targetReader } from './table-target.ts';
 import { targetWarnings, valueWarnings } from './value-warnings.ts';
 import { examples, quoted, statistics } from './wording.ts';
@@ -51,7 +51,8 @@ async function openTable(fields: DataFields, surroundings: Surroundings): Promis
   const input: TablePreparation = { kind: 'table', columns: prepared.columns, target: train.column.name };
   const numeric = target.scale === null ? null : (shared?.numericTarget ?? numericTarget(train, target.scale));
   const limit = clipLimit(numeric?.maxDeviations);
-  const splits = { train: rowSplit(train, input, target, limit), test: rowSplit(test, input, target, limit) };
+  const writeTrain = rowWriter(train.table, input);
+  const writeTest = test.table === train.table ? writeTrain : rowWriter(test.table, input);
   const warnings = distinctFiles(train, test).flatMap(({ table, column, rows }) => [
     ...(numeric === null ? [] : targetWarnings(table, column, numeric, rows)),
     ...valueWarnings(table, input, rows),
@@ -72,7 +73,8 @@ async function openTable(fields: DataFields, surroundings: Surroundings): Promis
     warnings,
     ...(numeric !== null && { numericTarget: numeric }),
     columns: prepared.summaries.toSpliced(train.table.columns.indexOf(train.column), 0, summary),
-    ...splits,
+    train: rowSplit(train, writeTrain, target, limit),
+    test: rowSplit(test, writeTest, target, limit),
   });
 }
 
@@ -146,13 +148,7 @@ function pixelColumns({ table, column }: LabelledRows, dropped: ReadonlySet<stri
   return table.columns.filter((each) => each !== column && !dropped.has(each.name) && !isNamedIndex(each));
 }
 
-function rowSplit(
-  { table, column, rows: all }: LabelledRows,
-  input: TablePreparation,
-  target: Target,
-  limit: number,
-): Split {
-  const write = rowWriter(table, input);
+function rowSplit({ table, column, rows: all }: LabelledRows, write: RowWriter, target: Target, limit: number): Split {
   const valueIn = targetReader(table, column, target);
   // A cell such as "unknown" is neither a number nor a class to learn.
   const rows = all.filter((row) => !Number.isNaN(valueIn(row)));
