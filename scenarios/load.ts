@@ -1,11 +1,12 @@
 import { readdir, stat } from 'node:fs/promises';
 import { register } from 'node:module';
-import { extname, resolve } from 'node:path';
+import { dirname, extname, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { isFailure, MurmurError } from '../src/support/errors.ts';
 import { nearest } from './check.ts';
 import type { ScenarioDefinition } from './define-scenario.ts';
 import { scriptProblem } from './script-errors.ts';
+import { withPathsBesideScript } from './script-paths.ts';
 
 /** `.js` in the built package, `.ts` when run from its sources. */
 const ownExtension = extname(import.meta.url);
@@ -22,8 +23,8 @@ export async function builtInNames(): Promise<string[]> {
 }
 
 /**
- * The definition behind a built-in's name or a script's path, as written. Throws `CONFIG_INVALID` where there is
- * none, where the script fails, or where it exports no scenario.
+ * The definition behind a built-in's name or a script's path, with the paths resolved that exist only beside the script.
+ * Throws `CONFIG_INVALID` where there is none, where the script fails, or where it exports no scenario.
  */
 export async function loadScenario(nameOrFile: string): Promise<ScenarioDefinition> {
   const names = await builtInNames();
@@ -37,7 +38,7 @@ export async function loadScenario(nameOrFile: string): Promise<ScenarioDefiniti
   if (!scriptExtensions.includes(extname(file))) {
     throw unusable(nameOrFile, 'is not a script', `give a ${scriptExtensions.join(', ')} file`);
   }
-  return importUserScript(nameOrFile, file);
+  return withPathsBesideScript(await importUserScript(nameOrFile, file), dirname(file));
 }
 
 async function importUserScript(given: string, file: string): Promise<ScenarioDefinition> {

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -84,6 +84,53 @@ test('every whole script on a page is a scenario', async () => {
     // In a process of its own: the test runner has its own way of loading modules.
     const args = ['--import', fileURLToPath(import.meta.resolve('tsx')), '--input-type=module', '-e', program];
     await promisify(execFile)(process.execPath, args, { cwd: folder });
+  } finally {
+    await rm(folder, { recursive: true });
+  }
+});
+
+/** A block that only lists fields of a scenario becomes a whole script. */
+function asScript(block: string): string {
+  if (block.startsWith('import ')) return block;
+  const fields = block.startsWith('faults:') ? `simulation: {\n${block}},` : block;
+  const required = "name: 'example', target: { value: 0.9 }, limits: { samples: 1000 }";
+  return `import { defineScenario, type ScenarioDefinition } from 'murmuration';
+    const fields: Partial<ScenarioDefinition> = {\n${fields}};
+    export default defineScenario({ ${required}, ...fields });`;
+}
+
+test('every TypeScript example passes a strict type check against the built package', async () => {
+  const examples = pages.flatMap((page) =>
+    [...read(page).matchAll(/^```(?:ts|typescript)\n(.*?)^```/gms)].map(([, block], index) => ({
+      file: `${page.replaceAll(/\W/g, '-')}-${index + 1}.ts`,
+      script: asScript(block!),
+    })),
+  );
+  expect(examples.map(({ file }) => file)).toContain('README-md-2.ts');
+  const folder = await mkdtemp(join(tmpdir(), 'murmur-examples-'));
+  try {
+    await mkdir(join(folder, 'node_modules'));
+    await symlink(checkout, join(folder, 'node_modules', 'murmuration'));
+    for (const { file, script } of examples) await writeFile(join(folder, file), script);
+    // The options that `tsc --init` writes.
+    const compilerOptions = {
+      module: 'nodenext',
+      target: 'esnext',
+      types: [],
+      strict: true,
+      noUncheckedIndexedAccess: true,
+      exactOptionalPropertyTypes: true,
+      verbatimModuleSyntax: true,
+      skipLibCheck: true,
+    };
+    await writeFile(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
+    await writeFile(join(folder, 'package.json'), JSON.stringify({ type: 'module' }));
+    const tsc = join(checkout, 'node_modules', '.bin', 'tsc');
+    const errors = await promisify(execFile)(tsc, ['--noEmit'], { cwd: folder }).then(
+      () => '',
+      (error: Error & { stdout: string }) => error.stdout || error.message,
+    );
+    expect(errors).toBe('');
   } finally {
     await rm(folder, { recursive: true });
   }

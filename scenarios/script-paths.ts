@@ -1,0 +1,39 @@
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { zooNames } from '../src/models/zoo.ts';
+import type { ScenarioDefinition } from './define-scenario.ts';
+
+/** Fields that can hold a path, each with the values that are keywords instead. */
+type PathFields = Readonly<Record<string, readonly string[]>>;
+
+const SCENARIO_PATHS: PathFields = { model: zooNames, start: ['weights'] };
+const DATA_PATHS: PathFields = { path: [], testPath: [], tokens: ['characters', 'bytes'] };
+
+/**
+ * Resolves the relative paths that exist beside the script but not in the working folder. All other paths stay as written, so the
+ * working folder takes precedence and a missing file is reported there.
+ */
+export function withPathsBesideScript(definition: ScenarioDefinition, scriptFolder: string): ScenarioDefinition {
+  const { data } = definition;
+  const dataPaths = pathsBesideScript(data ?? {}, DATA_PATHS, scriptFolder);
+  return {
+    ...definition,
+    ...pathsBesideScript(definition, SCENARIO_PATHS, scriptFolder),
+    ...(Object.keys(dataPaths).length > 0 && { data: { ...data, ...dataPaths } }),
+  };
+}
+
+function pathsBesideScript(
+  section: Readonly<Record<string, unknown>>,
+  fields: PathFields,
+  scriptFolder: string,
+): Record<string, string> {
+  const found: Record<string, string> = {};
+  for (const [field, keywords] of Object.entries(fields)) {
+    const path = section[field];
+    if (typeof path !== 'string' || path === '' || keywords.includes(path) || existsSync(path)) continue;
+    const besideScript = resolve(scriptFolder, path);
+    if (existsSync(besideScript)) found[field] = besideScript;
+  }
+  return found;
+}
