@@ -1,7 +1,8 @@
 import type { Command } from 'commander';
-import { resolveScenario, type Scenario } from '../scenarios/define-scenario.ts';
+import type { Scenario } from '../scenarios/define-scenario.ts';
 import { loadScenario } from '../scenarios/load.ts';
 import { applyOverrides, type Override, parseOverride } from '../scenarios/overrides.ts';
+import { resolveWithTabularDefaults } from '../scenarios/tabular-defaults.ts';
 import type { BackendName } from '../src/compute/compute.ts';
 import { backendHelp, collect, parseBackend, parsePeers, parseSeed } from './flags.ts';
 
@@ -35,10 +36,10 @@ function takesFlags(command: Command): Command {
     .option('--backend <name>', backendHelp, parseBackend);
 }
 
-/** The scenario as the flags have it. Throws CONFIG_INVALID. */
+/** The scenario as the flags have it. Throws CONFIG_INVALID, and what opening a table throws. */
 export async function scenarioOf(nameOrFile: string, flags: ScenarioFlags): Promise<Scenario> {
   const overrides = [...(flags.set ?? []).map(parseOverride), ...flagOverrides(flags)];
-  return resolveScenario(applyOverrides(await loadScenario(nameOrFile), overrides));
+  return resolveWithTabularDefaults(applyOverrides(await loadScenario(nameOrFile), overrides), process.cwd());
 }
 
 /** Flags speak last, after the script and `--set`. */

@@ -11,6 +11,7 @@ import { check } from './check.ts';
 import { openAt, ownPlaces, placedData } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
 import { modelOf } from './model.ts';
+import { easyTargetWarning } from './target-warning.ts';
 import { targetOfRun, taskOfRun } from './task.ts';
 
 /** The start lies beside the manifest, in the run's folder. */
@@ -83,20 +84,26 @@ function exchangeOf({ untrusted, ...exchange }: Scenario['exchange']): Manifest[
 
 /**
  * Reads a run's data as its peers will, so that what they would all refuse is refused before any starts: each would tell it only
- * once it is ready. Returns what was left out of them and why. Throws DATA_MISSING, DATA_CORRUPT, CONFIG_INVALID.
+ * once it is ready. Returns what was left out of them and why, and a warning if the target is too easy.
+ * Throws DATA_MISSING, DATA_CORRUPT, CONFIG_INVALID.
  */
-export async function requireData({ data, seed, model, peers, task }: Manifest): Promise<readonly string[]> {
+export async function requireData({ data, seed, model, peers, task, target }: Manifest): Promise<readonly string[]> {
   const notes = new Set<string>();
   const { labelsPerPeer, shards } = data;
+  let targetWarning: string | null = null;
   for (const path of (await ownPlaces({ data, peers })) ?? [data.path]) {
     const dataset = await openAt({ ...dataFieldsOf({ data, task }), path }, seed);
-    taskForData({ task }, dataset);
+    const trainedTask = taskForData({ task }, dataset);
     requireFit(model.topology, dataset, modelAtFault);
     // Dealt evenly they do for all, where there are as many as peers: no need to find out how.
     if (shards === 'own' || labelsPerPeer !== null || dataset.train.count < peers) {
       peerShard(dataset, { seed, peers, data }, 0);
     }
     for (const note of dataset.notes ?? []) notes.add(note);
+    for (const warning of dataset.warnings ?? []) notes.add(`warning: ${warning}`);
+    // A shared test set comes last, and it alone decides when the target is reached.
+    targetWarning = easyTargetWarning(target, trainedTask, dataset);
   }
+  if (targetWarning !== null) notes.add(targetWarning);
   return [...notes];
 }

@@ -36,6 +36,23 @@ const zoo: ReadonlyMap<string, ZooModel> = new Map([
         }),
     },
   ],
+  /**
+   * For tables: a linear model plus a hidden layer that learns the remainder. Both output layers start near zero, so training starts
+   * from the mean, and weight decay shrinks the model toward a linear one where there are too few rows to support more.
+   */
+  [
+    'linear-mlp-64',
+    {
+      usual: { sampleShape: [13], outputShape: [3] },
+      build: ({ sampleShape, outputShape }) =>
+        network(sampleShape, ({ Flatten, Dense, Add }, sample) => {
+          const row = sampleShape.length > 1 ? Flatten(sample) : sample;
+          const output = { units: outputShape.at(-1)!, deviation: 0.01 };
+          const hidden = Dense(row, { units: 64, activation: 'relu', deviation: 0.1 });
+          return Add([Dense(hidden, output), Dense(row, { ...output, useBias: false })]);
+        }),
+    },
+  ],
   /** On the means of 4 x 4 pixels, 3,850 parameters: small enough for a simulated swarm of a thousand. */
   [
     'pooled-mlp-64',

@@ -1,0 +1,122 @@
+import { type Dataset, sampleSize } from '../src/datasets/dataset.ts';
+import { modelSpecOf } from '../src/models/model-spec.ts';
+import { isFailure } from '../src/support/errors.ts';
+import { openData, placedData } from './data.ts';
+import {
+  type ModelSource,
+  resolveScenario,
+  type Scenario,
+  type ScenarioDefinition,
+  writtenOut,
+} from './define-scenario.ts';
+import { modelOf } from './model.ts';
+
+const TABULAR_KINDS: readonly string[] = ['table', 'arrays'];
+const TABULAR_MODEL = 'linear-mlp-64';
+
+/**
+ * Nearly every gradient is longer than `clipNorm`, which makes this normalized SGD. No outlier can make it diverge, and the weight
+ * decay, which is not clipped, regularizes in proportion to the noise in the targets. Nothing here depends on `limits`, because a run
+ * can be resumed with other limits.
+ */
+const TRAINING = { rate: 2, momentum: 0.5, clipNorm: 0.1 };
+
+/** These only make sense together: a scenario that sets one of them gets the general defaults for the others. */
+const OPTIMIZER_FIELDS = ['optimiser', 'rate', 'momentum', 'clipNorm'] as const;
+
+/** A step of a small model takes less time than a message, so peers would otherwise run far ahead of each other and overshoot. */
+const STALENESS = 4;
+
+/** An update of a small model is not much larger than its frame, so sending less would only delay learning. */
+const SMALL_MODEL_EXCHANGE = { partitions: 1, density: 0.25 };
+const MAX_SMALL_MODEL_PARAMETERS = 100_000;
+
+/** Input values from which the variance is estimated. */
+const MAX_VARIANCE_VALUES = 1_000_000;
+
+/**
+ * Resolves a scenario like `resolveScenario`, with the defaults for tables and numeric arrays where they apply (docs/tables.md). These
+ * depend on the data, so it throws whatever opening the data throws.
+ */
+export async function resolveWithTabularDefaults(given: ScenarioDefinition, workingFolder: string): Promise<Scenario> {
+  const general = resolveScenario(given);
+  const definition = writtenOut(given);
+  const { data, task } = general;
+  const hasLocalData = data.path !== null || data.testPath !== undefined;
+  if (!TABULAR_KINDS.includes(data.kind) || !hasLocalData) return general;
+  if (OPTIMIZER_FIELDS.some((field) => definition.training?.[field] !== undefined)) return general;
+
+  const placed = await placedData(general, workingFolder);
+  const dataset = await openData({ ...placed, task: task.name ?? undefined }, general.seed);
+  const isRegression = dataset.task === 'regression';
+  // Both kinds can also hold images.
+  if (dataset.sampleShape.length > 1 && !isRegression) return general;
+
+  const rows = dataset.train.count * (data.shards === 'own' ? general.peers : 1);
+  const decay = weightDecay(rows, inputVariance(dataset));
+  const exchange = definedFields(definition.exchange as Exclude<ScenarioDefinition['exchange'], string>);
+  const withDefaults = (model: ModelSource, isSmall: boolean) => {
+    const exchangeDefaults = { staleness: STALENESS, ...(isSmall && SMALL_MODEL_EXCHANGE) };
+    return resolveScenario({
+      ...definition,
+      model,
+      // Naming the task saves reading the data once more to find it.
+      task: { ...task, name: dataset.task },
+      training: { ...TRAINING, decay, ...definedFields(definition.training) },
+      exchange: { ...(general.exchange.strategy === 'partial' && exchangeDefaults), ...exchange },
+    });
+  };
+  if (definition.model == null) {
+    const scenario = withDefaults(TABULAR_MODEL, true);
+    if (await fitsStart(scenario, workingFolder)) return scenario;
+  }
+  // With the general defaults any classifier trains, but the squared error often diverges.
+  if (!isRegression) return general;
+  const { layout } = modelSpecOf((await modelOf(general, workingFolder)).topology);
+  return withDefaults(general.model, layout.size <= MAX_SMALL_MODEL_PARAMETERS);
+}
+
+/** Fewer rows need more regularization. Inputs that vary little, such as one-hot columns, need larger weights and so less of it. */
+function weightDecay(rows: number, variance: number): number {
+  return Number((Math.sqrt(variance) / rows ** 0.75).toPrecision(2));
+}
+
+/** The mean variance of the inputs, over evenly spaced training rows. Each input counts as at most 1, so that outliers do not matter. */
+function inputVariance(dataset: Dataset): number {
+  const { train } = dataset;
+  const size = sampleSize(dataset);
+  const rows = Math.min(train.count, Math.ceil(MAX_VARIANCE_VALUES / size));
+  const row = new Float32Array(size);
+  const sums = new Float64Array(size);
+  const squares = new Float64Array(size);
+  for (let index = 0; index < rows; index++) {
+    train.read(Math.floor((index * train.count) / rows), row, 0);
+    for (let input = 0; input < size; input++) {
+      sums[input]! += row[input]!;
+      squares[input]! += row[input]! ** 2;
+    }
+  }
+  let total = 0;
+  for (let input = 0; input < size; input++) {
+    const variance = squares[input]! / rows - (sums[input]! / rows) ** 2;
+    total += variance < 1 ? Math.max(0, variance) : 1;
+  }
+  return total / size;
+}
+
+/** False if `start` holds the weights of another model, such as the `mlp-64` of the general defaults. */
+async function fitsStart(scenario: Scenario, workingFolder: string): Promise<boolean> {
+  if (scenario.start === null) return true;
+  const { startFileOf } = await import('./start.ts');
+  try {
+    await startFileOf(scenario, workingFolder, () => {});
+    return true;
+  } catch (error) {
+    if (isFailure(error)) return false;
+    throw error;
+  }
+}
+
+function definedFields(section: object = {}): object {
+  return Object.fromEntries(Object.entries(section).filter(([, value]) => value !== undefined));
+}
