@@ -2,6 +2,7 @@ import { fillDataCache } from '../peer/machine/data-cache.ts';
 import { type Manifest, manifestDigest, manifestIn } from '../src/manifest.ts';
 import type { Clock } from '../src/support/clock.ts';
 import { isFailure, type MurmurError } from '../src/support/errors.ts';
+import { printable } from '../src/support/printable.ts';
 import { VirtualClock } from '../src/support/virtual-clock.ts';
 import { perfect } from '../src/tasks/metrics.ts';
 import { ownFolders } from './data.ts';
@@ -80,7 +81,7 @@ export async function runScenario(
   const { progress, interrupt } = components;
   await showDownloads(progress, (onProgress) => fillDataCache(manifest.data, onProgress, interrupt));
   const notes = interrupt.aborted ? [] : await requireData(manifest);
-  for (const note of notes) progress.write(`data: ${note}\n`);
+  for (const note of notes) progress.write(`data: ${printable(note)}\n`);
   const folder = await RunFolder.create(paths.out, folderName(manifest, nowMs));
   const { ending, summary } = await runInto(folder, components, course);
   const control = ending.kind === 'finished' ? await runControl(components, course, summary, folder, paths) : null;

@@ -1,3 +1,4 @@
+import { printable, writeStyled } from '../../src/support/printable.ts';
 import type { ProgressOutput } from '../sinks/live-view.ts';
 
 const WIDTH = 30;
@@ -16,8 +17,8 @@ export async function showDownloads(
     if (!output.isTTY && !done) return;
     const filled = Math.round((WIDTH * bytes) / total);
     const bar = `${'#'.repeat(filled)}${'.'.repeat(WIDTH - filled)}`;
-    const line = `downloading ${file}  ${bar}  ${Math.floor((100 * bytes) / total)} %`;
-    output.write(output.isTTY ? `\r${line}${done ? '\n' : ''}` : `${line}\n`);
+    const line = `downloading ${printable(file)}  ${bar}  ${Math.floor((100 * bytes) / total)} %`;
+    writeStyled(output, output.isTTY ? `\r${line}${done ? '\n' : ''}` : `${line}\n`);
     halfDrawn = !done;
   };
   try {

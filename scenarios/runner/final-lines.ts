@@ -21,6 +21,10 @@ export function finalLines(summary: Summary, control: Summary | null): [string, 
       : ['target', `${goal} not reached`],
     [`final ${metric}`, spreadText(summary.finalScore)],
   ];
+  if (summary.finalMeanAbsoluteError !== null) {
+    const error = formatScore(summary.finalMeanAbsoluteError.median, 'error');
+    lines.push(['mean absolute error', `${error} in the units of the target column`]);
+  }
   if (summary.converged) lines.push(['samples to target', formatCount(summary.samplesToTarget)]);
   if (control !== null) {
     lines.push([

@@ -81,6 +81,8 @@ export interface Summary {
   readonly finalScore: Spread | null;
   /** The same where the task has an accuracy. */
   readonly finalAccuracy: Spread | null;
+  /** For regression, the mean absolute error in the units of the target column; null for other tasks. */
+  readonly finalMeanAbsoluteError: Spread | null;
   readonly latentAccuracy: Spread | null;
   readonly bytes: {
     /** What all peers together handed to their sockets until each saw the target, everything included. */
@@ -137,6 +139,8 @@ export function summarize(
     samplesPerSecond: samplesPerSecond(metrics),
     finalScore: spread(reports.flatMap((report) => report[manifest.target.metric] ?? [])),
     finalAccuracy: spread(reports.flatMap((report) => report.accuracy ?? [])),
+    finalMeanAbsoluteError:
+      manifest.task?.name === 'regression' ? spread(reports.flatMap((report) => report.error ?? [])) : null,
     latentAccuracy: spread(reports.flatMap((report) => report.latentAccuracy ?? [])),
     bytes: bytes(manifest, metrics),
     ...(isShared ? agreement(metrics.peers) : { fingerprintsEqual: null, vectorsEqual: null }),

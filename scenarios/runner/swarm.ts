@@ -160,10 +160,11 @@ class Swarm {
   #start(indices: readonly number[], { listen = this.#listenOn(indices[0]!, 0), join: joined }: Addresses): void {
     const threads = Math.max(1, Math.floor(availableParallelism() / this.#dealt.length));
     const hosted = [...indices.flatMap((index) => ['--shard', `${index}`]), '--threads', `${threads}`];
+    const localRank = ['--local-rank', `${this.#dealt.findIndex((dealt) => dealt.includes(indices[0]!))}`];
     const joins = joined === undefined ? [] : ['--join', joined];
     const files = ['--run', this.#manifestFile, '--replicas', join(dirname(this.#manifestFile), 'replicas')];
     const own = this.#ownFolders === null ? [] : ['--data', this.#ownFolders[indices[0]!]!];
-    const args = ['peer', '--json', ...files, ...own, ...hosted, '--listen', listen, ...joins];
+    const args = ['peer', '--json', ...files, ...own, ...hosted, ...localRank, '--listen', listen, ...joins];
     const onInvalidLine = () => this.#note({ type: 'invalid-line', index: indices[0]! });
     const indexOf = indexByShard(indices);
     const { peerCommand, places } = this.#components;
@@ -240,12 +241,16 @@ class Swarm {
   #lose(indices: readonly number[], error: MurmurError): void {
     const first = indices[0]!;
     this.#loss ??= error;
-    this.lostItsFirst = first === 0 && this.#trained.size === 0 && !isOfAll(error);
-    if (isOfAll(error) || this.lostItsFirst) {
+    const hasTrained = indices.some((index) => this.#trained.has(index));
+    // A peer that has trained had accepted the shared input, and an error in private data concerns only their owner.
+    const isOwnData = this.#ownFolders !== null && (error.code === 'DATA_CORRUPT' || error.code === 'DATA_MISSING');
+    const affectsAll = isOfAll(error) && !hasTrained && !isOwnData;
+    this.lostItsFirst = first === 0 && this.#trained.size === 0 && !affectsAll;
+    if (affectsAll || this.lostItsFirst) {
       this.#end({ kind: 'failed', error });
       return;
     }
-    if (this.#isOver || this.#restarted.has(first) || indices.some((index) => this.#trained.has(index))) return;
+    if (this.#isOver || this.#restarted.has(first) || hasTrained) return;
     this.#restarted.add(first);
     const address = [...this.#hosts].find((other) => other.address !== null)?.address;
     this.#start(indices, { join: address ?? this.#first });

@@ -2,6 +2,7 @@ import { stripVTControlCharacters } from 'node:util';
 import pc from 'picocolors';
 import type { Manifest } from '../../src/manifest.ts';
 import type { Clock } from '../../src/support/clock.ts';
+import { printable, writeStyled } from '../../src/support/printable.ts';
 import { perfect } from '../../src/tasks/metrics.ts';
 import { formatCount, formatScore, formatSeconds } from '../format.ts';
 import { spread } from '../runner/summary.ts';
@@ -55,7 +56,7 @@ export class LiveView implements EventSink {
     const { name, peers, exchange, seed } = manifest;
     const many = `${peers} ${peers === 1 ? 'peer' : 'peers'}`;
     const settings = `${many}, ${exchange.strategy}, ${manifest.model.name}, seed ${seed}`;
-    this.#output.write(`${this.#output.isTTY ? pc.bold(name) : name}: ${settings}\n`);
+    writeStyled(this.#output, `${this.#output.isTTY ? pc.bold(name) : name}: ${printable(settings)}\n`);
     this.#drawnLines = 0;
     const draw = () => this.#draw(manifest, metrics, time.nowMs() - startedAtMs);
     const everyMs = this.#output.isTTY ? REDRAW_EVERY_MS : PRINT_EVERY_MS;
@@ -72,7 +73,7 @@ export class LiveView implements EventSink {
 
   /** Says something for good, above what is drawn. */
   say(line: string): void {
-    this.#output.write(`${this.#toTop()}${this.#output.isTTY ? '\x1b[2K' : ''}${line}\n`);
+    writeStyled(this.#output, `${this.#toTop()}${this.#output.isTTY ? '\x1b[2K' : ''}${printable(line)}\n`);
     this.#drawnLines = 0;
   }
 
@@ -95,7 +96,7 @@ export class LiveView implements EventSink {
     const lines = progressLines(manifest, metrics, elapsedMs / 1000, columns);
     const fitted = lines.map((line) => (stripVTControlCharacters(line).length < columns ? line : cut(line, columns)));
     // The frame before may have had more lines.
-    this.#output.write(`${this.#toTop()}${fitted.map((line) => `\x1b[2K${line}`).join('\n')}\n\x1b[J`);
+    writeStyled(this.#output, `${this.#toTop()}${fitted.map((line) => `\x1b[2K${line}`).join('\n')}\n\x1b[J`);
     this.#drawnLines = lines.length;
   }
 
@@ -135,7 +136,7 @@ export function progressLines(
           metrics.converged ? pc.green('reached') : 'not yet',
         ]),
   ];
-  const [heading, ...rows] = aligned(progressTable(manifest, metrics));
+  const [heading, ...rows] = aligned(progressTable(manifest, metrics, columns));
   return [pc.dim(heading!), ...rows, ...wrapped('swarm', swarm, columns)];
 }
 

@@ -1,5 +1,6 @@
 import { describePeer } from '../../peer/event-reporter.ts';
 import type { PeerEvent } from '../../peer/events.ts';
+import { printable } from '../../src/support/printable.ts';
 import type { MetricName } from '../../src/tasks/metrics.ts';
 import { formatBytes, formatCount, formatScore, formatSeconds, formatShare } from '../format.ts';
 import { type EventSink, isOfRunner, type RunEvent } from './event-sink.ts';
@@ -26,7 +27,7 @@ const memberChange = { joined: 'has joined', silent: 'has fallen silent', back: 
 
 /** With the time of day. */
 export function eventLine(event: PeerEvent, metric: MetricName): string {
-  return `${new Date(event.atMs).toISOString().slice(11, 19)}  ${textOf(event, metric)}`;
+  return `${new Date(event.atMs).toISOString().slice(11, 19)}  ${printable(textOf(event, metric))}`;
 }
 
 function textOf(event: PeerEvent, metric: MetricName): string {
@@ -47,9 +48,9 @@ function textOf(event: PeerEvent, metric: MetricName): string {
     case 'started':
       return `training starts with ${event.members} members`;
     case 'progress': {
-      const { round, samplesPerSecond, score, bytesSent, updateAgeSeconds } = event.progress;
+      const { round, samplesPerSecond, loss, score, bytesSent, updateAgeSeconds } = event.progress;
       const age = formatSeconds(updateAgeSeconds?.p50 ?? null);
-      return `round ${formatCount(round)}, ${formatCount(samplesPerSecond)} samples/s, ${scoreText(score)}, sent ${formatBytes(bytesSent)}, age ${age}`;
+      return `round ${formatCount(round)}, ${formatCount(samplesPerSecond)} samples/s, train loss ${formatScore(loss, 'loss')}, ${scoreText(score)}, sent ${formatBytes(bytesSent)}, age ${age}`;
     }
     case 'evaluation': {
       const set = event.whole ? 'the whole test set' : 'held-out samples';

@@ -2,15 +2,19 @@ import type { Manifest } from '../../src/manifest.ts';
 import type { MetricName } from '../../src/tasks/metrics.ts';
 import { formatBytes, formatCount, formatScore, formatSeconds } from '../format.ts';
 import { spread } from '../runner/summary.ts';
-import type { PeerMetrics, RunMetrics } from './run-metrics.ts';
+import { type PeerMetrics, type RunMetrics, trainingLoss } from './run-metrics.ts';
 
 const TRAINING = 'training';
 /** More lines than this are no table to watch: beyond it the peers' median and ends stand for them. */
 const MAX_PEER_LINES = 16;
 
 /** A heading, and one row a peer or, of many, their median and ends. The last column tells in words what they do. */
-export function progressTable({ target: { metric } }: Manifest, { peers }: RunMetrics): readonly string[][] {
-  const figures = figuresOf(metric);
+export function progressTable(
+  { target: { metric } }: Manifest,
+  { peers }: RunMetrics,
+  columns = Number.POSITIVE_INFINITY,
+): readonly string[][] {
+  const figures = figuresOf(metric).filter(({ minColumns = 0 }) => columns >= minColumns);
   const rows = peers.length > MAX_PEER_LINES ? spreadRows(peers, figures) : peers.map((peer) => peerRow(peer, figures));
   return [['peer', ...figures.map(({ title }) => title), 'state'], ...rows];
 }
@@ -36,6 +40,8 @@ function spreadRows(peers: readonly PeerMetrics[], figures: readonly PeerFigure[
 
 interface PeerFigure {
   readonly title: string;
+  /** The figure is omitted in terminals narrower than this. */
+  readonly minColumns?: number;
   readonly of: (peer: PeerMetrics) => number | null;
   readonly format: (value: number | null) => string;
 }
@@ -43,7 +49,8 @@ interface PeerFigure {
 /** The columns between a peer's number and its state. */
 const figuresOf = (metric: MetricName): readonly PeerFigure[] => [
   { title: 'round', of: ({ report, progress }) => report?.rounds ?? progress?.round ?? null, format: formatCount },
-  { title: 'samples/s', of: (peer) => samplesPerSecond(peer), format: formatCount },
+  { title: 'samples/s', of: (peer) => samplesPerSecond(peer), format: formatCount, minColumns: 90 },
+  { title: 'train loss', of: (peer) => trainingLoss(peer), format: (loss) => formatScore(loss, 'loss') },
   { title: metric, of: (peer) => peer[metric], format: (score) => formatScore(score, metric) },
   { title: 'sent', of: ({ bytesSent }) => bytesSent, format: formatBytes },
   {

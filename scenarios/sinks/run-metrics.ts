@@ -166,6 +166,10 @@ export class RunMetrics implements EventSink {
         this.trainingToMs = event.atMs;
         peer.trainingToMs = event.atMs;
         break;
+      case 'warning':
+        // The peer has stopped for good. A simulated one has no process whose exit would show that.
+        if (event.code === 'TRAINING_DIVERGED') this.exited(index, { code: null, signal: null });
+        break;
       case 'finished':
         peer.report = event.report;
         takeScores(peer, event.report);
@@ -215,6 +219,11 @@ export class RunMetrics implements EventSink {
     const reached = present.flatMap(({ converged }) => converged ?? []).sort((one, other) => one.atMs - other.atMs);
     this.converged = reached[Math.floor(present.length / 2)] ?? null;
   }
+}
+
+/** The mean loss over the minibatches of the peer's latest reported round; null before it has trained. */
+export function trainingLoss({ progress }: PeerMetrics): number | null {
+  return progress !== null && progress.round > 0 ? progress.loss : null;
 }
 
 /** A new process takes the place of the one before. */

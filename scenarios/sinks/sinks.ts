@@ -5,6 +5,7 @@ import { EventsFile } from './events-file.ts';
 import { JsonLines } from './json-lines.ts';
 import type { LiveView } from './live-view.ts';
 import { PeerLines } from './peer-lines.ts';
+import { PeerWarnings } from './peer-warnings.ts';
 import type { RunMetrics } from './run-metrics.ts';
 
 export interface PeerSinksInit {
@@ -32,7 +33,8 @@ export interface RunSinksInit {
 
 /** Where the events of `murmur run` go, and those that `murmur report` reads. */
 export function runSinks({ folder, metrics, view }: RunSinksInit): EventSink {
-  return all([new EventsFile(folder), metrics, ...(view === null ? [] : [view])]);
+  const terminal = view === null ? [] : [view, new PeerWarnings((line) => view.say(line))];
+  return all([new EventsFile(folder), metrics, ...terminal]);
 }
 
 /** One sink for several: they hear each event in order, and end in reverse order. */

@@ -1,5 +1,5 @@
 import { readdirSync, writeFileSync } from 'node:fs';
-import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
@@ -222,6 +222,32 @@ describe('a run of stand-in peers', () => {
     expect(startsOf(events)).toHaveLength(3);
     // Half of them are left, and have reached it.
     expect((await run('dies', { peers: 2 })).summary.converged).toBe(true);
+  });
+
+  test('one of which fails on its data while it trains goes on without it', async () => {
+    const { ending, summary } = await run('refuses-late');
+    expect(ending).toEqual({ kind: 'finished' });
+    expect(summary.peers.map((peer) => peer.ending)).toEqual(['finished', 'lost', 'finished']);
+  });
+
+  test('one of which refuses its private data goes on without it', async () => {
+    const rows = Array.from({ length: 40 }, (_, row) => `${(row * 7) % 11}.5,${row % 2}`);
+    for (const site of ['a', 'b', 'c', 'test']) {
+      await mkdir(join(out, 'sites', site), { recursive: true });
+      writeFileSync(join(out, 'sites', site, 'rows.csv'), ['x,label', ...rows].join('\n'));
+    }
+    const data = { kind: 'table', shards: 'own', path: 'sites', testPath: 'sites/test' } as const;
+    const { ending, summary } = await run('refuses-own', { model: 'mlp-64', data });
+    expect(ending).toEqual({ kind: 'finished' });
+    expect(summary.peers.map((peer) => peer.ending)).toEqual(['finished', 'lost', 'finished']);
+  });
+
+  test('shows the training loss, and each distinct warning once', async () => {
+    const { shown } = await run('warns');
+    expect(shown).toMatch(/train loss/);
+    expect(shown.match(/^warning: peer \d: using the next backend$/gm)).toHaveLength(1);
+    expect(shown).toContain('warning: peer 3: saved 2.mur\n');
+    expect(shown).not.toContain('printed by the runner already');
   });
 
   test('that all die fails with the last words of the first', async () => {

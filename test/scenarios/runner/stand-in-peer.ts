@@ -15,6 +15,8 @@ const { values } = parseArgs({
     json: { type: 'boolean' },
     run: { type: 'string' },
     replicas: { type: 'string' },
+    data: { type: 'string' },
+    'local-rank': { type: 'string' },
     threads: { type: 'string' },
     shard: { type: 'string', multiple: true },
     listen: { type: 'string', multiple: true },
@@ -110,15 +112,23 @@ if (!known.test((shard > 0 ? values.join : values.listen)?.[0] ?? '')) throw new
 emit('ready', () => ({ backend: 'cpu', parameters: 100, shardSamples: 50, testSamples: 20 }));
 if (manifest.name !== 'first-dies-unheard' && shard === victim) dieOnce();
 if (victim !== undefined) await until('back');
-emit('started', () => ({ members: manifest.peers }));
-emit('progress', () => ({ progress }));
+const refuses = manifest.name.startsWith('refuses') && shard === 1;
+if (!refuses || manifest.name === 'refuses-late') {
+  emit('started', () => ({ members: manifest.peers }));
+  emit('progress', () => ({ progress }));
+}
+if (manifest.name === 'warns') {
+  emit('warning', () => ({ code: 'BACKEND_FALLBACK', message: 'using the next backend' }));
+  emit('warning', () => ({ code: 'DATA_VALUES', message: 'printed by the runner already' }));
+  emit('warning', (shard) => ({ code: 'LAST_GOOD_MODEL', message: `saved ${shard}.mur` }));
+}
 
 if (manifest.name === 'slow') await until('all-end');
 if (manifest.name === 'all-die' || (manifest.name === 'dies' && shard === 1)) {
   console.error('first line\nthe last words');
   process.exit(7);
 }
-if (manifest.name === 'refuses' && shard === 1) {
+if (refuses) {
   const failure = { code: 'DATA_CORRUPT', file: 'images', field: 'magic', problem: 'is 7', hint: 'fetch it again' };
   process.send!({ failure }, () => process.exit(2));
 } else if (

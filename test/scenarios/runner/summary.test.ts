@@ -6,6 +6,7 @@ import { finalLines } from '../../../scenarios/runner/final-lines.ts';
 import { spread, summarize } from '../../../scenarios/runner/summary.ts';
 import { appliedShare, RunMetrics } from '../../../scenarios/sinks/run-metrics.ts';
 import type { Manifest } from '../../../src/manifest.ts';
+import { sampleRun } from '../report/sample-run.ts';
 
 const startedAtMs = 50_000;
 const report: PeerReport = {
@@ -306,4 +307,21 @@ test('the median of an even number is the mean of the middle two', () => {
 
 test('nothing published is no share', () => {
   expect(appliedShare('a', {}, [{ name: 'a', published: 5 }])).toBeNull();
+});
+
+test('a regression reports its mean absolute error in the units of the target column', async () => {
+  const { manifest, metrics, startedAtMs } = await sampleRun(4, { metric: 'loss', value: 0.5 });
+  for (const peer of metrics.peers) peer.report = { ...peer.report!, error: 43.21 };
+  expect(summarize(manifest, metrics, startedAtMs).finalMeanAbsoluteError).toBeNull();
+  const summary = summarize({ ...manifest, task: { name: 'regression' } }, metrics, startedAtMs);
+  expect(summary.finalMeanAbsoluteError).toEqual({ median: 43.21, min: 43.21, max: 43.21 });
+  expect(finalLines(summary, null)).toContainEqual(['mean absolute error', '43.2 in the units of the target column']);
+});
+
+test('a simulated peer that stops because it diverged is lost', async () => {
+  const { manifest, metrics, startedAtMs } = await sampleRun();
+  metrics.peers[1]!.report = null;
+  metrics.peers[1]!.exit = null;
+  metrics.add(1, { type: 'warning', atMs: startedAtMs, peer: 'peer-1', code: 'TRAINING_DIVERGED', message: 'stopped' });
+  expect(summarize(manifest, metrics, startedAtMs, 'simulated').peers[1]!.ending).toBe('lost');
 });

@@ -23,7 +23,17 @@ describe('live progress', () => {
     const { manifest, metrics } = await sampleRun();
     const lines = progressLines(manifest, metrics, 34).map(stripVTControlCharacters);
     expect(lines).toHaveLength(1 + 4 + 1);
-    expect(lines[1]!.split(/\s{2,}/)).toEqual(['', '1', '500', '806', '97.10 %', '560 kB', '0.31 s', 'finished']);
+    expect(lines[1]!.split(/\s{2,}/)).toEqual([
+      '',
+      '1',
+      '500',
+      '806',
+      '0.100',
+      '97.10 %',
+      '560 kB',
+      '0.31 s',
+      'finished',
+    ]);
     expect(lines.at(-1)).toMatch(
       /^swarm {2}34\.0 s {2}100,000 of 100,000 samples {2}median 97\.10 %, target 95\.00 % {2}reached$/,
     );
@@ -32,8 +42,8 @@ describe('live progress', () => {
   test('of a run for a loss tells that', async () => {
     const { manifest, metrics } = await sampleRun(4, { metric: 'loss', value: 1.88 });
     const lines = progressLines(manifest, metrics, 34).map(stripVTControlCharacters);
-    expect(lines[0]).toMatch(/ samples\/s +loss +sent /);
-    expect(lines[1]!.split(/\s{2,}/)[4]).toBe('1.79');
+    expect(lines[0]).toMatch(/ samples\/s +train loss +loss +sent /);
+    expect(lines[1]!.split(/\s{2,}/)[5]).toBe('1.79');
     expect(lines.at(-1)).toMatch(/median 1\.79, target 1\.88 {2}reached$/);
   });
 
@@ -43,9 +53,9 @@ describe('live progress', () => {
     const lines = progressLines(manifest, metrics, 34).map(stripVTControlCharacters);
     expect(lines).toHaveLength(1 + 3 + 1);
     expect(lines.slice(1, 4).map((line) => line.trim().split(/\s{2,}/))).toEqual([
-      ['median', '500', '806', '97.10 %', '560 kB', '0.31 s', '54 finished'],
-      ['min', '500', '800', '97.10 %', '560 kB', '0.31 s', '10 at target'],
-      ['max', '500', '806', '97.10 %', '560 kB', '0.31 s'],
+      ['median', '500', '806', '0.100', '97.10 %', '560 kB', '0.31 s', '54 finished'],
+      ['min', '500', '800', '0.100', '97.10 %', '560 kB', '0.31 s', '10 at target'],
+      ['max', '500', '806', '0.100', '97.10 %', '560 kB', '0.31 s'],
     ]);
   });
 
@@ -61,9 +71,18 @@ describe('live progress', () => {
     }
     const [heading, ...rows] = progressLines(manifest, metrics, 12_345).map(stripVTControlCharacters);
     const cells = (line: string) => line.trim().split(/ {2,}/);
-    expect(cells(heading!)).toEqual(['peer', 'round', 'samples/s', 'accuracy', 'sent', 'age p50', 'state']);
+    expect(cells(heading!)).toEqual([
+      'peer',
+      'round',
+      'samples/s',
+      'train loss',
+      'accuracy',
+      'sent',
+      'age p50',
+      'state',
+    ]);
     expect(cells(rows[0]!).slice(1, 2)).toEqual(['12,345,678']);
-    expect(cells(rows[0]!)).toHaveLength(7);
+    expect(cells(rows[0]!)).toHaveLength(8);
     expect(rows[0]!.indexOf('12,345,678') + 10).toBe(heading!.indexOf('round') + 5);
   });
 

@@ -1,0 +1,31 @@
+import { type EventSink, isOfRunner, type RunEvent } from './event-sink.ts';
+
+/** Warnings that the user of `murmur run` must see. The others are routine in a swarm, or the runner reports them itself. */
+const PRINTED_CODES: readonly string[] = [
+  'BACKEND_FALLBACK',
+  'UPDATE_DISCARDED',
+  'TRAINING_DIVERGED',
+  'LAST_GOOD_MODEL',
+];
+
+/** Prints the peers' warnings: each code once for each peer, and the same message from several peers once. */
+export class PeerWarnings implements EventSink {
+  readonly #print: (line: string) => void;
+  readonly #seen = new Set<string>();
+  readonly #messages = new Set<string>();
+
+  constructor(print: (line: string) => void) {
+    this.#print = print;
+  }
+
+  event(event: RunEvent): void {
+    if (isOfRunner(event) || event.type !== 'warning' || event.index === undefined) return;
+    const key = `${event.index} ${event.code}`;
+    if (!PRINTED_CODES.includes(event.code) || this.#seen.has(key) || this.#messages.has(event.message)) return;
+    this.#seen.add(key);
+    this.#messages.add(event.message);
+    this.#print(`warning: peer ${event.index + 1}: ${event.message}`);
+  }
+
+  end(): void {}
+}
