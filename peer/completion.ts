@@ -86,8 +86,17 @@ export class Completion {
     }
   }
 
+  /** Leaves after a failure: hands the last sound updates to the others, and saves the last good model. */
+  async abandon(): Promise<Shipped> {
+    const { replica } = this.#components;
+    // The failure may have broken the compute backend. The weights can still be saved as they are.
+    await this.#linger('failed').catch(() => {});
+    await replica.rollBack().catch(() => {});
+    return replica.ship();
+  }
+
   /** The quiet end: nobody goes before everyone has everything, or patience ends. */
-  async #linger(reason: FinishReason): Promise<void> {
+  async #linger(reason: FinishReason | 'failed'): Promise<void> {
     const { clock, members, exchange, loop, reporter } = this.#components;
     const { planned, enter, announce } = this.#init;
     const { inbox, source, catchUp, sums, mixing } = exchange;
@@ -95,14 +104,14 @@ export class Completion {
     mixing?.pause();
     catchUp?.hurry(true);
     this.isStopped = true;
-    reporter.say({ type: 'finishing', reason });
+    if (reason !== 'failed') reporter.say({ type: 'finishing', reason });
     enter('finishing');
     const covered = await shutDownGracefully(
       { clock, members, inbox, source },
       {
         planned,
         published: () => exchange.published,
-        alone: reason === 'asked',
+        alone: reason === 'asked' || reason === 'failed',
         // Also to those that this peer has no connection to.
         relayed: exchange.fingerTable !== null || !members.everyLive(({ met }) => met),
         waiting: () => loop.waiting,

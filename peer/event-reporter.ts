@@ -11,6 +11,8 @@ const TOLD_PER_PEER = 5;
 /** Peers of which such a count is kept. */
 const MAX_COUNTED_PEERS = 4096;
 
+const MAX_DISCARD_WARNINGS = 3;
+
 /** Shards that are named at a time. */
 export const MAX_TOLD_SHARDS = 16;
 
@@ -33,6 +35,7 @@ export class EventReporter {
   readonly #self: PeerName;
   readonly #emit: (event: PeerEvent) => void;
   invalidMessages = 0;
+  #discardedRounds = 0;
   readonly #told = new Map<PeerName, number>();
 
   constructor(clock: Clock, init: { self: PeerName; emit: (event: PeerEvent) => void }) {
@@ -81,6 +84,12 @@ export class EventReporter {
       'PEER_UNREACHABLE',
       `cannot reach ${describePeer(aboutOf(member))}: its updates come through others; see whether a firewall is between`,
     );
+  }
+
+  /** A round diverged and was not published. Only the first few are reported. */
+  discarded(problem: string): void {
+    if (this.#discardedRounds++ >= MAX_DISCARD_WARNINGS) return;
+    this.warn('UPDATE_DISCARDED', `discarded the steps of a round instead of publishing them: ${problem}`);
   }
 
   /** What was applied is not what its origin published. */

@@ -9,7 +9,7 @@ import type { Manifest } from '../src/manifest.ts';
 import { Identity } from '../src/sum/identity.ts';
 import type { PeerName } from '../src/sum/origin.ts';
 import { nodeDisk } from '../src/support/disk.ts';
-import { MurmurError } from '../src/support/errors.ts';
+import { isFailure, MurmurError } from '../src/support/errors.ts';
 import { linkedAbort } from '../src/support/linked-abort.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import type { MemoryUse, PeerEvent } from './events.ts';
@@ -51,8 +51,8 @@ export interface PeersOptions {
 }
 
 /**
- * The real peers of a process: TCP, the system's clock, and a few threads for the replicas of all. What ends one of them by
- * an error ends all. Throws what `Peer.run` throws, and STATE_UNUSABLE.
+ * The real peers of a process: TCP, the system's clock, and a few threads for the replicas of all. An error in one of them
+ * ends all, except for divergence, which ends only that peer. Throws what `Peer.run` throws, and STATE_UNUSABLE.
  */
 export async function runPeers(options: PeersOptions): Promise<void> {
   if (options.replicas !== null) await prepareFolder(options.replicas);
@@ -118,7 +118,7 @@ async function runAll(options: PeersOptions, threads: ReplicaThreads, state: Sta
       const listen = isFirst ? options.listen : options.listen.map(onAnyPort);
       const run = runPeer({ ...options, listen, join, signal, emit }, shard, surroundings);
       runs.push(run.finally(ready));
-      run.catch(() => stop.abort());
+      run.catch((error) => isFailure(error, 'TRAINING_DIVERGED') || stop.abort());
     });
   }
   const failed = (await Promise.allSettled(runs)).find((end) => end.status === 'rejected');

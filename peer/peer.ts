@@ -9,6 +9,7 @@ import { learningPart } from '../src/models/layout.ts';
 import { modelSpecOf } from '../src/models/model-spec.ts';
 import type { Identity } from '../src/sum/identity.ts';
 import type { Clock } from '../src/support/clock.ts';
+import { isFailure } from '../src/support/errors.ts';
 import { rejectedBy } from '../src/support/linked-abort.ts';
 import type { CheckpointStore } from './checkpoint/checkpoint-format.ts';
 import { Checkpointer, DEFAULT_CHECKPOINT_SECONDS } from './checkpoint/checkpointer.ts';
@@ -249,13 +250,24 @@ export class Peer {
       },
     );
     this.#tasks.every(progressIntervalMs(manifest.peers), () => this.#scoreboard.progress());
-    const { scores, shipped } = await this.#completion.reach();
+    const { scores, shipped } = await this.#completion.reach().catch((error) => this.#fail(error));
     const { file, replicaBytes } = shipped;
     const denseBytes = 4 * modelSpecOf(manifest.model.topology).layout.size;
     const rest = { file, replicaBytes, denseBytes, invalidMessages: this.#reporter.invalidMessages };
     const report = reportOf(this.metrics, scores, await this.#replica.snapshot(), rest);
     this.#reporter.say({ type: 'finished', report });
     return report;
+  }
+
+  /** Saves the last good model before the error ends this peer. The other peers train on. */
+  async #fail(error: unknown): Promise<never> {
+    // A duplicate has been stopped already, and its model is not this peer's.
+    if (this.#duplicate.signal.aborted) throw error;
+    if (isFailure(error, 'TRAINING_DIVERGED')) this.#reporter.warn(error.code, `stopped training: ${error.message}`);
+    // If saving fails too, the first error is the one to report.
+    const saved = await this.#completion.abandon().catch(() => null);
+    if (saved?.file) this.#reporter.warn('LAST_GOOD_MODEL', `saved the last good model to ${saved.file}`);
+    throw error;
   }
 
   #checkMembers(): void {

@@ -146,6 +146,7 @@ export class RoundLoop {
       ...(expelled && { expelled }),
     });
     if (output.harmful !== undefined) expulsions?.accuse(output.harmful);
+    if (output.discarded !== undefined) reporter.discarded(output.discarded);
     delays.round(clock.nowMs() - startMs);
     counters.round(output, clock.nowMs());
     this.#control.ended(output);

@@ -75,7 +75,7 @@ export async function startUp(components: StartupComponents, init: StartupInit):
 }
 
 async function startReplica(
-  { checkpoints, exchange, conflicts }: StartupComponents,
+  { checkpoints, exchange, conflicts, reporter }: StartupComponents,
   { shard, onSettled }: StartupInit,
 ): Promise<ReplicaInfo> {
   onSettled(shard.number);
@@ -86,5 +86,6 @@ async function startReplica(
   if (isRestoring) exchange.open(info.vector);
   exchange.begin();
   conflicts.dataDigest = info.dataDigest;
+  for (const warning of info.warnings ?? []) reporter.warn('DATA_VALUES', warning);
   return info;
 }

@@ -38,6 +38,13 @@ export class DeviceSteps extends LocalSteps {
     await this.#device.sent(low, sent, isSparse && lookahead.masksMomentum);
   }
 
+  override async discard(): Promise<void> {
+    const { replica, optimiser, lookahead } = this.#parts;
+    await this.settle();
+    await super.discard();
+    await this.#device.load({ pending: replica.pending, state: optimiser.state, ahead: lookahead.ahead });
+  }
+
   override settle(): Promise<void> {
     return this.#device.unload();
   }

@@ -61,7 +61,7 @@ export function pickSamples({ count, inputs, targets }: Minibatch, places: Uint3
   return some;
 }
 
-function testSamples(dataset: Dataset, indices: Uint32Array): Minibatch {
+export function testSamples(dataset: Dataset, indices: Uint32Array): Minibatch {
   const { test, targetSize } = dataset;
   const size = sampleSize(dataset);
   const inputs = new Float32Array(indices.length * size);

@@ -64,6 +64,14 @@ export class LocalSteps {
     lookahead.published(delta);
   }
 
+  /** Drops the residual, the lookahead and the optimizer state, so that training restarts from the shared weights. */
+  async discard(): Promise<void> {
+    const { replica, optimiser, lookahead } = this.#components;
+    replica.discardPending();
+    lookahead.ahead.fill(0);
+    optimiser.reset();
+  }
+
   /** Has the process' own vectors say what is so, as they always do but where they lie on a device. */
   async settle(): Promise<void> {}
 

@@ -16,6 +16,8 @@ export interface ReplicaInfo {
   readonly testSamples: number;
   /** See `Dataset`. */
   readonly dataDigest: string | null;
+  /** Problems with this peer's data that the user should see. */
+  readonly warnings?: readonly string[];
   /** What is applied: nothing, but after a checkpoint. */
   readonly vector: readonly (readonly [OriginKey, number])[];
 }
@@ -59,6 +61,8 @@ export interface RoundOutput {
   readonly drifts: readonly Drift[];
   /** All peers whose updates do harm, where this round has looked at them. */
   readonly harmful?: readonly PeerName[];
+  /** Why the round's steps were discarded instead of published, if they were. */
+  readonly discarded?: string;
 }
 
 /**
@@ -135,6 +139,8 @@ export interface ReplicaHost {
   snapshot(): Promise<Snapshot>;
   /** Writes the replica as this peer ships it. */
   ship(): Promise<Shipped>;
+  /** After a failure: returns to the best evaluated weights if the current ones are worse. Only `ship` may follow. */
+  rollBack(): Promise<void>;
   /** For others that are too far behind. */
   image(): Promise<MadeImage>;
   /** Between rounds. Throws MESSAGE_INVALID and changes nothing where the image is bad, or stands elsewhere than told. */

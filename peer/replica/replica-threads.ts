@@ -146,6 +146,10 @@ class ThreadReplica implements ReplicaHost {
     return this.#call('ship');
   }
 
+  rollBack(): Promise<void> {
+    return this.#call('rollBack');
+  }
+
   image(): Promise<MadeImage> {
     return this.#call('image');
   }

@@ -154,6 +154,7 @@ serve(parentPort!, {
       return { file: null, replicaBytes, problem: `cannot write ${file}` };
     }
   },
+  rollBack: of((trainer) => trainer.rollBack()),
   image: of((trainer) => {
     const image = trainer.image();
     return moved(image, image.bytes);

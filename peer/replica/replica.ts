@@ -97,11 +97,14 @@ export class Replica {
       ([origin, sequence]) => this.isFormer(origin) && this.#past.mayBePending(origin, sequence),
     );
     this.sum.adopt(image);
-    if (!holdsPending) return false;
+    if (holdsPending) this.discardPending();
+    return holdsPending;
+  }
+
+  /** Drops everything that has not been published, including updates of earlier processes that were put back. */
+  discardPending(): void {
     this.pending.fill(0);
-    // Nothing of the past is left in it.
     this.#past = new ReturnedUpdates(NO_PAST);
-    return true;
   }
 
   /**

@@ -13,13 +13,15 @@ import type { Optimiser } from '../../src/optimisers/optimiser.ts';
 import { restoreState, savedState, stateSize } from '../../src/optimisers/optimiser.ts';
 import { optimiserOf } from '../../src/optimisers/optimisers.ts';
 import type { Delta } from '../../src/sum/delta.ts';
-import { diverged, fixedPointUnit, requireRange } from '../../src/sum/fixed-point.ts';
+import { areFinite, fixedPointUnit, requireRange } from '../../src/sum/fixed-point.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
+import { isFailure } from '../../src/support/errors.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { decodeTrainerState, encodeTrainerState, type TrainerContext } from '../checkpoint/trainer-state.ts';
 import { contributionOf, strategyOf } from '../strategies/strategies.ts';
 import type { Publisher } from '../strategies/strategy.ts';
+import { BestWeights } from './best-weights.ts';
 import { DeviceEntries } from './device-entries.ts';
 import { DeviceSteps } from './device-steps.ts';
 import { type EvaluationSamples, measuringSamples } from './evaluation-samples.ts';
@@ -30,6 +32,7 @@ import { LocalSteps } from './local-steps.ts';
 import { peerRandom, peerShard, sampleRandom } from './peer-shard.ts';
 import type { RoundTimes } from './pending-age.ts';
 import { HostEntries } from './pending-entries.ts';
+import { probeBatches } from './probe-batches.ts';
 import { Replica, type ReplicaInit } from './replica.ts';
 import type {
   Adoption,
@@ -46,6 +49,7 @@ import { SharedModel } from './shared-model.ts';
 import { ShippedReplica } from './shipped-replica.ts';
 import { startValues } from './start-values.ts';
 import { absorb, frameOf } from './update-frames.ts';
+import { UpdateGuard } from './update-guard.ts';
 
 export interface TrainerComponents {
   readonly compute: Compute;
@@ -71,6 +75,8 @@ export interface TrainerInit {
   readonly checkpoint: Uint8Array | null;
 }
 
+type Published = Pick<RoundOutput, 'frame' | 'pendingShare' | 'pendingMs' | 'discarded'>;
+
 /** One peer's learning, round by round, free of sockets and threads: see the way of a gradient in ARCHITECTURE.md. */
 export class Trainer {
   readonly #components: TrainerComponents;
@@ -89,7 +95,11 @@ export class Trainer {
   readonly #weights: Float32Array;
   /** Null where peers trust each other. */
   readonly #harmWatch: HarmWatch | null;
+  readonly #guard: UpdateGuard;
+  readonly #best: BestWeights;
   readonly #shard: Shard;
+  /** Data that all peers share is reported by the first one only. */
+  readonly #reportsData: boolean;
   readonly #context: TrainerContext;
   #round = 0;
   /** Samples drawn from the shard. */
@@ -99,6 +109,7 @@ export class Trainer {
     const { compute, dataset } = components;
     const unit = fixedPointUnit(manifest.exchange.latticeBits);
     this.#shard = peerShard(dataset, manifest, shard);
+    this.#reportsData = shard === 0 || manifest.data.shards === 'own';
     const given = components.start ?? startValues(manifest, compute.layout, null);
     const samples = () => measuringSamples(dataset, seededRandom(manifest.seed).fork('statistics'));
     this.#model = new SharedModel(compute, { start: given, unit, samples });
@@ -119,11 +130,21 @@ export class Trainer {
     const device = isOnHost ? null : this.#model.deviceLearner(manifest);
     const random = peerRandom(manifest.seed, shard).fork('selection');
     const host = new HostEntries(this.#replica, random, manifest.exchange);
+    this.#weights = new Float32Array(layout.size);
+    const probeRandom = peerRandom(manifest.seed, shard).fork('probes');
+    this.#guard = new UpdateGuard({
+      replica: this.#replica,
+      batches: probeBatches(dataset, this.#shard.indices, manifest.training.batch, probeRandom),
+      loss: (weights, batch) => this.#model.loss(weights, batch),
+      weights: this.#weights,
+    });
+    this.#best = new BestWeights(this.#replica.sum);
     this.#publisher = strategyOf(manifest.exchange).createPublisher({
       manifest,
       layout,
       replica: this.#replica,
       entries: device === null ? host : new DeviceEntries(device, this.#replica, random, host),
+      guard: this.#guard,
       phase: shard,
       sinceMs: state?.atMs ?? null,
     });
@@ -137,7 +158,6 @@ export class Trainer {
     this.#harmWatch = untrusted ? new HarmWatch(parts, trialsFrom(dataset, this.#shard.indices, order)) : null;
     const learning = { ...parts, minibatches, optimiser: this.#optimiser, lookahead: this.#publisher.lookahead };
     this.#steps = device === null ? new LocalSteps(learning) : new DeviceSteps(learning, device);
-    this.#weights = new Float32Array(layout.size);
     if (state === null) return;
     this.#replica.restore(state.replica);
     this.#harmWatch?.moved();
@@ -151,7 +171,8 @@ export class Trainer {
     const [{ compute, dataset }, vector] = [this.#components, [...this.#replica.sum.vector.entries()]];
     const { digest: dataDigest, test } = dataset;
     const shardSamples = this.#shard.indices.length;
-    return { backend: compute.backend, shardSamples, testSamples: test.count, dataDigest, vector };
+    const warnings = this.#reportsData ? (dataset.warnings ?? []) : [];
+    return { backend: compute.backend, shardSamples, testSamples: test.count, dataDigest, warnings, vector };
   }
 
   /** One round: apply what arrived, train, publish (docs/algorithm.md, One round). */
@@ -165,15 +186,13 @@ export class Trainer {
     const loss = await this.#train(input);
     const harmful = await this.#harmWatch?.ended({ loss, samples: this.#samplesOf(input) });
     const publishMs = clock.nowMs();
-    const { frame, pendingShare, pendingMs } = await this.#publish(input, { beganMs, nowMs: publishMs });
+    const published = await this.#publishOrDiscard(input, loss, { beganMs, nowMs: publishMs });
     const endMs = clock.nowMs();
     this.#round++;
     return {
-      frame,
+      ...published,
       samples: this.#samplesOf(input),
       localSteps: input.setting.localSteps,
-      pendingShare,
-      pendingMs,
       loss,
       lookahead: this.#publisher.lookahead.describe(),
       computeMs: publishMs - trainMs,
@@ -222,8 +241,15 @@ export class Trainer {
 
   checkpoint(): Uint8Array {
     this.#steps.requireSettled();
+    // An unreadable checkpoint must never replace a good one.
+    requireRange(this.#replica.sum.values);
     const atMs = this.#components.clock.nowMs();
-    const [replica, optimiser] = [this.#replica.state(), savedState(this.#optimiser)];
+    if (![this.#replica.pending, ...this.#optimiser.state].every(areFinite)) {
+      this.#replica.discardPending();
+      this.#optimiser.reset();
+    }
+    const replica = this.#replica.state();
+    const optimiser = savedState(this.#optimiser);
     const state = { replica, optimiser, round: this.#round, drawn: this.#drawn, atMs };
     return encodeTrainerState(state, this.#context.start);
   }
@@ -243,6 +269,7 @@ export class Trainer {
       latentAccuracy = (await this.#model.evaluate(this.#weights, samples.whole)).accuracy ?? null;
     }
     requireRange(this.#replica.sum.values);
+    if (scope === 'stand-in') this.#best.offer(scores.loss);
     const fingerprintHolds = this.#replica.sum.holds();
     return { ...scores, latentAccuracy, replicaBytes, whole, tookMs: clock.nowMs() - startMs, fingerprintHolds };
   }
@@ -253,6 +280,13 @@ export class Trainer {
 
   ship(): Promise<Uint8Array> {
     return this.#shipped.handOver();
+  }
+
+  /** See `ReplicaHost.rollBack`. */
+  async rollBack(): Promise<void> {
+    this.#shipped.restore(this.#weights);
+    const { scores } = await this.#evaluator['stand-in'](this.#weights);
+    this.#best.restoreIfBetterThan(scores.loss);
   }
 
   /** Makes masks and codebooks anew where they are old. */
@@ -271,7 +305,6 @@ export class Trainer {
     const l1 = this.#schedule.l1(swarmSamples);
     const { clipNorm } = this.#manifest.training;
     const loss = await this.#steps.take({ localSteps, rate, l1, clipNorm }, this.#weights);
-    if (!Number.isFinite(loss)) throw diverged(`the loss is ${loss}`);
     this.#drawn += this.#samplesOf(input);
     return loss;
   }
@@ -280,11 +313,26 @@ export class Trainer {
     return setting.localSteps * this.#manifest.training.batch;
   }
 
+  /**
+   * Publishes the round's update. If the steps diverged, discards them and publishes zeros, because synchronous peers wait
+   * for a frame. Throws TRAINING_DIVERGED if that keeps happening.
+   */
+  async #publishOrDiscard(input: RoundInput, loss: number, times: RoundTimes): Promise<Published> {
+    try {
+      await this.#guard.checkLoss(loss);
+      const published = await this.#publish(input, times);
+      this.#guard.accepted();
+      return published;
+    } catch (error) {
+      if (!isFailure(error) || error.failure.code !== 'TRAINING_DIVERGED') throw error;
+      await this.#steps.discard();
+      if (!this.#guard.rejected()) throw error;
+      return { ...(await this.#publish(input, times)), discarded: error.failure.problem };
+    }
+  }
+
   /** Moves a publication from `pending` to S, and frames it for the others. */
-  async #publish(
-    input: RoundInput,
-    times: RoundTimes,
-  ): Promise<Pick<RoundOutput, 'frame' | 'pendingShare' | 'pendingMs'>> {
+  async #publish(input: RoundInput, times: RoundTimes): Promise<Published> {
     const { setting, ownSamples } = input;
     const mask = this.#compressor.learningMask();
     const publication = await this.#publisher.publication({ ...times, round: this.#round, setting, mask });

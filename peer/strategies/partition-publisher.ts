@@ -1,6 +1,7 @@
 import type { EncodedDelta } from '../../src/compression/updates/update-code.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { type Delta, partitionRange, type Range } from '../../src/sum/delta.ts';
+import { requireFinite } from '../../src/sum/fixed-point.ts';
 import { createLookahead, type Lookahead } from '../replica/lookahead.ts';
 import { PartitionSchedule } from '../replica/partition-schedule.ts';
 import { PendingAge } from '../replica/pending-age.ts';
@@ -57,7 +58,7 @@ export class PartitionPublisher implements Publisher {
   }
 
   async publication({ round, setting, beganMs, nowMs, mask }: PublicationMoment): Promise<Publication> {
-    const { layout, replica, entries } = this.#components;
+    const { layout, replica, entries, guard } = this.#components;
     const { partitions, density } = setting;
     const partition = this.#schedule.next(round, partitions);
     const range = partitionRange(partition, partitions, layout.size);
@@ -65,6 +66,8 @@ export class PartitionPublisher implements Publisher {
     const coded = within(this.#longest, whole, { layout, unit: replica.unit });
     const before = await entries.mass(range, mask);
     const { delta } = coded;
+    requireFinite(before);
+    await guard?.check(delta, partitions);
     // One magnitude stands for all of a tensor, so what leaves is close to the sum of the magnitudes sent.
     const after =
       delta.positions === null

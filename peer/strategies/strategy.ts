@@ -7,6 +7,7 @@ import type { Lookahead } from '../replica/lookahead.ts';
 import type { RoundTimes } from '../replica/pending-age.ts';
 import type { PendingEntries } from '../replica/pending-entries.ts';
 import type { Replica } from '../replica/replica.ts';
+import type { UpdateGuard } from '../replica/update-guard.ts';
 
 /** How peers without a common sum bring their models together. */
 export type MixingName = 'pairs' | 'fragments' | 'server' | 'server-by-age';
@@ -51,7 +52,7 @@ export interface ExchangeSetting {
 /** Chooses what a peer publishes. */
 export interface Publisher {
   readonly lookahead: Lookahead;
-  /** Chooses and codes what leaves `pending` at the end of a round. The caller moves it. */
+  /** Chooses and codes what leaves `pending` at the end of a round. The caller moves it. Throws TRAINING_DIVERGED. */
   publication(moment: PublicationMoment): Promise<Publication>;
 }
 
@@ -61,6 +62,8 @@ export interface PublisherComponents {
   readonly replica: Replica;
   /** What is pending in it. */
   readonly entries: PendingEntries;
+  /** Checks each update before it is published. */
+  readonly guard?: Pick<UpdateGuard, 'check'> | undefined;
   /** Offset of this peer in the partition schedule, so that peers are out of phase. */
   readonly phase: number;
   /** When what is in `pending` was there; null where nothing is. */

@@ -78,6 +78,10 @@ export class RemoteTrainer implements VirtualTrainer {
     return this.#answer('ship');
   }
 
+  async rollBack(): Promise<void> {
+    this.#answer('rollBack');
+  }
+
   image(): MadeImage {
     return this.#answer('image');
   }

@@ -50,6 +50,7 @@ async function simulate(
 ): Promise<void> {
   const faults = faultsOf(simulation.faults, manifest.peers);
   const trainers = new RemoteTrainers();
+  const shipped = new Map<string, Uint8Array>();
   try {
     await trainers.load(manifest);
     const { ms, spread, slowness } = simulation.step;
@@ -61,7 +62,6 @@ async function simulate(
     const settings = { ...rest, step: { ...simulation.step, ms: stepMs }, happenings };
     await folder.write('simulation.json', `${JSON.stringify(settings, null, 2)}\n`);
     const [lastMs, startMs] = [Math.max(0, ...faults.map(({ atMs }) => atMs)), time.nowMs()];
-    const shipped = new Map<string, Uint8Array>();
     const { survivors, replicas } = await runVirtualPeers(trainers.create, {
       manifest,
       faults,
@@ -91,11 +91,11 @@ async function simulate(
         ? { trace: (peer, what) => folder.trace(traceLine(time.nowMs() - startMs, peer, what)) }
         : {}),
     });
-    for (const [name, file] of shipped) await folder.keep(name, file);
     for (const [k, values] of replicas.entries()) {
       await folder.keep(`replicas/${survivors[k]}.int32`, new Uint8Array(values.buffer));
     }
   } finally {
+    for (const [name, file] of shipped) await folder.keep(name, file);
     await trainers.stop();
   }
 }

@@ -123,6 +123,7 @@ await answerCalls(workerData as CallChannel, {
     return moved(snapshot, snapshot.values);
   }),
   ship: of((trainer) => trainer.ship()),
+  rollBack: of((trainer) => trainer.rollBack()),
   image: of((trainer) => trainer.image()),
   adopt: of((trainer, adoption: Adoption) => trainer.adopt(adoption)),
   checkpoint: of((trainer) => trainer.checkpoint()),

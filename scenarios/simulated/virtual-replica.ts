@@ -24,7 +24,7 @@ export interface Machine {
 
 /** What a simulated peer learns with: a `Trainer`, or one in another thread. */
 export interface VirtualTrainer
-  extends Pick<Trainer, 'info' | 'absorb' | 'snapshot' | 'ship' | 'image' | 'adopt' | 'checkpoint'> {
+  extends Pick<Trainer, 'info' | 'absorb' | 'snapshot' | 'ship' | 'rollBack' | 'image' | 'adopt' | 'checkpoint'> {
   /**
    * A round whose steps take until `endMs`. What arrived is applied as of now; what is given back trains and publishes, and
    * is called at the end.
@@ -105,6 +105,10 @@ export class VirtualReplica implements ReplicaHost {
       const bytes = await trainer.ship();
       return { file: this.#keepShipped(bytes), replicaBytes: bytes.length };
     });
+  }
+
+  rollBack(): Promise<void> {
+    return this.#next((trainer) => trainer.rollBack());
   }
 
   image(): Promise<MadeImage> {

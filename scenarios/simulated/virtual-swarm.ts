@@ -11,6 +11,7 @@ import type { Dataset } from '../../src/datasets/dataset.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
+import { isFailure } from '../../src/support/errors.ts';
 import { rejectedBy } from '../../src/support/linked-abort.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { VirtualClock } from '../../src/support/virtual-clock.ts';
@@ -120,11 +121,31 @@ export async function runVirtualPeers(
   // Who is to come is waited for, too.
   const last = Math.max(0, ...faults.map(({ atMs }) => atMs));
   const injected = new Promise<void>((resolve) => clock.after(last, resolve));
-  const survivors = () => peers.filter(({ life }) => life !== null);
-  const ended = injected.then(() => Promise.all(survivors().map(({ life }) => life!)));
-  const reports = await clock.run(Promise.race([ended, rejectedBy(init.signal)]), init.limitMs);
-  const [names, replicas] = [survivors().map(({ name }) => name), survivors().map((peer) => peer.values())];
-  return { events, reports, survivors: names, replicas };
+  const ended = injected.then(() => finishersOf(peers.filter(({ life }) => life !== null)));
+  const finishers = await clock.run(Promise.race([ended, rejectedBy(init.signal)]), init.limitMs);
+  return {
+    events,
+    reports: finishers.map(({ report }) => report),
+    survivors: finishers.map(({ peer }) => peer.name),
+    replicas: finishers.map(({ peer }) => peer.values()),
+  };
+}
+
+/** Waits for all peers. One that diverges drops out, as a real one does; the run fails only if all of them do. */
+async function finishersOf(peers: readonly VirtualPeer[]): Promise<{ peer: VirtualPeer; report: PeerReport }[]> {
+  const divergences: unknown[] = [];
+  const outcomes = peers.map(async (peer) => {
+    try {
+      return [{ peer, report: await peer.life! }];
+    } catch (error) {
+      if (!isFailure(error, 'TRAINING_DIVERGED')) throw error;
+      divergences.push(error);
+      return [];
+    }
+  });
+  const finishers = (await Promise.all(outcomes)).flat();
+  if (finishers.length === 0 && divergences.length > 0) throw divergences[0];
+  return finishers;
 }
 
 /** Without what is longer than a line. */

@@ -107,7 +107,7 @@ function poisoner(components: PublisherComponents, { attack, since, samples, pee
   const random = seededRandom(seed).fork(phase);
   const roundsBefore = (since * samples) / (peers * BATCH * components.manifest.exchange.localSteps);
   let rounds = 0;
-  return new PartitionPublisher(components, async (part) => {
+  return new PartitionPublisher({ ...components, guard: undefined }, async (part) => {
     const told = await honest(part);
     if (rounds++ < roundsBefore) return told;
     const { positions, values } = told.delta;

@@ -33,7 +33,7 @@ const addUnits = nativeLoop('addUnits', (into: Float32Array, values: Int32Array,
 /** Euclidean, in units of fixed point: the same number wherever the values are the same. */
 export function lengthOf({ values }: Pick<Delta, 'values'>): number {
   let squares = 0;
-  for (const value of values) squares += value * value;
+  for (let i = 0; i < values.length; i++) squares += values[i]! * values[i]!;
   return Math.sqrt(squares);
 }
 

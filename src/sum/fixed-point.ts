@@ -86,6 +86,7 @@ export function requireRange(sum: Int32Array): void {
 }
 
 export function diverged(problem: string): MurmurError {
-  const hint = 'lower training.rate, or give exchange.lookahead a larger factor';
+  const hint =
+    "check this peer's data for extreme values (murmur data PATH); if every peer diverges, lower training.rate";
   return new MurmurError({ code: 'TRAINING_DIVERGED', field: 'training.rate', problem, hint });
 }

@@ -1,0 +1,166 @@
+import type { Minibatch } from '../../src/datasets/dataset.ts';
+import { addInUnits, type Delta, lengthOf } from '../../src/sum/delta.ts';
+import { diverged, MAX_FIXED_POINT_VALUE } from '../../src/sum/fixed-point.ts';
+import type { Replica } from './replica.ts';
+
+/** An update is probed if its norm exceeds the recent peak by this factor, or this fraction of the initial weights' norm. */
+const SPIKE_FACTOR = 3;
+const LARGE_FRACTION = 0.1;
+/** Per pass over all partitions, the peak decays by the first factor. One update raises it by at most the second. */
+const PEAK_DECAY = 0.9;
+const PEAK_GROWTH = 1.25;
+/** Consecutive probed updates may raise the validation loss by this much in total, as a log ratio. */
+const MAX_HARM = 0.25;
+/** The same limit for a spike in the norm, and for the updates that follow a rejection. */
+const MAX_SUSPECT_HARM = 0.02;
+const PROBATION_UPDATES = 16;
+/** Added to both sides of a loss ratio, so that changes of a loss near zero do not count. */
+const LOSS_MARGIN = 0.1;
+/** A round's training loss has exploded if it is this many times both its running mean and the validation loss. */
+const LOSS_SPIKE_FACTOR = 3;
+const LOSS_SMOOTHING = 0.9;
+/** A peer stops training after this many rejections without completing a probation in between. */
+const MAX_REJECTIONS = 8;
+/** A peer may push a weight only this far, so that concurrent updates from other peers cannot overflow it. */
+const MAX_OWN_WEIGHT = (15 / 16) * MAX_FIXED_POINT_VALUE;
+
+/** The small minibatches on which an update is probed. */
+export interface ProbeBatches {
+  /** Held-out samples, which show what the update does to everyone's model. */
+  validation(): readonly Minibatch[];
+  /** Samples from this peer's shard. */
+  own(): readonly Minibatch[];
+}
+
+export interface UpdateGuardComponents {
+  readonly replica: Replica;
+  readonly batches: ProbeBatches;
+  readonly loss: (weights: Float32Array, batch: Minibatch) => Promise<number>;
+  /** Scratch space of the model's size. */
+  readonly weights: Float32Array;
+}
+
+interface LossChange {
+  readonly before: number;
+  readonly after: number;
+}
+
+/**
+ * Keeps one peer's divergence out of the shared sum. A published update cannot be withdrawn, so the sender checks it first.
+ * Ordinary updates cost one norm; unusually large ones are probed with a few forward passes.
+ */
+export class UpdateGuard {
+  readonly #components: UpdateGuardComponents;
+  readonly #largeNorm: number;
+  #peakNorm: number | null = null;
+  #meanLoss = 0;
+  /** How much the latest consecutive probed updates raised the validation loss. */
+  #harm = 0;
+  #probationLeft = 0;
+  #rejections = 0;
+
+  constructor(components: UpdateGuardComponents) {
+    this.#components = components;
+    this.#largeNorm = LARGE_FRACTION * lengthOf(components.replica.sum);
+  }
+
+  /** Throws TRAINING_DIVERGED if a round's mean training loss shows that its steps must be discarded. */
+  async checkLoss(loss: number): Promise<void> {
+    const { replica, batches, weights } = this.#components;
+    if (!Number.isFinite(loss)) throw diverged(`the loss is ${loss}`);
+    const mean = this.#meanLoss;
+    if (isSpike(loss, mean)) {
+      replica.shared(weights);
+      const expected = await this.#typicalLoss(batches.validation());
+      if (isSpike(loss, expected)) {
+        throw diverged(`the training loss is ${rounded(loss)}, and the validation loss ${rounded(expected)}`);
+      }
+    }
+    this.#meanLoss = mean === 0 ? loss : LOSS_SMOOTHING * mean + (1 - LOSS_SMOOTHING) * loss;
+  }
+
+  /** Throws TRAINING_DIVERGED if the update must not be published. */
+  async check(delta: Delta, partitions: number): Promise<void> {
+    const norm = lengthOf(delta);
+    const peak = this.#peakNorm;
+    if (overflows(this.#components.replica.sum.values, delta)) {
+      throw diverged('an update would push a weight out of the fixed-point range');
+    }
+    if (norm === 0) return;
+    const isSuspect = this.#probationLeft > 0 || (peak !== null && norm > SPIKE_FACTOR * peak);
+    if (isSuspect) await this.#probe(delta, MAX_SUSPECT_HARM);
+    else if (peak === null || norm > this.#largeNorm) await this.#probe(delta, MAX_HARM);
+    else this.#harm = 0;
+    const decayed = PEAK_DECAY ** (1 / partitions) * (peak ?? 0);
+    this.#peakNorm = Math.max(decayed, Math.min(norm, PEAK_GROWTH * (peak ?? norm)));
+  }
+
+  /** Records a round whose update was published. */
+  accepted(): void {
+    if (this.#probationLeft > 0 && --this.#probationLeft === 0) this.#rejections = 0;
+  }
+
+  /** Records a discarded round. Returns whether the peer may keep training. */
+  rejected(): boolean {
+    this.#probationLeft = PROBATION_UPDATES;
+    this.#harm = 0;
+    return ++this.#rejections < MAX_REJECTIONS;
+  }
+
+  async #probe(delta: Delta, maxHarm: number): Promise<void> {
+    const { batches } = this.#components;
+    const validation = await this.#lossChange(delta, batches.validation());
+    // If the validation loss is not finite without the update, it says nothing about the update.
+    if (!Number.isFinite(validation.before)) return;
+    const harm = this.#harm + logRatio(validation.after, validation.before);
+    if (harm <= maxHarm) {
+      this.#harm = Math.max(0, harm);
+      return;
+    }
+    // On a skewed shard, a sound update fits the shard at the expense of other classes.
+    const own = await this.#lossChange(delta, batches.own());
+    if (own.before < validation.before && logRatio(own.before, own.after) > MAX_SUSPECT_HARM) return;
+    throw diverged(
+      `an update would raise the validation loss from ${rounded(validation.before)} to ${rounded(validation.after)}`,
+    );
+  }
+
+  async #lossChange(delta: Delta, batches: readonly Minibatch[]): Promise<LossChange> {
+    const { replica, weights } = this.#components;
+    replica.shared(weights);
+    const before = await this.#typicalLoss(batches);
+    addInUnits(weights, delta, replica.unit);
+    return { before, after: await this.#typicalLoss(batches) };
+  }
+
+  /** The mean over the batches without the worst one, so that a single outlier does not decide. */
+  async #typicalLoss(batches: readonly Minibatch[]): Promise<number> {
+    const { loss, weights } = this.#components;
+    const losses = new Float64Array(batches.length);
+    for (const [index, batch] of batches.entries()) losses[index] = await loss(weights, batch);
+    // A typed array sorts NaN last.
+    const kept = losses.sort().subarray(0, Math.max(1, losses.length - 1));
+    return kept.reduce((sum, each) => sum + each, 0) / kept.length;
+  }
+}
+
+function overflows(sum: Int32Array, { positions, offset, values }: Delta): boolean {
+  for (let k = 0; k < values.length; k++) {
+    const before = sum[positions === null ? offset + k : positions[k]!]!;
+    const after = Math.abs(before + values[k]!);
+    if (after > MAX_OWN_WEIGHT && after > Math.abs(before)) return true;
+  }
+  return false;
+}
+
+function logRatio(loss: number, reference: number): number {
+  return Math.log((loss + LOSS_MARGIN) / (reference + LOSS_MARGIN));
+}
+
+function isSpike(loss: number, reference: number): boolean {
+  return loss > LOSS_SPIKE_FACTOR * (reference + LOSS_MARGIN);
+}
+
+function rounded(loss: number): number {
+  return Number(loss.toPrecision(3));
+}

@@ -1,0 +1,58 @@
+import { expect, test } from 'vitest';
+import { parametersOf } from '../../src/container/container.ts';
+import { readContainer } from '../../src/container/read-container.ts';
+import { seededRandom } from '../../src/support/random.ts';
+import { accuracyOf, faultKinds, runWithFault } from './faulty-peer.ts';
+
+/** `MURMUR_DIVERGENCE_SEEDS=100` runs a longer campaign. */
+const SEEDS = Number(process.env['MURMUR_DIVERGENCE_SEEDS'] ?? 8);
+
+test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
+  'seed %i: when one of four peers gets bad numbers, the others end within two points of a run of three',
+  async (seed) => {
+    const random = seededRandom(seed);
+    const faulty = random.below(4);
+    const fault = { kind: faultKinds[seed % faultKinds.length]!, peers: [faulty], from: random.uniform() ** 2 };
+    const training = random.below(2) === 0 ? {} : { optimiser: 'adamw', rate: 0.02 };
+    const three = await runWithFault({ seed, training, peers: 3 }, null);
+    expect(three.warnings).toEqual([]);
+
+    const { reports, survivors, files, warnings } = await runWithFault({ seed, training }, fault);
+    const healthy = [0, 1, 2, 3].filter((index) => index !== faulty).map((index) => `peer-${index}`);
+    expect([...files.keys()]).toEqual(expect.arrayContaining(healthy));
+    expect(warnings.filter(({ peer }) => healthy.includes(peer))).toEqual([]);
+    for (const peer of healthy) {
+      expect(reports[survivors.indexOf(peer)]!.accuracy).toBeGreaterThan(three.reports[0]!.accuracy! - 0.02);
+    }
+  },
+);
+
+test.each([
+  { strategy: 'trellis' },
+  { strategy: 'dense' },
+  { strategy: 'all-reduce' },
+  { strategy: 'parameter-server' },
+  { strategy: 'local-sgd' },
+  { strategy: 'ad-psgd' },
+  { strategy: 'consgd' },
+  { topology: 'gossip' },
+  { untrusted: true },
+  { control: 'auto' },
+] as const)('with the exchange %j, a diverging peer stops alone', async (exchange) => {
+  const definition = { exchange, training: { rate: 0.03 }, limits: { samples: 16_000 } };
+  const { reports, survivors, files } = await runWithFault(definition, { kind: 'another unit', peers: [0], from: 0.3 });
+  expect(survivors).toEqual(['peer-1', 'peer-2', 'peer-3']);
+  expect(files.size).toBe(4);
+  for (const { accuracy } of reports) expect(accuracy).toBeGreaterThan(0.5);
+});
+
+test('when every peer diverges, the run fails and each peer leaves its last good model', async () => {
+  const fault = { kind: 'NaN', peers: [0, 1, 2, 3], from: 0.5 } as const;
+  const { error, files, warnings } = await runWithFault({}, fault);
+  expect(error).toMatchObject({ code: 'TRAINING_DIVERGED', message: expect.stringContaining('extreme values') });
+  expect(warnings.filter(({ code }) => code === 'LAST_GOOD_MODEL')).toHaveLength(4);
+  for (const [name, file] of files) {
+    const weights = parametersOf(await readContainer(name, [file]));
+    expect(await accuracyOf(weights)).toBeGreaterThan(0.75);
+  }
+});
