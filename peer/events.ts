@@ -79,6 +79,8 @@ export interface PeerReport extends ToldScores {
   readonly rounds: number;
   readonly samples: number;
   readonly localSteps: number;
+  /** Training loss of the last round; absent if the peer trained no round. */
+  readonly trainingLoss?: number | undefined;
   readonly latentAccuracy: number | null;
   /** Where the replica lies as this peer ships it; null where nobody wants it. */
   readonly file: string | null;

@@ -169,7 +169,7 @@ export class Peer {
     this.#checkpoints = new Checkpointer(
       { clock, replica, store: checkpoints ?? null, swarm, counters: meters.counters, reporter },
       {
-        manifest: manifestDigest(manifest),
+        manifest,
         peer: identity.peer,
         shard,
         parameters: layout.size,

@@ -86,6 +86,6 @@ async function startReplica(
   if (isRestoring) exchange.open(info.vector);
   exchange.begin();
   conflicts.dataDigest = info.dataDigest;
-  for (const warning of info.warnings ?? []) reporter.warn('DATA_VALUES', warning);
+  for (const { code, message } of info.warnings ?? []) reporter.warn(code, message);
   return info;
 }

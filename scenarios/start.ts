@@ -1,7 +1,8 @@
 import { open, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { isCheckpoint } from '../peer/checkpoint/checkpoint-format.ts';
 import { openContainer } from '../peer/machine/container-file.ts';
-import { startParameters } from '../peer/replica/start-values.ts';
+import { type InitialWeights, startParameters } from '../peer/replica/start-values.ts';
 import type { Container } from '../src/container/container.ts';
 import { encodeContainer } from '../src/container/encode-container.ts';
 import { conversion, HEAD_BYTES, modelFormatOf } from '../src/interchange/model-formats.ts';
@@ -12,6 +13,7 @@ import { modelSpecOf } from '../src/models/model-spec.ts';
 import { formatFingerprint, zeroFingerprint } from '../src/sum/fingerprint.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
+import { readCheckpointAsStart } from './checkpoint-start.ts';
 import { placedData, shapesOfData } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
 import { buildModel, modelFile, modelOf } from './model.ts';
@@ -33,7 +35,7 @@ export async function startFileOf(
   const given: Start =
     start === 'weights'
       ? await ownWeights(scenario, workingFolder, model)
-      : await containerIn(start, workingFolder, model);
+      : await containerIn(start, workingFolder, { ...scenario, model });
   const { remarks = [], ...container } = given;
   // The peers would refuse it too, but each for itself and late.
   startParameters(container, { model, exchange });
@@ -44,14 +46,13 @@ export async function startFileOf(
 /** What a start is made of, and what its reader should know. */
 type Start = Container & { readonly remarks?: readonly string[] };
 
-async function containerIn(
-  start: string,
-  workingFolder: string,
-  { name, topology }: Manifest['model'],
-): Promise<Start> {
+async function containerIn(start: string, workingFolder: string, run: Omit<InitialWeights, 'start'>): Promise<Start> {
+  const { name, topology } = run.model;
   const path = await fileAt(start, workingFolder);
   const wanted = modelSpecOf(topology);
-  const format = modelFormatOf(start, await headOf(path), wanted.layout);
+  const head = await headOf(path);
+  if (isCheckpoint(head)) return readCheckpointAsStart(path, { ...run, start: null });
+  const format = modelFormatOf(start, head, wanted.layout);
   if (format === 'mur') return openContainer(path);
   if (typeof format !== 'string') throw unusable(`${start} ${format.problem}`, format.hint);
   const model = await (format === 'safetensors' ? readSafetensors(nodeDisk, path, wanted) : readJson(path));
@@ -64,7 +65,7 @@ async function readJson(path: string): Promise<ForeignModel> {
   return readLayersModel(nodeDisk, path);
 }
 
-/** The file that `start` names; in a folder, the `model.json` that converters put there. */
+/** The file that `start` names; in a folder, the `model.json` that converters put there, or a peer's checkpoint. */
 async function fileAt(start: string, workingFolder: string): Promise<string> {
   const path = resolve(workingFolder, start);
   const found = await stat(path).catch(() => null);
@@ -76,11 +77,12 @@ async function fileAt(start: string, workingFolder: string): Promise<string> {
       () => false,
     );
   if (await has('model.json')) return join(path, 'model.json');
+  if (await has('identity.key')) return join(path, 'checkpoint');
   if (await has('saved_model.pb')) throw unusable(`${start} is a SavedModel`, conversion(start, 'keras_saved_model'));
   throw unusable(`${start} is a folder without a model.json`, KNOWN_HINT);
 }
 
-const KNOWN_HINT = 'give a .mur file, the model.json of TensorFlow.js, or a .safetensors file';
+const KNOWN_HINT = 'give a .mur file, a checkpoint, the model.json of TensorFlow.js, or a .safetensors file';
 
 async function headOf(path: string): Promise<Uint8Array> {
   const file = await open(path).catch((error: NodeJS.ErrnoException) => {
@@ -103,7 +105,7 @@ function containerOf(name: string, { topology, tensors }: Pick<ForeignModel, 'to
 async function ownWeights(scenario: Scenario, workingFolder: string, model: Manifest['model']): Promise<Start> {
   const { model: source, seed } = scenario;
   const file = typeof source === 'string' ? await modelFile(source, workingFolder) : null;
-  if (file !== null) return containerIn(file, workingFolder, model);
+  if (file !== null) return containerIn(file, workingFolder, { ...scenario, model });
   const shapes = async () => shapesOfData(await placedData(scenario, workingFolder), seed);
   const built = typeof source === 'string' ? null : await buildModel(source, shapes);
   if (built === null || !('getWeights' in built)) {

@@ -1,4 +1,5 @@
 import { MAX_INCARNATIONS } from '../../protocols/updates/constants.ts';
+import { type Manifest, manifestDigest } from '../../src/manifest.ts';
 import { type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
@@ -15,6 +16,7 @@ import {
   encodeCheckpoint,
   maxCheckpointBytes,
 } from './checkpoint-format.ts';
+import { parseSavedManifest, resumeConflict } from './saved-manifest.ts';
 
 /** Between two checkpoints: what a crash loses of a peer's learning is little beside what it has published. */
 export const DEFAULT_CHECKPOINT_SECONDS = 15;
@@ -30,7 +32,7 @@ export interface CheckpointsComponents {
 }
 
 export interface CheckpointsInit {
-  readonly manifest: string;
+  readonly manifest: Manifest;
   readonly peer: PeerName;
   /** Settled by the checkpoint where nothing else has. */
   readonly shard: OwnShard;
@@ -116,15 +118,29 @@ export class Checkpointer {
   }
 
   async #load(store: CheckpointStore): Promise<Checkpoint | null> {
-    const { manifest, shard, parameters } = this.#init;
+    const { shard, parameters } = this.#init;
     const bytes = await store.load(maxCheckpointBytes(parameters));
     if (bytes === null) return null;
     const checkpoint = decodeCheckpoint(bytes, parameters);
     const hint = 'name another --state folder, or start with the manifest and shard that it was made with';
-    if (checkpoint.manifest !== manifest) throw unusable(store.place, 'manifest: is of another run', hint);
+    this.#requireSameRun(checkpoint, store.place);
     shard.known ??= checkpoint.shard;
     if (checkpoint.shard === shard.known) return checkpoint;
     throw unusable(store.place, `shard: is ${checkpoint.shard}, not ${shard.known}`, hint);
+  }
+
+  #requireSameRun({ manifest: digest, manifestJson }: Checkpoint, place: string): void {
+    const { manifest } = this.#init;
+    if (digest === manifestDigest(manifest)) return;
+    if (manifestJson === null) {
+      const problem = 'was written under another manifest, and this older format does not record which field differs';
+      const hint = 'resume once with the original manifest to upgrade it; limits and target may change after that';
+      throw unusable(place, problem, hint);
+    }
+    const conflict = resumeConflict(parseSavedManifest(manifestJson), manifest);
+    if (conflict === null) return;
+    const hint = `only limits, target and evaluation may change on resume; for a new run from these weights, set start=${place} and use an empty --state folder`;
+    throw unusable(place, conflict, hint);
   }
 
   /** Returns when the replica goes on; writing takes as long as the disk does. */
@@ -133,7 +149,8 @@ export class Checkpointer {
     const startMs = clock.nowMs();
     this.#lastMs = startMs;
     const bytes = encodeCheckpoint({
-      manifest: this.#init.manifest,
+      manifest: manifestDigest(this.#init.manifest),
+      manifestJson: JSON.stringify(this.#init.manifest),
       shard: this.#init.shard.number,
       rounds: counters.rounds,
       samples: swarm.own,

@@ -4,6 +4,7 @@ import { maxImageBytes } from '../../protocols/replica/constants.ts';
 import { decodeReplicaImage, encodeReplicaImage } from '../../protocols/replica/image.ts';
 import { countField, decodeTuple, vectorField } from '../../protocols/tuples.ts';
 import { MAX_STATE_PER_PARAMETER } from '../../src/optimisers/optimiser.ts';
+import type { SumImage } from '../../src/sum/replicated-sum.ts';
 import { bytesOfEntries } from '../../src/support/bytes.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { ReplicaState } from '../replica/replica.ts';
@@ -92,6 +93,12 @@ export function decodeTrainerState(bytes: Uint8Array, context: TrainerContext): 
     drawn,
     atMs,
   };
+}
+
+/** Only the shared sum of a state. Throws MESSAGE_INVALID. */
+export function decodeSharedSum(bytes: Uint8Array, context: Omit<TrainerContext, 'optimiserSize'>): SumImage {
+  const fields = decodeTuple('checkpoint', bytes, schema, maxStateBytes(context.start.length));
+  return decodeReplicaImage(fields[8], context);
 }
 
 function floatsOf(field: string, bytes: Uint8Array, count: number): Float32Array {

@@ -114,6 +114,7 @@ export function reportOf(
     rounds: counters.rounds,
     samples: swarm.own,
     localSteps: counters.localSteps,
+    ...(counters.rounds > 0 && { trainingLoss: counters.loss }),
     ...toldScores(scores),
     latentAccuracy: scores.latentAccuracy ?? scores.accuracy ?? null,
     computeSeconds: counters.computeMs / 1000,

@@ -16,8 +16,8 @@ export interface ReplicaInfo {
   readonly testSamples: number;
   /** See `Dataset`. */
   readonly dataDigest: string | null;
-  /** Problems with this peer's data that the user should see. */
-  readonly warnings?: readonly string[];
+  /** Problems found while loading the data and the backend. */
+  readonly warnings?: readonly { readonly code: string; readonly message: string }[];
   /** What is applied: nothing, but after a checkpoint. */
   readonly vector: readonly (readonly [OriginKey, number])[];
 }

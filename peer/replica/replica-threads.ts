@@ -67,18 +67,27 @@ export class ReplicaThreads {
   async #threadOf(replica: number): Promise<ReplicaThread> {
     const thread = this.#threads[replica % this.#threads.length]!;
     const first = this.#threads[0]!;
-    return thread === first || computesInThreads(await first.prepare()) ? thread : first;
+    if (thread === first) return first;
+    const backend = await first.prepare();
+    if (!computesInThreads(backend)) return first;
+    thread.useBackend(backend);
+    return thread;
   }
 }
 
 class ReplicaThread {
-  readonly #init: ReplicaThreadInit;
+  #init: ReplicaThreadInit;
   #worker: Worker | null = null;
   #calls: ThreadCalls | null = null;
   #hasEnded = false;
 
   constructor(init: ReplicaThreadInit) {
     this.#init = init;
+  }
+
+  /** Spares a thread that has not started the trials that the first one has run. */
+  useBackend(backend: BackendName): void {
+    this.#init = { ...this.#init, manifest: { ...this.#init.manifest, backend } };
   }
 
   prepare(): Promise<BackendName> {

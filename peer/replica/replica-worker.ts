@@ -61,6 +61,7 @@ const NICENESS = 10;
 let init: ReplicaThreadInit;
 const trainers = new Map<number, Trainer>();
 const shards = new Map<number, number>();
+const backendFallbacks: string[] = [];
 let components: Promise<TrainerComponents> | null = null;
 
 /** On Linux a priority is the thread's own, elsewhere its process'. */
@@ -84,6 +85,7 @@ async function loadComponents(): Promise<TrainerComponents> {
     task: taskForData(manifest, dataset),
     backend,
     tensorflowFolder,
+    onFallback: (message) => backendFallbacks.push(message),
   });
   const random = seededRandom(manifest.seed).fork('evaluation');
   const samples = evaluationSamples(dataset, manifest.evaluation.samples, random);
@@ -127,7 +129,9 @@ serve(parentPort!, {
     const trainer = new Trainer(await components, { manifest: init.manifest, ...argument });
     trainers.set(replica, trainer);
     shards.set(replica, argument.shard);
-    return trainer.info();
+    const { warnings = [], ...info } = trainer.info();
+    const fallbacks = backendFallbacks.splice(0).map((message) => ({ code: 'BACKEND_FALLBACK', message }));
+    return { ...info, warnings: [...fallbacks, ...warnings] };
   },
   round: of(async (trainer, input: RoundInput) => {
     const output = await trainer.round(input);

@@ -10,12 +10,15 @@ import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { openContainer } from '../machine/container-file.ts';
 
+/** The manifest fields that determine a run's initial weights. */
+export type InitialWeights = Pick<Manifest, 'model' | 'seed' | 'start'> & Pick<Startable, 'exchange'>;
+
 /**
  * What S starts from, the same bits at all peers: a pure function of the manifest and of the file whose hash it names.
  *
  * @param given what `readStart` has read for this manifest
  */
-export function startValues(manifest: Manifest, layout: Layout, given: Float32Array | null): Int32Array {
+export function startValues(manifest: InitialWeights, layout: Layout, given: Float32Array | null): Int32Array {
   // Whoever forgot to read it would train on a start of its own, and its updates would fit nobody's sum.
   if ((manifest.start === null) !== (given === null)) throw new Error("the start is not this manifest's");
   const parameters = given ?? initialParameters(layout, seededRandom(manifest.seed).fork('start'));
@@ -27,7 +30,7 @@ export function startValues(manifest: Manifest, layout: Layout, given: Float32Ar
  *
  * @throws FILE_INVALID where the file is missing or another one, CONFIG_INVALID where it is no start for this run
  */
-export async function readStart(manifest: Manifest): Promise<Float32Array | null> {
+export async function readStart(manifest: InitialWeights): Promise<Float32Array | null> {
   const { start } = manifest;
   if (start === null) return null;
   const hash = createHash('sha256');

@@ -171,7 +171,8 @@ export class Trainer {
     const [{ compute, dataset }, vector] = [this.#components, [...this.#replica.sum.vector.entries()]];
     const { digest: dataDigest, test } = dataset;
     const shardSamples = this.#shard.indices.length;
-    const warnings = this.#reportsData ? (dataset.warnings ?? []) : [];
+    const messages = this.#reportsData ? (dataset.warnings ?? []) : [];
+    const warnings = messages.map((message) => ({ code: 'DATA_VALUES', message }));
     return { backend: compute.backend, shardSamples, testSamples: test.count, dataDigest, warnings, vector };
   }
 
@@ -319,7 +320,7 @@ export class Trainer {
    */
   async #publishOrDiscard(input: RoundInput, loss: number, times: RoundTimes): Promise<Published> {
     try {
-      await this.#guard.checkLoss(loss);
+      await this.#guard.checkLoss(loss, this.#samplesOf(input));
       const published = await this.#publish(input, times);
       this.#guard.accepted();
       return published;

@@ -4,23 +4,27 @@ import { diverged, MAX_FIXED_POINT_VALUE } from '../../src/sum/fixed-point.ts';
 import type { Replica } from './replica.ts';
 
 /** An update is probed if its norm exceeds the recent peak by this factor, or this fraction of the initial weights' norm. */
-const SPIKE_FACTOR = 3;
+const SPIKE_FACTOR = 5;
 const LARGE_FRACTION = 0.1;
 /** Per pass over all partitions, the peak decays by the first factor. One update raises it by at most the second. */
 const PEAK_DECAY = 0.9;
 const PEAK_GROWTH = 1.25;
-/** Consecutive probed updates may raise the validation loss by this much in total, as a log ratio. */
-const MAX_HARM = 0.25;
-/** The same limit for a spike in the norm, and for the updates that follow a rejection. */
-const MAX_SUSPECT_HARM = 0.02;
-const PROBATION_UPDATES = 16;
+/** Consecutive probed updates may double the validation loss, as noisy but healthy training sometimes does. A log ratio. */
+const MAX_HARM = Math.LN2;
+/** The same limit for a spike in the norm, and for a peer on probation. */
+const MAX_SUSPECT_HARM = 0.03;
 /** Added to both sides of a loss ratio, so that changes of a loss near zero do not count. */
 const LOSS_MARGIN = 0.1;
-/** A round's training loss has exploded if it is this many times both its running mean and the validation loss. */
-const LOSS_SPIKE_FACTOR = 3;
+/**
+ * The training loss has exploded if it is this many times its running mean and the validation loss, and if its sum over the
+ * round's samples is more than a few hard samples can cause.
+ */
+const LOSS_EXPLOSION = { factor: 10, sum: 1000 };
 const LOSS_SMOOTHING = 0.9;
-/** A peer stops training after this many rejections without completing a probation in between. */
-const MAX_REJECTIONS = 8;
+/** Rounds of probation after a divergence. */
+const PROBATION_ROUNDS = 16;
+/** A peer stops training after this many divergences without completing a probation in between. */
+const MAX_DIVERGENCES = 8;
 /** A peer may push a weight only this far, so that concurrent updates from other peers cannot overflow it. */
 const MAX_OWN_WEIGHT = (15 / 16) * MAX_FIXED_POINT_VALUE;
 
@@ -57,7 +61,9 @@ export class UpdateGuard {
   /** How much the latest consecutive probed updates raised the validation loss. */
   #harm = 0;
   #probationLeft = 0;
-  #rejections = 0;
+  #divergences = 0;
+  /** Whether the update just rejected did only the little harm that noise in healthy training can do. */
+  #isMildRejection = false;
 
   constructor(components: UpdateGuardComponents) {
     this.#components = components;
@@ -65,14 +71,14 @@ export class UpdateGuard {
   }
 
   /** Throws TRAINING_DIVERGED if a round's mean training loss shows that its steps must be discarded. */
-  async checkLoss(loss: number): Promise<void> {
+  async checkLoss(loss: number, samples: number): Promise<void> {
     const { replica, batches, weights } = this.#components;
     if (!Number.isFinite(loss)) throw diverged(`the loss is ${loss}`);
     const mean = this.#meanLoss;
-    if (isSpike(loss, mean)) {
+    if (hasExploded(loss, mean) && loss * samples > LOSS_EXPLOSION.sum) {
       replica.shared(weights);
       const expected = await this.#typicalLoss(batches.validation());
-      if (isSpike(loss, expected)) {
+      if (hasExploded(loss, expected)) {
         throw diverged(`the training loss is ${rounded(loss)}, and the validation loss ${rounded(expected)}`);
       }
     }
@@ -95,16 +101,19 @@ export class UpdateGuard {
     this.#peakNorm = Math.max(decayed, Math.min(norm, PEAK_GROWTH * (peak ?? norm)));
   }
 
-  /** Records a round whose update was published. */
+  /** Records a round that did not diverge. */
   accepted(): void {
-    if (this.#probationLeft > 0 && --this.#probationLeft === 0) this.#rejections = 0;
+    if (this.#probationLeft > 0 && --this.#probationLeft === 0) this.#divergences = 0;
   }
 
   /** Records a discarded round. Returns whether the peer may keep training. */
   rejected(): boolean {
-    this.#probationLeft = PROBATION_UPDATES;
+    const isMild = this.#isMildRejection;
+    this.#isMildRejection = false;
     this.#harm = 0;
-    return ++this.#rejections < MAX_REJECTIONS;
+    if (isMild) return true;
+    this.#probationLeft = PROBATION_ROUNDS;
+    return ++this.#divergences < MAX_DIVERGENCES;
   }
 
   async #probe(delta: Delta, maxHarm: number): Promise<void> {
@@ -120,6 +129,7 @@ export class UpdateGuard {
     // On a skewed shard, a sound update fits the shard at the expense of other classes.
     const own = await this.#lossChange(delta, batches.own());
     if (own.before < validation.before && logRatio(own.before, own.after) > MAX_SUSPECT_HARM) return;
+    this.#isMildRejection = harm <= MAX_HARM;
     throw diverged(
       `an update would raise the validation loss from ${rounded(validation.before)} to ${rounded(validation.after)}`,
     );
@@ -157,8 +167,8 @@ function logRatio(loss: number, reference: number): number {
   return Math.log((loss + LOSS_MARGIN) / (reference + LOSS_MARGIN));
 }
 
-function isSpike(loss: number, reference: number): boolean {
-  return loss > LOSS_SPIKE_FACTOR * (reference + LOSS_MARGIN);
+function hasExploded(loss: number, reference: number): boolean {
+  return loss > LOSS_EXPLOSION.factor * (reference + LOSS_MARGIN);
 }
 
 function rounded(loss: number): number {

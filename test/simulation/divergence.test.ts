@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
 import { parametersOf } from '../../src/container/container.ts';
 import { readContainer } from '../../src/container/read-container.ts';
@@ -13,12 +14,12 @@ test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
     const random = seededRandom(seed);
     const faulty = random.below(4);
     const fault = { kind: faultKinds[seed % faultKinds.length]!, peers: [faulty], from: random.uniform() ** 2 };
-    const training = random.below(2) === 0 ? {} : { optimiser: 'adamw', rate: 0.02 };
+    const training = random.below(2) === 0 ? {} : { optimiser: 'adamw', rate: 0.01 };
     const three = await runWithFault({ seed, training, peers: 3 }, null);
     expect(three.warnings).toEqual([]);
 
     const { reports, survivors, files, warnings } = await runWithFault({ seed, training }, fault);
-    const healthy = [0, 1, 2, 3].filter((index) => index !== faulty).map((index) => `peer-${index}`);
+    const healthy: string[] = [0, 1, 2, 3].filter((index) => index !== faulty).map((index) => `peer-${index}`);
     expect([...files.keys()]).toEqual(expect.arrayContaining(healthy));
     expect(warnings.filter(({ peer }) => healthy.includes(peer))).toEqual([]);
     for (const peer of healthy) {
@@ -32,7 +33,7 @@ test.each([
   { strategy: 'dense' },
   { strategy: 'all-reduce' },
   { strategy: 'parameter-server' },
-  { strategy: 'local-sgd' },
+  { strategy: 'dgc' },
   { strategy: 'ad-psgd' },
   { strategy: 'consgd' },
   { topology: 'gossip' },
@@ -52,7 +53,7 @@ test('when every peer diverges, the run fails and each peer leaves its last good
   expect(error).toMatchObject({ code: 'TRAINING_DIVERGED', message: expect.stringContaining('extreme values') });
   expect(warnings.filter(({ code }) => code === 'LAST_GOOD_MODEL')).toHaveLength(4);
   for (const [name, file] of files) {
-    const weights = parametersOf(await readContainer(name, [file]));
+    const weights = parametersOf(await readContainer(name, Readable.from([file])));
     expect(await accuracyOf(weights)).toBeGreaterThan(0.75);
   }
 });

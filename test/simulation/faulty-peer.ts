@@ -8,7 +8,13 @@ import type { Manifest } from '../../src/manifest.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { perceptron, prepared } from './small-swarm.ts';
 
-const base = { name: 'faulty-peer', model: () => perceptron(24), target: { value: 1 }, limits: { samples: 80_000 } };
+const base = {
+  name: 'faulty-peer',
+  model: () => perceptron(32),
+  exchange: { density: 0.05 },
+  target: { value: 1 },
+  limits: { samples: 80_000 },
+};
 const dataset = digitsDataset({ seed: 1, train: 12_000, test: 2_000 });
 const samples = evaluationSamples(dataset, 256, seededRandom(1));
 
@@ -50,7 +56,7 @@ export async function runWithFault(definition: Partial<ScenarioDefinition>, faul
   )
     .then(
       ({ reports, survivors }) => ({ reports, survivors, error: null }),
-      (error: unknown) => ({ reports: [], survivors: [], error }),
+      (error: unknown) => ({ reports: [], survivors: [] as string[], error }),
     )
     .finally(() => compute.dispose());
   return { ...result, files, warnings };

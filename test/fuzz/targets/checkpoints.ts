@@ -27,6 +27,7 @@ const state = encodeTrainerState(
 );
 const sample = encodeCheckpoint({
   manifest: 'ab'.repeat(32),
+  manifestJson: '{}',
   shard: 1,
   rounds: 9,
   samples: 640,

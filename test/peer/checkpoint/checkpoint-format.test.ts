@@ -29,7 +29,8 @@ const state = () => ({
   drawn: 3_456,
   atMs: 1_790_000_000_000.5,
 });
-const checkpoint = (): Checkpoint => ({
+const checkpoint = (): Checkpoint & { manifestJson: string } => ({
+  manifestJson: '{"name":"größe"}',
   manifest: createHash('sha256').update('manifest').digest('hex'),
   shard: 3,
   rounds: 12,
@@ -69,7 +70,7 @@ describe('a checkpoint', () => {
       }),
     );
     const future = Buffer.from(bytes);
-    future.write('MURMURC2', 'latin1');
+    future.write('MURMURC4', 'latin1');
     expect((await failureOf(() => decodeCheckpoint(future, PARAMETERS), 'MESSAGE_INVALID')).failure).toMatchObject({
       field: 'version',
     });

@@ -8,11 +8,13 @@ import { Counters } from '../../../peer/progress/counters.ts';
 import { SwarmClock } from '../../../peer/progress/swarm-clock.ts';
 import type { ReplicaHost, ReplicaInfo } from '../../../peer/replica/replica-host.ts';
 import { MAX_INCARNATIONS } from '../../../protocols/updates/constants.ts';
+import { manifestDigest } from '../../../src/manifest.ts';
 import { sleep } from '../../../src/support/clock.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { testManifest } from '../../support/manifest.ts';
 
 const SAVE_MS = 500;
-const MANIFEST = '00'.repeat(32);
+const MANIFEST = testManifest();
 
 function checkpointsOf(clock: VirtualClock, kept: Uint8Array | null = null, vector: ReplicaInfo['vector'] = []) {
   const saved: number[] = [];
@@ -69,7 +71,15 @@ test('one that is asked for is made after the one under way, and written when it
 
 test('a name under which MAX_INCARNATIONS processes have published is not gone on with', async () => {
   const replica = new Uint8Array(8);
-  const kept = encodeCheckpoint({ manifest: MANIFEST, shard: 0, rounds: 1, samples: 1, samplesOfOthers: [], replica });
+  const kept = encodeCheckpoint({
+    manifest: manifestDigest(MANIFEST),
+    manifestJson: JSON.stringify(MANIFEST),
+    shard: 0,
+    rounds: 1,
+    samples: 1,
+    samplesOfOthers: [],
+    replica,
+  });
   const vectorOf = (own: number) => [
     ['b/0000000000000000', 1] as const,
     ...Array.from({ length: own }, (_, n) => [`a/${String(n).padStart(16, '0')}`, 1] as const),

@@ -42,7 +42,8 @@ describe('a run begins', () => {
     const own = modelSpecOf(manifest.model.topology).layout;
     expect(await readStart(manifest)).toBeNull();
     const values = startValues(manifest, own, null);
-    expect(startValues({ ...manifest, peers: 7 }, own, null)).toEqual(values);
+    const larger = { ...manifest, peers: 7 };
+    expect(startValues(larger, own, null)).toEqual(values);
     expect(startValues({ ...manifest, seed: 6 }, own, null)).not.toEqual(values);
   });
 

@@ -1,0 +1,61 @@
+import {
+  canonicalJson,
+  type Manifest,
+  type ManifestSection,
+  manifestDigests,
+  manifestSchema,
+  manifestSections,
+} from '../../src/manifest.ts';
+import { invalidCheckpoint } from './trainer-state.ts';
+
+/** These decide only when a run evaluates and ends, so a resumed run may change them. */
+const CHANGEABLE: readonly ManifestSection[] = ['limits', 'target', 'evaluation'];
+/** Paths differ between machines without changing the run. */
+const LOCAL_FIELDS = ['path', 'testPath'];
+const MAX_QUOTED_LENGTH = 40;
+
+/** The manifest that a checkpoint stores. Throws MESSAGE_INVALID. */
+export function parseSavedManifest(json: string): Manifest {
+  try {
+    const manifest = manifestSchema.parse(JSON.parse(json));
+    // Fails here if the topology is nested too deeply to compare.
+    manifestDigests(manifest);
+    return manifest;
+  } catch {
+    throw invalidCheckpoint('manifest', 'is not a valid manifest');
+  }
+}
+
+/** Names the first field that prevents resuming a checkpoint of `saved` under `current`, or returns null. */
+export function resumeConflict(saved: Manifest, current: Manifest): string | null {
+  const savedDigests = manifestDigests(saved);
+  const digests = manifestDigests(current);
+  const section = manifestSections.find((each) => !CHANGEABLE.includes(each) && savedDigests[each] !== digests[each]);
+  if (section === undefined) return null;
+  if (section === 'model' || section === 'start') return `${section} differs from the checkpoint's`;
+  // The task is part of the digest of `training`.
+  return (
+    firstDifference(section, saved[section], current[section]) ?? firstDifference('task', saved.task, current.task)
+  );
+}
+
+function firstDifference(path: string, saved: unknown, current: unknown): string | null {
+  if (canonicalJson(saved) === canonicalJson(current)) return null;
+  if (!isSection(saved) || !isSection(current)) {
+    return `${path} is ${quoted(current)}, but the checkpoint was written with ${quoted(saved)}`;
+  }
+  for (const key of Object.keys({ ...saved, ...current })) {
+    const difference = LOCAL_FIELDS.includes(key) ? null : firstDifference(`${path}.${key}`, saved[key], current[key]);
+    if (difference !== null) return difference;
+  }
+  return null;
+}
+
+function isSection(value: unknown): value is Record<string, unknown> {
+  return value !== null && typeof value === 'object' && !Array.isArray(value);
+}
+
+function quoted(value: unknown): string {
+  const text = JSON.stringify(value) ?? 'the default';
+  return text.length > MAX_QUOTED_LENGTH ? `${text.slice(0, MAX_QUOTED_LENGTH)}...` : text;
+}

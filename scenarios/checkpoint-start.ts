@@ -1,0 +1,49 @@
+import { decodeCheckpoint, maxCheckpointBytes } from '../peer/checkpoint/checkpoint-format.ts';
+import { parseSavedManifest } from '../peer/checkpoint/saved-manifest.ts';
+import { decodeSharedSum } from '../peer/checkpoint/trainer-state.ts';
+import { type InitialWeights, readStart, startValues } from '../peer/replica/start-values.ts';
+import type { Container } from '../src/container/container.ts';
+import { learningPart, learns } from '../src/models/layout.ts';
+import { modelSpecOf } from '../src/models/model-spec.ts';
+import { formatFingerprint, zeroFingerprint } from '../src/sum/fingerprint.ts';
+import { fixedPointUnit } from '../src/sum/fixed-point.ts';
+import { nodeDisk } from '../src/support/disk.ts';
+import { isFailure, MurmurError } from '../src/support/errors.ts';
+
+/**
+ * The shared weights in a peer's checkpoint, as a model to start from. Throws CONFIG_INVALID.
+ *
+ * @param assumed the new run's settings, which stand in where the checkpoint does not store its manifest
+ */
+export async function readCheckpointAsStart(path: string, assumed: InitialWeights): Promise<Container> {
+  try {
+    const parameters = modelSpecOf(assumed.model.topology).layout.size;
+    const bytes = await nodeDisk.read(path, maxCheckpointBytes(parameters));
+    const { manifestJson, replica } = decodeCheckpoint(bytes ?? new Uint8Array(), parameters);
+    const origin = manifestJson === null ? assumed : parseSavedManifest(manifestJson);
+    const fingerprint = formatFingerprint(zeroFingerprint);
+    const { topology } = modelSpecOf(origin.model.topology);
+    return { model: { name: origin.model.name, topology }, fingerprint, tensors: await tensorsOf(replica, origin) };
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    const problem = `cannot use the checkpoint ${path} (${error.message})`;
+    const hint = 'keep the model, seed and start file of the run that wrote it, or start from its .mur file';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'start', problem, hint });
+  }
+}
+
+/** A checkpoint stores only the change since the initial weights, and only for trainable tensors. */
+async function tensorsOf(state: Uint8Array, origin: InitialWeights): Promise<Float32Array[]> {
+  const { layout } = modelSpecOf(origin.model.topology);
+  const initial = startValues(origin, layout, await readStart(origin));
+  const tensors = layout.tensors.map(({ offset, size }) => initial.subarray(offset, offset + size));
+  const trained = tensors.filter((_, index) => learns(layout.tensors[index]!));
+  const { tensors: slots, size } = learningPart(layout);
+  const start = new Int32Array(size);
+  for (const [index, { offset }] of slots.entries()) start.set(trained[index]!, offset);
+  const { values } = decodeSharedSum(state, { start, hashSeed: origin.seed });
+  for (const [index, slot] of slots.entries())
+    trained[index]!.set(values.subarray(slot.offset, slot.offset + slot.size));
+  const unit = fixedPointUnit(origin.exchange.latticeBits);
+  return tensors.map((tensor) => Float32Array.from(tensor, (value) => value * unit));
+}

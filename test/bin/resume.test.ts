@@ -1,0 +1,69 @@
+import { cp } from 'node:fs/promises';
+import { fileURLToPath } from 'node:url';
+import { expect, test } from 'vitest';
+import { openContainer } from '../../peer/machine/container-file.ts';
+import { parametersOf } from '../../src/container/container.ts';
+import { Workplace } from '../end-to-end/workplace.ts';
+
+const workplace = new Workplace();
+const released = (path: string) => fileURLToPath(new URL(`../released/${path}`, import.meta.url));
+const weightsIn = async (path: string) => parametersOf(await openContainer(path));
+
+function plan(scenario: string, ...settings: string[]) {
+  const flags = ['target.value=1', 'limits.samples=3000', ...settings].flatMap((each) => ['--set', each]);
+  return workplace.run('plan', scenario, '--peers', '1', ...flags);
+}
+
+async function train(state: string, manifest = 'manifest.json') {
+  const files = ['--run', manifest, '--state', state, '--replicas', `${state}-models`];
+  const peer = workplace.start('peer', ...files, '--listen', '/ip4/127.0.0.1/tcp/0', '--threads', '1', '--json');
+  return { ...(await peer.ended), peer };
+}
+
+test('a finished run continues with higher limits or another target', async () => {
+  await plan('small.mjs');
+  await train('longer');
+  await plan('small.mjs', 'limits.samples=6000', 'limits.seconds=7200', 'target.value=0.999');
+  const { status, peer } = await train('longer');
+  expect(status).toBe(3);
+  expect(peer.event('restored')).toMatchObject({ samples: 3072 });
+  expect(peer.event('finished')).toMatchObject({ report: { samples: 6016 } });
+});
+
+test('any other change is refused with the field and both values', async () => {
+  await plan('small.mjs');
+  await train('changed');
+  await plan('small.mjs', 'exchange.density=0.5');
+  const { status, stderr } = await train('changed');
+  expect(status).toBe(2);
+  expect(stderr).toContain('exchange.density is 0.5, but the checkpoint was written with 0.05');
+});
+
+test('a checkpoint, or its state folder, is a start with the weights that the peer saved', async () => {
+  await plan('small.mjs');
+  await train('source');
+  const saved = await weightsIn(workplace.path('source-models/0.mur'));
+  for (const start of ['source/checkpoint', 'source']) {
+    expect(await plan('small.mjs', `start=${start}`, 'seed=9')).toMatchObject({ status: 0 });
+    expect(await weightsIn(workplace.path('start.mur'))).toEqual(saved);
+  }
+});
+
+test('a checkpoint of version 2 is a start, and takes higher limits once it is upgraded', async () => {
+  const scenario = released('7f0b7f7/tiny.mjs');
+  expect(await plan(scenario, `start=${released('7f0b7f7/state/checkpoint')}`)).toMatchObject({ status: 0 });
+
+  const original = released('7f0b7f7/alone.json');
+  const { default: manifest } = await import(original, { with: { type: 'json' } });
+  await workplace.write('longer.json', JSON.stringify({ ...manifest, limits: { samples: 4096, seconds: 60 } }));
+  await cp(released('7f0b7f7/state'), workplace.path('old'), { recursive: true });
+  expect((await train('old', 'longer.json')).stderr).toContain('resume once with the original manifest');
+  await train('old', original);
+  expect((await train('old', 'longer.json')).peer.event('finished')).toMatchObject({ report: { samples: 4176 } });
+});
+
+test('the stored sample of checkpoint version 3 resumes', async () => {
+  await cp(released('checkpoint-3/state'), workplace.path('sample'), { recursive: true });
+  const { peer } = await train('sample', released('7f0b7f7/alone.json'));
+  expect(peer.event('restored')).toMatchObject({ samples: 2000 });
+});
