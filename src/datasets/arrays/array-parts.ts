@@ -3,6 +3,10 @@ import { MurmurError } from '../../support/errors.ts';
 import type { FileSet } from '../file-sets.ts';
 import type { StoredArray } from './array-file.ts';
 import { type ArrayRole, arrayRole } from './array-names.ts';
+import { isText } from './npy-array.ts';
+
+/** Values that a model predicts for one sample. Each gets a name or a scale in the model's file. */
+const MAX_TARGET_SIZE = 2 ** 16;
 
 /** Samples and what is right of them. */
 export interface ArrayPair {
@@ -38,8 +42,11 @@ export async function findPairs(disk: Disk, { files, folder }: FileSet): Promise
     }
     return null;
   };
-  const train = pairOf('train', null);
-  const test = pairOf('test', 'validation');
+  const forTraining = pairOf('train', null);
+  const heldOut = pairOf('test', 'validation');
+  // A lone test pair is the data set, as when `data.testPath` names it.
+  const train = forTraining ?? heldOut;
+  const test = forTraining === null ? null : heldOut;
   if (train === null)
     throw unknown(
       folder,
@@ -49,6 +56,15 @@ export async function findPairs(disk: Disk, { files, folder }: FileSet): Promise
     if (samples.shape[0] === targets.shape[0]) continue;
     const problem = `${samples.name} has ${samples.shape[0]} samples and ${targets.name} ${targets.shape[0]}`;
     throw corrupt(folder, problem, 'give each sample its target');
+  }
+  for (const { samples, targets } of test === null ? [train] : [train, test]) {
+    samples.validate();
+    targets.validate();
+    if (isText(samples.type)) throw corrupt(folder, `${samples.name} holds strings`, 'save the samples as numbers');
+    const outputs = targets.shape.slice(1).reduce((product, side) => product * side, 1);
+    if (outputs <= MAX_TARGET_SIZE) continue;
+    const problem = `${targets.name} has ${outputs} values for each sample, but the limit is ${MAX_TARGET_SIZE}`;
+    throw corrupt(folder, problem, 'save one class index for each sample, or fewer targets');
   }
   const used = new Set([train.samples, train.targets, test?.samples, test?.targets]);
   const left = arrays.filter(({ array }) => !used.has(array)).map(({ array }) => array.name);

@@ -6,6 +6,8 @@ import { textFinder } from '../table/table-samples.ts';
 import type { NpyArray } from './npy-array.ts';
 
 const MAX_CLASSES = 1024;
+/** In characters, as a model's file stores it. */
+const MAX_CLASS_NAME = 200;
 /** So few different whole numbers are classes. More are, where they were saved as whole numbers, and each is that of some samples. */
 const FEW_NUMBERS = 20;
 const SAMPLES_PER_CLASS = 5;
@@ -48,6 +50,10 @@ export function arrayTargets(arrays: readonly NpyArray[], task?: string): ArrayT
   if (!isClass || different.size > Math.min(most, MAX_CLASSES)) return numbers(arrays, 1);
   if (different.size < 2) throw corrupt(first.file, `are ${[...different][0] ?? 'none'} for all samples`);
   const sorted = [...different].sort((a, b) => (typeof a === 'number' ? a - Number(b) : a < String(b) ? -1 : 1));
+  const long = sorted.map(String).find((name) => name.length > MAX_CLASS_NAME);
+  if (long !== undefined) {
+    throw corrupt(first.file, `include a class name of ${long.length} characters, but the limit is ${MAX_CLASS_NAME}`);
+  }
   const places = new Map(sorted.map((value, at) => [value, at]));
   return {
     task: 'classification',

@@ -24,6 +24,14 @@ export interface NpyHeader {
 /** Numbers of one array that are kept: two gigabytes as they are held here. */
 const MAX_NUMBERS = 2 ** 29;
 
+/** Bytes of one label, as stored: 1,024 characters of NumPy's Unicode type. */
+export const MAX_LABEL_BYTES = 4096;
+/** Labels of one array that are kept as strings. */
+export const MAX_TEXT_LABELS = 2 ** 22;
+
+/** Stands for the type of a structured array, whose header lists fields instead. */
+export const RECORDS = 'records';
+
 type Kind = (view: DataView, at: number, isLittle: boolean) => number;
 
 /** By NumPy's letter and bytes; what holds them here is wide enough for labels and pixels. */
@@ -41,6 +49,28 @@ const kinds: Readonly<Record<string, readonly [read: Kind, held: 'bytes' | 'floa
   f4: [(view, at, isLittle) => view.getFloat32(at, isLittle), 'floats'],
   f8: [(view, at, isLittle) => view.getFloat64(at, isLittle), 'floats'],
 };
+
+/** Returns the bytes of one element. Throws DATA_CORRUPT if the type cannot be read. */
+export function elementBytes(file: string, type: string): number {
+  const { letter, width } = parseType(type);
+  if (!isText(type)) {
+    if (kinds[`${letter}${width}`] === undefined) throw unreadableType(file, type);
+    return width;
+  }
+  const bytes = width * (letter === 'U' ? 4 : 1);
+  if (bytes >= 1 && bytes <= MAX_LABEL_BYTES) return bytes;
+  const problem = `is ${type}: strings of ${bytes} bytes, but a label may have 1 to ${MAX_LABEL_BYTES}`;
+  throw corrupt(file, 'type', problem, 'save the labels as integers or short strings');
+}
+
+export function isText(type: string): boolean {
+  return ['U', 'S'].includes(parseType(type).letter);
+}
+
+function parseType(type: string): { isLittle: boolean; letter: string; width: number } {
+  const [, order, letter = '', width] = /^([<>|=])?([a-zA-Z])(\d+)/.exec(type) ?? [];
+  return { isLittle: order !== '>', letter, width: Number(width) };
+}
 
 /** Takes an array's bytes as they come. */
 export class NpyElements {
@@ -69,20 +99,21 @@ export class NpyElements {
     this.#isFortran = isFortran && shape.length > 1;
     const total = this.#kept * this.#size;
     if (total > MAX_NUMBERS) throw corrupt(file, 'shape', `${shape.join('x')} is too large`, 'ask for fewer samples');
-    const [, order, letter, width] = /^([<>|=])?([a-zA-Z])(\d+)/.exec(type) ?? [];
+    const { isLittle, letter, width } = parseType(type);
     this.#isFloat = letter === 'f';
-    const isLittle = order !== '>';
-    if (letter === 'U' || letter === 'S') {
-      this.#bytes = Number(width) * (letter === 'U' ? 4 : 1);
+    this.#bytes = elementBytes(file, type);
+    if (isText(type)) {
+      if (total > MAX_TEXT_LABELS) {
+        const problem = `has ${total} strings, but the limit is ${MAX_TEXT_LABELS}`;
+        throw corrupt(file, 'shape', problem, 'save the labels as integers, or ask for fewer samples');
+      }
       const texts = new Array<string>(total);
       this.#values = texts;
       this.#store = (view, from, index) => {
         texts[index] = textAt(view, from, this.#bytes, letter === 'U' ? (isLittle ? 'little' : 'big') : 'bytes');
       };
     } else {
-      const [read, held] = kinds[`${letter}${width}`] ?? [];
-      if (read === undefined) throw unreadableType(file, type);
-      this.#bytes = Number(width);
+      const [read, held] = kinds[`${letter}${width}`]!;
       const values =
         held === 'bytes'
           ? new Uint8Array(total)
@@ -138,16 +169,20 @@ export class NpyElements {
   }
 }
 
+const utf8 = new TextDecoder();
+
 function textAt(view: DataView, from: number, bytes: number, form: 'little' | 'big' | 'bytes'): string {
   if (form === 'bytes') {
-    return new TextDecoder().decode(new Uint8Array(view.buffer, view.byteOffset + from, bytes)).replace(/\0+$/, '');
+    let length = bytes;
+    while (length > 0 && view.getUint8(from + length - 1) === 0) length--;
+    return utf8.decode(new Uint8Array(view.buffer, view.byteOffset + from, length));
   }
-  let text = '';
+  const codePoints: number[] = [];
   for (let at = from; at < from + bytes; at += 4) {
     const letter = view.getUint32(at, form === 'little');
-    if (letter !== 0) text += String.fromCodePoint(letter);
+    if (letter !== 0) codePoints.push(letter > 0x10ffff ? 0xfffd : letter);
   }
-  return text;
+  return String.fromCodePoint(...codePoints);
 }
 
 function halfFloat(bits: number): number {
@@ -164,6 +199,7 @@ export function joined(first: Uint8Array, second: Uint8Array): Uint8Array<ArrayB
 }
 
 function unreadableType(file: string, type: string): MurmurError {
+  if (type === RECORDS) return corrupt(file, 'type', 'is that of records', 'save each field as an array of its own');
   const isObject = type.includes('O');
   const problem = isObject ? "is 'object': it holds Python's own objects" : `is ${type}, which is not read`;
   return corrupt(file, 'type', problem, 'save it as numbers, for example with .astype("float32")');

@@ -1,4 +1,4 @@
-import { corrupt, joined, type NpyArray, NpyElements, type NpyHeader } from './npy-array.ts';
+import { corrupt, joined, type NpyArray, NpyElements, type NpyHeader, RECORDS } from './npy-array.ts';
 
 /** NumPy writes under a hundred bytes of it. */
 const MAX_HEADER_BYTES = 2 ** 16;
@@ -35,6 +35,21 @@ export async function readNpy(
   return elements.array();
 }
 
+/** Reads only the header, whatever the type of the elements, and returns it with its length in bytes. Throws DATA_CORRUPT. */
+export async function readNpyHeader(
+  file: string,
+  pieces: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+): Promise<{ header: NpyHeader; headerBytes: number }> {
+  let bytes: Uint8Array = new Uint8Array(0);
+  for await (const piece of pieces) {
+    bytes = joined(bytes, piece);
+    const end = headerEnd(file, bytes);
+    if (end !== null && bytes.length >= end)
+      return { header: parseHeader(file, bytes.subarray(0, end)), headerBytes: end };
+  }
+  throw corrupt(file, 'header', 'ends too early');
+}
+
 /** Null where more bytes are needed to tell. */
 function headerEnd(file: string, bytes: Uint8Array): number | null {
   if (bytes.length < 12) return null;
@@ -50,10 +65,9 @@ function headerEnd(file: string, bytes: Uint8Array): number | null {
 
 function parseHeader(file: string, bytes: Uint8Array): NpyHeader {
   const text = new TextDecoder('latin1').decode(bytes);
-  const [, type] = /'descr':\s*'([^']+)'/.exec(text) ?? [];
+  const [, type = RECORDS] = /'descr':\s*'([^']+)'/.exec(text) ?? [];
   const [, order] = /'fortran_order':\s*(True|False)/.exec(text) ?? [];
   const [, sides] = /'shape':\s*\(([\d, L]*)\)/.exec(text) ?? [];
-  if (type === undefined) throw corrupt(file, 'type', 'is that of records', 'save each field as an array of its own');
   if (order === undefined || sides === undefined) throw corrupt(file, 'header', 'lacks shape or order');
   const shape = (sides.match(/\d+/g) ?? []).map(Number);
   return { type, isFortran: order === 'True', shape };

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import type { NpyArray } from './npy-array.ts';
+import { corrupt, type NpyArray } from './npy-array.ts';
 
 const MAX_SIDES = 8;
 const MAX_NUMBERS = 65_536;
@@ -33,7 +33,7 @@ export function writeNumbers(
  * How samples are scaled, learnt from those to train on. Numbers between -1 and 1 have been scaled before, and stay; of rows each
  * column has a mean of its own, and of what has sides all numbers have one.
  */
-export function prepareNumbers({ shape, values }: NpyArray, rows: Uint32Array): NumbersPreparation {
+export function prepareNumbers({ file, shape, values }: NpyArray, rows: Uint32Array): NumbersPreparation {
   const sides = shape.slice(1);
   const size = sides.reduce((product, side) => product * side, 1);
   const numbers = values as ArrayLike<number>;
@@ -44,6 +44,10 @@ export function prepareNumbers({ shape, values }: NpyArray, rows: Uint32Array): 
   const sample = { kind: 'numbers', shape: sides.length === 0 ? [1] : sides } as const;
   if (isScaled) return { ...sample, mean: [0], deviation: [1] };
   const columns = sides.length < 2 ? size : 1;
+  if (columns > MAX_NUMBERS) {
+    const problem = `has ${columns} columns to standardize, but the limit is ${MAX_NUMBERS}`;
+    throw corrupt(file, 'shape', problem, 'keep fewer features, or scale them to between -1 and 1 first');
+  }
   const [sums, squares, counts] = [new Float64Array(columns), new Float64Array(columns), new Float64Array(columns)];
   const visit = (take: (column: number, value: number) => void) => {
     for (const row of rows) {
