@@ -1,5 +1,6 @@
 import { access } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { refuseHuggingFaceModel } from '../src/interchange/hugging-face.ts';
 import type { Manifest } from '../src/manifest.ts';
 import { restructured } from '../src/models/structures.ts';
 import { type DataShapes, topologyOf, zooNames } from '../src/models/zoo.ts';
@@ -8,6 +9,7 @@ import { MurmurError } from '../src/support/errors.ts';
 import { placedData, shapesOfData } from './data.ts';
 import type { BuiltModel, ModelSource, Scenario } from './define-scenario.ts';
 import { scriptProblem } from './script-errors.ts';
+import { requireLogitsFit, textTopologyOf } from './text-model.ts';
 
 /** Name and topology as a manifest has them. A relative path counts from `workingFolder`. Throws CONFIG_INVALID, FILE_INVALID. */
 export async function modelOf(scenario: Scenario, workingFolder: string): Promise<Manifest['model']> {
@@ -20,13 +22,29 @@ async function givenModelOf(scenario: Scenario, workingFolder: string): Promise<
   const { model: source, seed } = scenario;
   const task = scenario.task.name ?? undefined;
   const shapes = async () => shapesOfData({ ...(await placedData(scenario, workingFolder)), task }, seed);
-  if (typeof source !== 'string') return topologyOf(await buildModel(source, shapes));
-  if (zooNames.includes(source)) return topologyOf(source, await shapes());
+  if (typeof source !== 'string') {
+    const checkedShapes = async () => {
+      const found = await shapes();
+      if (isText(found)) requireLogitsFit(found);
+      return found;
+    };
+    return topologyOf(await buildModel(source, checkedShapes));
+  }
+  if (zooNames.includes(source)) {
+    const found = await shapes();
+    return isText(found) ? textTopologyOf(source, found) : topologyOf(source, found);
+  }
   const file = await modelFile(source, workingFolder);
   if (file === null) return topologyOf(source);
+  await refuseHuggingFaceModel(nodeDisk, file, 'model');
   // It can decode weights, with TensorFlow.js, which takes a moment to load.
   const { readTopology } = await import('../src/interchange/read-layers-model.ts');
   return { name: 'model', topology: await readTopology(nodeDisk, file) };
+}
+
+/** Only text has a prediction for each position of a sample. */
+function isText({ outputShape }: DataShapes): boolean {
+  return outputShape.length === 2;
 }
 
 /** The path that a scenario's `model` means; null where it is none, but a name. */

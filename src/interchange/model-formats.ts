@@ -50,6 +50,12 @@ const known: readonly Known[] = [
     hint: rewriting,
   },
   {
+    what: 'a GGUF model',
+    named: /\.gguf$/i,
+    begins: (head) => head.startsWith('GGUF'),
+    hint: rewriting,
+  },
+  {
     what: 'a TensorFlow Lite model',
     named: /\.tflite$/i,
     begins: (head) => head.slice(4, 8) === 'TFL3',

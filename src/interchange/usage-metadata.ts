@@ -37,7 +37,7 @@ function inputText({ model }: Pick<Container, 'model'>, input: Preparation['inpu
     case 'text':
       return `numbers of ${inputShape[0]} tokens, each below ${outputShape.at(-1)}`;
     case 'table':
-      return 'columns in the order of the preparation: (value - mean) / deviation of a number, 1 for the category that a cell has, else 0';
+      return 'columns in the order of the preparation: (value - mean) / deviation of a number, 1 for the category that a cell has, else 0; where a column has maxDeviations, the result is clipped to plus or minus max(10, ceil(1.5 * maxDeviations))';
     case 'numbers':
       return '(value - mean) / deviation, as the preparation has them';
     case 'pictures':
