@@ -5,6 +5,10 @@ import type { ContainerScore } from '../peer/replica/judge-container.ts';
 import { formatCount, formatShare, listed } from '../scenarios/format.ts';
 import type { Container } from '../src/container/container.ts';
 import type { Usage } from '../src/container/usage.ts';
+import { findImageColumn } from '../src/datasets/pictures/image-metadata.ts';
+import { openRecords } from '../src/datasets/records/open-records.ts';
+import { usageOf } from '../src/prediction/usage-of.ts';
+import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { printable } from '../src/support/printable.ts';
 import type { TaskName } from '../src/tasks/task.ts';
@@ -30,15 +34,26 @@ export const evaluateCommand = new Command('evaluate')
   .option('--json', 'print the score as JSON')
   .action(async (file: string, flags: EvaluateFlags) => {
     const container = await openContainer(file);
-    const { usage } = container;
-    const kind = usage?.preparation.input.kind;
-    const { task, ...score } =
-      kind === 'table' || kind === 'numbers'
-        ? await evaluatePrepared(container, usage!, flags.data)
-        : await evaluateTestSet(container, flags);
-    const lines = flags.json ? [JSON.stringify(score)] : linesOf({ task, ...score }, usage).map(printable);
+    const { task, ...score } = await evaluate(container, flags);
+    const lines = flags.json ? [JSON.stringify(score)] : linesOf({ task, ...score }, container.usage).map(printable);
     process.stdout.write(`${lines.join('\n')}\n`);
   });
+
+/** Tables, arrays of numbers and single tables of images are scored row by row. Other data sets bring their own test split. */
+async function evaluate(container: Container, flags: JudgingFlags): Promise<Evaluation> {
+  const usage = usageOf(container);
+  const { kind } = usage.preparation.input;
+  const isTabular = container.usage !== undefined && (kind === 'table' || kind === 'numbers');
+  const isByRow = isTabular || (kind === 'pictures' && (await hasImageColumn(flags.data)));
+  return isByRow ? evaluatePrepared(container, usage, flags.data) : evaluateTestSet(container, flags);
+}
+
+/** Whether the path is a Parquet or JSON Lines file of images. */
+async function hasImageColumn(path: string): Promise<boolean> {
+  const file = await nodeDisk.open(path);
+  const records = file && (await openRecords(file));
+  return records !== null && findImageColumn(records) !== undefined;
+}
 
 async function evaluateTestSet(container: Container, flags: JudgingFlags): Promise<Evaluation> {
   const components = await judgeComponents(flags);
@@ -61,15 +76,18 @@ async function evaluatePrepared(container: Container, { task, preparation }: Usa
   printRemarks({ notes, warnings });
   const { input } = preparation;
   if (loss === undefined) {
-    const hint =
-      input.kind === 'table'
-        ? `give a table with values in the column ${input.target}`
-        : 'give an .npz file with x and y, or put y_test.npy beside x_test.npy';
+    const hint = targetHint(input);
     const problem = 'no sample has a target that the model knows';
     throw new MurmurError({ code: 'DATA_CORRUPT', file: path, field: 'targets', problem, hint });
   }
-  const data = input.kind === 'table' ? 'table' : 'arrays';
+  const data = input.kind === 'numbers' ? 'arrays' : input.kind;
   return { loss, ...scores, samples: scored, backend, data, warnings, task };
+}
+
+function targetHint(input: Usage['preparation']['input']): string {
+  if (input.kind === 'table') return `give a table with values in the column ${input.target}`;
+  if (input.kind === 'pictures') return "give a table whose column label holds the model's classes";
+  return 'give an .npz file with x and y, or put y_test.npy beside x_test.npy';
 }
 
 function linesOf(evaluation: Evaluation, usage: Usage | undefined): string[] {

@@ -130,6 +130,8 @@ describe('predict --csv', () => {
       'black.png,dark',
     ]);
     expect(stderr).toContain('100.00 % of 1 ');
+    const evaluation = await workplace.run('evaluate', 'pixels.mur', '--data', 'metadata.jsonl', '--json');
+    expect(JSON.parse(evaluation.stdout)).toMatchObject({ accuracy: 1, samples: 1 });
   });
 
   test.each(['=1+1', '+1+1', '-1+1', '-', '@SUM(A1)', '\tx', '\rx', ' =1', '=a\nb', '-1\n=2'])(
