@@ -5,6 +5,7 @@ import type { ContainerScore } from '../peer/replica/judge-container.ts';
 import { formatCount, formatShare, listed } from '../scenarios/format.ts';
 import type { Container } from '../src/container/container.ts';
 import type { Usage } from '../src/container/usage.ts';
+import type { Dataset } from '../src/datasets/dataset.ts';
 import { findImageColumn } from '../src/datasets/pictures/image-metadata.ts';
 import { openRecords } from '../src/datasets/records/open-records.ts';
 import { usageOf } from '../src/prediction/usage-of.ts';
@@ -60,7 +61,21 @@ async function evaluateTestSet(container: Container, flags: JudgingFlags): Promi
   // Only here is TensorFlow.js wanted; other commands start without it.
   const { scoreContainer } = await import('../peer/replica/judge-container.ts');
   const { name, task } = components.dataset;
-  return { ...(await scoreContainer(container, components)), data: name, task };
+  const score = await scoreContainer(container, components);
+  const warnings = [...(components.dataset.warnings ?? []), ...decodingWarnings(container.usage, components.dataset)];
+  printRemarks({ notes: [], warnings });
+  return { ...score, data: name, task, ...(warnings.length > 0 && { warnings }) };
+}
+
+/** A data set of images chooses its own bit depth and background, which may not be those of the model. */
+function decodingWarnings(usage: Usage | undefined, { preparation }: Dataset): string[] {
+  const trained = usage?.preparation.input;
+  const given = preparation?.input;
+  if (trained?.kind !== 'pictures' || given?.kind !== 'pictures') return [];
+  if (trained.bitDepth === given.bitDepth && trained.background === given.background) return [];
+  return [
+    "the images are decoded with another bit depth or background than in training; murmur predict uses the model's settings",
+  ];
 }
 
 /** Scores every row that has a target, scaled and encoded with the statistics that the model file stores. */

@@ -4,10 +4,12 @@ import Papa from 'papaparse';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { encodeContainer } from '../../src/container/encode-container.ts';
 import type { Usage } from '../../src/container/usage.ts';
+import { digitsDataset } from '../../src/datasets/digits.ts';
 import { picturePreparation } from '../../src/datasets/input-scaling.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { csvRecord } from '../../src/prediction/csv.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
+import { writePictures } from '../support/picture-folder.ts';
 
 const workplace = new Workplace();
 const rowsOf = (csv: string) => Papa.parse<string[]>(csv.trimEnd(), { delimiter: ',' }).data;
@@ -202,6 +204,14 @@ describe('evaluate', () => {
     }
     const { stdout } = await evaluate('pair.mur', path, '--json');
     expect(JSON.parse(stdout)).toMatchObject({ error: expect.closeTo(10, 3), samples: 2, data: 'arrays' });
+  });
+
+  test('warns where a folder of images is decoded differently from the training data', async () => {
+    const base = picturePreparation([28, 28], [...'0123456789']);
+    const preparation = { ...base, input: { ...base.input, bitDepth: 10 } };
+    await writeModel('deep.mur', { task: 'classification', preparation }, Array(784).fill(Array(10).fill(0)));
+    await writePictures(workplace.path('digits'), digitsDataset({ seed: 1, train: 60, test: 60 }));
+    expect((await evaluate('deep.mur', 'digits')).stderr).toContain('another bit depth or background');
   });
 
   test('names the target column that a table lacks', async () => {
