@@ -76,7 +76,10 @@ export function fileSets(
 function joined(candidates: readonly Candidate[]): Pick<FileSet, 'files' | 'shards'> {
   const shards = new Map<string, readonly string[]>();
   for (const [part, spellings] of groupBy(candidates, (candidate) => candidate.part)) {
-    const [first, ...others] = spellings.sort((a, b) => a.rank - b.rank);
+    // A whole file wins over numbered files of the same name.
+    const [first, ...others] = spellings.sort(
+      (a, b) => Number('shards' in a) - Number('shards' in b) || a.rank - b.rank,
+    );
     if (others.some(({ folder }) => folder !== first!.folder)) continue;
     shards.set(part, first!.shards ?? [join(first!.folder.path, first!.name)]);
   }

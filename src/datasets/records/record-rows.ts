@@ -22,6 +22,7 @@ export async function recordRows(file: RecordFile): Promise<TableRows> {
     head: (await firstRecords(file, names, HEAD_ROWS)).map(cellsOf),
     separator: null,
     indexColumns: columns.flatMap(({ isIndex }, at) => (isIndex ? [at] : [])),
+    classNames: new Map(columns.flatMap(({ name, classNames }) => (classNames === null ? [] : [[name, classNames]]))),
     imageColumns: nested.filter(({ type }) => type === 'image').map(({ name }) => name),
     get notes() {
       return [
@@ -30,6 +31,24 @@ export async function recordRows(file: RecordFile): Promise<TableRows> {
       ];
     },
     read: (take) => file.read(names, (values, location) => take(cellsOf(values), location)),
+  };
+}
+
+/** The rows with indices in place of names in the `ClassLabel` columns that `isIndexed` selects, for a model that knows those. */
+export function withLabelIndices(
+  rows: TableRows,
+  isIndexed: (column: string, names: readonly string[]) => boolean,
+): TableRows {
+  const indices = rows.names.map((column) => {
+    const names = rows.classNames?.get(column);
+    return names && isIndexed(column, names) ? new Map(names.map((name, index) => [name, `${index}`])) : undefined;
+  });
+  if (indices.every((each) => each === undefined)) return rows;
+  const convert = (cells: readonly string[]) => cells.map((cell, at) => indices[at]?.get(cell) ?? cell);
+  return {
+    ...rows,
+    head: rows.head.map(convert),
+    read: (take, options) => rows.read((cells, place) => take(convert(cells), place), options),
   };
 }
 

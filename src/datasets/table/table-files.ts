@@ -3,7 +3,7 @@ import type { FileSet } from '../file-sets.ts';
 
 /** Of two files of one table in a folder the first of these is read. */
 const ENDINGS = ['csv', 'tsv', 'tab', 'parquet', 'pq', 'jsonl', 'ndjson', 'json', 'xlsx', 'xlsm'];
-const TABLE_NAME = new RegExp(`^(.*?)\\.(${ENDINGS.join('|')})(\\.gz)?$`, 'i');
+const TABLE_NAME = new RegExp(`^(.*?)\\.(${ENDINGS.join('|')})(\\.gz)?$`, 'is');
 /** Files that describe a data set, a model or a program, and the lock files of Excel. */
 export const METADATA_NAME =
   /^(~\$.*|(dataset_(infos?|dict)|dataset-metadata|croissant|datapackage|state|(.*_)?config|tokenizer|special_tokens_map|vocab|package(-lock)?|tsconfig|manifest|summary)\.json)$/i;
@@ -11,7 +11,7 @@ export const METADATA_NAME =
 export const CARD_NAME = /^(readme|licen[cs]e|citation|changelog|notice)\b|\.py$/i;
 export const SPLITS = 'train|training|test|testing|val|valid|validation|dev|eval|holdout';
 /** `train`, `mnist_train`, `train-00000-of-00001`, `wine.test`, and the like. */
-const SPLIT_NAME = new RegExp(`^(?:(.+?)[-_. ])?(${SPLITS})(?:[-_. ](set|data|0+-of-0+1(?:-[0-9a-f]+)?))?$`, 'i');
+const SPLIT_NAME = new RegExp(`^(?:(.+?)[-_. ])?(${SPLITS})(?:[-_. ](set|data|0+-of-0+1(?:-[0-9a-f]+)?))?$`, 'is');
 
 /** A file, or one to train on and one to test on. */
 export const tableFiles: FileForm = {

@@ -1,7 +1,7 @@
 import { unreadable } from './table-errors.ts';
 
 /** The most columns that a table may have. */
-export const MAX_COLUMNS = 2 ** 16;
+export const MAX_COLUMNS = 2 ** 15;
 
 export function tooWide(file: string): Error {
   const hint = 'keep fewer columns, or save the values as arrays with numpy.savez';
@@ -22,6 +22,8 @@ export interface TableRows {
   readonly separator: string | null;
   /** The positions in `names` of the row index that pandas or R saved. It identifies rows, and is no data. */
   readonly indexColumns?: readonly number[];
+  /** The names of each Hugging Face `ClassLabel` column, in the order of their indices. Its cells hold the names. */
+  readonly classNames?: ReadonlyMap<string, readonly string[]>;
   /** Columns that hold images. They are not among `names`. */
   readonly imageColumns?: readonly string[];
   /** What was understood that may have been meant otherwise. */

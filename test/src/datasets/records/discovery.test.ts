@@ -54,6 +54,11 @@ describe('shards', () => {
     expect(dataset.notes).toContainEqual(expect.stringContaining('only 2 of 3 shards'));
   });
 
+  test('a whole file wins over numbered files beside it', async () => {
+    const dataset = await openFiles({ 'train-1.csv': csv(0, 4), 'train.csv': csv(0, 10), 'test.csv': csv(10, 14) });
+    expect(dataset.train.count).toBe(10);
+  });
+
   test('shards with different columns are refused', async () => {
     const files = { 'part-0.csv': csv(0, 10), 'part-1.csv': csv(10, 20).replace('x', 'z') };
     await expect(openFiles(files)).rejects.toThrow(/part-1.csv: columns: differ .* z is in only one/);

@@ -1,6 +1,7 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { openRecordsAt } from '../../../../src/datasets/records/open-records.ts';
+import { withLabelIndices } from '../../../../src/datasets/records/record-rows.ts';
 import { firstRecords } from '../../../../src/datasets/records/records.ts';
 import { MAX_COLUMNS } from '../../../../src/datasets/table/table-rows.ts';
 import { memoryDisk } from '../../../support/memory-disk.ts';
@@ -46,6 +47,13 @@ describe('Parquet', () => {
     expect((await readTable('t.parquet', parquet('unlabeled'))).rows[1]).toEqual(['1.5', '']);
   });
 
+  test('a ClassLabel gives its indices to a model that was trained on them', async () => {
+    const rows = withLabelIndices(await readTable('t.parquet', parquet('labeled')), () => true);
+    const labels: string[] = [];
+    await rows.read((cells) => labels.push(cells[1]!) < 3);
+    expect(labels).toEqual(['0', '1', '0']);
+  });
+
   test('an LZ4 column of nulls is read', async () => {
     expect((await readTable('t.parquet', parquet('lz4-nulls'))).rows[1]).toEqual(['1.5', '', '1']);
   });
@@ -71,9 +79,9 @@ describe('CSV', () => {
       .map((cell) => `${Array.from({ length: columns }, (_, at) => cell(at)).join()}\n`)
       .join('');
 
-  test('a header of half a megabyte is read', async () => {
-    const { names, rows } = await readTable('t.csv', wide(40_000));
-    expect([names.length, names.at(-1), rows.length]).toEqual([40_000, 'column39999', 2]);
+  test('a header of over 300,000 characters is read', async () => {
+    const { names, rows } = await readTable('t.csv', wide(30_000));
+    expect([names.length, names.at(-1), rows.length]).toEqual([30_000, 'column29999', 2]);
   });
 
   test('too many columns are refused with the limit', async () => {
