@@ -56,7 +56,7 @@ export async function readTrainAndTest(fields: DataFields, around: Surroundings)
   if (read.withoutTarget > 0) notes.push(`left out: ${read.withoutTarget} rows that do not say ${name}`);
   if (holdsOut) notes.push(`held out to test on: one row in ${SAMPLES_PER_TEST}`);
   const parts = {
-    train: { table: read, column, rows: rowsFor('train') },
+    train: { table: read, column, rows: rowsFor('train'), classOrder: rows.classNames?.get(name) },
     test: test ?? { table: read, column, rows: rowsFor('test') },
   };
   for (const part of ['train', 'test'] as const) {
