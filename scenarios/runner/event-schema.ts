@@ -60,6 +60,7 @@ const report = z.object({
   rounds: total,
   samples: total,
   localSteps: total,
+  trainingLoss: score,
   ...scores,
   latentAccuracy: share.nullable(),
   file: z.string().max(4096).nullable(),

@@ -222,8 +222,8 @@ export class RunMetrics implements EventSink {
 }
 
 /** The mean loss over the minibatches of the peer's latest reported round; null before it has trained. */
-export function trainingLoss({ progress }: PeerMetrics): number | null {
-  return progress !== null && progress.round > 0 ? progress.loss : null;
+export function trainingLoss({ report, progress }: PeerMetrics): number | null {
+  return report?.trainingLoss ?? (progress !== null && progress.round > 0 ? progress.loss : null);
 }
 
 /** A new process takes the place of the one before. */

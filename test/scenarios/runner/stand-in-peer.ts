@@ -64,6 +64,7 @@ const reportOf = (shard: number): PeerReport => ({
   rounds: 10,
   samples: 1000,
   localSteps: 40,
+  trainingLoss: 0.125,
   accuracy: 0.9 + shard / 100,
   latentAccuracy: 0.9,
   file: null,
