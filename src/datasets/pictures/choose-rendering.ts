@@ -68,9 +68,18 @@ export function renderingOf({ preparation }: Dataset): Rendering {
 function chooseRendering(images: readonly ImageStatistics[]): Rendering {
   const peak = Math.max(0, ...images.map((image) => image.peak ?? 0));
   const bitDepth = peak === 0 ? undefined : BIT_DEPTHS.find((bits) => peak < 2 ** bits);
-  const invisibleOn = (level: number) => images.filter((image) => isInvisibleOn(level, image)).length;
+  const rescaled = images.map((image) => withBitDepth(image, bitDepth ?? 16));
+  const invisibleOn = (level: number) => rescaled.filter((image) => isInvisibleOn(level, image)).length;
   const background = [...BACKGROUNDS.keys()].sort((a, b) => invisibleOn(a) - invisibleOn(b))[0]!;
   return { ...(bitDepth !== undefined && { bitDepth }), ...(background !== WHITE && { background }) };
+}
+
+/** The statistics of an image that was rendered with all 16 bits, had it been rendered with this many. */
+function withBitDepth(image: ImageStatistics, bitDepth: number): ImageStatistics {
+  const { peak, foreground } = image;
+  if (peak === undefined || foreground === undefined) return image;
+  const gain = (2 ** 16 - 1) / (2 ** bitDepth - 1);
+  return { peak, foreground: { min: foreground.min * gain, max: foreground.max * gain } };
 }
 
 /** A note for each setting that is not the default. */

@@ -1,0 +1,67 @@
+import { execFile } from 'node:child_process';
+import { cp, lstat, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+
+const run = promisify(execFile);
+const checkout = fileURLToPath(new URL('../..', import.meta.url));
+const SOURCE_FOLDERS = ['bin', 'peer', 'protocols', 'scenarios', 'src'];
+/** The test installs all dependencies and builds the package. */
+const TIMEOUT_MS = 1_200_000;
+
+let folder: string;
+let repository: string;
+
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'murmur-git-'));
+  repository = join(folder, 'repository');
+  await mkdir(repository);
+  for (const entry of await readdir(checkout, { withFileTypes: true })) {
+    if (entry.name === '.git' || !(entry.isFile() || SOURCE_FOLDERS.includes(entry.name))) continue;
+    await cp(join(checkout, entry.name), join(repository, entry.name), { recursive: true });
+  }
+});
+
+afterEach(() => rm(folder, { recursive: true }));
+
+async function installGlobally(prefix: string): Promise<void> {
+  const git = (...args: string[]) => run('git', args, { cwd: repository });
+  await git('init');
+  await git('add', '--all');
+  await git('-c', 'user.name=Test', '-c', 'user.email=test@example.com', 'commit', '--no-gpg-sign', '-qm', 'Test');
+  // Under `npm test`, the variables of the calling npm would configure this one.
+  const inherited = Object.entries(process.env).filter(
+    ([name]) => !/^npm_(package|lifecycle|config_.*prefix)/.test(name),
+  );
+  const env = { ...Object.fromEntries(inherited), npm_config_prefer_offline: 'true', npm_config_allow_git: 'all', CXX: 'false' };
+  // Compiling the native kernels takes most of the build, and is optional.
+  await run('npm', ['install', '--global', '--prefix', prefix, `git+${pathToFileURL(repository)}`], {
+    cwd: folder,
+    env,
+  });
+}
+
+test('npm install --global git+URL installs a command that works', { timeout: TIMEOUT_MS }, async () => {
+  const prefix = join(folder, 'prefix');
+  await installGlobally(prefix);
+  expect((await lstat(join(prefix, 'lib/node_modules/murmuration'))).isDirectory()).toBe(true);
+  // The image decoders load WebAssembly from the installed dependencies.
+  for (const name of ['a', 'b', 'c', 'd', 'e']) {
+    await cp(join(checkout, 'test/src/datasets/pictures/ycck.jpg'), join(folder, 'images', name, '1.jpg'));
+  }
+  const { stdout } = await run(join(prefix, 'bin/murmur'), ['data', 'images', '--json'], { cwd: folder });
+  expect(JSON.parse(stdout)).toMatchObject({ kind: 'pictures', shape: [8, 16, 3] });
+});
+
+test('a failed build prints the commands that install from a clone', { timeout: TIMEOUT_MS }, async () => {
+  await rm(join(repository, 'tsconfig.build.json'));
+  const { stderr } = await installGlobally(join(folder, 'prefix')).then(
+    () => ({ stderr: '' }),
+    (error: { stderr: string }) => error,
+  );
+  expect(stderr).toContain('npm install --global --ignore-scripts .');
+  expect(stderr).not.toContain('compiler');
+});
