@@ -36,7 +36,12 @@ async function installGlobally(prefix: string): Promise<void> {
   const inherited = Object.entries(process.env).filter(
     ([name]) => !/^npm_(package|lifecycle|config_.*prefix)/.test(name),
   );
-  const env = { ...Object.fromEntries(inherited), npm_config_prefer_offline: 'true', npm_config_allow_git: 'all', CXX: 'false' };
+  const env = {
+    ...Object.fromEntries(inherited),
+    npm_config_prefer_offline: 'true',
+    npm_config_allow_git: 'all',
+    CXX: 'false',
+  };
   // Compiling the native kernels takes most of the build, and is optional.
   await run('npm', ['install', '--global', '--prefix', prefix, `git+${pathToFileURL(repository)}`], {
     cwd: folder,
