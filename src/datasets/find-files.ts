@@ -57,6 +57,9 @@ export async function findFiles(disk: Disk, place: string, search: Search): Prom
 
 /** Whether a `metadata` table at the place lists image files. One that cannot be read is left to the ordinary search. */
 async function hasImageMetadata(disk: Disk, place: string): Promise<boolean> {
+  const tree = await folderTree(disk, place, 2);
+  const names = tree?.files.map(({ name }) => name) ?? [basename(place)];
+  if (tree?.whole !== false && !names.some((name) => name.startsWith('metadata.'))) return false;
   const [path] = (await findMetadata(disk, place))?.train ?? [];
   try {
     return path !== undefined && findImageColumn(await openImageTable(disk, path)) !== undefined;
@@ -145,7 +148,8 @@ async function setOfFile(
   const [folder, name] = [dirname(path), basename(path)];
   const beside = await folderTree(disk, folder, 0);
   // The listing omits hidden files, and is cut short in a large folder.
-  const file = (await disk.open(path)) === null ? undefined : { folder: { path: folder, parent: null }, name };
+  const exists = beside?.files.some((file) => file.name === name) || (await disk.open(path)) !== null;
+  const file = exists ? { folder: { path: folder, parent: null }, name } : undefined;
   if (file === undefined && search.sources.length > 1) {
     const hint = 'there is no such file or folder: give its path';
     throw new MurmurError({ code: 'DATA_MISSING', field: search.field, path, hint });
