@@ -5,6 +5,7 @@ import { openContainer } from '../peer/machine/container-file.ts';
 import { type InitialWeights, startParameters } from '../peer/replica/start-values.ts';
 import type { Container } from '../src/container/container.ts';
 import { encodeContainer } from '../src/container/encode-container.ts';
+import { refuseHuggingFaceModel } from '../src/interchange/hugging-face.ts';
 import { conversion, HEAD_BYTES, modelFormatOf } from '../src/interchange/model-formats.ts';
 import type { ForeignModel } from '../src/interchange/read-layers-model.ts';
 import { readSafetensors } from '../src/interchange/read-safetensors.ts';
@@ -48,6 +49,7 @@ type Start = Container & { readonly remarks?: readonly string[] };
 
 async function containerIn(start: string, workingFolder: string, run: Omit<InitialWeights, 'start'>): Promise<Start> {
   const { name, topology } = run.model;
+  await refuseHuggingFaceModel(nodeDisk, resolve(workingFolder, start), 'start');
   const path = await fileAt(start, workingFolder);
   const wanted = modelSpecOf(topology);
   const head = await headOf(path);

@@ -1,11 +1,24 @@
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import { createRequire } from 'node:module';
 import { homedir } from 'node:os';
-import { join } from 'node:path';
+import { extname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type { ProbeRequest, Trial } from '../../src/compute/backend-selection.ts';
 import { gpuForRank, parseGpuList } from '../../src/compute/gpu-assignment.ts';
 import { locateBuild, nativeEnvironment } from '../../src/compute/native-builds.ts';
 
 /** `nvidia-smi` can hang on a GPU that has fallen off the bus. */
 const LIST_GPUS_TIMEOUT_MS = 20_000;
+
+/** A driver may need to compile kernels for a new GPU. One that takes longer than this counts as hung. */
+const PROBE_TIMEOUT_MS = 120_000;
+/** How much of the child's standard error is kept to explain a crash. */
+const KEPT_STDERR_CHARACTERS = 4096;
+
+/** Answers one request with the module that its argument names, and exits if its parent does. */
+const PROBE_SCRIPT = `
+  process.once('message', async (request) => process.send(await (await import(process.argv[1])).runProbe(request)));
+  process.once('disconnect', () => process.exit());`;
 
 /** Where `murmur setup tensorflow` keeps the native backends, after the XDG base directory specification. */
 export function tensorflowFolder(): string {
@@ -32,4 +45,37 @@ function listGpus(): string[] {
   if (locateBuild('tensorflow-gpu', tensorflowFolder()).length === 0) return [];
   const options = { encoding: 'utf8', timeout: LIST_GPUS_TIMEOUT_MS, killSignal: 'SIGKILL' } as const;
   return parseGpuList(spawnSync('nvidia-smi', ['-L'], options).stdout ?? '');
+}
+
+/** Tries a backend in a child process, so that a library that crashes or hangs cannot take this process with it. */
+export function probeBackend(request: ProbeRequest, timeoutMs = PROBE_TIMEOUT_MS): Promise<Trial> {
+  const extension = extname(import.meta.url);
+  const loader = () => ['--import', pathToFileURL(createRequire(import.meta.url).resolve('tsx')).href];
+  const body = new URL(`../../src/compute/probe-process${extension}`, import.meta.url).href;
+  const args = [...(extension === '.ts' ? loader() : []), '--eval', PROBE_SCRIPT, body];
+  const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'pipe', 'ipc'] });
+  let stderr = '';
+  child.stderr!.setEncoding('utf8').on('data', (text: string) => {
+    stderr = (stderr + text).slice(-KEPT_STDERR_CHARACTERS);
+  });
+  return new Promise((resolve) => {
+    const settle = (trial: Trial) => {
+      clearTimeout(timer);
+      child.kill('SIGKILL');
+      resolve(trial);
+    };
+    const fail = (problem: string) => settle({ outcome: 'failed', problem });
+    const timer = setTimeout(() => fail(`no result within ${timeoutMs / 1000} s`), timeoutMs);
+    child.once('message', (trial) => settle(trial as Trial));
+    child.on('error', (error) => fail(error.message));
+    child.once('close', (status, signal) => {
+      const ending = signal === null ? `it exited with status ${status}` : `it crashed with ${signal}`;
+      // The last line that is not part of a stack trace.
+      const cause = stderr
+        .split('\n')
+        .findLast((line) => /^[A-Za-z]|^\d{4}-/.test(line) && !line.startsWith('Node.js v'));
+      fail(cause === undefined ? ending : `${ending}: ${cause.trim()}`);
+    });
+    child.send(request);
+  });
 }

@@ -1,3 +1,4 @@
+import type { Topology } from '../models/model-spec.ts';
 import { MurmurError } from '../support/errors.ts';
 import type { BackendName } from './compute.ts';
 
@@ -5,6 +6,12 @@ import type { BackendName } from './compute.ts';
 export type Trial =
   | { readonly outcome: 'passed' | 'absent' }
   | { readonly outcome: 'failed'; readonly problem: string };
+
+export interface ProbeRequest {
+  readonly backend: BackendName;
+  readonly topology: Topology;
+  readonly tensorflowFolder: string | null;
+}
 
 export interface Selection {
   readonly backend: BackendName;

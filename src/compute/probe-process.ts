@@ -1,7 +1,6 @@
-// The child process of `probeBackend`: receives one request and answers with the outcome of the trial.
+// What the child process of `probeBackend` runs.
 import '../support/polyfill.ts';
-import { failedTrial, type Trial } from './backend-selection.ts';
-import type { ProbeRequest } from './probe.ts';
+import { failedTrial, type ProbeRequest, type Trial } from './backend-selection.ts';
 import { NoAdapter, openGpu, WEBGPU } from './webgpu/adapter.ts';
 
 /** Relative to the largest entry. It admits TF32, which NVIDIA GPUs use by default and which keeps about three digits. */
@@ -11,7 +10,7 @@ async function tryBackend({ backend, topology, tensorflowFolder }: ProbeRequest)
   // First, because a machine without a GPU should not wait for TensorFlow.js to load.
   if (backend === WEBGPU) await openGpu(tensorflowFolder, false);
   const { tryModel } = await import('./tensorflow-compute.ts');
-  const trial = await tryModel(backend, topology, tensorflowFolder);
+  const trial = await tryModel({ backend, topology, tensorflowFolder });
   if (trial.outcome !== 'passed') return trial;
   // A kernel that fails to launch can leave finite but meaningless numbers.
   const { gradientError } = await import('./gradient-check.ts');
@@ -19,10 +18,9 @@ async function tryBackend({ backend, topology, tensorflowFolder }: ProbeRequest)
   return error <= MAX_GRADIENT_ERROR ? trial : { outcome: 'failed', problem: 'its gradients differ from those of cpu' };
 }
 
-process.once('message', async (request: ProbeRequest) => {
-  const trial = await tryBackend(request).catch(
-    (error): Trial => (error instanceof NoAdapter ? { outcome: 'absent' } : failedTrial(error)),
+/** Runs a trial step and checks the backend's gradients against those of `cpu`. Never rejects. */
+export function runProbe(request: ProbeRequest): Promise<Trial> {
+  return tryBackend(request).catch((error) =>
+    error instanceof NoAdapter ? { outcome: 'absent' } : failedTrial(error),
   );
-  process.send!(trial);
-});
-process.once('disconnect', () => process.exit());
+}

@@ -5,13 +5,13 @@ import '@tensorflow/tfjs-layers';
 import type { Minibatch } from '../datasets/dataset.ts';
 import { entriesOf } from '../models/layers/layer.ts';
 import { type Layout, learns } from '../models/layout.ts';
-import { type ModelSpec, modelSpecOf, type Topology } from '../models/model-spec.ts';
+import { type ModelSpec, modelSpecOf } from '../models/model-spec.ts';
 import { MurmurError } from '../support/errors.ts';
 import type { MetricName, Scores } from '../tasks/metrics.ts';
 import { withSoftTargets } from '../tasks/soft-targets.ts';
 import type { Task } from '../tasks/task.ts';
 import { taskOf } from '../tasks/tasks.ts';
-import { selectBackend, type Trial } from './backend-selection.ts';
+import { type ProbeRequest, selectBackend, type Trial } from './backend-selection.ts';
 import { chooseBackend, onBackend } from './backends.ts';
 import {
   type BackendName,
@@ -24,10 +24,9 @@ import {
 import { HostGradient } from './host-gradient.ts';
 import { locateBuild } from './native-builds.ts';
 import { NoGpu } from './native-tensorflow.ts';
-import { probeBackend } from './probe.ts';
 import { inputsOf, runNetwork, variablesOf } from './run-network.ts';
 import { runTrialStep } from './trial-step.ts';
-import { locateWebGpu } from './webgpu/adapter.ts';
+import { locateWebGpu, NoAdapter, openGpu } from './webgpu/adapter.ts';
 
 /** Samples evaluated at once: enough to keep the backend busy, few enough that wide layers fit into memory. */
 export const EVALUATION_PIECE = 512;
@@ -47,15 +46,19 @@ export interface ComputeInit {
   readonly tensorflowFolder?: string | undefined;
   /** Called with one line for each backend that is skipped because it failed its trial step. Defaults to printing on standard error. */
   readonly onFallback?: (message: string) => void;
+  /** Tries a third-party library in another process, where a crash does no harm. By default it is tried in this one. */
+  readonly probe?: (request: ProbeRequest) => Promise<Trial>;
 }
 
 /** Gets a model ready on a backend. Throws `CONFIG_INVALID`, `BACKEND_UNAVAILABLE`. */
 export async function createCompute(init: ComputeInit): Promise<Compute> {
   const spec = modelSpecOf(init.topology);
-  const { tensorflowFolder = null, onFallback = printFallback } = init;
+  const { tensorflowFolder = null, onFallback = printFallback, probe = tryModel } = init;
   let { backend } = init;
   if (backend === null) {
-    const selection = await selectBackend(backendNames, (name) => tryBackend(name, spec, tensorflowFolder));
+    const selection = await selectBackend(backendNames, (name) =>
+      tryBackend({ backend: name, topology: spec.topology, tensorflowFolder }, probe),
+    );
     for (const message of selection.fallbacks) onFallback(message);
     backend = selection.backend;
   }
@@ -67,11 +70,12 @@ function printFallback(message: string): void {
   process.stderr.write(`murmur: ${message}\n`);
 }
 
-/** Backends on third-party native libraries are tried in a child process, and only if they are installed. */
-async function tryBackend(backend: BackendName, { topology }: ModelSpec, folder: string | null): Promise<Trial> {
-  if (computesInThreads(backend)) return tryModel(backend, topology, folder);
+/** Backends on third-party native libraries go to `probe`, and only if they are installed. */
+async function tryBackend(request: ProbeRequest, probe: NonNullable<ComputeInit['probe']>): Promise<Trial> {
+  const { backend, tensorflowFolder: folder } = request;
+  if (computesInThreads(backend)) return tryModel(request);
   const isInstalled = backend === 'webgpu' ? locateWebGpu(folder) !== null : hasTensorFlow(backend, folder);
-  return isInstalled ? probeBackend({ backend, topology, tensorflowFolder: folder }) : { outcome: 'absent' };
+  return isInstalled ? probe(request) : { outcome: 'absent' };
 }
 
 /** The build for GPUs can also serve as `tensorflow`. */
@@ -81,12 +85,13 @@ function hasTensorFlow(backend: BackendName, folder: string | null): boolean {
 }
 
 /** Starts a backend in this process and runs one training step of a model on it. Throws if either fails. */
-export async function tryModel(backend: BackendName, topology: Topology, folder: string | null): Promise<Trial> {
+export async function tryModel({ backend, topology, tensorflowFolder: folder }: ProbeRequest): Promise<Trial> {
   try {
+    if (backend === 'webgpu') await openGpu(folder, false);
     await chooseBackend(backend, folder);
   } catch (error) {
     // The native kernels are optional: they are missing wherever the package was installed without a compiler.
-    if (error instanceof NoGpu || backend === 'native') return { outcome: 'absent' };
+    if (error instanceof NoGpu || error instanceof NoAdapter || backend === 'native') return { outcome: 'absent' };
     throw error;
   }
   const spec = modelSpecOf(topology);

@@ -3,8 +3,9 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { probeBackend } from '../../../peer/machine/tensorflow-home.ts';
 import { selectBackend } from '../../../src/compute/backend-selection.ts';
-import { probeBackend } from '../../../src/compute/probe.ts';
+import { runProbe } from '../../../src/compute/probe-process.ts';
 import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
 import { topologyOf } from '../../../src/models/zoo.ts';
 
@@ -51,6 +52,11 @@ describe('the trial of a GPU backend', { timeout: 120_000 }, () => {
     expect(await probe(library())).toEqual({ outcome: 'passed' });
   });
 
+  it('reports an error as its outcome instead of throwing', async () => {
+    const trial = await runProbe({ backend: 'webgpu', topology, tensorflowFolder: root });
+    expect(trial).toEqual({ outcome: 'failed', problem: 'it is not installed' });
+  });
+
   it('needs no explanation if there is no GPU', async () => {
     expect(await probe(library({ hasGpu: false }))).toEqual({ outcome: 'absent' });
   });
@@ -79,7 +85,13 @@ describe('backend selection', { timeout: 120_000 }, () => {
     const lines: string[] = [];
     const tensorflowFolder = installStandIn(invalidPtx);
     const onFallback = (line: string) => lines.push(line);
-    const { backend } = await createCompute({ topology, backend: null, tensorflowFolder, onFallback });
+    const { backend } = await createCompute({
+      topology,
+      backend: null,
+      tensorflowFolder,
+      onFallback,
+      probe: probeBackend,
+    });
     expect(['native', 'wasm']).toContain(backend);
     expect(lines[0]).toBe(
       `backend tensorflow-gpu failed a trial step (CUDA_ERROR_INVALID_PTX); using ${backend} instead`,
