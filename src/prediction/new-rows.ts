@@ -1,4 +1,5 @@
 import type { Usage } from '../container/usage.ts';
+import { withLabelIndices } from '../datasets/records/record-rows.ts';
 import { openShards } from '../datasets/records/sharded-rows.ts';
 import { isMissing, isMissingNumber } from '../datasets/table/cells.ts';
 import { columnFinder } from '../datasets/table/column-types.ts';
@@ -21,7 +22,12 @@ export async function newRows(
   files: readonly string[],
   disk: Disk,
 ): Promise<NewSamples> {
-  const opened = await openRows(input, files, disk);
+  // A model that was trained on the indices of a Hugging Face ClassLabel gets indices instead of names.
+  const opened = withLabelIndices(await openRows(input, files, disk), (column, names) =>
+    column === input.target
+      ? !names.some((name) => preparation.outputs?.includes(name))
+      : input.columns.some(({ name, kind }) => name === column && kind === 'number'),
+  );
   const dataColumn = columnFinder([...input.columns, { name: input.target }]);
   const { rows, ids } = withRowIds(opened, (at) => dataColumn(opened.names[at]!) !== null);
   const table = await readColumns(files[0]!, rows, {

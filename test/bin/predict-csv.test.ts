@@ -210,8 +210,8 @@ describe('evaluate', () => {
     const base = picturePreparation([28, 28], [...'0123456789']);
     const preparation = { ...base, input: { ...base.input, bitDepth: 10 } };
     await writeModel('deep.mur', { task: 'classification', preparation }, Array(784).fill(Array(10).fill(0)));
-    await writePictures(workplace.path('digits'), digitsDataset({ seed: 1, train: 60, test: 60 }));
-    expect((await evaluate('deep.mur', 'digits')).stderr).toContain('another bit depth or background');
+    await writePictures(workplace.path('png'), digitsDataset({ seed: 1, train: 60, test: 60 }));
+    expect((await evaluate('deep.mur', 'png')).stderr).toContain('another bit depth or background');
   });
 
   test('names the target column that a table lacks', async () => {
