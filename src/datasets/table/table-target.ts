@@ -81,6 +81,8 @@ export interface LabelledRows {
   readonly table: FileColumns;
   readonly column: Column;
   readonly rows: Uint32Array;
+  /** The class names in the order that the file declares. */
+  readonly classOrder?: readonly string[] | undefined;
 }
 
 /**
@@ -90,7 +92,7 @@ export interface LabelledRows {
  * @throws CONFIG_INVALID where there is nothing to learn, DATA_CORRUPT
  */
 export function targetOf(files: readonly LabelledRows[], train: Uint32Array, options: TargetOptions): Target {
-  const [{ table, column }] = files as [LabelledRows];
+  const [{ table, column, classOrder }] = files as [LabelledRows];
   const { type, isNamed } = options;
   const isGuessed = !isNamed && !USUAL_NAMES.test(column.name);
   const refuse = (problem: string, hint: string) => {
@@ -111,7 +113,9 @@ export function targetOf(files: readonly LabelledRows[], train: Uint32Array, opt
       throw refuse(`has over ${MAX_CLASSES} different values`, 'name a column with classes or numbers');
     }
     const texts = files.flatMap((each) => textsIn(each.column, each.rows));
-    const { values: classes, merged } = mergeSpellings(texts, type === 'case-sensitive-category');
+    // Classes that the file declares are distinct, even if they differ only in case.
+    const isCaseSensitive = type === 'case-sensitive-category' || classOrder !== undefined;
+    const { values: classes, merged } = mergeSpellings(texts, isCaseSensitive);
     const rows = files.reduce((sum, each) => sum + each.rows.length, 0);
     if (classes.length > Math.max(2, rows / ROWS_PER_CLASS)) {
       throw refuse(`has ${classes.length} different texts in ${rows} rows`, 'name a column with classes');
@@ -122,6 +126,10 @@ export function targetOf(files: readonly LabelledRows[], train: Uint32Array, opt
     }
     if (classes.some(({ length }) => length > MAX_CLASS_LENGTH)) {
       throw refuse(`has texts of over ${MAX_CLASS_LENGTH} characters`, 'name a column with classes or numbers');
+    }
+    if (classOrder !== undefined) {
+      const rank = new Map(classOrder.map((name, at) => [name, at]));
+      classes.sort((a, b) => (rank.get(a) ?? rank.size) - (rank.get(b) ?? rank.size));
     }
     return { classes, scale: null, merged };
   }
