@@ -9,6 +9,7 @@ import { modelSpecOf, type Topology } from '../../src/models/model-spec.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { type MetricName, merit, type Scores } from '../../src/tasks/metrics.ts';
 import type { Task } from '../../src/tasks/task.ts';
+import { probeBackend } from '../machine/tensorflow-home.ts';
 import { requireFit } from './check-sample-shape.ts';
 import { type EvaluationSamples, evaluationSamples } from './evaluation-samples.ts';
 import { taskForData } from './task-for-data.ts';
@@ -90,7 +91,7 @@ async function judge<T>(
 ): Promise<T> {
   requireFit(topology, dataset, { field: '--data', hint: 'give the data that the model was trained for' });
   const task = taskForData({}, dataset);
-  const compute = await createCompute({ topology, task, backend: null, tensorflowFolder });
+  const compute = await createCompute({ topology, task, backend: null, tensorflowFolder, probe: probeBackend });
   try {
     return await use(compute, evaluationSamples(dataset, dataset.test.count >> 1, seededRandom(0)), task);
   } finally {

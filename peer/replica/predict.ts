@@ -12,6 +12,7 @@ import { usageOf } from '../../src/prediction/usage-of.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { taskOf } from '../../src/tasks/tasks.ts';
+import { probeBackend } from '../machine/tensorflow-home.ts';
 import { predictSamples } from './predict-samples.ts';
 import { predictTexts } from './predict-texts.ts';
 
@@ -35,7 +36,7 @@ export async function predict(
   const task = taskOf({ name: usage.task, ...units });
   const parameters = parametersOf(container);
   const samples = input.kind === 'text' ? null : await openNewSamples(usage, path, nodeDisk);
-  const compute = await createCompute({ topology, task, backend: null, tensorflowFolder });
+  const compute = await createCompute({ topology, task, backend: null, tensorflowFolder, probe: probeBackend });
   const network = { compute, parameters, ...modelSpecOf(topology) };
   const { backend } = compute;
   try {

@@ -13,7 +13,7 @@ const diskOf = (files: Readonly<Record<string, Uint8Array>>): Disk => ({
   list: async (folder) => (folder === '/data' ? Object.keys(files).map((name) => ({ name, kind: 'file' })) : null),
   read: async (path) => files[path.replace('/data/', '')] ?? null,
   readNow: (path) => files[path.replace('/data/', '')] ?? null,
-  open: () => Promise.reject(new Error('opens')),
+  open: async (path) => (path.replace('/data/', '') in files ? Promise.reject(new Error('opens')) : null),
   replace: () => Promise.reject(new Error('writes')),
 });
 /** White pictures of class 0. */
