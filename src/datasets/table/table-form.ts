@@ -152,15 +152,16 @@ function joined(row: readonly string[]): string {
 function isHeader(row: readonly string[], body: readonly (readonly string[])[]): boolean {
   const columns = row.map((cell, at) => ({
     name: cell.trim(),
-    cells: body
-      .slice(0, ROWS_COMPARED)
-      .flatMap((cells) => (isMissingNumber(cells[at]?.trim() ?? '') ? [] : [cells[at]!.trim()])),
+    cells: () =>
+      body
+        .slice(0, ROWS_COMPARED)
+        .flatMap((cells) => (isMissingNumber(cells[at]?.trim() ?? '') ? [] : [cells[at]!.trim()])),
   }));
   const [numbers, others] = [true, false].map((wanted) => columns.filter(({ name }) => isNumber(name) === wanted));
   const texts = others!.filter(({ name }) => !isMissingNumber(name));
-  if (texts.some(({ cells }) => cells.length > 0 && cells.every(isNumber))) return true;
+  if (texts.some(({ cells }) => cells().length > 0 && cells().every(isNumber))) return true;
   if (numbers!.length > 0) return areCounted(numbers!.map(({ name }) => Number(name)));
-  return texts.length > 0 && texts.every(({ name, cells }) => !cells.includes(name));
+  return texts.length > 0 && texts.every(({ name, cells }) => !cells().includes(name));
 }
 
 /** Names as pandas gives them where there are none, or years. */
