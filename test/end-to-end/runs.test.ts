@@ -19,6 +19,7 @@ const summaryKeys = [
     'samplesPerSecond',
     'finalScore',
     'finalAccuracy',
+    'finalMeanAbsoluteError',
     'latentAccuracy',
     'bytes',
     'fingerprintsEqual',
