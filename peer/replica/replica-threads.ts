@@ -1,4 +1,4 @@
-import { Worker } from 'node:worker_threads';
+import { SHARE_ENV, Worker } from 'node:worker_threads';
 import type { MadeImage } from '../../protocols/replica/recent-images.ts';
 import { type BackendName, computesInThreads } from '../../src/compute/compute.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
@@ -34,7 +34,8 @@ export function prepareReplicaThread(): void {
 }
 
 function newWorker(): Worker {
-  return new Worker(new URL('./start-thread.js', import.meta.url));
+  // A prepared thread starts before the process has its GPU, and the backend probe inherits the thread's environment.
+  return new Worker(new URL('./start-thread.js', import.meta.url), { env: SHARE_ENV });
 }
 
 /** The threads that the replicas of a process live in: TensorFlow.js blocks, and sockets must not wait for it. */

@@ -13,6 +13,7 @@ import { nodeDisk } from '../../src/support/disk.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
+import { probeBackend } from '../machine/tensorflow-home.ts';
 import { modelAtFault, requireFit } from './check-sample-shape.ts';
 import { evaluationSamples } from './evaluation-samples.ts';
 import type { Adoption, ArrivedFrame, EvaluationScope, ReplicaInfo, RoundInput, Shipped } from './replica-host.ts';
@@ -85,6 +86,7 @@ async function loadComponents(): Promise<TrainerComponents> {
     task: taskForData(manifest, dataset),
     backend,
     tensorflowFolder,
+    probe: probeBackend,
     onFallback: (message) => backendFallbacks.push(message),
   });
   const random = seededRandom(manifest.seed).fork('evaluation');

@@ -5,6 +5,7 @@ import { tokeniserOf } from '../../src/datasets/text/tokens.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
+import { probeBackend } from '../machine/tensorflow-home.ts';
 
 export interface WritingOptions {
   /** What the text goes on from; a line end stands for an empty one. */
@@ -35,7 +36,7 @@ export async function* writeText(
   const tokens = readPrompt(prompt, tokeniser);
   yield prompt;
   const parameters = parametersOf(container);
-  const compute = await createCompute({ topology, backend: null, tensorflowFolder });
+  const compute = await createCompute({ topology, backend: null, tensorflowFolder, probe: probeBackend });
   const random = seededRandom(seed).fork('text');
   /** Asks for one token more: what stands at a place of the outputs depends on no later place of the inputs. */
   const next = async () => {
