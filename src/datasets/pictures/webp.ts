@@ -1,6 +1,6 @@
-import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import webpModule from '@jsquash/webp/codec/dec/webp_dec.js';
+import { nodeDisk } from '../../support/disk.ts';
 import { orientationOf, upright } from './orientation.ts';
 import { requirePixels } from './picture.ts';
 import { type Raster, type RenderedImage, type Rendering, render } from './raster.ts';
@@ -10,6 +10,7 @@ interface Decoder {
   decode(content: Uint8Array): Raster | null;
 }
 
+const MAX_WASM_BYTES = 2 ** 24;
 const RIFF_HEADER_BYTES = 12;
 /** Each kind of first chunk states the image size within this many bytes. */
 const SIZE_BYTES = 10;
@@ -27,7 +28,12 @@ export async function webpDecoder(): Promise<(content: Uint8Array, rendering: Re
 async function createDecoder(): Promise<Decoder> {
   const path = createRequire(import.meta.url).resolve('@jsquash/webp/codec/dec/webp_dec.wasm');
   const load = webpModule as unknown as (options: object) => Promise<Decoder>;
-  return load({ wasmBinary: await readFile(path), locateFile: () => path, print() {}, printErr() {} });
+  return load({
+    wasmBinary: await nodeDisk.read(path, MAX_WASM_BYTES),
+    locateFile: () => path,
+    print() {},
+    printErr() {},
+  });
 }
 
 function decodeWebp(decoder: Decoder, content: Uint8Array, rendering: Rendering): RenderedImage {
