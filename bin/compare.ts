@@ -32,7 +32,7 @@ interface CompareFlags extends ScenarioFlags {
 
 /** Those whose peers learn from each other. */
 const sharing = [...strategies]
-  .filter(([, { isShared, mixing }]) => isShared || mixing !== undefined)
+  .filter(([, { isShared, createCoordinator }]) => isShared || createCoordinator !== undefined)
   .map(([name]) => name as StrategyName);
 
 export const compareCommand = takesScenarios(

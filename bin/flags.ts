@@ -1,8 +1,8 @@
 import { multiaddr } from '@multiformats/multiaddr';
 import { MOST_TRIALS } from '../scenarios/comparison/exchange-trials.ts';
 import { type BackendName, backendNames } from '../src/compute/compute.ts';
-import { MAX_PEERS } from '../src/manifest.ts';
 import { MurmurError } from '../src/support/errors.ts';
+import { MAX_PEERS } from '../src/swarm-config.ts';
 
 function wrong(field: string, expected: string, text: string, hint: string): MurmurError {
   const problem = `expected ${expected}, got ${JSON.stringify(text)}`;

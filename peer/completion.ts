@@ -81,7 +81,7 @@ export class Completion {
       if (holds) await loop.renew();
       this.isStopped = false;
       exchange.catchUp?.hurry(false);
-      exchange.mixing?.resume();
+      exchange.coordinator.resume?.();
       enter('training');
     }
   }
@@ -99,9 +99,8 @@ export class Completion {
   async #linger(reason: FinishReason | 'failed'): Promise<void> {
     const { clock, members, exchange, loop, reporter } = this.#components;
     const { planned, enter, announce } = this.#init;
-    const { inbox, source, catchUp, sums, mixing } = exchange;
-    await sums?.dissolve();
-    mixing?.pause();
+    const { inbox, source, catchUp, coordinator } = exchange;
+    await coordinator.pause?.();
     catchUp?.hurry(true);
     this.isStopped = true;
     if (reason !== 'failed') reporter.say({ type: 'finishing', reason });

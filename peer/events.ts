@@ -1,5 +1,4 @@
 import type { BytesByKind } from '../protocols/traffic.ts';
-import type { BackendName } from '../src/compute/compute.ts';
 import type { PeerName } from '../src/sum/origin.ts';
 
 /** Median and 99th percentile. */
@@ -123,7 +122,7 @@ export type PeerEvent = { readonly atMs: number; readonly peer: PeerName } & (
       readonly type: 'ready';
       /** Null from peers of a version that did not tell. */
       readonly shard: number | null;
-      readonly backend: BackendName;
+      readonly backend: string;
       readonly parameters: number;
       readonly shardSamples: number;
       /** Null from peers of a version that did not tell. */

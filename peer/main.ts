@@ -19,6 +19,7 @@ import { setTensorFlowEnvironment, tensorflowFolder } from './machine/tensorflow
 import { OwnShard } from './membership/shard-assignment.ts';
 import { Peer } from './peer.ts';
 import { ReplicaThreads } from './replica/replica-threads.ts';
+import { swarmConfigOf } from './trainer/swarm-config-of.ts';
 
 export interface PeersOptions {
   readonly manifest: Manifest;
@@ -95,7 +96,7 @@ async function runAll(options: PeersOptions, threads: ReplicaThreads, state: Sta
   const { signal } = stop;
   // Each peer waits for it at several places; Node warns from eleven on.
   setMaxListeners(0, signal);
-  const reader = options.shards.length > 1 ? sharedReader(options.manifest) : null;
+  const reader = options.shards.length > 1 ? sharedReader(swarmConfigOf(options.manifest)) : null;
   const first: Surroundings = { threads, reader, state, memory: memoryOfProcess };
   const runs: Promise<void>[] = [];
   let { join } = options;
@@ -164,7 +165,7 @@ async function runPeer(
       ...(memory && { memory }),
       ...(state && { checkpoints: state.checkpoints }),
     },
-    { manifest, shard, identity, join, emit, signal, logBytes, checkpointSeconds },
+    { config: swarmConfigOf(manifest), shard, identity, join, emit, signal, logBytes, checkpointSeconds },
   );
   await peer.run();
 }

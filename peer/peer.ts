@@ -4,13 +4,13 @@ import { statusTopic } from '../protocols/status/constants.ts';
 import type { decodeStatus, PeerState, Status } from '../protocols/status/messages.ts';
 import { StatusBoard } from '../protocols/status/status-board.ts';
 import type { UpdateReader } from '../protocols/updates/update-reader.ts';
-import { isGossip, type Manifest, manifestDigest, manifestDigests } from '../src/manifest.ts';
-import { learningPart } from '../src/models/layout.ts';
-import { modelSpecOf } from '../src/models/model-spec.ts';
+import { manifestDigest, manifestDigests } from '../src/run-identity.ts';
 import type { Identity } from '../src/sum/identity.ts';
 import type { Clock } from '../src/support/clock.ts';
 import { isFailure } from '../src/support/errors.ts';
 import { rejectedBy } from '../src/support/linked-abort.ts';
+import type { SwarmConfig } from '../src/swarm-config.ts';
+import { isGossip } from '../src/swarm-config.ts';
 import type { CheckpointStore } from './checkpoint/checkpoint-format.ts';
 import { Checkpointer, DEFAULT_CHECKPOINT_SECONDS } from './checkpoint/checkpointer.ts';
 import { Completion } from './completion.ts';
@@ -35,6 +35,7 @@ import type { ReplicaHost, ReplicaScores, Shipped } from './replica/replica-host
 import { RoundLoop } from './round-loop.ts';
 import { startUp } from './startup.ts';
 import { strategyOf } from './strategies/strategies.ts';
+import { isInStep } from './strategies/strategy.ts';
 
 /** Between two looks at who is silent and what is untold: short beside the patience of a peer that wants to leave. */
 const MEMBER_CHECK_MS = 1_000;
@@ -53,7 +54,7 @@ export interface PeerComponents {
 }
 
 export interface PeerInit {
-  readonly manifest: Manifest;
+  readonly config: SwarmConfig;
   readonly shard: OwnShard;
   readonly identity: Identity;
   /** Addresses of peers that are in the run already. */
@@ -98,8 +99,8 @@ export class Peer {
 
   /** Registers its protocols on the network; nothing else happens before `run`. Throws CONFIG_INVALID. */
   constructor({ network, clock, replica, memory, checkpoints, reader, readStatus }: PeerComponents, init: PeerInit) {
-    const { manifest, shard, identity, emit } = init;
-    const layout = learningPart(modelSpecOf(manifest.model.topology).layout);
+    const { config, shard, identity, emit } = init;
+    const strategy = strategyOf(config.exchange);
     this.#init = init;
     this.#network = network;
     this.#clock = clock;
@@ -113,7 +114,7 @@ export class Peer {
       reporter.invalid(peer, problem);
       this.#connector.offended(peer);
     };
-    const gossips = isGossip(manifest);
+    const gossips = isGossip(config);
     const onChange = (member: Member, state: MemberChange) => {
       reporter.member(member, state);
       // Whoever is new, or was away, has missed the earlier ones. Among many it waits for the next: all at once are a storm.
@@ -121,9 +122,9 @@ export class Peer {
     };
     this.#members = new Members(clock, onChange, gossips);
     const members = this.#members;
-    this.#conflicts = new PeerConflicts(members, reporter, { planned: manifest.peers, shard });
+    this.#conflicts = new PeerConflicts(members, reporter, { planned: config.peers, shard });
     this.#connector = new Connector(
-      { network, clock, members, hello: new Hello({ network, clock }, manifestDigests(manifest)) },
+      { network, clock, members, hello: new Hello({ network, clock }, manifestDigests(config.manifest)) },
       {
         dialsAll: !gossips,
         lacks: (origin, sequence) => this.#exchange.lacks(origin, sequence),
@@ -134,23 +135,22 @@ export class Peer {
         onBanned: (peer) => reporter.warn('PEER_SHUNNED', `${peer} breaks the protocols: banned for a while`),
       },
     );
-    const { isShared } = strategyOf(manifest.exchange);
-    const swarm = new SwarmClock(members, isShared ? null : manifest.peers, manifest.limits.samples);
+    const swarm = new SwarmClock(members, strategy.isShared ? null : config.peers, config.limits.samples);
     const meters = { delays: new DelayMeter(), counters: new Counters(), memory: memory ?? null };
     const connector = this.#connector;
     const onDuplicate = () => this.#duplicate.abort(duplicateFailure(checkpoints?.place));
     this.#exchange = new Exchange(
       { network, clock, replica, identity, members, connector, swarm, reporter, reader, delays: meters.delays },
-      { manifest, layout, logBytes: init.logBytes, onInvalid, onDuplicate, announce: () => this.#board.announce() },
+      { config, strategy, logBytes: init.logBytes, onInvalid, onDuplicate, announce: () => this.#board.announce() },
     );
     this.#neighbours = new Neighbours(
       { network, clock, members, dialler: connector.dialler, exchange: this.#exchange },
-      manifest.peers,
+      config.peers,
     );
     this.#board = new StatusBoard(
       { network, clock },
       {
-        topic: statusTopic(manifestDigest(manifest)),
+        topic: statusTopic(manifestDigest(config.manifest)),
         compose: () => this.#status(),
         peers: () => members.contributing(),
         knows: (peer) => members.get(peer) !== undefined,
@@ -163,16 +163,16 @@ export class Peer {
       },
     );
     const { inbox, log, feeds } = this.#exchange;
-    this.#plan = new EvaluationPlan(manifest);
+    this.#plan = new EvaluationPlan(config, isInStep(strategy, config.exchange));
     this.metrics = { network, members, inbox, log, feeds, swarm, ...meters };
-    this.#scoreboard = new Scoreboard(this.metrics, reporter, manifest.target);
+    this.#scoreboard = new Scoreboard(this.metrics, reporter, config.target);
     this.#checkpoints = new Checkpointer(
       { clock, replica, store: checkpoints ?? null, swarm, counters: meters.counters, reporter },
       {
-        manifest,
+        manifest: config.manifest,
         peer: identity.peer,
         shard,
-        parameters: layout.size,
+        parameters: config.layout.size,
         everyMs: 1000 * (init.checkpointSeconds ?? DEFAULT_CHECKPOINT_SECONDS),
       },
     );
@@ -180,8 +180,8 @@ export class Peer {
     this.#loop = new RoundLoop(
       { ...parts, checkpoints: this.#checkpoints },
       {
-        manifest,
-        parameters: layout.size,
+        config,
+        strategy,
         identity,
         overtime: this.#overtime.signal,
         signal: init.signal,
@@ -191,7 +191,7 @@ export class Peer {
     this.#completion = new Completion(
       { ...parts, loop: this.#loop },
       {
-        planned: manifest.peers,
+        planned: config.peers,
         signal: init.signal,
         scoreboard: this.#scoreboard,
         enter: (state) => this.#enter(state),
@@ -207,8 +207,8 @@ export class Peer {
    * `ReplicaHost.start` throws; whatever happens, everything that was started is stopped.
    */
   async run(): Promise<PeerReport> {
-    const { manifest } = this.#init;
-    const cancel = this.#clock.after(manifest.limits.seconds * 1000, () => this.#overtime.abort());
+    const { config } = this.#init;
+    const cancel = this.#clock.after(config.limits.seconds * 1000, () => this.#overtime.abort());
     const life = this.#live();
     try {
       return await Promise.race([life, rejectedBy(this.#duplicate.signal)]);
@@ -229,10 +229,10 @@ export class Peer {
   }
 
   async #live(): Promise<PeerReport> {
-    const { manifest, join, shard, signal } = this.#init;
+    const { config, join, shard, signal } = this.#init;
     await this.#network.start();
     const { addresses } = this.#network;
-    this.#reporter.say({ type: 'listening', manifest: manifestDigest(manifest), shard: shard.known, addresses });
+    this.#reporter.say({ type: 'listening', manifest: manifestDigest(config.manifest), shard: shard.known, addresses });
     this.#board.start();
     this.#tasks.every(MEMBER_CHECK_MS, () => this.#checkMembers());
     const own = { ...this.metrics, clock: this.#clock, exchange: this.#exchange, checkpoints: this.#checkpoints };
@@ -240,7 +240,7 @@ export class Peer {
     await startUp(
       { ...own, ...others, replica: this.#replica, reporter: this.#reporter },
       {
-        manifest,
+        config,
         join,
         shard,
         onSettled: (number) => this.#plan.begin(number),
@@ -249,10 +249,10 @@ export class Peer {
         signal: AbortSignal.any([signal, this.#overtime.signal]),
       },
     );
-    this.#tasks.every(progressIntervalMs(manifest.peers), () => this.#scoreboard.progress());
+    this.#tasks.every(progressIntervalMs(config.peers), () => this.#scoreboard.progress());
     const { scores, shipped } = await this.#completion.reach().catch((error) => this.#fail(error));
     const { file, replicaBytes } = shipped;
-    const denseBytes = 4 * modelSpecOf(manifest.model.topology).layout.size;
+    const denseBytes = 4 * config.totalParameters;
     const rest = { file, replicaBytes, denseBytes, invalidMessages: this.#reporter.invalidMessages };
     const report = reportOf(this.metrics, scores, await this.#replica.snapshot(), rest);
     this.#reporter.say({ type: 'finished', report });

@@ -1,9 +1,9 @@
 import type { Network } from '../protocols/network.ts';
-import type { Manifest } from '../src/manifest.ts';
 import type { Identity } from '../src/sum/identity.ts';
 import type { PeerName } from '../src/sum/origin.ts';
 import type { Clock } from '../src/support/clock.ts';
 import { firstNotified, Timeout } from '../src/support/notifier.ts';
+import type { SwarmConfig } from '../src/swarm-config.ts';
 import type { Checkpointer } from './checkpoint/checkpointer.ts';
 import { createControl, type ExchangeControl } from './controller/auto-control.ts';
 import type { EventReporter } from './event-reporter.ts';
@@ -16,6 +16,7 @@ import type { DelayMeter } from './progress/delay-meter.ts';
 import type { EvaluationPlan } from './progress/evaluation-plan.ts';
 import type { SwarmClock } from './progress/swarm-clock.ts';
 import type { ArrivedFrame, ReplicaHost, ReplicaScores, RoundOutput } from './replica/replica-host.ts';
+import type { Strategy } from './strategies/strategy.ts';
 
 /** A peer for which a round waits so long is named. */
 const LATE_MS = 10_000;
@@ -38,8 +39,8 @@ export interface RoundLoopComponents {
 }
 
 export interface RoundLoopInit {
-  readonly manifest: Manifest;
-  readonly parameters: number;
+  readonly config: SwarmConfig;
+  readonly strategy: Strategy;
   readonly identity: Identity;
   /** Aborts when the run ends in any case. */
   readonly overtime: AbortSignal;
@@ -79,10 +80,9 @@ export class RoundLoop {
       await this.#keepWithinBound();
       if (exchange.catchUp?.ready) await this.absorb();
       const { frame } = await this.#round();
-      if (frame !== null) exchange.publish(frame.sequence, frame.bytes);
-      exchange.mixing?.trained();
+      exchange.endRound(frame);
       await checkpoints.keepUp();
-      if (exchange.sums !== null) await this.#keepWithinBound();
+      if (this.#init.strategy.isCollective) await this.#keepWithinBound();
       if (plan.isDue(swarm.samples(), members)) await this.#evaluate();
     }
   }
@@ -122,12 +122,12 @@ export class RoundLoop {
   }
 
   #reasonToFinish(): FinishReason | null {
-    const { manifest, overtime, signal } = this.#init;
+    const { config, overtime, signal } = this.#init;
     const { plan, members, swarm, counters } = this.#components;
     if (signal.aborted) return 'asked';
     const isReached = plan.converged(members, swarm.samples()) || this.#agreedAtRound === counters.rounds;
     if (counters.rounds !== this.#stoppedAtRound && isReached) return 'target';
-    if (swarm.samples() >= manifest.limits.samples) return 'samples';
+    if (swarm.samples() >= config.limits.samples) return 'samples';
     return overtime.aborted ? 'seconds' : null;
   }
 
@@ -161,16 +161,14 @@ export class RoundLoop {
    */
   async #keepWithinBound(): Promise<void> {
     const { clock, inbox, members, exchange, counters } = this.#components;
-    const { source, catchUp, sums, mixing } = exchange;
-    const { manifest, identity } = this.#init;
+    const { source, catchUp, coordinator } = exchange;
+    const { config, identity } = this.#init;
     const moves = catchUp === null ? [] : [catchUp.changes];
     const startMs = clock.nowMs();
     const isAwaited = (peer: PeerName) => members.isAwaited(peer);
     const published = () => inbox.taken.get(identity.origin);
     const behind = () =>
-      sums?.isAdding ||
-      mixing?.isAwaited ||
-      source.backlog(published(), isAwaited, clock.nowMs()) >= manifest.exchange.staleness;
+      coordinator.isBlocking || source.backlog(published(), isAwaited, clock.nowMs()) >= config.exchange.staleness;
     // The others may be waiting for this peer's word as it waits for theirs.
     if (behind()) inbox.tell();
     const late = new Timeout(clock, LATE_MS);
@@ -190,7 +188,7 @@ export class RoundLoop {
     for (const member of members.live()) {
       const holdsUp = (peer: PeerName) => peer === member.name && members.isAwaited(peer);
       const backlog = source.backlog(published, holdsUp, clock.nowMs());
-      if (this.#late.has(member.name) || backlog < this.#init.manifest.exchange.staleness) continue;
+      if (this.#late.has(member.name) || backlog < this.#init.config.exchange.staleness) continue;
       this.#late.add(member.name);
       reporter.late(
         member,
@@ -202,11 +200,11 @@ export class RoundLoop {
   async #evaluate(): Promise<void> {
     const { plan, swarm, replica, exchange, counters } = this.#components;
     // All judge the same state then, and need not ask each other. Who is done sooner ends the sums.
-    const isOfAll = exchange.sums?.isOfAll ?? false;
-    if (isOfAll && this.waiting) await this.absorb();
+    const isLockstep = exchange.coordinator.isLockstep ?? false;
+    if (isLockstep && this.waiting) await this.absorb();
     const swarmSamples = swarm.samples();
     const scores = await plan.evaluate(swarmSamples, (scope) => replica.evaluate(scope, swarmSamples));
-    if (isOfAll && plan.confirmedAtSamples === swarmSamples) this.#agreedAtRound = counters.rounds;
+    if (isLockstep && plan.confirmedAtSamples === swarmSamples) this.#agreedAtRound = counters.rounds;
     for (const score of scores) this.#init.onScores(score, swarmSamples);
   }
 

@@ -1,8 +1,8 @@
 import type { Network } from '../protocols/network.ts';
 import type { PeerState } from '../protocols/status/messages.ts';
-import { isGossip, type Manifest } from '../src/manifest.ts';
-import { modelSpecOf } from '../src/models/model-spec.ts';
 import type { Clock } from '../src/support/clock.ts';
+import type { SwarmConfig } from '../src/swarm-config.ts';
+import { isGossip } from '../src/swarm-config.ts';
 import type { Checkpointer } from './checkpoint/checkpointer.ts';
 import type { EventReporter } from './event-reporter.ts';
 import type { Exchange } from './exchange/exchange.ts';
@@ -26,7 +26,7 @@ export interface StartupComponents {
 }
 
 export interface StartupInit {
-  readonly manifest: Manifest;
+  readonly config: SwarmConfig;
   readonly join: readonly string[];
   readonly shard: OwnShard;
   /** The shard is settled. */
@@ -44,27 +44,27 @@ export interface StartupInit {
  */
 export async function startUp(components: StartupComponents, init: StartupInit): Promise<void> {
   const { network, members, exchange, reporter, checkpoints, replica } = components;
-  const { manifest, shard, signal, enter, absorb } = init;
+  const { config, shard, signal, enter, absorb } = init;
   const { feeds, catchUp } = exchange;
   const bootstrap = new Bootstrap(
     { ...components, feeds },
-    { planned: manifest.peers, shard: () => shard.known, byGossip: isGossip(manifest), signal },
+    { planned: config.peers, shard: () => shard.known, byGossip: isGossip(config), signal },
   );
   await checkpoints.load();
   const joined = bootstrap.join(init.join);
   if (shard.known === null) {
-    const agreed = joined.then(() => agreeOnShard(components, { self: network.self, planned: manifest.peers, signal }));
+    const agreed = joined.then(() => agreeOnShard(components, { self: network.self, planned: config.peers, signal }));
     [shard.known] = await Promise.all([agreed, replica.prepare()]);
   }
   const [{ backend, shardSamples, testSamples }] = await Promise.all([startReplica(components, init), joined]);
-  const parameters = modelSpecOf(manifest.model.topology).layout.size;
+  const parameters = config.totalParameters;
   reporter.say({ type: 'ready', shard: shard.number, parameters, backend, shardSamples, testSamples });
   const ready = (level: boolean) => {
     if (level) catchUp?.levelled();
     enter('ready');
   };
   if (!(await bootstrap.meetAll(ready))) {
-    const came = `${members.contributing()} of ${manifest.peers} planned peers came`;
+    const came = `${members.contributing()} of ${config.peers} planned peers came`;
     reporter.warn('PEERS_MISSING', `${came}, none with shard ${bootstrap.missingShards().join(', ')}: going on`);
   }
   if (!((await catchUp?.reachSwarm(absorb, signal)) ?? true)) {

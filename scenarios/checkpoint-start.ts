@@ -3,12 +3,14 @@ import { parseSavedManifest } from '../peer/checkpoint/saved-manifest.ts';
 import { decodeSharedSum } from '../peer/checkpoint/trainer-state.ts';
 import { type InitialWeights, readStart, startValues } from '../peer/replica/start-values.ts';
 import type { Container } from '../src/container/container.ts';
+import { manifestSchema } from '../src/manifest.ts';
 import { learningPart, learns } from '../src/models/layout.ts';
 import { modelSpecOf } from '../src/models/model-spec.ts';
 import { formatFingerprint, zeroFingerprint } from '../src/sum/fingerprint.ts';
 import { fixedPointUnit } from '../src/sum/fixed-point.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { isFailure, MurmurError } from '../src/support/errors.ts';
+import { check } from './check.ts';
 
 /**
  * The shared weights in a peer's checkpoint, as a model to start from. Throws CONFIG_INVALID.
@@ -16,11 +18,12 @@ import { isFailure, MurmurError } from '../src/support/errors.ts';
  * @param assumed the new run's settings, which stand in where the checkpoint does not store its manifest
  */
 export async function readCheckpointAsStart(path: string, assumed: InitialWeights): Promise<Container> {
+  const naming = { name: 'its manifest', hint: () => 'it was not written by the built-in trainer' };
   try {
     const parameters = modelSpecOf(assumed.model.topology).layout.size;
     const bytes = await nodeDisk.read(path, maxCheckpointBytes(parameters));
     const { manifestJson, replica } = decodeCheckpoint(bytes ?? new Uint8Array(), parameters);
-    const origin = manifestJson === null ? assumed : parseSavedManifest(manifestJson);
+    const origin = manifestJson === null ? assumed : check(manifestSchema, parseSavedManifest(manifestJson), naming);
     const fingerprint = formatFingerprint(zeroFingerprint);
     const { topology } = modelSpecOf(origin.model.topology);
     return { model: { name: origin.model.name, topology }, fingerprint, tensors: await tensorsOf(replica, origin) };

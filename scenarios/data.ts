@@ -5,10 +5,11 @@ import type { PlacedData } from '../src/datasets/data-source.ts';
 import { dataSourceOf } from '../src/datasets/data-sources.ts';
 import type { Dataset } from '../src/datasets/dataset.ts';
 import { isDownloaded, loadDataset } from '../src/datasets/load.ts';
-import { MAX_PEERS, type Manifest } from '../src/manifest.ts';
+import type { Manifest } from '../src/manifest.ts';
 import type { DataShapes } from '../src/models/zoo.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
+import { MAX_PEERS } from '../src/swarm-config.ts';
 import type { Scenario } from './define-scenario.ts';
 
 /**

@@ -3,11 +3,12 @@ import * as z from 'zod';
 import { requireKnownParts } from '../peer/check-manifest.ts';
 import type { StrategyName } from '../peer/strategies/strategies.ts';
 import type { DataSourceName } from '../src/datasets/data-sources.ts';
-import { MAX_PEERS, manifestSchema } from '../src/manifest.ts';
+import { manifestSchema } from '../src/manifest.ts';
 import type { Network } from '../src/models/network.ts';
 import type { DataShapes } from '../src/models/zoo.ts';
 import { DEFAULT_BETA2 } from '../src/optimisers/adamw.ts';
 import { DEFAULT_OPTIMISER } from '../src/optimisers/optimisers.ts';
+import { defaultExchange, MAX_PEERS } from '../src/swarm-config.ts';
 import type { TaskName } from '../src/tasks/task.ts';
 import { check } from './check.ts';
 import { withCurrentNames } from './former-names.ts';
@@ -85,19 +86,19 @@ export const scenarioSchema = z.strictObject({
     .prefault({}),
   exchange: z
     .strictObject({
-      strategy: nameOf<StrategyName>(exchange.shape.strategy).default('partial'),
-      control: exchange.shape.control.default('fixed'),
-      budgetBytesPerSecond: exchange.shape.budgetBytesPerSecond.default(null),
-      localSteps: exchange.shape.localSteps.default(4),
-      partitions: exchange.shape.partitions.default(4),
-      density: exchange.shape.density.default(0.01),
-      warmup: exchange.shape.warmup.default([0.25, 0.06, 0.015]),
-      lookahead: exchange.shape.lookahead.default('auto'),
-      contribution: exchange.shape.contribution.default('mean'),
-      staleness: exchange.shape.staleness.default(32),
-      topology: exchange.shape.topology.default('auto'),
-      feeds: exchange.shape.feeds.default(6),
-      latticeBits: exchange.shape.latticeBits.default(24),
+      strategy: nameOf<StrategyName>(exchange.shape.strategy).default(defaultExchange.strategy),
+      control: exchange.shape.control.default(defaultExchange.control),
+      budgetBytesPerSecond: exchange.shape.budgetBytesPerSecond.default(defaultExchange.budgetBytesPerSecond),
+      localSteps: exchange.shape.localSteps.default(defaultExchange.localSteps),
+      partitions: exchange.shape.partitions.default(defaultExchange.partitions),
+      density: exchange.shape.density.default(defaultExchange.density),
+      warmup: exchange.shape.warmup.default(defaultExchange.warmup),
+      lookahead: exchange.shape.lookahead.default(defaultExchange.lookahead),
+      contribution: exchange.shape.contribution.default(defaultExchange.contribution),
+      staleness: exchange.shape.staleness.default(defaultExchange.staleness),
+      topology: exchange.shape.topology.default(defaultExchange.topology),
+      feeds: exchange.shape.feeds.default(defaultExchange.feeds),
+      latticeBits: exchange.shape.latticeBits.default(defaultExchange.latticeBits),
       untrusted: exchange.shape.untrusted.unwrap().default(false),
     })
     .prefault({}),

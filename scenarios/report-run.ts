@@ -1,5 +1,7 @@
-import { isGossip, type Manifest, manifestDigest } from '../src/manifest.ts';
+import type { Manifest } from '../src/manifest.ts';
+import { manifestDigest } from '../src/run-identity.ts';
 import { MurmurError } from '../src/support/errors.ts';
+import { isGossip } from '../src/swarm-config.ts';
 import { clockLeads, setClocks } from './logs/clocks.ts';
 import { peersOfOneRun } from './logs/one-run.ts';
 import { type PeerProcessLog, peerProcessLogs } from './logs/peer-process-log.ts';

@@ -1,5 +1,6 @@
 import { fillDataCache } from '../peer/machine/data-cache.ts';
-import { type Manifest, manifestDigest, manifestIn } from '../src/manifest.ts';
+import { type Manifest, manifestIn } from '../src/manifest.ts';
+import { manifestDigest } from '../src/run-identity.ts';
 import type { Clock } from '../src/support/clock.ts';
 import { isFailure, type MurmurError } from '../src/support/errors.ts';
 import { printable } from '../src/support/printable.ts';

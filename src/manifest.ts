@@ -1,21 +1,10 @@
-import { createHash } from 'node:crypto';
 import { resolve } from 'node:path';
 import * as z from 'zod';
 import { MAX_LEVELS } from './compression/replica/coded-tensor.ts';
 import { backendNames } from './compute/compute.ts';
 import { columnTypesSchema } from './datasets/table/column-types.ts';
-import { metricNames } from './tasks/metrics.ts';
+import { evaluationSchema, exchangeSchema, limitsSchema, MAX_PEERS, targetSchema } from './swarm-config.ts';
 
-/** The most peers a run may expect; the direct topology is meant for about 16, gossip for hundreds and more. */
-export const MAX_PEERS = 4096;
-/** `topology: auto` is direct for so many planned peers: more would each hold a connection and a feed to every other one. */
-const MAX_DIRECT_PEERS = 16;
-/** Feeds of a peer in gossip: with eight, everybody is within a dozen hops in a swarm of a thousand. */
-export const MAX_FEEDS = 8;
-/** The most slices of the parameter vector: beyond it a partition of the smallest model would be empty. */
-export const MAX_PARTITIONS = 65_536;
-/** Statuses and words of what was taken go out whatever is published: no smaller budget can be kept. */
-export const MIN_BUDGET_BYTES_PER_SECOND = 100;
 /** A student takes its steps at one go, while the other peers wait for its verdict. */
 export const MAX_DISTILLATION_STEPS = 100_000;
 
@@ -121,36 +110,7 @@ export const manifestSchema = z.strictObject({
     /** Share of the run in which the rate rises to what the schedule says; left out where it begins there. */
     warmup: z.number().min(0).lt(1).optional(),
   }),
-  exchange: z.strictObject({
-    /** How peers exchange what they learn. */
-    strategy: registeredName,
-    /** `auto` starts from the setting below and follows what is measured; there is no warm-up then. */
-    control: z.enum(['fixed', 'auto']),
-    /** What each peer may send on average, all protocols together, where `control` is `auto`; null: what its link carries. */
-    budgetBytesPerSecond: z.number().min(MIN_BUDGET_BYTES_PER_SECOND).max(1e12).nullable(),
-    /** H: minibatches between two publications. */
-    localSteps: z.number().int().min(1).max(10_000),
-    /** p: slices of the parameter vector, of which each round publishes one. */
-    partitions: z.number().int().min(1).max(MAX_PARTITIONS),
-    /** d: share of a partition's entries that a publication carries. */
-    density: share,
-    /** Densities of the first sweeps over all partitions, one after the other. */
-    warmup: z.array(share).max(16),
-    /** `auto`, `recent`, or the factor c on what is pending. */
-    lookahead: z.union([z.enum(['auto', 'recent']), z.number().min(0).max(MAX_PEERS)]),
-    /** `mean` multiplies steps by 1/n of the contributing peers, `sum` does not. */
-    contribution: z.enum(['mean', 'sum']),
-    /** A peer computes no further while a live subscriber has this many of its updates still to apply. */
-    staleness: z.number().int().min(1).max(1_000_000),
-    /** Who takes updates from whom: all from all, or each from a few that pass everybody's on; see protocols/updates. */
-    topology: z.enum(['auto', 'direct', 'gossip']),
-    /** Neighbours that a peer takes updates from in gossip, at a time. */
-    feeds: z.number().int().min(2).max(MAX_FEEDS),
-    /** The unit of fixed point is 2^-latticeBits. */
-    latticeBits: z.number().int().min(8).max(28),
-    /** Whether peers may be hostile: then each update is bounded and signed, and who does harm is expelled. Left out, all are trusted. */
-    untrusted: z.boolean().optional(),
-  }),
+  exchange: exchangeSchema,
   /** How small each peer keeps its own replica. Not compared: it is the peer's own affair. */
   compression: z.strictObject({
     enabled: z.boolean(),
@@ -169,33 +129,9 @@ export const manifestSchema = z.strictObject({
     /** Steps in which a peer's small replica learns from the whole one, in the end; 0 for none, and left out only a loss as the goal has some. A list likewise. */
     distillation: z.union([steps, z.array(steps).min(1).max(MAX_PEERS)]).optional(),
   }),
-  evaluation: z.strictObject({
-    /** Swarm samples between two evaluations of a peer. */
-    everySamples: count,
-    /** Held-out samples that stand in for the test set while running; the whole set confirms. */
-    samples: count,
-  }),
-  target: z
-    .strictObject({
-      metric: z.enum(metricNames),
-      /** An accuracy from above, a loss or an error from below; 1 and 0 have a run go on to its limits. */
-      value: z.number().min(0).max(1e12),
-      /** What a peer's replica may take in its file at that moment; null where its size does not matter. */
-      replicaBytes: count.nullable(),
-    })
-    .refine(({ metric, value }) => metric !== 'accuracy' || (value > 0 && value <= 1), {
-      path: ['value'],
-      error: 'a number above 0 and at most 1',
-    }),
-  limits: z.strictObject({
-    /** Samples of the whole swarm after which the run ends; also the horizon of the schedules. */
-    samples: count,
-    /** Seconds after which it ends in any case. */
-    seconds: z
-      .number()
-      .gt(0)
-      .max(30 * 86_400),
-  }),
+  evaluation: evaluationSchema,
+  target: targetSchema,
+  limits: limitsSchema,
   /** A backend to insist on; null takes the best present. Not compared: peers may differ. */
   backend: z.enum(backendNames).nullable(),
 });
@@ -206,74 +142,4 @@ export type Manifest = z.infer<typeof manifestSchema>;
 export function manifestIn(folder: string, manifest: Manifest): Manifest {
   const { start } = manifest;
   return start === null ? manifest : { ...manifest, start: { ...start, path: resolve(folder, start.path) } };
-}
-
-/** Whether a run's peers take updates from a few neighbours each, rather than from everybody. */
-export function isGossip({ peers, exchange }: Manifest): boolean {
-  return exchange.topology === 'auto' ? peers > MAX_DIRECT_PEERS : exchange.topology === 'gossip';
-}
-
-/** Sections that peers must agree on, each with its own digest, so that a mismatch can be named. */
-export const manifestSections = [
-  'murmuration',
-  'name',
-  'seed',
-  'peers',
-  'model',
-  'start',
-  'data',
-  'training',
-  'exchange',
-  'evaluation',
-  'target',
-  'limits',
-] as const;
-export type ManifestSection = (typeof manifestSections)[number];
-
-/** SHA-256 of each compared section in canonical JSON; what is local to a machine (paths, backend) is left out. */
-export function manifestDigests(manifest: Manifest): Record<ManifestSection, string> {
-  let digests = digestsOf.get(manifest);
-  if (digests === undefined) {
-    digests = digestSections(manifest);
-    digestsOf.set(manifest, digests);
-  }
-  return digests;
-}
-
-/** Kept: a simulation starts hundreds of peers on one manifest. */
-const digestsOf = new WeakMap<Manifest, Record<ManifestSection, string>>();
-
-function digestSections(manifest: Manifest): Record<ManifestSection, string> {
-  const digests: Partial<Record<ManifestSection, string>> = {};
-  for (const section of manifestSections) {
-    digests[section] = createHash('sha256')
-      .update(canonicalJson(comparedPart(manifest, section)))
-      .digest('hex');
-  }
-  return digests as Record<ManifestSection, string>;
-}
-
-/** A section without the paths of this machine. */
-function comparedPart(manifest: Manifest, section: ManifestSection): unknown {
-  if (section === 'data') return { ...manifest.data, path: null, testPath: undefined };
-  if (section === 'start') return manifest.start?.sha256 ?? null;
-  // A section of its own would be one that former manifests lack.
-  if (section === 'training' && manifest.task) return { ...manifest.training, task: manifest.task };
-  return manifest[section];
-}
-
-/** One digest of all compared sections: the identity of a run, in hexadecimal. */
-export function manifestDigest(manifest: Manifest): string {
-  return createHash('sha256')
-    .update(canonicalJson(manifestDigests(manifest)))
-    .digest('hex');
-}
-
-/** JSON with sorted keys: equal values give equal text. */
-export function canonicalJson(value: unknown): string {
-  return JSON.stringify(value, (_key, part) =>
-    part !== null && typeof part === 'object' && !Array.isArray(part)
-      ? Object.fromEntries(Object.entries(part).sort(([a], [b]) => (a < b ? -1 : 1)))
-      : part,
-  );
 }

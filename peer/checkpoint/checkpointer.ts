@@ -1,5 +1,5 @@
 import { MAX_INCARNATIONS } from '../../protocols/updates/constants.ts';
-import { type Manifest, manifestDigest } from '../../src/manifest.ts';
+import { manifestDigest, type RunDescription } from '../../src/run-identity.ts';
 import { type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
@@ -32,7 +32,7 @@ export interface CheckpointsComponents {
 }
 
 export interface CheckpointsInit {
-  readonly manifest: Manifest;
+  readonly manifest: RunDescription;
   readonly peer: PeerName;
   /** Settled by the checkpoint where nothing else has. */
   readonly shard: OwnShard;

@@ -1,11 +1,10 @@
 import {
   canonicalJson,
-  type Manifest,
   type ManifestSection,
   manifestDigests,
-  manifestSchema,
   manifestSections,
-} from '../../src/manifest.ts';
+  type RunDescription,
+} from '../../src/run-identity.ts';
 import { invalidCheckpoint } from './trainer-state.ts';
 
 /** These decide only when a run evaluates and ends, so a resumed run may change them. */
@@ -15,10 +14,10 @@ const LOCAL_FIELDS = ['path', 'testPath'];
 const MAX_QUOTED_LENGTH = 40;
 
 /** The manifest that a checkpoint stores. Throws MESSAGE_INVALID. */
-export function parseSavedManifest(json: string): Manifest {
+export function parseSavedManifest(json: string): RunDescription {
   try {
-    const manifest = manifestSchema.parse(JSON.parse(json));
-    // Fails here if the topology is nested too deeply to compare.
+    const manifest = JSON.parse(json) as RunDescription;
+    // Throws if a section is missing, or nested too deeply to compare.
     manifestDigests(manifest);
     return manifest;
   } catch {
@@ -27,7 +26,7 @@ export function parseSavedManifest(json: string): Manifest {
 }
 
 /** Names the first field that prevents resuming a checkpoint of `saved` under `current`, or returns null. */
-export function resumeConflict(saved: Manifest, current: Manifest): string | null {
+export function resumeConflict(saved: RunDescription, current: RunDescription): string | null {
   const savedDigests = manifestDigests(saved);
   const digests = manifestDigests(current);
   const section = manifestSections.find((each) => !CHANGEABLE.includes(each) && savedDigests[each] !== digests[each]);

@@ -3,7 +3,6 @@ import { packTuple } from '../../protocols/flat-tuple.ts';
 import { maxImageBytes } from '../../protocols/replica/constants.ts';
 import { decodeReplicaImage, encodeReplicaImage } from '../../protocols/replica/image.ts';
 import { countField, decodeTuple, vectorField } from '../../protocols/tuples.ts';
-import { MAX_STATE_PER_PARAMETER } from '../../src/optimisers/optimiser.ts';
 import type { SumImage } from '../../src/sum/replicated-sum.ts';
 import { bytesOfEntries } from '../../src/support/bytes.ts';
 import { MurmurError } from '../../src/support/errors.ts';
@@ -31,6 +30,8 @@ export interface TrainerContext {
   readonly optimiserSize: number;
 }
 
+/** The most optimizer state per parameter, in floats. It bounds the size of a checkpoint. */
+export const MAX_STATE_PER_PARAMETER = 4;
 const STATE_VERSION = 2;
 /** Former origins in either list: a peer has another after each restart, and each partition longer than the logs reach. */
 const MAX_FORMER = 4096;
@@ -99,6 +100,25 @@ export function decodeTrainerState(bytes: Uint8Array, context: TrainerContext): 
 export function decodeSharedSum(bytes: Uint8Array, context: Omit<TrainerContext, 'optimiserSize'>): SumImage {
   const fields = decodeTuple('checkpoint', bytes, schema, maxStateBytes(context.start.length));
   return decodeReplicaImage(fields[8], context);
+}
+
+export function joinVectors(vectors: readonly Float32Array[]): Float32Array {
+  const joined = new Float32Array(vectors.reduce((sum, { length }) => sum + length, 0));
+  let offset = 0;
+  for (const vector of vectors) {
+    joined.set(vector, offset);
+    offset += vector.length;
+  }
+  return joined;
+}
+
+/** The inverse of `joinVectors`: overwrites the vectors. */
+export function splitInto(vectors: readonly Float32Array[], joined: Float32Array): void {
+  let offset = 0;
+  for (const vector of vectors) {
+    vector.set(joined.subarray(offset, offset + vector.length));
+    offset += vector.length;
+  }
 }
 
 function floatsOf(field: string, bytes: Uint8Array, count: number): Float32Array {

@@ -1,16 +1,17 @@
 import type { Network } from '../../protocols/network.ts';
 import type { UpdateSource } from '../../protocols/updates/update-source.ts';
-import { isGossip, type Manifest } from '../../src/manifest.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
+import { isGossip } from '../../src/swarm-config.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import type { Inbox } from '../exchange/inbox.ts';
 import type { Members } from '../membership/members.ts';
 import type { Counters } from '../progress/counters.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
+import type { ExchangeSetting } from '../replica/publisher.ts';
 import type { RoundOutput } from '../replica/replica-host.ts';
-import { strategyOf } from '../strategies/strategies.ts';
-import type { ExchangeSetting } from '../strategies/strategy.ts';
+import type { Strategy } from '../strategies/strategy.ts';
 import { LinkCapacity } from './link-capacity.ts';
 import { RoundMeter, type RoundsSeen } from './round-meter.ts';
 import { TransitMeter } from './transit-meter.ts';
@@ -41,8 +42,8 @@ export interface AutoComponents {
 }
 
 export interface AutoInit {
-  readonly manifest: Manifest;
-  readonly parameters: number;
+  readonly config: SwarmConfig;
+  readonly strategy: Strategy;
 }
 
 /** Who says how much the rounds of a peer take and tell. */
@@ -55,10 +56,9 @@ export interface ExchangeControl {
 
 /** The control that the manifest asks for. */
 export function createControl(components: AutoComponents, init: AutoInit): ExchangeControl {
-  const { exchange } = init.manifest;
-  const strategy = strategyOf(exchange);
-  if (strategy.isAdjustable && exchange.control === 'auto') return new AutoControl(components, init);
-  return { setting: strategy.settings(init.manifest), ended: () => {} };
+  const { config, strategy } = init;
+  if (strategy.isAdjustable && config.exchange.control === 'auto') return new AutoControl(components, init);
+  return { setting: strategy.settings(config), ended: () => {} };
 }
 
 /**
@@ -78,13 +78,13 @@ class AutoControl implements ExchangeControl {
   #blockedMs = 0;
 
   constructor(components: AutoComponents, init: AutoInit) {
-    const { localSteps, partitions, density, budgetBytesPerSecond } = init.manifest.exchange;
+    const { localSteps, partitions, density, budgetBytesPerSecond } = init.config.exchange;
     this.#components = components;
     this.#init = init;
     // Without a budget it begins in the middle of what is worth saying: where that is too much a queue tells it late.
     this.#setting = { localSteps, partitions, density: budgetBytesPerSecond === null ? 2 * LOW_DENSITY : density };
     this.#budgetBytesPerSecond = budgetBytesPerSecond;
-    this.#rounds = new RoundMeter(components, isGossip(init.manifest));
+    this.#rounds = new RoundMeter(components, isGossip(init.config));
   }
 
   setting(): ExchangeSetting {
@@ -105,7 +105,7 @@ class AutoControl implements ExchangeControl {
     if (frame === null) return;
     const nowMs = this.#components.clock.nowMs();
     this.#transits.published(frame.sequence, frame.bytes.length, nowMs);
-    this.#rounds.ended(output, frameBytesOf(this.#setting, this.#init.parameters));
+    this.#rounds.ended(output, frameBytesOf(this.#setting, this.#init.config.layout.size));
   }
 
   #decide(nowMs: number): void {
@@ -118,7 +118,7 @@ class AutoControl implements ExchangeControl {
     this.#blockedMs = counters.blockedMs;
     if (receivers === 0) return;
     const ageMs = seen.pendingMs + delays.delayMs;
-    const { parameters } = this.#init;
+    const parameters = this.#init.config.layout.size;
     const conditions: Conditions = {
       parameters,
       receivers,

@@ -4,15 +4,16 @@ import type { Frame } from '../../protocols/updates/frame.ts';
 import { GuardedReader, signedFrame } from '../../protocols/updates/guarded-reader.ts';
 import { FrameReader, type UpdateReader } from '../../protocols/updates/update-reader.ts';
 import { UpdateSource } from '../../protocols/updates/update-source.ts';
-import { isGossip, type Manifest, manifestDigest } from '../../src/manifest.ts';
-import type { Layout } from '../../src/models/layout.ts';
+import { manifestDigest } from '../../src/run-identity.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { Identity } from '../../src/sum/identity.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { UpdateLog } from '../../src/sum/update-log.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { seededRandom } from '../../src/support/random.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
+import { isGossip } from '../../src/swarm-config.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import type { Connector } from '../membership/connector.ts';
 import { Expulsions } from '../membership/expulsions.ts';
@@ -20,18 +21,15 @@ import { FingerTable } from '../membership/finger-table.ts';
 import type { Members } from '../membership/members.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
-import type { ReplicaHost } from '../replica/replica-host.ts';
-import { longestUpdate } from '../replica/update-bound.ts';
-import { strategyOf } from '../strategies/strategies.ts';
+import type { ArrivedFrame, ReplicaHost, RoundOutput } from '../replica/replica-host.ts';
 import { CatchUp } from './catch-up.ts';
+import type { Coordinator, CreateCoordinator } from './coordinator.ts';
 import { DirectFeeds } from './direct-feeds.ts';
 import { DuplicateWatch } from './duplicate-identity.ts';
 import type { FeedRunnerInit } from './feed-runner.ts';
 import type { Feeds } from './feeds.ts';
 import { GossipFeeds } from './gossip-feeds.ts';
 import { Inbox } from './inbox.ts';
-import { Mixing } from './mixing/mixing.ts';
-import { SumFeeds } from './sum-feeds.ts';
 
 /** Who lacks more than some whole replicas' worth of updates is better served by a replica transfer. */
 const LOG_REPLICAS = 16;
@@ -41,7 +39,7 @@ const MIN_LOG_BYTES = 4 * 2 ** 20;
 const MAX_LOG_BYTES = 256 * 2 ** 20;
 
 /** Memory for the updates of all origins, where nothing else is said. */
-export function defaultLogBytes({ size }: Layout): number {
+export function defaultLogBytes({ size }: TensorLayout): number {
   return Math.min(MAX_LOG_BYTES, Math.max(MIN_LOG_BYTES, LOG_REPLICAS * size * Float32Array.BYTES_PER_ELEMENT));
 }
 
@@ -60,8 +58,8 @@ export interface ExchangeComponents {
 }
 
 export interface ExchangeInit {
-  readonly manifest: Manifest;
-  readonly layout: Layout;
+  readonly config: SwarmConfig;
+  readonly strategy: { readonly isShared: boolean; readonly createCoordinator?: CreateCoordinator };
   /** Memory for the updates of all origins; left out, `defaultLogBytes`. */
   readonly logBytes: number | undefined;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
@@ -79,10 +77,8 @@ export class Exchange {
   /** These two are null where nothing is exchanged. */
   readonly feeds: Feeds | null = null;
   readonly catchUp: CatchUp | null = null;
-  /** Adds up what all publish in a round; null where each gets the others' updates as they are. */
-  readonly sums: SumFeeds | null = null;
-  /** Brings models together where peers have no common sum; null where they have one, or nothing is exchanged. */
-  readonly mixing: Mixing | null = null;
+  /** Empty unless the strategy has one. */
+  readonly coordinator: Coordinator;
   /** Null where peers trust each other. */
   readonly expulsions: Expulsions | null = null;
   /** Whom this peer takes everybody's updates from; null where it takes them from each itself. */
@@ -97,14 +93,14 @@ export class Exchange {
 
   /** Registers its protocols: create it before the network starts. */
   constructor(components: ExchangeComponents, init: ExchangeInit) {
-    const { manifest, layout, logBytes, onInvalid, onDuplicate, announce } = init;
+    const { config, strategy, logBytes, onInvalid, onDuplicate, announce } = init;
     const { network, clock, identity, members, connector, swarm, reporter } = components;
-    const { exchange } = manifest;
+    const { exchange, layout, maxUpdateNorm: longest } = config;
     const unit = fixedPointUnit(exchange.latticeBits);
     const admits = (peer: PeerName) => connector.admits(peer);
     this.#components = components;
-    this.fingerTable = isGossip(manifest)
-      ? new FingerTable(components, { self: identity.peer, count: exchange.feeds, planned: manifest.peers })
+    this.fingerTable = isGossip(config)
+      ? new FingerTable(components, { self: identity.peer, count: exchange.feeds, planned: config.peers })
       : null;
     this.log = new UpdateLog(logBytes ?? defaultLogBytes(layout));
     const { log } = this;
@@ -130,41 +126,34 @@ export class Exchange {
       else swarm.told(peer, samples);
     };
     const plain = components.reader ?? new FrameReader(layout, unit);
-    const longest = longestUpdate(manifest, layout);
-    const guard = { run: manifestDigest(manifest), signer: network.signer };
+    const guard = { run: manifestDigest(config.manifest), signer: network.signer };
     const reader = longest === null ? plain : new GuardedReader(plain, { ...guard, longest });
     if (longest !== null) {
-      const [self, planned] = [identity.peer, manifest.peers];
-      this.expulsions = new Expulsions({ members, connector, reporter }, { self, planned, announce });
+      this.expulsions = new Expulsions(
+        { members, connector, reporter },
+        { self: identity.peer, planned: config.peers, announce },
+      );
       this.#signed = (origin, bytes) => signedFrame({ origin, bytes }, guard, { layout, nowMs: clock.nowMs() });
     }
     this.inbox = new Inbox({ clock, log, identity, reader }, { onArrival });
-    const { isShared, sum, createOuterStep, mixing } = strategyOf(exchange);
-    const admitsSoon = (peer: PeerName) => connector.admitsSoon(peer);
-    if (mixing !== undefined) {
-      const random = seededRandom(manifest.seed).fork('mixing').fork(identity.peer);
-      const parts = { ...components, inbox: this.inbox, random };
-      this.mixing = new Mixing(mixing, parts, { size: layout.size, admits: admitsSoon, onInvalid });
-    }
-    if (!isShared) return;
-
-    const tellEvery = Math.max(1, Math.floor(exchange.staleness / 4));
     const onTooFarBehind = (origin: OriginKey, source: PeerName, floor: number) => {
       if (!this.catchUp?.tooFarBehind(origin, source, floor)) return;
       reporter.warn('TOO_FAR_BEHIND', `${source} no longer holds all updates of ${origin} that are missing here`);
     };
-    const direct = this.#feeds({ layout, tellEvery, onInvalid, onTooFarBehind }, admits);
-    if (sum !== undefined) {
-      const outerStep = createOuterStep?.(layout.size) ?? null;
-      const sumsInit = { sum, planned: manifest.peers, size: layout.size, outerStep, admits: admitsSoon, onInvalid };
-      // It reads this peer's own alone: none is worth remembering.
-      const own = new FrameReader(layout, unit);
-      this.sums = new SumFeeds(
-        { ...components, inbox: this.inbox, source: this.source, reader: own, direct },
-        sumsInit,
-      );
-    }
-    const feeds = this.sums ?? direct;
+    const tellEvery = Math.max(1, Math.floor(exchange.staleness / 4));
+    const standard = strategy.isShared ? this.#feeds({ layout, tellEvery, onInvalid, onTooFarBehind }, admits) : null;
+    this.coordinator =
+      strategy.createCoordinator?.({
+        ...components,
+        config,
+        inbox: this.inbox,
+        source: this.source,
+        feeds: standard,
+        admits: (peer) => connector.admitsSoon(peer),
+        onInvalid,
+      }) ?? {};
+    const feeds = this.coordinator.feeds ?? standard;
+    if (feeds === null) return;
     this.#releaseFeeds = feeds.hold();
     this.feeds = feeds;
     this.catchUp = new CatchUp(
@@ -196,13 +185,18 @@ export class Exchange {
     return this.inbox.taken.get(this.#components.identity.origin);
   }
 
-  /** Keeps what this peer's replica has published, and has the others get it. */
-  publish(sequence: number, frame: Uint8Array): void {
+  /** Logs the update of a finished round, if it has one, and sends it to the subscribers. */
+  endRound(frame: RoundOutput['frame']): void {
+    const update = frame === null ? null : this.#publish(frame.sequence, frame.bytes);
+    this.coordinator.roundEnded?.(update);
+  }
+
+  #publish(sequence: number, frame: Uint8Array): ArrivedFrame {
     const { origin } = this.#components.identity;
     const bytes = this.#signed(origin, frame);
     this.inbox.acceptOwn(origin, sequence, bytes);
     this.source.logGrew(origin);
-    this.sums?.published(origin, bytes);
+    return { origin, bytes };
   }
 
   /** Whether any of the first so many updates of an origin is missing here; what this peer publishes itself never is. */
@@ -236,7 +230,7 @@ export class Exchange {
 
   async stop(): Promise<void> {
     this.#replicaRuns = false;
-    this.mixing?.stop();
+    this.coordinator.stop?.();
     this.#replicaSource.stop();
     this.source.stop();
     await Promise.all([this.catchUp?.stop(), this.feeds?.stop()]);

@@ -2,8 +2,8 @@ import type { Network } from '../../protocols/network.ts';
 import { maxFrameBytes, maxSourceMessageBytes } from '../../protocols/updates/constants.ts';
 import type { Scope } from '../../protocols/updates/scope.ts';
 import { UpdateFeed } from '../../protocols/updates/update-feed.ts';
-import type { Layout } from '../../src/models/layout.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { type Clock, sleep } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import type { Members } from '../membership/members.ts';
@@ -21,7 +21,7 @@ const IDLE_MS = 5_000;
 const SLOW_BYTES_PER_MS = 1_250;
 
 export interface FeedRunnerInit {
-  readonly layout: Layout;
+  readonly layout: TensorLayout;
   /** See `UpdateFeedInit`. */
   readonly tellEvery: number;
   readonly onInvalid: (peer: PeerName, problem: string) => void;

@@ -14,6 +14,7 @@ import { bytesOfEntries } from '../../src/support/bytes.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { Notifier } from '../../src/support/notifier.ts';
+import type { FrameTimes } from '../progress/delay-meter.ts';
 import type { ArrivedFrame } from '../replica/replica-host.ts';
 
 export interface InboxComponents {
@@ -26,12 +27,6 @@ export interface InboxComponents {
 export interface InboxInit {
   /** A frame was accepted; `frame` is its decoded head. */
   readonly onArrival: (origin: OriginKey, frame: Frame) => void;
-}
-
-/** When a frame was published, by its origin's clock, and how long its content had waited until then. */
-export interface FrameTimes {
-  readonly publishedAtMs: number;
-  readonly pendingMs: number;
 }
 
 /** A frame on its way to the replica, with what the network side wants to remember of it. */

@@ -3,10 +3,10 @@ import type { Network } from '../../protocols/network.ts';
 import type { Share } from '../../protocols/reduce/messages.ts';
 import { PartChannels } from '../../protocols/reduce/part-channels.ts';
 import { type SumName, sums } from '../../protocols/reduce/sums.ts';
-import type { UpdateReader } from '../../protocols/updates/update-reader.ts';
+import { FrameReader, type UpdateReader } from '../../protocols/updates/update-reader.ts';
 import type { UpdateSource } from '../../protocols/updates/update-source.ts';
 import { subtractFrom } from '../../src/sum/delta.ts';
-import { isWithin } from '../../src/sum/fixed-point.ts';
+import { fixedPointUnit, isWithin } from '../../src/sum/fixed-point.ts';
 import type { Identity } from '../../src/sum/identity.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
@@ -14,12 +14,40 @@ import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
 import type { Member } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';
-import type { OuterStep } from '../strategies/strategy.ts';
+import type { CreateCoordinator } from './coordinator.ts';
 import type { Feeds } from './feeds.ts';
 import type { Inbox } from './inbox.ts';
 
 /** Before sums that lack a peer are given up, and a last one that does not come to its end. */
 const PATIENCE_MS = 30_000;
+
+/** Transforms the sum of a round's updates in place, in fixed point and identically on every peer. */
+export type OuterStep = (sum: Int32Array) => void;
+
+/** A coordinator that reduces the updates of all peers after each round. */
+export function reducingBy(sum: SumName, createOuterStep?: (size: number) => OuterStep): CreateCoordinator {
+  return ({ config, feeds: direct, admits, onInvalid, ...components }) => {
+    const { layout, peers, exchange } = config;
+    // It reads only this peer's own frames, so a caching reader would not help.
+    const reader = new FrameReader(layout, fixedPointUnit(exchange.latticeBits));
+    const outerStep = createOuterStep?.(layout.size) ?? null;
+    const feeds = new SumFeeds(
+      { ...components, reader, direct: direct! },
+      { sum, planned: peers, size: layout.size, outerStep, admits, onInvalid },
+    );
+    return {
+      feeds,
+      roundEnded: (update) => feeds.published(update!.origin, update!.bytes),
+      get isBlocking() {
+        return feeds.isAdding;
+      },
+      get isLockstep() {
+        return feeds.isOfAll;
+      },
+      pause: () => feeds.dissolve(),
+    };
+  };
+}
 
 export interface SumFeedsComponents {
   readonly network: Network;

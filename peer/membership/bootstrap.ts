@@ -6,7 +6,6 @@ import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
 import { type EventReporter, MAX_TOLD_SHARDS } from '../event-reporter.ts';
-import type { Feeds } from '../exchange/feeds.ts';
 import { PeriodicTasks } from '../periodic-tasks.ts';
 import type { Connector } from './connector.ts';
 import type { Members } from './members.ts';
@@ -35,7 +34,8 @@ export interface BootstrapComponents {
   readonly connector: Connector;
   readonly reporter: EventReporter;
   /** Null where nothing is exchanged. */
-  readonly feeds: Feeds | null;
+  /** Whether a peer's updates have caught up here. Null if nothing is exchanged. */
+  readonly feeds: { reaches(owner: PeerName): boolean } | null;
 }
 
 export interface BootstrapInit {

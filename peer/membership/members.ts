@@ -1,10 +1,10 @@
 import { statusMaxIntervalMs } from '../../protocols/status/constants.ts';
 import type { Status } from '../../protocols/status/messages.ts';
 import { placeOf } from '../../protocols/updates/scope.ts';
-import { MAX_PEERS } from '../../src/manifest.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { Notifier } from '../../src/support/notifier.ts';
+import { MAX_PEERS } from '../../src/swarm-config.ts';
 import { AWAKE_MS, FailureDetector, STALLED_AFTER_MS } from './failure-detector.ts';
 import { contributes, isAwaited, isNews, type Member, type MemberChange, pastWith } from './member.ts';
 import { UnmetPeers } from './unmet-peers.ts';

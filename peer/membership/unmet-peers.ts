@@ -1,6 +1,6 @@
 import type { Status } from '../../protocols/status/messages.ts';
-import { MAX_PEERS } from '../../src/manifest.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
+import { MAX_PEERS } from '../../src/swarm-config.ts';
 
 /** The latest word of a peer that has not said hello. */
 export interface Rumour {

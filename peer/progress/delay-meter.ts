@@ -1,5 +1,10 @@
 import type { Quantiles } from '../events.ts';
-import type { FrameTimes } from '../exchange/inbox.ts';
+
+/** When a frame was published, by its origin's clock, and how long its content had waited in the residual. */
+export interface FrameTimes {
+  readonly publishedAtMs: number;
+  readonly pendingMs: number;
+}
 
 /** Updates over which ages are reported: enough for a 99th percentile, small enough to sort at every report. */
 const REMEMBERED = 1024;

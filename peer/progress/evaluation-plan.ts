@@ -1,10 +1,8 @@
-import { mostLoss } from '../../src/compression/replica/budget.ts';
-import type { Manifest } from '../../src/manifest.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { type Goal, merit, reaches, type Scores } from '../../src/tasks/metrics.ts';
 import type { Member } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';
 import type { EvaluationScope, ReplicaScores } from '../replica/replica-host.ts';
-import { isInStep } from '../strategies/strategies.ts';
 
 /** A peer that sees another reach the target looks again itself once this share of the usual interval has passed. */
 const EAGER_SHARE = 0.25;
@@ -30,9 +28,10 @@ const MAX_MISSES = 8;
  * judge what they would ship: the run is over where more than half of them find that it holds the target.
  */
 export class EvaluationPlan {
-  readonly #manifest: Manifest;
+  readonly #config: SwarmConfig;
   /** The merit at which peers stop: that of the target, and what their files may lose afterwards. */
   readonly #enough: number;
+  readonly #isInStep: boolean;
   #nextSamples: number;
   #lastSamples = 0;
   /** Standard deviation of the stand-in samples' score at the target. */
@@ -43,24 +42,26 @@ export class EvaluationPlan {
   confirmedAtSamples: number | null = null;
   #misses = 0;
 
-  constructor(manifest: Manifest) {
-    this.#manifest = manifest;
-    this.#enough = merit(manifest.target.value, manifest.target.metric) + mostLoss(manifest);
-    this.#nextSamples = manifest.evaluation.everySamples;
-    this.#deviation = deviationOfOne(manifest.target) / Math.sqrt(manifest.evaluation.samples);
+  /** @param isInStep whether peers wait for each other after every round */
+  constructor(config: SwarmConfig, isInStep: boolean) {
+    this.#isInStep = isInStep;
+    this.#config = config;
+    this.#enough = merit(config.target.value, config.target.metric) + config.targetMargin;
+    this.#nextSamples = config.evaluation.everySamples;
+    this.#deviation = deviationOfOne(config.target) / Math.sqrt(config.evaluation.samples);
     this.#wholeOverStandIn = FIRST_DEVIATIONS * this.#deviation;
   }
 
   /** Gives this peer its place in the interval: the same for all where they would wait for it. */
   begin(shard: number): void {
-    const { evaluation, peers } = this.#manifest;
-    if (isInStep(this.#manifest)) return;
+    const { evaluation, peers } = this.#config;
+    if (this.#isInStep) return;
     this.#nextSamples = (evaluation.everySamples * (shard + 1)) / peers;
   }
 
   isDue(swarmSamples: number, members: Members): boolean {
     if (swarmSamples >= this.#nextSamples) return true;
-    const eager = swarmSamples - this.#lastSamples >= EAGER_SHARE * this.#manifest.evaluation.everySamples;
+    const eager = swarmSamples - this.#lastSamples >= EAGER_SHARE * this.#config.evaluation.everySamples;
     if (!eager || this.#counts(this.confirmedAtSamples, swarmSamples, FRESH_INTERVALS)) return false;
     return some(members.all(), (member) => this.#confirms(member, swarmSamples, FRESH_INTERVALS));
   }
@@ -73,7 +74,7 @@ export class EvaluationPlan {
     swarmSamples: number,
     score: (scope: EvaluationScope) => Promise<ReplicaScores>,
   ): Promise<readonly ReplicaScores[]> {
-    const { target, evaluation } = this.#manifest;
+    const { target, evaluation } = this.#config;
     this.#lastSamples = swarmSamples;
     const missed = Math.max(0, Math.floor((swarmSamples - this.#nextSamples) / evaluation.everySamples) + 1);
     this.#nextSamples += missed * evaluation.everySamples;
@@ -143,7 +144,7 @@ export class EvaluationPlan {
   }
 
   #holds(scores: ReplicaScores): boolean {
-    const { target } = this.#manifest;
+    const { target } = this.#config;
     return reaches(scores, target) && (target.replicaBytes === null || scores.replicaBytes! <= target.replicaBytes);
   }
 
@@ -155,7 +156,7 @@ export class EvaluationPlan {
   #counts(confirmedAtSamples: number | null, swarmSamples: number, intervals: number): boolean {
     if (confirmedAtSamples === null) return false;
     // Of the future, too: a vote for good would be one that its peer never has to confirm.
-    return Math.abs(swarmSamples - confirmedAtSamples) <= intervals * this.#manifest.evaluation.everySamples;
+    return Math.abs(swarmSamples - confirmedAtSamples) <= intervals * this.#config.evaluation.everySamples;
   }
 }
 

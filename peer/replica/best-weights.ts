@@ -4,6 +4,8 @@ import type { ReplicatedSum, SumImage } from '../../src/sum/replicated-sum.ts';
 /** The shared sum at the evaluation with the lowest loss. A failed run saves it if the latest weights are worse. */
 export class BestWeights {
   readonly #sum: ReplicatedSum;
+  /** The swarm's progress at the latest evaluation. */
+  swarmSamples = 0;
   #best: SumImage | null = null;
   #loss = Number.POSITIVE_INFINITY;
 
@@ -12,7 +14,8 @@ export class BestWeights {
   }
 
   /** Keeps the current sum if `loss`, its validation loss, is the lowest so far. */
-  offer(loss: number): void {
+  offer(loss: number, swarmSamples: number): void {
+    this.swarmSamples = swarmSamples;
     if (!(loss < this.#loss)) return;
     const current = this.#sum.image();
     const values = this.#best?.values ?? new Int32Array(current.values.length);

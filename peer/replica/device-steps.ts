@@ -1,10 +1,13 @@
 import type { DeviceLearner } from '../../src/compute/device-learner.ts';
 import type { Delta } from '../../src/sum/delta.ts';
-import { floatsOf } from './device-entries.ts';
+import type { Random } from '../../src/support/random.ts';
+import { DeviceEntries, floatsOf } from './device-entries.ts';
+import type { DeviceResidual } from './learner.ts';
 import { LocalSteps, type LocalStepsComponents, type LocalStepsInit } from './local-steps.ts';
+import type { HostEntries, PendingEntries } from './pending-entries.ts';
 
 /** Local steps on vectors that lie on a device: only the loss comes back. */
-export class DeviceSteps extends LocalSteps {
+export class DeviceSteps extends LocalSteps implements DeviceResidual {
   readonly #parts: LocalStepsComponents;
   readonly #device: DeviceLearner;
 
@@ -15,12 +18,12 @@ export class DeviceSteps extends LocalSteps {
   }
 
   override async take({ localSteps, rate, l1, clipNorm }: LocalStepsInit, weights: Float32Array): Promise<number> {
-    const { minibatches, replica, optimiser, lookahead } = this.#parts;
+    const { minibatches, replica, lookahead } = this.#parts;
     const { ahead, factor } = lookahead;
     const isThere = this.#device.loaded?.ahead === ahead;
     if (!isThere) {
       await this.settle();
-      await this.#device.load({ pending: replica.pending, state: optimiser.state, ahead });
+      await this.upload();
     }
     replica.shared(weights);
     // What has just come over has begun the round already.
@@ -38,18 +41,20 @@ export class DeviceSteps extends LocalSteps {
     await this.#device.sent(low, sent, isSparse && lookahead.masksMomentum);
   }
 
-  override async discard(): Promise<void> {
-    const { replica, optimiser, lookahead } = this.#parts;
-    await this.settle();
-    await super.discard();
-    await this.#device.load({ pending: replica.pending, state: optimiser.state, ahead: lookahead.ahead });
+  entries(fallback: HostEntries, random: Random): PendingEntries {
+    return new DeviceEntries(this.#device, this.#parts.replica, random, fallback);
   }
 
-  override settle(): Promise<void> {
+  upload(): Promise<void> {
+    const { replica, optimiser, lookahead } = this.#parts;
+    return this.#device.load({ pending: replica.pending, state: optimiser.state, ahead: lookahead.ahead });
+  }
+
+  settle(): Promise<void> {
     return this.#device.unload();
   }
 
-  override requireSettled(): void {
+  requireSettled(): void {
     if (this.#device.loaded !== null) throw new Error('the vectors lie on a device: settle them first');
   }
 }

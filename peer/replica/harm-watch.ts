@@ -1,14 +1,8 @@
-import type { Minibatch } from '../../src/datasets/dataset.ts';
-import { Minibatches, type Source } from '../../src/datasets/minibatches.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
-import type { Random } from '../../src/support/random.ts';
+import type { BatchLosses } from './learner.ts';
 import type { Replica } from './replica.ts';
-import type { SharedModel } from './shared-model.ts';
 
-/** Minibatches that the others' updates are tried on, and their size. */
-const TRIALS = 16;
-const TRIAL_SAMPLES = 16;
 /** Own samples between two looks, for each peer that is looked at: it is tried on a quarter as many, without gradients. */
 const SAMPLES_A_PEER = 1024;
 /** A loss so much above the usual one is looked into at once, a few rounds after the last look at the earliest. */
@@ -30,15 +24,10 @@ interface Conduct {
   evidence: number;
 }
 
-export interface HarmWatchComponents {
-  readonly replica: Replica;
-  readonly model: Pick<SharedModel, 'loss'>;
-}
-
 /** Finds out whose updates harm the model, on samples that nobody else chooses (docs/algorithm.md, Untrusted peers). */
 export class HarmWatch {
-  readonly #components: HarmWatchComponents;
-  readonly #trials: Minibatches;
+  readonly #replica: Replica;
+  readonly #drawTrials: () => BatchLosses;
   readonly #conducts = new Map<PeerName, Conduct>();
   readonly #expelled = new Set<PeerName>();
   /** S at the last look. */
@@ -50,11 +39,10 @@ export class HarmWatch {
   /** Of this peer and all others that are to be trusted. */
   #members = 1;
 
-  /** @param trials what `trialsFrom` gives */
-  constructor(components: HarmWatchComponents, trials: Minibatches) {
-    this.#components = components;
-    this.#trials = trials;
-    this.#base = components.replica.sum.values.slice();
+  constructor(replica: Replica, drawTrials: () => BatchLosses) {
+    this.#replica = replica;
+    this.#drawTrials = drawTrials;
+    this.#base = replica.sum.values.slice();
     this.#weights = new Float32Array(this.#base.length);
   }
 
@@ -74,7 +62,7 @@ export class HarmWatch {
   /** S has been replaced. */
   moved(): void {
     for (const conduct of this.#conducts.values()) conduct.lately.fill(0);
-    this.#base.set(this.#components.replica.sum.values);
+    this.#base.set(this.#replica.sum.values);
   }
 
   /**
@@ -110,17 +98,10 @@ export class HarmWatch {
   /** Whether S were better without these values. */
   async #harms(added: Int32Array): Promise<boolean> {
     const trials = this.#drawTrials();
-    const { values } = this.#components.replica.sum;
+    const { values } = this.#replica.sum;
     const as = await this.#losses(trials, values);
     const without = await this.#losses(trials, values, added, -1);
     return certainty(as.map((loss, trial) => loss - without[trial]!)) > CERTAIN;
-  }
-
-  #drawTrials(): readonly Minibatch[] {
-    return Array.from({ length: TRIALS }, () => {
-      const { inputs, targets, ...batch } = this.#trials.next();
-      return { ...batch, inputs: inputs.slice(), targets: targets.slice() };
-    });
   }
 
   async #look(): Promise<void> {
@@ -145,16 +126,14 @@ export class HarmWatch {
   }
 
   /** Of a model in fixed point, with so many times the change. */
-  async #losses(trials: readonly Minibatch[], values: Int32Array, change = values, times = 0): Promise<number[]> {
-    const { model, replica } = this.#components;
-    for (let i = 0; i < values.length; i++) this.#weights[i] = (values[i]! + times * change[i]!) * replica.unit;
-    const losses: number[] = [];
-    for (const trial of trials) losses.push(await model.loss(this.#weights, trial));
-    return losses;
+  #losses(trials: BatchLosses, values: Int32Array, change = values, times = 0): Promise<number[]> {
+    const { unit } = this.#replica;
+    for (let i = 0; i < values.length; i++) this.#weights[i] = (values[i]! + times * change[i]!) * unit;
+    return trials(this.#weights);
   }
 
   #takeBack(delta: Delta): void {
-    const { pending, unit } = this.#components.replica;
+    const { pending, unit } = this.#replica;
     addInUnits(pending, delta, -unit / this.#members);
   }
 
@@ -166,11 +145,6 @@ export class HarmWatch {
     }
     return conduct;
   }
-}
-
-/** An endless stream of trials on a peer's own samples. */
-export function trialsFrom(source: Source, shard: Uint32Array, random: Random): Minibatches {
-  return new Minibatches(source, shard, TRIAL_SAMPLES, random.fork('trials'));
 }
 
 /** How many standard errors the mean lies above 0. */

@@ -34,14 +34,6 @@ export class Schedule {
   progress(swarmSamples: number): number {
     return Math.min(1, swarmSamples / this.#manifest.limits.samples);
   }
-
-  /** Density after `swarmSamples`: one warm-up step for each time that all partitions had their turn. */
-  density(swarmSamples: number): number {
-    const { training, exchange, peers } = this.#manifest;
-    const samplesOfAllTurns = exchange.localSteps * exchange.partitions * training.batch * peers;
-    const warm = exchange.warmup[Math.floor(swarmSamples / samplesOfAllTurns)];
-    return Math.max(exchange.density, warm ?? 0);
-  }
 }
 
 /** What a schedule multiplies the rate with. */

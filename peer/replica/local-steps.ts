@@ -1,5 +1,6 @@
-import type { Kept, ReplicaCompressor } from '../../src/compression/replica/replica-compressor.ts';
+import type { ReplicaCompressor } from '../../src/compression/replica/replica-compressor.ts';
 import type { Compute } from '../../src/compute/compute.ts';
+import type { Kept } from '../../src/compute/vectors.ts';
 import { squares } from '../../src/compute/vectors.ts';
 import type { Minibatches } from '../../src/datasets/minibatches.ts';
 import type { Optimiser } from '../../src/optimisers/optimiser.ts';
@@ -61,22 +62,7 @@ export class LocalSteps {
   async published(delta: Delta, isSparse: boolean): Promise<void> {
     const { optimiser, lookahead } = this.#components;
     if (isSparse && lookahead.masksMomentum) optimiser.published(delta);
-    lookahead.published(delta);
   }
-
-  /** Drops the residual, the lookahead and the optimizer state, so that training restarts from the shared weights. */
-  async discard(): Promise<void> {
-    const { replica, optimiser, lookahead } = this.#components;
-    replica.discardPending();
-    lookahead.ahead.fill(0);
-    optimiser.reset();
-  }
-
-  /** Has the process' own vectors say what is so, as they always do but where they lie on a device. */
-  async settle(): Promise<void> {}
-
-  /** Throws where they do not. */
-  requireSettled(): void {}
 
   /** Writes the weights to train on over `into`: S and what lies ahead of it, as small as this peer keeps its replica. */
   writeWeights(into: Float32Array): void {

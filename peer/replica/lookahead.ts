@@ -1,4 +1,4 @@
-import type { Kept } from '../../src/compression/replica/replica-compressor.ts';
+import type { Kept } from '../../src/compute/vectors.ts';
 import { addScaled, lookAhead } from '../../src/compute/vectors.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import type { Replica } from './replica.ts';

@@ -2,6 +2,7 @@ import type { Dataset } from '../../src/datasets/dataset.ts';
 import { type Shard, shardOf } from '../../src/datasets/split-shards.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
+import { peerRandom } from '../../src/swarm-config.ts';
 
 /** What of a manifest the samples of its peers depend on. */
 export type Dealing = Pick<Manifest, 'seed' | 'peers' | 'data'>;
@@ -14,11 +15,6 @@ export function peerShard(
 ): Shard {
   const { labelsPerPeer, shards } = data;
   return shardOf(dataset, shards === 'own' ? shards : { peers, peer, labelsPerPeer, random: seededRandom(seed) });
-}
-
-/** All that chance decides for a peer alone; only forked. */
-export function peerRandom(seed: number, peer: number): Random {
-  return seededRandom(seed).fork('peer').fork(peer);
 }
 
 /** What of it decides about the order of samples. */

@@ -1,9 +1,9 @@
 import { rotatedSigns } from '../../src/compression/updates/rotated-signs.ts';
 import { Selector } from '../../src/compression/updates/selection.ts';
 import type { CodeContext, EncodedDelta } from '../../src/compression/updates/update-code.ts';
-import type { Manifest } from '../../src/manifest.ts';
 import type { Delta, Range } from '../../src/sum/delta.ts';
 import type { Random } from '../../src/support/random.ts';
+import type { ExchangeConfig } from '../../src/swarm-config.ts';
 import { mass, massWithout } from './pending-age.ts';
 import type { Replica } from './replica.ts';
 
@@ -31,7 +31,7 @@ export class HostEntries implements PendingEntries {
   readonly #longest: number;
   #selector: Selector | null = null;
 
-  constructor(replica: Replica, random: Random, { control, partitions }: Manifest['exchange']) {
+  constructor(replica: Replica, random: Random, { control, partitions }: ExchangeConfig) {
     this.#replica = replica;
     this.#random = random;
     // A setting that is not fixed may become one partition.

@@ -1,8 +1,7 @@
 import type { MadeImage } from '../../protocols/replica/recent-images.ts';
-import type { BackendName } from '../../src/compute/compute.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { Scores } from '../../src/tasks/metrics.ts';
-import type { ExchangeSetting } from '../strategies/strategy.ts';
+import type { ExchangeSetting } from './publisher.ts';
 
 /** A frame that the network side has validated and put in order. */
 export interface ArrivedFrame {
@@ -10,14 +9,17 @@ export interface ArrivedFrame {
   readonly bytes: Uint8Array;
 }
 
-export interface ReplicaInfo {
-  readonly backend: BackendName;
+export interface LearnerInfo {
+  readonly backend: string;
   readonly shardSamples: number;
   readonly testSamples: number;
   /** See `Dataset`. */
   readonly dataDigest: string | null;
   /** Problems found while loading the data and the backend. */
   readonly warnings?: readonly { readonly code: string; readonly message: string }[];
+}
+
+export interface ReplicaInfo extends LearnerInfo {
   /** What is applied: nothing, but after a checkpoint. */
   readonly vector: readonly (readonly [OriginKey, number])[];
 }

@@ -14,13 +14,15 @@ import { isFailure } from '../../src/support/errors.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 import { probeBackend } from '../machine/tensorflow-home.ts';
+import { swarmConfigOf } from '../trainer/swarm-config-of.ts';
 import { modelAtFault, requireFit } from './check-sample-shape.ts';
 import { evaluationSamples } from './evaluation-samples.ts';
 import type { Adoption, ArrivedFrame, EvaluationScope, ReplicaInfo, RoundInput, Shipped } from './replica-host.ts';
+import type { RoundRunner } from './round-runner.ts';
 import { readStart, startValues } from './start-values.ts';
 import { dataFieldsOf, taskForData } from './task-for-data.ts';
 import { moved, serve } from './thread-calls.ts';
-import { Trainer, type TrainerComponents } from './trainer.ts';
+import { createTrainerRunner, type TrainerComponents } from './trainer.ts';
 
 /** What the thread is started with: what all its replicas share. */
 export interface ReplicaThreadInit {
@@ -60,7 +62,7 @@ const NICENESS = 10;
  * thread's calls. A peer has hardly more than one call under way, so that first come, first served is fair to all.
  */
 let init: ReplicaThreadInit;
-const trainers = new Map<number, Trainer>();
+const trainers = new Map<number, RoundRunner>();
 const shards = new Map<number, number>();
 const backendFallbacks: string[] = [];
 let components: Promise<TrainerComponents> | null = null;
@@ -98,18 +100,18 @@ async function loadComponents(): Promise<TrainerComponents> {
     samples,
     clock: systemClock,
     start,
-    ...(isShared && { reader: sharedReader(manifest) }),
+    ...(isShared && { reader: sharedReader(swarmConfigOf(manifest)) }),
     isOnDevice: isGpu(compute.backend),
   };
 }
 
 /** A handler of calls for a replica that has started. */
-function of<T>(answer: (trainer: Trainer, argument: T) => unknown) {
+function of<T>(answer: (trainer: RoundRunner, argument: T) => unknown) {
   return async ({ replica, argument }: ReplicaCall<T>) => answer(trainers.get(replica)!, argument);
 }
 
 /** The same for calls that need the trainer's vectors in the process' own memory. */
-function ofSettled<T>(answer: (trainer: Trainer, argument: T) => unknown) {
+function ofSettled<T>(answer: (trainer: RoundRunner, argument: T) => unknown) {
   return of(async (trainer, argument: T) => {
     await trainer.settle();
     return answer(trainer, argument);
@@ -128,7 +130,7 @@ serve(parentPort!, {
   },
   start: async ({ replica, argument }: ReplicaCall<ReplicaStart>): Promise<ReplicaInfo> => {
     components ??= loadComponents();
-    const trainer = new Trainer(await components, { manifest: init.manifest, ...argument });
+    const trainer = createTrainerRunner(await components, { manifest: init.manifest, ...argument });
     trainers.set(replica, trainer);
     shards.set(replica, argument.shard);
     const { warnings = [], ...info } = trainer.info();

@@ -1,5 +1,4 @@
-import type { Kept } from '../../src/compression/replica/replica-compressor.ts';
-import type { Optimiser, StepInput } from '../../src/optimisers/optimiser.ts';
+import type { Kept } from '../../src/compute/vectors.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import { formatFingerprint } from '../../src/sum/fingerprint.ts';
 import { writeFloats } from '../../src/sum/fixed-point.ts';
@@ -26,6 +25,14 @@ export interface ReplicaInit {
   readonly hashSeed: number;
   /** Sees what is added to S from elsewhere. */
   readonly onApplied?: (origin: OriginKey, delta: Delta) => void;
+}
+
+/** An optimizer as the replica sees it. */
+export interface StepSource<Input> {
+  /** Subtracts one step from the residual. */
+  step(input: Input, residual: Float32Array, kept: Kept): void;
+  /** The step that it subtracted last. */
+  readonly latest: Float32Array;
 }
 
 const NO_PAST = { restored: false, givenUp: [], returned: [] };
@@ -138,7 +145,7 @@ export class Replica {
    * Has an optimiser take one step into `pending`.
    * @param kept the entries that learn; the gradients of the others would never stop pushing, and swamp everything (docs/algorithm.md, Small replicas)
    */
-  learn(optimiser: Optimiser, input: StepInput, kept: Kept = null): void {
+  learn<Input>(optimiser: StepSource<Input>, input: Input, kept: Kept = null): void {
     optimiser.step(input, this.pending, kept);
   }
 

@@ -2,7 +2,7 @@ import { encodeFrame } from '../../protocols/updates/frame.ts';
 import type { ReadUpdate } from '../../protocols/updates/update-reader.ts';
 import { sameFingerprint } from '../../src/sum/fingerprint.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import type { Publication } from '../strategies/strategy.ts';
+import type { Publication } from './publisher.ts';
 import type { Replica } from './replica.ts';
 import type { ArrivedFrame, Drift } from './replica-host.ts';
 

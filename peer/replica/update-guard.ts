@@ -1,6 +1,7 @@
-import type { Minibatch } from '../../src/datasets/dataset.ts';
 import { addInUnits, type Delta, lengthOf } from '../../src/sum/delta.ts';
 import { diverged, MAX_FIXED_POINT_VALUE } from '../../src/sum/fixed-point.ts';
+import { MurmurError } from '../../src/support/errors.ts';
+import type { BatchLosses, LossProbe } from './learner.ts';
 import type { Replica } from './replica.ts';
 
 /** An update is probed if its norm exceeds the recent peak by this factor, or this fraction of the initial weights' norm. */
@@ -28,21 +29,8 @@ const MAX_DIVERGENCES = 8;
 /** A peer may push a weight only this far, so that concurrent updates from other peers cannot overflow it. */
 const MAX_OWN_WEIGHT = (15 / 16) * MAX_FIXED_POINT_VALUE;
 
-/** The small minibatches on which an update is probed. */
-export interface ProbeBatches {
-  /** Held-out samples, which show what the update does to everyone's model. */
-  validation(): readonly Minibatch[];
-  /** Samples from this peer's shard. */
-  own(): readonly Minibatch[];
-}
-
-export interface UpdateGuardComponents {
-  readonly replica: Replica;
-  readonly batches: ProbeBatches;
-  readonly loss: (weights: Float32Array, batch: Minibatch) => Promise<number>;
-  /** Scratch space of the model's size. */
-  readonly weights: Float32Array;
-}
+/** A rejection for the little harm that noise in healthy training can do. It does not count as a divergence. */
+class MildRejection extends MurmurError {}
 
 interface LossChange {
   readonly before: number;
@@ -54,7 +42,8 @@ interface LossChange {
  * Ordinary updates cost one norm; unusually large ones are probed with a few forward passes.
  */
 export class UpdateGuard {
-  readonly #components: UpdateGuardComponents;
+  readonly #replica: Replica;
+  readonly #lossProbe: LossProbe | null;
   readonly #largeNorm: number;
   #peakNorm: number | null = null;
   #meanLoss = 0;
@@ -62,22 +51,20 @@ export class UpdateGuard {
   #harm = 0;
   #probationLeft = 0;
   #divergences = 0;
-  /** Whether the update just rejected did only the little harm that noise in healthy training can do. */
-  #isMildRejection = false;
 
-  constructor(components: UpdateGuardComponents) {
-    this.#components = components;
-    this.#largeNorm = LARGE_FRACTION * lengthOf(components.replica.sum);
+  /** Without a probe, only non-finite numbers and overflow are caught. */
+  constructor(replica: Replica, lossProbe: LossProbe | null) {
+    this.#replica = replica;
+    this.#lossProbe = lossProbe;
+    this.#largeNorm = LARGE_FRACTION * lengthOf(replica.sum);
   }
 
   /** Throws TRAINING_DIVERGED if a round's mean training loss shows that its steps must be discarded. */
   async checkLoss(loss: number, samples: number): Promise<void> {
-    const { replica, batches, weights } = this.#components;
     if (!Number.isFinite(loss)) throw diverged(`the loss is ${loss}`);
     const mean = this.#meanLoss;
-    if (hasExploded(loss, mean) && loss * samples > LOSS_EXPLOSION.sum) {
-      replica.shared(weights);
-      const expected = await this.#typicalLoss(batches.validation());
+    if (this.#lossProbe !== null && hasExploded(loss, mean) && loss * samples > LOSS_EXPLOSION.sum) {
+      const expected = typicalLoss(await this.#lossProbe.validation()(this.#sharedWeights()));
       if (hasExploded(loss, expected)) {
         throw diverged(`the training loss is ${rounded(loss)}, and the validation loss ${rounded(expected)}`);
       }
@@ -89,13 +76,13 @@ export class UpdateGuard {
   async check(delta: Delta, partitions: number): Promise<void> {
     const norm = lengthOf(delta);
     const peak = this.#peakNorm;
-    if (overflows(this.#components.replica.sum.values, delta)) {
+    if (overflows(this.#replica.sum.values, delta)) {
       throw diverged('an update would push a weight out of the fixed-point range');
     }
     if (norm === 0) return;
     const isSuspect = this.#probationLeft > 0 || (peak !== null && norm > SPIKE_FACTOR * peak);
     if (isSuspect) await this.#probe(delta, MAX_SUSPECT_HARM);
-    else if (peak === null || norm > this.#largeNorm) await this.#probe(delta, MAX_HARM);
+    else if (norm > this.#largeNorm) await this.#probe(delta, MAX_HARM);
     else this.#harm = 0;
     const decayed = PEAK_DECAY ** (1 / partitions) * (peak ?? 0);
     this.#peakNorm = Math.max(decayed, Math.min(norm, PEAK_GROWTH * (peak ?? norm)));
@@ -107,18 +94,17 @@ export class UpdateGuard {
   }
 
   /** Records a discarded round. Returns whether the peer may keep training. */
-  rejected(): boolean {
-    const isMild = this.#isMildRejection;
-    this.#isMildRejection = false;
+  rejected(reason: MurmurError): boolean {
     this.#harm = 0;
-    if (isMild) return true;
+    if (reason instanceof MildRejection) return true;
     this.#probationLeft = PROBATION_ROUNDS;
     return ++this.#divergences < MAX_DIVERGENCES;
   }
 
   async #probe(delta: Delta, maxHarm: number): Promise<void> {
-    const { batches } = this.#components;
-    const validation = await this.#lossChange(delta, batches.validation());
+    const probe = this.#lossProbe;
+    if (probe === null) return;
+    const validation = await this.#lossChange(delta, probe.validation());
     // If the validation loss is not finite without the update, it says nothing about the update.
     if (!Number.isFinite(validation.before)) return;
     const harm = this.#harm + logRatio(validation.after, validation.before);
@@ -127,31 +113,35 @@ export class UpdateGuard {
       return;
     }
     // On a skewed shard, a sound update fits the shard at the expense of other classes.
-    const own = await this.#lossChange(delta, batches.own());
+    const own = await this.#lossChange(delta, probe.shard());
     if (own.before < validation.before && logRatio(own.before, own.after) > MAX_SUSPECT_HARM) return;
-    this.#isMildRejection = harm <= MAX_HARM;
-    throw diverged(
+    const error = diverged(
       `an update would raise the validation loss from ${rounded(validation.before)} to ${rounded(validation.after)}`,
     );
+    throw harm <= MAX_HARM ? new MildRejection(error.failure) : error;
   }
 
-  async #lossChange(delta: Delta, batches: readonly Minibatch[]): Promise<LossChange> {
-    const { replica, weights } = this.#components;
-    replica.shared(weights);
-    const before = await this.#typicalLoss(batches);
-    addInUnits(weights, delta, replica.unit);
-    return { before, after: await this.#typicalLoss(batches) };
+  async #lossChange(delta: Delta, losses: BatchLosses): Promise<LossChange> {
+    const weights = this.#sharedWeights();
+    const before = typicalLoss(await losses(weights));
+    addInUnits(weights, delta, this.#replica.unit);
+    return { before, after: typicalLoss(await losses(weights)) };
   }
 
-  /** The mean over the batches without the worst one, so that a single outlier does not decide. */
-  async #typicalLoss(batches: readonly Minibatch[]): Promise<number> {
-    const { loss, weights } = this.#components;
-    const losses = new Float64Array(batches.length);
-    for (const [index, batch] of batches.entries()) losses[index] = await loss(weights, batch);
-    // A typed array sorts NaN last.
-    const kept = losses.sort().subarray(0, Math.max(1, losses.length - 1));
-    return kept.reduce((sum, each) => sum + each, 0) / kept.length;
+  #sharedWeights(): Float32Array {
+    const weights = new Float32Array(this.#replica.size);
+    this.#replica.shared(weights);
+    return weights;
   }
+}
+
+/** The mean without the worst batch, so that a single outlier does not decide. */
+function typicalLoss(losses: readonly number[]): number {
+  // A typed array sorts NaN last.
+  const kept = Float64Array.from(losses)
+    .sort()
+    .subarray(0, Math.max(1, losses.length - 1));
+  return kept.reduce((sum, each) => sum + each, 0) / kept.length;
 }
 
 function overflows(sum: Int32Array, { positions, offset, values }: Delta): boolean {

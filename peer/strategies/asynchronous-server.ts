@@ -1,3 +1,4 @@
+import { mixingBy } from '../exchange/mixing/mixing.ts';
 import { none } from './none.ts';
 import type { Strategy } from './strategy.ts';
 
@@ -5,9 +6,9 @@ import type { Strategy } from './strategy.ts';
 export const conSgd: Strategy = {
   ...none,
   fixed: { localSteps: 1, topology: 'direct' },
-  mixing: 'server',
+  createCoordinator: mixingBy('server'),
   addsUp: true,
 };
 
 /** The same, where what is late counts for less (docs/comparison.md). */
-export const dynSgd: Strategy = { ...conSgd, mixing: 'server-by-age' };
+export const dynSgd: Strategy = { ...conSgd, createCoordinator: mixingBy('server-by-age') };

@@ -1,7 +1,8 @@
 import { denseFp32Code } from '../../src/compression/updates/dense-fp32.ts';
 import type { UpdateCode } from '../../src/compression/updates/update-code.ts';
+import type { PublisherComponents } from '../replica/publisher.ts';
 import { type PartCoder, PartitionPublisher } from './partition-publisher.ts';
-import type { PublisherComponents, Strategy } from './strategy.ts';
+import type { Strategy } from './strategy.ts';
 
 /** The control that pays for everything: every step, whole and in float32, from every peer to every peer, all in step. */
 export const dense: Strategy = {
@@ -9,12 +10,13 @@ export const dense: Strategy = {
   isAdjustable: false,
   fixed: { control: 'fixed', localSteps: 1, partitions: 1, density: 1, warmup: [], staleness: 1 },
   settings: () => () => ({ localSteps: 1, partitions: 1, density: 1 }),
-  createPublisher: (components) => new PartitionPublisher(components, allEntries(components), 1),
+  lookahead: 1,
+  createPublisher: (components) => new PartitionPublisher(components, allEntries(components)),
 };
 
 /** All entries of a partition. */
 export function allEntries(
-  { layout, replica, entries }: PublisherComponents,
+  { config: { layout }, replica, entries }: PublisherComponents,
   code: UpdateCode = denseFp32Code,
 ): PartCoder {
   return async ({ range }) => {

@@ -1,4 +1,3 @@
-import { Schedule } from '../replica/learning-rate.ts';
 import { partial } from './partial.ts';
 import type { Strategy } from './strategy.ts';
 
@@ -12,11 +11,11 @@ export const dgc: Strategy = {
   ...partial,
   isAdjustable: false,
   fixed: { control: 'fixed', localSteps: 1, partitions: 1, density: DENSITY, warmup: [], lookahead: 0, staleness: 1 },
-  settings: (manifest) => {
-    const schedule = new Schedule(manifest);
-    const settings = partial.settings(manifest);
+  settings: (config) => {
+    const settings = partial.settings(config);
     return (swarmSamples) => {
-      const stage = Math.floor((WARMUP.length * schedule.progress(swarmSamples)) / WARMUP_SHARE);
+      const progress = Math.min(1, swarmSamples / config.limits.samples);
+      const stage = Math.floor((WARMUP.length * progress) / WARMUP_SHARE);
       return { ...settings(swarmSamples), density: WARMUP[stage] ?? DENSITY };
     };
   },

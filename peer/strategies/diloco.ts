@@ -1,5 +1,7 @@
+import type { OuterStep } from '../exchange/sum-feeds.ts';
+import { reducingBy } from '../exchange/sum-feeds.ts';
 import { localSgd } from './local-sgd.ts';
-import type { OuterStep, Strategy } from './strategy.ts';
+import type { Strategy } from './strategy.ts';
 
 const RATE = 0.7;
 const MOMENTUM = 0.9;
@@ -9,10 +11,11 @@ export const diLoCo: Strategy = {
   ...localSgd,
   learnsAs: 'diloco',
   fixed: { ...localSgd.fixed, localSteps: 50 },
-  createOuterStep: (size) => nesterov(new Float64Array(size)),
+  createCoordinator: reducingBy('ring', nesterovOuterStep),
 };
 
-function nesterov(velocity: Float64Array): OuterStep {
+function nesterovOuterStep(size: number): OuterStep {
+  const velocity = new Float64Array(size);
   return (sum) => {
     for (let i = 0; i < sum.length; i++) {
       const step = sum[i]!;

@@ -1,7 +1,4 @@
-import { denseInt32Code } from '../../src/compression/updates/dense-int32.ts';
 import { allReduce } from './all-reduce.ts';
-import { allEntries } from './dense.ts';
-import { PartitionPublisher } from './partition-publisher.ts';
 import type { Strategy } from './strategy.ts';
 
 /** Local SGD: each trains alone for some steps, and then all take the mean of their models (docs/comparison.md). */
@@ -13,5 +10,5 @@ export const localSgd: Strategy = {
     ({ exchange }) =>
     () => ({ localSteps: exchange.localSteps, partitions: 1, density: 1 }),
   // Steps are entered as shares of the mean: alone each peer goes as far as it would by itself.
-  createPublisher: (components) => new PartitionPublisher(components, allEntries(components, denseInt32Code), 'recent'),
+  lookahead: 'recent',
 };

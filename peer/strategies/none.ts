@@ -10,5 +10,6 @@ export const none: Strategy = {
   settings:
     ({ exchange }) =>
     () => ({ localSteps: exchange.localSteps, partitions: 1, density: 1 }),
-  createPublisher: (components) => new PartitionPublisher(components, allEntries(components), 1),
+  lookahead: 1,
+  createPublisher: (components) => new PartitionPublisher(components, allEntries(components)),
 };

@@ -1,9 +1,10 @@
 import { adaptiveSignsCode } from '../../src/compression/updates/adaptive-signs.ts';
 import { signMagnitudeCode } from '../../src/compression/updates/sign-magnitude.ts';
-import { isGossip } from '../../src/manifest.ts';
-import { Schedule } from '../replica/learning-rate.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
+import { isGossip } from '../../src/swarm-config.ts';
+import type { PublisherComponents } from '../replica/publisher.ts';
 import { type PartCoder, PartitionPublisher } from './partition-publisher.ts';
-import type { PublisherComponents, Strategy } from './strategy.ts';
+import type { Strategy } from './strategy.ts';
 
 /** Entries that the adaptive code is for: reading so many takes two milliseconds. */
 const MOST_ADAPTIVE = 10_000;
@@ -13,19 +14,25 @@ export const partial: Strategy = {
   isShared: true,
   isAdjustable: true,
   fixed: {},
-  settings: (manifest) => {
-    const { localSteps, partitions } = manifest.exchange;
-    const schedule = new Schedule(manifest);
-    return (swarmSamples) => ({ localSteps, partitions, density: schedule.density(swarmSamples) });
+  settings: (config) => {
+    const { localSteps, partitions } = config.exchange;
+    return (swarmSamples) => ({ localSteps, partitions, density: densityAt(config, swarmSamples) });
   },
   createPublisher: (components) => new PartitionPublisher(components, largestEntries(components)),
 };
 
+/** The density after `swarmSamples`. Each warm-up stage lasts one pass over all partitions. */
+export function densityAt({ exchange, batchSize, peers }: SwarmConfig, swarmSamples: number): number {
+  const samplesPerPass = exchange.localSteps * exchange.partitions * batchSize * peers;
+  return Math.max(exchange.density, exchange.warmup[Math.floor(swarmSamples / samplesPerPass)] ?? 0);
+}
+
 /** The largest entries, as a sign each and one magnitude a tensor. */
-export function largestEntries({ manifest, layout, replica, entries }: PublisherComponents): PartCoder {
+export function largestEntries({ config, replica, entries }: PublisherComponents): PartCoder {
+  const { layout } = config;
   // Both give the same delta. The shorter one takes over ten times as long to read: little for the updates of a few
   // peers, much for those of hundreds.
-  const usual = isGossip(manifest) ? signMagnitudeCode : adaptiveSignsCode;
+  const usual = isGossip(config) ? signMagnitudeCode : adaptiveSignsCode;
   return async ({ range, density, mask }) => {
     const { pending, unit } = replica;
     const wanted = Math.max(1, Math.floor((range.high - range.low) * density));

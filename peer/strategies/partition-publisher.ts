@@ -1,12 +1,10 @@
 import type { EncodedDelta } from '../../src/compression/updates/update-code.ts';
-import type { Manifest } from '../../src/manifest.ts';
 import { type Delta, partitionRange, type Range } from '../../src/sum/delta.ts';
 import { requireFinite } from '../../src/sum/fixed-point.ts';
-import { createLookahead, type Lookahead } from '../replica/lookahead.ts';
 import { PartitionSchedule } from '../replica/partition-schedule.ts';
 import { PendingAge } from '../replica/pending-age.ts';
-import { longestUpdate, within } from '../replica/update-bound.ts';
-import type { Publication, PublicationMoment, Publisher, PublisherComponents } from './strategy.ts';
+import type { Publication, PublicationMoment, Publisher, PublisherComponents } from '../replica/publisher.ts';
+import { within } from '../replica/update-bound.ts';
 
 /** Up to this density factor masking helps; masking what a dense publication sends resets all momentum (docs/algorithm.md, Lookahead). */
 const SPARSE_DENSITY = 0.5;
@@ -35,35 +33,26 @@ export type PartCoder = (part: Part) => Promise<CodedPart>;
  * that in any round every partition is in flight from somebody.
  */
 export class PartitionPublisher implements Publisher {
-  readonly lookahead: Lookahead;
   readonly #components: PublisherComponents;
   readonly #coder: PartCoder;
   readonly #schedule: PartitionSchedule;
   readonly #age: PendingAge;
-  readonly #longest: number | null;
 
-  /** @param lookahead left out, as the manifest has it */
-  constructor(
-    components: PublisherComponents,
-    coder: PartCoder,
-    lookahead: Manifest['exchange']['lookahead'] = components.manifest.exchange.lookahead,
-  ) {
-    const { exchange } = components.manifest;
+  constructor(components: PublisherComponents, coder: PartCoder) {
     this.#components = components;
     this.#coder = coder;
-    this.lookahead = createLookahead(lookahead, components.replica);
     this.#schedule = new PartitionSchedule(components.phase);
-    this.#longest = longestUpdate(components.manifest, components.layout);
-    this.#age = new PendingAge(exchange.partitions, components.sinceMs);
+    this.#age = new PendingAge(components.config.exchange.partitions, components.sinceMs);
   }
 
   async publication({ round, setting, beganMs, nowMs, mask }: PublicationMoment): Promise<Publication> {
-    const { layout, replica, entries, guard } = this.#components;
+    const { config, replica, entries, guard } = this.#components;
+    const { layout, maxUpdateNorm } = config;
     const { partitions, density } = setting;
     const partition = this.#schedule.next(round, partitions);
     const range = partitionRange(partition, partitions, layout.size);
     const whole = { partition, partitions, ...(await this.#coder({ range, density, mask })) };
-    const coded = within(this.#longest, whole, { layout, unit: replica.unit });
+    const coded = within(maxUpdateNorm, whole, { layout, unit: replica.unit });
     const before = await entries.mass(range, mask);
     const { delta } = coded;
     requireFinite(before);

@@ -1,5 +1,5 @@
-import type { Manifest } from '../../src/manifest.ts';
 import { registered } from '../../src/support/registered.ts';
+import type { ExchangeConfig } from '../../src/swarm-config.ts';
 import { adPsgd } from './ad-psgd.ts';
 import { ako } from './ako.ts';
 import { allReduce } from './all-reduce.ts';
@@ -39,17 +39,6 @@ export const strategies = new Map<string, Strategy>(members);
 export type StrategyName = (typeof members)[number][0];
 
 /** The strategy that a manifest's `exchange` names. Throws CONFIG_INVALID where there is none of that name. */
-export function strategyOf({ strategy }: Pick<Manifest['exchange'], 'strategy'>): Strategy {
+export function strategyOf({ strategy }: Pick<ExchangeConfig, 'strategy'>): Strategy {
   return registered(strategies, strategy, 'exchange.strategy');
-}
-
-/** Whether peers wait for each other after every round: then what takes one of them time takes it of all. */
-export function isInStep({ exchange }: Pick<Manifest, 'exchange'>): boolean {
-  return strategyOf(exchange).sum !== undefined || exchange.staleness === 1;
-}
-
-/** Factor on every step as it enters `pending`, with `members` peers contributing. */
-export function contributionOf({ exchange }: Manifest, members: number): number {
-  const { isShared, addsUp = isShared } = strategyOf(exchange);
-  return addsUp && exchange.contribution === 'mean' ? 1 / members : 1;
 }

@@ -9,7 +9,8 @@ import type { Strategy } from './strategy.ts';
 export const trellis: Strategy = {
   ...partial,
   createPublisher: (components) => {
-    const { layout, replica, entries } = components;
+    const { replica, entries } = components;
+    const { layout } = components.config;
     const largest = largestEntries(components);
     return new PartitionPublisher(components, async (part) => {
       const { range, density, mask } = part;

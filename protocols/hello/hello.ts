@@ -1,4 +1,4 @@
-import type { ManifestSection } from '../../src/manifest.ts';
+import type { ManifestSection } from '../../src/run-identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { MurmurError } from '../../src/support/errors.ts';

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import * as z from 'zod';
-import { type ManifestSection, manifestSections } from '../../src/manifest.ts';
+import { type ManifestSection, manifestSections } from '../../src/run-identity.ts';
 import { packTuple } from '../flat-tuple.ts';
 import { decodeTuple } from '../tuples.ts';
 import { HELLO_DIGEST_BYTES, HELLO_MAX_BYTES, PROTOCOLS_VERSION } from './constants.ts';

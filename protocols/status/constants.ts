@@ -1,5 +1,5 @@
-import { MAX_PEERS } from '../../src/manifest.ts';
 import type { Rate } from '../../src/support/rate-limit.ts';
+import { MAX_PEERS } from '../../src/swarm-config.ts';
 
 /** Gossip topic of a run: the digest keeps runs that share a network apart. */
 export const statusTopic = (manifestDigest: string): string => `/murmuration/status/1/${manifestDigest.slice(0, 16)}`;

@@ -1,6 +1,6 @@
 import * as z from 'zod';
-import { MAX_PEERS } from '../../src/manifest.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
+import { MAX_PEERS } from '../../src/swarm-config.ts';
 import { packTuple } from '../flat-tuple.ts';
 import { countField, decodeTuple, hexField, peerNameField, vectorField } from '../tuples.ts';
 import { STATUS_MAX_ACCUSED, STATUS_MAX_ADDRESSES, STATUS_MAX_BYTES, STATUS_MAX_ORIGINS } from './constants.ts';

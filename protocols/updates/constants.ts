@@ -1,4 +1,4 @@
-import type { Layout } from '../../src/models/layout.ts';
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 
 /** Version of the frame's format, its first field. */
 export const FRAME_VERSION = 1;
@@ -19,7 +19,7 @@ export const MAX_MAGNITUDE_BYTES = 5;
 export const MAX_ENTRY_BYTES = 4;
 
 /** No frame of a layout is longer: one with every parameter, uncompressed. */
-export function maxFrameBytes(layout: Layout): number {
+export function maxFrameBytes(layout: TensorLayout): number {
   return MAX_HEADER_BYTES + MAX_MAGNITUDE_BYTES * layout.tensors.length + MAX_ENTRY_BYTES * layout.size;
 }
 
@@ -110,6 +110,6 @@ export const MERGE_ABOVE = 32;
 export const MAX_MERGED = 64;
 
 /** No message of a source is longer; a frame that is, goes alone. */
-export function maxSourceMessageBytes(layout: Layout): number {
+export function maxSourceMessageBytes(layout: TensorLayout): number {
   return Math.max(MAX_BATCH_BYTES, maxFrameBytes(layout) + MAX_UPDATE_ENVELOPE_BYTES);
 }

@@ -1,10 +1,10 @@
 import { updateCode } from '../../src/compression/updates/update-codes.ts';
-import { MAX_PARTITIONS } from '../../src/manifest.ts';
-import type { Layout } from '../../src/models/layout.ts';
 import { type Delta, partitionRange } from '../../src/sum/delta.ts';
 import type { Fingerprint } from '../../src/sum/fingerprint.ts';
 import { isMagnitude } from '../../src/sum/fixed-point.ts';
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { MAX_PARTITIONS } from '../../src/swarm-config.ts';
 import { packTuple, unpackTuple } from '../flat-tuple.ts';
 import { MAX_COUNT } from '../tuples.ts';
 import { FRAME_VERSION, MAX_PENDING_MS, maxFrameBytes, SIGNATURE_BYTES } from './constants.ts';
@@ -37,7 +37,7 @@ export interface Frame {
 
 /** What a receiver knows when it reads a frame. */
 export interface FrameContext {
-  readonly layout: Layout;
+  readonly layout: TensorLayout;
   /** The receiver's clock. */
   readonly nowMs: number;
 }
@@ -99,7 +99,7 @@ export function payloadBytes(frame: Uint8Array): number {
 }
 
 /** What a frame adds to the shared sum; throws MESSAGE_INVALID where its code is unknown or its payload malformed. */
-export function decodeUpdate(frame: Frame, layout: Layout, unit: number): Delta {
+export function decodeUpdate(frame: Frame, layout: TensorLayout, unit: number): Delta {
   const range = partitionRange(frame.partition, frame.partitions, layout.size);
   return updateCode(frame.code).decode(frame, { layout, range, unit });
 }

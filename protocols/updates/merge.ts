@@ -1,7 +1,7 @@
 import { fixedPointValuesCode, writeValues } from '../../src/compression/updates/fixed-point-values.ts';
-import type { Layout } from '../../src/models/layout.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { MAX_MAGNITUDE } from '../../src/sum/fixed-point.ts';
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { LogEntry } from '../../src/sum/update-log.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { maxFrameBytes } from './constants.ts';
@@ -9,7 +9,7 @@ import { decodeFrame, decodeUpdate, encodeFrame, type Frame } from './frame.ts';
 
 /** What a source knows when it joins frames. */
 export interface MergeContext {
-  readonly layout: Layout;
+  readonly layout: TensorLayout;
   readonly unit: number;
   readonly nowMs: number;
 }

@@ -1,9 +1,7 @@
-import type { Manifest } from '../../src/manifest.ts';
-import { learningPart } from '../../src/models/layout.ts';
-import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import { sameBits } from '../../src/support/bytes.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { FrameReader, type ReadUpdate, type UpdateReader } from './update-reader.ts';
 
 /**
@@ -27,8 +25,7 @@ const HEAD_BYTES = 20;
 const TAIL_BYTES = 12;
 
 /** What all peers of one process, or of a simulation, read updates with. */
-export function sharedReader({ peers, model, exchange }: Manifest): UpdateReader {
-  const layout = learningPart(modelSpecOf(model.topology).layout);
+export function sharedReader({ peers, layout, exchange }: SwarmConfig): UpdateReader {
   const { latticeBits, density, partitions } = exchange;
   const update = (BYTES_AN_ENTRY * density * layout.size) / partitions;
   const mostBytes = Math.min(MOST_BYTES, Math.max(LEAST_BYTES, ROUNDS * peers * update));

@@ -1,6 +1,6 @@
-import type { Layout } from '../../src/models/layout.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { LogEntry } from '../../src/sum/update-log.ts';
 import { decodeFrame, decodeUpdate, type Frame } from './frame.ts';
 
@@ -26,10 +26,10 @@ const LARGEST_SURROUNDINGS = 2;
 
 /** Reads every frame anew. */
 export class FrameReader implements UpdateReader {
-  readonly #layout: Layout;
+  readonly #layout: TensorLayout;
   readonly #unit: number;
 
-  constructor(layout: Layout, unit: number) {
+  constructor(layout: TensorLayout, unit: number) {
     this.#layout = layout;
     this.#unit = unit;
   }

@@ -1,6 +1,6 @@
-import type { Layout } from '../../src/models/layout.ts';
 import type { Identity } from '../../src/sum/identity.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { LogEntry, UpdateLog } from '../../src/sum/update-log.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
@@ -18,7 +18,7 @@ import { type Author, authorOf } from './scope.ts';
 import { Subscription } from './subscription.ts';
 
 export interface UpdateSourceInit {
-  readonly layout: Layout;
+  readonly layout: TensorLayout;
   readonly unit: number;
   /** Whose updates `backlog` speaks of: this peer's own, under its present origin. */
   readonly identity: Identity;

@@ -1,6 +1,6 @@
+import type { StepSource } from '../../peer/replica/replica.ts';
 import { Replica, type ReplicaInit, type ReplicaState } from '../../peer/replica/replica.ts';
-import type { Kept } from '../../src/compression/replica/replica-compressor.ts';
-import type { Optimiser, StepInput } from '../../src/optimisers/optimiser.ts';
+import type { Kept } from '../../src/compute/vectors.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { type OriginKey, peerOf } from '../../src/sum/origin.ts';
 import type { SumImage, Update } from '../../src/sum/replicated-sum.ts';
@@ -60,7 +60,7 @@ export class AuditedReplica extends Replica {
     return state;
   }
 
-  override learn(optimiser: Optimiser, input: StepInput, kept: Kept): void {
+  override learn<Input>(optimiser: StepSource<Input>, input: Input, kept: Kept): void {
     // Only the one that stands lower adopts, or two peers could take each other's replica for ever.
     if (this.sum.vector.total() < this.#totalBefore) this.#audit.found('an adoption takes it back');
     this.#totalBefore = 0;

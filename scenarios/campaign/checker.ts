@@ -1,5 +1,6 @@
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
-import type { VirtualSwarmInit, VirtualSwarmResult } from '../simulated/virtual-swarm.ts';
+import type { TrainerSwarmInit } from '../simulated/trainer-swarm.ts';
+import type { VirtualSwarmResult } from '../simulated/virtual-swarm.ts';
 import type { AuditedReplica } from './audited-replica.ts';
 import type { PublishedUpdates } from './published-updates.ts';
 
@@ -17,7 +18,7 @@ export interface Sight {
 
 /** A swarm that has come to its end. */
 export interface Ending extends Sight {
-  readonly init: VirtualSwarmInit;
+  readonly init: TrainerSwarmInit;
   readonly result: VirtualSwarmResult;
   /** Under which the peers that live to the end publish. */
   readonly origins: readonly OriginKey[];

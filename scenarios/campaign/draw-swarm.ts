@@ -1,7 +1,7 @@
 import { MANIFEST_VERSION, type Manifest, manifestSchema } from '../../src/manifest.ts';
 import { ENTRY_OVERHEAD_BYTES } from '../../src/sum/update-log.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
-import type { VirtualSwarmInit } from '../simulated/virtual-swarm.ts';
+import type { TrainerSwarmInit } from '../simulated/trainer-swarm.ts';
 import { drawFaults, upTimeMs } from './random-faults.ts';
 import type { Subject } from './workload.ts';
 
@@ -22,7 +22,7 @@ const SLOW_UPDATES = 31.25;
 const SLOW_UPDATES_RANGE = 312.5;
 
 /** The swarm of a seed, and what befalls it: equal seeds draw the same. */
-export function drawSwarm(seed: number, { topology, data, batch, rate, frameBytes }: Subject): VirtualSwarmInit {
+export function drawSwarm(seed: number, { topology, data, batch, rate, frameBytes }: Subject): TrainerSwarmInit {
   const random = seededRandom(`campaign ${seed}`);
   const isQuick = random.fork('pace').below(QUICK_ONE_IN) === 0;
   const pace = isQuick ? QUICK_PACE : 1;

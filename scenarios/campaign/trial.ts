@@ -1,6 +1,6 @@
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
+import { runVirtualSwarm, type TrainerSwarmInit, type VirtualSwarmComponents } from '../simulated/trainer-swarm.ts';
 import type { VirtualPeer } from '../simulated/virtual-peer.ts';
-import { runVirtualSwarm, type VirtualSwarmComponents, type VirtualSwarmInit } from '../simulated/virtual-swarm.ts';
 import type { Checker, Ending, Sight } from './checker.ts';
 import { Instrumentation } from './instrumentation.ts';
 import { PublishedUpdates } from './published-updates.ts';
@@ -19,7 +19,7 @@ export interface Violation {
 /** Runs a simulated swarm under the eyes of checkers; tells what they found, each kind of thing once. */
 export async function attempt(
   components: VirtualSwarmComponents,
-  init: VirtualSwarmInit,
+  init: TrainerSwarmInit,
   checkers: readonly Checker[],
 ): Promise<readonly Violation[]> {
   const published = new PublishedUpdates(components.compute.layout, fixedPointUnit(init.manifest.exchange.latticeBits));
@@ -35,7 +35,7 @@ export async function attempt(
     const seen = sight();
     for (const { name, look } of checkers) if (look !== undefined) note(name, look(seen));
   };
-  const accompany: VirtualSwarmInit['accompany'] = (all, clock, hub) => {
+  const accompany: TrainerSwarmInit['accompany'] = (all, clock, hub) => {
     peers = all;
     const endMs = clock.nowMs() + limitMs;
     const again = () => {

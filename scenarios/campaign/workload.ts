@@ -1,6 +1,6 @@
 import type { Manifest } from '../../src/manifest.ts';
 import type { Topology } from '../../src/models/model-spec.ts';
-import type { VirtualSwarmComponents } from '../simulated/virtual-swarm.ts';
+import type { VirtualSwarmComponents } from '../simulated/trainer-swarm.ts';
 
 /** What a campaign's swarms train. */
 export interface Subject {

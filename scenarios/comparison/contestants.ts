@@ -1,7 +1,8 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { StrategyName } from '../../peer/strategies/strategies.ts';
-import { type Manifest, manifestDigest } from '../../src/manifest.ts';
+import type { Manifest } from '../../src/manifest.ts';
+import { manifestDigest } from '../../src/run-identity.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import type { Scenario } from '../define-scenario.ts';
 import { runScenario, type ScenarioComponents } from '../run-scenario.ts';

@@ -1,4 +1,4 @@
-import type { ExchangeSetting } from '../../peer/strategies/strategy.ts';
+import type { ExchangeSetting } from '../../peer/replica/publisher.ts';
 import { Population } from '../../src/support/population.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import type { MetricName } from '../../src/tasks/metrics.ts';

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
-import { type Manifest, manifestDigest } from '../../src/manifest.ts';
+import type { Manifest } from '../../src/manifest.ts';
+import { manifestDigest } from '../../src/run-identity.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
 import type { Scenario } from '../define-scenario.ts';

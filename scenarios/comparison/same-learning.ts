@@ -1,5 +1,5 @@
 import { strategies } from '../../peer/strategies/strategies.ts';
-import { manifestDigest } from '../../src/manifest.ts';
+import { manifestDigest } from '../../src/run-identity.ts';
 import type { ComparedRun } from './compared-run.ts';
 import type { Cell } from './contestants.ts';
 

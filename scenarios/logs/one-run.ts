@@ -1,5 +1,6 @@
-import { type Manifest, manifestDigest } from '../../src/manifest.ts';
+import type { Manifest } from '../../src/manifest.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
+import { manifestDigest } from '../../src/run-identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { formatCount } from '../format.ts';
 import type { PeerProcessLog } from './peer-process-log.ts';

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import type { PeerEvent } from '../../peer/events.ts';
-import { MAX_PEERS } from '../../src/manifest.ts';
+import { MAX_PEERS } from '../../src/swarm-config.ts';
 import { parseEvent } from '../runner/event-schema.ts';
 import { LineSplitter } from '../runner/line-splitter.ts';
 import { MAX_LINE_BYTES } from '../runner/peer-process.ts';

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import type { PeerEvent } from '../../peer/events.ts';
 import { trafficKinds } from '../../protocols/traffic.ts';
 import { backendNames } from '../../src/compute/compute.ts';
-import { MAX_PEERS } from '../../src/manifest.ts';
+import { MAX_PEERS } from '../../src/swarm-config.ts';
 
 /** Longest text taken from a peer's event; its line is bounded already. */
 const text = z.string().max(10_000);

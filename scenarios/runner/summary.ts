@@ -1,8 +1,9 @@
 import type { Footprint, MemoryUse, Quantiles } from '../../peer/events.ts';
 import { strategyOf } from '../../peer/strategies/strategies.ts';
-import { type Manifest, manifestDigest } from '../../src/manifest.ts';
+import type { Manifest } from '../../src/manifest.ts';
 import { learningPart } from '../../src/models/layout.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
+import { manifestDigest } from '../../src/run-identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Scenario } from '../define-scenario.ts';
 import { appliedShare, type PeerMetrics, type ProcessEnd, type RunMetrics } from '../sinks/run-metrics.ts';

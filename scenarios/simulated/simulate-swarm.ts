@@ -1,3 +1,4 @@
+import { swarmConfigOf } from '../../peer/trainer/swarm-config-of.ts';
 import { traceLine } from '../../protocols/simulated/trace.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { isFailure } from '../../src/support/errors.ts';
@@ -63,7 +64,7 @@ async function simulate(
     await folder.write('simulation.json', `${JSON.stringify(settings, null, 2)}\n`);
     const [lastMs, startMs] = [Math.max(0, ...faults.map(({ atMs }) => atMs)), time.nowMs()];
     const { survivors, replicas } = await runVirtualPeers(trainers.create, {
-      manifest,
+      config: swarmConfigOf(manifest),
       faults,
       clock: time,
       link: virtualLinks(simulation.links),

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { MAX_PEERS } from '../../src/manifest.ts';
+import { MAX_PEERS } from '../../src/swarm-config.ts';
 
 /** The most faults of one simulation: beyond it a script has a loop that does not end. */
 const MAX_FAULTS = 10_000;

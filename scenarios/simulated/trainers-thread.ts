@@ -5,10 +5,12 @@ import { tensorflowFolder } from '../../peer/machine/tensorflow-home.ts';
 import { modelAtFault, requireFit } from '../../peer/replica/check-sample-shape.ts';
 import { evaluationSamples } from '../../peer/replica/evaluation-samples.ts';
 import type { Adoption, EvaluationScope, RoundInput } from '../../peer/replica/replica-host.ts';
+import type { RoundRunner } from '../../peer/replica/round-runner.ts';
 import { readStart, startValues } from '../../peer/replica/start-values.ts';
 import { dataFieldsOf, taskForData } from '../../peer/replica/task-for-data.ts';
 import { moved } from '../../peer/replica/thread-calls.ts';
-import { Trainer, type TrainerComponents, type TrainerInit } from '../../peer/replica/trainer.ts';
+import { createTrainerRunner, type TrainerComponents, type TrainerInit } from '../../peer/replica/trainer.ts';
+import { swarmConfigOf } from '../../peer/trainer/swarm-config-of.ts';
 import { sharedReader } from '../../protocols/updates/shared-reader.ts';
 import type { Compute } from '../../src/compute/compute.ts';
 import { useKernelThreads } from '../../src/compute/kernel-set.ts';
@@ -58,7 +60,7 @@ export interface EvaluationCall {
 const REPRODUCIBLE_BACKEND = 'wasm';
 
 /** The thread of all replicas of a simulation: a trainer for each, and who unpacks what its own packer has packed. */
-const hosted = new Map<number, readonly [Trainer, FrameUnpacker]>();
+const hosted = new Map<number, readonly [RoundRunner, FrameUnpacker]>();
 let manifest: Manifest;
 let compute: Compute;
 let components: TrainerComponents;
@@ -87,12 +89,12 @@ async function load({ manifest: given, kernelThreads }: TrainersLoad): Promise<v
     samples: evaluationSamples(dataset, evaluation.samples, seededRandom(seed).fork('evaluation')),
     start: startValues(manifest, compute.layout, await readStart(manifest)),
     clock: { nowMs: () => nowMs },
-    reader: sharedReader(manifest),
+    reader: sharedReader(swarmConfigOf(manifest)),
   };
 }
 
 /** An answer to what is asked of a trainer. */
-function of<T>(answer: (trainer: Trainer, argument: T, unpacker: FrameUnpacker) => unknown) {
+function of<T>(answer: (trainer: RoundRunner, argument: T, unpacker: FrameUnpacker) => unknown) {
   return (call: TrainerCall<T>) => {
     const [trainer, unpacker] = hosted.get(call.trainer)!;
     nowMs = call.atMs;
@@ -106,7 +108,7 @@ await answerCalls(workerData as CallChannel, {
   start: ({ trainer: number, atMs, argument }: TrainerCall<TrainerStart>) => {
     for (const former of argument.forgotten) hosted.delete(former);
     nowMs = atMs;
-    const trainer = new Trainer(components, { manifest, ...argument });
+    const trainer = createTrainerRunner(components, { manifest, ...argument });
     hosted.set(number, [trainer, new FrameUnpacker()]);
     return trainer.info();
   },

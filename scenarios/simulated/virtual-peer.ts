@@ -4,17 +4,17 @@ import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { Peer } from '../../peer/peer.ts';
 import { Replica, type ReplicaInit } from '../../peer/replica/replica.ts';
 import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
-import type { TrainerComponents, TrainerInit } from '../../peer/replica/trainer.ts';
+import type { RoundRunnerInit, RunnerEnvironment } from '../../peer/replica/round-runner.ts';
 import type { Network } from '../../protocols/network.ts';
 import { addressOf } from '../../protocols/simulated/addresses.ts';
 import type { SimulatedHub } from '../../protocols/simulated/hub.ts';
 import type { decodeStatus } from '../../protocols/status/messages.ts';
 import type { UpdateReader } from '../../protocols/updates/update-reader.ts';
-import type { Manifest } from '../../src/manifest.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
 import type { Clock } from '../../src/support/clock.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { VirtualMachine } from './virtual-machine.ts';
 import { VirtualReplica, type VirtualTrainer } from './virtual-replica.ts';
 
@@ -23,8 +23,8 @@ import { VirtualReplica, type VirtualTrainer } from './virtual-replica.ts';
  * looks.
  */
 export type CreateTrainer = (
-  init: TrainerInit,
-  around: Required<Pick<TrainerComponents, 'createReplica' | 'reader'>> & { readonly clock: Clock },
+  init: RoundRunnerInit,
+  around: Required<RunnerEnvironment> & { readonly clock: Clock },
 ) => VirtualTrainer;
 
 export interface VirtualPeerComponents {
@@ -39,7 +39,7 @@ export interface VirtualPeerComponents {
 
 export interface VirtualPeerInit {
   readonly index: number;
-  readonly manifest: Manifest;
+  readonly config: SwarmConfig;
   readonly logBytes?: number;
   readonly checkpointSeconds?: number;
   /** Nobody comes back to them where nothing befalls a swarm. */
@@ -105,19 +105,19 @@ export class VirtualPeer {
 
   start(): void {
     const { clock, hub, machine, reader, readStatus } = this.#components;
-    const { index, manifest, logBytes, checkpointSeconds, keepsCheckpoints, drawIncarnation } = this.#init;
+    const { index, config, logBytes, checkpointSeconds, keepsCheckpoints, drawIncarnation } = this.#init;
     const { emit, onPublished, watch, keepShipped } = this.#init;
     this.#power = new AbortController();
     const { signal } = this.#power;
     const identity = new Identity(this.name, drawIncarnation);
-    const shard = index % manifest.peers;
+    const shard = index % config.peers;
     const createTrainer = (checkpoint: Uint8Array | null) => {
       const createReplica = (start: Int32Array, init: ReplicaInit) => {
         const replica = watch?.replica?.(this.name, start, init) ?? new Replica(start, init);
         if (!signal.aborted) this.replica = replica;
         return replica;
       };
-      const init = { manifest, shard, origin: identity.origin, checkpoint };
+      const init = { shard, origin: identity.origin, checkpoint };
       const trainer = this.#components.createTrainer(init, { clock, reader, createReplica });
       if (!signal.aborted) this.#trainer = trainer;
       return trainer;
@@ -134,7 +134,7 @@ export class VirtualPeer {
     const peer = new Peer(
       { network, clock, replica, reader, readStatus, ...(keepsCheckpoints && { checkpoints: this.#store(signal) }) },
       {
-        manifest,
+        config,
         shard: new OwnShard(shard),
         identity,
         join: this.#others(),
@@ -171,11 +171,11 @@ export class VirtualPeer {
 
   /** The first peer starts the run, each planned one joins one before it; whoever comes later asks all of them. */
   #others(): string[] {
-    const { manifest } = this.#init;
-    if (this.#isFirstStart && this.index < manifest.peers) {
+    const { config } = this.#init;
+    if (this.#isFirstStart && this.index < config.peers) {
       return this.index === 0 ? [] : [addressOf(peerName(Math.floor((this.index - 1) / JOINERS)))];
     }
-    const names = Array.from({ length: manifest.peers }, (_, index) => peerName(index));
+    const names = Array.from({ length: config.peers }, (_, index) => peerName(index));
     return names.filter((name) => name !== this.name).map(addressOf);
   }
 

@@ -1,36 +1,24 @@
 import type { PeerEvent, PeerReport } from '../../peer/events.ts';
-import type { EvaluationSamples } from '../../peer/replica/evaluation-samples.ts';
 import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
-import { Trainer } from '../../peer/replica/trainer.ts';
 import { SimulatedHub } from '../../protocols/simulated/hub.ts';
 import type { LinkSettings, Links } from '../../protocols/simulated/link-settings.ts';
 import type { Trace } from '../../protocols/simulated/trace.ts';
 import { sharedReader } from '../../protocols/updates/shared-reader.ts';
-import type { Compute } from '../../src/compute/compute.ts';
-import type { Dataset } from '../../src/datasets/dataset.ts';
-import type { Manifest } from '../../src/manifest.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { rejectedBy } from '../../src/support/linked-abort.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { VirtualClock } from '../../src/support/virtual-clock.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { type Fault, inject } from './faults.ts';
-import { shareEvaluations } from './shared-evaluation.ts';
 import { sharedStatuses } from './shared-statuses.ts';
 import { START_MS } from './simulation.ts';
 import { type ComputeModel, VirtualMachine } from './virtual-machine.ts';
 import { type CreateTrainer, type PeerWatch, VirtualPeer } from './virtual-peer.ts';
 
-/** What the replicas of one simulation share: none of it keeps anything of a peer. */
-export interface VirtualSwarmComponents {
-  readonly compute: Compute;
-  readonly dataset: Dataset;
-  readonly samples: EvaluationSamples;
-}
-
 export interface VirtualSwarmInit {
-  readonly manifest: Manifest;
+  readonly config: SwarmConfig;
   readonly link: LinkSettings | Links;
   readonly model: ComputeModel;
   readonly faults?: readonly Fault[];
@@ -74,24 +62,15 @@ export interface VirtualSwarmResult {
   readonly replicas: readonly Int32Array[];
 }
 
-/** A whole swarm in one thread, whose replicas can be looked into. */
-export function runVirtualSwarm(
-  components: VirtualSwarmComponents,
-  init: VirtualSwarmInit,
-): Promise<VirtualSwarmResult> {
-  const shared = { ...components, compute: shareEvaluations(components.compute) };
-  return runVirtualPeers((trainer, around) => new Trainer({ ...shared, ...around }, trainer), init);
-}
-
 /** A whole swarm in one process: peer and protocol code as in a real run, on virtual time and a simulated network. */
 export async function runVirtualPeers(
   createTrainer: CreateTrainer,
   init: VirtualSwarmInit,
 ): Promise<VirtualSwarmResult> {
-  const { manifest, link, faults = [], clock = new VirtualClock(START_MS) } = init;
-  const random = seededRandom(manifest.seed).fork('simulation');
+  const { config, link, faults = [], clock = new VirtualClock(START_MS) } = init;
+  const random = seededRandom(config.seed).fork('simulation');
   const hub = new SimulatedHub({ clock, random: random.fork('links'), trace: init.trace }, link);
-  const reader = sharedReader(manifest);
+  const reader = sharedReader(config);
   const readStatus = sharedStatuses();
   const incarnations = random.fork('incarnations');
   const events: PeerEvent[] = [];
@@ -102,7 +81,7 @@ export async function runVirtualPeers(
   };
   const named = faults.flatMap((fault) => ('peer' in fault ? [fault.peer] : []));
   const keepsCheckpoints = faults.length > 0;
-  const count = Math.max(manifest.peers, ...named.map((peer) => peer + 1));
+  const count = Math.max(config.peers, ...named.map((peer) => peer + 1));
   const peers = Array.from({ length: count }, (_, index) => {
     const machine = new VirtualMachine(init.model, index, random.fork(`machine ${index}`));
     const drawIncarnation = () => incarnations.bits64();
@@ -110,7 +89,7 @@ export async function runVirtualPeers(
     return new VirtualPeer(parts, { ...init, index, keepsCheckpoints, drawIncarnation, emit });
   });
   init.accompany?.(peers, clock, hub);
-  for (const peer of peers) if (peer.index < manifest.peers) peer.start();
+  for (const peer of peers) if (peer.index < config.peers) peer.start();
   for (const [index, fault] of faults.entries()) {
     clock.after(fault.atMs, () => {
       init.onFault?.(index);

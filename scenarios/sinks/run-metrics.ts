@@ -1,5 +1,5 @@
 import type { Footprint, PeerEvent, PeerReport, Progress, Quantiles, ToldScores } from '../../peer/events.ts';
-import type { ExchangeSetting } from '../../peer/strategies/strategy.ts';
+import type { ExchangeSetting } from '../../peer/replica/publisher.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { MetricName } from '../../src/tasks/metrics.ts';

@@ -9,7 +9,7 @@ import { seededRandom } from '../../src/support/random.ts';
 import { resolveScenario, type ScenarioDefinition } from '../define-scenario.ts';
 import { manifestOf } from '../manifest.ts';
 import type { Fault } from '../simulated/faults.ts';
-import { runVirtualSwarm } from '../simulated/virtual-swarm.ts';
+import { runVirtualSwarm } from '../simulated/trainer-swarm.ts';
 
 /** A swarm on a network: 784-32-10 on digits, batch 16, four peers that take 20 ms a step. */
 export interface Cell {

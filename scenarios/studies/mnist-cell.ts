@@ -6,7 +6,7 @@ import { nodeDisk } from '../../src/support/disk.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { resolveScenario, type ScenarioDefinition } from '../define-scenario.ts';
 import { manifestOf } from '../manifest.ts';
-import { runVirtualSwarm } from '../simulated/virtual-swarm.ts';
+import { runVirtualSwarm } from '../simulated/trainer-swarm.ts';
 
 /** One setting of the table in docs/algorithm.md, Lookahead: 784-100-10 on MNIST, batch 32, density 1 %, rate cut tenfold for the last quarter. */
 export interface Cell {

@@ -1,8 +1,8 @@
 import { evaluationSamples } from '../../peer/replica/evaluation-samples.ts';
+import type { PublisherComponents } from '../../peer/replica/publisher.ts';
 import { largestEntries, partial } from '../../peer/strategies/partial.ts';
 import { PartitionPublisher } from '../../peer/strategies/partition-publisher.ts';
 import { strategies } from '../../peer/strategies/strategies.ts';
-import type { PublisherComponents } from '../../peer/strategies/strategy.ts';
 import { signMagnitudeCode } from '../../src/compression/updates/sign-magnitude.ts';
 import type { BackendName } from '../../src/compute/compute.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
@@ -11,7 +11,7 @@ import { nodeDisk } from '../../src/support/disk.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
 import { resolveScenario, type ScenarioDefinition } from '../define-scenario.ts';
 import { manifestOf } from '../manifest.ts';
-import { runVirtualSwarm } from '../simulated/virtual-swarm.ts';
+import { runVirtualSwarm } from '../simulated/trainer-swarm.ts';
 
 /** What a hostile peer makes of each entry that it would tell if it were honest. */
 export const attacks = {
@@ -102,10 +102,11 @@ function definitionOf(
 
 /** Learns like an honest peer, and tells something else. */
 function poisoner(components: PublisherComponents, { attack, since, samples, peers, seed }: PoisonedSwarm) {
-  const { layout, replica, phase } = components;
+  const { config, replica, phase } = components;
+  const { layout } = config;
   const honest = largestEntries(components);
   const random = seededRandom(seed).fork(phase);
-  const roundsBefore = (since * samples) / (peers * BATCH * components.manifest.exchange.localSteps);
+  const roundsBefore = (since * samples) / (peers * BATCH * config.exchange.localSteps);
   let rounds = 0;
   return new PartitionPublisher({ ...components, guard: undefined }, async (part) => {
     const told = await honest(part);

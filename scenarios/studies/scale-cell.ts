@@ -1,5 +1,6 @@
 import type { PeerReport } from '../../peer/events.ts';
 import { evaluationSamples } from '../../peer/replica/evaluation-samples.ts';
+import { swarmConfigOf } from '../../peer/trainer/swarm-config-of.ts';
 import type { Network } from '../../protocols/network.ts';
 import { chooseBackend } from '../../src/compute/backends.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
@@ -79,7 +80,7 @@ export async function runScaleCell(peers: number, rounds: number): Promise<Scale
     await trainers.load(manifest);
     const [startMs, startCpu] = [systemClock.nowMs(), process.cpuUsage()];
     const { reports, replicas } = await runVirtualPeers(trainers.create, {
-      manifest,
+      config: swarmConfigOf(manifest),
       link: virtualLinks(simulation.links),
       model: { stepMs, evaluationMs: simulation.evaluationMs },
       keepsEvents: false,

@@ -5,7 +5,7 @@ import { shardIndices } from '../../src/datasets/split-shards.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { initialParameters } from '../../src/models/initial-parameters.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import type { VirtualSwarmComponents } from '../simulated/virtual-swarm.ts';
+import type { VirtualSwarmComponents } from '../simulated/trainer-swarm.ts';
 
 /**
  * What a swarm is measured against: synchronous training, in which every step takes one minibatch of each peer and the mean

@@ -12,6 +12,9 @@ export type NativeVectors = Readonly<
 >;
 export type Places = Uint32Array | null;
 
+/** Per tensor of a layout, the places in the whole vector of what is not pruned, ascending; null where nothing is. */
+export type Kept = readonly Uint32Array[] | null;
+
 let native: NativeVectors | null = null;
 
 /** Null: from now on all is done here. */

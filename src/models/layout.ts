@@ -1,3 +1,5 @@
+import { concatenate, type Placed, type TensorLayout } from '../sum/tensor-layout.ts';
+
 /**
  * What a variable does in its layer. Kernels are pruned and penalised, kernels and embeddings decay. A statistic is not learnt but
  * measured over samples, by each peer for itself.
@@ -29,32 +31,13 @@ export function learns({ role, frozen }: Pick<VariableSpec, 'role' | 'frozen'>):
   return frozen !== true && role !== 'statistic';
 }
 
-/** Where one tensor of a model lies in the flat parameter vector. */
-export interface TensorSlot extends VariableSpec {
-  /** Index of its first entry in the flat vector. */
-  readonly offset: number;
-  /** Entries. */
-  readonly size: number;
-}
+/** A model's variable and its position in the flat parameter vector. */
+export type TensorSlot = Placed<VariableSpec>;
 
-/** A model seen as one flat vector: its tensors in order, without gaps. */
-export interface Layout {
-  /** Entries of the whole vector. */
-  readonly size: number;
-  readonly tensors: readonly TensorSlot[];
-}
+/** A model as one flat vector. */
+export type Layout = TensorLayout<VariableSpec>;
 
-/** Lays variables one behind the other. */
-export function layoutOf(variables: readonly VariableSpec[]): Layout {
-  let offset = 0;
-  const tensors = variables.map((variable): TensorSlot => {
-    const size = variable.shape.reduce((product, side) => product * side, 1);
-    const slot = { ...variable, offset, size };
-    offset += size;
-    return slot;
-  });
-  return { size: offset, tensors };
-}
+export const layoutOf: (variables: readonly VariableSpec[]) => Layout = concatenate;
 
 /** The tensors that learn, one behind the other: all that a swarm sums and sends. The layout itself where it has no others. */
 export function learningPart(layout: Layout): Layout {

@@ -1,4 +1,4 @@
-import type { Kept } from '../compression/replica/replica-compressor.ts';
+import type { Kept } from '../compute/vectors.ts';
 import { adamStep, type Places } from '../compute/vectors.ts';
 import type { Layout, TensorSlot } from '../models/layout.ts';
 import { decays, type Optimiser, type OptimiserSettings, type StepInput } from './optimiser.ts';

@@ -1,4 +1,4 @@
-import type { Kept } from '../compression/replica/replica-compressor.ts';
+import type { Kept } from '../compute/vectors.ts';
 import type { Layout } from '../models/layout.ts';
 import type { OptimiserSettings, StepInput } from './optimiser.ts';
 import { Sgd } from './sgd.ts';

@@ -1,4 +1,4 @@
-import type { Kept } from '../compression/replica/replica-compressor.ts';
+import type { Kept } from '../compute/vectors.ts';
 import type { Layout, Role } from '../models/layout.ts';
 import type { Delta } from '../sum/delta.ts';
 
@@ -37,9 +37,6 @@ export interface Optimiser {
   readonly state: readonly Float32Array[];
 }
 
-/** The most that the state of an optimiser takes, in numbers a parameter: it bounds how large a checkpoint may be. */
-export const MAX_STATE_PER_PARAMETER = 4;
-
 /** What the manifest's `training` says to an optimiser. */
 export interface OptimiserSettings {
   readonly momentum: number;
@@ -54,29 +51,4 @@ export type CreateOptimiser = (layout: Layout, settings: OptimiserSettings) => O
 /** Whether weight decay acts on tensors of this role. Biases and gains are few, and have no reason to be small. */
 export function decays(role: Role): boolean {
   return role === 'kernel' || role === 'embedding';
-}
-
-/** Numbers in all vectors of an optimiser's state. */
-export function stateSize({ state }: Optimiser): number {
-  return state.reduce((sum, { length }) => sum + length, 0);
-}
-
-/** A copy of an optimiser's state, its vectors one after the other. */
-export function savedState(optimiser: Optimiser): Float32Array {
-  const saved = new Float32Array(stateSize(optimiser));
-  let offset = 0;
-  for (const vector of optimiser.state) {
-    saved.set(vector, offset);
-    offset += vector.length;
-  }
-  return saved;
-}
-
-/** Has an optimiser go on from what `savedState` gave. */
-export function restoreState({ state }: Optimiser, saved: Float32Array): void {
-  let offset = 0;
-  for (const vector of state) {
-    vector.set(saved.subarray(offset, offset + vector.length));
-    offset += vector.length;
-  }
 }

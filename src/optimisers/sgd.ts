@@ -1,4 +1,4 @@
-import type { Kept } from '../compression/replica/replica-compressor.ts';
+import type { Kept } from '../compute/vectors.ts';
 import { addScaled, momentumStep } from '../compute/vectors.ts';
 import type { Layout } from '../models/layout.ts';
 import type { Delta } from '../sum/delta.ts';

@@ -1,13 +1,8 @@
 import * as core from '@tensorflow/tfjs-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { joinVectors, MAX_STATE_PER_PARAMETER, splitInto } from '../../peer/checkpoint/trainer-state.ts';
 import { chooseBackend } from '../../src/compute/backends.ts';
-import {
-  MAX_STATE_PER_PARAMETER,
-  type Optimiser,
-  restoreState,
-  savedState,
-  stateSize,
-} from '../../src/optimisers/optimiser.ts';
+import type { Optimiser } from '../../src/optimisers/optimiser.ts';
 import { optimisers } from '../../src/optimisers/optimisers.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { layoutOf } from '../support/layouts.ts';
@@ -100,9 +95,9 @@ describe.each([...optimisers])('optimiser contract: %s', (_name, { create, onDev
   test('its state survives a checkpoint, and is all that it has', () => {
     const [former, latter] = [fresh(), fresh()];
     walk(former, 10);
-    expect(stateSize(former)).toBeLessThanOrEqual(MAX_STATE_PER_PARAMETER * SIZE);
-    restoreState(latter, savedState(former));
-    expect(savedState(latter)).toEqual(savedState(former));
+    expect(joinVectors(former.state).length).toBeLessThanOrEqual(MAX_STATE_PER_PARAMETER * SIZE);
+    splitInto(latter.state, joinVectors(former.state));
+    expect(joinVectors(latter.state)).toEqual(joinVectors(former.state));
     expect(walk(latter, 10, 2)).toEqual(walk(former, 10, 2));
   });
 
@@ -170,7 +165,7 @@ describe.each([...optimisers])('optimiser contract: %s', (_name, { create, onDev
     const optimiser = fresh();
     walk(optimiser, 10);
     optimiser.reset();
-    expect(savedState(optimiser)).toEqual(savedState(fresh()));
+    expect(joinVectors(optimiser.state)).toEqual(joinVectors(fresh().state));
     expect(walk(optimiser, 10, 2)).toEqual(walk(fresh(), 10, 2));
   });
 });

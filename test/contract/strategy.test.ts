@@ -1,9 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { HostEntries } from '../../peer/replica/pending-entries.ts';
+import type { Publication, Publisher } from '../../peer/replica/publisher.ts';
+import { contributionOf } from '../../peer/replica/publisher.ts';
 import { Replica } from '../../peer/replica/replica.ts';
-import { contributionOf, strategies, strategyOf } from '../../peer/strategies/strategies.ts';
-import type { Publication, Publisher } from '../../peer/strategies/strategy.ts';
+import { strategies, strategyOf } from '../../peer/strategies/strategies.ts';
+import { swarmConfigOf } from '../../peer/trainer/swarm-config-of.ts';
 import { updateCode } from '../../src/compression/updates/update-codes.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import type { Optimiser } from '../../src/optimisers/optimiser.ts';
@@ -36,10 +38,11 @@ function peerOf(exchange: Partial<Manifest['exchange']>, phase = 0, seed = 1): P
   const replica = new Replica(new Int32Array(layout.size), { unit, origin, hashSeed: 3 });
   const manifest = testManifest({ exchange });
   const entries = new HostEntries(replica, random.fork('own'), manifest.exchange);
-  const components = { manifest, layout, replica, entries, phase, sinceMs: null };
+  const config = { ...swarmConfigOf(manifest), layout };
+  const components = { config, replica, entries, phase, sinceMs: null };
   const strategy = strategyOf(manifest.exchange);
   const publisher = strategy.createPublisher(components);
-  const setting = strategy.settings(manifest);
+  const setting = strategy.settings(config);
   const optimiser = optimiserOf(manifest.training).create(layout, manifest.training);
   const gradient = new Float32Array(layout.size);
   return {
@@ -73,7 +76,7 @@ describe.each([...strategies])('strategy contract: %s', (name, strategy) => {
   test('a publication stays inside its partition, and applies exactly as its bytes are read', async () => {
     await fc.assert(
       fc.asyncProperty(exchanges, fc.nat({ max: 5 }), fc.nat(), async (exchange, phase, seed) => {
-        const { replica, publisher, round } = peerOf({ ...exchange, strategy: name }, phase, seed);
+        const { replica, round } = peerOf({ ...exchange, strategy: name }, phase, seed);
         const receiver = new ReplicatedSum(new Int32Array(layout.size), 3);
         for (let n = 0; n < 6; n++) {
           const { partition, partitions, code, encoded, delta, pendingMs } = await round(n, n * 100);
@@ -86,7 +89,6 @@ describe.each([...strategies])('strategy contract: %s', (name, strategy) => {
           const received = updateCode(code).decode(structuredClone(encoded), { layout, range, unit });
           expect(receiver.apply({ origin, from: n, to: n + 1, delta: received })).toBe('next');
           expect(replica.publish(delta)).toBe(n + 1);
-          publisher.lookahead.published(delta);
         }
         expect(replica.sum.values).toEqual(receiver.values);
       }),
@@ -111,14 +113,14 @@ describe.each([...strategies])('strategy contract: %s', (name, strategy) => {
 
   test('steps are weighed by the peers that take them where they are shared', () => {
     const weights = (['mean', 'sum'] as const).map((contribution) =>
-      contributionOf(testManifest({ exchange: { strategy: name, contribution } }), 4),
+      contributionOf(strategy, testManifest({ exchange: { strategy: name, contribution } }).exchange, 4),
     );
     expect(weights).toEqual((strategy.addsUp ?? strategy.isShared) ? [0.25, 1] : [1, 1]);
   });
 
   test('what it fixes makes a valid manifest, whose rounds are as it says', () => {
     const manifest = testManifest({ exchange: { strategy: name, ...strategy.fixed } });
-    const { localSteps, partitions, density } = strategy.settings(manifest)(1e6);
+    const { localSteps, partitions, density } = strategy.settings(swarmConfigOf(manifest))(1e6);
     expect(localSteps).toBe(manifest.exchange.localSteps);
     expect(partitions).toBeLessThanOrEqual(manifest.exchange.partitions);
     expect(density).toBeGreaterThanOrEqual(manifest.exchange.density);

@@ -3,7 +3,8 @@ import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { Peer } from '../../peer/peer.ts';
 import { evaluationSamples } from '../../peer/replica/evaluation-samples.ts';
 import type { RoundInput, RoundOutput } from '../../peer/replica/replica-host.ts';
-import { Trainer } from '../../peer/replica/trainer.ts';
+import { createTrainerRunner } from '../../peer/replica/trainer.ts';
+import { swarmConfigOf } from '../../peer/trainer/swarm-config-of.ts';
 import { VirtualReplica } from '../../scenarios/simulated/virtual-replica.ts';
 import type { Compute } from '../../src/compute/compute.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
@@ -39,7 +40,7 @@ test('a peer that fails ends when the checkpoint under way is written: its folde
   const samples = evaluationSamples(dataset, 20, seededRandom(1));
   const parts = { compute, dataset, samples, clock };
   const trainer = (checkpoint: Uint8Array | null) =>
-    new Trainer(parts, { manifest, shard: 0, origin: identity.origin, checkpoint });
+    createTrainerRunner(parts, { manifest, shard: 0, origin: identity.origin, checkpoint });
   const replica = new BreakingReplica(trainer, {
     clock,
     machine: { stepsMs: (count) => count, evaluationMs: () => 1 },
@@ -52,7 +53,14 @@ test('a peer that fails ends when the checkpoint under way is written: its folde
   };
   const checkpoints = { place: 'a slow disk', load: async () => null, save };
   const shard = new OwnShard(0);
-  const init = { manifest, shard, identity, join: [], emit: () => {}, signal: new AbortController().signal };
+  const init = {
+    config: swarmConfigOf(manifest),
+    shard,
+    identity,
+    join: [],
+    emit: () => {},
+    signal: new AbortController().signal,
+  };
   const peer = new Peer(
     { network: world.hub.network('a'), clock, replica, checkpoints },
     { ...init, checkpointSeconds: 0 },

@@ -5,7 +5,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { tf } from '../../scenarios/index.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
-import { manifestDigest, manifestSchema } from '../../src/manifest.ts';
+import { manifestSchema } from '../../src/manifest.ts';
+import { manifestDigest } from '../../src/run-identity.ts';
 import { failureOf } from '../support/failures.ts';
 
 let folder: string;

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { reportRun } from '../../scenarios/report-run.ts';
-import { manifestDigest } from '../../src/manifest.ts';
+import { manifestDigest } from '../../src/run-identity.ts';
 import { abc, manifest, START_MS, swarmLogs } from './logs/swarm-logs.ts';
 
 let folder: string;

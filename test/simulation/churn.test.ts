@@ -1,7 +1,7 @@
 import { afterAll, describe, expect, test, vi } from 'vitest';
 import type { PeerEvent } from '../../peer/events.ts';
 import type { Fault } from '../../scenarios/simulated/faults.ts';
-import type { VirtualSwarmInit } from '../../scenarios/simulated/virtual-swarm.ts';
+import type { TrainerSwarmInit } from '../../scenarios/simulated/trainer-swarm.ts';
 import { ReplicatedSum } from '../../src/sum/replicated-sum.ts';
 import { expectLaw, expectOneModel, type Outcome, witness } from './law.ts';
 import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';
@@ -21,7 +21,7 @@ const surroundings = { link: { latencyMs: 5, jitterMs: 20 }, model: { stepMs: 40
 /** Room for the updates of all origins in some three seconds. */
 const TINY_LOG_BYTES = 105_000;
 
-const swarm = (faults: readonly Fault[], init: Partial<VirtualSwarmInit> = {}): Promise<Outcome> =>
+const swarm = (faults: readonly Fault[], init: Partial<TrainerSwarmInit> = {}): Promise<Outcome> =>
   witness({ compute, dataset, samples }, { manifest, ...surroundings, faults, checkpointSeconds: 1, ...init });
 
 const ofType = <T extends PeerEvent['type']>(events: readonly PeerEvent[], type: T) =>

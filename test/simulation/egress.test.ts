@@ -4,7 +4,7 @@ import type { PeerEvent } from '../../peer/events.ts';
 import { evaluationSamples } from '../../peer/replica/evaluation-samples.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
-import { runVirtualSwarm, type VirtualSwarmInit } from '../../scenarios/simulated/virtual-swarm.ts';
+import { runVirtualSwarm, type TrainerSwarmInit } from '../../scenarios/simulated/trainer-swarm.ts';
 import { chooseBackend } from '../../src/compute/backends.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
 import { digitsDataset } from '../../src/datasets/digits.ts';
@@ -22,7 +22,7 @@ beforeAll(() => chooseBackend('wasm'));
 
 async function swarm(
   fields: Pick<ScenarioDefinition, 'peers' | 'exchange'> & { seconds: number },
-  around: Pick<VirtualSwarmInit, 'link' | 'faults'> = { link: { latencyMs: 20, jitterMs: 5 } },
+  around: Pick<TrainerSwarmInit, 'link' | 'faults'> = { link: { latencyMs: 20, jitterMs: 5 } },
 ): Promise<readonly PeerEvent[]> {
   const { seconds, ...rest } = fields;
   const definition: ScenarioDefinition = {

@@ -1,7 +1,7 @@
 import { beforeAll, expect, test } from 'vitest';
 import { evaluationSamples } from '../../peer/replica/evaluation-samples.ts';
 import type { Fault } from '../../scenarios/simulated/faults.ts';
-import type { VirtualSwarmInit } from '../../scenarios/simulated/virtual-swarm.ts';
+import type { TrainerSwarmInit } from '../../scenarios/simulated/trainer-swarm.ts';
 import { chooseBackend } from '../../src/compute/backends.ts';
 import type { Compute } from '../../src/compute/compute.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
@@ -27,7 +27,7 @@ beforeAll(async () => {
   compute = await createCompute({ topology: manifest.model.topology, backend: 'wasm' });
 });
 
-function swarm(link: VirtualSwarmInit['link'], faults: readonly Fault[] = [], stepMs = 100): Promise<Outcome> {
+function swarm(link: TrainerSwarmInit['link'], faults: readonly Fault[] = [], stepMs = 100): Promise<Outcome> {
   const model = { stepMs, evaluationMs: 5 };
   return witness({ compute, dataset, samples }, { manifest, link, model, faults });
 }

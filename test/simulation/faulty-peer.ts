@@ -1,5 +1,6 @@
 import { evaluationSamples } from '../../peer/replica/evaluation-samples.ts';
-import { Trainer } from '../../peer/replica/trainer.ts';
+import { createTrainerRunner } from '../../peer/replica/trainer.ts';
+import { swarmConfigOf } from '../../peer/trainer/swarm-config-of.ts';
 import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { runVirtualPeers } from '../../scenarios/simulated/virtual-swarm.ts';
 import type { Dataset } from '../../src/datasets/dataset.ts';
@@ -41,10 +42,13 @@ export async function runWithFault(definition: Partial<ScenarioDefinition>, faul
   const result = await runVirtualPeers(
     (init, around) => {
       const own = fault?.peers.includes(init.shard) ? withFault(manifest, fault) : { manifest, dataset };
-      return new Trainer({ compute, dataset: own.dataset, samples, ...around }, { ...init, manifest: own.manifest });
+      return createTrainerRunner(
+        { compute, dataset: own.dataset, samples, ...around },
+        { ...init, manifest: own.manifest },
+      );
     },
     {
-      manifest,
+      config: swarmConfigOf(manifest),
       link: { latencyMs: 1 },
       model: { stepMs: 5, evaluationMs: 5 },
       onEvent: (event) => event.type === 'warning' && warnings.push(event),

@@ -6,19 +6,19 @@ import { ledger } from '../../scenarios/campaign/checkers/ledger.ts';
 import { once } from '../../scenarios/campaign/checkers/once.ts';
 import { Instrumentation } from '../../scenarios/campaign/instrumentation.ts';
 import { PublishedUpdates } from '../../scenarios/campaign/published-updates.ts';
-import type { VirtualPeer } from '../../scenarios/simulated/virtual-peer.ts';
 import {
   runVirtualSwarm,
+  type TrainerSwarmInit,
   type VirtualSwarmComponents,
-  type VirtualSwarmInit,
-  type VirtualSwarmResult,
-} from '../../scenarios/simulated/virtual-swarm.ts';
+} from '../../scenarios/simulated/trainer-swarm.ts';
+import type { VirtualPeer } from '../../scenarios/simulated/virtual-peer.ts';
+import type { VirtualSwarmResult } from '../../scenarios/simulated/virtual-swarm.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 
 /** What came of a simulated swarm, and what its peers hold at the end. */
 export interface Outcome extends VirtualSwarmResult, Sight {}
 
-export async function witness(components: VirtualSwarmComponents, init: VirtualSwarmInit): Promise<Outcome> {
+export async function witness(components: VirtualSwarmComponents, init: TrainerSwarmInit): Promise<Outcome> {
   const published = new PublishedUpdates(components.compute.layout, fixedPointUnit(init.manifest.exchange.latticeBits));
   const watch = new Instrumentation();
   let all: readonly VirtualPeer[] = [];

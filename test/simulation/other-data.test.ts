@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { evaluationSamples } from '../../peer/replica/evaluation-samples.ts';
-import { Trainer } from '../../peer/replica/trainer.ts';
+import { createTrainerRunner } from '../../peer/replica/trainer.ts';
+import { swarmConfigOf } from '../../peer/trainer/swarm-config-of.ts';
 import { runVirtualPeers } from '../../scenarios/simulated/virtual-swarm.ts';
 import { digitsDataset } from '../../src/datasets/digits.ts';
 import { seededRandom } from '../../src/support/random.ts';
@@ -31,9 +32,9 @@ test('a peer whose folder has other files is named to the others, and they to it
       (trainer, around) => {
         const dataset = datasets[trainer.shard]!;
         const samples = evaluationSamples(dataset, 20, seededRandom(1));
-        return new Trainer({ compute, dataset, samples, ...around }, trainer);
+        return createTrainerRunner({ compute, dataset, samples, ...around }, { ...trainer, manifest });
       },
-      { manifest, link: { latencyMs: 10 }, model: { stepMs: 5, evaluationMs: 5 } },
+      { config: swarmConfigOf(manifest), link: { latencyMs: 10 }, model: { stepMs: 5, evaluationMs: 5 } },
     );
     const shardOf = new Map(events.flatMap((event) => (event.type === 'ready' ? [[event.peer, event.shard]] : [])));
     const told = events.flatMap((event) => {

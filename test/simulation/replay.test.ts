@@ -1,11 +1,8 @@
 import { expect, test } from 'vitest';
 import { type StrategyName, strategies, strategyOf } from '../../peer/strategies/strategies.ts';
 import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
-import {
-  runVirtualSwarm,
-  type VirtualSwarmInit,
-  type VirtualSwarmResult,
-} from '../../scenarios/simulated/virtual-swarm.ts';
+import { runVirtualSwarm, type TrainerSwarmInit } from '../../scenarios/simulated/trainer-swarm.ts';
+import type { VirtualSwarmResult } from '../../scenarios/simulated/virtual-swarm.ts';
 import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';
 
 const { dataset, samples } = digits({ train: 1_000, test: 200 }, 100);
@@ -16,7 +13,7 @@ const surroundings = { link: { latencyMs: 5, jitterMs: 30 }, model: { stepMs: 10
 
 async function swarm(
   overrides: Partial<ScenarioDefinition>,
-  faults: VirtualSwarmInit['faults'] = [],
+  faults: TrainerSwarmInit['faults'] = [],
 ): Promise<VirtualSwarmResult> {
   const { manifest, compute } = await prepared({ ...definition, ...overrides });
   try {

@@ -6,7 +6,7 @@ import { evaluationSamples } from '../../peer/replica/evaluation-samples.ts';
 import { taskForData } from '../../peer/replica/task-for-data.ts';
 import { openData } from '../../scenarios/data.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
-import { runVirtualSwarm } from '../../scenarios/simulated/virtual-swarm.ts';
+import { runVirtualSwarm } from '../../scenarios/simulated/trainer-swarm.ts';
 import { resolveWithTabularDefaults } from '../../scenarios/tabular-defaults.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
 import { type Dataset, readTargets, type Split, sampleSize } from '../../src/datasets/dataset.ts';

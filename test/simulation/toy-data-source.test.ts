@@ -1,7 +1,7 @@
 import { layers, sequential } from '@tensorflow/tfjs-layers';
 import { expect, test } from 'vitest';
 import { evaluationSamples } from '../../peer/replica/evaluation-samples.ts';
-import { runVirtualSwarm } from '../../scenarios/simulated/virtual-swarm.ts';
+import { runVirtualSwarm } from '../../scenarios/simulated/trainer-swarm.ts';
 import { type DataSourceName, dataSources } from '../../src/datasets/data-sources.ts';
 import { loadDataset } from '../../src/datasets/load.ts';
 import { nodeDisk } from '../../src/support/disk.ts';

@@ -1,18 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import {
-  canonicalJson,
-  MAX_FEEDS,
-  MAX_PARTITIONS,
-  MAX_PEERS,
-  type Manifest,
-  manifestDigest,
-  manifestDigests,
-  manifestIn,
-  manifestSchema,
-  manifestSections,
-} from '../../src/manifest.ts';
+import { type Manifest, manifestIn, manifestSchema } from '../../src/manifest.ts';
+import { canonicalJson, manifestDigest, manifestDigests, manifestSections } from '../../src/run-identity.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { MAX_FEEDS, MAX_PARTITIONS, MAX_PEERS } from '../../src/swarm-config.ts';
 import { testManifest } from '../support/manifest.ts';
 
 const manifest = testManifest();

@@ -1,4 +1,4 @@
-import type { Kept } from '../../src/compression/replica/replica-compressor.ts';
+import type { Kept } from '../../src/compute/vectors.ts';
 import type { Layout } from '../../src/models/layout.ts';
 import type { Optimiser, StepInput } from '../../src/optimisers/optimiser.ts';
 import type { Delta } from '../../src/sum/delta.ts';

@@ -2,15 +2,18 @@ import { ModelChannels, type ModelChannelsInit } from '../../../protocols/models
 import { type Network, streamClosed } from '../../../protocols/network.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import type { Notifier } from '../../../src/support/notifier.ts';
-import type { Random } from '../../../src/support/random.ts';
+import { type Random, seededRandom } from '../../../src/support/random.ts';
 import type { Members } from '../../membership/members.ts';
-import type { MixingName } from '../../strategies/strategy.ts';
+import type { Coordinator, CreateCoordinator } from '../coordinator.ts';
 import type { Inbox } from '../inbox.ts';
 import { AsynchronousServer } from './asynchronous-server.ts';
 import { FragmentAverages } from './fragment-averages.ts';
 import type { Mixer, MixerComponents } from './mixer.ts';
 import { OwnModel, type OwnModelComponents } from './own-model.ts';
 import { PairAverages } from './pair-averages.ts';
+
+/** How peers without a shared sum average their models. */
+export type MixingName = 'pairs' | 'fragments' | 'server' | 'server-by-age';
 
 const mixers: Readonly<Record<MixingName, (components: MixerComponents) => Mixer>> = {
   pairs: (components) => new PairAverages(components),
@@ -21,6 +24,13 @@ const mixers: Readonly<Record<MixingName, (components: MixerComponents) => Mixer
     new AsynchronousServer(components, (staleness, workers) => workers / (staleness + 1)),
 };
 
+export function mixingBy(name: MixingName): CreateCoordinator {
+  return ({ config, admits, onInvalid, ...components }) => {
+    const random = seededRandom(config.seed).fork('mixing').fork(components.identity.peer);
+    return new Mixing(name, { ...components, random }, { size: config.layout.size, admits, onInvalid });
+  };
+}
+
 export interface MixingComponents extends OwnModelComponents {
   readonly inbox: Inbox;
   readonly network: Network;
@@ -29,7 +39,7 @@ export interface MixingComponents extends OwnModelComponents {
 }
 
 /** Brings a model that this peer alone has together with those of others, while it trains. */
-export class Mixing {
+class Mixing implements Coordinator {
   readonly #channels: ModelChannels;
   readonly #mixer: Mixer;
   readonly #arrivals: Notifier;
@@ -66,7 +76,7 @@ export class Mixing {
   }
 
   /** A round is over. Where models are still on their way nothing more is sent. */
-  trained(): void {
+  roundEnded(): void {
     if (this.#isBusy || this.#isPaused) return;
     this.#isBusy = true;
     this.#mixer
@@ -82,7 +92,7 @@ export class Mixing {
   }
 
   /** Whether the next round is to wait. */
-  get isAwaited(): boolean {
+  get isBlocking(): boolean {
     return (this.#isBusy && this.#mixer.isAwaited) || this.#mixer.isAhead === true;
   }
 

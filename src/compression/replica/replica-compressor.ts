@@ -1,3 +1,4 @@
+import type { Kept } from '../../compute/vectors.ts';
 import type { Passing } from '../pruners/pruner.ts';
 import type { ShippedTensor } from './coded-tensor.ts';
 
@@ -25,9 +26,6 @@ export interface Student {
   readonly budget: ReplicaBudget;
   readonly steps: number;
 }
-
-/** Per tensor of a layout, the places in the whole vector of what is not pruned, ascending; null where nothing is. */
-export type Kept = readonly Uint32Array[] | null;
 
 /**
  * How a peer keeps its own replica small: pruning masks and codebooks, private to the peer. Parameters are the flat

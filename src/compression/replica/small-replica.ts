@@ -1,4 +1,5 @@
 import { nativeLoop } from '../../compute/native-loop.ts';
+import type { Kept } from '../../compute/vectors.ts';
 import type { Layout, TensorSlot } from '../../models/layout.ts';
 import type { Judge, Passing, Pruner } from '../pruners/pruner.ts';
 import { prunerOf } from '../pruners/pruners.ts';
@@ -10,7 +11,7 @@ import { penalise, regulariserOf } from '../regularisers/regularisers.ts';
 import { Codebooks } from './codebooks.ts';
 import type { ShippedTensor } from './coded-tensor.ts';
 import { densityFor, fileBytes } from './file-size.ts';
-import type { Kept, ReplicaBudget, ReplicaCompressor } from './replica-compressor.ts';
+import type { ReplicaBudget, ReplicaCompressor } from './replica-compressor.ts';
 
 /** Pruning goes from here to here, as shares of a run: a network must know something first, and have time to mend after. */
 export const PRUNE_FROM = 0.25;

@@ -1,4 +1,4 @@
-import type { Layout, TensorSlot } from '../../models/layout.ts';
+import type { Placed, TensorLayout } from '../../sum/tensor-layout.ts';
 import { AdaptiveBits } from '../coding/adaptive-bits.ts';
 import { type BitCoder, RangeDecoder, RangeEncoder } from '../coding/range-coder.ts';
 import { countBits, gapsOf, readPositions } from './gaps.ts';
@@ -67,17 +67,17 @@ function codeNumber(coder: BitCoder, value: number, bits: number): number {
 
 /** Predicts the entries of an update, each from those before it. */
 class EntryModel {
-  readonly #layout: Layout;
+  readonly #layout: TensorLayout;
   readonly #lengths = new AdaptiveBits((LONG + 1) << LENGTH_BITS);
   readonly #seconds = new AdaptiveBits(32);
   readonly #signs = new AdaptiveBits(2 * MOST_BIAS + 1);
   /** Binary digits that gaps had lately: a sliding mean, in 256ths. */
   #lately: number;
-  #tensor: TensorSlot | null = null;
+  #tensor: Placed | null = null;
   /** How many more entries fell than rose, per column of the tensor. */
   readonly #biases = new Int8Array(COLUMNS);
 
-  constructor(layout: Layout, count: number, length: number) {
+  constructor(layout: TensorLayout, count: number, length: number) {
     this.#layout = layout;
     this.#lately = 256 * (32 - Math.clz32(length / (count + 1)));
   }
@@ -106,7 +106,7 @@ class EntryModel {
     return coded;
   }
 
-  #tensorOf(position: number): TensorSlot {
+  #tensorOf(position: number): Placed {
     const current = this.#tensor;
     if (current !== null && position < current.offset + current.size) return current;
     this.#biases.fill(0);

@@ -1,6 +1,6 @@
-import type { Layout } from '../../models/layout.ts';
 import type { Delta } from '../../sum/delta.ts';
 import { fixedPointValue, isMagnitude, requireFinite } from '../../sum/fixed-point.ts';
+import type { TensorLayout } from '../../sum/tensor-layout.ts';
 import { everyPosition } from './gaps.ts';
 import { type CodeContext, type EncodedDelta, invalidUpdate, type UpdateCode } from './update-code.ts';
 
@@ -75,7 +75,7 @@ function withMagnitudes(
 }
 
 /** Index behind the last of the positions from `first` on that lie in the same tensor as `positions[first]`. */
-function endOfTensor(positions: Uint32Array, first: number, layout: Layout): number {
+function endOfTensor(positions: Uint32Array, first: number, layout: TensorLayout): number {
   const { offset, size } = layout.tensors.find((slot) => positions[first]! < slot.offset + slot.size)!;
   let last = first + 1;
   while (last < positions.length && positions[last]! < offset + size) last++;

@@ -1,10 +1,10 @@
-import type { Layout } from '../../models/layout.ts';
 import type { Delta, Range } from '../../sum/delta.ts';
+import type { TensorLayout } from '../../sum/tensor-layout.ts';
 import { MurmurError } from '../../support/errors.ts';
 
 /** What both ends of a code know beforehand: the layout of the run's model, the partition, and the fixed point's unit. */
 export interface CodeContext {
-  readonly layout: Layout;
+  readonly layout: TensorLayout;
   readonly range: Range;
   /** Size of one fixed-point step, a power of two. */
   readonly unit: number;

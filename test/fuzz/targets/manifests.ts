@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { parseManifest } from '../../../bin/manifest-file.ts';
-import { manifestDigest } from '../../../src/manifest.ts';
 import { MAX_PARAMETERS, modelSpecOf } from '../../../src/models/model-spec.ts';
+import { manifestDigest } from '../../../src/run-identity.ts';
 import type { Random } from '../../../src/support/random.ts';
 import { testManifest } from '../../support/manifest.ts';
 import type { FuzzTarget } from '../fuzz.ts';

@@ -8,7 +8,7 @@ import { Counters } from '../../../peer/progress/counters.ts';
 import { SwarmClock } from '../../../peer/progress/swarm-clock.ts';
 import type { ReplicaHost, ReplicaInfo } from '../../../peer/replica/replica-host.ts';
 import { MAX_INCARNATIONS } from '../../../protocols/updates/constants.ts';
-import { manifestDigest } from '../../../src/manifest.ts';
+import { manifestDigest } from '../../../src/run-identity.ts';
 import { sleep } from '../../../src/support/clock.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';
 import { testManifest } from '../../support/manifest.ts';

@@ -3,9 +3,9 @@ import { describe, expect, test } from 'vitest';
 import { FingerTable, growingClasses, turnMs, upwards } from '../../../peer/membership/finger-table.ts';
 import { Members } from '../../../peer/membership/members.ts';
 import { distance, placeOf } from '../../../protocols/updates/scope.ts';
-import { MAX_FEEDS } from '../../../src/manifest.ts';
 import { sleep } from '../../../src/support/clock.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { MAX_FEEDS } from '../../../src/swarm-config.ts';
 import { statusOf } from '../../support/status.ts';
 
 test('classes hold everyone, are as many as asked for at the most, and the first is the nearest alone', () => {

@@ -2,10 +2,17 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { Members } from '../../../peer/membership/members.ts';
 import { EvaluationPlan } from '../../../peer/progress/evaluation-plan.ts';
 import type { EvaluationScope, ReplicaScores } from '../../../peer/replica/replica-host.ts';
+import { strategyOf } from '../../../peer/strategies/strategies.ts';
+import { isInStep } from '../../../peer/strategies/strategy.ts';
+import { swarmConfigOf } from '../../../peer/trainer/swarm-config-of.ts';
 import type { PeerState } from '../../../protocols/status/messages.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';
 import { testManifest } from '../../support/manifest.ts';
 import { statusOf } from '../../support/status.ts';
+
+function planFor(manifest: ReturnType<typeof testManifest>) {
+  return new EvaluationPlan(swarmConfigOf(manifest), isInStep(strategyOf(manifest.exchange), manifest.exchange));
+}
 
 const TARGET = 0.9;
 const STAND_IN = 400;
@@ -18,7 +25,7 @@ beforeEach(() => {
 
 const planOf = (shard = 0, peers = 4, exchange: NonNullable<Parameters<typeof testManifest>[0]>['exchange'] = {}) => {
   const evaluation = { everySamples: 1000, samples: STAND_IN };
-  const plan = new EvaluationPlan(testManifest({ peers, evaluation, exchange, target: { value: TARGET } }));
+  const plan = planFor(testManifest({ peers, evaluation, exchange, target: { value: TARGET } }));
   plan.begin(shard);
   return plan;
 };
@@ -67,7 +74,7 @@ test('where a few samples rule the target out, their scores are told to nobody, 
 
 test('the target is confirmed where the replica is accurate and small at one moment', async () => {
   const manifest = testManifest({ peers: 4, target: { value: TARGET, replicaBytes: 10_000 } });
-  const plan = new EvaluationPlan(manifest);
+  const plan = planFor(manifest);
   await plan.evaluate(100, scoring(1, 1, 10_001).score);
   expect(plan.confirmedAtSamples).toBeNull();
   await plan.evaluate(200, scoring(0, TARGET - 0.01, 9_000).score);
@@ -262,7 +269,7 @@ describe('the last word on what is shipped', () => {
   test('takes a confirmation back, and asks for the size of the file', async () => {
     expect((await planThat(true)).confirmedAtSamples).toBe(300);
     expect((await planThat(false)).confirmedAtSamples).toBeNull();
-    const small = new EvaluationPlan(testManifest({ target: { value: TARGET, replicaBytes: 10_000 } }));
+    const small = planFor(testManifest({ target: { value: TARGET, replicaBytes: 10_000 } }));
     expect(small.judge(await scoring(0, 1, 10_001).score('final'), 300)).toBe(false);
     expect(small.judge(await scoring(0, 1, 10_000).score('final'), 300)).toBe(true);
   });
@@ -331,7 +338,7 @@ describe('a loss to reach', () => {
     [2.06, 1.89, 2, null],
     [2.06, 1.88, 2, 300],
   ])('of which the stand-in samples have %d and all have %d', async (standIn, whole, evaluations, confirmed) => {
-    const plan = new EvaluationPlan(testManifest({ evaluation, target }));
+    const plan = planFor(testManifest({ evaluation, target }));
     expect(await plan.evaluate(300, score(standIn, whole))).toHaveLength(evaluations);
     expect(plan.confirmedAtSamples).toBe(confirmed);
   });
@@ -339,7 +346,7 @@ describe('a loss to reach', () => {
 
 test('where files may lose something, peers stop that much beyond the target, and files need only hold the target', async () => {
   const compression = { enabled: true, goal: ['10 kB', '2 points'] };
-  const plan = new EvaluationPlan(testManifest({ compression, target: { value: TARGET } }));
+  const plan = planFor(testManifest({ compression, target: { value: TARGET } }));
   await plan.evaluate(1000, scoring(0.91, 0.91).score);
   expect(plan.confirmedAtSamples).toBeNull();
   await plan.evaluate(2000, scoring(0.93, 0.93).score);

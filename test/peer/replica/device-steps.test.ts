@@ -2,8 +2,9 @@ import { describe, expect, test } from 'vitest';
 import { decodeTrainerState } from '../../../peer/checkpoint/trainer-state.ts';
 import { tensorflowFolder } from '../../../peer/machine/tensorflow-home.ts';
 import { evaluationSamples } from '../../../peer/replica/evaluation-samples.ts';
-import { Trainer } from '../../../peer/replica/trainer.ts';
-import type { ExchangeSetting } from '../../../peer/strategies/strategy.ts';
+import type { ExchangeSetting } from '../../../peer/replica/publisher.ts';
+import type { RoundRunner } from '../../../peer/replica/round-runner.ts';
+import { createTrainerRunner } from '../../../peer/replica/trainer.ts';
 import { type BackendName, isGpu } from '../../../src/compute/compute.ts';
 import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
 import type { Dataset, Split } from '../../../src/datasets/dataset.ts';
@@ -62,10 +63,10 @@ async function trainerOn(backend: BackendName, isOnDevice: boolean, network: Net
   const samples = evaluationSamples(dataset, 10, seededRandom(1));
   const clock = new VirtualClock(1_790_000_000_000);
   const init = { manifest, shard: 0, origin: ORIGIN, checkpoint: null };
-  return new Trainer({ compute, dataset, samples, clock, isOnDevice }, init);
+  return createTrainerRunner({ compute, dataset, samples, clock, isOnDevice }, init);
 }
 
-const round = (trainer: Trainer, setting: Partial<ExchangeSetting>) =>
+const round = (trainer: RoundRunner, setting: Partial<ExchangeSetting>) =>
   trainer.round({
     arrived: [],
     members: 1,
@@ -76,7 +77,7 @@ const round = (trainer: Trainer, setting: Partial<ExchangeSetting>) =>
   });
 
 /** S and all that is pending, as one vector: what a peer trains on where it looks ahead by all that is its own. */
-async function latentOf(trainer: Trainer, start: Int32Array, statePerParameter: number): Promise<Float32Array> {
+async function latentOf(trainer: RoundRunner, start: Int32Array, statePerParameter: number): Promise<Float32Array> {
   await trainer.settle();
   const optimiserSize = statePerParameter === 1 ? start.length : statePerParameter * start.length + 1;
   const { replica } = decodeTrainerState(trainer.checkpoint(), { start, hashSeed: 5, optimiserSize });

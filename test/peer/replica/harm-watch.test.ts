@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { HarmWatch, MAX_WATCHED, trialsFrom } from '../../../peer/replica/harm-watch.ts';
+import { HarmWatch, MAX_WATCHED } from '../../../peer/replica/harm-watch.ts';
+import { trialsFrom } from '../../../peer/replica/probe-batches.ts';
 import { Replica } from '../../../peer/replica/replica.ts';
 import type { Minibatch } from '../../../src/datasets/dataset.ts';
 import { seededRandom } from '../../../src/support/random.ts';
@@ -31,8 +32,8 @@ function watched() {
     ...init,
     onApplied: (...update) => watch?.applied(...update),
   });
-  const trials = trialsFrom({ train, sampleShape: [SIZE], targetSize: 1 }, shard, random);
-  watch = new HarmWatch({ replica, model }, trials);
+  const trials = trialsFrom(model, { train, sampleShape: [SIZE], targetSize: 1 }, shard, random);
+  watch = new HarmWatch(replica, trials);
   const sequences = new Map<string, number>();
   const publish = (peer: string, value: number) => {
     const from = sequences.get(peer) ?? 0;

@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import { densityAt } from '../../../peer/strategies/partial.ts';
 import { Schedule } from '../../../peer/replica/learning-rate.ts';
+import { swarmConfigOf } from '../../../peer/trainer/swarm-config-of.ts';
 import { testManifest } from '../../support/manifest.ts';
 
 describe('the learning rate', () => {
@@ -34,18 +36,18 @@ test('the L1 penalty ends once replicas are pruned', () => {
 
 describe('the density', () => {
   // All partitions together take 2 steps of 16 samples for each of 4 partitions at each of 2 peers: 256 samples.
-  const densityAt = (samples: number, warmup: number[]) =>
-    new Schedule(testManifest({ exchange: { density: 0.05, warmup } })).density(samples);
+  const densityAfter = (samples: number, warmup: number[]) =>
+    densityAt(swarmConfigOf(testManifest({ exchange: { density: 0.05, warmup } })), samples);
 
   test('warms up by one step each time that all partitions had their turn, then stays', () => {
     const warmup = [0.5, 0.25];
-    expect([0, 255, 256, 511, 512, 1e9].map((samples) => densityAt(samples, warmup))).toEqual([
+    expect([0, 255, 256, 511, 512, 1e9].map((samples) => densityAfter(samples, warmup))).toEqual([
       0.5, 0.5, 0.25, 0.25, 0.05, 0.05,
     ]);
-    expect(densityAt(0, [])).toBe(0.05);
+    expect(densityAfter(0, [])).toBe(0.05);
   });
 
   test('is never below the one of the manifest', () => {
-    expect(densityAt(0, [0.01])).toBe(0.05);
+    expect(densityAfter(0, [0.01])).toBe(0.05);
   });
 });

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { evaluationSamples } from '../../../peer/replica/evaluation-samples.ts';
-import { Trainer } from '../../../peer/replica/trainer.ts';
+import { createTrainerRunner } from '../../../peer/replica/trainer.ts';
 import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
 import { classesOf, type Dataset, type Split } from '../../../src/datasets/dataset.ts';
 import { seededRandom } from '../../../src/support/random.ts';
@@ -37,7 +37,7 @@ test('no part of a sample is in what a peer sends or ships', async () => {
   const samples = evaluationSamples(dataset, 10, seededRandom(1));
   const clock = new VirtualClock(1_790_000_000_000);
   const init = { manifest, shard: 0, origin: 'peer-0/0000000000000000', checkpoint: null };
-  const trainer = new Trainer({ compute, dataset, samples, clock }, init);
+  const trainer = createTrainerRunner({ compute, dataset, samples, clock }, init);
   const setting = { localSteps: 1, partitions: 1, density: 1 };
   const sent: Uint8Array[] = [];
   for (let round = 0; round < 4; round++) {

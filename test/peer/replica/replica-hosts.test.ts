@@ -4,8 +4,9 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { OwnShard } from '../../../peer/membership/shard-assignment.ts';
 import { evaluationSamples } from '../../../peer/replica/evaluation-samples.ts';
 import type { ReplicaHost, RoundInput } from '../../../peer/replica/replica-host.ts';
-import { Trainer } from '../../../peer/replica/trainer.ts';
+import { createTrainerRunner } from '../../../peer/replica/trainer.ts';
 import { strategyOf } from '../../../peer/strategies/strategies.ts';
+import { swarmConfigOf } from '../../../peer/trainer/swarm-config-of.ts';
 import { VirtualReplica } from '../../../scenarios/simulated/virtual-replica.ts';
 import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
 import { digitsDataset } from '../../../src/datasets/digits.ts';
@@ -20,7 +21,7 @@ type ThreadModule = typeof import('../../../peer/replica/replica-threads.ts');
 const built = new URL('../../../dist/peer/replica/replica-threads.js', import.meta.url);
 const manifest = testManifest();
 const origin = 'a/0000000000000001';
-const setting = strategyOf(manifest.exchange).settings(manifest)(0);
+const setting = strategyOf(manifest.exchange).settings(swarmConfigOf(manifest))(0);
 const input: RoundInput = { arrived: [], members: 2, swarmSamples: 0, ownSamples: 0, delayRounds: 1, setting };
 
 async function inlineReplica(clock = new VirtualClock()): Promise<VirtualReplica> {
@@ -30,7 +31,7 @@ async function inlineReplica(clock = new VirtualClock()): Promise<VirtualReplica
   const samples = evaluationSamples(dataset, manifest.evaluation.samples, random);
   const components = { compute, dataset, samples, clock };
   const init = { manifest, shard: 1, origin };
-  return new VirtualReplica((checkpoint) => new Trainer(components, { ...init, checkpoint }), {
+  return new VirtualReplica((checkpoint) => createTrainerRunner(components, { ...init, checkpoint }), {
     clock,
     machine: { stepsMs: (count) => 7 * count, evaluationMs: () => 100 },
   });

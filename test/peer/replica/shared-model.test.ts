@@ -2,7 +2,8 @@ import { Readable } from 'node:stream';
 import { describe, expect, test } from 'vitest';
 import { evaluationSamples } from '../../../peer/replica/evaluation-samples.ts';
 import type { ArrivedFrame, RoundInput } from '../../../peer/replica/replica-host.ts';
-import { Trainer } from '../../../peer/replica/trainer.ts';
+import type { RoundRunner } from '../../../peer/replica/round-runner.ts';
+import { createTrainerRunner } from '../../../peer/replica/trainer.ts';
 import type { Compute } from '../../../src/compute/compute.ts';
 import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
 import { parametersOf } from '../../../src/container/container.ts';
@@ -36,14 +37,13 @@ const adapted = ofDigits(({ Dense }, x) => {
 async function trainersOf(model: Manifest['model'], sections: Parameters<typeof testManifest>[0] = {}) {
   const compute = await createCompute({ topology: model.topology, backend: 'wasm' });
   const manifest = testManifest({ model, ...sections });
-  const trainers = [0, 1].map(
-    (shard) =>
-      new Trainer(
-        { compute, dataset, samples, clock },
-        { manifest, shard, origin: `peer-${shard}/000000000000000${shard}`, checkpoint: null },
-      ),
+  const trainers = [0, 1].map((shard) =>
+    createTrainerRunner(
+      { compute, dataset, samples, clock },
+      { manifest, shard, origin: `peer-${shard}/000000000000000${shard}`, checkpoint: null },
+    ),
   );
-  return { compute, manifest, trainers: trainers as [Trainer, Trainer] };
+  return { compute, manifest, trainers: trainers as [RoundRunner, RoundRunner] };
 }
 
 const input = (fields: Partial<RoundInput> = {}): RoundInput => ({
@@ -56,7 +56,7 @@ const input = (fields: Partial<RoundInput> = {}): RoundInput => ({
   ...fields,
 });
 
-async function train(trainer: Trainer, rounds: number, fields: Partial<RoundInput> = {}): Promise<ArrivedFrame[]> {
+async function train(trainer: RoundRunner, rounds: number, fields: Partial<RoundInput> = {}): Promise<ArrivedFrame[]> {
   const frames: ArrivedFrame[] = [];
   for (let round = 0; round < rounds; round++) {
     const { frame } = await trainer.round(input(fields));
@@ -65,12 +65,12 @@ async function train(trainer: Trainer, rounds: number, fields: Partial<RoundInpu
   return frames;
 }
 
-async function shippedBy(trainer: Trainer) {
+async function shippedBy(trainer: RoundRunner) {
   return readContainer('a file', Readable.from([await trainer.ship()]));
 }
 
 /** All tensors of a network with a trainer's sum; statistics are left as they begin. */
-function parametersIn(trainer: Trainer, { layout }: Compute): Float32Array {
+function parametersIn(trainer: RoundRunner, { layout }: Compute): Float32Array {
   const learnt = Float32Array.from(trainer.snapshot().values, (value) => value * fixedPointUnit(24));
   const parameters = new Float32Array(layout.size);
   let from = 0;

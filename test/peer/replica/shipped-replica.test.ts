@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
 import { evaluationSamples } from '../../../peer/replica/evaluation-samples.ts';
-import { Trainer } from '../../../peer/replica/trainer.ts';
+import { createTrainerRunner } from '../../../peer/replica/trainer.ts';
 import { parametersOf } from '../../../src/container/container.ts';
 import { readContainer } from '../../../src/container/read-container.ts';
 import type { Usage } from '../../../src/container/usage.ts';
@@ -92,7 +92,7 @@ test('a replica is shipped with how its samples were made, where their shape doe
   const samples = evaluationSamples(dataset, manifest.evaluation.samples, seededRandom(1));
   const named = { ...dataset, preparation: usage.preparation };
   const init = { manifest, shard: 0, checkpoint: null, origin: originOf(0) };
-  const shipped = (from: Dataset) => new Trainer({ compute, dataset: from, samples, clock }, init).ship();
+  const shipped = (from: Dataset) => createTrainerRunner({ compute, dataset: from, samples, clock }, init).ship();
   expect(await readContainer('file', Readable.from([shipped(named)]))).toMatchObject({ usage });
   expect(await readContainer('file', Readable.from([shipped(dataset)]))).not.toHaveProperty('usage');
 });

@@ -1,6 +1,7 @@
 import { evaluationSamples } from '../../../peer/replica/evaluation-samples.ts';
 import type { ArrivedFrame, RoundInput } from '../../../peer/replica/replica-host.ts';
-import { Trainer } from '../../../peer/replica/trainer.ts';
+import type { RoundRunner } from '../../../peer/replica/round-runner.ts';
+import { createTrainerRunner } from '../../../peer/replica/trainer.ts';
 import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
 import { digitsDataset } from '../../../src/datasets/digits.ts';
 import type { Manifest } from '../../../src/manifest.ts';
@@ -23,9 +24,9 @@ export function trainerOf(
     checkpoint: null,
     origin: originOf(shard),
   },
-): Trainer {
+): RoundRunner {
   const samples = evaluationSamples(dataset, manifest.evaluation.samples, seededRandom(1));
-  return new Trainer({ compute, dataset, samples, clock }, { manifest, shard, ...former });
+  return createTrainerRunner({ compute, dataset, samples, clock }, { manifest, shard, ...former });
 }
 
 export const input = (fields: Partial<RoundInput> = {}): RoundInput => ({
@@ -39,7 +40,7 @@ export const input = (fields: Partial<RoundInput> = {}): RoundInput => ({
 });
 
 /** Rounds of one trainer; the frames that it published. */
-export async function train(trainer: Trainer, shard: number, rounds: number): Promise<ArrivedFrame[]> {
+export async function train(trainer: RoundRunner, shard: number, rounds: number): Promise<ArrivedFrame[]> {
   const frames: ArrivedFrame[] = [];
   for (let round = 0; round < rounds; round++) {
     const { frame } = await trainer.round(input());

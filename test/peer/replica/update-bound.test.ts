@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { longestUpdate, within } from '../../../peer/replica/update-bound.ts';
+import { within } from '../../../peer/replica/update-bound.ts';
+import { longestUpdate } from '../../../peer/trainer/swarm-config-of.ts';
 import { signMagnitudeCode } from '../../../src/compression/updates/sign-magnitude.ts';
 import { lengthOf } from '../../../src/sum/delta.ts';
 import { vectorLayout } from '../../support/layouts.ts';

@@ -1,7 +1,9 @@
 import { expect, test } from 'vitest';
+import { createLookahead } from '../../../peer/replica/lookahead.ts';
 import { HostEntries } from '../../../peer/replica/pending-entries.ts';
 import { Replica } from '../../../peer/replica/replica.ts';
 import { strategyOf } from '../../../peer/strategies/strategies.ts';
+import { swarmConfigOf } from '../../../peer/trainer/swarm-config-of.ts';
 import { optimiserOf } from '../../../src/optimisers/optimisers.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { layoutOf } from '../../support/layouts.ts';
@@ -18,11 +20,12 @@ function peerOf(strategy: string, gradient: readonly number[], partitions = 1) {
   const manifest = testManifest({ exchange: { partitions, ...fixed, strategy } });
   const replica = new Replica(new Int32Array(layout.size), { unit: UNIT, origin: 'a/1', hashSeed: 3 });
   const entries = new HostEntries(replica, seededRandom(1), manifest.exchange);
-  const { createPublisher, settings } = strategyOf(manifest.exchange);
-  const publisher = createPublisher({ manifest, layout, replica, entries, phase: 0, sinceMs: null });
+  const config = { ...swarmConfigOf(manifest), layout };
+  const { createPublisher, settings, lookahead: kind = manifest.exchange.lookahead } = strategyOf(manifest.exchange);
+  const publisher = createPublisher({ config, replica, entries, phase: 0, sinceMs: null });
   const optimiser = optimiserOf(manifest.training).create(layout, manifest.training);
-  const { lookahead } = publisher;
-  const setting = settings(manifest)(manifest.limits.samples);
+  const lookahead = createLookahead(kind, replica);
+  const setting = settings(config)(manifest.limits.samples);
   let round = 0;
   return {
     lookahead,

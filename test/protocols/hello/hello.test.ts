@@ -10,7 +10,8 @@ import {
 import { Hello } from '../../../protocols/hello/hello.ts';
 import { differingSections, encodeHello } from '../../../protocols/hello/messages.ts';
 import type { Channel, Network } from '../../../protocols/network.ts';
-import { type Manifest, manifestDigests, manifestSections } from '../../../src/manifest.ts';
+import type { Manifest } from '../../../src/manifest.ts';
+import { manifestDigests, manifestSections } from '../../../src/run-identity.ts';
 import { failureOf } from '../../support/failures.ts';
 import { testManifest } from '../../support/manifest.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';

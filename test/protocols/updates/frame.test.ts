@@ -6,11 +6,11 @@ import { FRAME_VERSION, MAX_PENDING_MS, maxFrameBytes, SIGNATURE_BYTES } from '.
 import { decodeFrame, decodeUpdate, encodeFrame, type Frame } from '../../../protocols/updates/frame.ts';
 import { signMagnitudeCode } from '../../../src/compression/updates/sign-magnitude.ts';
 import { updateCode, updateCodes } from '../../../src/compression/updates/update-codes.ts';
-import { MAX_PARTITIONS } from '../../../src/manifest.ts';
 import { partitionRange } from '../../../src/sum/delta.ts';
 import { MAX_MAGNITUDE } from '../../../src/sum/fixed-point.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import { seededRandom } from '../../../src/support/random.ts';
+import { MAX_PARTITIONS } from '../../../src/swarm-config.ts';
 import { layoutOf } from '../../support/layouts.ts';
 
 const unit = 2 ** -24;

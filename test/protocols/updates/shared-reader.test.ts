@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest';
+import { swarmConfigOf } from '../../../peer/trainer/swarm-config-of.ts';
 import { encodeFrame } from '../../../protocols/updates/frame.ts';
 import { SharedReader, sharedReader as sharedReaderFor } from '../../../protocols/updates/shared-reader.ts';
 import { FrameReader } from '../../../protocols/updates/update-reader.ts';
@@ -62,7 +63,9 @@ test('the oldest are forgotten', () => {
 
 test('where all send whole models, a round of everybody is remembered', () => {
   const peers = 400;
-  const reader = sharedReaderFor(testManifest({ peers, exchange: { strategy: 'dense', density: 1, partitions: 1 } }));
+  const reader = sharedReaderFor(
+    swarmConfigOf(testManifest({ peers, exchange: { strategy: 'dense', density: 1, partitions: 1 } })),
+  );
   const payload = bytesOfEntries(new Float32Array(784 * 16 + 16 + 160 + 10).fill(0.5));
   const frames = Array.from({ length: peers }, (_, peer) =>
     encodeFrame({ ...frameFields(peer + 1), code: denseFp32Code.id, magnitudes: [], payload }),

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { ExchangeSetting } from '../../../peer/strategies/strategy.ts';
+import type { ExchangeSetting } from '../../../peer/replica/publisher.ts';
 import { exchangeTrials, fastest, MOST_TRIALS } from '../../../scenarios/comparison/exchange-trials.ts';
 import { system } from './runs.ts';
 

@@ -1,12 +1,10 @@
 import { existsSync } from 'node:fs';
 import { afterEach, describe, expect, test } from 'vitest';
 import { evaluationSamples } from '../../../peer/replica/evaluation-samples.ts';
+import { swarmConfigOf } from '../../../peer/trainer/swarm-config-of.ts';
 import type { RemoteTrainers } from '../../../scenarios/simulated/remote-trainers.ts';
-import {
-  runVirtualPeers,
-  runVirtualSwarm,
-  type VirtualSwarmResult,
-} from '../../../scenarios/simulated/virtual-swarm.ts';
+import { runVirtualSwarm } from '../../../scenarios/simulated/trainer-swarm.ts';
+import { runVirtualPeers, type VirtualSwarmResult } from '../../../scenarios/simulated/virtual-swarm.ts';
 import { digitsDataset } from '../../../src/datasets/digits.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { fourPeers, prepared, samplesOf } from '../../simulation/small-swarm.ts';
@@ -65,7 +63,9 @@ describe.skipIf(!existsSync(built))('trainers in a thread (built by npm run buil
 
     const trainers = await remoteTrainers();
     await trainers.load(manifest);
-    expect(tracesOf(await runVirtualPeers(trainers.create, init))).toEqual(inline);
+    expect(tracesOf(await runVirtualPeers(trainers.create, { ...init, config: swarmConfigOf(manifest) }))).toEqual(
+      inline,
+    );
   });
 
   test('what goes wrong comes back with its code and fields', async () => {

@@ -1,4 +1,4 @@
-import type { VirtualSwarmInit } from '../../../scenarios/simulated/virtual-swarm.ts';
+import type { TrainerSwarmInit } from '../../../scenarios/simulated/trainer-swarm.ts';
 import type { Manifest } from '../../../src/manifest.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
 import { sleep } from '../../../src/support/clock.ts';
@@ -16,7 +16,7 @@ export function intruder(
   manifest: Manifest,
   { act, ...behaviour }: Behaviour,
   published: ReadonlyMap<OriginKey, number> = new Map(),
-): NonNullable<VirtualSwarmInit['accompany']> {
+): NonNullable<TrainerSwarmInit['accompany']> {
   return (_peers, clock, hub) =>
     clock.after(ROGUE_STARTS_MS, async () => {
       const network = hub.network('rogue');

@@ -1,0 +1,101 @@
+import type { MadeImage } from '../../protocols/replica/recent-images.ts';
+import type {
+  Adoption,
+  ArrivedFrame,
+  Drift,
+  EvaluationScope,
+  ReplicaHost,
+  ReplicaInfo,
+  ReplicaScores,
+  RoundInput,
+  RoundOutput,
+  Shipped,
+  Snapshot,
+} from './replica-host.ts';
+import type { RoundRunner } from './round-runner.ts';
+
+/** The calls of a `RoundRunner` that every host forwards unchanged. */
+export type HostedRunner = Pick<
+  RoundRunner,
+  'info' | 'absorb' | 'snapshot' | 'ship' | 'rollBack' | 'image' | 'adopt' | 'checkpoint'
+>;
+
+/** Receives a peer's model file and returns where it will be stored, or null. */
+export type KeepModel = (file: Uint8Array) => string | null;
+
+/** Hosts a replica on the network thread, and runs its calls one at a time in order. */
+export abstract class QueuedHost<Runner extends HostedRunner> implements ReplicaHost {
+  readonly #createRunner: (checkpoint: Uint8Array | null) => Runner;
+  readonly #keepModel: KeepModel | undefined;
+  #runner!: Runner;
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(createRunner: (checkpoint: Uint8Array | null) => Runner, keepModel?: KeepModel) {
+    this.#createRunner = createRunner;
+    this.#keepModel = keepModel;
+  }
+
+  abstract round(input: RoundInput): Promise<RoundOutput>;
+  abstract evaluate(scope: EvaluationScope, swarmSamples: number): Promise<ReplicaScores>;
+
+  async prepare(): Promise<void> {}
+
+  async start(checkpoint: Uint8Array | null): Promise<ReplicaInfo> {
+    this.#runner = this.#createRunner(checkpoint);
+    return this.#runner.info();
+  }
+
+  absorb(arrived: readonly ArrivedFrame[]): Promise<readonly Drift[]> {
+    return this.enqueue((runner) => runner.absorb(arrived));
+  }
+
+  snapshot(): Promise<Snapshot> {
+    return this.enqueue((runner) => runner.snapshot());
+  }
+
+  ship(): Promise<Shipped> {
+    return this.enqueue(async (runner) => {
+      const bytes = await runner.ship();
+      return { file: this.#keepModel?.(bytes) ?? null, replicaBytes: bytes.length };
+    });
+  }
+
+  rollBack(): Promise<void> {
+    return this.enqueue((runner) => runner.rollBack());
+  }
+
+  image(): Promise<MadeImage> {
+    return this.enqueue((runner) => runner.image());
+  }
+
+  adopt(adoption: Adoption): Promise<readonly Drift[]> {
+    return this.enqueue((runner) => runner.adopt(adoption));
+  }
+
+  checkpoint(): Promise<Uint8Array> {
+    return this.enqueue((runner) => runner.checkpoint());
+  }
+
+  async stop(): Promise<void> {}
+
+  protected enqueue<T>(call: (runner: Runner) => T | Promise<T>): Promise<T> {
+    const result = this.#last.then(() => call(this.#runner));
+    this.#last = result.catch(() => {});
+    return result;
+  }
+}
+
+/** The host of a real peer whose learner runs on the network thread. */
+export class InlineHost extends QueuedHost<RoundRunner> {
+  round(input: RoundInput): Promise<RoundOutput> {
+    return this.enqueue(async (runner) => {
+      // A learner that never awaits I/O would starve the sockets.
+      await new Promise(setImmediate);
+      return runner.round(input);
+    });
+  }
+
+  evaluate(scope: EvaluationScope, swarmSamples: number): Promise<ReplicaScores> {
+    return this.enqueue((runner) => runner.evaluate(scope, swarmSamples));
+  }
+}

@@ -1,0 +1,305 @@
+import { decodeToldImage, encodeReplicaImage } from '../../protocols/replica/image.ts';
+import type { MadeImage } from '../../protocols/replica/recent-images.ts';
+import { FrameReader, type ReadUpdate, type UpdateReader } from '../../protocols/updates/update-reader.ts';
+import type { Delta } from '../../src/sum/delta.ts';
+import { areFinite, fixedPointUnit, requireRange } from '../../src/sum/fixed-point.ts';
+import type { OriginKey } from '../../src/sum/origin.ts';
+import type { Clock } from '../../src/support/clock.ts';
+import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { peerRandom, type SwarmConfig } from '../../src/swarm-config.ts';
+import {
+  decodeTrainerState,
+  encodeTrainerState,
+  joinVectors,
+  splitInto,
+  type TrainerState,
+} from '../checkpoint/trainer-state.ts';
+import { BestWeights } from './best-weights.ts';
+import { HarmWatch } from './harm-watch.ts';
+import type { CreateLearner, Learner } from './learner.ts';
+import { LocalWeights } from './local-weights.ts';
+import { createLookahead, type Lookahead } from './lookahead.ts';
+import type { RoundTimes } from './pending-age.ts';
+import { HostEntries } from './pending-entries.ts';
+import { contributionOf, type Publisher, type PublishingPolicy } from './publisher.ts';
+import { Replica, type ReplicaInit } from './replica.ts';
+import type {
+  Adoption,
+  ArrivedFrame,
+  Drift,
+  EvaluationScope,
+  ReplicaInfo,
+  ReplicaScores,
+  RoundInput,
+  RoundOutput,
+  Snapshot,
+} from './replica-host.ts';
+import { absorb, frameOf } from './update-frames.ts';
+import { UpdateGuard } from './update-guard.ts';
+
+/** What a `RoundRunner` takes from the process or the simulation that hosts it. */
+export interface RunnerEnvironment {
+  readonly clock: Pick<Clock, 'nowMs'>;
+  /** Lets a simulation substitute an instrumented replica. */
+  readonly createReplica?: (start: Int32Array, init: ReplicaInit) => Replica;
+  /** Lets the peers of one process decode each frame only once. */
+  readonly reader?: UpdateReader;
+}
+
+export interface RoundRunnerComponents extends RunnerEnvironment {
+  readonly config: SwarmConfig;
+  readonly strategy: PublishingPolicy;
+  /** The initial weights in fixed point, identical on all peers. Not modified. */
+  readonly start: Int32Array;
+  readonly createLearner: CreateLearner;
+}
+
+export interface RoundRunnerInit {
+  readonly shard: number;
+  readonly origin: OriginKey;
+  /** The state to resume from, if any. */
+  readonly checkpoint: Uint8Array | null;
+}
+
+type Published = Pick<RoundOutput, 'frame' | 'pendingShare' | 'pendingMs' | 'discarded'>;
+
+const UNDESCRIBED_LEARNER = { backend: 'custom', shardSamples: 0, testSamples: 0, dataDigest: null };
+
+/** The replica side of a peer. In each round it applies the updates that arrived, lets the learner train, and publishes. */
+export class RoundRunner {
+  readonly #components: RoundRunnerComponents;
+  readonly #replica: Replica;
+  readonly #lookahead: Lookahead;
+  readonly #learner: Learner;
+  readonly #publisher: Publisher;
+  readonly #guard: UpdateGuard;
+  readonly #best: BestWeights;
+  /** Null if peers trust each other. */
+  readonly #harmWatch: HarmWatch | null;
+  readonly #read: (frame: ArrivedFrame) => ReadUpdate;
+  #round = 0;
+  #samples = 0;
+
+  /** Throws MESSAGE_INVALID if the checkpoint does not belong to these tensors. */
+  constructor(components: RoundRunnerComponents, { shard, origin, checkpoint }: RoundRunnerInit) {
+    const { config, strategy, start, clock, createReplica = (...args) => new Replica(...args) } = components;
+    const { layout, exchange, seed } = config;
+    const unit = fixedPointUnit(exchange.latticeBits);
+    const reader = components.reader ?? new FrameReader(layout, unit);
+    const onApplied = (from: OriginKey, delta: Delta) => this.#harmWatch?.applied(from, delta);
+    const replica = createReplica(start.slice(), { unit, origin, hashSeed: seed, onApplied });
+    this.#components = components;
+    this.#read = (frame) => reader.read(frame.origin, frame.bytes, clock.nowMs());
+    this.#replica = replica;
+    this.#lookahead = createLookahead(strategy.lookahead ?? exchange.lookahead, replica);
+    this.#learner = components.createLearner(new LocalWeights(layout, replica, this.#lookahead), shard);
+    this.#guard = new UpdateGuard(replica, this.#learner.probe ?? null);
+    this.#best = new BestWeights(replica.sum);
+    this.#harmWatch = exchange.untrusted ? this.#createHarmWatch() : null;
+
+    const optimiserSize = this.#learnerState.reduce((sum, { length }) => sum + length, 0);
+    const state = checkpoint && decodeTrainerState(checkpoint, { start, hashSeed: seed, optimiserSize });
+    const random = peerRandom(seed, shard).fork('selection');
+    const hostEntries = new HostEntries(replica, random, exchange);
+    this.#publisher = strategy.createPublisher({
+      config,
+      replica,
+      entries: this.#learner.device?.entries(hostEntries, random) ?? hostEntries,
+      guard: this.#guard,
+      phase: shard,
+      sinceMs: state?.atMs ?? null,
+    });
+    if (state !== null) this.#restore(state);
+  }
+
+  info(): ReplicaInfo {
+    return { ...(this.#learner.info ?? UNDESCRIBED_LEARNER), vector: [...this.#replica.sum.vector.entries()] };
+  }
+
+  /** Runs one round. Throws TRAINING_DIVERGED if this peer must stop training. */
+  async round(input: RoundInput, beganMs = this.#components.clock.nowMs()): Promise<RoundOutput> {
+    const { clock, config } = this.#components;
+    const { localSteps } = input.setting;
+    const samples = localSteps * config.batchSize;
+    const startMs = clock.nowMs();
+    // Updates from this peer's earlier processes change the residual.
+    if (input.arrived.some(({ origin }) => this.#replica.isFormer(origin))) await this.settle();
+    const drifts = absorb(this.#replica, input.arrived, this.#read);
+    await this.#harmWatch?.expel(input.expelled ?? [], input.members);
+
+    const trainMs = clock.nowMs();
+    const loss = await this.#train(input);
+    this.#samples += samples;
+    const harmful = await this.#harmWatch?.ended({ loss, samples });
+
+    const publishMs = clock.nowMs();
+    const published = await this.#publishOrDiscard(input, { loss, samples }, { beganMs, nowMs: publishMs });
+    this.#round++;
+    return {
+      ...published,
+      samples,
+      localSteps,
+      loss,
+      lookahead: this.#lookahead.describe(),
+      computeMs: publishMs - trainMs,
+      codecMs: trainMs - startMs + (clock.nowMs() - publishMs),
+      drifts,
+      ...(harmful && { harmful }),
+    };
+  }
+
+  /** A round in two parts, for virtual time: applies the updates now, and returns a function that trains and publishes. */
+  begin(input: RoundInput): () => Promise<RoundOutput> {
+    const beganMs = this.#components.clock.nowMs();
+    const drifts = this.absorb(input.arrived);
+    return async () => ({ ...(await this.round({ ...input, arrived: [] }, beganMs)), drifts });
+  }
+
+  /** Copies device state back to host memory. Call it before `absorb`, `adopt` and `checkpoint`. */
+  async settle(): Promise<void> {
+    await this.#learner.device?.settle();
+  }
+
+  /** Adds updates to the shared sum without training. */
+  absorb(arrived: readonly ArrivedFrame[]): readonly Drift[] {
+    this.#learner.device?.requireSettled();
+    return absorb(this.#replica, arrived, this.#read);
+  }
+
+  /** Replaces the shared sum with another peer's snapshot, then replays the updates that the snapshot lacks. */
+  adopt({ image, vector, replay, givenUp }: Adoption): readonly Drift[] {
+    const { start, config } = this.#components;
+    this.#learner.device?.requireSettled();
+    const isResidualDiscarded = this.#replica.adopt(decodeToldImage(image, vector, { start, hashSeed: config.seed }));
+    if (isResidualDiscarded) this.#learner.reset?.();
+    if (givenUp !== null) {
+      const deltas = givenUp.updates.map((frame) => this.#read(frame).delta);
+      this.#replica.giveUp(givenUp.above, deltas, givenUp.next);
+    }
+    this.#harmWatch?.moved();
+    return this.absorb(replay);
+  }
+
+  image(): MadeImage {
+    const image = this.#replica.sum.image();
+    return { bytes: encodeReplicaImage(image, this.#components.start), vector: image.vector };
+  }
+
+  checkpoint(): Uint8Array {
+    this.#learner.device?.requireSettled();
+    // An unreadable checkpoint must never replace a good one.
+    requireRange(this.#replica.sum.values);
+    if (![this.#replica.pending, ...this.#learnerState].every(areFinite)) this.#discardSteps();
+    const state = {
+      replica: this.#replica.state(),
+      optimiser: joinVectors(this.#learnerState),
+      round: this.#round,
+      drawn: this.#samples,
+      atMs: this.#components.clock.nowMs(),
+    };
+    return encodeTrainerState(state, this.#components.start);
+  }
+
+  async evaluate(scope: EvaluationScope, swarmSamples: number): Promise<ReplicaScores> {
+    const { clock } = this.#components;
+    const { sum } = this.#replica;
+    const startMs = clock.nowMs();
+    const scores = await this.#learner.evaluate(scope, swarmSamples);
+    requireRange(sum.values);
+    if (scope === 'stand-in') this.#best.offer(scores.loss, swarmSamples);
+    const defaults = { latentAccuracy: null, replicaBytes: null, whole: scope !== 'stand-in' };
+    return { ...defaults, ...scores, fingerprintHolds: sum.holds(), tookMs: clock.nowMs() - startMs };
+  }
+
+  snapshot(): Snapshot {
+    return this.#replica.snapshot();
+  }
+
+  /** The learner's model file. Empty if the learner saves none. */
+  async ship(): Promise<Uint8Array> {
+    return (await this.#learner.save?.()) ?? new Uint8Array();
+  }
+
+  /** See `ReplicaHost.rollBack`. */
+  async rollBack(): Promise<void> {
+    const { loss } = await this.#learner.evaluate('stand-in', this.#best.swarmSamples);
+    this.#best.restoreIfBetterThan(loss);
+  }
+
+  get #learnerState(): readonly Float32Array[] {
+    return this.#learner.state ?? [];
+  }
+
+  #createHarmWatch(): HarmWatch {
+    const { probe } = this.#learner;
+    if (probe !== undefined) return new HarmWatch(this.#replica, () => probe.trials());
+    throw new MurmurError({
+      code: 'CONFIG_INVALID',
+      field: 'exchange.untrusted',
+      problem: "the learner cannot test other peers' updates",
+      hint: 'give the learner a `probe`, or trust the peers',
+    });
+  }
+
+  #restore(state: TrainerState): void {
+    this.#replica.restore(state.replica);
+    this.#harmWatch?.moved();
+    splitInto(this.#learnerState, state.optimiser);
+    this.#round = state.round;
+    this.#samples = state.drawn;
+    this.#learner.skipSamples?.(state.drawn);
+  }
+
+  #train({ members, delayRounds, swarmSamples, setting: { localSteps } }: RoundInput): Promise<number> | number {
+    const { strategy, config } = this.#components;
+    this.#lookahead.beginRound({ members, delayRounds, localSteps, labelSkew: this.#learner.labelSkew ?? 0 });
+    const contribution = contributionOf(strategy, config.exchange, members);
+    return this.#learner.train({ steps: localSteps, contribution, swarmSamples });
+  }
+
+  /**
+   * Publishes the round's update. If the steps diverged, discards them and publishes zeros, because synchronous peers wait
+   * for a frame.
+   */
+  async #publishOrDiscard(
+    input: RoundInput,
+    { loss, samples }: { loss: number; samples: number },
+    times: RoundTimes,
+  ): Promise<Published> {
+    try {
+      await this.#guard.checkLoss(loss, samples);
+      const published = await this.#publish(input, samples, times);
+      this.#guard.accepted();
+      return published;
+    } catch (error) {
+      if (!isFailure(error) || error.failure.code !== 'TRAINING_DIVERGED') throw error;
+      await this.settle();
+      this.#discardSteps();
+      if (!this.#guard.rejected(error)) throw error;
+      await this.#learner.device?.upload();
+      return { ...(await this.#publish(input, samples, times)), discarded: error.failure.problem };
+    }
+  }
+
+  /** Restarts training from the shared weights. */
+  #discardSteps(): void {
+    this.#replica.discardPending();
+    this.#lookahead.ahead.fill(0);
+    this.#learner.reset?.();
+  }
+
+  /** Moves one update from the residual to the shared sum, and frames it for the other peers. */
+  async #publish({ setting, ownSamples }: RoundInput, samples: number, times: RoundTimes): Promise<Published> {
+    const { isShared, isCollective = false } = this.#components.strategy;
+    const mask = this.#learner.mask?.() ?? null;
+    const publication = await this.#publisher.publication({ ...times, round: this.#round, setting, mask });
+    const { delta, sparse, pendingShare, pendingMs } = publication;
+    const sequence = this.#replica.publish(delta);
+    await this.#learner.published?.(delta, sparse);
+    // A device keeps the lookahead itself.
+    if (this.#learner.device === undefined) this.#lookahead.published(delta);
+    if (!isShared) return { frame: null, pendingShare, pendingMs };
+    const mark = { sequence, samples: ownSamples + samples, publishedAtMs: times.nowMs, isTraceable: !isCollective };
+    return { frame: { sequence, bytes: frameOf(this.#replica, publication, mark) }, pendingShare, pendingMs };
+  }
+}

@@ -1,0 +1,44 @@
+import { mostLoss } from '../../src/compression/replica/budget.ts';
+import type { Manifest } from '../../src/manifest.ts';
+import { type Layout, learningPart } from '../../src/models/layout.ts';
+import { modelSpecOf } from '../../src/models/model-spec.ts';
+import { optimiserOf } from '../../src/optimisers/optimisers.ts';
+import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
+
+/** What the swarm needs to know about a run of the built-in trainer. */
+export function swarmConfigOf(manifest: Manifest): SwarmConfig {
+  const { seed, peers, exchange, evaluation, target, limits } = manifest;
+  const all = modelSpecOf(manifest.model.topology).layout;
+  const layout = learningPart(all);
+  return {
+    seed,
+    peers,
+    layout,
+    totalParameters: all.size,
+    batchSize: manifest.training.batch,
+    exchange,
+    evaluation,
+    target,
+    targetMargin: mostLoss(manifest),
+    limits,
+    maxUpdateNorm: longestUpdate(manifest, layout),
+    manifest,
+  };
+}
+
+/**
+ * How long an update of an untrusted swarm may be, in units of fixed point; null where peers trust each other. It follows from the
+ * manifest alone, so that all peers refuse the same ones.
+ *
+ * Steps of many minibatches go their own ways, so what gathers grows with the root of their number (docs/algorithm.md, Untrusted peers).
+ */
+export function longestUpdate(manifest: Manifest, { size }: Pick<Layout, 'size'>): number | null {
+  const { training, exchange, peers } = manifest;
+  if (exchange.untrusted !== true) return null;
+  const longestStep = optimiserOf(training).longestStep?.(training, size) ?? Math.sqrt(size);
+  const contribution = exchange.contribution === 'mean' ? 1 / peers : 1;
+  const step = training.rate * contribution * longestStep;
+  const steps = exchange.localSteps * exchange.partitions;
+  return ((Math.sqrt(steps) / 2) * step) / fixedPointUnit(exchange.latticeBits);
+}
