@@ -18,17 +18,18 @@ const shared = 'shared';
  */
 const entries = [
   'bin/murmur.ts',
-  'peer/replica/replica-threads.ts',
-  'peer/replica/start-thread.ts',
+  'peer/trainer/threads/replica-threads.ts',
+  'peer/trainer/threads/start-thread.ts',
   'src/compute/probe-process.ts',
-  'scenarios/index.ts',
-  'scenarios/benchmarks/main.ts',
-  'scenarios/campaign/main.ts',
+  'api/index.ts',
+  'test/benchmarks/main.ts',
+  'test/campaign/main.ts',
   ...['answer-calls', 'blocking-calls', 'guard-thread', 'remote-trainers', 'trainers-thread'].map(
-    (name) => `scenarios/simulated/${name}.ts`,
+    (name) => `runner/simulator/${name}.ts`,
   ),
-  ...['scenarios/scripts', 'scenarios/studies'].flatMap((folder) =>
-    readdirSync(folder).map((name) => `${folder}/${name}`),
+  ...readdirSync('scenarios/scripts').map((name) => `scenarios/scripts/${name}`),
+  ...['compression', 'controller', 'lookahead', 'memory', 'poison', 'prototype', 'scale'].map(
+    (name) => `test/studies/${name}.ts`,
   ),
 ];
 
@@ -157,7 +158,7 @@ for (const { path, text } of outputFiles) {
   else writeFileSync(path, first + entryCode(code));
 }
 cpSync(kernels, join(made, kernels), { recursive: true, preserveTimestamps: true });
-const external = 'scenarios/comparison/external';
+const external = 'runner/compare/external';
 cpSync(`${external}/train.py`, join(made, external, 'train.py'));
 chmodSync(join(made, 'bin/murmur.js'), 0o755);
 if (existsSync('dist')) renameSync('dist', join(aside, 'former'));

@@ -6,17 +6,17 @@ import { plantedBugsPlugin } from './test/simulation/planted-bugs/plugin.ts';
 const onRealTime = [
   'test/end-to-end/*.test.ts',
   'test/contract/network/*.test.ts',
-  'test/protocols/libp2p/*.test.ts',
-  'test/protocols/replica/transfer-over-libp2p.test.ts',
+  'test/protocols/transports/libp2p/*.test.ts',
+  'test/protocols/snapshot/transfer-over-libp2p.test.ts',
   'test/peer/{main,peer,rogue-node}.test.ts',
 ];
 
 /** Tests that leave nothing behind in the modules that they use, as GPUs do: loading those anew for each file would take longer than the tests. */
 const sharing = [
-  'test/{protocols,scenarios}/**/*.test.ts',
-  'test/peer/!(replica)/**/*.test.ts',
+  'test/{protocols,scenarios,runner,studies,benchmarks}/**/*.test.ts',
+  'test/peer/!(replica|trainer)/**/*.test.ts',
   'test/simulation/**/!(planted-bugs).test.ts',
-  'test/src/!(compute|optimisers)/**/*.test.ts',
+  'test/src/!(compute|optimizers|inference)/**/*.test.ts',
 ];
 
 const common = {

@@ -9,11 +9,11 @@ export async function argumentsToCome(): Promise<readonly string[]> {
   // It may be gone already, and the thread below would keep this process.
   if (!process.connected) leave();
   const message = once(process, 'message') as Promise<[{ readonly args: readonly string[] }]>;
-  const { prepareReplicaThread } = await import('../peer/replica/replica-threads.ts');
+  const { prepareReplicaThread } = await import('../peer/trainer/threads/replica-threads.ts');
   prepareReplicaThread();
   await import('./peer.ts');
-  await import('../peer/main.ts');
-  await import('../protocols/libp2p/network.ts');
+  await import('../peer/trainer/run-peers.ts');
+  await import('../protocols/transports/libp2p/network.ts');
   const [{ args }] = await message;
   process.off('disconnect', leave);
   return args;

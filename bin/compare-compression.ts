@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { Command } from 'commander';
-import { compareCompression } from '../scenarios/comparison/compression.ts';
-import { requireSuited, suitedMethods } from '../scenarios/comparison/compression-methods.ts';
-import { compressionTable } from '../scenarios/comparison/compression-table.ts';
-import { ownPeerCommand } from '../scenarios/runner/peer-process.ts';
+import { compareCompression } from '../runner/compare/compression.ts';
+import { requireSuited, suitedMethods } from '../runner/compare/compression-methods.ts';
+import { compressionTable } from '../runner/compare/compression-table.ts';
+import { ownPeerCommand } from '../runner/local/peer-process.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { registered } from '../src/support/registered.ts';
 import { systemClock } from '../src/support/system-clock.ts';

@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
-import { type StrategyName, strategies } from '../peer/strategies/strategies.ts';
-import type { ComparisonMode } from '../scenarios/comparison/compare.ts';
-import { type ExternalName, externals, requireExternals } from '../scenarios/comparison/external/external-run.ts';
-import { parseLinks } from '../scenarios/comparison/links.ts';
-import { parseSteps } from '../scenarios/comparison/step-times.ts';
+import { type StrategyName, strategies } from '../peer/strategies.ts';
+import type { ComparisonMode } from '../runner/compare/compare.ts';
+import { type ExternalName, externals, requireExternals } from '../runner/compare/external/external-run.ts';
+import { parseLinks } from '../runner/compare/links.ts';
+import { parseSteps } from '../runner/compare/step-times.ts';
+import { ownPeerCommand } from '../runner/local/peer-process.ts';
 import type { Scenario } from '../scenarios/define-scenario.ts';
-import { ownPeerCommand } from '../scenarios/runner/peer-process.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { registered } from '../src/support/registered.ts';
@@ -89,11 +89,11 @@ async function compareScenarios(named: readonly string[], flags: CompareFlags): 
   const signals = stopWhenTold();
   const folder = join(flags.out, `compare-${[...new Set(scenarios.map((scenario) => scenario.name))].join('-')}`);
   // The charts take a while to load, and other commands need none.
-  const { compare } = await import('../scenarios/comparison/compare.ts');
+  const { compare } = await import('../runner/compare/compare.ts');
   const { comparisonNote, comparisonPage, comparisonRows, comparisonTitle, comparisonTitles } = await import(
-    '../scenarios/comparison/comparison-page.ts'
+    '../runner/compare/comparison-page.ts'
   );
-  const { comparisonJson, verdict } = await import('../scenarios/comparison/systems.ts');
+  const { comparisonJson, verdict } = await import('../runner/compare/systems.ts');
   const progress = flags.json ? process.stderr : process.stdout;
   try {
     const comparisons = await compare(

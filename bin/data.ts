@@ -1,12 +1,12 @@
 import { Command } from 'commander';
 import { dataCacheFolder } from '../peer/machine/cache-folder.ts';
 import { resolveScenario, type ScenarioDefinition } from '../scenarios/define-scenario.ts';
-import { formatCount, listed } from '../scenarios/format.ts';
 import { applyOverrides, parseOverride } from '../scenarios/overrides.ts';
-import { type DataSourceName, dataSourceOf } from '../src/datasets/data-sources.ts';
-import { type Dataset, sampleSize } from '../src/datasets/dataset.ts';
-import { firstReadable, kindsAt, loadDataset } from '../src/datasets/load.ts';
+import { type DataSourceName, dataSourceOf } from '../src/data/data-sources.ts';
+import { type Dataset, sampleSize } from '../src/data/dataset.ts';
+import { firstReadable, kindsAt, loadDataset } from '../src/data/load.ts';
 import { nodeDisk } from '../src/support/disk.ts';
+import { formatCount, listed } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import type { TaskName } from '../src/tasks/task.ts';
 import { type Overview, overviewOf } from './data/overview.ts';

@@ -1,16 +1,16 @@
 import { Command } from 'commander';
 import { openContainer } from '../peer/machine/container-file.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../peer/machine/tensorflow-home.ts';
-import type { ContainerScore } from '../peer/replica/judge-container.ts';
-import { formatCount, formatShare, listed } from '../scenarios/format.ts';
-import type { Container } from '../src/container/container.ts';
-import type { Usage } from '../src/container/usage.ts';
-import type { Dataset } from '../src/datasets/dataset.ts';
-import { findImageColumn } from '../src/datasets/pictures/image-metadata.ts';
-import { openRecords } from '../src/datasets/records/open-records.ts';
-import { usageOf } from '../src/prediction/usage-of.ts';
+import type { Dataset } from '../src/data/dataset.ts';
+import { findImageColumn } from '../src/data/images/image-metadata.ts';
+import { openRecords } from '../src/data/records/open-records.ts';
+import type { Container } from '../src/formats/mur/container.ts';
+import type { Usage } from '../src/formats/mur/usage.ts';
+import type { ContainerScore } from '../src/inference/evaluate.ts';
+import { usageOf } from '../src/inference/usage-of.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
+import { formatCount, formatShare, listed } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import type { TaskName } from '../src/tasks/task.ts';
 import { dataOption, type JudgingFlags, judgeComponents, seedOption } from './judging.ts';
@@ -59,7 +59,7 @@ async function hasImageColumn(path: string): Promise<boolean> {
 async function evaluateTestSet(container: Container, flags: JudgingFlags): Promise<Evaluation> {
   const components = await judgeComponents(flags);
   // Only here is TensorFlow.js wanted; other commands start without it.
-  const { scoreContainer } = await import('../peer/replica/judge-container.ts');
+  const { scoreContainer } = await import('../src/inference/evaluate.ts');
   const { name, task } = components.dataset;
   const score = await scoreContainer(container, components);
   const warnings = [...(components.dataset.warnings ?? []), ...decodingWarnings(container.usage, components.dataset)];
@@ -81,7 +81,7 @@ function decodingWarnings(usage: Usage | undefined, { preparation }: Dataset): s
 /** Scores every row that has a target, scaled and encoded with the statistics that the model file stores. */
 async function evaluatePrepared(container: Container, { task, preparation }: Usage, path: string): Promise<Evaluation> {
   setTensorFlowEnvironment();
-  const { predict } = await import('../peer/replica/predict.ts');
+  const { predict } = await import('../src/inference/predict.ts');
   const { scored, notes, warnings, loss, backend, ...scores } = await predict(
     container,
     path,

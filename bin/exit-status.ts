@@ -1,7 +1,7 @@
 import { CommanderError } from 'commander';
 import pc from 'picocolors';
-import { finalLines } from '../scenarios/runner/final-lines.ts';
-import type { Summary } from '../scenarios/runner/summary.ts';
+import { finalLines } from '../runner/summary/final-lines.ts';
+import type { Summary } from '../runner/summary/summary.ts';
 import { type FailureCode, isFailure } from '../src/support/errors.ts';
 import { printable, writeStyled } from '../src/support/printable.ts';
 

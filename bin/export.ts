@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
 import { openContainer } from '../peer/machine/container-file.ts';
-import { parametersOf } from '../src/container/container.ts';
-import { mergedAdapters } from '../src/interchange/merged-adapters.ts';
-import { plainKernels } from '../src/interchange/plain-kernels.ts';
-import { usageMetadata } from '../src/interchange/usage-metadata.ts';
-import { layersModelJson, WEIGHTS_FILE } from '../src/interchange/write-layers-model.ts';
-import { encodeSafetensors } from '../src/interchange/write-safetensors.ts';
+import { mergedAdapters } from '../src/formats/interchange/merged-adapters.ts';
+import { plainKernels } from '../src/formats/interchange/plain-kernels.ts';
+import { usageMetadata } from '../src/formats/interchange/usage-metadata.ts';
+import { layersModelJson, WEIGHTS_FILE } from '../src/formats/interchange/write-layers-model.ts';
+import { encodeSafetensors } from '../src/formats/interchange/write-safetensors.ts';
+import { parametersOf } from '../src/formats/mur/container.ts';
 import { modelSpecOf } from '../src/models/model-spec.ts';
 import { printable } from '../src/support/printable.ts';
 import { writeFileAt } from './plan-files.ts';

@@ -1,5 +1,5 @@
 import { multiaddr } from '@multiformats/multiaddr';
-import { MOST_TRIALS } from '../scenarios/comparison/exchange-trials.ts';
+import { MOST_TRIALS } from '../runner/compare/exchange-trials.ts';
 import { type BackendName, backendNames } from '../src/compute/compute.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { MAX_PEERS } from '../src/swarm-config.ts';

@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import { openContainer } from '../peer/machine/container-file.ts';
-import { formatBytes, formatCount, formatShare } from '../scenarios/format.ts';
-import { type Inspection, inspect } from '../src/container/inspection.ts';
+import { type Inspection, inspect } from '../src/formats/mur/inspection.ts';
+import { formatBytes, formatCount, formatShare } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import { columns } from './columns.ts';
 

@@ -1,7 +1,7 @@
 import { Option } from 'commander';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../peer/machine/tensorflow-home.ts';
-import type { JudgeComponents } from '../peer/replica/judge-container.ts';
-import { loadTestSet } from '../src/datasets/load.ts';
+import { loadTestSet } from '../src/data/load.ts';
+import type { JudgeComponents } from '../src/inference/evaluate.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { parseSeed } from './flags.ts';
 

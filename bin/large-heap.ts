@@ -1,7 +1,7 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { totalmem } from 'node:os';
-import { ownPeerCommand } from '../scenarios/runner/peer-process.ts';
+import { ownPeerCommand } from '../runner/local/peer-process.ts';
 import { exitStatus } from './exit-status.ts';
 import { stopOnSignals } from './stop-on-signals.ts';
 

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { dirname, join } from 'node:path';
 import { Command } from 'commander';
-import { formatSharedKey, KEY_BYTES } from '../protocols/libp2p/shared-key.ts';
-import { hostsOfPeers } from '../scenarios/launch/hosts-file.ts';
-import { DEFAULT_TIMEOUT_SECONDS } from '../scenarios/launch/remote-host.ts';
+import { formatSharedKey, KEY_BYTES } from '../protocols/transports/libp2p/shared-key.ts';
+import { hostsOfPeers } from '../runner/launch/hosts-file.ts';
+import { DEFAULT_TIMEOUT_SECONDS } from '../runner/launch/remote-host.ts';
 import { START_FILE } from '../scenarios/manifest.ts';
 import type { BackendName } from '../src/compute/compute.ts';
 import { decodeText } from '../src/support/decode-text.ts';
@@ -79,7 +79,7 @@ async function launchPeers(file: string, flags: LaunchFlags): Promise<number> {
   const key = (await givenKey(flags.key)) ?? randomBytes(KEY_BYTES);
   const signals = stopWhenTold();
   // The charts of its report take a while to load.
-  const { KEY_FILE, launch } = await import('../scenarios/launch/launch.ts');
+  const { KEY_FILE, launch } = await import('../runner/launch/launch.ts');
   const start = manifest.start && (await readWhole(manifest.start.path, MAX_START_BYTES, 'start'));
   const files = new Map<string, Uint8Array>([[KEY_FILE, Buffer.from(formatSharedKey(key))]]);
   if (start !== null) files.set(START_FILE, start);

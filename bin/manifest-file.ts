@@ -1,6 +1,6 @@
 import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { requireKnownParts, requirePrunable } from '../peer/check-manifest.ts';
+import { requireKnownParts, requirePrunable } from '../peer/trainer/check-manifest.ts';
 import { check } from '../scenarios/check.ts';
 import { MANIFEST_VERSION, type Manifest, manifestIn, manifestSchema } from '../src/manifest.ts';
 import { decodeText } from '../src/support/decode-text.ts';

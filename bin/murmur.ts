@@ -2,7 +2,7 @@
 import '../src/support/polyfill.ts';
 import { CommanderError } from 'commander';
 import { keepCompiledCode } from '../peer/machine/compiled-code.ts';
-import { ARGUMENTS_TO_COME } from '../scenarios/runner/prepared-process.ts';
+import { ARGUMENTS_TO_COME } from '../runner/local/prepared-process.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { guardOutput } from '../src/support/printable.ts';
 import { argumentsToCome } from './arguments-to-come.ts';

@@ -1,12 +1,12 @@
 import { resolve } from 'node:path';
 import { Command } from 'commander';
-import type { PeerEvent } from '../peer/events.ts';
+import type { PeerEvent } from '../peer/events/events.ts';
 import { fillDataCache } from '../peer/machine/data-cache.ts';
 import { assignGpu } from '../peer/machine/tensorflow-home.ts';
-import { showDownloads } from '../scenarios/runner/download-bar.ts';
-import { peerSinks } from '../scenarios/sinks/sinks.ts';
+import { showDownloads } from '../runner/local/download-bar.ts';
+import { peerSinks } from '../runner/sinks/sinks.ts';
 import type { BackendName } from '../src/compute/compute.ts';
-import { dataSourceOf } from '../src/datasets/data-sources.ts';
+import { dataSourceOf } from '../src/data/data-sources.ts';
 import type { Manifest } from '../src/manifest.ts';
 import type { PeerName } from '../src/sum/origin.ts';
 import { MurmurError } from '../src/support/errors.ts';
@@ -139,7 +139,7 @@ async function peer(given: PeerFlags, signal: AbortSignal): Promise<boolean> {
   if (signal.aborted) return false;
   assignGpu(flags.localRank ?? localPlace(process.env).localRank);
   // Only a peer needs the network and TensorFlow.js; other commands start without them.
-  const { runPeers } = await import('../peer/main.ts');
+  const { runPeers } = await import('../peer/trainer/run-peers.ts');
   try {
     await runPeers({
       manifest,

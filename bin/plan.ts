@@ -2,7 +2,7 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { Command } from 'commander';
 import { manifestOf, requireData } from '../scenarios/manifest.ts';
 import { startFileOf } from '../scenarios/start.ts';
-import { isDownloaded } from '../src/datasets/load.ts';
+import { isDownloaded } from '../src/data/load.ts';
 import { printable } from '../src/support/printable.ts';
 import { keepFormer, writeFileAt, writeStart } from './plan-files.ts';
 import { makeKey } from './run-key.ts';

@@ -1,9 +1,9 @@
 import { Command, Option } from 'commander';
 import { openContainer } from '../peer/machine/container-file.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../peer/machine/tensorflow-home.ts';
-import { formatCount, formatScore, formatShare } from '../scenarios/format.ts';
-import type { Container } from '../src/container/container.ts';
-import type { PredictedRow, Prediction, PredictionScore } from '../src/prediction/answer.ts';
+import type { Container } from '../src/formats/mur/container.ts';
+import type { PredictedRow, Prediction, PredictionScore } from '../src/inference/answer.ts';
+import { formatCount, formatScore, formatShare } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import { metricsText, printRemarks } from './score-text.ts';
 
@@ -24,7 +24,7 @@ export const predictCommand = new Command('predict')
     const container = await openContainer(file);
     setTensorFlowEnvironment();
     // Only here is TensorFlow.js wanted; other commands start without it.
-    const { predict } = await import('../peer/replica/predict.ts');
+    const { predict } = await import('../src/inference/predict.ts');
     const printer = flags.csv ? await csvPrinter(container) : flags.json ? jsonPrinter() : textPrinter(container);
     printer.end(await predict(container, path, tensorflowFolder(), printer.row));
   });
@@ -63,7 +63,7 @@ function jsonPrinter(): Printer {
 
 /** Standard output gets only the table. The score goes to standard error. */
 async function csvPrinter(container: Container): Promise<Printer> {
-  const { csvLayout, csvRecord } = await import('../src/prediction/csv.ts');
+  const { csvLayout, csvRecord } = await import('../src/inference/csv.ts');
   const layout = csvLayout(container);
   const print = (cells: readonly string[]) => {
     const record = csvRecord(cells);

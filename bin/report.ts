@@ -18,7 +18,7 @@ export const reportCommand = new Command('report')
   .action(async (files: string[], { run, out, json }: ReportFlags) => {
     const manifest = await readManifest(run);
     // The charts take a while to load, and other commands need none.
-    const { reportRun } = await import('../scenarios/report-run.ts');
+    const { reportRun } = await import('../runner/report-run.ts');
     const { remarks, ...measured } = await reportRun(manifest, files, out);
     for (const remark of remarks) process.stderr.write(`murmur: ${printable(remark)}\n`);
     process.exitCode = printSummary({ ...measured, control: null }, json === true);

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { formatSharedKey, KEY_BYTES, parseSharedKey } from '../protocols/libp2p/shared-key.ts';
+import { formatSharedKey, KEY_BYTES, parseSharedKey } from '../protocols/transports/libp2p/shared-key.ts';
 import { decodeText } from '../src/support/decode-text.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { isFailure, MurmurError } from '../src/support/errors.ts';

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { Command } from 'commander';
-import type { ScenarioComponents, ScenarioOutcome } from '../scenarios/run-scenario.ts';
-import { ownPeerCommand } from '../scenarios/runner/peer-process.ts';
-import { type PeerCommand, preparePeerProcess } from '../scenarios/runner/prepared-process.ts';
+import { ownPeerCommand } from '../runner/local/peer-process.ts';
+import { type PeerCommand, preparePeerProcess } from '../runner/local/prepared-process.ts';
+import type { ScenarioComponents, ScenarioOutcome } from '../runner/run-scenario.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { complain, exitStatus, printSummary } from './exit-status.ts';
@@ -47,7 +47,7 @@ async function runWith(peerCommand: PeerCommand, nameOrFile: string, flags: RunF
   if (scenario.mode === 'simulated' && !hasHeapOfChoice()) return runInLargeHeap();
   const signals = stopWhenTold();
   // Only a run needs the charts of its report; peers, which are many, start without them.
-  const { runScenario } = await import('../scenarios/run-scenario.ts');
+  const { runScenario } = await import('../runner/run-scenario.ts');
   const components: ScenarioComponents = {
     clock: systemClock,
     peerCommand,

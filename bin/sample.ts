@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import { openContainer } from '../peer/machine/container-file.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../peer/machine/tensorflow-home.ts';
-import type { WritingOptions } from '../peer/replica/write-text.ts';
+import type { WritingOptions } from '../src/inference/generate.ts';
 import { parseLength, parseSeed, parseTemperature } from './flags.ts';
 
 export const sampleCommand = new Command('sample')
@@ -20,7 +20,7 @@ export const sampleCommand = new Command('sample')
     const container = await openContainer(file);
     setTensorFlowEnvironment();
     // Only here is TensorFlow.js wanted; other commands start without it.
-    const { writeText } = await import('../peer/replica/write-text.ts');
+    const { writeText } = await import('../src/inference/generate.ts');
     for await (const text of writeText(container, options, tensorflowFolder())) process.stdout.write(text);
     process.stdout.write('\n');
   });

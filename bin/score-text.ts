@@ -1,5 +1,5 @@
-import { formatScore } from '../scenarios/format.ts';
-import type { PredictionScore } from '../src/prediction/answer.ts';
+import type { PredictionScore } from '../src/inference/answer.ts';
+import { formatScore } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import { metricNames, type Scores } from '../src/tasks/metrics.ts';
 

@@ -1,8 +1,8 @@
 import { Command } from 'commander';
 import { openContainer } from '../peer/machine/container-file.ts';
-import { formatBytes, formatCount, formatScore } from '../scenarios/format.ts';
 import { budgetSearches, budgetSearchOf } from '../src/compression/budgets/budget-searches.ts';
-import { encodeContainer } from '../src/container/encode-container.ts';
+import { encodeContainer } from '../src/formats/mur/encode-container.ts';
+import { formatBytes, formatCount, formatScore } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import { parseLoss } from './flags.ts';
 import { dataOption, type JudgingFlags, judgeComponents, seedOption } from './judging.ts';
@@ -37,7 +37,7 @@ export const shrinkCommand = new Command('shrink')
     const container = await openContainer(file);
     const components = await judgeComponents(judging);
     // Only here is TensorFlow.js wanted; other commands start without it.
-    const { shrinkContainer } = await import('../peer/replica/judge-container.ts');
+    const { shrinkContainer } = await import('../src/inference/evaluate.ts');
     const {
       container: smaller,
       metric,

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { Command } from 'commander';
-import type { ExchangeTrial } from '../scenarios/comparison/exchange-trials.ts';
-import { formatBytes, formatScore, formatSeconds } from '../scenarios/format.ts';
-import { ownPeerCommand } from '../scenarios/runner/peer-process.ts';
+import type { ExchangeTrial } from '../runner/compare/exchange-trials.ts';
+import { ownPeerCommand } from '../runner/local/peer-process.ts';
 import { nodeDisk } from '../src/support/disk.ts';
+import { formatBytes, formatScore, formatSeconds } from '../src/support/format.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { exitStatus } from './exit-status.ts';
 import { parseTrials } from './flags.ts';
@@ -33,7 +33,7 @@ async function tuneScenario(named: string, flags: TuneFlags): Promise<number> {
   const scenario = await scenarioOf(named, { ...flags, mode: 'simulated' });
   if (!hasHeapOfChoice()) return runInLargeHeap();
   const signals = stopWhenTold();
-  const { tuneExchange } = await import('../scenarios/comparison/tune-exchange.ts');
+  const { tuneExchange } = await import('../runner/compare/tune-exchange.ts');
   const output = flags.json ? process.stderr : process.stdout;
   const folder = join(flags.out, `tune-${scenario.name}`);
   try {

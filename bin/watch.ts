@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { Command } from 'commander';
-import type { FollowedRun } from '../scenarios/watch/followed-run.ts';
+import type { FollowedRun } from '../runner/watch/followed-run.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { parseWatchPort } from './flags.ts';
 import { MAX_MANIFEST_BYTES, parseManifest, readManifest } from './manifest-file.ts';
@@ -29,9 +29,9 @@ export const watchCommand = new Command('watch')
 
 async function watch(what: string | undefined, port: number, signal: AbortSignal): Promise<void> {
   // The charts take a while to load, and other commands need none.
-  const { FollowedRun } = await import('../scenarios/watch/followed-run.ts');
-  const { servePage } = await import('../scenarios/watch/page-server.ts');
-  const { growing, newestRun, toldAt } = await import('../scenarios/watch/sources.ts');
+  const { FollowedRun } = await import('../runner/watch/followed-run.ts');
+  const { servePage } = await import('../runner/watch/page-server.ts');
+  const { growing, newestRun, toldAt } = await import('../runner/watch/sources.ts');
   const show = async (run: FollowedRun) => {
     const url = await servePage(run, systemClock, port);
     process.stdout.write(`${run.manifest.name} is on ${url}; Ctrl-C ends it\n`);

@@ -1,14 +1,14 @@
 import type { PeerState } from '../protocols/status/messages.ts';
 import type { Clock } from '../src/support/clock.ts';
-import type { EventReporter } from './event-reporter.ts';
+import type { EventReporter } from './events/event-reporter.ts';
 import type { Exchange } from './exchange/exchange.ts';
 import { shutDownGracefully } from './graceful-shutdown.ts';
 import type { Members } from './membership/members.ts';
 import type { EvaluationPlan } from './progress/evaluation-plan.ts';
-import type { Scoreboard } from './progress/scoreboard.ts';
 import type { SwarmClock } from './progress/swarm-clock.ts';
 import type { ReplicaHost, ReplicaScores, Shipped } from './replica/replica-host.ts';
 import type { FinishReason, RoundLoop } from './round-loop.ts';
+import type { Scoreboard } from './scoreboard.ts';
 import { hearVotes } from './target-vote.ts';
 
 export interface CompletionComponents {

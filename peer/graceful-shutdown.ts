@@ -1,10 +1,10 @@
 import type { UpdateSource } from '../protocols/updates/update-source.ts';
 import { type Clock, sleep } from '../src/support/clock.ts';
 import { firstNotified, Notifier, Timeout } from '../src/support/notifier.ts';
-import type { Inbox } from './exchange/inbox.ts';
+import { PeriodicTasks } from '../src/support/periodic-tasks.ts';
+import type { Inbox } from './feeds/inbox.ts';
 import type { Member } from './membership/member.ts';
 import type { Members } from './membership/members.ts';
-import { PeriodicTasks } from './periodic-tasks.ts';
 
 /**
  * A peer lingers no longer than this, and so much more for each planned peer: a healthy swarm is done in well under a second,

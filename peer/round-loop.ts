@@ -6,17 +6,17 @@ import { firstNotified, Timeout } from '../src/support/notifier.ts';
 import type { SwarmConfig } from '../src/swarm-config.ts';
 import type { Checkpointer } from './checkpoint/checkpointer.ts';
 import { createControl, type ExchangeControl } from './controller/auto-control.ts';
-import type { EventReporter } from './event-reporter.ts';
-import type { PeerEvent } from './events.ts';
+import type { EventReporter } from './events/event-reporter.ts';
+import type { PeerEvent } from './events/events.ts';
 import type { Exchange } from './exchange/exchange.ts';
-import type { Inbox } from './exchange/inbox.ts';
+import type { Strategy } from './exchange/strategy.ts';
+import type { Inbox } from './feeds/inbox.ts';
 import type { Members } from './membership/members.ts';
 import type { Counters } from './progress/counters.ts';
 import type { DelayMeter } from './progress/delay-meter.ts';
 import type { EvaluationPlan } from './progress/evaluation-plan.ts';
 import type { SwarmClock } from './progress/swarm-clock.ts';
 import type { ArrivedFrame, ReplicaHost, ReplicaScores, RoundOutput } from './replica/replica-host.ts';
-import type { Strategy } from './strategies/strategy.ts';
 
 /** A peer for which a round waits so long is named. */
 const LATE_MS = 10_000;

@@ -4,7 +4,7 @@ import type { Clock } from '../src/support/clock.ts';
 import type { SwarmConfig } from '../src/swarm-config.ts';
 import { isGossip } from '../src/swarm-config.ts';
 import type { Checkpointer } from './checkpoint/checkpointer.ts';
-import type { EventReporter } from './event-reporter.ts';
+import type { EventReporter } from './events/event-reporter.ts';
 import type { Exchange } from './exchange/exchange.ts';
 import { Bootstrap } from './membership/bootstrap.ts';
 import type { Connector } from './membership/connector.ts';

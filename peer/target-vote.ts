@@ -1,8 +1,8 @@
 import type { Clock } from '../src/support/clock.ts';
 import { firstNotified, Notifier, Timeout } from '../src/support/notifier.ts';
+import { PeriodicTasks } from '../src/support/periodic-tasks.ts';
 import { lingerMs, retellMs } from './graceful-shutdown.ts';
 import type { Members } from './membership/members.ts';
-import { PeriodicTasks } from './periodic-tasks.ts';
 
 export interface VerdictInit {
   /** Peers of the run, this one included. */

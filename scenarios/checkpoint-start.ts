@@ -1,8 +1,8 @@
 import { decodeCheckpoint, maxCheckpointBytes } from '../peer/checkpoint/checkpoint-format.ts';
 import { parseSavedManifest } from '../peer/checkpoint/saved-manifest.ts';
-import { decodeSharedSum } from '../peer/checkpoint/trainer-state.ts';
-import { type InitialWeights, readStart, startValues } from '../peer/replica/start-values.ts';
-import type { Container } from '../src/container/container.ts';
+import { decodeSharedSum } from '../peer/replica/runner-state.ts';
+import { type InitialWeights, readStart, startValues } from '../peer/trainer/start-values.ts';
+import type { Container } from '../src/formats/mur/container.ts';
 import { manifestSchema } from '../src/manifest.ts';
 import { learningPart, learns } from '../src/models/layout.ts';
 import { modelSpecOf } from '../src/models/model-spec.ts';

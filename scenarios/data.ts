@@ -1,10 +1,10 @@
 import { access } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { dataCacheFolder } from '../peer/machine/cache-folder.ts';
-import type { PlacedData } from '../src/datasets/data-source.ts';
-import { dataSourceOf } from '../src/datasets/data-sources.ts';
-import type { Dataset } from '../src/datasets/dataset.ts';
-import { isDownloaded, loadDataset } from '../src/datasets/load.ts';
+import type { PlacedData } from '../src/data/data-source.ts';
+import { dataSourceOf } from '../src/data/data-sources.ts';
+import type { Dataset } from '../src/data/dataset.ts';
+import { isDownloaded, loadDataset } from '../src/data/load.ts';
 import type { Manifest } from '../src/manifest.ts';
 import type { DataShapes } from '../src/models/zoo.ts';
 import { nodeDisk } from '../src/support/disk.ts';

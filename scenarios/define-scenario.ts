@@ -1,18 +1,18 @@
 import type { LayersModel } from '@tensorflow/tfjs-layers';
 import * as z from 'zod';
-import { requireKnownParts } from '../peer/check-manifest.ts';
-import type { StrategyName } from '../peer/strategies/strategies.ts';
-import type { DataSourceName } from '../src/datasets/data-sources.ts';
+import type { StrategyName } from '../peer/strategies.ts';
+import { requireKnownParts } from '../peer/trainer/check-manifest.ts';
+import type { DataSourceName } from '../src/data/data-sources.ts';
 import { manifestSchema } from '../src/manifest.ts';
 import type { Network } from '../src/models/network.ts';
 import type { DataShapes } from '../src/models/zoo.ts';
-import { DEFAULT_BETA2 } from '../src/optimisers/adamw.ts';
-import { DEFAULT_OPTIMISER } from '../src/optimisers/optimisers.ts';
+import { DEFAULT_BETA2 } from '../src/optimizers/adamw.ts';
+import { DEFAULT_OPTIMISER } from '../src/optimizers/optimizers.ts';
 import { defaultExchange, MAX_PEERS } from '../src/swarm-config.ts';
 import type { TaskName } from '../src/tasks/task.ts';
 import { check } from './check.ts';
 import { withCurrentNames } from './former-names.ts';
-import { simulationSchema } from './simulated/simulation.ts';
+import { simulationSchema } from './simulation.ts';
 import { DEFAULT_KIND, withTrainingDefaults, withUsualModel } from './training-defaults.ts';
 
 /** A model that a script has made. */

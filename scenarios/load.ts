@@ -78,7 +78,7 @@ async function readTypeScript(): Promise<void> {
 function resolveOwnName(): void {
   if (resolvesOwnName) return;
   resolvesOwnName = true;
-  const entry = new URL(`./index${ownExtension}`, import.meta.url).href;
+  const entry = new URL(`../api/index${ownExtension}`, import.meta.url).href;
   const hook = `export async function resolve(specifier, context, next) {
     if (specifier === 'murmuration') return { url: ${JSON.stringify(entry)}, format: 'module', shortCircuit: true };
     const found = await next(specifier, context);

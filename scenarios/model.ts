@@ -1,6 +1,6 @@
 import { access } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { refuseHuggingFaceModel } from '../src/interchange/hugging-face.ts';
+import { refuseHuggingFaceModel } from '../src/formats/interchange/hugging-face.ts';
 import type { Manifest } from '../src/manifest.ts';
 import { restructured } from '../src/models/structures.ts';
 import { type DataShapes, topologyOf, zooNames } from '../src/models/zoo.ts';
@@ -38,7 +38,7 @@ async function givenModelOf(scenario: Scenario, workingFolder: string): Promise<
   if (file === null) return topologyOf(source);
   await refuseHuggingFaceModel(nodeDisk, file, 'model');
   // It can decode weights, with TensorFlow.js, which takes a moment to load.
-  const { readTopology } = await import('../src/interchange/read-layers-model.ts');
+  const { readTopology } = await import('../src/formats/interchange/read-layers-model.ts');
   return { name: 'model', topology: await readTopology(nodeDisk, file) };
 }
 

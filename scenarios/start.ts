@@ -2,13 +2,13 @@ import { open, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { isCheckpoint } from '../peer/checkpoint/checkpoint-format.ts';
 import { openContainer } from '../peer/machine/container-file.ts';
-import { type InitialWeights, startParameters } from '../peer/replica/start-values.ts';
-import type { Container } from '../src/container/container.ts';
-import { encodeContainer } from '../src/container/encode-container.ts';
-import { refuseHuggingFaceModel } from '../src/interchange/hugging-face.ts';
-import { conversion, HEAD_BYTES, modelFormatOf } from '../src/interchange/model-formats.ts';
-import type { ForeignModel } from '../src/interchange/read-layers-model.ts';
-import { readSafetensors } from '../src/interchange/read-safetensors.ts';
+import { type InitialWeights, startParameters } from '../peer/trainer/start-values.ts';
+import { refuseHuggingFaceModel } from '../src/formats/interchange/hugging-face.ts';
+import { conversion, HEAD_BYTES, modelFormatOf } from '../src/formats/interchange/model-formats.ts';
+import type { ForeignModel } from '../src/formats/interchange/read-layers-model.ts';
+import { readSafetensors } from '../src/formats/interchange/read-safetensors.ts';
+import type { Container } from '../src/formats/mur/container.ts';
+import { encodeContainer } from '../src/formats/mur/encode-container.ts';
 import type { Manifest } from '../src/manifest.ts';
 import { modelSpecOf } from '../src/models/model-spec.ts';
 import { formatFingerprint, zeroFingerprint } from '../src/sum/fingerprint.ts';
@@ -63,7 +63,7 @@ async function containerIn(start: string, workingFolder: string, run: Omit<Initi
 
 async function readJson(path: string): Promise<ForeignModel> {
   // It decodes with TensorFlow.js, which takes a moment to load.
-  const { readLayersModel } = await import('../src/interchange/read-layers-model.ts');
+  const { readLayersModel } = await import('../src/formats/interchange/read-layers-model.ts');
   return readLayersModel(nodeDisk, path);
 }
 

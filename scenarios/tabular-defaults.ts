@@ -1,4 +1,4 @@
-import { type Dataset, sampleSize } from '../src/datasets/dataset.ts';
+import { type Dataset, sampleSize } from '../src/data/dataset.ts';
 import { modelSpecOf } from '../src/models/model-spec.ts';
 import { isFailure } from '../src/support/errors.ts';
 import { openData, placedData } from './data.ts';

@@ -1,7 +1,7 @@
-import { type Dataset, readTargets, type Split } from '../src/datasets/dataset.ts';
+import { type Dataset, readTargets, type Split } from '../src/data/dataset.ts';
+import { formatScore } from '../src/support/format.ts';
 import type { Goal, Scores } from '../src/tasks/metrics.ts';
 import type { Task } from '../src/tasks/task.ts';
-import { formatScore } from './format.ts';
 
 /** A target is too easy if it allows this fraction of the constant predictor's loss or mean absolute error. */
 const EASY_LOSS_FRACTION = 0.9;

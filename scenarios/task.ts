@@ -1,4 +1,4 @@
-import { dataSourceOf } from '../src/datasets/data-sources.ts';
+import { dataSourceOf } from '../src/data/data-sources.ts';
 import type { Manifest } from '../src/manifest.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { taskOf } from '../src/tasks/tasks.ts';

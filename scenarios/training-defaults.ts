@@ -1,6 +1,6 @@
-import { dataSources } from '../src/datasets/data-sources.ts';
+import { dataSources } from '../src/data/data-sources.ts';
 import { zooTraining } from '../src/models/zoo.ts';
-import { DEFAULT_OPTIMISER, optimisers } from '../src/optimisers/optimisers.ts';
+import { DEFAULT_OPTIMISER, optimisers } from '../src/optimizers/optimizers.ts';
 
 /** Of data, where a scenario says none. */
 export const DEFAULT_KIND = 'digits';

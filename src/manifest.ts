@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
 import * as z from 'zod';
-import { MAX_LEVELS } from './compression/replica/coded-tensor.ts';
+import { MAX_LEVELS } from './compression/model/coded-tensor.ts';
 import { backendNames } from './compute/compute.ts';
-import { columnTypesSchema } from './datasets/table/column-types.ts';
+import { columnTypesSchema } from './data/tables/column-types.ts';
 import { evaluationSchema, exchangeSchema, limitsSchema, MAX_PEERS, targetSchema } from './swarm-config.ts';
 
 /** A student takes its steps at one go, while the other peers wait for its verdict. */

@@ -9,9 +9,8 @@ const layers = ['src', 'protocols', 'peer', 'scenarios', 'bin'];
 
 /** What starts on its own: the command, the package's entry, the campaign, the benchmarks, and the scenarios and studies that are run by name. */
 const entries = (path: string) =>
-  ['bin/murmur.ts', 'scenarios/index.ts', 'scenarios/benchmarks/main.ts', 'scenarios/campaign/main.ts'].includes(
-    path,
-  ) || /^scenarios\/(scripts|studies)\//.test(path);
+  ['bin/murmur.ts', 'api/index.ts', 'test/benchmarks/main.ts', 'test/campaign/main.ts'].includes(path) ||
+  /^scenarios\/(scripts|studies)\//.test(path);
 
 interface Source {
   readonly path: string;
@@ -76,7 +75,7 @@ describe('layers', () => {
   test('leave benchmarks, campaigns and studies to a checkout: they are not packed, and nothing that is imports them', () => {
     const { files } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { files: string[] };
     const unpacked = files.filter((name) => name.startsWith('!dist/')).map((name) => `${name.slice('!dist/'.length)}/`);
-    expect(unpacked).toEqual(['scenarios/benchmarks/', 'scenarios/campaign/', 'scenarios/studies/']);
+    expect(unpacked).toEqual(['test/benchmarks/', 'test/campaign/', 'test/studies/']);
     const isPacked = (path: string) => !unpacked.some((folder) => path.startsWith(folder));
     const importers = sources.filter(({ path, imports }) => isPacked(path) && !imports.every(isPacked));
     expect(importers.map(({ path }) => path)).toEqual([]);

@@ -1,6 +1,6 @@
-import { type Dataset, readTargets, type Split, sampleSize } from '../../src/datasets/dataset.ts';
-import { describeInput } from '../../src/datasets/input-scaling.ts';
-import type { ColumnSummary } from '../../src/datasets/table/column-types.ts';
+import { type Dataset, readTargets, type Split, sampleSize } from '../../src/data/dataset.ts';
+import { describeInput } from '../../src/data/input-scaling.ts';
+import type { ColumnSummary } from '../../src/data/tables/column-types.ts';
 import type { TaskName } from '../../src/tasks/task.ts';
 import { sampleText, unscaled } from './sample-text.ts';
 

@@ -1,10 +1,10 @@
-import { listed } from '../../scenarios/format.ts';
-import { scalingOf } from '../../src/datasets/input-scaling.ts';
-import { type Picture, withChannels } from '../../src/datasets/pictures/picture.ts';
-import { resized } from '../../src/datasets/pictures/resize.ts';
-import type { Preparation } from '../../src/datasets/preparation.ts';
-import { type PreparedColumn, widthOf } from '../../src/datasets/table/table-preparation.ts';
-import { tokeniserOf } from '../../src/datasets/text/tokens.ts';
+import { type Picture, withChannels } from '../../src/data/images/image.ts';
+import { resized } from '../../src/data/images/resize.ts';
+import { scalingOf } from '../../src/data/input-scaling.ts';
+import type { Preparation } from '../../src/data/preparation.ts';
+import { type PreparedColumn, widthOf } from '../../src/data/tables/table-preparation.ts';
+import { tokeniserOf } from '../../src/data/text/tokens.ts';
+import { listed } from '../../src/support/format.ts';
 
 /** Of a picture: three fit beside each other on a terminal. A character is twice as high as wide. */
 const COLUMNS = 24;

@@ -1,11 +1,11 @@
 import { setTensorFlowEnvironment, tensorflowFolder } from '../../peer/machine/tensorflow-home.ts';
-import { formatCount } from '../../scenarios/format.ts';
 import { type BackendName, backendNames, isGpu } from '../../src/compute/compute.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
 import { initialParameters } from '../../src/models/initial-parameters.ts';
 import { topologyOf } from '../../src/models/zoo.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
+import { formatCount } from '../../src/support/format.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { bad, type Finding, good, unknown } from './finding.ts';
 

@@ -4,7 +4,7 @@ import { statfs } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { homedir } from 'node:os';
 import { promisify } from 'node:util';
-import { formatBytes } from '../../scenarios/format.ts';
+import { formatBytes } from '../../src/support/format.ts';
 import { bad, type Finding, good, unknown } from './finding.ts';
 
 const run = promisify(execFile);

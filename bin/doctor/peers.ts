@@ -1,7 +1,7 @@
 import { Hello } from '../../protocols/hello/hello.ts';
-import { createLibp2pNetwork } from '../../protocols/libp2p/network.ts';
 import { statusTopic } from '../../protocols/status/constants.ts';
 import { decodeStatus } from '../../protocols/status/messages.ts';
+import { createLibp2pNetwork } from '../../protocols/transports/libp2p/network.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { manifestDigest, manifestDigests } from '../../src/run-identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';

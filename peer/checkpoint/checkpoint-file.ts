@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Disk } from '../../src/support/disk.ts';
-import { usable } from '../machine/state-failures.ts';
 import type { CheckpointStore } from './checkpoint-format.ts';
+import { usable } from './state-failures.ts';
 
 /** Writes a peer's latest checkpoint into its state folder, and reads it again. */
 export function checkpointFile(disk: Disk, folder: string): CheckpointStore {

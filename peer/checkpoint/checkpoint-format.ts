@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 import * as z from 'zod';
 import { packTuple } from '../../protocols/flat-tuple.ts';
-import { MAX_SAMPLES_PEERS } from '../../protocols/replica/constants.ts';
+import { MAX_SAMPLES_PEERS } from '../../protocols/snapshot/constants.ts';
 import { countField, decodeTuple, peerNameField } from '../../protocols/tuples.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import { invalidCheckpoint, maxStateBytes } from './trainer-state.ts';
+import { invalidCheckpoint, maxStateBytes } from '../replica/runner-state.ts';
 
 /** What a peer goes on from in a later process. */
 export interface Checkpoint {

@@ -3,8 +3,7 @@ import { manifestDigest, type RunDescription } from '../../src/run-identity.ts';
 import { type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
-import type { EventReporter } from '../event-reporter.ts';
-import { unusable } from '../machine/state-failures.ts';
+import type { EventReporter } from '../events/event-reporter.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
 import type { Counters } from '../progress/counters.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
@@ -17,6 +16,7 @@ import {
   maxCheckpointBytes,
 } from './checkpoint-format.ts';
 import { parseSavedManifest, resumeConflict } from './saved-manifest.ts';
+import { unusable } from './state-failures.ts';
 
 /** Between two checkpoints: what a crash loses of a peer's learning is little beside what it has published. */
 export const DEFAULT_CHECKPOINT_SECONDS = 15;

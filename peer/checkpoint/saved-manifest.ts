@@ -5,7 +5,7 @@ import {
   manifestSections,
   type RunDescription,
 } from '../../src/run-identity.ts';
-import { invalidCheckpoint } from './trainer-state.ts';
+import { invalidCheckpoint } from '../replica/runner-state.ts';
 
 /** These decide only when a run evaluates and ends, so a resumed run may change them. */
 const CHANGEABLE: readonly ManifestSection[] = ['limits', 'target', 'evaluation'];

@@ -1,5 +1,5 @@
 import type { Network, Traffic } from '../../protocols/network.ts';
-import type { Inbox } from '../exchange/inbox.ts';
+import type { Inbox } from '../feeds/inbox.ts';
 import type { RoundOutput } from '../replica/replica-host.ts';
 
 /** What was seen longer ago than this counts for little. */

@@ -1,4 +1,4 @@
-import { placedSignBits } from '../../src/compression/coding/entropy.ts';
+import { placedSignBits } from '../../src/entropy-coding/entropy.ts';
 import type { ExchangeSetting } from '../replica/publisher.ts';
 
 /** Densities that a setting is given where there is a choice: below the lower little is gained, above the upper no more (docs/algorithm.md, The controller). */

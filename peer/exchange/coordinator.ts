@@ -4,11 +4,11 @@ import type { Identity } from '../../src/sum/identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
+import type { Feeds } from '../feeds/feeds.ts';
+import type { Inbox } from '../feeds/inbox.ts';
 import type { Members } from '../membership/members.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
 import type { ArrivedFrame, ReplicaHost } from '../replica/replica-host.ts';
-import type { Feeds } from './feeds.ts';
-import type { Inbox } from './inbox.ts';
 
 /** Hooks into a peer's rounds, for a strategy that moves weights by a protocol of its own. All members are optional. */
 export interface Coordinator {

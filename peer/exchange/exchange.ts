@@ -1,5 +1,5 @@
 import type { Network } from '../../protocols/network.ts';
-import { ReplicaSource } from '../../protocols/replica/replica-source.ts';
+import { ReplicaSource } from '../../protocols/snapshot/snapshot-source.ts';
 import type { Frame } from '../../protocols/updates/frame.ts';
 import { GuardedReader, signedFrame } from '../../protocols/updates/guarded-reader.ts';
 import { FrameReader, type UpdateReader } from '../../protocols/updates/update-reader.ts';
@@ -14,7 +14,12 @@ import type { Clock } from '../../src/support/clock.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { isGossip } from '../../src/swarm-config.ts';
-import type { EventReporter } from '../event-reporter.ts';
+import type { EventReporter } from '../events/event-reporter.ts';
+import { DirectFeeds } from '../feeds/direct-feeds.ts';
+import type { FeedRunnerInit } from '../feeds/feed-runner.ts';
+import type { Feeds } from '../feeds/feeds.ts';
+import { GossipFeeds } from '../feeds/gossip-feeds.ts';
+import { Inbox } from '../feeds/inbox.ts';
 import type { Connector } from '../membership/connector.ts';
 import { Expulsions } from '../membership/expulsions.ts';
 import { FingerTable } from '../membership/finger-table.ts';
@@ -22,14 +27,9 @@ import type { Members } from '../membership/members.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
 import type { ArrivedFrame, ReplicaHost, RoundOutput } from '../replica/replica-host.ts';
-import { CatchUp } from './catch-up.ts';
+import { CatchUp } from '../sync/catch-up.ts';
 import type { Coordinator, CreateCoordinator } from './coordinator.ts';
-import { DirectFeeds } from './direct-feeds.ts';
 import { DuplicateWatch } from './duplicate-identity.ts';
-import type { FeedRunnerInit } from './feed-runner.ts';
-import type { Feeds } from './feeds.ts';
-import { GossipFeeds } from './gossip-feeds.ts';
-import { Inbox } from './inbox.ts';
 
 /** Who lacks more than some whole replicas' worth of updates is better served by a replica transfer. */
 const LOG_REPLICAS = 16;

@@ -1,6 +1,6 @@
 import type { Hash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { readContainer, type StoredContainer } from '../../src/container/read-container.ts';
+import { readContainer, type StoredContainer } from '../../src/formats/mur/read-container.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 
 /**

@@ -1,5 +1,5 @@
-import type { DownloadComponents, DownloadOptions } from '../../src/datasets/download.ts';
-import { fetchDataset } from '../../src/datasets/load.ts';
+import type { DownloadComponents, DownloadOptions } from '../../src/data/builtin/download.ts';
+import { fetchDataset } from '../../src/data/load.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
 import { systemClock } from '../../src/support/system-clock.ts';

@@ -5,8 +5,8 @@ import { type Clock, sleep } from '../../src/support/clock.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
-import { type EventReporter, MAX_TOLD_SHARDS } from '../event-reporter.ts';
-import { PeriodicTasks } from '../periodic-tasks.ts';
+import { PeriodicTasks } from '../../src/support/periodic-tasks.ts';
+import { type EventReporter, MAX_TOLD_SHARDS } from '../events/event-reporter.ts';
 import type { Connector } from './connector.ts';
 import type { Members } from './members.ts';
 

@@ -4,8 +4,8 @@ import type { Status } from '../../protocols/status/messages.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
-import { PeriodicTasks } from '../periodic-tasks.ts';
-import { Dialler } from './dialler.ts';
+import { PeriodicTasks } from '../../src/support/periodic-tasks.ts';
+import { Dialler } from './dialer.ts';
 import { MAX_MEMBERS, type Members } from './members.ts';
 import { PeerBans } from './peer-bans.ts';
 

@@ -1,5 +1,5 @@
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { EventReporter } from '../event-reporter.ts';
+import type { EventReporter } from '../events/event-reporter.ts';
 import type { Connector } from './connector.ts';
 import type { Members } from './members.ts';
 

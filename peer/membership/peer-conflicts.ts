@@ -1,5 +1,5 @@
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { EventReporter } from '../event-reporter.ts';
+import type { EventReporter } from '../events/event-reporter.ts';
 import type { Member } from './member.ts';
 import type { Members } from './members.ts';
 import { freeShards, type OwnShard } from './shard-assignment.ts';

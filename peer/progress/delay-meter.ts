@@ -1,4 +1,4 @@
-import type { Quantiles } from '../events.ts';
+import type { Quantiles } from '../events/events.ts';
 
 /** When a frame was published, by its origin's clock, and how long its content had waited in the residual. */
 export interface FrameTimes {

@@ -1,5 +1,5 @@
-import { MAX_SAMPLES_PEERS } from '../../protocols/replica/constants.ts';
-import type { ReplicaHead } from '../../protocols/replica/replica-fetch.ts';
+import { MAX_SAMPLES_PEERS } from '../../protocols/snapshot/constants.ts';
+import type { ReplicaHead } from '../../protocols/snapshot/snapshot-fetch.ts';
 import { type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { Members } from '../membership/members.ts';
 

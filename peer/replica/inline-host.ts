@@ -1,4 +1,4 @@
-import type { MadeImage } from '../../protocols/replica/recent-images.ts';
+import type { MadeImage } from '../../protocols/snapshot/recent-snapshots.ts';
 import type {
   Adoption,
   ArrivedFrame,

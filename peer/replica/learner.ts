@@ -2,8 +2,8 @@ import type { Delta } from '../../src/sum/delta.ts';
 import type { Random } from '../../src/support/random.ts';
 import type { Scores } from '../../src/tasks/metrics.ts';
 import type { LocalWeights } from './local-weights.ts';
-import type { HostEntries, PendingEntries } from './pending-entries.ts';
 import type { EvaluationScope, LearnerInfo } from './replica-host.ts';
+import type { HostEntries, PendingEntries } from './residual-entries.ts';
 
 /**
  * The training side of a peer: model, data and optimizer. The swarm calls it between exchanges and sees only the steps that

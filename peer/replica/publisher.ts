@@ -1,9 +1,9 @@
-import type { EncodedDelta } from '../../src/compression/updates/update-code.ts';
+import type { EncodedDelta } from '../../src/codecs/update-code.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import type { ExchangeConfig, SwarmConfig } from '../../src/swarm-config.ts';
-import type { RoundTimes } from './pending-age.ts';
-import type { PendingEntries } from './pending-entries.ts';
 import type { Replica } from './replica.ts';
+import type { RoundTimes } from './residual-age.ts';
+import type { PendingEntries } from './residual-entries.ts';
 import type { UpdateGuard } from './update-guard.ts';
 
 /** The part of a strategy that runs next to the replica. */

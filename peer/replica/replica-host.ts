@@ -1,4 +1,4 @@
-import type { MadeImage } from '../../protocols/replica/recent-images.ts';
+import type { MadeImage } from '../../protocols/snapshot/recent-snapshots.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { Scores } from '../../src/tasks/metrics.ts';
 import type { ExchangeSetting } from './publisher.ts';

@@ -1,5 +1,5 @@
-import { decodeToldImage, encodeReplicaImage } from '../../protocols/replica/image.ts';
-import type { MadeImage } from '../../protocols/replica/recent-images.ts';
+import type { MadeImage } from '../../protocols/snapshot/recent-snapshots.ts';
+import { decodeToldImage, encodeReplicaImage } from '../../protocols/snapshot/snapshot.ts';
 import { FrameReader, type ReadUpdate, type UpdateReader } from '../../protocols/updates/update-reader.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { areFinite, fixedPointUnit, requireRange } from '../../src/sum/fixed-point.ts';
@@ -7,20 +7,11 @@ import type { OriginKey } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { peerRandom, type SwarmConfig } from '../../src/swarm-config.ts';
-import {
-  decodeTrainerState,
-  encodeTrainerState,
-  joinVectors,
-  splitInto,
-  type TrainerState,
-} from '../checkpoint/trainer-state.ts';
 import { BestWeights } from './best-weights.ts';
-import { HarmWatch } from './harm-watch.ts';
 import type { CreateLearner, Learner } from './learner.ts';
 import { LocalWeights } from './local-weights.ts';
 import { createLookahead, type Lookahead } from './lookahead.ts';
-import type { RoundTimes } from './pending-age.ts';
-import { HostEntries } from './pending-entries.ts';
+import { HarmWatch } from './poisoning-detector.ts';
 import { contributionOf, type Publisher, type PublishingPolicy } from './publisher.ts';
 import { Replica, type ReplicaInit } from './replica.ts';
 import type {
@@ -34,6 +25,9 @@ import type {
   RoundOutput,
   Snapshot,
 } from './replica-host.ts';
+import type { RoundTimes } from './residual-age.ts';
+import { HostEntries } from './residual-entries.ts';
+import { decodeTrainerState, encodeTrainerState, joinVectors, splitInto, type TrainerState } from './runner-state.ts';
 import { absorb, frameOf } from './update-frames.ts';
 import { UpdateGuard } from './update-guard.ts';
 

@@ -1,4 +1,4 @@
-import { updateCode } from '../../src/compression/updates/update-codes.ts';
+import { updateCode } from '../../src/codecs/update-codes.ts';
 import { lengthOf, partitionRange } from '../../src/sum/delta.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { Publication } from './publisher.ts';

@@ -1,10 +1,10 @@
-import { adaptiveSignsCode } from '../../src/compression/updates/adaptive-signs.ts';
-import { signMagnitudeCode } from '../../src/compression/updates/sign-magnitude.ts';
+import { adaptiveSignsCode } from '../../src/codecs/adaptive-signs.ts';
+import { signMagnitudeCode } from '../../src/codecs/sign-magnitude.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { isGossip } from '../../src/swarm-config.ts';
+import type { Strategy } from '../exchange/strategy.ts';
 import type { PublisherComponents } from '../replica/publisher.ts';
 import { type PartCoder, PartitionPublisher } from './partition-publisher.ts';
-import type { Strategy } from './strategy.ts';
 
 /** Entries that the adaptive code is for: reading so many takes two milliseconds. */
 const MOST_ADAPTIVE = 10_000;

@@ -1,9 +1,9 @@
-import type { EncodedDelta } from '../../src/compression/updates/update-code.ts';
+import type { EncodedDelta } from '../../src/codecs/update-code.ts';
 import { type Delta, partitionRange, type Range } from '../../src/sum/delta.ts';
 import { requireFinite } from '../../src/sum/fixed-point.ts';
 import { PartitionSchedule } from '../replica/partition-schedule.ts';
-import { PendingAge } from '../replica/pending-age.ts';
 import type { Publication, PublicationMoment, Publisher, PublisherComponents } from '../replica/publisher.ts';
+import { PendingAge } from '../replica/residual-age.ts';
 import { within } from '../replica/update-bound.ts';
 
 /** Up to this density factor masking helps; masking what a dense publication sends resets all momentum (docs/algorithm.md, Lookahead). */

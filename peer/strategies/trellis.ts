@@ -1,9 +1,9 @@
-import { placedSignBits } from '../../src/compression/coding/entropy.ts';
-import { ROTATED_SIGNS } from '../../src/compression/updates/rotated-signs.ts';
-import { MAX_PER_BIT } from '../../src/compression/updates/trellis.ts';
+import { ROTATED_SIGNS } from '../../src/codecs/rotated-signs.ts';
+import { MAX_PER_BIT } from '../../src/codecs/trellis.ts';
+import { placedSignBits } from '../../src/entropy-coding/entropy.ts';
+import type { Strategy } from '../exchange/strategy.ts';
 import { largestEntries, partial } from './partial.ts';
 import { PartitionPublisher } from './partition-publisher.ts';
-import type { Strategy } from './strategy.ts';
 
 /** As `partial`, but each update is a rough picture of all entries, in as many bytes as the largest of them would take. */
 export const trellis: Strategy = {

@@ -1,8 +1,8 @@
-import { mostLoss } from '../../src/compression/replica/budget.ts';
+import { mostLoss } from '../../src/compression/model/budget.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { type Layout, learningPart } from '../../src/models/layout.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
-import { optimiserOf } from '../../src/optimisers/optimisers.ts';
+import { optimiserOf } from '../../src/optimizers/optimizers.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 

@@ -1,4 +1,4 @@
-import { updateCode } from '../../src/compression/updates/update-codes.ts';
+import { updateCode } from '../../src/codecs/update-codes.ts';
 import { type Delta, partitionRange } from '../../src/sum/delta.ts';
 import type { Fingerprint } from '../../src/sum/fingerprint.ts';
 import { isMagnitude } from '../../src/sum/fixed-point.ts';

@@ -1,4 +1,4 @@
-import { fixedPointValuesCode, writeValues } from '../../src/compression/updates/fixed-point-values.ts';
+import { fixedPointValuesCode, writeValues } from '../../src/codecs/fixed-point-values.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { MAX_MAGNITUDE } from '../../src/sum/fixed-point.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';

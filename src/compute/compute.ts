@@ -1,5 +1,5 @@
 import type { Tensor } from '@tensorflow/tfjs-core';
-import type { Minibatch } from '../datasets/dataset.ts';
+import type { Minibatch } from '../data/dataset.ts';
 import type { Layout } from '../models/layout.ts';
 import type { Scores } from '../tasks/metrics.ts';
 

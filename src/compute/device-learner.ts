@@ -1,10 +1,10 @@
 import type { Tensor } from '@tensorflow/tfjs-core';
 import * as core from '@tensorflow/tfjs-core';
-import { codedLength, type Picture } from '../compression/updates/rotated-signs.ts';
-import { flip, hadamard, MIXED, paddedLength } from '../compression/updates/rotation.ts';
-import type { Minibatch } from '../datasets/dataset.ts';
+import { codedLength, type Picture } from '../codecs/rotated-signs.ts';
+import { flip, hadamard, MIXED, paddedLength } from '../codecs/rotation.ts';
+import type { Minibatch } from '../data/dataset.ts';
 import { type Layout, learns } from '../models/layout.ts';
-import type { DeviceOptimiser } from '../optimisers/device-optimisers.ts';
+import type { DeviceOptimiser } from '../optimizers/device-optimizers.ts';
 import type { Range } from '../sum/delta.ts';
 import { onBackend } from './backends.ts';
 import type { BackendName, Compute, Differentiate } from './compute.ts';

@@ -8,7 +8,7 @@ import {
   tidy,
   valueAndGrads,
 } from '@tensorflow/tfjs-core';
-import type { Minibatch } from '../datasets/dataset.ts';
+import type { Minibatch } from '../data/dataset.ts';
 import { learns } from '../models/layout.ts';
 import type { ModelSpec } from '../models/model-spec.ts';
 import { withSoftTargets } from '../tasks/soft-targets.ts';

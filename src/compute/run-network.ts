@@ -1,5 +1,5 @@
 import * as core from '@tensorflow/tfjs-core';
-import type { Minibatch } from '../datasets/dataset.ts';
+import type { Minibatch } from '../data/dataset.ts';
 import type { LayerCall, Mode } from '../models/layers/layer.ts';
 import type { ModelSpec } from '../models/model-spec.ts';
 import { mixedBits } from '../support/random.ts';

@@ -2,7 +2,7 @@ import * as core from '@tensorflow/tfjs-core';
 import { keep, type Tensor, tensor1d, tidy, valueAndGrads } from '@tensorflow/tfjs-core';
 // TensorFlow.js' core has no gradients in Node until this is loaded.
 import '@tensorflow/tfjs-layers';
-import type { Minibatch } from '../datasets/dataset.ts';
+import type { Minibatch } from '../data/dataset.ts';
 import { entriesOf } from '../models/layers/layer.ts';
 import { type Layout, learns } from '../models/layout.ts';
 import { type ModelSpec, modelSpecOf } from '../models/model-spec.ts';

@@ -1,7 +1,7 @@
 import { MurmurError } from '../support/errors.ts';
 import { registered } from '../support/registered.ts';
 import type { GraphLayer } from './layer-graph.ts';
-import { isMadeKernel } from './layers/made-kernel.ts';
+import { isMadeKernel } from './layers/reparameterized-weights.ts';
 import { type ModelNode, modelSpecOf, specifyGraph, type Topology } from './model-spec.ts';
 
 /** Layers in a row that stand in the place of one, given the last dimension of its input; null where it stays. */

@@ -1,5 +1,5 @@
 import type { LayersModel } from '@tensorflow/tfjs-layers';
-import type { Dataset } from '../datasets/dataset.ts';
+import type { Dataset } from '../data/dataset.ts';
 import type { Manifest } from '../manifest.ts';
 import { MurmurError } from '../support/errors.ts';
 import { modelSpecOf, type Topology } from './model-spec.ts';

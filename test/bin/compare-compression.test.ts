@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { formatBytes } from '../../scenarios/format.ts';
+import { formatBytes } from '../../src/support/format.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 
 const workplace = new Workplace();

@@ -55,7 +55,7 @@ test('npm install --global git+URL installs a command that works', { timeout: TI
   expect((await lstat(join(prefix, 'lib/node_modules/murmuration'))).isDirectory()).toBe(true);
   // The image decoders load WebAssembly from the installed dependencies.
   for (const name of ['a', 'b', 'c', 'd', 'e']) {
-    await cp(join(checkout, 'test/src/datasets/pictures/ycck.jpg'), join(folder, 'images', name, '1.jpg'));
+    await cp(join(checkout, 'test/src/data/images/ycck.jpg'), join(folder, 'images', name, '1.jpg'));
   }
   const { stdout } = await run(join(prefix, 'bin/murmur'), ['data', 'images', '--json'], { cwd: folder });
   expect(JSON.parse(stdout)).toMatchObject({ kind: 'pictures', shape: [8, 16, 3] });

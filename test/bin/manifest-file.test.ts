@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { readManifest } from '../../bin/manifest-file.ts';
-import { manifest } from '../scenarios/logs/swarm-logs.ts';
+import { manifest } from '../runner/logs/swarm-logs.ts';
 
 let folder: string;
 beforeAll(async () => {

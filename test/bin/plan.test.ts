@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { readManifest } from '../../bin/manifest-file.ts';
-import { readStart } from '../../peer/replica/start-values.ts';
+import { readStart } from '../../peer/trainer/start-values.ts';
 import { writeDamagedMnist } from '../support/damaged-mnist.ts';
 import { murmur } from './murmur.ts';
 

@@ -2,12 +2,12 @@ import { mkdir } from 'node:fs/promises';
 import { encode } from 'fast-png';
 import Papa from 'papaparse';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { encodeContainer } from '../../src/container/encode-container.ts';
-import type { Usage } from '../../src/container/usage.ts';
-import { digitsDataset } from '../../src/datasets/digits.ts';
-import { picturePreparation } from '../../src/datasets/input-scaling.ts';
+import { digitsDataset } from '../../src/data/builtin/digits.ts';
+import { picturePreparation } from '../../src/data/input-scaling.ts';
+import { encodeContainer } from '../../src/formats/mur/encode-container.ts';
+import type { Usage } from '../../src/formats/mur/usage.ts';
+import { csvRecord } from '../../src/inference/csv.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
-import { csvRecord } from '../../src/prediction/csv.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 import { writePictures } from '../support/picture-folder.ts';
 

@@ -2,7 +2,7 @@ import { cp } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { openContainer } from '../../peer/machine/container-file.ts';
-import { parametersOf } from '../../src/container/container.ts';
+import { parametersOf } from '../../src/formats/mur/container.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 
 const workplace = new Workplace();

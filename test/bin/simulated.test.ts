@@ -1,8 +1,8 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { Summary } from '../../scenarios/runner/summary.ts';
-import { START_MS } from '../../scenarios/simulated/simulation.ts';
+import type { Summary } from '../../runner/summary/summary.ts';
+import { START_MS } from '../../scenarios/simulation.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 
 const workplace = new Workplace();

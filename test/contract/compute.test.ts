@@ -6,7 +6,7 @@ import { tensorflowFolder } from '../../peer/machine/tensorflow-home.ts';
 import { type BackendName, type Compute, isGpu } from '../../src/compute/compute.ts';
 import { GRADIENT_TOLERANCE, gradientError } from '../../src/compute/gradient-check.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import type { Minibatch } from '../../src/datasets/dataset.ts';
+import type { Minibatch } from '../../src/data/dataset.ts';
 import { initialParameters } from '../../src/models/initial-parameters.ts';
 import { activationNames } from '../../src/models/layers/activation.ts';
 import { seededRandom } from '../../src/support/random.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { CodeContext, UpdateCode } from '../../src/compression/updates/update-code.ts';
-import { updateCode, updateCodes } from '../../src/compression/updates/update-codes.ts';
+import type { CodeContext, UpdateCode } from '../../src/codecs/update-code.ts';
+import { updateCode, updateCodes } from '../../src/codecs/update-codes.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { isMagnitude, MAX_MAGNITUDE } from '../../src/sum/fixed-point.ts';
 import { isFailure } from '../../src/support/errors.ts';

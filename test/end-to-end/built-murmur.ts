@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import type { PeerEvent } from '../../peer/events.ts';
+import type { PeerEvent } from '../../peer/events/events.ts';
 
 export const builtModule = fileURLToPath(new URL('../../dist/bin/murmur.js', import.meta.url));
 /** Between two looks at something that another process does. */

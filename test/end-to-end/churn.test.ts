@@ -2,7 +2,7 @@ import { copyFile, readFile, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join as joinPath } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import type { PeerEvent, PeerReport } from '../../peer/events.ts';
+import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { testManifest } from '../support/manifest.ts';
 import { type BuiltMurmur, until } from './built-murmur.ts';

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, beforeEach, expect, onTestFailed, onTestFinished, test } from 'vitest';
-import type { PeerEvent } from '../../peer/events.ts';
+import type { PeerEvent } from '../../peer/events/events.ts';
 import { testManifest } from '../support/manifest.ts';
 import { builtModule, until, wholeLines } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';

@@ -1,6 +1,6 @@
 import { cp, rm } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import type { PeerEvent } from '../../peer/events.ts';
+import type { PeerEvent } from '../../peer/events/events.ts';
 import { testManifest } from '../support/manifest.ts';
 import { type BuiltMurmur, until } from './built-murmur.ts';
 import { freePort } from './severable-wire.ts';

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import type { Summary } from '../../scenarios/runner/summary.ts';
+import type { Summary } from '../../runner/summary/summary.ts';
 import { bestBackend, presentBackends } from '../support/backends.ts';
 import { httpServers } from '../support/http-server.ts';
 import { Workplace } from './workplace.ts';

@@ -1,5 +1,5 @@
 import { beforeAll, expect, test } from 'vitest';
-import type { Summary } from '../../scenarios/runner/summary.ts';
+import type { Summary } from '../../runner/summary/summary.ts';
 import { ownShards, setFlags, writeOwnShards } from '../support/own-shards.ts';
 import { Workplace } from './workplace.ts';
 

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import type { Summary } from '../../scenarios/runner/summary.ts';
+import type { Summary } from '../../runner/summary/summary.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();

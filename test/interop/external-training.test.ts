@@ -4,20 +4,20 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { peerShard, sampleRandom } from '../../peer/replica/peer-shard.ts';
-import { externalRun } from '../../scenarios/comparison/external/external-run.ts';
-import { writeJob } from '../../scenarios/comparison/external/job.ts';
+import { peerShard, sampleRandom } from '../../peer/trainer/peer-shard.ts';
+import { externalRun } from '../../runner/compare/external/external-run.ts';
+import { writeJob } from '../../runner/compare/external/job.ts';
 import { openData } from '../../scenarios/data.ts';
 import { resolveScenario } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { Minibatches } from '../../src/datasets/minibatches.ts';
+import { Minibatches } from '../../src/data/minibatches.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 
 const python = process.env['MURMUR_PYTHON'] ?? 'python3';
 const hasTorch = spawnSync(python, ['-c', 'import torch']).status === 0;
-const external = fileURLToPath(new URL('../../scenarios/comparison/external', import.meta.url));
+const external = fileURLToPath(new URL('../../runner/compare/external', import.meta.url));
 
 /** The loss of a process's first minibatches at the start, as `train.py` has network and data. */
 const losses = `

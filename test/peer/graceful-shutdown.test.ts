@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { DirectFeeds } from '../../peer/exchange/direct-feeds.ts';
+import { DirectFeeds } from '../../peer/feeds/direct-feeds.ts';
 import { lingerMs, shutDownGracefully, TOGETHER_MS } from '../../peer/graceful-shutdown.ts';
-import { PeriodicTasks } from '../../peer/periodic-tasks.ts';
 import type { PeerState } from '../../protocols/status/messages.ts';
 import { StatusBoard } from '../../protocols/status/status-board.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
+import { PeriodicTasks } from '../../src/support/periodic-tasks.ts';
 import { frameLayout, frameOf } from '../support/frames.ts';
 import { SimulatedWorld } from '../support/simulated-world.ts';
 import { statusOf } from '../support/status.ts';

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf, requireData } from '../../scenarios/manifest.ts';
 import { resolveWithTabularDefaults } from '../../scenarios/tabular-defaults.ts';
-import { encodeContainer } from '../../src/container/encode-container.ts';
+import { encodeContainer } from '../../src/formats/mur/encode-container.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { topologyOf } from '../../src/models/zoo.ts';
 import { formatFingerprint, zeroFingerprint } from '../../src/sum/fingerprint.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
-import { dataSources } from '../../src/datasets/data-sources.ts';
+import { dataSources } from '../../src/data/data-sources.ts';
 import { manifestDigests } from '../../src/run-identity.ts';
 import { stripes } from '../support/stripes.ts';
 

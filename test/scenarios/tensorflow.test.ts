@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import { tf } from '../../scenarios/index.ts';
+import { tf } from '../../api/index.ts';
 
 test('tensors have every method that TensorFlow.js declares', () => {
   const core = fileURLToPath(new URL('.', import.meta.resolve('@tensorflow/tfjs-core')));

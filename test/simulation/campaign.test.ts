@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { type Failure, runCampaign } from '../../scenarios/campaign/campaign.ts';
-import { digitsWorkload } from '../../scenarios/campaign/digits-workload.ts';
-import { drawSwarm } from '../../scenarios/campaign/draw-swarm.ts';
-import { syntheticWorkload } from '../../scenarios/campaign/synthetic-workload.ts';
+import { type Failure, runCampaign } from '../campaign/campaign.ts';
+import { digitsWorkload } from '../campaign/digits-workload.ts';
+import { drawSwarm } from '../campaign/draw-swarm.ts';
+import { syntheticWorkload } from '../campaign/synthetic-workload.ts';
 
 /** A small part of what `npm run simulate` does. */
 const SYNTHETIC_SEEDS = 40;

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
-import { parametersOf } from '../../src/container/container.ts';
-import { readContainer } from '../../src/container/read-container.ts';
+import { parametersOf } from '../../src/formats/mur/container.ts';
+import { readContainer } from '../../src/formats/mur/read-container.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { accuracyOf, faultKinds, runWithFault } from './faulty-peer.ts';
 

@@ -1,10 +1,10 @@
-import { evaluationSamples } from '../../peer/replica/evaluation-samples.ts';
-import { createTrainerRunner } from '../../peer/replica/trainer.ts';
 import { swarmConfigOf } from '../../peer/trainer/swarm-config-of.ts';
+import { createTrainerRunner } from '../../peer/trainer/trainer.ts';
+import { runVirtualPeers } from '../../runner/simulator/virtual-swarm.ts';
 import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
-import { runVirtualPeers } from '../../scenarios/simulated/virtual-swarm.ts';
-import type { Dataset } from '../../src/datasets/dataset.ts';
-import { digitsDataset } from '../../src/datasets/digits.ts';
+import { digitsDataset } from '../../src/data/builtin/digits.ts';
+import type { Dataset } from '../../src/data/dataset.ts';
+import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { perceptron, prepared } from './small-swarm.ts';

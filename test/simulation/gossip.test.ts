@@ -1,13 +1,13 @@
 import { layers, sequential } from '@tensorflow/tfjs-layers';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { evaluationSamples } from '../../peer/replica/evaluation-samples.ts';
+import type { Fault } from '../../runner/simulator/faults.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
-import type { Fault } from '../../scenarios/simulated/faults.ts';
 import { chooseBackend } from '../../src/compute/backends.ts';
 import type { Compute } from '../../src/compute/compute.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { digitsDataset } from '../../src/datasets/digits.ts';
+import { digitsDataset } from '../../src/data/builtin/digits.ts';
+import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { expectOneModel, witness } from './law.ts';

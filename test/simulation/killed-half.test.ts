@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { Fault } from '../../scenarios/simulated/faults.ts';
-import { START_MS } from '../../scenarios/simulated/simulation.ts';
+import type { Fault } from '../../runner/simulator/faults.ts';
+import { START_MS } from '../../scenarios/simulation.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { expectOneModel, witness } from './law.ts';
 import { digits, fourPeers, prepared } from './small-swarm.ts';

@@ -1,19 +1,19 @@
 import { expect } from 'vitest';
-import type { Sight } from '../../scenarios/campaign/checker.ts';
-import { fingerprints } from '../../scenarios/campaign/checkers/fingerprints.ts';
-import { law } from '../../scenarios/campaign/checkers/law.ts';
-import { ledger } from '../../scenarios/campaign/checkers/ledger.ts';
-import { once } from '../../scenarios/campaign/checkers/once.ts';
-import { Instrumentation } from '../../scenarios/campaign/instrumentation.ts';
-import { PublishedUpdates } from '../../scenarios/campaign/published-updates.ts';
 import {
   runVirtualSwarm,
   type TrainerSwarmInit,
   type VirtualSwarmComponents,
-} from '../../scenarios/simulated/trainer-swarm.ts';
-import type { VirtualPeer } from '../../scenarios/simulated/virtual-peer.ts';
-import type { VirtualSwarmResult } from '../../scenarios/simulated/virtual-swarm.ts';
+} from '../../runner/simulator/trainer-swarm.ts';
+import type { VirtualPeer } from '../../runner/simulator/virtual-peer.ts';
+import type { VirtualSwarmResult } from '../../runner/simulator/virtual-swarm.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
+import type { Sight } from '../campaign/checker.ts';
+import { fingerprints } from '../campaign/checkers/fingerprints.ts';
+import { law } from '../campaign/checkers/law.ts';
+import { ledger } from '../campaign/checkers/ledger.ts';
+import { once } from '../campaign/checkers/once.ts';
+import { Instrumentation } from '../campaign/instrumentation.ts';
+import { PublishedUpdates } from '../campaign/published-updates.ts';
 
 /** What came of a simulated swarm, and what its peers hold at the end. */
 export interface Outcome extends VirtualSwarmResult, Sight {}

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { type StrategyName, strategies, strategyOf } from '../../peer/strategies/strategies.ts';
+import { type StrategyName, strategies, strategyOf } from '../../peer/strategies.ts';
+import { runVirtualSwarm, type TrainerSwarmInit } from '../../runner/simulator/trainer-swarm.ts';
+import type { VirtualSwarmResult } from '../../runner/simulator/virtual-swarm.ts';
 import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
-import { runVirtualSwarm, type TrainerSwarmInit } from '../../scenarios/simulated/trainer-swarm.ts';
-import type { VirtualSwarmResult } from '../../scenarios/simulated/virtual-swarm.ts';
 import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';
 
 const { dataset, samples } = digits({ train: 1_000, test: 200 }, 100);

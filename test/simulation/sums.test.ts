@@ -1,8 +1,8 @@
 import { afterAll, expect, test, vi } from 'vitest';
-import { allReduce } from '../../peer/strategies/all-reduce.ts';
+import { allReduce } from '../../peer/baselines/all-reduce.ts';
 import type { Sum } from '../../protocols/reduce/addends.ts';
 import { sums } from '../../protocols/reduce/sums.ts';
-import type { Fault } from '../../scenarios/simulated/faults.ts';
+import type { Fault } from '../../runner/simulator/faults.ts';
 import { expectOneModel, witness } from './law.ts';
 import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';
 

@@ -1,5 +1,5 @@
-import { syntheticWorkload } from '../../scenarios/campaign/synthetic-workload.ts';
-import type { VirtualSwarmComponents } from '../../scenarios/simulated/trainer-swarm.ts';
+import type { VirtualSwarmComponents } from '../../runner/simulator/trainer-swarm.ts';
+import { syntheticWorkload } from '../campaign/synthetic-workload.ts';
 
 /**
  * A model whose accuracy is another one after every update, anything from 0 to 1: whatever target it has reached, the next

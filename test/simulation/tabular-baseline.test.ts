@@ -2,14 +2,14 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { evaluationSamples } from '../../peer/replica/evaluation-samples.ts';
-import { taskForData } from '../../peer/replica/task-for-data.ts';
+import { runVirtualSwarm } from '../../runner/simulator/trainer-swarm.ts';
 import { openData } from '../../scenarios/data.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
-import { runVirtualSwarm } from '../../scenarios/simulated/trainer-swarm.ts';
 import { resolveWithTabularDefaults } from '../../scenarios/tabular-defaults.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { type Dataset, readTargets, type Split, sampleSize } from '../../src/datasets/dataset.ts';
+import { type Dataset, readTargets, type Split, sampleSize } from '../../src/data/dataset.ts';
+import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
+import { taskForData } from '../../src/data/task-for-data.ts';
 import { seededRandom } from '../../src/support/random.ts';
 
 let folder: string;

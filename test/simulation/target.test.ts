@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { drawSwarm } from '../../scenarios/campaign/draw-swarm.ts';
-import { syntheticWorkload } from '../../scenarios/campaign/synthetic-workload.ts';
 import type { Manifest } from '../../src/manifest.ts';
+import { drawSwarm } from '../campaign/draw-swarm.ts';
+import { syntheticWorkload } from '../campaign/synthetic-workload.ts';
 import { expectLaw, type Outcome, witness } from './law.ts';
 import { swingingModel } from './swinging-model.ts';
 

@@ -1,6 +1,6 @@
-import { toHalf } from '../../src/compression/coding/half.ts';
-import type { CodedTensor } from '../../src/compression/replica/coded-tensor.ts';
-import type { Container } from '../../src/container/container.ts';
+import type { CodedTensor } from '../../src/compression/model/coded-tensor.ts';
+import { toHalf } from '../../src/entropy-coding/half.ts';
+import type { Container } from '../../src/formats/mur/container.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { topologyOf } from '../../src/models/zoo.ts';
 import type { Random } from '../../src/support/random.ts';

@@ -1,5 +1,5 @@
 import { encodeFrame, type Frame } from '../../protocols/updates/frame.ts';
-import { signMagnitudeCode } from '../../src/compression/updates/sign-magnitude.ts';
+import { signMagnitudeCode } from '../../src/codecs/sign-magnitude.ts';
 import { layoutOf } from './layouts.ts';
 
 export const frameUnit = 2 ** -24;

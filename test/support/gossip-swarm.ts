@@ -1,7 +1,7 @@
-import { GossipFeeds } from '../../peer/exchange/gossip-feeds.ts';
+import { GossipFeeds } from '../../peer/feeds/gossip-feeds.ts';
 import { Connector } from '../../peer/membership/connector.ts';
 import { FingerTable } from '../../peer/membership/finger-table.ts';
-import { Neighbours } from '../../peer/membership/neighbours.ts';
+import { Neighbours } from '../../peer/membership/neighbors.ts';
 import { Hello } from '../../protocols/hello/hello.ts';
 import type { Channel, Network } from '../../protocols/network.ts';
 import { MAX_SUBSCRIPTION_BYTES, UPDATES_PROTOCOL } from '../../protocols/updates/constants.ts';

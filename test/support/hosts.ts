@@ -1,6 +1,6 @@
 import { isIPv6 } from 'node:net';
 import { describe, it } from 'vitest';
-import { type Hosts, lackOfHosts } from '../../scenarios/runner/hosts.ts';
+import { type Hosts, lackOfHosts } from '../../runner/local/hosts.ts';
 
 /** Of no host: what is sent there is lost. */
 const NOBODY = '02:00:00:00:ff:ff';

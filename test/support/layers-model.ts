@@ -1,8 +1,8 @@
 import { io } from '@tensorflow/tfjs-core';
 import { type LayersModel, loadLayersModel } from '@tensorflow/tfjs-layers';
-import { mergedAdapters } from '../../src/interchange/merged-adapters.ts';
-import { plainKernels } from '../../src/interchange/plain-kernels.ts';
-import { layersModelJson } from '../../src/interchange/write-layers-model.ts';
+import { mergedAdapters } from '../../src/formats/interchange/merged-adapters.ts';
+import { plainKernels } from '../../src/formats/interchange/plain-kernels.ts';
+import { layersModelJson } from '../../src/formats/interchange/write-layers-model.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 
 /** A model as TensorFlow.js itself builds it from what we export, on the current backend. */

@@ -1,6 +1,6 @@
-import type { SampleCounts } from '../../src/datasets/data-source.ts';
-import type { Dataset } from '../../src/datasets/dataset.ts';
-import { loadDataset } from '../../src/datasets/load.ts';
+import type { SampleCounts } from '../../src/data/data-source.ts';
+import type { Dataset } from '../../src/data/dataset.ts';
+import { loadDataset } from '../../src/data/load.ts';
 import { type Disk, nodeDisk } from '../../src/support/disk.ts';
 
 /** The data set of one kind that lies in a folder. */

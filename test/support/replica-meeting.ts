@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { Channel } from '../../protocols/network.ts';
-import type { ReplicaFetchInit } from '../../protocols/replica/replica-fetch.ts';
-import type { ReplicaSourceInit } from '../../protocols/replica/replica-source.ts';
+import type { ReplicaFetchInit } from '../../protocols/snapshot/snapshot-fetch.ts';
+import type { ReplicaSourceInit } from '../../protocols/snapshot/snapshot-source.ts';
 import { fetchFrom, imageBytes, serveReplica, watched } from './replica-transfers.ts';
 import type { SimulatedWorld } from './simulated-world.ts';
 

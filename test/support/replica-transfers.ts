@@ -1,7 +1,7 @@
 import type { Channel, Network } from '../../protocols/network.ts';
-import { maxImageBytes, REPLICA_PROTOCOL } from '../../protocols/replica/constants.ts';
-import { type FetchedReplica, fetchReplica, type ReplicaFetchInit } from '../../protocols/replica/replica-fetch.ts';
-import { ReplicaSource, type ReplicaSourceInit } from '../../protocols/replica/replica-source.ts';
+import { maxImageBytes, REPLICA_PROTOCOL } from '../../protocols/snapshot/constants.ts';
+import { type FetchedReplica, fetchReplica, type ReplicaFetchInit } from '../../protocols/snapshot/snapshot-fetch.ts';
+import { ReplicaSource, type ReplicaSourceInit } from '../../protocols/snapshot/snapshot-source.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { seededRandom } from '../../src/support/random.ts';
 

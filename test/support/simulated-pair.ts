@@ -1,5 +1,5 @@
 import type { Channel, Network } from '../../protocols/network.ts';
-import type { SimulatedHub } from '../../protocols/simulated/hub.ts';
+import type { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 
 export const PROTOCOL = '/test/1';
 export const OPTIONS = { maxMessageBytes: 2 ** 20 };

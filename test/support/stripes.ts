@@ -1,5 +1,5 @@
-import type { DataSource } from '../../src/datasets/data-source.ts';
-import { classesOf, type Split } from '../../src/datasets/dataset.ts';
+import type { DataSource } from '../../src/data/data-source.ts';
+import { classesOf, type Split } from '../../src/data/dataset.ts';
 import { seededRandom } from '../../src/support/random.ts';
 
 const SIDE = 8;

@@ -1,9 +1,9 @@
-import { toHalf } from '../../src/compression/coding/half.ts';
-import type { CodedTensor } from '../../src/compression/replica/coded-tensor.ts';
+import type { CodedTensor } from '../../src/compression/model/coded-tensor.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import type { Container } from '../../src/container/container.ts';
-import type { Dataset } from '../../src/datasets/dataset.ts';
-import { Minibatches } from '../../src/datasets/minibatches.ts';
+import type { Dataset } from '../../src/data/dataset.ts';
+import { Minibatches } from '../../src/data/minibatches.ts';
+import { toHalf } from '../../src/entropy-coding/half.ts';
+import type { Container } from '../../src/formats/mur/container.ts';
 import { initialParameters } from '../../src/models/initial-parameters.ts';
 import { modelSpecOf, type Topology } from '../../src/models/model-spec.ts';
 import { seededRandom } from '../../src/support/random.ts';

@@ -1,4 +1,4 @@
-import { Inbox } from '../../peer/exchange/inbox.ts';
+import { Inbox } from '../../peer/feeds/inbox.ts';
 import { Members } from '../../peer/membership/members.ts';
 import type { Network } from '../../protocols/network.ts';
 import { maxSourceMessageBytes } from '../../protocols/updates/constants.ts';

@@ -1,7 +1,7 @@
 import { registered } from '../../support/registered.ts';
 import { filterPruner, scalePruner } from './filters.ts';
 import { damagePruner, movementPruner } from './gradients.ts';
-import { thresholdPruner, variationalPruner } from './learnt.ts';
+import { thresholdPruner, variationalPruner } from './learned.ts';
 import { deviationPruner, evenPruner, globalPruner, layerAdaptivePruner, surgeryPruner } from './magnitude.ts';
 import type { Pruner } from './pruner.ts';
 import { thinetPruner } from './thinet.ts';

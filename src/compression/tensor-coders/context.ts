@@ -1,7 +1,7 @@
-import { invalidCode } from '../coding/invalid-code.ts';
-import { type BitCoder, RangeDecoder, RangeEncoder } from '../coding/range-coder.ts';
+import { invalidCode } from '../../entropy-coding/invalid-code.ts';
+import { type BitCoder, RangeDecoder, RangeEncoder } from '../../entropy-coding/range-coder.ts';
 import { Grid } from './grid.ts';
-import { NeighbourContext } from './neighbour-context.ts';
+import { NeighbourContext } from './neighbor-context.ts';
 import { PositionModel } from './position-model.ts';
 import { entriesOf } from './survivors.ts';
 import type { TensorCoder, TensorContext } from './tensor-coder.ts';

@@ -1,9 +1,9 @@
-import { logOf, NAT, probabilityOf } from '../coding/logistic.ts';
-import { Mixer } from '../coding/mixer.ts';
-import { type BitCoder, CERTAIN } from '../coding/range-coder.ts';
-import { Ratios } from '../coding/ratios.ts';
+import { logOf, NAT, probabilityOf } from '../../entropy-coding/logistic.ts';
+import { Mixer } from '../../entropy-coding/mixer.ts';
+import { type BitCoder, CERTAIN } from '../../entropy-coding/range-coder.ts';
+import { Ratios } from '../../entropy-coding/ratios.ts';
 import type { Grid, Stencil } from './grid.ts';
-import { type NeighbourContext, RING_CONTEXTS } from './neighbour-context.ts';
+import { type NeighbourContext, RING_CONTEXTS } from './neighbor-context.ts';
 
 /** Rows are as dense as those beside them: an entry counts for its neighbours' rows, too. */
 const NEARBY: Stencil = [

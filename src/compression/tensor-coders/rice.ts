@@ -1,5 +1,5 @@
-import { BitReader, BitWriter } from '../coding/bits.ts';
-import { LateGaps, readRice, writeRice } from '../coding/rice.ts';
+import { BitReader, BitWriter } from '../../entropy-coding/bits.ts';
+import { LateGaps, readRice, writeRice } from '../../entropy-coding/rice.ts';
 import { readSurvivors, survivorsOf, writeSurvivors } from './survivors.ts';
 import type { TensorCoder } from './tensor-coder.ts';
 

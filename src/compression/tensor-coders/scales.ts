@@ -1,8 +1,8 @@
-import { AdaptiveBits } from '../coding/adaptive-bits.ts';
-import { invalidCode } from '../coding/invalid-code.ts';
-import { NAT } from '../coding/logistic.ts';
-import { type BitCoder, RangeDecoder, RangeEncoder } from '../coding/range-coder.ts';
-import { Ratios } from '../coding/ratios.ts';
+import { AdaptiveBits } from '../../entropy-coding/adaptive-bits.ts';
+import { invalidCode } from '../../entropy-coding/invalid-code.ts';
+import { NAT } from '../../entropy-coding/logistic.ts';
+import { type BitCoder, RangeDecoder, RangeEncoder } from '../../entropy-coding/range-coder.ts';
+import { Ratios } from '../../entropy-coding/ratios.ts';
 import { entriesOf } from './survivors.ts';
 import type { TensorCoder, TensorContext } from './tensor-coder.ts';
 

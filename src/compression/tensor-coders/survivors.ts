@@ -1,6 +1,6 @@
-import type { BitReader, BitWriter } from '../coding/bits.ts';
-import { HuffmanReader, HuffmanWriter } from '../coding/huffman.ts';
-import { invalidCode } from '../coding/invalid-code.ts';
+import type { BitReader, BitWriter } from '../../entropy-coding/bits.ts';
+import { HuffmanReader, HuffmanWriter } from '../../entropy-coding/huffman.ts';
+import { invalidCode } from '../../entropy-coding/invalid-code.ts';
 import type { TensorContext } from './tensor-coder.ts';
 
 /** A tensor's codes as a list of what is not pruned. */

@@ -1,5 +1,5 @@
+import { invalidCode } from '../../entropy-coding/invalid-code.ts';
 import { registered } from '../../support/registered.ts';
-import { invalidCode } from '../coding/invalid-code.ts';
 import { contextCoder } from './context.ts';
 import { huffmanCoder } from './huffman.ts';
 import { riceCoder } from './rice.ts';

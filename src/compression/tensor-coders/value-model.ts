@@ -1,9 +1,9 @@
-import { AdaptiveBits } from '../coding/adaptive-bits.ts';
-import { invalidCode } from '../coding/invalid-code.ts';
-import { Mixer } from '../coding/mixer.ts';
-import type { BitCoder } from '../coding/range-coder.ts';
-import { Ratios } from '../coding/ratios.ts';
-import type { NeighbourContext } from './neighbour-context.ts';
+import { AdaptiveBits } from '../../entropy-coding/adaptive-bits.ts';
+import { invalidCode } from '../../entropy-coding/invalid-code.ts';
+import { Mixer } from '../../entropy-coding/mixer.ts';
+import type { BitCoder } from '../../entropy-coding/range-coder.ts';
+import { Ratios } from '../../entropy-coding/ratios.ts';
+import type { NeighbourContext } from './neighbor-context.ts';
 
 /** What one bit counts in the sums of its contexts, so that priors may be parts of it. */
 const BIT = 1024;

@@ -1,6 +1,6 @@
-import { AdaptiveBits } from '../coding/adaptive-bits.ts';
-import { invalidCode } from '../coding/invalid-code.ts';
-import { type BitCoder, RangeDecoder, RangeEncoder } from '../coding/range-coder.ts';
+import { AdaptiveBits } from '../../entropy-coding/adaptive-bits.ts';
+import { invalidCode } from '../../entropy-coding/invalid-code.ts';
+import { type BitCoder, RangeDecoder, RangeEncoder } from '../../entropy-coding/range-coder.ts';
 import { codeTensor } from './context.ts';
 import { entriesOf } from './survivors.ts';
 import type { TensorCoder, TensorContext } from './tensor-coder.ts';

@@ -1,5 +1,5 @@
 import { type Tensor, tensor1d } from '@tensorflow/tfjs-core';
-import { patterns, STATES } from '../../compression/updates/trellis.ts';
+import { patterns, STATES } from '../../codecs/trellis.ts';
 import { run } from './program.ts';
 
 /** Groups that threads find the bits of together. All but the last part end in the state 0, where the next begins: none waits for another. */

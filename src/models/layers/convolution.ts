@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { activate } from './activation.ts';
 import { biasOf, frozenIf, keptSettings, kernelSettings, kernelVariables } from './kernel.ts';
 import { entriesOf, type Layer, type LayerCall, type LayerSpec, sideSchema, unusable } from './layer.ts';
-import { keptMadeSettings, madeKernel, madeSettings, madeVariables, pairedSetting } from './made-kernel.ts';
+import { keptMadeSettings, madeKernel, madeSettings, madeVariables, pairedSetting } from './reparameterized-weights.ts';
 import { channelsOf, formatSchema, paddingSchema, type Sides, sidesSchema, windowsOf } from './windows.ts';
 
 const one = z.literal(1);

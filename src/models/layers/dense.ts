@@ -4,7 +4,7 @@ import { zeros } from '../layout.ts';
 import { activate } from './activation.ts';
 import { frozenIf, keptSettings, kernelSettings, kernelVariables } from './kernel.ts';
 import { entriesOf, type Layer, type LayerCall, sideSchema } from './layer.ts';
-import { keptMadeSettings, madeKernel, madeSettings, madeVariables } from './made-kernel.ts';
+import { keptMadeSettings, madeKernel, madeSettings, madeVariables } from './reparameterized-weights.ts';
 
 /** What TensorFlow.js computes in one with a product, but where a gradient is wanted. */
 const FUSED: readonly unknown[] = ['linear', 'relu', 'elu'];

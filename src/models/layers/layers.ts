@@ -6,7 +6,7 @@ import { dropout } from './dropout.ts';
 import { embedding, positionEmbedding, tiedLogits } from './embedding.ts';
 import type { Layer } from './layer.ts';
 import { add, concatenate, multiply } from './merging.ts';
-import { batchNormalisation, groupNormalisation, layerNormalisation } from './normalisation.ts';
+import { batchNormalisation, groupNormalisation, layerNormalisation } from './normalization.ts';
 import {
   averagePooling,
   globalAveragePooling,

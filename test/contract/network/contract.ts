@@ -1,7 +1,7 @@
 import { afterEach, describe, expect } from 'vitest';
-import { createLibp2pNetwork } from '../../../protocols/libp2p/network.ts';
 import type { Channel, ChannelOptions, Network } from '../../../protocols/network.ts';
-import { SimulatedHub } from '../../../protocols/simulated/hub.ts';
+import { createLibp2pNetwork } from '../../../protocols/transports/libp2p/network.ts';
+import { SimulatedHub } from '../../../protocols/transports/simulated/hub.ts';
 import { type Clock, sleep } from '../../../src/support/clock.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import { seededRandom } from '../../../src/support/random.ts';

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { decodeCheckpoint, encodeCheckpoint } from '../../../peer/checkpoint/checkpoint-format.ts';
-import { decodeTrainerState, encodeTrainerState } from '../../../peer/checkpoint/trainer-state.ts';
+import { decodeTrainerState, encodeTrainerState } from '../../../peer/replica/runner-state.ts';
 import { packTuple, unpackTuple } from '../../../protocols/flat-tuple.ts';
 import { type Random, seededRandom } from '../../../src/support/random.ts';
-import { imageHashSeed as hashSeed, randomReplica } from '../../support/replica-images.ts';
+import { imageHashSeed as hashSeed, randomReplica } from '../../support/snapshots.ts';
 import type { FuzzTarget } from '../fuzz.ts';
 import { hostileTuple, mutatedBytes } from '../mutations.ts';
 

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { crc32 } from 'node:zlib';
-import { parametersOf } from '../../../src/container/container.ts';
-import { encodeContainer } from '../../../src/container/encode-container.ts';
-import { readContainer } from '../../../src/container/read-container.ts';
-import type { Usage } from '../../../src/container/usage.ts';
-import { picturePreparation } from '../../../src/datasets/input-scaling.ts';
+import { picturePreparation } from '../../../src/data/input-scaling.ts';
+import { parametersOf } from '../../../src/formats/mur/container.ts';
+import { encodeContainer } from '../../../src/formats/mur/encode-container.ts';
+import { readContainer } from '../../../src/formats/mur/read-container.ts';
+import type { Usage } from '../../../src/formats/mur/usage.ts';
 import { MAX_PARAMETERS, modelSpecOf } from '../../../src/models/model-spec.ts';
 import { inPieces } from '../../support/containers.ts';
 import type { FuzzTarget } from '../fuzz.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { packTuple, unpackTuple } from '../../../protocols/flat-tuple.ts';
 import { decodeFrame, decodeUpdate, encodeFrame } from '../../../protocols/updates/frame.ts';
-import { updateCodes } from '../../../src/compression/updates/update-codes.ts';
+import { updateCodes } from '../../../src/codecs/update-codes.ts';
 import { type Delta, partitionRange, type Range } from '../../../src/sum/delta.ts';
 import { MAX_MAGNITUDE } from '../../../src/sum/fixed-point.ts';
 import { type Random, seededRandom } from '../../../src/support/random.ts';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { lengthPrefix, MessageDecoder } from '../../../protocols/libp2p/framing.ts';
+import { lengthPrefix, MessageDecoder } from '../../../protocols/transports/libp2p/framing.ts';
 import type { Random } from '../../../src/support/random.ts';
 import type { FuzzTarget } from '../fuzz.ts';
 import { mutatedBytes, randomBytes } from '../mutations.ts';

@@ -7,8 +7,8 @@ import {
   encodeCheckpoint,
   maxCheckpointBytes,
 } from '../../../peer/checkpoint/checkpoint-format.ts';
-import { decodeTrainerState, encodeTrainerState, maxStateBytes } from '../../../peer/checkpoint/trainer-state.ts';
 import { Replica } from '../../../peer/replica/replica.ts';
+import { decodeTrainerState, encodeTrainerState, maxStateBytes } from '../../../peer/replica/runner-state.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import { failureOf } from '../../support/failures.ts';
 

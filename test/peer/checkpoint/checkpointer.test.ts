@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { encodeCheckpoint } from '../../../peer/checkpoint/checkpoint-format.ts';
 import { Checkpointer } from '../../../peer/checkpoint/checkpointer.ts';
-import { EventReporter } from '../../../peer/event-reporter.ts';
+import { EventReporter } from '../../../peer/events/event-reporter.ts';
 import { Members } from '../../../peer/membership/members.ts';
 import { OwnShard } from '../../../peer/membership/shard-assignment.ts';
 import { Counters } from '../../../peer/progress/counters.ts';

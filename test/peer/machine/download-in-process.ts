@@ -1,5 +1,5 @@
 import { downloadComponents } from '../../../peer/machine/data-cache.ts';
-import { downloadFiles } from '../../../src/datasets/download.ts';
+import { downloadFiles } from '../../../src/data/builtin/download.ts';
 
 /** Downloads as a peer does, in a process of its own, whose environment names proxies: FILES FOLDER MIRROR. */
 const [files, folder, mirror] = process.argv.slice(2);

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { EventReporter } from '../../../peer/event-reporter.ts';
-import type { PeerEvent } from '../../../peer/events.ts';
+import { EventReporter } from '../../../peer/events/event-reporter.ts';
+import type { PeerEvent } from '../../../peer/events/events.ts';
 import { Bootstrap, meetingPatienceMs, WAITING_MS } from '../../../peer/membership/bootstrap.ts';
 import { statusMaxIntervalMs } from '../../../protocols/status/constants.ts';
 import { failureOf } from '../../support/failures.ts';

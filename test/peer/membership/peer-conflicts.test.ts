@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { EventReporter } from '../../../peer/event-reporter.ts';
+import { EventReporter } from '../../../peer/events/event-reporter.ts';
 import { Members } from '../../../peer/membership/members.ts';
 import { PeerConflicts } from '../../../peer/membership/peer-conflicts.ts';
 import { OwnShard } from '../../../peer/membership/shard-assignment.ts';

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from 'vitest';
+import { isInStep } from '../../../peer/exchange/strategy.ts';
 import { Members } from '../../../peer/membership/members.ts';
 import { EvaluationPlan } from '../../../peer/progress/evaluation-plan.ts';
 import type { EvaluationScope, ReplicaScores } from '../../../peer/replica/replica-host.ts';
-import { strategyOf } from '../../../peer/strategies/strategies.ts';
-import { isInStep } from '../../../peer/strategies/strategy.ts';
+import { strategyOf } from '../../../peer/strategies.ts';
 import { swarmConfigOf } from '../../../peer/trainer/swarm-config-of.ts';
 import type { PeerState } from '../../../protocols/status/messages.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';

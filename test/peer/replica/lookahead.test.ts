@@ -7,7 +7,7 @@ import {
   weightsAhead,
 } from '../../../peer/replica/lookahead.ts';
 import { Replica } from '../../../peer/replica/replica.ts';
-import { Sgd } from '../../../src/optimisers/sgd.ts';
+import { Sgd } from '../../../src/optimizers/sgd.ts';
 import { vectorLayout } from '../../support/layouts.ts';
 import { stepInput } from '../../support/step-input.ts';
 

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Replica } from '../../../peer/replica/replica.ts';
-import type { UpdateCode } from '../../../src/compression/updates/update-code.ts';
-import { updateCodes } from '../../../src/compression/updates/update-codes.ts';
-import { Sgd } from '../../../src/optimisers/sgd.ts';
+import type { UpdateCode } from '../../../src/codecs/update-code.ts';
+import { updateCodes } from '../../../src/codecs/update-codes.ts';
+import { Sgd } from '../../../src/optimizers/sgd.ts';
 import { partitionRange } from '../../../src/sum/delta.ts';
 import { ReplicatedSum } from '../../../src/sum/replicated-sum.ts';
 import { seededRandom } from '../../../src/support/random.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { within } from '../../../peer/replica/update-bound.ts';
 import { longestUpdate } from '../../../peer/trainer/swarm-config-of.ts';
-import { signMagnitudeCode } from '../../../src/compression/updates/sign-magnitude.ts';
+import { signMagnitudeCode } from '../../../src/codecs/sign-magnitude.ts';
 import { lengthOf } from '../../../src/sum/delta.ts';
 import { vectorLayout } from '../../support/layouts.ts';
 import { testManifest } from '../../support/manifest.ts';

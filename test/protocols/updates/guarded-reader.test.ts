@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { SimulatedSigner } from '../../../protocols/simulated/simulated-signer.ts';
+import { SimulatedSigner } from '../../../protocols/transports/simulated/simulated-signer.ts';
 import { encodeFrame, type Frame } from '../../../protocols/updates/frame.ts';
 import { GuardedReader, signedFrame } from '../../../protocols/updates/guarded-reader.ts';
 import { FrameReader } from '../../../protocols/updates/update-reader.ts';
-import { signMagnitudeCode } from '../../../src/compression/updates/sign-magnitude.ts';
+import { signMagnitudeCode } from '../../../src/codecs/sign-magnitude.ts';
 import { failureOf } from '../../support/failures.ts';
 import { vectorLayout } from '../../support/layouts.ts';
 

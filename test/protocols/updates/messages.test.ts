@@ -27,7 +27,7 @@ import {
   type SourceMessage,
 } from '../../../protocols/updates/messages.ts';
 import { RING } from '../../../protocols/updates/scope.ts';
-import { denseFp32Code } from '../../../src/compression/updates/dense-fp32.ts';
+import { denseFp32Code } from '../../../src/codecs/dense-fp32.ts';
 import { MAX_MAGNITUDE } from '../../../src/sum/fixed-point.ts';
 import { MAX_PARTITIONS } from '../../../src/swarm-config.ts';
 import { counts, originKeys, peerNames, shortVectors } from '../../support/arbitrary-origins.ts';

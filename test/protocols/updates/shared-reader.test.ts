@@ -3,7 +3,7 @@ import { swarmConfigOf } from '../../../peer/trainer/swarm-config-of.ts';
 import { encodeFrame } from '../../../protocols/updates/frame.ts';
 import { SharedReader, sharedReader as sharedReaderFor } from '../../../protocols/updates/shared-reader.ts';
 import { FrameReader } from '../../../protocols/updates/update-reader.ts';
-import { denseFp32Code } from '../../../src/compression/updates/dense-fp32.ts';
+import { denseFp32Code } from '../../../src/codecs/dense-fp32.ts';
 import { bytesOfEntries } from '../../../src/support/bytes.ts';
 import { frameFields, frameLayout, frameOf, frameUnit } from '../../support/frames.ts';
 import { testManifest } from '../../support/manifest.ts';

@@ -21,7 +21,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     foundBy: 'watch',
     changes: [
       {
-        path: 'peer/exchange/adoption.ts',
+        path: 'peer/sync/adoption.ts',
         sound: 'return difference === 0 ? arrived.digest() < theirs.digest() : difference > 0;',
         broken: 'return difference < 2 ** 40 || arrived.digest() < theirs.digest();',
       },
@@ -59,7 +59,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     foundBy: 'failure',
     changes: [
       {
-        path: 'peer/replica/trainer.ts',
+        path: 'peer/trainer/trainer.ts',
         sound: 'return this.absorb(replay);',
         broken: 'return this.absorb(replay.slice(1));',
       },
@@ -158,7 +158,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     foundBy: 'progress',
     changes: [
       {
-        path: 'peer/exchange/direct-feeds.ts',
+        path: 'peer/feeds/direct-feeds.ts',
         sound: 'return others.length > 0 ? others[turn % others.length]!.name : null;',
         broken: 'return turn < 0 ? others[0]!.name : null;',
       },

@@ -8,8 +8,8 @@ const root = fileURLToPath(new URL('../../..', import.meta.url));
 
 /** What breaks in the first seed in which anything does; null where nothing ever does. */
 async function firstFailure(): Promise<string | null> {
-  const { runCampaign } = await import('../../../scenarios/campaign/campaign.ts');
-  const { syntheticWorkload } = await import('../../../scenarios/campaign/synthetic-workload.ts');
+  const { runCampaign } = await import('../../campaign/campaign.ts');
+  const { syntheticWorkload } = await import('../../campaign/synthetic-workload.ts');
   for (let first = 1; first <= SEEDS; first++) {
     const found: string[] = [];
     await runCampaign(syntheticWorkload, {

@@ -1,14 +1,14 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import { STALE_PATIENCE_MS } from '../../../peer/exchange/log-gaps.ts';
+import { STALE_PATIENCE_MS } from '../../../peer/sync/log-gaps.ts';
 import type { Channel } from '../../../protocols/network.ts';
-import { PIECE_BYTES, REPLICA_PROTOCOL } from '../../../protocols/replica/constants.ts';
-import { encodeReplicaImage } from '../../../protocols/replica/image.ts';
+import { PIECE_BYTES, REPLICA_PROTOCOL } from '../../../protocols/snapshot/constants.ts';
 import {
   encodeSourceMessage as encodeReplicaSourceMessage,
   type ReplicaHead,
   type SourceMessage as ReplicaSourceMessage,
-} from '../../../protocols/replica/messages.ts';
+} from '../../../protocols/snapshot/messages.ts';
+import { encodeReplicaImage } from '../../../protocols/snapshot/snapshot.ts';
 import type { SourceMessage } from '../../../protocols/updates/messages.ts';
 import { initialParameters } from '../../../src/models/initial-parameters.ts';
 import { fixedPointUnit, toFixedPoint } from '../../../src/sum/fixed-point.ts';

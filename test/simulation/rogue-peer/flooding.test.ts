@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { HELLO_PROTOCOL } from '../../../protocols/hello/constants.ts';
 import type { Channel } from '../../../protocols/network.ts';
-import { denseFp32Code } from '../../../src/compression/updates/dense-fp32.ts';
+import { denseFp32Code } from '../../../src/codecs/dense-fp32.ts';
 import { sleep } from '../../../src/support/clock.ts';
 import { type Rogue, sendSourceMessages } from '../../support/rogue.ts';
 import { named, rogueFrame, update } from './messages.ts';

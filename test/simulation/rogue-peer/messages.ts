@@ -1,6 +1,6 @@
 import { encodeFrame, type Frame } from '../../../protocols/updates/frame.ts';
 import type { SourceMessage } from '../../../protocols/updates/messages.ts';
-import { signMagnitudeCode } from '../../../src/compression/updates/sign-magnitude.ts';
+import { signMagnitudeCode } from '../../../src/codecs/sign-magnitude.ts';
 import { originKey } from '../../../src/sum/origin.ts';
 import { sendSourceMessages } from '../../support/rogue.ts';
 import type { Behaviour } from './intruder.ts';

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { drawSwarm } from '../../../scenarios/campaign/draw-swarm.ts';
-import { syntheticWorkload } from '../../../scenarios/campaign/synthetic-workload.ts';
-import type { Fault } from '../../../scenarios/simulated/faults.ts';
+import type { Fault } from '../../../runner/simulator/faults.ts';
 import type { Manifest } from '../../../src/manifest.ts';
+import { drawSwarm } from '../../campaign/draw-swarm.ts';
+import { syntheticWorkload } from '../../campaign/synthetic-workload.ts';
 import { expectLaw, witness } from '../law.ts';
 import { intruder } from './intruder.ts';
 

@@ -1,6 +1,6 @@
 import { afterAll, expect } from 'vitest';
-import { runVirtualSwarm } from '../../../scenarios/simulated/trainer-swarm.ts';
-import type { VirtualSwarmResult } from '../../../scenarios/simulated/virtual-swarm.ts';
+import { runVirtualSwarm } from '../../../runner/simulator/trainer-swarm.ts';
+import type { VirtualSwarmResult } from '../../../runner/simulator/virtual-swarm.ts';
 import { modelSpecOf } from '../../../src/models/model-spec.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
 import { digits, fourPeers, prepared, samplesOf } from '../small-swarm.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import '../../../peer/exchange/mixing/pair-averages.ts';
-import '../../../peer/replica/trainer.ts';
+import '../../../peer/baselines/mixing/pair-averages.ts';
+import '../../../peer/trainer/trainer.ts';
 import { compiledLoops, nativeLoop, portableLoops } from '../../../src/compute/native-loop.ts';
 import { presentBackends } from '../../support/backends.ts';
 

@@ -2,7 +2,7 @@ import { getBackend, memory } from '@tensorflow/tfjs-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { BackendName, Compute } from '../../../src/compute/compute.ts';
 import { createCompute, EVALUATION_PIECE } from '../../../src/compute/tensorflow-compute.ts';
-import type { Minibatch } from '../../../src/datasets/dataset.ts';
+import type { Minibatch } from '../../../src/data/dataset.ts';
 import { initialParameters } from '../../../src/models/initial-parameters.ts';
 import { topologyOf } from '../../../src/models/zoo.ts';
 import { seededRandom } from '../../../src/support/random.ts';

@@ -1,7 +1,7 @@
 import * as core from '@tensorflow/tfjs-core';
 import fc from 'fast-check';
 import { beforeAll, describe, it } from 'vitest';
-import { orthogonalised } from '../../../src/optimisers/muon.ts';
+import { orthogonalised } from '../../../src/optimizers/muon.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { expectSame, normalTensor, startBoth } from './oracle.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { plainKernels } from '../../../src/interchange/plain-kernels.ts';
+import { plainKernels } from '../../../src/formats/interchange/plain-kernels.ts';
 import { modelSpecOf } from '../../../src/models/model-spec.ts';
 import { restructured } from '../../../src/models/structures.ts';
 import { topologyOf } from '../../../src/models/zoo.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { type BitCoder, CERTAIN } from '../../../../src/compression/coding/range-coder.ts';
 import { codeTensor, contextCoder } from '../../../../src/compression/tensor-coders/context.ts';
 import { survey } from '../../../../src/compression/tensor-coders/tensor-statistics.ts';
+import { type BitCoder, CERTAIN } from '../../../../src/entropy-coding/range-coder.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { type CodedCase, entropyBytes, independentTensor, pictureKernel } from '../../../support/coded-tensors.ts';
 

@@ -1,6 +1,6 @@
 import { type Tensor, tensor1d, tidy } from '@tensorflow/tfjs-core';
 import { describe, expect, test } from 'vitest';
-import { nearestSigns, signsOf } from '../../../../src/compression/updates/trellis.ts';
+import { nearestSigns, signsOf } from '../../../../src/codecs/trellis.ts';
 import { onBackend } from '../../../../src/compute/backends.ts';
 import { readSigns, signsOnDevice } from '../../../../src/compute/webgpu/nearest-signs.ts';
 import { readSelection, select } from '../../../../src/compute/webgpu/selection.ts';

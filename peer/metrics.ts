@@ -1,0 +1,160 @@
+import type { Network } from '../protocols/network.ts';
+import type { Status } from '../protocols/status/messages.ts';
+import type { OriginKey, PeerName } from '../src/sum/origin.ts';
+import type { UpdateLog } from '../src/sum/update-log.ts';
+import { sequencesByPeer } from '../src/sum/version-vector.ts';
+import type { Scores } from '../src/tasks/metrics.ts';
+import type { Footprint, MemoryUse, PeerReport, Progress, ToldScores } from './events/events.ts';
+import type { Feeds } from './feeds/feeds.ts';
+import type { Inbox } from './feeds/inbox.ts';
+import type { Members } from './membership/members.ts';
+import type { Counters } from './progress/counters.ts';
+import type { DelayMeter } from './progress/delay-meter.ts';
+import type { SwarmClock } from './progress/swarm-clock.ts';
+import type { ReplicaScores, Snapshot } from './replica/replica-host.ts';
+
+/** Between two progress events: a live view needs no more. */
+const PROGRESS_MS = 1_000;
+/** Or so much a planned peer, where that is longer: all together tell a hundred times a second. */
+const PROGRESS_MS_PER_PEER = 10;
+/** Among more peers than these no progress event tells of each: it would be longer than all else in it together. */
+const MAX_TOLD_PEERS = 64;
+
+/** Where a peer's figures are kept. */
+export interface Metrics {
+  readonly network: Network;
+  readonly members: Members;
+  readonly inbox: Inbox;
+  readonly log: UpdateLog;
+  /** Null where nothing is exchanged. */
+  readonly feeds: Feeds | null;
+  readonly swarm: SwarmClock;
+  readonly delays: DelayMeter;
+  readonly counters: Counters;
+  /** Asks the peer's process what memory it uses; null where another peer tells it. */
+  readonly memory: (() => MemoryUse) | null;
+}
+
+/** What of a peer its books do not tell. */
+export interface Standing {
+  /** Whether it has stopped, to leave unless the swarm goes on. */
+  readonly stopped: boolean;
+  /** Whether peers are few. */
+  readonly few: boolean;
+}
+
+/** What the peer tells everyone: what it has applied once it has stopped, and then in full where peers are few. */
+export function statusOf(
+  metrics: Metrics,
+  told: Omit<Status, 'sentAtMs' | 'samples' | 'addresses' | 'applied' | 'vector'>,
+  { stopped, few }: Standing,
+): Omit<Status, 'sentAtMs'> {
+  const { taken } = metrics.inbox;
+  return {
+    ...told,
+    samples: metrics.swarm.own,
+    addresses: metrics.network.addresses,
+    applied: stopped ? { updates: taken.total(), digest: taken.digest() } : null,
+    vector: stopped && few ? [...taken.entries()] : null,
+  };
+}
+
+export function progressIntervalMs(plannedPeers: number): number {
+  return Math.max(PROGRESS_MS, PROGRESS_MS_PER_PEER * plannedPeers);
+}
+
+/** What of a task's scores every evaluation tells. */
+export function toldScores({ accuracy, loss, error }: Scores): ToldScores {
+  return { accuracy: accuracy ?? null, loss, ...(error !== undefined && { error }) };
+}
+
+/** How far the peer is at this moment. */
+export function progressOf(metrics: Metrics, scores: ReplicaScores | null): Progress {
+  const { network, members, inbox, swarm, delays, counters } = metrics;
+  const { bytesSent, bytesReceived } = network.traffic();
+  return {
+    round: counters.rounds,
+    samples: swarm.own,
+    swarmSamples: swarm.samples(),
+    samplesPerSecond: counters.samplesPerSecond(),
+    loss: counters.loss,
+    accuracy: scores?.accuracy ?? null,
+    latentAccuracy: scores?.latentAccuracy ?? null,
+    bytesSent,
+    bytesReceived,
+    updateAgeSeconds: delays.ageSeconds(),
+    published: publishedBy(network.self, inbox),
+    applied: members.contributing() > MAX_TOLD_PEERS ? null : appliedOfOthers(network.self, inbox.taken.entries()),
+    members: members.contributing(),
+    lookahead: counters.lookahead,
+    footprint: footprintOf(metrics),
+    clockLeadsMs: members.contributing() > MAX_TOLD_PEERS ? null : clockLeads(members),
+  };
+}
+
+function clockLeads(members: Members): Record<PeerName, number> {
+  return Object.fromEntries(
+    [...members.all()].flatMap(({ name, failureDetector: { clockLeadMs } }) =>
+      clockLeadMs === null ? [] : [[name, clockLeadMs]],
+    ),
+  );
+}
+
+/** The peer's last word: its row of the summary. */
+export function reportOf(
+  metrics: Metrics,
+  scores: ReplicaScores,
+  snapshot: Snapshot,
+  rest: Pick<PeerReport, 'replicaBytes' | 'denseBytes' | 'file' | 'invalidMessages'>,
+): PeerReport {
+  const { network, inbox, swarm, delays, counters } = metrics;
+  const { bytesSent, bytesReceived } = network.traffic();
+  const { vector, fingerprint, fingerprintHolds } = snapshot;
+  return {
+    rounds: counters.rounds,
+    samples: swarm.own,
+    localSteps: counters.localSteps,
+    ...(counters.rounds > 0 && { trainingLoss: counters.loss }),
+    ...toldScores(scores),
+    latentAccuracy: scores.latentAccuracy ?? scores.accuracy ?? null,
+    computeSeconds: counters.computeMs / 1000,
+    codecSeconds: counters.codecMs / 1000,
+    evaluationSeconds: counters.evaluationMs / 1000,
+    blockedSeconds: counters.blockedMs / 1000,
+    longestBlockSeconds: counters.longestBlockMs / 1000,
+    bytesSent,
+    bytesReceived,
+    updateAgeSeconds: delays.ageSeconds(),
+    published: publishedBy(network.self, inbox),
+    applied: appliedOfOthers(network.self, vector),
+    fingerprint,
+    fingerprintHolds,
+    vector: Object.fromEntries(vector),
+    ...rest,
+    footprint: footprintOf(metrics),
+  };
+}
+
+function footprintOf({ network, log, feeds, counters, memory }: Metrics): Footprint {
+  const { sentByKind, headBytes } = network.traffic();
+  return {
+    sentByKind,
+    ...(headBytes !== undefined && { headBytes }),
+    publishedBytes: counters.publishedBytes,
+    publishedPayloadBytes: counters.publishedPayloadBytes,
+    logBytes: log.bytes,
+    connections: network.connected.size,
+    feeds: feeds?.count ?? 0,
+    memory: memory?.() ?? null,
+  };
+}
+
+/** Over all its origins. */
+function publishedBy(self: PeerName, { taken }: Inbox): number {
+  return sequencesByPeer(taken.entries())[self] ?? 0;
+}
+
+function appliedOfOthers(self: PeerName, vector: Iterable<readonly [OriginKey, number]>): Record<PeerName, number> {
+  const { [self]: _own, ...others } = sequencesByPeer(vector);
+  return others;
+}

@@ -1,0 +1,76 @@
+import { budgetOf } from '../../src/compression/model/budget.ts';
+import { fileGoal } from '../../src/compression/model/file-goal.ts';
+import { prunerOf } from '../../src/compression/pruners/pruners.ts';
+import { quantiserOf } from '../../src/compression/quantizers/quantizers.ts';
+import { regulariserOf } from '../../src/compression/regularizers/regularizers.ts';
+import { codersNamed } from '../../src/compression/tensor-coders/tensor-coders.ts';
+import { requireKnownOptions } from '../../src/data/data-sources.ts';
+import type { Manifest } from '../../src/manifest.ts';
+import { modelSpecOf } from '../../src/models/model-spec.ts';
+import { optimiserOf } from '../../src/optimizers/optimizers.ts';
+import { MurmurError } from '../../src/support/errors.ts';
+import { registered } from '../../src/support/registered.ts';
+import { tasks } from '../../src/tasks/tasks.ts';
+import { MAX_WATCHED } from '../replica/poisoning-detector.ts';
+import { strategyOf } from '../strategies.ts';
+
+/** Throws CONFIG_INVALID where a manifest, or the scenario for one, names a part that is in no registry here. */
+export function requireKnownParts({
+  peers,
+  data,
+  training,
+  exchange,
+  compression,
+  task,
+}: Pick<Manifest, 'peers' | 'data' | 'training' | 'exchange' | 'compression'> & {
+  readonly task?: { readonly name: string | null } | undefined;
+}): void {
+  if (task?.name) registered(tasks, task.name, 'task.name');
+  requireKnownOptions(data);
+  optimiserOf(training);
+  for (const goal of [compression.goal ?? []].flat()) fileGoal(goal);
+  for (const name of [compression.pruner].flat()) prunerOf(name);
+  for (const name of [compression.quantiser].flat()) quantiserOf(name);
+  for (const name of [compression.regulariser].flat()) regulariserOf(name);
+  for (const name of [compression.coder].flat()) codersNamed(name);
+  const { isAdjustable } = strategyOf(exchange);
+  if (!exchange.untrusted) return;
+  const field = 'exchange.untrusted';
+  if (!isAdjustable) {
+    const hint = 'set exchange.strategy to partial or trellis';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem: `does not go with ${exchange.strategy}`, hint });
+  }
+  if (peers > MAX_WATCHED) {
+    const problem = `is for ${MAX_WATCHED} peers at the most, each of which watches all others`;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: 'plan fewer peers, or trust them' });
+  }
+}
+
+/** Throws CONFIG_INVALID where a way to keep replicas small needs what the network has not, or does not go with another. */
+export function requirePrunable({
+  peers,
+  model,
+  compression,
+}: Pick<Manifest, 'peers' | 'model' | 'compression'>): void {
+  if (!compression.enabled) return;
+  for (let shard = 0; shard < peers; shard++) {
+    const budget = budgetOf({ compression, model }, shard)!;
+    const { bytes, density, quantiser } = budget.student?.budget ?? budget;
+    if (!quantiserOf(quantiser).round || (density === 1 && bytes === undefined)) continue;
+    const problem = `${quantiser} is for replicas that are not pruned`;
+    const hint = 'set compression.density to 1, without a goal, or choose another quantiser';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'compression.quantiser', problem, hint });
+  }
+  const { pruner, quantiser } = compression;
+  const parts = [
+    ...[pruner].flat().map((name) => ({ kind: 'pruner', part: prunerOf(name) })),
+    ...[quantiser].flat().map((name) => ({ kind: 'quantiser', part: quantiserOf(name) })),
+  ];
+  for (const { kind, part } of parts) {
+    const lacking = part.lacking?.(modelSpecOf(model.topology).layout) ?? null;
+    if (lacking === null) continue;
+    const problem = `${part.name} needs ${lacking}, which ${model.name} has not`;
+    const hint = `choose another ${kind}, or another model`;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: `compression.${kind}`, problem, hint });
+  }
+}

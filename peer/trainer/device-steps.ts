@@ -1,0 +1,68 @@
+import type { DeviceLearner } from '../../src/compute/device-learner.ts';
+import type { Delta } from '../../src/sum/delta.ts';
+import type { Random } from '../../src/support/random.ts';
+import type { DeviceResidual } from '../replica/learner.ts';
+import type { HostEntries, PendingEntries } from '../replica/residual-entries.ts';
+import { DeviceEntries, floatsOf } from './device-entries.ts';
+import { LocalSteps, type LocalStepsComponents, type LocalStepsInit } from './local-steps.ts';
+
+/** Local steps on vectors that lie on a device: only the loss comes back. */
+export class DeviceSteps extends LocalSteps implements DeviceResidual {
+  readonly #parts: LocalStepsComponents;
+  readonly #device: DeviceLearner;
+
+  constructor(components: LocalStepsComponents, device: DeviceLearner) {
+    super(components);
+    this.#parts = components;
+    this.#device = device;
+  }
+
+  override async take({ localSteps, rate, l1, clipNorm }: LocalStepsInit, weights: Float32Array): Promise<number> {
+    const { minibatches, replica, lookahead } = this.#parts;
+    const { ahead, factor } = lookahead;
+    const isThere = this.#device.loaded?.ahead === ahead;
+    if (!isThere) {
+      await this.settle();
+      await this.upload();
+    }
+    replica.shared(weights);
+    // What has just come over has begun the round already.
+    await this.#device.begin(weights, isThere ? lookahead.kept : 1);
+    for (let step = 0; step < localSteps; step++) {
+      await this.#device.step(minibatches.next(), { rate, l1, clipNorm, factor });
+    }
+    return (await this.#device.loss()) / localSteps;
+  }
+
+  override async published({ positions, offset, values }: Delta, isSparse: boolean): Promise<void> {
+    const { replica, lookahead } = this.#parts;
+    const floats = floatsOf(values, replica.unit);
+    const [low, sent] = positions === null ? [offset, floats] : spread(positions, floats);
+    await this.#device.sent(low, sent, isSparse && lookahead.masksMomentum);
+  }
+
+  entries(fallback: HostEntries, random: Random): PendingEntries {
+    return new DeviceEntries(this.#device, this.#parts.replica, random, fallback);
+  }
+
+  upload(): Promise<void> {
+    const { replica, optimiser, lookahead } = this.#parts;
+    return this.#device.load({ pending: replica.pending, state: optimiser.state, ahead: lookahead.ahead });
+  }
+
+  settle(): Promise<void> {
+    return this.#device.unload();
+  }
+
+  requireSettled(): void {
+    if (this.#device.loaded !== null) throw new Error('the vectors lie on a device: settle them first');
+  }
+}
+
+/** Sparse values as the stretch from the first to the last of them. */
+function spread(positions: Uint32Array, values: Float32Array): [low: number, stretch: Float32Array] {
+  const low = positions[0] ?? 0;
+  const stretch = new Float32Array((positions.at(-1) ?? 0) + 1 - low);
+  for (let k = 0; k < values.length; k++) stretch[positions[k]! - low] = values[k]!;
+  return [low, stretch];
+}

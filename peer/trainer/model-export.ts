@@ -1,0 +1,158 @@
+import { restoreTensors, type ShippedTensor } from '../../src/compression/model/coded-tensor.ts';
+import { distil } from '../../src/compression/model/distillation.ts';
+import { fileBytes } from '../../src/compression/model/file-size.ts';
+import { foldNorms } from '../../src/compression/model/fold-norms.ts';
+import type { ReplicaCompressor, Student } from '../../src/compression/model/replica-compressor.ts';
+import { shrink } from '../../src/compression/model/shrink.ts';
+import { smallestStudent } from '../../src/compression/model/smallest-student.ts';
+import type { Dataset, Minibatch } from '../../src/data/dataset.ts';
+import type { EvaluationSamples } from '../../src/data/evaluation-samples.ts';
+import { Minibatches } from '../../src/data/minibatches.ts';
+import { encodeContainer } from '../../src/formats/mur/encode-container.ts';
+import type { Manifest } from '../../src/manifest.ts';
+import { learns, type TensorSlot } from '../../src/models/layout.ts';
+import { modelSpecOf } from '../../src/models/model-spec.ts';
+import { formatFingerprint } from '../../src/sum/fingerprint.ts';
+import { seededRandom } from '../../src/support/random.ts';
+import { merit } from '../../src/tasks/metrics.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { SharedModel } from './shared-model.ts';
+
+export interface ShippedReplicaComponents {
+  readonly replica: Replica;
+  readonly compressor: ReplicaCompressor;
+  readonly model: SharedModel;
+  readonly dataset: Dataset;
+  /** Numbers of the peer's own samples. */
+  readonly shard: Uint32Array;
+}
+
+/** The shared sum as this peer would ship it, at any moment: as small as the peer keeps it. */
+export class ShippedReplica {
+  readonly #components: ShippedReplicaComponents;
+  readonly #manifest: Manifest;
+  readonly #shared: Float32Array;
+  readonly #restored: Float32Array;
+  /** What a whole replica was last made into, and its fingerprint then. */
+  #smallest: { readonly of: string; readonly tensors: readonly ShippedTensor[] } | null = null;
+  /** Fingerprint of the replica whose file has left. */
+  #handedOver: string | null = null;
+
+  constructor(components: ShippedReplicaComponents, manifest: Manifest) {
+    this.#components = components;
+    this.#manifest = manifest;
+    this.#shared = new Float32Array(components.replica.size);
+    this.#restored = new Float32Array(components.replica.size);
+  }
+
+  /**
+   * Makes masks and codebooks anew where they are old; `progress` is the share of the run that is over. Tells what learns
+   * from now on (0 where it does not), or null where nothing has come to rest.
+   */
+  async keepUp(progress: number): Promise<Uint8Array | null> {
+    const { compressor, model } = this.#components;
+    if (!compressor.isDue(progress)) return null;
+    const shared = this.#values();
+    await compressor.observe(shared, (tensor) => model.layerInputs(tensor, shared));
+    compressor.renew(shared, progress);
+    return compressor.learningMask();
+  }
+
+  /** Makes a replica small that was trained whole, where its budget asks for it. The samples tell what it loses. */
+  async shrink(samples: EvaluationSamples): Promise<void> {
+    const { loss, student } = this.#components.compressor;
+    const of = this.#fingerprint();
+    if (this.#smallest?.of === of || this.#handedOver === of) return;
+    if (loss !== undefined) this.#smallest = { of, tensors: await this.#within(loss, samples) };
+    else if (student !== undefined) this.#smallest = { of, tensors: await this.#distilled(student) };
+  }
+
+  /** The replica with fewer values, or a student that is smaller still. Students differ from it on more samples, so all samples judge them. */
+  async #within(loss: number, samples: EvaluationSamples): Promise<readonly ShippedTensor[]> {
+    const { student, coder } = this.#components.compressor;
+    const { layout } = this.#components.model;
+    const shrunk = await this.#shrunk(loss, samples.standIn);
+    if (student === undefined) return shrunk;
+    const own = await this.#meritOf(this.#values(), samples.whole);
+    const target = merit(this.#manifest.target.value, this.#manifest.target.metric);
+    // No student takes away a target that is reached.
+    const least = own >= target ? Math.max(target, own - loss) : own - loss;
+    const toBeat = fileBytes(shrunk, layout, coder);
+    const smallest = await smallestStudent(toBeat, async (bytes) => {
+      const tensors = await this.#distilled({ ...student, budget: { ...student.budget, bytes } });
+      restoreTensors(tensors, layout, this.#restored);
+      return (await this.#meritOf(this.#restored, samples.whole)) >= least ? tensors : null;
+    });
+    return smallest !== null && fileBytes(smallest, layout, coder) < toBeat ? smallest : shrunk;
+  }
+
+  async #meritOf(parameters: Float32Array, samples: Minibatch): Promise<number> {
+    const { metric } = this.#manifest.target;
+    return merit((await this.#components.model.evaluate(parameters, samples))[metric]!, metric);
+  }
+
+  async #distilled(student: Student): Promise<readonly ShippedTensor[]> {
+    const { model, dataset, shard } = this.#components;
+    const { training, seed } = this.#manifest;
+    const minibatches = new Minibatches(dataset, shard, training.batch, seededRandom(seed).fork('distillation'));
+    const shared = this.#values();
+    const teach = await model.teacher(shared);
+    return distil({ model, lesson: () => teach(minibatches.next()) }, shared, student);
+  }
+
+  #shrunk(loss: number, samples: Minibatch): Promise<readonly ShippedTensor[]> {
+    const { compressor, model } = this.#components;
+    const accuracyOf = (parameters: Float32Array) => this.#meritOf(parameters, samples);
+    const trialCost = modelSpecOf(this.#manifest.model.topology).multiplyAdds * samples.count;
+    const shared = this.#values();
+    const passing = (kernel: TensorSlot) => model.layerInputs(kernel, shared);
+    const whole = compressor.tensors(shared);
+    return shrink(whole, { layout: model.layout, loss, accuracyOf, trialCost, model, samples, passing });
+  }
+
+  /** Writes what whoever reads the file gets over `into`. */
+  restore(into: Float32Array): void {
+    restoreTensors(this.#tensors(), this.#components.model.layout, into);
+  }
+
+  /** The `.mur` file. A score that is taken afterwards is that of this file: the replica is not made smaller any more. */
+  handOver(): Promise<Uint8Array> {
+    this.#handedOver = this.#fingerprint();
+    return this.#file();
+  }
+
+  async bytes(): Promise<number> {
+    return (await this.#file()).length;
+  }
+
+  async #file(): Promise<Uint8Array> {
+    const { compressor, model, dataset } = this.#components;
+    const { task, preparation } = dataset;
+    const fingerprint = this.#fingerprint();
+    const learnt = [...this.#tensors()];
+    restoreTensors(learnt, model.layout, this.#restored);
+    const all = await model.complete(this.#restored);
+    const { topology, layout } = modelSpecOf(this.#manifest.model.topology);
+    const tensors = layout.tensors.map((slot) =>
+      learns(slot) ? learnt.shift()! : all.slice(slot.offset, slot.offset + slot.size),
+    );
+    const folded = foldNorms({ topology, tensors });
+    const named = { name: this.#manifest.model.name, topology: folded.topology };
+    const usage = preparation && { usage: { task, preparation } };
+    return encodeContainer({ model: named, fingerprint, tensors: folded.tensors, ...usage }, compressor.coder);
+  }
+
+  #tensors(): readonly ShippedTensor[] {
+    if (this.#smallest?.of === this.#fingerprint()) return this.#smallest.tensors;
+    return this.#components.compressor.tensors(this.#values());
+  }
+
+  #fingerprint(): string {
+    return formatFingerprint(this.#components.replica.sum.fingerprint());
+  }
+
+  #values(): Float32Array {
+    this.#components.replica.shared(this.#shared);
+    return this.#shared;
+  }
+}

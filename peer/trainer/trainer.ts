@@ -1,0 +1,190 @@
+import { budgetOf, compresses } from '../../src/compression/model/budget.ts';
+import { createCompressor } from '../../src/compression/model/create-compressor.ts';
+import type { ReplicaCompressor } from '../../src/compression/model/replica-compressor.ts';
+import type { Compute } from '../../src/compute/compute.ts';
+import type { Dataset } from '../../src/data/dataset.ts';
+import { type EvaluationSamples, measuringSamples } from '../../src/data/evaluation-samples.ts';
+import { Minibatches } from '../../src/data/minibatches.ts';
+import type { Manifest } from '../../src/manifest.ts';
+import type { Optimiser } from '../../src/optimizers/optimizer.ts';
+import { optimiserOf } from '../../src/optimizers/optimizers.ts';
+import type { Delta } from '../../src/sum/delta.ts';
+import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
+import { seededRandom } from '../../src/support/random.ts';
+import type { Learner, LearnerScores, LocalRound, LossProbe } from '../replica/learner.ts';
+import type { LocalWeights } from '../replica/local-weights.ts';
+import type { EvaluationScope, LearnerInfo } from '../replica/replica-host.ts';
+import { RoundRunner, type RoundRunnerInit, type RunnerEnvironment } from '../replica/round-runner.ts';
+import { strategyOf } from '../strategies.ts';
+import { DeviceSteps } from './device-steps.ts';
+import { Evaluator } from './evaluator.ts';
+import { Schedule } from './learning-rate.ts';
+import { LocalSteps } from './local-steps.ts';
+import { lossProbe } from './loss-probe.ts';
+import { ShippedReplica } from './model-export.ts';
+import { peerShard, sampleRandom } from './peer-shard.ts';
+import { SharedModel } from './shared-model.ts';
+import { startValues } from './start-values.ts';
+import { swarmConfigOf } from './swarm-config-of.ts';
+
+export interface TrainerComponents extends RunnerEnvironment {
+  readonly compute: Compute;
+  readonly dataset: Dataset;
+  readonly samples: EvaluationSamples;
+  /** The result of `startValues`, computed once for many peers. By default it is drawn from the manifest's seed. */
+  readonly start?: Int32Array;
+  /** Keep the residual and the optimizer state on the compute device where possible. */
+  readonly isOnDevice?: boolean;
+}
+
+export interface TrainerInit extends RoundRunnerInit {
+  readonly manifest: Manifest;
+}
+
+/** The replica side of a peer that trains with the built-in trainer. */
+export function createTrainerRunner(components: TrainerComponents, { manifest, ...init }: TrainerInit): RoundRunner {
+  const { compute, dataset } = components;
+  const model = new SharedModel(compute, {
+    start: components.start ?? startValues(manifest, compute.layout, null),
+    unit: fixedPointUnit(manifest.exchange.latticeBits),
+    samples: () => measuringSamples(dataset, seededRandom(manifest.seed).fork('statistics')),
+  });
+  return new RoundRunner(
+    {
+      ...components,
+      config: swarmConfigOf(manifest),
+      strategy: strategyOf(manifest.exchange),
+      start: model.start,
+      createLearner: (weights, shard) => new Trainer({ ...components, model, weights }, manifest, shard),
+    },
+    init,
+  );
+}
+
+interface TrainerParts extends TrainerComponents {
+  readonly model: SharedModel;
+  readonly weights: LocalWeights;
+}
+
+/** The built-in learner: a TensorFlow.js model, a data set, an optimizer, and optional pruning and quantization. */
+class Trainer implements Learner {
+  readonly info: LearnerInfo;
+  readonly labelSkew: number;
+  readonly probe: LossProbe;
+  readonly device: DeviceSteps | undefined;
+  readonly #manifest: Manifest;
+  readonly #model: SharedModel;
+  readonly #samples: EvaluationSamples;
+  readonly #minibatches: Minibatches;
+  readonly #optimiser: Optimiser;
+  readonly #schedule: Schedule;
+  readonly #compressor: ReplicaCompressor;
+  readonly #shipped: ShippedReplica;
+  readonly #evaluator: Evaluator;
+  readonly #steps: LocalSteps;
+  /** The weights that the model currently trains or evaluates with. */
+  readonly #scratch: Float32Array;
+
+  constructor(parts: TrainerParts, manifest: Manifest, shard: number) {
+    const { model, dataset, samples } = parts;
+    const { replica, lookahead } = parts.weights;
+    const { training, seed } = manifest;
+    const { indices, skew } = peerShard(dataset, manifest, shard);
+    const budget = budgetOf(manifest, shard);
+    const compressor = createCompressor(model.layout, budget);
+    const optimiser = optimiserOf(training).create(model.layout, training);
+    const minibatches = new Minibatches(dataset, indices, training.batch, sampleRandom(seed, shard));
+    const stepParts = { model, replica, lookahead, compressor, optimiser, minibatches };
+    // Pruning and the poisoning detector work on the residual in host memory.
+    const isOnDevice = parts.isOnDevice && !compresses(budget) && !manifest.exchange.untrusted;
+    const deviceLearner = isOnDevice ? model.deviceLearner(manifest) : null;
+
+    this.info = describe(parts, manifest, shard, indices.length);
+    this.labelSkew = skew;
+    this.probe = lossProbe({ model, dataset, indices }, manifest, shard);
+    this.device = deviceLearner === null ? undefined : new DeviceSteps(stepParts, deviceLearner);
+    this.#manifest = manifest;
+    this.#model = model;
+    this.#samples = samples;
+    this.#minibatches = minibatches;
+    this.#optimiser = optimiser;
+    this.#schedule = new Schedule(manifest);
+    this.#compressor = compressor;
+    this.#shipped = new ShippedReplica({ replica, compressor, model, dataset, shard: indices }, manifest);
+    this.#evaluator = new Evaluator(model, samples, manifest.target);
+    this.#steps = this.device ?? new LocalSteps(stepParts);
+    this.#scratch = new Float32Array(model.layout.size);
+  }
+
+  get state(): readonly Float32Array[] {
+    return this.#optimiser.state;
+  }
+
+  async train({ steps, contribution, swarmSamples }: LocalRound): Promise<number> {
+    await this.#updateMasks(swarmSamples);
+    const rate = this.#schedule.rate(swarmSamples) * contribution;
+    const l1 = this.#schedule.l1(swarmSamples);
+    const { clipNorm } = this.#manifest.training;
+    return this.#steps.take({ localSteps: steps, rate, l1, clipNorm }, this.#scratch);
+  }
+
+  /** Scores the model as it would be saved, after pruning and quantization. */
+  async evaluate(scope: EvaluationScope, swarmSamples: number): Promise<LearnerScores> {
+    await this.#updateMasks(swarmSamples);
+    if (scope === 'final') await this.#shipped.shrink(this.#samples);
+    this.#shipped.restore(this.#scratch);
+    const { scores, whole } = await this.#evaluator[scope](this.#scratch);
+    const replicaBytes = whole && this.#manifest.target.replicaBytes !== null ? await this.#shipped.bytes() : null;
+    const latentAccuracy = scope === 'final' ? await this.#localAccuracy() : null;
+    return { ...scores, whole, replicaBytes, latentAccuracy };
+  }
+
+  save(): Promise<Uint8Array> {
+    return this.#shipped.handOver();
+  }
+
+  skipSamples(count: number): void {
+    this.#minibatches.advance(count);
+  }
+
+  reset(): void {
+    this.#optimiser.reset();
+  }
+
+  mask(): Uint8Array | null {
+    return this.#compressor.learningMask();
+  }
+
+  published(delta: Delta, isSparse: boolean): Promise<void> {
+    return this.#steps.published(delta, isSparse);
+  }
+
+  async #localAccuracy(): Promise<number | null> {
+    await this.device?.settle();
+    this.#steps.writeWeights(this.#scratch);
+    return (await this.#model.evaluate(this.#scratch, this.#samples.whole)).accuracy ?? null;
+  }
+
+  /** Recomputes pruning masks and codebooks when they are due. */
+  async #updateMasks(swarmSamples: number): Promise<void> {
+    const mask = await this.#shipped.keepUp(this.#schedule.progress(swarmSamples));
+    if (mask !== null) this.#optimiser.rest(mask);
+  }
+}
+
+function describe(
+  { compute, dataset }: TrainerParts,
+  { data }: Manifest,
+  shard: number,
+  shardSamples: number,
+): LearnerInfo {
+  // Only the first peer warns about data that all peers share.
+  const messages = shard === 0 || data.shards === 'own' ? (dataset.warnings ?? []) : [];
+  return {
+    backend: compute.backend,
+    shardSamples,
+    testSamples: dataset.test.count,
+    dataDigest: dataset.digest,
+    warnings: messages.map((message) => ({ code: 'DATA_VALUES', message })),
+  };
+}

@@ -1,0 +1,261 @@
+import { noise } from '@chainsafe/libp2p-noise';
+import { generateKeyPair } from '@libp2p/crypto/keys';
+import { type GossipSub, type GossipSubComponents, gossipsub } from '@libp2p/gossipsub';
+import { type Identify, identify } from '@libp2p/identify';
+import type { ConnectionGater, Libp2p, PeerId, PrivateKey } from '@libp2p/interface';
+import { peerIdFromString } from '@libp2p/peer-id';
+import { preSharedKey } from '@libp2p/pnet';
+import { yamux } from '@libp2p/yamux';
+import { createLibp2p, type Libp2pOptions } from 'libp2p';
+import type { PeerName } from '../../../src/sum/origin.ts';
+import { MurmurError } from '../../../src/support/errors.ts';
+import {
+  assertGossipBound,
+  type Channel,
+  type ChannelOptions,
+  type Network,
+  type Signer,
+  streamClosed,
+  type Traffic,
+} from '../../network.ts';
+import { TrafficMeter } from '../../traffic.ts';
+import { parseAddress } from './addresses.ts';
+import { limitConnects } from './connect-limit.ts';
+import * as limits from './constants.ts';
+import { countedTcp, SocketCounter } from './counted-tcp.ts';
+import { Dialler } from './dialer.ts';
+import { limitVainConnections } from './failed-handshakes.ts';
+import { Gossip } from './gossip.ts';
+import { GossipLinks } from './gossip-links.ts';
+import { gossipOptions } from './gossip-options.ts';
+import { KeySigner } from './key-signer.ts';
+import { OwnAddresses } from './own-addresses.ts';
+import { withRareWindowUpdates } from './rare-window-updates.ts';
+import { formatSharedKey } from './shared-key.ts';
+import { StreamChannel } from './stream-channel.ts';
+import { StreamMeter } from './stream-meter.ts';
+
+type Services = {
+  addresses: OwnAddresses;
+  dialler: Dialler;
+  identify: Identify;
+  links: GossipLinks;
+  gossip: GossipSub;
+};
+
+export interface Libp2pNetworkInit {
+  /** Addresses to listen on, `/ip4/0.0.0.0/tcp/0` for any port; none for a peer that only dials. */
+  readonly listen: readonly string[];
+  /** Addresses that others are told in place of these, where they reach this peer by others: behind a proxy or NAT. */
+  readonly announce?: readonly string[];
+  /** The peer's identity; left out, a new Ed25519 key is drawn. */
+  readonly privateKey?: PrivateKey;
+  /** 32 bytes that all peers have, and without which nobody gets beyond TCP; null or left out, everybody does. */
+  readonly sharedKey?: Uint8Array | null;
+  /** Who may be connected, by name; null or left out, everybody. */
+  readonly allowed?: ReadonlySet<PeerName> | null;
+}
+
+/** A network over TCP, encrypted by Noise, multiplexed by yamux. Throws CONFIG_INVALID for a malformed address. */
+export async function createLibp2pNetwork(init: Libp2pNetworkInit): Promise<Network> {
+  const counter = new SocketCounter();
+  for (const address of init.listen) parseAddress(address, '--listen');
+  for (const address of init.announce ?? []) parseAddress(address, '--announce');
+  const meter = new TrafficMeter();
+  const privateKey = init.privateKey ?? (await generateKeyPair('Ed25519'));
+  const options = libp2pOptions({ ...init, privateKey }, counter);
+  const node = await createLibp2p({ ...options, metrics: () => new StreamMeter(meter) });
+  return new Libp2pNetwork(node, { counter, meter, signer: new KeySigner(privateKey) }, init.listen);
+}
+
+class Libp2pNetwork implements Network {
+  readonly self: PeerName;
+  readonly signer: Signer;
+  readonly connected = new Set<PeerName>();
+  readonly #node: Libp2p<Services>;
+  readonly #counter: SocketCounter;
+  readonly #meter: TrafficMeter;
+  readonly #listen: readonly string[];
+  readonly #gossip: Gossip;
+  readonly #connectionListeners: ((peer: PeerName, connected: boolean) => void)[] = [];
+  readonly #handlersReady: Promise<void>[] = [];
+  #stopped: Promise<void> | null = null;
+
+  constructor(
+    node: Libp2p<Services>,
+    { counter, meter, signer }: { counter: SocketCounter; meter: TrafficMeter; signer: Signer },
+    listen: readonly string[],
+  ) {
+    this.self = node.peerId.toString();
+    this.signer = signer;
+    this.#node = node;
+    this.#counter = counter;
+    this.#meter = meter;
+    this.#listen = listen;
+    // Before the listeners below: what they publish is for the new neighbour, too.
+    this.#gossip = new Gossip(node);
+    node.addEventListener('peer:connect', ({ detail }) => this.#connectionChanged(detail.toString(), true));
+    node.addEventListener('peer:disconnect', ({ detail }) => this.#connectionChanged(detail.toString(), false));
+  }
+
+  get addresses(): readonly string[] {
+    return this.#node.services.addresses.all();
+  }
+
+  traffic(): Traffic {
+    const traffic = this.#counter.traffic();
+    return { ...traffic, sentByKind: this.#meter.sentByKind(traffic.bytesSent) };
+  }
+
+  async start(): Promise<void> {
+    await Promise.all(this.#handlersReady);
+    try {
+      await this.#node.start();
+    } catch (error) {
+      const hint = 'choose another --listen address, or port 0 for any free port';
+      const problem = causeOf(error);
+      throw new MurmurError({ code: 'ADDRESS_UNAVAILABLE', address: this.#listen.join(', '), problem, hint });
+    }
+    this.#node.services.addresses.confirm();
+    this.#gossip.start();
+  }
+
+  stop(): Promise<void> {
+    this.#stopped ??= this.#shutDown();
+    return this.#stopped;
+  }
+
+  async dial(addresses: string | readonly string[], signal?: AbortSignal): Promise<PeerName> {
+    const targets = [...new Set([addresses].flat())].map((address) => parseAddress(address, '--join'));
+    try {
+      return await this.#node.services.dialler.dial(targets, signal);
+    } catch (error) {
+      const { errors } = error as AggregateError;
+      const problem = errors.length === 0 ? 'no address was given' : [...new Set(errors.map(causeOf))].join(', ');
+      const hint =
+        'check that a peer listens there, that firewalls let it be reached, and that both have the same --key or none';
+      throw new MurmurError({ code: 'JOIN_FAILED', address: targets.join(', '), problem, hint });
+    }
+  }
+
+  disconnect(peer: PeerName): void {
+    const given = new Error('not talked to any more');
+    for (const connection of this.#node.getConnections(peerIdFromString(peer))) connection.abort(given);
+  }
+
+  handle(protocol: string, options: ChannelOptions, serve: (channel: Channel) => void): void {
+    const ready = this.#node.handle(
+      protocol,
+      (stream, connection) => serve(new StreamChannel(connection.remotePeer.toString(), stream, options)),
+      { maxInboundStreams: limits.MAX_STREAMS, maxOutboundStreams: limits.MAX_STREAMS },
+    );
+    this.#handlersReady.push(ready);
+  }
+
+  async open(peer: PeerName, protocol: string, options: ChannelOptions): Promise<Channel> {
+    if (!this.connected.has(peer)) throw streamClosed(peer, 'not connected');
+    // The newest first: of a host that has lost its power the older one may still seem to stand.
+    const connections = this.#node.getConnections(peerIdFromString(peer)).filter(({ status }) => status === 'open');
+    let problem = 'not connected';
+    for (const connection of connections.reverse()) {
+      try {
+        const stream = await connection.newStream(protocol, { maxOutboundStreams: limits.MAX_STREAMS });
+        return new StreamChannel(peer, stream, options);
+      } catch (error) {
+        problem = `${protocol} did not open: ${causeOf(error)}`;
+        // What fails on a connection that stands would fail on another.
+        if (connection.status === 'open') break;
+      }
+    }
+    throw streamClosed(peer, problem);
+  }
+
+  subscribe(topic: string, receive: (from: PeerName, data: Uint8Array) => void): void {
+    this.#gossip.subscribe(topic, receive);
+  }
+
+  publish(topic: string, data: Uint8Array): void {
+    assertGossipBound(data);
+    this.#gossip.publish(topic, data);
+  }
+
+  onConnection(listener: (peer: PeerName, connected: boolean) => void): void {
+    this.#connectionListeners.push(listener);
+  }
+
+  /** Connections first: libp2p would tell nobody of their end once it stops. */
+  async #shutDown(): Promise<void> {
+    this.#node.services.dialler.stop();
+    const connections = this.#node.getConnections();
+    await Promise.all(connections.map((connection) => connection.close().catch((error) => connection.abort(error))));
+    await this.#node.stop();
+  }
+
+  #connectionChanged(peer: PeerName, connected: boolean): void {
+    if (connected) this.connected.add(peer);
+    else this.connected.delete(peer);
+    for (const listener of this.#connectionListeners) listener(peer, connected);
+  }
+}
+
+const multiplexer = yamux({
+  maxEarlyStreams: limits.MAX_EARLY_STREAMS,
+  maxInboundStreams: limits.MAX_INBOUND_STREAMS,
+  streamOptions: { maxStreamWindowSize: limits.MAX_WINDOW_BYTES },
+});
+
+function libp2pOptions(
+  init: Libp2pNetworkInit & { readonly privateKey: PrivateKey },
+  counter: SocketCounter,
+): Libp2pOptions<Services> {
+  return {
+    start: false,
+    privateKey: init.privateKey,
+    addresses: { listen: [...init.listen], announce: [...(init.announce ?? [])] },
+    transports: [(components) => limitConnects(limitVainConnections(countedTcp(counter)(components)))],
+    ...(init.sharedKey && { connectionProtector: preSharedKey({ psk: Buffer.from(formatSharedKey(init.sharedKey)) }) }),
+    ...(init.allowed && { connectionGater: gaterOf(init.allowed) }),
+    connectionEncrypters: [noise()],
+    streamMuxers: [() => withRareWindowUpdates(multiplexer())],
+    connectionManager: {
+      maxConnections: limits.MAX_CONNECTIONS,
+      inboundConnectionThreshold: limits.MAX_CONNECTIONS_PER_HOST_SECOND,
+      dialTimeout: limits.DIAL_TIMEOUT_MS,
+      addressDialTimeout: limits.DIAL_TIMEOUT_MS,
+      inboundUpgradeTimeout: limits.DIAL_TIMEOUT_MS,
+      maxIncomingPendingConnections: limits.MAX_CONNECTIONS_PER_HOST_SECOND,
+      outboundStreamProtocolNegotiationTimeout: limits.OPEN_TIMEOUT_MS,
+      inboundStreamProtocolNegotiationTimeout: limits.OPEN_TIMEOUT_MS,
+    },
+    connectionMonitor: {
+      pingInterval: limits.PROBE_INTERVAL_MS,
+      pingTimeout: { minTimeout: limits.PROBE_TIMEOUT_MS, maxTimeout: limits.PROBE_TIMEOUT_MS },
+    },
+    services: {
+      addresses: (components) => new OwnAddresses(components),
+      dialler: (components) => new Dialler(components),
+      // Who is not identified within it is never found by gossip, however long its connection stands.
+      identify: identify({ timeout: limits.OPEN_TIMEOUT_MS }),
+      links: (components) => new GossipLinks(components),
+      gossip: (components) => gossipsub(gossipOptions)(throughLinks(components)),
+    },
+  };
+}
+
+/** A name is known once a connection is encrypted, and nothing else has been told by then. */
+function gaterOf(allowed: ReadonlySet<PeerName>): ConnectionGater {
+  const denies = (peer: PeerId) => !allowed.has(peer.toString());
+  return { denyInboundEncryptedConnection: denies, denyOutboundEncryptedConnection: denies };
+}
+
+/** What the router is given of a node, its streams by way of the links. */
+function throughLinks(components: GossipSubComponents & { links: GossipLinks }): GossipSubComponents {
+  const { privateKey, peerId, peerStore, connectionManager, logger, links, registrar } = components;
+  return { privateKey, peerId, peerStore, connectionManager, logger, registrar: links.between(registrar) };
+}
+
+/** The cause in one line: libp2p wraps it in advice of its own, and adds the stack. */
+function causeOf(error: unknown): string {
+  const text = error instanceof Error ? error.message : String(error);
+  return /Error: (.+)/.exec(text)?.[1] ?? text.split('\n')[0]!;
+}

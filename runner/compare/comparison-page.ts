@@ -1,0 +1,144 @@
+import { formatBytes, formatCount, formatScore, formatSeconds } from '../../src/support/format.ts';
+import { peerColours } from '../report/colours.ts';
+import { curvesFigure, type Point } from '../report/curves.ts';
+import type { Figure } from '../report/figure.ts';
+import { overPeers } from '../report/over-peers.ts';
+import { escapeHtml, figureSection, page, table } from '../report/page.ts';
+import { decisivePart } from '../report/plots/score.ts';
+import { bytes, type Quantity, rate, runTime, samples, scoreIn } from '../report/quantity.ts';
+import { spread } from '../summary/summary.ts';
+import { type Bar, barsFigure } from './bars.ts';
+import type { ComparedRun } from './compared-run.ts';
+import { trimmedMean } from './estimate.ts';
+import { type Comparison, resultOf, type SystemResult, verdict } from './systems.ts';
+import { formatRate, TUNING_RUNS } from './tune.ts';
+
+const MISSED = 'missed';
+
+/** The titles of `comparisonRows`. */
+export function comparisonTitles({ target, mode, systems }: Comparison): string[] {
+  return [
+    'system',
+    ...(isTuned(systems) ? ['rate'] : []),
+    'runs',
+    'missed',
+    'time to target',
+    '95 % interval',
+    ...(mode === 'simulated' ? [] : ['of it loading']),
+    'bytes',
+    'samples',
+    `final ${target.metric}`,
+  ];
+}
+
+/** A row a system, as people read it. */
+export function comparisonRows({ target, mode, systems }: Comparison): string[][] {
+  return systems
+    .map(resultOf)
+    .map(({ name, tunedRate, runs, missed, finalScore, ...toTarget }) => [
+      name,
+      ...(tunedRate === undefined ? [] : [formatRate(tunedRate)]),
+      formatCount(runs),
+      formatCount(missed),
+      formatSeconds(toTarget.timeToTargetSeconds?.mean ?? null),
+      intervalText(toTarget.timeToTargetSeconds),
+      ...(mode === 'simulated' ? [] : [formatSeconds(toTarget.loadingSeconds?.mean ?? null)]),
+      formatBytes(toTarget.bytesToTarget?.mean ?? null),
+      formatCount(toTarget.samplesToTarget?.mean ?? null),
+      formatScore(finalScore?.mean ?? null, target.metric),
+    ]);
+}
+
+function isTuned(systems: Comparison['systems']): boolean {
+  return systems.some(({ rate }) => rate !== null);
+}
+
+/** What a reader is to know of how the systems were chosen. */
+export function comparisonNote({ systems }: Comparison): string {
+  const rates = isTuned(systems)
+    ? `Each system had ${TUNING_RUNS} runs on another seed to find its learning rate.`
+    : 'All systems have the learning rate of the scenario.';
+  const following = systems.filter(({ runs }) => runs.some(({ follows }) => follows)).map(({ name }) => name);
+  if (following.length === 0) return rates;
+  return `${rates} Most times of ${following.join(' and ')} follow from runs elsewhere: lines and machines change how long their rounds take, and not what they bring.`;
+}
+
+function intervalText(time: SystemResult['timeToTargetSeconds']): string {
+  if (time === null || time.low === null || time.high === null) return formatSeconds(null);
+  return `${formatSeconds(time.low)} to ${formatSeconds(time.high)}`;
+}
+
+/** What a comparison is called beside others. */
+export function comparisonTitle({ scenario, mode, link, step }: Comparison): string {
+  const shape = [...(link === null ? [] : [`lines of ${link}`]), ...(step === null ? [] : [`steps of ${step}`])];
+  return [scenario, ...shape, mode].join(', ');
+}
+
+/** All comparisons as one HTML page that needs nothing but itself. */
+export function comparisonPage(comparisons: readonly Comparison[]): string {
+  const sections = comparisons.map(
+    (comparison) => `<h1>${escapeHtml(comparisonTitle(comparison))}</h1>
+<p>${escapeHtml(`${verdict(comparison)} ${comparisonNote(comparison)}`)}</p>
+${table(comparisonTitles(comparison), comparisonRows(comparison))}
+${figures(comparison).map(figureSection).join('\n')}`,
+  );
+  return page(`Comparison: ${comparisons.map(({ scenario }) => scenario).join(', ')}`, sections.join('\n'));
+}
+
+function figures(comparison: Comparison): Figure[] {
+  const { systems } = comparison;
+  const colours = peerColours(systems.length);
+  const results = systems.map(resultOf);
+  const bars = (
+    title: string,
+    x: Quantity,
+    of: (result: SystemResult, index: number) => Bar['value'],
+    format: (value: number) => string,
+  ) =>
+    barsFigure(
+      title,
+      x,
+      results.map((result, index) => {
+        const value = of(result, index);
+        return { name: result.name, colour: colours[index]!, value, text: value ? format(value.mean) : MISSED };
+      }),
+    );
+  const speeds = systems.map(({ runs }) => trimmedMean(runs.flatMap(({ samplesPerSecond }) => samplesPerSecond ?? [])));
+  return [
+    bars('Time to target', runTime, ({ timeToTargetSeconds }) => timeToTargetSeconds, formatSeconds),
+    bars('Bytes sent to target', bytes('bytes sent by all peers'), ({ bytesToTarget }) => bytesToTarget, formatBytes),
+    bars('Statistical efficiency: samples to target', samples, ({ samplesToTarget }) => samplesToTarget, formatCount),
+    bars('Hardware efficiency: samples a second', rate, (_, index) => speeds[index]!, formatCount),
+    scores(comparison, 'time', runTime, ({ byTime }) => byTime),
+    scores(comparison, 'bytes sent by the swarm', bytes('bytes sent by all peers'), ({ byBytes }) => byBytes),
+  ];
+}
+
+/** Of each system the median of its runs. */
+function scores({ target, systems }: Comparison, by: string, x: Quantity, of: (run: ComparedRun) => Point[]): Figure {
+  const { metric, value } = target;
+  const colours = peerColours(systems.length);
+  const curves = systems.map(({ runs }, index) => ({
+    // They end far from the edge, where names stand.
+    label: null,
+    colour: colours[index]!,
+    dash: 'solid' as const,
+    strong: false,
+    points: overPeers(runs.map(of), (values) => spread(values)!.median),
+  }));
+  const name = `${metric[0]!.toUpperCase()}${metric.slice(1)}`;
+  return curvesFigure({
+    title: `${name} by ${by}`,
+    description: `${name} on held-out samples, the median over the runs of each system, by ${by}`,
+    legend: systems.map(({ name }, index) => ({ label: name, colour: colours[index]! })),
+    x,
+    y: scoreIn(metric),
+    curves,
+    isLogarithmic: true,
+    ...decisivePart(
+      target,
+      curves.flatMap(({ points }) => points),
+    ),
+    target: { level: value, label: `target ${formatScore(value, metric)}` },
+  });
+}

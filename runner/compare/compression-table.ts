@@ -1,0 +1,36 @@
+import { formatBytes, formatCount, formatSeconds, formatShare } from '../../src/support/format.ts';
+import type { CompressionComparison } from './compression.ts';
+
+/** A comparison in words, for a terminal or a page. */
+export interface CompressionTable {
+  readonly caption: string;
+  /** The first has the titles. */
+  readonly rows: readonly (readonly string[])[];
+  readonly notes: readonly string[];
+}
+
+export function compressionTable({
+  unpruned,
+  unprunedLoss,
+  methods,
+  diverged,
+}: CompressionComparison): CompressionTable {
+  const sources = methods.flatMap(({ name, published }) =>
+    published ? `Published for ${name}: ${published.source}.` : [],
+  );
+  const rows = methods.map(({ name, bytes, ratio, accuracy, loss, multiplyAdds, seconds, published }) => [
+    name,
+    formatBytes(bytes),
+    ratio.toFixed(1),
+    formatShare(accuracy),
+    loss?.toFixed(3) ?? '',
+    formatCount(multiplyAdds),
+    formatSeconds(seconds),
+    published === null ? '' : `${published.ratio}, ${formatShare(published.accuracy)}`,
+  ]);
+  return {
+    caption: `Whole replicas have ${formatShare(unpruned)} and a loss of ${unprunedLoss?.toFixed(3)}.`,
+    rows: [['method', 'file', 'ratio', 'accuracy', 'loss', 'multiply-adds', 'time', 'published'], ...rows],
+    notes: [...diverged.map((name) => `Training diverged with ${name}: try a lower training.rate.`), ...sources],
+  };
+}

@@ -1,0 +1,63 @@
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { StrategyName } from '../../peer/strategies.ts';
+import type { Scenario } from '../../scenarios/define-scenario.ts';
+import type { Manifest } from '../../src/manifest.ts';
+import { manifestDigest } from '../../src/run-identity.ts';
+import { isFailure } from '../../src/support/errors.ts';
+import { runScenario, type ScenarioComponents } from '../run-scenario.ts';
+import { type Measures, measuresOf } from './compared-run.ts';
+import { type ExternalName, externalRun } from './external/external-run.ts';
+import type { PeerHosts, SentBy } from './peer-hosts.ts';
+
+/** One run to make. */
+export interface Cell {
+  readonly scenario: Scenario;
+  readonly manifest: Manifest;
+  /** Where the run is to have its folder. */
+  readonly out: string;
+  readonly working: string;
+  readonly hosts: PeerHosts | null;
+}
+
+/** Something to compare. Its runs give their folder and what was measured, or null where they were interrupted. */
+export interface Contestant {
+  readonly name: string;
+  /** What it trains of a scenario. */
+  prepare(scenario: Scenario): Scenario;
+  run(
+    components: ScenarioComponents,
+    cell: Cell,
+    sentBy: SentBy | null,
+  ): Promise<{ folder: string; measures: Measures } | null>;
+}
+
+export function strategyContestant(strategy: StrategyName): Contestant {
+  return {
+    name: strategy,
+    prepare: (scenario) => ({ ...scenario, exchange: { ...scenario.exchange, strategy } }),
+    async run(components, { scenario, out, working, hosts }, sentBy) {
+      const places = hosts === null ? {} : { places: hosts.places };
+      const outcome = await runScenario({ ...components, ...places }, scenario, { out, working });
+      const { ending } = outcome;
+      if (ending.kind === 'interrupted') return null;
+      // Who has a rate that is too high misses the target.
+      if (ending.kind === 'failed' && !isFailure(ending.error, 'TRAINING_DIVERGED')) throw ending.error;
+      return { folder: outcome.folder, measures: measuresOf(outcome, sentBy) };
+    },
+  };
+}
+
+export function externalContestant(system: ExternalName): Contestant {
+  return {
+    name: system,
+    prepare: (scenario) => scenario,
+    async run(components, { manifest, out, hosts }, sentBy) {
+      const folder = join(out, `seed-${manifest.seed}-${manifestDigest(manifest).slice(0, 8)}`);
+      await mkdir(folder, { recursive: true });
+      const places = hosts?.places ?? null;
+      const measures = await externalRun(components, { system, manifest, folder, places, sentBy });
+      return measures && { folder, measures };
+    },
+  };
+}

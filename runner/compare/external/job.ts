@@ -1,0 +1,127 @@
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Schedule } from '../../../peer/trainer/learning-rate.ts';
+import { peerShard, sampleRandom } from '../../../peer/trainer/peer-shard.ts';
+import { readStart, startValues } from '../../../peer/trainer/start-values.ts';
+import { openData } from '../../../scenarios/data.ts';
+import { type Dataset, type Split, sampleSize } from '../../../src/data/dataset.ts';
+import { Minibatches } from '../../../src/data/minibatches.ts';
+import type { Manifest } from '../../../src/manifest.ts';
+import { modelSpecOf } from '../../../src/models/model-spec.ts';
+import { fixedPointUnit } from '../../../src/sum/fixed-point.ts';
+import { MurmurError } from '../../../src/support/errors.ts';
+
+/** What `train.py` knows. */
+const LAYERS = ['InputLayer', 'Dense', 'Conv2D', 'MaxPooling2D', 'AveragePooling2D', 'Flatten', 'Activation'];
+const ACTIVATIONS = ['linear', 'relu', 'tanh', 'sigmoid', 'gelu', 'silu'];
+
+interface Layer {
+  readonly class_name: string;
+  readonly config: { readonly activation?: string; readonly padding?: string };
+}
+
+export interface JobInit {
+  readonly system: string;
+  /** Where each process runs: an address of its host. */
+  readonly addresses: readonly string[];
+  /** Where they meet, at the first address. */
+  readonly port: number;
+}
+
+/**
+ * Writes what `train.py` reads: the run's network and its start, the samples, and for each process the order that the peer in its place
+ * would draw them in. Throws CONFIG_INVALID for a run that it cannot make.
+ */
+export async function writeJob(
+  folder: string,
+  manifest: Manifest,
+  { system, addresses, port }: JobInit,
+): Promise<void> {
+  const layers = layersOf(manifest);
+  const { training, exchange, evaluation, limits, target, seed, peers } = manifest;
+  const { layout } = modelSpecOf(manifest.model.topology);
+  const dataset = await openData(manifest.data, seed);
+  const unit = fixedPointUnit(exchange.latticeBits);
+  const start = Float32Array.from(startValues(manifest, layout, await readStart(manifest)), (value) => value * unit);
+  const samplesPerStep = training.batch * peers;
+  const steps = Math.ceil(limits.samples / samplesPerStep);
+  const schedule = new Schedule(manifest);
+  const write = (name: string, values: Float32Array | Int32Array) =>
+    writeFile(join(folder, name), new Uint8Array(values.buffer, values.byteOffset, values.byteLength));
+  await write('start.f32', start);
+  await write(
+    'rates.f32',
+    Float32Array.from({ length: steps }, (_, step) => schedule.rate(step * samplesPerStep)),
+  );
+  for (const name of ['train', 'test'] as const) {
+    await write(`${name}-inputs.f32`, inputsOf(dataset[name], sampleSize(dataset)));
+    await write(`${name}-labels.i32`, dataset[name].labels!);
+  }
+  for (let peer = 0; peer < peers; peer++) {
+    await write(`order-${peer}.i32`, orderOf(dataset, manifest, peer, steps));
+  }
+  const job = {
+    system,
+    addresses,
+    port,
+    layers,
+    tensors: layout.tensors.map(({ name, shape, offset }) => [name, shape, offset]),
+    parameters: layout.size,
+    sampleShape: dataset.sampleShape,
+    train: dataset.train.count,
+    test: dataset.test.count,
+    batch: training.batch,
+    momentum: training.momentum,
+    clipNorm: training.clipNorm,
+    steps,
+    every: Math.max(1, Math.round(evaluation.everySamples / peers / samplesPerStep)),
+    samples: evaluation.samples,
+    target: target.value,
+  };
+  await writeFile(join(folder, 'job.json'), JSON.stringify(job));
+}
+
+/** The indices of all samples that a peer would draw, one minibatch after the other. */
+export function orderOf(
+  { train, outputShape }: Pick<Dataset, 'train' | 'outputShape'>,
+  manifest: Manifest,
+  peer: number,
+  steps: number,
+): Int32Array {
+  const { indices } = peerShard({ train, outputShape }, manifest, peer);
+  const { batch } = manifest.training;
+  const order = new Int32Array(steps * batch);
+  let drawn = 0;
+  const read = (index: number) => void (order[drawn++] = index);
+  const numbered = { train: { ...train, labels: train.labels, read }, sampleShape: [], targetSize: 1 };
+  const minibatches = new Minibatches(numbered, indices, batch, sampleRandom(manifest.seed, peer));
+  while (drawn < order.length) minibatches.next();
+  return order;
+}
+
+function inputsOf(split: Split, size: number): Float32Array {
+  const inputs = new Float32Array(split.count * size);
+  for (let index = 0; index < split.count; index++) split.read(index, inputs, index * size);
+  return inputs;
+}
+
+function layersOf({ model, task, data, training, target }: Manifest): readonly Layer[] {
+  const { config, class_name: kind } = model.topology as { class_name: string; config: { layers: readonly Layer[] } };
+  const refuse = (field: string, problem: string) => {
+    const hint = 'leave --external out, or compare on such a scenario as mnist-lenet-5';
+    return new MurmurError({ code: 'CONFIG_INVALID', field, problem: `${problem} here`, hint });
+  };
+  if (kind !== 'Sequential') throw refuse('model', 'PyTorch trains only layers in a row');
+  for (const { class_name: name, config: settings } of config.layers) {
+    if (!LAYERS.includes(name)) throw refuse('model', `PyTorch knows no layer ${name}`);
+    const { activation = 'linear', padding = 'valid' } = settings;
+    if (!ACTIVATIONS.includes(activation)) throw refuse('model', `PyTorch knows no activation ${activation}`);
+    if (padding !== 'valid') throw refuse('model', 'PyTorch pads no convolutions');
+  }
+  if (task !== undefined || target.metric !== 'accuracy') throw refuse('task', 'PyTorch trains only plain classifiers');
+  if (data.augment || data.shards === 'own') throw refuse('data', 'PyTorch takes samples only as they are, dealt out');
+  if (training.optimiser !== undefined || training.l1 > 0 || training.decay) {
+    throw refuse('training', 'PyTorch trains only with sgd, without l1 and decay');
+  }
+  return config.layers;
+}

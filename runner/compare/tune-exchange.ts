@@ -1,0 +1,45 @@
+import type { Scenario } from '../../scenarios/define-scenario.ts';
+import type { Manifest } from '../../src/manifest.ts';
+import type { ScenarioComponents } from '../run-scenario.ts';
+import { strategyContestant } from './contestants.ts';
+import { type ExchangeTrial, exchangeTrials, fastest } from './exchange-trials.ts';
+import { keptRun, manifestFor } from './keep-runs.ts';
+import { Progress } from './progress.ts';
+import { SameLearning } from './same-learning.ts';
+
+export interface TuneExchangeInit {
+  readonly scenario: Scenario;
+  readonly trials: number;
+  /** For the folders of all runs. */
+  readonly folder: string;
+  /** What a relative `data.path` counts from. */
+  readonly working: string;
+}
+
+/**
+ * Simulates a scenario with one setting of its exchange after the other. Null where it was interrupted; runs that the folder has are not run
+ * again. Throws what `runScenario` throws, and what a run failed of.
+ */
+export async function tuneExchange(
+  components: ScenarioComponents,
+  { scenario, trials, folder, working }: TuneExchangeInit,
+): Promise<{ given: ExchangeTrial; best: ExchangeTrial; target: Manifest['target'] } | null> {
+  const progress = new Progress(components, 1 + trials);
+  const contestant = strategyContestant('partial');
+  const { target } = await manifestFor(scenario, working);
+  const { localSteps, partitions, density } = scenario.exchange;
+  const search = { metric: target.metric, trials, seed: scenario.seed };
+  const made = await exchangeTrials({ localSteps, partitions, density }, search, (setting) => {
+    const cell = { ...scenario, control: null, exchange: { ...scenario.exchange, ...setting } };
+    const label = Object.entries(setting)
+      .map(([name, value]) => `${name} ${value}`)
+      .join(', ');
+    return keptRun(
+      { components, progress, learning: new SameLearning(), place: folder, working, hosts: null },
+      contestant,
+      cell,
+      label,
+    );
+  });
+  return made && { given: made[0]!, best: fastest(made, target.metric), target };
+}

@@ -1,0 +1,154 @@
+import * as z from 'zod';
+import type { PeerEvent } from '../../peer/events/events.ts';
+import { trafficKinds } from '../../protocols/traffic.ts';
+import { backendNames } from '../../src/compute/compute.ts';
+import { MAX_PEERS } from '../../src/swarm-config.ts';
+
+/** Longest text taken from a peer's event; its line is bounded already. */
+const text = z.string().max(10_000);
+const total = z.number().min(0);
+const share = z.number().min(0).max(1);
+const quantiles = z.object({ p50: z.number(), p99: z.number() }).nullable();
+const counts = z.record(text, total);
+
+const footprint = z
+  .object({
+    sentByKind: z.record(z.enum(trafficKinds), total),
+    headBytes: total.optional(),
+    publishedBytes: total,
+    publishedPayloadBytes: total,
+    logBytes: total,
+    connections: total,
+    feeds: total,
+    memory: z.object({ rssBytes: total, heapUsedBytes: total, externalBytes: total }).nullable(),
+  })
+  .nullable()
+  .default(null);
+
+/** Left out by tasks that have none, and by peers of a version that did not tell. JSON has no NaN, and gives null. */
+const score = z
+  .number()
+  .nullish()
+  .transform((told) => told ?? undefined);
+const scores = { accuracy: share.nullable(), loss: score, error: score };
+
+const progress = z.object({
+  round: total,
+  samples: total,
+  swarmSamples: total,
+  samplesPerSecond: total,
+  // JSON has no NaN: a loss that is not a number arrives as null.
+  loss: z
+    .number()
+    .nullable()
+    .transform((loss) => loss ?? Number.NaN),
+  accuracy: share.nullable(),
+  latentAccuracy: share.nullable(),
+  score: z.number().nullable().optional(),
+  bytesSent: total,
+  bytesReceived: total,
+  updateAgeSeconds: quantiles,
+  published: total,
+  applied: counts.nullable(),
+  members: total,
+  lookahead: text,
+  footprint,
+  clockLeadsMs: z.record(text, z.number()).nullable().default(null),
+});
+
+const report = z.object({
+  rounds: total,
+  samples: total,
+  localSteps: total,
+  trainingLoss: score,
+  ...scores,
+  latentAccuracy: share.nullable(),
+  file: z.string().max(4096).nullable(),
+  replicaBytes: total,
+  denseBytes: total,
+  computeSeconds: total,
+  codecSeconds: total,
+  evaluationSeconds: total,
+  blockedSeconds: total,
+  longestBlockSeconds: total,
+  bytesSent: total,
+  bytesReceived: total,
+  updateAgeSeconds: quantiles,
+  published: total,
+  applied: counts,
+  fingerprint: text,
+  fingerprintHolds: z.boolean(),
+  vector: counts,
+  invalidMessages: total,
+  footprint,
+});
+
+const event = <T extends string, S extends z.ZodRawShape>(type: T, shape: S) =>
+  z.object({ type: z.literal(type), atMs: z.number(), peer: text, ...shape });
+
+/** What may come out of a peer process, line by line; anything else is counted and dropped. */
+export const peerEventSchema: z.ZodType<PeerEvent> = z.discriminatedUnion('type', [
+  event('listening', {
+    manifest: text.nullable().default(null),
+    shard: total.nullable(),
+    addresses: z.array(text).max(256),
+  }),
+  event('ready', {
+    shard: total.nullable().default(null),
+    backend: z.enum(backendNames),
+    parameters: total,
+    shardSamples: total,
+    testSamples: total.nullable().default(null),
+  }),
+  event('member', {
+    member: text,
+    state: z.enum(['joined', 'silent', 'back', 'left']),
+    shard: total.nullable().default(null),
+    address: text.nullable().default(null),
+  }),
+  event('waiting', {
+    members: total,
+    planned: total,
+    shards: z.array(total).max(MAX_PEERS),
+    waitedSeconds: total,
+    patienceSeconds: total,
+    problem: text.optional(),
+  }),
+  event('started', { members: total }),
+  event('progress', { progress }),
+  event('evaluation', {
+    swarmSamples: total,
+    ...scores,
+    latentAccuracy: share.nullable(),
+    whole: z.boolean(),
+    tookSeconds: total,
+    bytesSent: total,
+  }),
+  event('restored', { rounds: total, samples: total, tookSeconds: total }),
+  event('checkpointed', { rounds: total, bytes: total, heldSeconds: total }),
+  event('transferring', { source: text, bytes: total }),
+  event('adopted', { source: text, bytes: total, seconds: total, putBack: total, lost: total, othersGivenUp: total }),
+  event('tuned', {
+    localSteps: total,
+    partitions: total,
+    density: share,
+    reason: z.enum(['egress', 'queue']),
+    allowedBytesPerSecond: total,
+    sentBytesPerSecond: total,
+    ageSeconds: total,
+    residueShare: share,
+  }),
+  event('converged', { swarmSamples: total, bytesSent: total }),
+  event('finishing', { reason: z.enum(['target', 'samples', 'seconds', 'asked']) }),
+  event('warning', { code: text, message: text }),
+  event('finished', { report }),
+]);
+
+/** The event that a line of a peer's output tells; null where it is none. */
+export function parseEvent(line: string): PeerEvent | null {
+  try {
+    return peerEventSchema.safeParse(JSON.parse(line)).data ?? null;
+  } catch {
+    return null;
+  }
+}

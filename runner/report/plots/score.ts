@@ -1,0 +1,73 @@
+import { formatScore } from '../../../src/support/format.ts';
+import { metrics as directions, type Goal } from '../../../src/tasks/metrics.ts';
+import type { EvaluationPoint, RunMetrics } from '../../sinks/run-metrics.ts';
+import { spread } from '../../summary/summary.ts';
+import { type CurvesInit, curvesFigure, type Point } from '../curves.ts';
+import type { Figure } from '../figure.ts';
+import { type FinishedRun, peerCurves, peerLegend, secondsInto, stroke, swarmCurve } from '../finished-run.ts';
+import { overPeers } from '../over-peers.ts';
+import { bytes, type Quantity, runTime, samples, scoreIn } from '../quantity.ts';
+
+/** Far from the target nothing is decided: of an accuracy so much below it is shown, of a loss or error so many times as much. */
+const SHOWN_BELOW = 0.25;
+const SHOWN_TIMES = 2;
+
+/** In the target's metric against time, bytes and samples: hardware, network and statistical efficiency in turn. */
+export function scoreFigures(run: FinishedRun): Figure[] {
+  const { converged } = run.metrics;
+  return [
+    figure(run, 'time', runTime, (point) => secondsInto(run, point.atMs), run.summary.timeToTargetSeconds),
+    figure(run, 'bytes sent by the swarm', bytes('bytes sent by all peers'), (point) => point.swarmBytesSent, null),
+    figure(run, 'samples', samples, (point) => point.swarmSamples, converged?.swarmSamples ?? null),
+  ];
+}
+
+function figure(
+  run: FinishedRun,
+  by: string,
+  x: Quantity,
+  xOf: (point: EvaluationPoint) => number,
+  reachedAt: number | null,
+): Figure {
+  const { manifest, metrics } = run;
+  const { metric, value } = manifest.target;
+  const points = scoresOf(metrics, xOf);
+  const name = `${metric[0]!.toUpperCase()}${metric.slice(1)}`;
+  return curvesFigure({
+    title: `${name} of the shared replica, by ${by}`,
+    description: `${name} on held-out samples as each peer saw it, and the median over the peers, by ${by}`,
+    legend: peerLegend(run, stroke('solid', 'median of the peers')),
+    x,
+    y: scoreIn(metric),
+    curves: [
+      ...peerCurves(run, 'solid', ({ index }) => points[index]!),
+      swarmCurve('median', 'solid', medianScores(metrics, xOf)),
+    ],
+    ...decisivePart(manifest.target, points.flat()),
+    target: { level: value, label: `target ${formatScore(value, metric)}` },
+    reachedAt,
+  });
+}
+
+/** What each peer scored, against something that was known at each evaluation. */
+function scoresOf({ peers }: RunMetrics, xOf: (point: EvaluationPoint) => number): Point[][] {
+  return peers.map(({ evaluations }) => evaluations.points.map((point) => ({ x: xOf(point), y: point.score })));
+}
+
+/** The median over the peers. */
+export function medianScores(metrics: RunMetrics, xOf: (point: EvaluationPoint) => number): Point[] {
+  return overPeers(scoresOf(metrics, xOf), (values) => spread(values)!.median);
+}
+
+/** The part of the axis in which the run is decided. */
+export function decisivePart({ metric, value }: Goal, points: readonly Point[]): Pick<CurvesInit, 'yFrom' | 'yTo'> {
+  const scores = points.map(({ y }) => y);
+  const lowest = scores.reduce((least, score) => Math.min(least, score), value);
+  if (directions[metric] === 'higher') {
+    const best = scores.reduce((most, score) => Math.max(most, score), 0);
+    return { yFrom: Math.max(0, lowest - 0.01, Math.min(value, best) - SHOWN_BELOW) };
+  }
+  // The curves begin high and come down to the target, or to what was reached.
+  const best = scores.reduce((least, score) => Math.min(least, score), Number.POSITIVE_INFINITY);
+  return { yFrom: lowest, yTo: SHOWN_TIMES * Math.max(value, best) };
+}

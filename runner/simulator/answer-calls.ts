@@ -1,0 +1,47 @@
+import { failureOutcome, MovedAnswer, type Outcome } from '../../peer/trainer/threads/thread-calls.ts';
+import {
+  ANSWERED,
+  ASKED,
+  type BlockingCall,
+  type CallChannel,
+  count,
+  type Numbered,
+  received,
+} from './call-channel.ts';
+
+/** By the methods' names. */
+type Answers = Readonly<Record<string, (argument: never) => unknown>>;
+
+/**
+ * The life of a thread that answers `BlockingCalls`: one after the other, always the one that is due first, and sleep
+ * where there is none.
+ */
+export async function answerCalls({ calls, counters }: CallChannel, answers: Answers): Promise<never> {
+  const waiting: Numbered<BlockingCall>[] = [];
+  while (true) {
+    const asked = Atomics.load(counters, ASKED);
+    waiting.push(...received<Numbered<BlockingCall>>(calls));
+    if (waiting.length === 0) {
+      Atomics.wait(counters, ASKED, asked);
+      continue;
+    }
+    const next = waiting.reduce((first, call) => (call.dueMs < first.dueMs ? call : first));
+    waiting.splice(waiting.indexOf(next), 1);
+    const [outcome, buffers] = await outcomeOf(next, answers);
+    calls.postMessage({ ...outcome, id: next.id } satisfies Numbered<Outcome>, buffers);
+    count(counters, ANSWERED);
+  }
+}
+
+/** With what leaves the thread with it. */
+async function outcomeOf(
+  { method, argument }: BlockingCall,
+  answers: Answers,
+): Promise<[Outcome, readonly ArrayBuffer[]]> {
+  try {
+    const answer = await answers[method]!(argument as never);
+    return answer instanceof MovedAnswer ? [{ value: answer.value }, answer.buffers] : [{ value: answer }, []];
+  } catch (error) {
+    return [failureOutcome(error), []];
+  }
+}

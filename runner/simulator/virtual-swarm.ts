@@ -1,0 +1,133 @@
+import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
+import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
+import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
+import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';
+import type { Trace } from '../../protocols/transports/simulated/trace.ts';
+import { sharedReader } from '../../protocols/updates/shared-reader.ts';
+import { START_MS } from '../../scenarios/simulation.ts';
+import type { PeerName } from '../../src/sum/origin.ts';
+import type { Clock } from '../../src/support/clock.ts';
+import { isFailure } from '../../src/support/errors.ts';
+import { rejectedBy } from '../../src/support/linked-abort.ts';
+import { seededRandom } from '../../src/support/random.ts';
+import { VirtualClock } from '../../src/support/virtual-clock.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
+import { type Fault, inject } from './faults.ts';
+import { sharedStatuses } from './shared-statuses.ts';
+import { type ComputeModel, VirtualMachine } from './virtual-machine.ts';
+import { type CreateTrainer, type PeerWatch, VirtualPeer } from './virtual-peer.ts';
+
+export interface VirtualSwarmInit {
+  readonly config: SwarmConfig;
+  readonly link: LinkSettings | Links;
+  readonly model: ComputeModel;
+  readonly faults?: readonly Fault[];
+  /** See `PeerInit`. */
+  readonly logBytes?: number;
+  readonly checkpointSeconds?: number;
+  /** Hears every event as it happens. */
+  readonly onEvent?: (event: PeerEvent) => void;
+  /** Whether the result has the events, which are as many as the square of the peers; it has where left out. */
+  readonly keepsEvents?: boolean;
+  /** Hears the number of each fault as it is injected. */
+  readonly onFault?: (index: number) => void;
+  /** Hears of every event, connection and message, in words. */
+  readonly trace?: Trace | undefined;
+  /** Left out, a new one that starts at `START_MS`. */
+  readonly clock?: VirtualClock;
+  /** Virtual time after which the simulation throws TIMED_OUT; none where left out. */
+  readonly limitMs?: number;
+  /** Gives the simulation up, which then throws its reason. */
+  readonly signal?: AbortSignal;
+  /** See `VirtualPeerInit`. */
+  readonly keepShipped?: (peer: PeerName, file: Uint8Array) => string;
+
+  // The rest is for campaigns, studies and tests: no run of a user looks into its peers.
+
+  /** Called before the peers start: to look at them while they run, or to join them on their network. */
+  readonly accompany?: (peers: readonly VirtualPeer[], clock: Clock, hub: SimulatedHub) => void;
+  /** Sees every update as it is published. */
+  readonly onPublished?: (update: ArrivedFrame) => void;
+  readonly watch?: PeerWatch;
+}
+
+export interface VirtualSwarmResult {
+  /** All peers' events in the order in which they happened. */
+  readonly events: readonly PeerEvent[];
+  /** Of the peers that live to the end, in their order. */
+  readonly reports: readonly PeerReport[];
+  /** Who they are. */
+  readonly survivors: readonly PeerName[];
+  /** Their S at the end. */
+  readonly replicas: readonly Int32Array[];
+}
+
+/** A whole swarm in one process: peer and protocol code as in a real run, on virtual time and a simulated network. */
+export async function runVirtualPeers(
+  createTrainer: CreateTrainer,
+  init: VirtualSwarmInit,
+): Promise<VirtualSwarmResult> {
+  const { config, link, faults = [], clock = new VirtualClock(START_MS) } = init;
+  const random = seededRandom(config.seed).fork('simulation');
+  const hub = new SimulatedHub({ clock, random: random.fork('links'), trace: init.trace }, link);
+  const reader = sharedReader(config);
+  const readStatus = sharedStatuses();
+  const incarnations = random.fork('incarnations');
+  const events: PeerEvent[] = [];
+  const emit = (event: PeerEvent) => {
+    if (init.keepsEvents !== false) events.push(event);
+    init.onEvent?.(event);
+    init.trace?.(event.peer, textOf(event));
+  };
+  const named = faults.flatMap((fault) => ('peer' in fault ? [fault.peer] : []));
+  const keepsCheckpoints = faults.length > 0;
+  const count = Math.max(config.peers, ...named.map((peer) => peer + 1));
+  const peers = Array.from({ length: count }, (_, index) => {
+    const machine = new VirtualMachine(init.model, index, random.fork(`machine ${index}`));
+    const drawIncarnation = () => incarnations.bits64();
+    const parts = { createTrainer, clock, hub, machine, reader, readStatus };
+    return new VirtualPeer(parts, { ...init, index, keepsCheckpoints, drawIncarnation, emit });
+  });
+  init.accompany?.(peers, clock, hub);
+  for (const peer of peers) if (peer.index < config.peers) peer.start();
+  for (const [index, fault] of faults.entries()) {
+    clock.after(fault.atMs, () => {
+      init.onFault?.(index);
+      init.trace?.('fault', JSON.stringify(fault));
+      inject(fault, peers, hub);
+    });
+  }
+  // Who is to come is waited for, too.
+  const last = Math.max(0, ...faults.map(({ atMs }) => atMs));
+  const injected = new Promise<void>((resolve) => clock.after(last, resolve));
+  const ended = injected.then(() => finishersOf(peers.filter(({ life }) => life !== null)));
+  const finishers = await clock.run(Promise.race([ended, rejectedBy(init.signal)]), init.limitMs);
+  return {
+    events,
+    reports: finishers.map(({ report }) => report),
+    survivors: finishers.map(({ peer }) => peer.name),
+    replicas: finishers.map(({ peer }) => peer.values()),
+  };
+}
+
+/** Waits for all peers. One that diverges drops out, as a real one does; the run fails only if all of them do. */
+async function finishersOf(peers: readonly VirtualPeer[]): Promise<{ peer: VirtualPeer; report: PeerReport }[]> {
+  const divergences: unknown[] = [];
+  const outcomes = peers.map(async (peer) => {
+    try {
+      return [{ peer, report: await peer.life! }];
+    } catch (error) {
+      if (!isFailure(error, 'TRAINING_DIVERGED')) throw error;
+      divergences.push(error);
+      return [];
+    }
+  });
+  const finishers = (await Promise.all(outcomes)).flat();
+  if (finishers.length === 0 && divergences.length > 0) throw divergences[0];
+  return finishers;
+}
+
+/** Without what is longer than a line. */
+function textOf({ atMs: _, peer: __, type, ...rest }: PeerEvent): string {
+  return type === 'progress' || type === 'finished' ? type : `${type} ${JSON.stringify(rest)}`;
+}

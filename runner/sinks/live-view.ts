@@ -1,0 +1,160 @@
+import { stripVTControlCharacters } from 'node:util';
+import pc from 'picocolors';
+import type { Manifest } from '../../src/manifest.ts';
+import type { Clock } from '../../src/support/clock.ts';
+import { formatCount, formatScore, formatSeconds } from '../../src/support/format.ts';
+import { printable, writeStyled } from '../../src/support/printable.ts';
+import { perfect } from '../../src/tasks/metrics.ts';
+import { spread } from '../summary/summary.ts';
+import type { EventSink, RunEvent } from './event-sink.ts';
+import { progressTable } from './progress-table.ts';
+import type { RunMetrics } from './run-metrics.ts';
+
+/** Where progress is shown; a terminal is drawn over in place. */
+export interface ProgressOutput {
+  readonly isTTY?: boolean;
+  readonly columns?: number;
+  write(text: string): unknown;
+}
+
+/** Often enough to feel alive, and seldom enough to cost nothing. */
+const REDRAW_EVERY_MS = 250;
+/** In a log file, lines that come every few seconds can still be read. */
+const PRINT_EVERY_MS = 5_000;
+const DEFAULT_COLUMNS = 100;
+/** Between two columns. */
+const GAP = '  ';
+
+export interface ShownRun {
+  readonly manifest: Manifest;
+  readonly metrics: RunMetrics;
+  readonly startedAtMs: number;
+  /** The run's clock, which in a simulation goes at another pace than that by which the view is drawn. */
+  readonly time: Clock;
+}
+
+/** Shows how far a run is: one line a peer and one for the swarm. Its figures are those of the metrics. */
+export class LiveView implements EventSink {
+  readonly #output: ProgressOutput;
+  readonly #clock: Clock;
+  readonly #run: ShownRun;
+  #drawnLines = 0;
+  #cancel = () => {};
+
+  constructor(output: ProgressOutput, clock: Clock, run: ShownRun) {
+    this.#output = output;
+    this.#clock = clock;
+    this.#run = run;
+  }
+
+  event({ type }: RunEvent): void {
+    if (type === 'run-started') this.start();
+  }
+
+  start(): void {
+    const { manifest, metrics, startedAtMs, time } = this.#run;
+    const { name, peers, exchange, seed } = manifest;
+    const many = `${peers} ${peers === 1 ? 'peer' : 'peers'}`;
+    const settings = `${many}, ${exchange.strategy}, ${manifest.model.name}, seed ${seed}`;
+    writeStyled(this.#output, `${this.#output.isTTY ? pc.bold(name) : name}: ${printable(settings)}\n`);
+    this.#drawnLines = 0;
+    const draw = () => this.#draw(manifest, metrics, time.nowMs() - startedAtMs);
+    const everyMs = this.#output.isTTY ? REDRAW_EVERY_MS : PRINT_EVERY_MS;
+    const tick = () => {
+      draw();
+      this.#cancel = this.#clock.after(everyMs, tick);
+    };
+    this.#cancel = this.#clock.after(everyMs, tick);
+    this.#end = () => {
+      this.#cancel();
+      draw();
+    };
+  }
+
+  /** Says something for good, above what is drawn. */
+  say(line: string): void {
+    writeStyled(this.#output, `${this.#toTop()}${this.#output.isTTY ? '\x1b[2K' : ''}${printable(line)}\n`);
+    this.#drawnLines = 0;
+  }
+
+  /** Draws the last state and leaves it standing. */
+  end(): void {
+    this.#end();
+    this.#end = () => {};
+  }
+
+  #end = () => {};
+
+  #draw(manifest: Manifest, metrics: RunMetrics, elapsedMs: number): void {
+    if (!this.#output.isTTY) {
+      const lines = progressLines(manifest, metrics, elapsedMs / 1000);
+      this.#output.write(`${lines.map(stripVTControlCharacters).join('\n')}\n`);
+      return;
+    }
+    // Some terminals do not know their width, and say 0.
+    const columns = this.#output.columns || DEFAULT_COLUMNS;
+    const lines = progressLines(manifest, metrics, elapsedMs / 1000, columns);
+    const fitted = lines.map((line) => (stripVTControlCharacters(line).length < columns ? line : cut(line, columns)));
+    // The frame before may have had more lines.
+    writeStyled(this.#output, `${this.#toTop()}${fitted.map((line) => `\x1b[2K${line}`).join('\n')}\n\x1b[J`);
+    this.#drawnLines = lines.length;
+  }
+
+  #toTop(): string {
+    return this.#drawnLines > 0 ? `\x1b[${this.#drawnLines}A` : '';
+  }
+}
+
+function cut(line: string, columns: number): string {
+  return stripVTControlCharacters(line).slice(0, columns - 1);
+}
+
+/**
+ * The table: a heading, one line a peer or, of many, their median and ends, and one line for the swarm, or more where that is
+ * as wide as `columns`.
+ */
+export function progressLines(
+  manifest: Manifest,
+  metrics: RunMetrics,
+  elapsedSeconds: number,
+  columns = Number.POSITIVE_INFINITY,
+): string[] {
+  const { metric, value } = manifest.target;
+  const score = spread(metrics.peers.flatMap((peer) => peer[metric] ?? []))?.median ?? null;
+  const samples = metrics.peers.reduce(
+    (total, { report, progress }) => total + ((report ?? progress)?.samples ?? 0),
+    0,
+  );
+  const swarm = [
+    `${formatSeconds(elapsedSeconds)}`,
+    `${formatCount(samples)} of ${formatCount(manifest.limits.samples)} samples`,
+    // A run without a target, as a control is, asks for all.
+    ...(value === perfect[metric]
+      ? [`median ${formatScore(score, metric)}`]
+      : [
+          `median ${formatScore(score, metric)}, target ${formatScore(value, metric)}`,
+          metrics.converged ? pc.green('reached') : 'not yet',
+        ]),
+  ];
+  const [heading, ...rows] = aligned(progressTable(manifest, metrics, columns));
+  return [pc.dim(heading!), ...rows, ...wrapped('swarm', swarm, columns)];
+}
+
+/** Every column as wide as its widest cell; all but the last end alike, as numbers do. */
+function aligned(rows: readonly (readonly string[])[]): string[] {
+  const widths = rows[0]!.map((_, column) => Math.max(...rows.map((cells) => cells[column]!.length)));
+  return rows.map((cells) =>
+    cells.map((cell, column) => (column < cells.length - 1 ? cell.padStart(widths[column]!) : cell)).join(GAP),
+  );
+}
+
+/** Parts that belong to a label, on as many lines as they need. */
+function wrapped(label: string, parts: readonly string[], columns: number): string[] {
+  const lines = [[pc.bold(label)]];
+  for (const part of parts) {
+    const line = [...lines.at(-1)!, part];
+    if (stripVTControlCharacters(line.join(GAP)).length < columns) lines[lines.length - 1] = line;
+    else lines.push([' '.repeat(label.length), part]);
+  }
+  return lines.map((line) => line.join(GAP));
+}

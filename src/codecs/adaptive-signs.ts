@@ -1,0 +1,116 @@
+import { AdaptiveBits } from '../entropy-coding/adaptive-bits.ts';
+import { type BitCoder, RangeDecoder, RangeEncoder } from '../entropy-coding/range-coder.ts';
+import type { Placed, TensorLayout } from '../sum/tensor-layout.ts';
+import { countBits, gapsOf, readPositions } from './gaps.ts';
+import { type Signs, signCode } from './sign-code.ts';
+import { type CodeContext, invalidUpdate } from './update-code.ts';
+
+/** Entries that a byte stands for at the most, so that what is received bounds what is allocated for it. */
+const MOST_PER_BYTE = 4;
+/** Bits that tell how many binary digits a gap has, and the highest number for more digits than they can tell. */
+const LENGTH_BITS = 4;
+const LONG = 15;
+/** Columns with a count of their own; those of wider tensors share them. */
+const COLUMNS = 1024;
+/** Most that a column's entries so far may speak for one sign. */
+const MOST_BIAS = 4;
+
+/**
+ * Signs and shared magnitudes in an adaptive arithmetic code: a tenth fewer bytes than `signMagnitudeCode` from some
+ * hundred entries on. Large entries lie close together (in the rows of inputs that were active, and in small tensors),
+ * and those of one column, which is a unit, mostly have one sign.
+ */
+export const adaptiveSignsCode = signCode(4, 'adaptive-signs', { write, read });
+
+function write({ positions, values }: Signs, { layout, range }: CodeContext): Uint8Array {
+  const gaps = gapsOf(positions, range);
+  const encoder = new RangeEncoder();
+  codeNumber(encoder, gaps.length, countBits(range));
+  const model = new EntryModel(layout, gaps.length, range.high - range.low);
+  for (let i = 0; i < gaps.length; i++) {
+    model.codeGap(encoder, gaps[i]!);
+    model.codeSign(encoder, values[i]! < 0 ? 1 : 0, positions[i]!);
+  }
+  const bytes = encoder.finish();
+  const least = Math.ceil(gaps.length / MOST_PER_BYTE);
+  if (bytes.length >= least) return bytes;
+  const filled = new Uint8Array(least);
+  filled.set(bytes);
+  return filled;
+}
+
+function read(payload: Uint8Array, { layout, range }: CodeContext): Signs {
+  let end = payload.length;
+  while (end > 0 && payload[end - 1] === 0) end--;
+  const decoder = new RangeDecoder(payload.subarray(0, end));
+  const count = codeNumber(decoder, 0, countBits(range));
+  const least = Math.ceil(count / MOST_PER_BYTE);
+  if (payload.length < least) throw invalidUpdate('payload', 'ends early');
+  if (payload.length > Math.max(least, end)) throw invalidUpdate('payload', 'has trailing bytes');
+  if (count > range.high - range.low) throw invalidUpdate('payload', 'has more entries than its range');
+  const values = new Int32Array(count);
+  const model = new EntryModel(layout, count, range.high - range.low);
+  const readGap = () => model.codeGap(decoder, 0);
+  const positions = readPositions(count, range, readGap, (i, position) => {
+    values[i] = 1 - 2 * model.codeSign(decoder, 0, position);
+  });
+  decoder.finish();
+  return { positions, values };
+}
+
+/** Codes the lowest `bits` bits of `value`, the lowest eight last. */
+function codeNumber(coder: BitCoder, value: number, bits: number): number {
+  if (bits <= 8) return coder.codePlain(value, bits);
+  const above = codeNumber(coder, value >>> 8, bits - 8);
+  return 256 * above + coder.codePlain(value & 255, 8);
+}
+
+/** Predicts the entries of an update, each from those before it. */
+class EntryModel {
+  readonly #layout: TensorLayout;
+  readonly #lengths = new AdaptiveBits((LONG + 1) << LENGTH_BITS);
+  readonly #seconds = new AdaptiveBits(32);
+  readonly #signs = new AdaptiveBits(2 * MOST_BIAS + 1);
+  /** Binary digits that gaps had lately: a sliding mean, in 256ths. */
+  #lately: number;
+  #tensor: Placed | null = null;
+  /** How many more entries fell than rose, per column of the tensor. */
+  readonly #biases = new Int8Array(COLUMNS);
+
+  constructor(layout: TensorLayout, count: number, length: number) {
+    this.#layout = layout;
+    this.#lately = 256 * (32 - Math.clz32(length / (count + 1)));
+  }
+
+  /** Codes a gap by the number of its binary digits, the second digit, and the others as they are. */
+  codeGap(coder: BitCoder, gap: number): number {
+    const least = 31 - Math.clz32(gap + 1);
+    const context = Math.min(LONG, this.#lately >> 8) << LENGTH_BITS;
+    let digits = this.#lengths.codeTree(coder, Math.min(LONG, least), LENGTH_BITS, context);
+    if (digits === LONG) digits += coder.codePlain(least - LONG, 4);
+    this.#lately += (256 * digits + 128 - this.#lately) >> 4;
+    if (digits === 0) return 0;
+    const others = digits - 1;
+    const second = this.#seconds.code(coder, ((gap + 1) >>> others) & 1, digits);
+    const head = ((2 + second) << others) >>> 0;
+    return head + codeNumber(coder, (gap + 1) & ((1 << others) - 1), others) - 1;
+  }
+
+  /** Codes whether the entry at `position` falls. */
+  codeSign(coder: BitCoder, falls: number, position: number): number {
+    const { offset, shape } = this.#tensorOf(position);
+    const column = ((position - offset) % shape.at(-1)!) % COLUMNS;
+    const bias = this.#biases[column]!;
+    const coded = this.#signs.code(coder, falls, MOST_BIAS + bias);
+    this.#biases[column] = Math.max(-MOST_BIAS, Math.min(MOST_BIAS, bias + 2 * coded - 1));
+    return coded;
+  }
+
+  #tensorOf(position: number): Placed {
+    const current = this.#tensor;
+    if (current !== null && position < current.offset + current.size) return current;
+    this.#biases.fill(0);
+    this.#tensor = this.#layout.tensors.find(({ offset, size }) => position < offset + size)!;
+    return this.#tensor;
+  }
+}

@@ -1,0 +1,140 @@
+import { mixedBits } from '../support/random.ts';
+
+/** States of the encoder. Four times as many make a picture 4 % better, and take four times as long. */
+export const STATES = 64;
+const HALF = STATES / 2;
+/** Groups whose choices are held at a time. Their scores stay below 2^29. */
+const SEGMENT = 512;
+/** Integers are compared without a branch, so values become such, up to this size. */
+const LARGEST = 2 ** 15 - 1;
+/** Of a state that cannot be. */
+const NEVER = -(2 ** 30);
+/** Numbers whose signed sums are made beforehand. */
+const PART = 4;
+
+/** The most numbers that one bit stands for; a pattern has 32 signs. */
+export const MAX_PER_BIT = 24;
+
+/** For each state, the signs that follow it where the next bit is 0: a 1 turns them all round. */
+export const patterns = Int32Array.from({ length: STATES }, (_, state) => mixedBits(0, state));
+
+/**
+ * Trellis-coded quantisation (Marcellin and Fischer, 1990) at less than a bit a number: of all rows of signs that its
+ * states can make, the one that is most like `values`, by Viterbi's algorithm.
+ * @param perBit numbers that one bit stands for; the length of `values` is a multiple
+ * @returns a byte for each bit
+ */
+export function nearestSigns(values: Float32Array, perBit: number): Uint8Array {
+  const groups = values.length / perBit;
+  const bits = new Uint8Array(groups);
+  const choices = new Uint8Array(SEGMENT * STATES);
+  const sums = new SignedSums(values, perBit);
+  let scores = new Int32Array(STATES);
+  let next = new Int32Array(STATES);
+  let state = 0;
+  for (let from = 0; from < groups; from += SEGMENT) {
+    const to = Math.min(groups, from + SEGMENT);
+    scores.fill(NEVER);
+    scores[state] = 0;
+    for (let group = from; group < to; group++) {
+      advance(scores, next, sums.of(group), choices, (group - from) * STATES);
+      [scores, next] = [next, scores];
+    }
+    state = best(scores);
+    for (let group = to - 1, at = state; group >= from; group--) {
+      bits[group] = at & 1;
+      at = (at >> 1) + HALF * choices[(group - from) * STATES + at]!;
+    }
+  }
+  return bits;
+}
+
+/** Fills `signs` with 1 and -1 as the bits say, `perBit` for each. */
+export function signsOf(bits: Uint8Array, perBit: number, signs: Float32Array): void {
+  let state = 0;
+  for (let group = 0, i = 0; group < bits.length; group++) {
+    const bit = bits[group]!;
+    const pattern = patterns[state]! ^ -bit;
+    for (let k = 0; k < perBit; k++) signs[i++] = 1 - 2 * ((pattern >>> k) & 1);
+    state = ((state << 1) | bit) % STATES;
+  }
+}
+
+/** Two states lead to each new one, and the better one counts; `choices` tells by 1 where that is the upper one. */
+function advance(scores: Int32Array, next: Int32Array, sums: Int32Array, choices: Uint8Array, at: number): void {
+  for (let low = 0; low < HALF; low++) {
+    const a = scores[low]!;
+    const b = scores[low + HALF]!;
+    const gainA = sums[low]!;
+    const gainB = sums[low + HALF]!;
+    const zero = (b + gainB - a - gainA) | 0;
+    const one = (b - gainB - a + gainA) | 0;
+    const notZero = zero >> 31;
+    const notOne = one >> 31;
+    next[2 * low] = a + gainA + (zero & ~notZero);
+    next[2 * low + 1] = a - gainA + (one & ~notOne);
+    choices[at + 2 * low] = notZero + 1;
+    choices[at + 2 * low + 1] = notOne + 1;
+  }
+}
+
+function best(scores: Int32Array): number {
+  let state = 0;
+  for (let other = 1; other < STATES; other++) if (scores[other]! > scores[state]!) state = other;
+  return state;
+}
+
+/** The sums of a group's numbers with the signs that each state gives them. */
+class SignedSums {
+  readonly #values: Float32Array;
+  readonly #scale: number;
+  readonly #perBit: number;
+  readonly #parts: number;
+  /** All sums of each part, one after the other. */
+  readonly #table: Int32Array;
+  /** Per part and state, the place in the table. */
+  readonly #places: Uint8Array;
+  readonly #sums = new Int32Array(STATES);
+
+  constructor(values: Float32Array, perBit: number) {
+    this.#values = values;
+    this.#scale = LARGEST / values.reduce((largest, value) => Math.max(largest, Math.abs(value)), 1e-30);
+    this.#perBit = perBit;
+    this.#parts = Math.ceil(perBit / PART);
+    this.#table = new Int32Array(this.#parts << PART);
+    this.#places = Uint8Array.from({ length: this.#parts * STATES }, (_, i) => {
+      const part = Math.floor(i / STATES);
+      return (part << PART) + ((patterns[i % STATES]! >>> (part * PART)) & 15);
+    });
+  }
+
+  of(group: number): Int32Array {
+    const sums = this.#sums;
+    const table = this.#table;
+    const places = this.#places;
+    this.#tabulate(group * this.#perBit);
+    for (let state = 0; state < STATES; state++) sums[state] = table[places[state]!]!;
+    for (let part = 1; part < this.#parts; part++) {
+      const start = part * STATES;
+      for (let state = 0; state < STATES; state++) sums[state]! += table[places[start + state]!]!;
+    }
+    return sums;
+  }
+
+  #tabulate(from: number): void {
+    const table = this.#table;
+    for (let part = 0; part < this.#parts; part++) {
+      const start = part << PART;
+      const count = Math.min(PART, this.#perBit - part * PART);
+      table[start] = 0;
+      for (let k = 0, filled = 1; k < PART; k++, filled *= 2) {
+        const value = k < count ? (this.#values[from + part * PART + k]! * this.#scale) | 0 : 0;
+        for (let signs = start; signs < start + filled; signs++) {
+          const sum = table[signs]!;
+          table[signs] = sum + value;
+          table[signs + filled] = sum - value;
+        }
+      }
+    }
+  }
+}

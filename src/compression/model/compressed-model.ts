@@ -1,0 +1,261 @@
+import { nativeLoop } from '../../compute/native-loop.ts';
+import type { Kept } from '../../compute/vectors.ts';
+import type { Layout, TensorSlot } from '../../models/layout.ts';
+import type { Judge, Passing, Pruner } from '../pruners/pruner.ts';
+import { prunerOf } from '../pruners/pruners.ts';
+import type { Quantiser } from '../quantizers/quantizer.ts';
+import { quantiserOf } from '../quantizers/quantizers.ts';
+import { hasWindows } from '../quantizers/shared-windows.ts';
+import type { Regulariser } from '../regularizers/regularizer.ts';
+import { penalise, regulariserOf } from '../regularizers/regularizers.ts';
+import { Codebooks } from './codebooks.ts';
+import type { ShippedTensor } from './coded-tensor.ts';
+import { densityFor, fileBytes } from './file-size.ts';
+import type { ReplicaBudget, ReplicaCompressor } from './replica-compressor.ts';
+
+/** Pruning goes from here to here, as shares of a run: a network must know something first, and have time to mend after. */
+export const PRUNE_FROM = 0.25;
+export const PRUNE_TO = 0.6;
+/** From here on the replica has few values, too. */
+export const QUANTISE_FROM = 0.7;
+/** Masks and codebooks are made anew so often in a run: each costs about as much as a gradient step. */
+const RENEWALS = 150;
+/** An entry goes below so much of the threshold, and comes back above so much: else those beside it would flap. */
+const LEAVES_BELOW = 0.9;
+const RETURNS_ABOVE = 1.1;
+/**
+ * From this density on what is pruned learns on, through its mask, so that it can grow back: it takes no more of the wire than in an
+ * unpruned run. Where less is kept its gradients would swamp everything, for they never stop pushing (docs/algorithm.md, Small replicas).
+ */
+const REGROWS_FROM = 0.2;
+/**
+ * Convolutions are kept whole where they are no more than this of all that is kept: each of their entries acts at every place of
+ * a picture.
+ */
+const CONVOLUTIONS_SHARE = 1 / 3;
+/** With a number of bytes in the place of a density, the file is measured at every so many renewals, and so much of them is left free. */
+const MEASURED_EVERY = 6;
+const SPARE = 0.02;
+/** It may keep so many times more or less from one measurement to the next. */
+const MOST_CHANGE = 1.5;
+/** From here on a file that has less than so much free is trimmed at once: entries leave below ever more of the threshold, in these steps. */
+const TRIMMED_FROM = 0.9;
+const LEAST_SPARE = 0.01;
+const TRIMMING_STEP = 0.02;
+
+/**
+ * A replica of few entries with few values. Gradual magnitude pruning by a cubic schedule (Zhu, Gupta, To prune, or not to
+ * prune, 2017), with entries that may come back (Guo et al., Dynamic Network Surgery, 2016); then codebooks by k-means,
+ * trained through (Han et al., Deep Compression, 2016).
+ */
+export class SmallReplica implements ReplicaCompressor {
+  readonly #layout: Layout;
+  readonly #budget: ReplicaBudget;
+  /** Kernels that may be pruned. */
+  readonly #prunable: readonly TensorSlot[];
+  /** Share of their entries that is left in the end. */
+  #density: number;
+  readonly #pruner: Pruner;
+  /** Null where entries are worth their magnitude. */
+  readonly #judge: Judge | null;
+  readonly #quantiser: Quantiser;
+  /** Null where weights have all values. */
+  readonly #codebooks: Codebooks | null;
+  readonly #regulariser: Regulariser;
+  readonly #mask: Uint8Array;
+  /** Places in the whole vector of what is kept, tensor by tensor. */
+  #kept: readonly Uint32Array[];
+  /** What the weights of the next gradient are made of. */
+  #latent: Float32Array | null = null;
+  #isPruned = false;
+  #renewedAt = -1;
+
+  constructor(layout: Layout, given: ReplicaBudget) {
+    const { bytes, levels } = given;
+    const budget = bytes === undefined ? given : { ...given, density: densityFor(bytes, layout, levels) };
+    this.#layout = layout;
+    this.#budget = budget;
+    this.#pruner = prunerOf(budget.pruner);
+    this.#judge = this.#pruner.createJudge?.(layout) ?? null;
+    this.#quantiser = quantiserOf(budget.quantiser);
+    this.#regulariser = regulariserOf(budget.regulariser);
+    const sharesWindows = (slot: TensorSlot) => this.#quantiser.sharesWindows === true && hasWindows(slot);
+    const kernels = layout.tensors.filter((slot) => slot.role === 'kernel' && !sharesWindows(slot));
+    const convolutions = kernels.filter(isConvolution);
+    const left = budget.density * entriesOf(kernels);
+    const spares = budget.density === 1 || entriesOf(convolutions) <= CONVOLUTIONS_SHARE * left;
+    const whole = spares ? convolutions : kernels.filter(isDepthwise);
+    this.#prunable = kernels.filter((kernel) => !whole.includes(kernel));
+    this.#density = Math.max(0, left - entriesOf(whole)) / Math.max(1, entriesOf(this.#prunable));
+    this.#mask = new Uint8Array(layout.size).fill(1);
+    this.#kept = this.#keptByTensor();
+    this.#codebooks = this.#createCodebooks();
+  }
+
+  get coder(): string | undefined {
+    return this.#budget.coder;
+  }
+
+  disturb(weights: Float32Array): void {
+    this.#judge?.disturb?.(weights);
+  }
+
+  learn(weights: Float32Array, gradient: Float32Array): void {
+    this.#judge?.learn(weights, gradient);
+    if (this.#latent !== null) this.#codebooks?.learn(this.#latent, gradient, this.#kept);
+  }
+
+  penalise(gradient: Float32Array, weights: Float32Array, factor: number): void {
+    penalise(this.#regulariser, gradient, weights, { layout: this.#layout, factor });
+  }
+
+  async observe(shared: Float32Array, passing: Passing): Promise<void> {
+    if (this.#budget.density < 1) await this.#judge?.observe?.(shared, passing);
+  }
+
+  isDue(progress: number): boolean {
+    return progress >= PRUNE_FROM && Math.floor(progress * RENEWALS) > this.#renewedAt;
+  }
+
+  renew(shared: Float32Array, progress: number): void {
+    this.#renewedAt = Math.floor(progress * RENEWALS);
+    if (progress >= PRUNE_TO && this.#renewedAt % MEASURED_EVERY === 0) this.#reachSize(shared);
+    if (this.#budget.density < 1) this.#prune(shared, densityAt(progress, this.#density));
+    if (progress >= QUANTISE_FROM) this.#codebooks?.renew(shared, this.#kept);
+    if (progress >= TRIMMED_FROM) this.#trim(shared);
+  }
+
+  compress(parameters: Float32Array, into: Float32Array): void {
+    this.#latent = parameters;
+    this.#restrict(parameters, into);
+    if (this.#quantiser.round) for (const tensor of this.#tensorsOf(into)) this.#quantiser.round(tensor, true);
+  }
+
+  /** What is kept, with the values of the codebooks where there are some. */
+  #restrict(parameters: Float32Array, into: Float32Array): void {
+    const codebooks = this.#codebooks?.isEmpty === false ? this.#codebooks : null;
+    if (!this.#isPruned && codebooks === null) {
+      into.set(parameters);
+      return;
+    }
+    into.fill(0);
+    if (codebooks !== null) codebooks.write(parameters, this.#kept, into);
+    else for (const kept of this.#kept) copyAt(into, parameters, kept);
+  }
+
+  kept(): Kept {
+    return this.#isPruned ? this.#kept : null;
+  }
+
+  get #regrows(): boolean {
+    return this.#budget.density >= REGROWS_FROM;
+  }
+
+  learning(): Kept {
+    return this.#regrows ? null : this.kept();
+  }
+
+  learningMask(): Uint8Array | null {
+    return this.#isPruned && !this.#regrows ? this.#mask : null;
+  }
+
+  tensors(parameters: Float32Array): readonly ShippedTensor[] {
+    const codebooks = this.#codebooks?.isEmpty === false ? this.#codebooks : this.#createCodebooks();
+    if (codebooks !== null) {
+      if (codebooks.isEmpty) codebooks.renew(parameters, this.#kept);
+      return codebooks.coded(parameters, this.#kept);
+    }
+    const values = new Float32Array(parameters.length);
+    this.#restrict(parameters, values);
+    const tensors = this.#tensorsOf(values);
+    for (const tensor of tensors) this.#quantiser.round?.(tensor, false);
+    return tensors;
+  }
+
+  #createCodebooks(): Codebooks | null {
+    const { levels } = this.#budget;
+    if (levels === null || this.#quantiser.round) return null;
+    return new Codebooks(this.#layout, { quantiser: this.#quantiser, levels, prunable: this.#prunable });
+  }
+
+  /** Views. */
+  #tensorsOf(values: Float32Array): Float32Array[] {
+    return this.#layout.tensors.map(({ offset, size }) => values.subarray(offset, offset + size));
+  }
+
+  /** Keeps more or less from now on, as the file has room. */
+  #reachSize(shared: Float32Array): void {
+    const { bytes } = this.#budget;
+    if (bytes === undefined || !this.#isPruned) return;
+    const change = ((1 - SPARE) * bytes) / fileBytes(this.tensors(shared), this.#layout, this.coder);
+    this.#density = Math.min(1, this.#density * Math.max(1 / MOST_CHANGE, Math.min(MOST_CHANGE, change)));
+  }
+
+  /** Masks follow a lower density late, since entries a little below the threshold stay. */
+  #trim(shared: Float32Array): void {
+    const { bytes } = this.#budget;
+    if (bytes === undefined || !this.#isPruned) return;
+    for (let below = LEAVES_BELOW + TRIMMING_STEP; below < RETURNS_ABOVE; below += TRIMMING_STEP) {
+      if (fileBytes(this.tensors(shared), this.#layout, this.coder) <= (1 - LEAST_SPARE) * bytes) return;
+      this.#prune(shared, this.#density, below);
+    }
+  }
+
+  #prune(shared: Float32Array, density: number, leavesBelow = LEAVES_BELOW): void {
+    const kernels = this.#prunable;
+    const worths = this.#worthsOf(shared);
+    const values = kernels.map(({ offset, size }) => worths.subarray(offset, offset + size));
+    const thresholds = this.#pruner.thresholds(values, density);
+    for (const [k, { offset, size }] of kernels.entries()) {
+      // Who begins late, or again, prunes as the others have by now: all that is below the threshold.
+      const [below, above] = this.#isPruned ? [leavesBelow, RETURNS_ABOVE] : [1, 1];
+      const [leaves, returns] = [below * thresholds[k]!, above * thresholds[k]!];
+      for (let i = offset; i < offset + size; i++) {
+        const worth = Math.abs(worths[i]!);
+        if (worth < leaves) this.#mask[i] = 0;
+        else if (worth > returns) this.#mask[i] = 1;
+      }
+    }
+    this.#isPruned = true;
+    this.#kept = this.#keptByTensor();
+  }
+
+  #worthsOf(shared: Float32Array): Float32Array {
+    if (this.#judge === null) return shared;
+    const worths = new Float32Array(shared.length);
+    this.#judge.writeWorths(shared, worths);
+    return worths;
+  }
+
+  #keptByTensor(): readonly Uint32Array[] {
+    return this.#layout.tensors.map(({ offset, size }) => {
+      const kept = new Uint32Array(size);
+      let count = 0;
+      for (let i = offset; i < offset + size; i++) if (this.#mask[i] !== 0) kept[count++] = i;
+      return kept.slice(0, count);
+    });
+  }
+}
+
+const copyAt = nativeLoop('copyAt', (into: Float32Array, from: Float32Array, places: Uint32Array): void => {
+  for (let k = 0; k < places.length; k++) into[places[k]!] = from[places[k]!]!;
+});
+
+function isConvolution({ role, shape }: TensorSlot): boolean {
+  return role === 'kernel' && shape.length > 2;
+}
+
+/** It has few entries, of which each acts on a whole channel. */
+function isDepthwise({ name }: TensorSlot): boolean {
+  return name.endsWith('/depthwise_kernel');
+}
+
+function entriesOf(kernels: readonly TensorSlot[]): number {
+  return kernels.reduce((entries, { size }) => entries + size, 0);
+}
+
+/** Share of the kernels' entries that is kept: from all of them to `density`, quickly at first. */
+function densityAt(progress: number, density: number): number {
+  const left = 1 - Math.min(1, (progress - PRUNE_FROM) / (PRUNE_TO - PRUNE_FROM));
+  return density + (1 - density) * left ** 3;
+}

@@ -1,0 +1,66 @@
+import type { Compute } from '../../compute/compute.ts';
+import type { Minibatch } from '../../data/dataset.ts';
+import type { TensorSlot } from '../../models/layout.ts';
+import type { Passing } from '../pruners/pruner.ts';
+import { CompensatedRounding } from '../quantizers/compensated-rounding.ts';
+import { SecondMoments } from '../quantizers/second-moments.ts';
+
+/** Of more inputs, or outputs, it would take too long to say how they go together. */
+const LONGEST_SIDE = 1024;
+/** Minibatches whose gradients are looked at, and the most samples of each. */
+const GRADIENTS = 32;
+const LARGEST_BATCH = 128;
+
+/** A trained network, and samples that show how its loss is curved. */
+export interface CurvatureSource {
+  readonly model: Pick<Compute, 'gradient'>;
+  readonly samples: Minibatch;
+  /** What the layer of a tensor is given for some samples. */
+  readonly passing: Passing;
+}
+
+/**
+ * How to round each of these kernels. The curvature of the loss is taken to be a product of two parts: how a kernel's inputs go together,
+ * and how the gradients of its outputs do. Where its inputs cannot be seen, its gradients tell of them, too.
+ */
+export async function roundingsOf(
+  kernels: readonly TensorSlot[],
+  parameters: Float32Array,
+  { model, samples, passing }: CurvatureSource,
+): Promise<Map<TensorSlot, CompensatedRounding>> {
+  if (kernels.length === 0) return new Map();
+  const sideOf = (size: number) => (size <= LONGEST_SIDE ? new SecondMoments(size) : size);
+  const sides = kernels.map((slot) => {
+    const columns = slot.shape.at(-1)!;
+    return { slot, inputs: sideOf(slot.size / columns), outputs: sideOf(columns) };
+  });
+  const gradient = new Float32Array(parameters.length);
+  for (const batch of minibatchesOf(samples)) {
+    await model.gradient(parameters, batch, gradient);
+    for (const { slot, inputs, outputs } of sides) {
+      const own = gradient.subarray(slot.offset, slot.offset + slot.size);
+      if (outputs instanceof SecondMoments) outputs.addRows(own);
+      if (inputs instanceof SecondMoments && !takesLayerInputs(slot)) inputs.addColumns(own);
+    }
+  }
+  for (const { slot, inputs } of sides) {
+    if (inputs instanceof SecondMoments && takesLayerInputs(slot)) inputs.addRows((await passing(slot)).values);
+  }
+  return new Map(sides.map(({ slot, inputs, outputs }) => [slot, new CompensatedRounding(inputs, outputs)]));
+}
+
+function takesLayerInputs({ name, shape }: TensorSlot): boolean {
+  return shape.length === 2 && /\/(qkv_)?kernel$/.test(name);
+}
+
+function minibatchesOf({ count: all, inputs, targets }: Minibatch): Minibatch[] {
+  const length = Math.min(GRADIENTS, all);
+  const count = Math.min(LARGEST_BATCH, Math.floor(all / length));
+  return Array.from({ length }, (_, batch) => {
+    const partOf = (values: Float32Array) => {
+      const size = (count * values.length) / all;
+      return values.subarray(batch * size, (batch + 1) * size);
+    };
+    return { count, inputs: partOf(inputs), targets: partOf(targets) };
+  });
+}

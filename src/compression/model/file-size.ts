@@ -1,0 +1,37 @@
+import { placedSignBits } from '../../entropy-coding/entropy.ts';
+import type { Layout } from '../../models/layout.ts';
+import { codersNamed, shortestCode } from '../tensor-coders/tensor-coders.ts';
+import type { ShippedTensor } from './coded-tensor.ts';
+
+/** Of what is not pruned, a value takes about so many bits. */
+const FINE_BITS = 4;
+
+/** The file's head, and names of layers. */
+const HEAD_BYTES = 120;
+
+/** About what a file with these tensors takes. */
+export function fileBytes(tensors: readonly ShippedTensor[], { tensors: slots }: Layout, coder?: string): number {
+  const coders = codersNamed(coder);
+  return tensors.reduce((sum, tensor, index) => {
+    if (tensor instanceof Float32Array) return sum + tensor.byteLength;
+    const { codes, codebook } = tensor;
+    const context = { shape: slots[index]!.shape, levels: codebook.length };
+    return sum + 2 * codebook.length + shortestCode(codes, context, coders).payload.length;
+  }, HEAD_BYTES);
+}
+
+/** The share of all kernels' entries with which a file takes about so many bytes, before anything is known of the network. */
+export function densityFor(bytes: number, { tensors }: Layout, levels: number | null): number {
+  const entries = (isKernel: boolean) =>
+    tensors.reduce((sum, { role, size }) => sum + ((role === 'kernel') === isKernel ? size : 0), 0);
+  const left = 8 * (bytes - HEAD_BYTES) - FINE_BITS * entries(false);
+  const bitsOf = (density: number) =>
+    density * entries(true) * (placedSignBits(density) - 1 + (levels === null ? 32 : Math.log2(levels)));
+  let [low, high] = [1e-5, 1];
+  for (let i = 0; i < 30; i++) {
+    const middle = Math.sqrt(low * high);
+    if (bitsOf(middle) < left) low = middle;
+    else high = middle;
+  }
+  return bitsOf(1) <= left ? 1 : low;
+}

@@ -1,0 +1,45 @@
+import { Slopes } from '../slopes.ts';
+import { different } from './fixed-point.ts';
+import type { LearntValues, Quantiser } from './quantizer.ts';
+
+/** How far the length goes after a minibatch, as a logarithm. */
+const STEP = 0.01;
+
+/** Even steps around zero, whose length learns by gradient (Esser et al., Learned Step Size Quantization, ICLR 2020). */
+export const learntSteps: Quantiser = {
+  name: 'learnt-steps',
+  codebook: (values, levels) => grid(firstStep(values, levels), levels),
+  createLearnt(values, levels): LearntValues {
+    const most = reach(levels);
+    const slopes = new Slopes(1);
+    let step = firstStep(values, levels);
+    return {
+      get codebook() {
+        return grid(step, levels);
+      },
+      learn(weights, gradient, places) {
+        let slope = 0;
+        for (const i of places) {
+          const exact = weights[i]! / step;
+          slope += gradient[i]! * (Math.abs(exact) >= most ? Math.sign(exact) * most : Math.round(exact) - exact);
+        }
+        step *= Math.exp(-STEP * slopes.taken(0, slope));
+      },
+    };
+  },
+};
+
+/** Steps on either side of zero. */
+function reach(levels: number): number {
+  return Math.max(1, (levels - 1) >> 1);
+}
+
+function firstStep(values: Float32Array, levels: number): number {
+  const mean = values.reduce((sum, value) => sum + Math.abs(value), 0) / values.length;
+  return (2 * mean) / Math.sqrt(reach(levels)) || 1;
+}
+
+function grid(step: number, levels: number): Float32Array {
+  const most = reach(levels);
+  return different(Array.from({ length: 2 * most + 1 }, (_, k) => (k - most) * step).slice(0, levels));
+}

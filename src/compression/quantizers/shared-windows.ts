@@ -1,0 +1,109 @@
+import type { Layout, TensorSlot } from '../../models/layout.ts';
+import { linearKMeans } from './k-means.ts';
+import type { Quantiser } from './quantizer.ts';
+
+/** The most different windows of a convolution, and how many are to share each at the least. */
+const MOST_CENTROIDS = 256;
+const LEAST_SHARERS = 8;
+/** A convolution of fewer windows has little to save. */
+const LEAST_WINDOWS = 256;
+/** Iterations from a fresh start, and from windows that are nearly right. */
+const FRESH_SWEEPS = 10;
+const REFINING_SWEEPS = 2;
+
+/** Other tensors have values by k-means. */
+export const clusteredKernels: Quantiser = {
+  ...linearKMeans,
+  name: 'clustered-kernels',
+  sharesWindows: true,
+  lacking: ({ tensors }: Layout) =>
+    tensors.some(hasWindows) ? null : `a convolution of ${LEAST_WINDOWS} windows or more`,
+};
+
+/** Whether a tensor is a convolution's kernel of windows that may be alike. */
+export function hasWindows({ role, name, shape }: TensorSlot): boolean {
+  const [height, width, channels, filters] = shape as [number, number, number, number];
+  const isWhole = role === 'kernel' && shape.length === 4 && !name.endsWith('/depthwise_kernel');
+  return isWhole && height * width > 1 && channels * filters >= LEAST_WINDOWS;
+}
+
+/**
+ * The windows of a convolution, from one channel to one filter, in clusters that are each as their mean (Son et al., Clustering Convolutional
+ * Kernels, ECCV 2018, section 3.1). Which cluster a window is in changes with `renew` alone.
+ */
+export class SharedWindows {
+  readonly #rows: number;
+  readonly #columns: number;
+  /** Of each column, the cluster. */
+  readonly #clusters: Uint16Array;
+  /** Row after row, as a kernel has its columns. */
+  #centroids: Float32Array;
+  readonly #count: number;
+  #isFresh = true;
+
+  constructor({ shape, size }: TensorSlot) {
+    this.#rows = shape[0]! * shape[1]!;
+    this.#columns = size / this.#rows;
+    this.#count = Math.min(MOST_CENTROIDS, Math.floor(this.#columns / LEAST_SHARERS));
+    this.#clusters = new Uint16Array(this.#columns);
+    this.#centroids = new Float32Array(this.#rows * this.#count);
+  }
+
+  /** Finds the clusters anew, from where they were. */
+  renew(kernel: Float32Array): void {
+    if (this.#isFresh) this.#centroids = this.#everySoManyth(kernel);
+    for (let sweep = this.#isFresh ? FRESH_SWEEPS : REFINING_SWEEPS; sweep > 0; sweep--) {
+      this.#assign(kernel);
+      this.#centroids = this.#means(kernel);
+    }
+    this.#isFresh = false;
+  }
+
+  /** Writes the means of all clusters of `kernel` over `into`. */
+  share(kernel: Float32Array, into: Float32Array): void {
+    const means = this.#means(kernel);
+    for (let row = 0, at = 0; row < this.#rows; row++) {
+      const from = row * this.#count;
+      for (let column = 0; column < this.#columns; column++) into[at++] = means[from + this.#clusters[column]!]!;
+    }
+  }
+
+  #everySoManyth(kernel: Float32Array): Float32Array {
+    return this.#centroids.map((_, i) => {
+      const [row, cluster] = [Math.floor(i / this.#count), i % this.#count];
+      return kernel[row * this.#columns + Math.floor(((cluster + 0.5) * this.#columns) / this.#count)]!;
+    });
+  }
+
+  #assign(kernel: Float32Array): void {
+    const distances = new Float64Array(this.#count);
+    for (let column = 0; column < this.#columns; column++) {
+      distances.fill(0);
+      for (let row = 0; row < this.#rows; row++) {
+        const entry = kernel[row * this.#columns + column]!;
+        const from = row * this.#count;
+        for (let k = 0; k < distances.length; k++) {
+          const off = entry - this.#centroids[from + k]!;
+          distances[k]! += off * off;
+        }
+      }
+      let nearest = 0;
+      for (let k = 1; k < distances.length; k++) if (distances[k]! < distances[nearest]!) nearest = k;
+      this.#clusters[column] = nearest;
+    }
+  }
+
+  /** Clusters that no window is in stay where they are. */
+  #means(kernel: Float32Array): Float32Array {
+    const members = new Uint32Array(this.#count);
+    for (const cluster of this.#clusters) members[cluster]!++;
+    const means = new Float32Array(this.#centroids.length);
+    for (let row = 0, at = 0; row < this.#rows; row++) {
+      const from = row * this.#count;
+      for (let column = 0; column < this.#columns; column++) means[from + this.#clusters[column]!]! += kernel[at++]!;
+    }
+    return means.map((sum, i) =>
+      members[i % this.#count] === 0 ? this.#centroids[i]! : sum / members[i % this.#count]!,
+    );
+  }
+}

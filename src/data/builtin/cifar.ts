@@ -1,0 +1,165 @@
+import { join } from 'node:path';
+import type { Disk } from '../../support/disk.ts';
+import { MurmurError } from '../../support/errors.ts';
+import { type SampleCounts, usedSamples } from '../data-source.ts';
+import { classesOf, type Dataset, type Split } from '../dataset.ts';
+import { withDigest } from '../dataset-digest.ts';
+import type { FileSet } from '../discovery/file-sets.ts';
+import { numbersOfBytes } from '../input-scaling.ts';
+import { type Pictures, whiteLevel } from '../pixel-range.ts';
+
+const SIDE = 32;
+const PIXELS = SIDE * SIDE;
+const CHANNELS = 3;
+export const PICTURE_BYTES = CHANNELS * PIXELS;
+
+/** How one of CIFAR's data sets is laid out in files of records: labels, then the pixels of one channel after the other. */
+export interface CifarForm {
+  readonly name: string;
+  readonly classes: number;
+  /** Of each record; the last one is learnt. */
+  readonly labels: number;
+  /** The parts that have samples to train and to test on, in their order. */
+  readonly train: readonly string[];
+  readonly test: readonly string[];
+  /** The most bytes of one file, as published. */
+  readonly maxBytes: number;
+  /** What to do where a file is missing. */
+  readonly hint: string;
+}
+
+/**
+ * Reads as many files as the asked samples need (Krizhevsky, "Learning multiple layers of features from tiny images", 2009).
+ * Pixels stay bytes until they are read.
+ */
+export async function readCifar(disk: Disk, form: CifarForm, found: FileSet, counts: SampleCounts): Promise<Dataset> {
+  const train = await readBatches(disk, form, found, form.train, counts.train);
+  const test = await readBatches(disk, form, found, form.test, counts.test);
+  const numbers = numbersOfBytes(CHANNELS, whiteLevel(picturesOf(form, train), picturesOf(form, test)));
+  const split = (name: keyof SampleCounts, batches: readonly Batch[]) => {
+    const present = batches.reduce((sum, { bytes }) => sum + bytes.length / recordBytes(form), 0);
+    const count = usedSamples(name, counts[name], present, found.folder);
+    return new RecordSplit(
+      batches.map(({ bytes }) => bytes),
+      form,
+      count,
+      numbers,
+    );
+  };
+  return withDigest({
+    name: form.name,
+    sampleShape: [SIDE, SIDE, CHANNELS],
+    ...classesOf(form.classes),
+    train: split('train', train),
+    test: split('test', test),
+  });
+}
+
+function recordBytes({ labels }: CifarForm): number {
+  return labels + PICTURE_BYTES;
+}
+
+interface Batch {
+  readonly file: string;
+  readonly bytes: Uint8Array;
+}
+
+/** As many as hold the samples that are asked for. */
+async function readBatches(
+  disk: Disk,
+  form: CifarForm,
+  { folder, files }: FileSet,
+  parts: readonly string[],
+  asked: number | null,
+): Promise<Batch[]> {
+  const batches: Batch[] = [];
+  let present = 0;
+  for (const part of parts) {
+    if (asked !== null && present >= asked) break;
+    const file = files.get(part) ?? join(folder, `${part}.bin`);
+    const bytes = await readBatch(disk, form, file);
+    batches.push({ file, bytes });
+    present += bytes.length / recordBytes(form);
+  }
+  return batches;
+}
+
+function picturesOf(form: CifarForm, batches: readonly Batch[]): Pictures {
+  return { file: batches[0]!.file, pixels: pixelsOf(form, batches) };
+}
+
+/** Without the labels between them. */
+function* pixelsOf(form: CifarForm, batches: readonly Batch[]): Generator<Uint8Array> {
+  for (const { bytes } of batches) {
+    for (let end = recordBytes(form); end <= bytes.length; end += recordBytes(form)) {
+      yield bytes.subarray(end - PICTURE_BYTES, end);
+    }
+  }
+}
+
+async function readBatch(disk: Disk, form: CifarForm, path: string): Promise<Uint8Array> {
+  const content = await disk.read(path, form.maxBytes);
+  if (content === null) throw await missing(disk, form, path);
+  const record = recordBytes(form);
+  if (content.length === 0 || content.length % record !== 0) {
+    throw corrupt(path, 'size', `is ${content.length} bytes, not a multiple of the ${record} of a sample`);
+  }
+  for (let at = form.labels - 1; at < content.length; at += record) {
+    if (content[at]! < form.classes) continue;
+    throw corrupt(
+      path,
+      `label ${Math.floor(at / record)}`,
+      `is ${content[at]} where ${form.classes - 1} is the highest`,
+    );
+  }
+  return content;
+}
+
+async function missing(disk: Disk, { maxBytes, hint }: CifarForm, path: string): Promise<MurmurError> {
+  const packed = await disk.read(`${path}.xz`, maxBytes);
+  const unpack = `unpack ${path}.xz and its like first, as with "xz --decompress": Node.js cannot`;
+  return new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: packed ? unpack : hint });
+}
+
+/** Records of several files, one behind the other. */
+class RecordSplit implements Split {
+  readonly count: number;
+  readonly labels: Int32Array;
+  /** Where each sample's pixels are. */
+  readonly #batchOf: Uint8Array;
+  readonly #pixelsAt: Uint32Array;
+  readonly #batches: readonly Uint8Array[];
+  readonly #numbers: readonly Float32Array[];
+
+  constructor(batches: readonly Uint8Array[], form: CifarForm, count: number, numbers: readonly Float32Array[]) {
+    this.count = count;
+    this.labels = new Int32Array(count);
+    this.#batchOf = new Uint8Array(count);
+    this.#pixelsAt = new Uint32Array(count);
+    this.#batches = batches;
+    this.#numbers = numbers;
+    let sample = 0;
+    batches.forEach((batch, number) => {
+      for (let at = form.labels; at < batch.length && sample < count; at += recordBytes(form), sample++) {
+        this.labels[sample] = batch[at - 1]!;
+        this.#batchOf[sample] = number;
+        this.#pixelsAt[sample] = at;
+      }
+    });
+  }
+
+  read(index: number, into: Float32Array, offset: number): void {
+    const pixels = this.#batches[this.#batchOf[index]!]!;
+    for (let channel = 0; channel < CHANNELS; channel++) {
+      const numbers = this.#numbers[channel]!;
+      const plane = this.#pixelsAt[index]! + channel * PIXELS;
+      for (let pixel = 0, to = offset + channel; pixel < PIXELS; pixel++, to += CHANNELS) {
+        into[to] = numbers[pixels[plane + pixel]!]!;
+      }
+    }
+  }
+}
+
+function corrupt(file: string, field: string, problem: string): MurmurError {
+  return new MurmurError({ code: 'DATA_CORRUPT', file, field, problem, hint: 'fetch the file again from its source' });
+}

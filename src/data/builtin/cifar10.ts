@@ -1,0 +1,41 @@
+import { type DataSource, ownShardOptions } from '../data-source.ts';
+import { type CifarForm, PICTURE_BYTES, readCifar } from './cifar.ts';
+import { cifar10Archive, cifarMirrors } from './cifar-files.ts';
+import { downloadArchive } from './download-archive.ts';
+
+/** A label and a picture. */
+export const RECORD_BYTES = 1 + PICTURE_BYTES;
+/** The most bytes of one file: the ten thousand records that each has as published. */
+export const MAX_BATCH_BYTES = 10_000 * RECORD_BYTES;
+
+/** How many of its files are needed depends on how many samples are. */
+const form: CifarForm = {
+  name: 'cifar10',
+  classes: 10,
+  labels: 1,
+  train: [1, 2, 3, 4, 5].map((number) => `data_batch_${number}`),
+  test: ['test_batch'],
+  maxBytes: MAX_BATCH_BYTES,
+  hint: 'name the folder that holds the six .bin files (run: --set data.path=DIR, peer: --data DIR), or none to have CIFAR-10 downloaded',
+};
+
+/** CIFAR-10's binary version. */
+export const cifar10: DataSource = {
+  model: 'resnet-20',
+  name: form.name,
+  task: 'classification',
+  files: {
+    description: 'the .bin files of CIFAR-10',
+    partOf(name) {
+      const [, part] = /^(data_batch_[1-5]|test_batch)\.bin$/i.exec(name) ?? [];
+      return part === undefined ? null : { set: '', part: part.toLowerCase(), rank: 0 };
+    },
+    needed: { data_batch_1: 'data_batch_1.bin', test_batch: 'test_batch.bin' },
+    hint: form.hint,
+  },
+  options: ['augment', ...ownShardOptions],
+  shapes: () => ({ sampleShape: [32, 32, 3], outputShape: [10] }),
+  fetch: (folder, components, options) =>
+    downloadArchive(components, cifar10Archive, folder, { mirrors: cifarMirrors, ...options }),
+  open: async (counts, { disk, findFiles }) => readCifar(disk, form, await findFiles(), counts),
+};

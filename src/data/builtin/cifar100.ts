@@ -1,0 +1,51 @@
+import { type DataSource, ownShardOptions } from '../data-source.ts';
+import { picturePreparation } from '../input-scaling.ts';
+import { type CifarForm, PICTURE_BYTES, readCifar } from './cifar.ts';
+import { cifar100Archive, cifarMirrors } from './cifar-files.ts';
+import { downloadArchive } from './download-archive.ts';
+
+/** In the order of their numbers (`fine_label_names.txt`). */
+const CLASSES =
+  'apple aquarium_fish baby bear beaver bed bee beetle bicycle bottle bowl boy bridge bus butterfly camel can castle caterpillar cattle ' +
+  'chair chimpanzee clock cloud cockroach couch crab crocodile cup dinosaur dolphin elephant flatfish forest fox girl hamster house ' +
+  'kangaroo keyboard lamp lawn_mower leopard lion lizard lobster man maple_tree motorcycle mountain mouse mushroom oak_tree orange ' +
+  'orchid otter palm_tree pear pickup_truck pine_tree plain plate poppy porcupine possum rabbit raccoon ray road rocket rose sea seal ' +
+  'shark shrew skunk skyscraper snail snake spider squirrel streetcar sunflower sweet_pepper table tank telephone television tiger ' +
+  'tractor train trout tulip turtle wardrobe whale willow_tree wolf woman worm';
+
+/** A coarse label, a fine one, which is learnt, and a picture. */
+const RECORD_BYTES = 2 + PICTURE_BYTES;
+
+const form: CifarForm = {
+  name: 'cifar100',
+  classes: 100,
+  labels: 2,
+  train: ['train'],
+  test: ['test'],
+  maxBytes: 50_000 * RECORD_BYTES,
+  hint: 'name the folder that holds train.bin and test.bin (run: --set data.path=DIR, peer: --data DIR), or none to have CIFAR-100 downloaded',
+};
+
+/** CIFAR-100's binary version. */
+export const cifar100: DataSource = {
+  model: 'resnet-20',
+  name: form.name,
+  task: 'classification',
+  files: {
+    description: 'the .bin files of CIFAR-100',
+    partOf(name) {
+      const [, part] = /^(train|test)\.bin$/i.exec(name) ?? [];
+      return part === undefined ? null : { set: '', part: part.toLowerCase(), rank: 0 };
+    },
+    needed: { train: 'train.bin', test: 'test.bin' },
+    hint: form.hint,
+  },
+  options: ['augment', ...ownShardOptions],
+  shapes: () => ({ sampleShape: [32, 32, 3], outputShape: [100] }),
+  fetch: (folder, components, options) =>
+    downloadArchive(components, cifar100Archive, folder, { mirrors: cifarMirrors, ...options }),
+  open: async (counts, { disk, findFiles }) => {
+    const dataset = await readCifar(disk, form, await findFiles(), counts);
+    return { ...dataset, preparation: picturePreparation(dataset.sampleShape, CLASSES.split(' ')) };
+  },
+};

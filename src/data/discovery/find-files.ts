@@ -1,0 +1,314 @@
+import { basename, dirname, extname, join } from 'node:path';
+import type { Disk } from '../../support/disk.ts';
+import { isFailure, MurmurError } from '../../support/errors.ts';
+import type { DataSource, FileForm } from '../data-source.ts';
+import { findImageColumn, findMetadata, openImageTable } from '../images/image-metadata.ts';
+import { openExisting, openRecords } from '../records/open-records.ts';
+import { joinShards } from '../records/shards.ts';
+import { kindOfRecords } from '../records/text-field.ts';
+import { CARD_NAME, tableFiles, tableName } from '../tables/table-files.ts';
+import { type FileSet, type FileSets, fileSets, type SetFile } from './file-sets.ts';
+import { type FolderTree, type FoundFile, folderTree } from './folder-tree.ts';
+import { tellOtherForm } from './unsupported-formats.ts';
+
+/** As many of several data sets are told by name. */
+const MAX_TOLD = 8;
+const SAMPLE_NAME = /\.(png|jpe?g|webp|bmp|txt)$/i;
+/** Fewer images than this illustrate a README rather than being the data. */
+const MIN_SAMPLE_FILES = 4;
+
+export interface FileSource extends DataSource {
+  readonly files: FileForm;
+}
+
+/** What a search needs to know of a source. */
+type Sought = Pick<FileSource, 'name' | 'files'>;
+
+export interface FoundSet extends FileSet {
+  /** That read it, the narrowest first: MNIST's files are those of any set in their format. */
+  readonly sources: readonly Sought[];
+}
+
+/** What is looked for, and for whom. */
+export interface Search {
+  readonly sources: readonly Sought[];
+  /** Those that are named where their files lie there in place of the wanted ones. */
+  readonly others: readonly Sought[];
+  /** The flag or setting that names the place. */
+  readonly field: string;
+}
+
+/**
+ * The files of the one data set that lies in a folder or below it. What the folder itself holds under the usual names comes
+ * first; of several others the user chooses by naming one of its files.
+ *
+ * @param place a folder, or a file of a data set
+ * @throws DATA_MISSING with what was found in its place, CONFIG_INVALID where there are several data sets
+ */
+export async function findFiles(disk: Disk, place: string, search: Search): Promise<FoundSet> {
+  const images = search.sources.find(({ name }) => name === 'pictures');
+  if (images !== undefined && search.sources.length > 1 && (await hasImageMetadata(disk, place))) {
+    return { folder: place, set: '', files: new Map(), sources: [images] };
+  }
+  const found = await locate(disk, place, search, () => true);
+  if ('lacking' in found) throw missing(found.lacking, place, search);
+  return search.sources.length > 1 ? withKindOfContent(disk, found, search) : found;
+}
+
+/** Whether a `metadata` table at the place lists image files. One that cannot be read is left to the ordinary search. */
+async function hasImageMetadata(disk: Disk, place: string): Promise<boolean> {
+  const tree = await folderTree(disk, place, 2);
+  const names = tree?.files.map(({ name }) => name) ?? [basename(place)];
+  if (tree?.whole !== false && !names.some((name) => name.startsWith('metadata.'))) return false;
+  const [path] = (await findMetadata(disk, place))?.train ?? [];
+  try {
+    return path !== undefined && findImageColumn(await openImageTable(disk, path)) !== undefined;
+  } catch (error) {
+    if (isFailure(error, 'DATA_CORRUPT') || isFailure(error, 'DATA_MISSING')) return false;
+    throw error;
+  }
+}
+
+/** The table at a place, among the files whose names match. Returns null if there is none. Throws CONFIG_INVALID. */
+export async function findTables(disk: Disk, place: string, field: string, names: RegExp): Promise<FileSet | null> {
+  const search = { sources: [{ name: 'table', files: tableFiles }], others: [], field };
+  const found = await locate(disk, place, search, ({ name }) => names.test(name));
+  return 'lacking' in found ? null : found;
+}
+
+/** The files that were seen where no data set was found. */
+interface NotFound {
+  readonly lacking: readonly FoundFile[];
+}
+
+async function locate(
+  disk: Disk,
+  place: string,
+  search: Search,
+  isWanted: (file: FoundFile) => boolean,
+): Promise<FoundSet | NotFound> {
+  const own = await folderTree(disk, place, 0);
+  if (own === null) return setOfFile(disk, place, search, isWanted);
+  const setsAmong = (files: readonly FoundFile[]) =>
+    setsIn(
+      joinShards(files.filter(isWanted)).filter(({ name }) => !tableFiles.partOf(name)?.isIncidental),
+      search.sources,
+    );
+  const beside = setsAmong(own.files);
+  const isTable = beside.some(({ sources }) => sources[0]!.files === tableFiles);
+  if (beside.length > 0 && !isTable) return onlyOne(beside, place, search);
+  const tree = (await folderTree(disk, place)) ?? own;
+  const files = search.sources.length > 1 ? withoutAnnotations(tree.files) : tree.files;
+  const near = setsAmong(files.filter(({ folder }) => folder.parent === null));
+  const found = setsAmong(files);
+  if (near.length > 0) {
+    // A table beside a data set card summarizes the splits that lie in a subfolder.
+    const splits = found.filter(({ set }) => set === '');
+    const isSummary = own.files.some(({ name }) => name === 'README.md') && near.every(({ set }) => set !== '');
+    const isUpload = splits.length > 0 && splits.every(({ files }) => /-\d+-of-\d+/.test(files.get('train') ?? ''));
+    return onlyOne(isSummary && isUpload ? splits : near, place, search);
+  }
+  if (found.length > 0 && !tree.whole) {
+    const problem = `${place} holds more files than are looked at`;
+    throw invalid(search, problem, `name the folder of the data set itself, as ${found[0]!.folder}`);
+  }
+  if (found.length > 0) return onlyOne(found, place, search);
+  const joined = joinShards(files.filter(isWanted));
+  const incidental = setsIn(joined, search.sources);
+  const testOnly = incidental.length > 0 ? null : testSplitAlone(joined, search);
+  // A README beside data is no training text, whether or not the data's format is read.
+  const isProgram = files.filter(({ name }) => name.endsWith('.py')).length > 1;
+  const data = files.filter(({ name }) => !CARD_NAME.test(name) || (isProgram && name.endsWith('.py')));
+  const hasData =
+    incidental.length > 0 ||
+    testOnly !== null ||
+    tellOtherForm(data.filter(({ name }) => !/\.(png|jpe?g|gif)$/i.test(name))) !== null;
+  const whole = wholeSet(hasData ? data : files, place, search);
+  if (whole !== null) return whole;
+  if (incidental.length > 0) return onlyOne(incidental, place, search);
+  return testOnly ?? { lacking: tree.files };
+}
+
+/** Drops the JSON files and workbooks of a folder that mostly holds images or text. They annotate those, whatever their names. */
+function withoutAnnotations(files: readonly FoundFile[]): readonly FoundFile[] {
+  const annotations = files.filter(({ name }) => formatFamily(name) !== '').length;
+  const samples = files.filter(({ name }) => SAMPLE_NAME.test(name) && !CARD_NAME.test(name)).length;
+  return samples >= Math.max(MIN_SAMPLE_FILES, annotations)
+    ? files.filter(({ name }) => formatFamily(name) === '')
+    : files;
+}
+
+/** The data set that has `path` among its files, which lie beside it or in folders beside its own. */
+async function setOfFile(
+  disk: Disk,
+  path: string,
+  search: Search,
+  isWanted: (file: FoundFile) => boolean,
+): Promise<FoundSet | NotFound> {
+  const [folder, name] = [dirname(path), basename(path)];
+  const beside = await folderTree(disk, folder, 0);
+  // The listing omits hidden files, and is cut short in a large folder.
+  const exists = beside?.files.some((file) => file.name === name) || (await disk.open(path)) !== null;
+  const file = exists ? { folder: { path: folder, parent: null }, name } : undefined;
+  if (file === undefined && search.sources.length > 1) {
+    const hint = 'there is no such file or folder: give its path';
+    throw new MurmurError({ code: 'DATA_MISSING', field: search.field, path, hint });
+  }
+  if (file === undefined || !isWanted(file)) return { lacking: [] };
+  const whole = wholeSet([file], path, search);
+  const sources = search.sources.filter(({ files }) => files.partOf(name) !== null);
+  // A file such as iris.data is read as a table if the user says that it is one.
+  const isDeclared =
+    search.sources.length === 1 &&
+    tellOtherForm([file]) === null &&
+    !search.others.some(({ files }) => files.partOf(name) !== null);
+  const table = (isDeclared ? search.sources : sources).find(({ files }) => files === tableFiles);
+  const alone = table && { folder, set: '', files: new Map([['train', path]]), sources: [table] };
+  if (sources.length === 0 && whole === null) return alone ?? { lacking: [file] };
+  // The training file beside a shared test file is private, and must not decide the columns for all peers.
+  if (alone && search.field === 'data.testPath' && tableFiles.partOf(name)!.part !== 'train') return alone;
+  const format = formatFamily(name);
+  for (const tree of [beside, await folderTree(disk, dirname(folder), 1)]) {
+    const files = (tree?.files ?? []).filter(
+      (each) => isWanted(each) && (!alone || formatFamily(each.name) === format),
+    );
+    // Not by its path: of two spellings beside each other one is read, whichever is named.
+    const found = setsIn(files, sources).find(
+      ({ sources, set, files }) =>
+        sources[0]!.files.partOf(name)!.set === set && [...files.values()].some((path) => dirname(path) === folder),
+    );
+    if (found !== undefined) return { ...found, sources: [...found.sources, ...(whole?.sources ?? [])] };
+  }
+  const siblings = (beside?.files ?? []).filter((each) =>
+    sources.some(({ files }) => files.partOf(each.name)?.set === files.partOf(name)!.set),
+  );
+  return whole ?? alone ?? testSplitAlone(siblings, { ...search, sources }) ?? { lacking: beside?.files ?? [file] };
+}
+
+/** A named workbook or JSON file is never replaced by a CSV file of the same name, or paired with one. */
+function formatFamily(name: string): string {
+  return /json|xls/.exec(tableName(name)?.extension ?? '')?.[0] ?? '';
+}
+
+/** A table, or arrays, with no training split. The test or validation split is then all of the data. */
+function testSplitAlone(files: readonly SetFile[], search: Search): FoundSet | null {
+  for (const source of search.sources.filter(({ files }) => Object.keys(files.needed).join() === 'train')) {
+    for (const split of ['test', 'validation']) {
+      const [found, ...others] = fileSets(files, source.files.partOf, [split]).whole;
+      if (found === undefined || others.length > 0 || found.files.has('train')) continue;
+      const asTrain = <T>(parts: ReadonlyMap<string, T>) =>
+        new Map(
+          [...parts].flatMap(([part, value]) =>
+            part.startsWith(split) ? [[part.replace(split, 'train'), value] as const] : [],
+          ),
+        );
+      const notes =
+        search.field === 'data.testPath' ? [] : [`no training split: ${found.files.get(split)} is all of the data`];
+      return { ...found, files: asTrain(found.files), shards: asTrain(found.shards!), notes, sources: [source] };
+    }
+  }
+  return null;
+}
+
+/** Parquet and JSON files hold images and text as well as tables. Only their columns tell which. */
+async function withKindOfContent(disk: Disk, found: FoundSet, { sources }: Search): Promise<FoundSet> {
+  const path = found.files.get('train');
+  if (found.sources[0]!.files !== tableFiles || path === undefined) return found;
+  const records = await openRecords(await openExisting(disk, path));
+  if (records === null) return found;
+  const kind = await kindOfRecords(records);
+  return { ...found, sources: sources.filter(({ name }) => name === kind) };
+}
+
+/** Files that are a data set as a whole; null where no kind takes them so. */
+function wholeSet(files: FolderTree['files'], place: string, search: Search): FoundSet | null {
+  const sources = search.sources.filter((source) => source.files.takes?.(files));
+  return sources.length === 0 ? null : { folder: place, set: '', files: new Map(), sources };
+}
+
+function setsIn(files: FolderTree['files'], sources: readonly Sought[]): FoundSet[] {
+  const found = new Map<string, FoundSet>();
+  for (const source of sources) {
+    for (const set of setsOf(files, source.files).whole) {
+      const key = [...set.files.values()].join('\n');
+      found.set(key, { ...set, sources: [...(found.get(key)?.sources ?? []), source] });
+    }
+  }
+  return [...found.values()];
+}
+
+function setsOf(files: FolderTree['files'], form: FileForm): FileSets {
+  return fileSets(files, form.partOf, Object.keys(form.needed));
+}
+
+function onlyOne(found: readonly FoundSet[], place: string, search: Search): FoundSet {
+  if (found.length === 1) return found[0]!;
+  const [usual, ...alsoUsual] = found.filter(({ set }) => set === '');
+  const isBeside = (set: FoundSet) => set.folder === usual?.folder;
+  const isTopLevel = usual?.folder === join(dirname(place), basename(place));
+  if (usual && alsoUsual.length === 0 && found.every(isBeside) && (isTopLevel || usual.files.has('train'))) {
+    const unused = found.filter((set) => set !== usual).map(({ set }) => set);
+    return { ...usual, notes: [`not used: ${unused.slice(0, MAX_TOLD).join(', ')} in ${usual.folder}`] };
+  }
+  const names = found.map(({ folder, set }) => (set === '' ? folder : join(folder, set))).sort();
+  const more = names.length > MAX_TOLD ? ` and ${names.length - MAX_TOLD} more` : '';
+  const problem = `${place} holds ${found.length} data sets: ${names.slice(0, MAX_TOLD).join(', ')}${more}`;
+  const [example] = found[0]!.files.values();
+  if (found.some(({ shards }) => (shards?.get('train')?.length ?? 1) > 1)) {
+    const hasFolders = new Set(found.map(({ folder }) => folder)).size === found.length;
+    const hint = `name the folder of the one that you mean, as ${found[0]!.folder}`;
+    throw invalid(
+      search,
+      problem,
+      hasFolders ? hint : 'move the shards of the one that you mean to a folder of their own',
+    );
+  }
+  throw invalid(search, problem, `name a file of the one that you mean, as ${example}`);
+}
+
+/** What to say of files among which there is no whole data set of those that are looked for. */
+function missing(files: FolderTree['files'], place: string, { sources, others, field }: Search): MurmurError {
+  const failure = (path: string, hint: string, problem?: string) =>
+    new MurmurError({ code: 'DATA_MISSING', field, path, hint, ...(problem === undefined ? {} : { problem }) });
+  const forms = sources.map((source) => source.files);
+  const hint =
+    forms.length === 1
+      ? forms[0]!.hint
+      : `name the folder with ${forms.map(({ description }) => description).join(', or with ')}`;
+  for (const form of forms) {
+    const { broken } = setsOf(files, form);
+    if (broken === null) continue;
+    const [, name] = Object.entries(form.needed).find(([part]) => !broken.files.has(part))!;
+    return failure(
+      join(broken.folder, broken.set === '' ? name : `${broken.set}-${name}`),
+      hint,
+      'is missing from its data set',
+    );
+  }
+  const other = others.find(
+    (source) =>
+      !sources.includes(source) &&
+      (files.some(({ name }) => source.files.partOf(name) !== null) || source.files.takes?.(files)),
+  );
+  if (other !== undefined)
+    return failure(
+      place,
+      `found ${other.files.description}: set data.kind=${other.name}`,
+      'holds another kind of data',
+    );
+  const otherForm = tellOtherForm(files);
+  if (otherForm !== null) return failure(place, otherForm, 'is in an unsupported format');
+  if (files.some(({ folder, name }) => join(folder.path, name) === join(place))) {
+    const kinds =
+      'set data.kind=table if it holds rows, or data.kind=text if it holds prose (docs/data.md lists the formats)';
+    const problem = `has ${extname(place) === '' ? 'no extension' : `the extension ${extname(place)}`}`;
+    return failure(place, forms.length === 1 ? hint : kinds, `${problem}, which names no format that is read`);
+  }
+  // The name of a file tells what the folder should have held.
+  const [name] = forms.length === 1 && files.length === 0 ? Object.values(forms[0]!.needed) : [''];
+  return failure(join(place, name!), hint);
+}
+
+function invalid({ field }: Search, problem: string, hint: string): MurmurError {
+  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+}

@@ -1,0 +1,96 @@
+import type { Dataset } from '../dataset.ts';
+import type { PictureFolder } from './image-folder.ts';
+import { pictureFormat } from './image-formats.ts';
+import type { PictureFile } from './image-order.ts';
+import { openPicture, type PictureReader } from './open-image.ts';
+import { isInvisibleOn, type RenderedImage, type Rendering, WHITE } from './raster.ts';
+import { LeftOut } from './skipped-files.ts';
+
+/** Bit depths of masks, cameras and scanners whose samples are commonly stored unscaled in 16 bits. */
+const BIT_DEPTHS = [1, 8, 10, 12, 14];
+/** In order of preference. */
+const BACKGROUNDS = new Map([
+  [WHITE, 'white'],
+  [0, 'black'],
+  [128, 'gray'],
+]);
+
+/** Images that are examined first. More follow only if one of these is 16-bit or has transparency. */
+const FIRST_SAMPLE = 16;
+const FULL_SAMPLE = 256;
+/** Limits the time that the full sample takes when images are large. */
+const MAX_SAMPLED_PIXELS = 2 ** 26;
+/** A prime above the most files of a data set, so that its multiples visit every index in a scattered order. */
+const STRIDE = 4_000_037;
+
+/** What is kept of an image while others are examined. */
+type ImageStatistics = Pick<RenderedImage, 'peak' | 'foreground'>;
+
+/** Taken from all listed images, so that it depends neither on the seed nor on how many samples are used. */
+export function renderingSample({ train, test }: PictureFolder): PictureFile[] {
+  const files = [...train, ...(test ?? [])];
+  return Array.from(
+    { length: Math.min(files.length, FULL_SAMPLE) },
+    (_, step) => files[(step * STRIDE) % files.length]!,
+  );
+}
+
+export function detectRendering(
+  sample: readonly PictureFile[],
+  reader: Pick<PictureReader, 'disk' | 'decode'>,
+): Rendering {
+  const decode: PictureReader['decode'] = (content) => {
+    if (pictureFormat(content) === 'JPEG') throw new Error('has neither transparency nor 16-bit samples');
+    return reader.decode(content);
+  };
+  const silent = { disk: reader.disk, decode, leftOut: new LeftOut() };
+  const statistics: ImageStatistics[] = [];
+  let pixels = 0;
+  for (const [step, file] of sample.entries()) {
+    if (step >= FIRST_SAMPLE && (statistics.length === 0 || pixels > MAX_SAMPLED_PIXELS)) break;
+    const image = openPicture(file, silent);
+    if (image === null) continue;
+    const { width, height, peak, foreground } = image;
+    pixels += width * height;
+    if (peak !== undefined || foreground !== undefined) statistics.push({ peak, foreground });
+  }
+  return chooseRendering(statistics);
+}
+
+/** The rendering of a data set that is already open. */
+export function renderingOf({ preparation }: Dataset): Rendering {
+  if (preparation?.input.kind !== 'pictures') return {};
+  const { bitDepth, background } = preparation.input;
+  return { ...(bitDepth !== undefined && { bitDepth }), ...(background !== undefined && { background }) };
+}
+
+/** The smallest bit depth that holds all 16-bit samples, and the first background on which the most images are visible. */
+function chooseRendering(images: readonly ImageStatistics[]): Rendering {
+  const peak = Math.max(0, ...images.map((image) => image.peak ?? 0));
+  const bitDepth = peak === 0 ? undefined : BIT_DEPTHS.find((bits) => peak < 2 ** bits);
+  const rescaled = images.map((image) => withBitDepth(image, bitDepth ?? 16));
+  const invisibleOn = (level: number) => rescaled.filter((image) => isInvisibleOn(level, image)).length;
+  const background = [...BACKGROUNDS.keys()].sort((a, b) => invisibleOn(a) - invisibleOn(b))[0]!;
+  return { ...(bitDepth !== undefined && { bitDepth }), ...(background !== WHITE && { background }) };
+}
+
+/** The statistics of an image that was rendered with all 16 bits, had it been rendered with this many. */
+function withBitDepth(image: ImageStatistics, bitDepth: number): ImageStatistics {
+  const { peak, foreground } = image;
+  if (peak === undefined || foreground === undefined) return image;
+  const gain = (2 ** 16 - 1) / (2 ** bitDepth - 1);
+  return { peak, foreground: { min: foreground.min * gain, max: foreground.max * gain } };
+}
+
+/** A note for each setting that is not the default. */
+export function describeRendering({ bitDepth, background }: Rendering): string[] {
+  const notes: string[] = [];
+  if (bitDepth !== undefined) {
+    notes.push(`16-bit images hold ${bitDepth}-bit values, so ${2 ** bitDepth - 1} is read as white`);
+  }
+  if (background !== undefined) {
+    const color = BACKGROUNDS.get(background);
+    notes.push(`transparent pixels are read as ${color}, because images would be blank on a white background`);
+  }
+  return notes;
+}

@@ -1,0 +1,65 @@
+import jpegJs from 'jpeg-js';
+import { type Picture, requirePixels } from './image.ts';
+import { DAMAGED_JPEG, type NormalizedJpeg, normalizeJpeg } from './jpeg-segments.ts';
+import { type JpegTurbo, loadJpegTurbo } from './jpeg-turbo.ts';
+import { orientationOf, upright } from './orientation.ts';
+
+/** jpeg-js needs about 27 bytes for each CMYK pixel, so this allows 2^25 pixels. */
+const MAX_FALLBACK_MEGABYTES = 1024;
+/** Huffman coding spends at least one bit on each block of 8 x 8 pixels. */
+const MAX_PIXELS_PER_BYTE = 512;
+
+/** More than a decoder reads ahead. */
+const FILLER_BYTES = 64;
+
+/** A decoder of JPEG files. Its WebAssembly is compiled once. */
+export async function jpegDecoder(): Promise<(content: Uint8Array) => Picture> {
+  const turbo = await loadJpegTurbo();
+  return (content) => decodeJpeg(turbo, content);
+}
+
+/** Throws what is wrong with the file. */
+function decodeJpeg(turbo: JpegTurbo, content: Uint8Array): Picture {
+  const jpeg = normalizeJpeg(content);
+  requirePixels(jpeg.width, jpeg.height);
+  const isSupported = jpeg.components !== 4 && turbo.supports(jpeg.content);
+  return upright(isSupported ? decodeWithTurbo(turbo, jpeg) : decodeWithFallback(jpeg), orientationOf(jpeg.exif));
+}
+
+function decodeWithTurbo(turbo: JpegTurbo, jpeg: NormalizedJpeg): Picture {
+  const pixels = turbo.decode(jpeg.content) ?? recover(turbo, jpeg);
+  if (pixels === null) throw new Error(DAMAGED_JPEG);
+  return { width: jpeg.width, height: jpeg.height, channels: jpeg.components === 1 ? 1 : 3, pixels };
+}
+
+/** Like Pillow, accepts errors within the compressed data, but not a truncated file. */
+function recover(turbo: JpegTurbo, jpeg: NormalizedJpeg): Uint8Array | null {
+  const { content, isTerminated } = jpeg;
+  const pixels = hasPlausibleLength(jpeg) ? turbo.decodeDespiteWarnings(content) : null;
+  if (pixels === null || isTerminated) return pixels;
+  // The data are complete if the image does not depend on what follows them.
+  const extended = Buffer.concat([content.subarray(0, -2), Buffer.alloc(FILLER_BYTES, 0xa5), content.subarray(-2)]);
+  const other = turbo.decodeDespiteWarnings(extended);
+  return other !== null && Buffer.compare(pixels, other) === 0 ? pixels : null;
+}
+
+/** For CMYK, YCCK and unusual chroma subsampling, which this build of libjpeg-turbo rejects. */
+function decodeWithFallback(jpeg: NormalizedJpeg): Picture {
+  if (!hasPlausibleLength(jpeg)) throw new Error(DAMAGED_JPEG);
+  try {
+    const { width, height, data } = jpegJs.decode(jpeg.content, {
+      useTArray: true,
+      formatAsRGBA: false,
+      tolerantDecoding: jpeg.isTerminated,
+      maxMemoryUsageInMB: MAX_FALLBACK_MEGABYTES,
+    });
+    return { width, height, channels: 3, pixels: data };
+  } catch (error) {
+    if (!String(error).includes('maxMemoryUsageInMB')) throw new Error(DAMAGED_JPEG);
+    throw new Error(`needs more than ${MAX_FALLBACK_MEGABYTES} MiB to decode: save it as an RGB JPEG file`);
+  }
+}
+
+function hasPlausibleLength({ content, width, height }: NormalizedJpeg): boolean {
+  return width * height <= content.length * MAX_PIXELS_PER_BYTE;
+}

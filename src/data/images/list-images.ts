@@ -1,0 +1,56 @@
+import { isFailure, MurmurError } from '../../support/errors.ts';
+import type { Surroundings } from '../data-source.ts';
+import { folderTree } from '../discovery/folder-tree.ts';
+import { findRecordSplits } from '../records/find-splits.ts';
+import type { RecordFile } from '../records/records.ts';
+import type { Splits } from '../tables/table-files.ts';
+import { hasPictures, type PictureFolder, pictureFolder } from './image-folder.ts';
+import { findImageColumn, findMetadata, openImageTable, splitOfFolder } from './image-metadata.ts';
+import { imageRecords } from './image-records.ts';
+import { findLabelColumn } from './label-column.ts';
+
+type Place = Pick<Surroundings, 'disk' | 'place' | 'findFiles'>;
+
+/**
+ * Lists a data set's images and classes, from a table with an image column or else from class folders.
+ *
+ * @throws DATA_MISSING, DATA_CORRUPT, CONFIG_INVALID
+ */
+export async function listImages(where: Place, target: string | undefined): Promise<PictureFolder> {
+  const { disk, place, findFiles } = where;
+  const hasFiles = hasPictures((await folderTree(disk, place))?.files ?? []);
+  // Annotations beside class folders may be in any state.
+  const table = await findImageTable(where).catch((error) => (hasFiles ? null : Promise.reject(error)));
+  if (table === null) {
+    const listed = await pictureFolder(disk, (await findFiles()).folder);
+    if (target === undefined) return listed;
+    const problem = `names a column, but the classes of ${place} are its folders`;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.target', problem, hint: 'remove it' });
+  }
+  if (hasFiles && target === undefined && findLabelColumn(table.first, target) === null) {
+    const listed = await classFolders(where);
+    if (listed !== null) return listed;
+  }
+  return imageRecords(disk, table.splits, target);
+}
+
+async function findImageTable({ disk, place }: Place): Promise<{ splits: Splits; first: RecordFile } | null> {
+  for (const find of [() => findMetadata(disk, place), () => findRecordSplits(disk, place, 'data.path')]) {
+    const splits = await find();
+    if (splits === null) continue;
+    const first = await openImageTable(disk, splits.train[0]!);
+    if (findImageColumn(first) !== undefined) return { splits, first };
+  }
+  return null;
+}
+
+/** For metadata without labels, such as captions: the folders, if they are classes rather than splits. */
+async function classFolders({ disk, place }: Place): Promise<PictureFolder | null> {
+  try {
+    const listed = await pictureFolder(disk, place);
+    return listed.classes.filter((name) => splitOfFolder(name) === null).length > 1 ? listed : null;
+  } catch (error) {
+    if (isFailure(error, 'DATA_MISSING')) return null;
+    throw error;
+  }
+}

@@ -1,0 +1,44 @@
+import type { Picture } from './image.ts';
+
+/** The tag that tells how a camera was held (EXIF 2.32, "Orientation"). */
+const ORIENTATION = 0x0112;
+const UPRIGHT = 1;
+
+/** How the picture of an EXIF block lies, from 1 (upright) to 8; 1 where the block does not tell. */
+export function orientationOf(exif: Uint8Array): number {
+  const view = new DataView(exif.buffer, exif.byteOffset, exif.byteLength);
+  if (view.byteLength < 8) return UPRIGHT;
+  const isLittleEndian = view.getUint16(0) === 0x4949;
+  const directory = view.getUint32(4, isLittleEndian);
+  if (directory + 2 > view.byteLength) return UPRIGHT;
+  const count = view.getUint16(directory, isLittleEndian);
+  for (let entry = 0; entry < count; entry++) {
+    const at = directory + 2 + 12 * entry;
+    if (at + 12 > view.byteLength) return UPRIGHT;
+    if (view.getUint16(at, isLittleEndian) !== ORIENTATION) continue;
+    const value = view.getUint16(at + 8, isLittleEndian);
+    return value >= 1 && value <= 8 ? value : UPRIGHT;
+  }
+  return UPRIGHT;
+}
+
+/** The picture as it was seen. */
+export function upright<T extends Picture>(picture: T, orientation: number): T {
+  if (orientation === UPRIGHT) return picture;
+  const { width, height, channels, pixels: from } = picture;
+  // From 5 on rows are columns; of each four two run from right to left, and two from bottom to top.
+  const isTurned = orientation >= 5;
+  const isMirrored = [2, 3, 7, 8].includes(orientation);
+  const isFlipped = [3, 4, 6, 7].includes(orientation);
+  const [newWidth, newHeight] = isTurned ? [height, width] : [width, height];
+  const pixels = new Uint8Array(from.length);
+  let to = 0;
+  for (let row = 0; row < newHeight; row++) {
+    for (let column = 0; column < newWidth; column++) {
+      const [x, y] = isTurned ? [row, column] : [column, row];
+      const source = (isFlipped ? height - 1 - y : y) * width + (isMirrored ? width - 1 - x : x);
+      for (let channel = 0; channel < channels; channel++) pixels[to++] = from[source * channels + channel]!;
+    }
+  }
+  return { ...picture, width: newWidth, height: newHeight, pixels };
+}

@@ -1,0 +1,77 @@
+import { deflateSync, inflateSync } from 'node:zlib';
+import { convertIndexedToRgb, type DecodedPng, decode } from 'fast-png';
+import { requirePixels } from './image.ts';
+import { orientationOf, upright } from './orientation.ts';
+import { type Raster, type RenderedImage, type Rendering, render, WHITE } from './raster.ts';
+
+const SIGNATURE_BYTES = 8;
+const CHANNELS: Readonly<Record<number, number>> = { 0: 1, 2: 3, 3: 1, 4: 2, 6: 4 };
+
+/** Throws what is wrong with the file. */
+export function decodePng(content: Uint8Array, rendering: Rendering): RenderedImage {
+  const chunks = chunksOf(content);
+  const [header] = chunks.get('IHDR') ?? [];
+  if (header?.length !== 13) throw new Error('is cut short');
+  const view = new DataView(header.buffer, header.byteOffset);
+  const [width, height] = [view.getUint32(0), view.getUint32(4)];
+  requirePixels(width, height);
+  const [depth = 0, type = 0, , , interlaced] = header.subarray(8);
+  const bytes = height * (1 + Math.ceil((width * depth * (CHANNELS[type] ?? 0)) / 8));
+  const pixels = inflate(chunks.get('IDAT') ?? [], interlaced ? 2 * bytes + 64 : bytes);
+  if (pixels.length < bytes) throw new Error('is cut short');
+  const needed = ['IHDR', 'PLTE', 'tRNS'].flatMap((name) =>
+    (chunks.get(name) ?? []).map((data) => pngChunk(name, data)),
+  );
+  // Unpacked here, where a few bytes cannot become many, and without what cameras and editors add.
+  const plain = [content.subarray(0, SIGNATURE_BYTES), ...needed, pngChunk('IDAT', deflateSync(pixels, { level: 0 }))];
+  const decoded = decode(Buffer.concat([...plain, pngChunk('IEND', new Uint8Array())]));
+  return upright(render(rasterOf(decoded), rendering), orientationOf(chunks.get('eXIf')?.[0] ?? new Uint8Array()));
+}
+
+/** The contents of its chunks by their names, up to the last whole one. */
+function chunksOf(content: Uint8Array): Map<string, Uint8Array[]> {
+  const chunks = new Map<string, Uint8Array[]>();
+  const view = new DataView(content.buffer, content.byteOffset, content.byteLength);
+  for (let at = SIGNATURE_BYTES; at + 8 <= content.length; ) {
+    const end = at + 8 + view.getUint32(at);
+    const name = Buffer.from(content.subarray(at + 4, at + 8)).toString('latin1');
+    if (name === 'IEND' || end > content.length) break;
+    const data = content.subarray(at + 8, end);
+    const same = chunks.get(name);
+    if (same === undefined) chunks.set(name, [data]);
+    else same.push(data);
+    // Its checksum follows.
+    at = end + 4;
+  }
+  return chunks;
+}
+
+/** A chunk without its checksum, which is not read. */
+export function pngChunk(name: string, data: Uint8Array): Uint8Array {
+  const bytes = Buffer.alloc(12 + data.length);
+  bytes.writeUint32BE(data.length);
+  bytes.write(name, 4, 'latin1');
+  bytes.set(data, 8);
+  return bytes;
+}
+
+function inflate(packed: readonly Uint8Array[], maxOutputLength: number): Uint8Array {
+  try {
+    return inflateSync(Buffer.concat(packed), { maxOutputLength });
+  } catch {
+    throw new Error('is damaged or cut short');
+  }
+}
+
+/** Expands palettes and samples of fewer than eight bits. */
+function rasterOf(png: DecodedPng): Raster {
+  const { width, height, depth } = png;
+  if (png.palette === undefined && depth >= 8) return { width, height, data: png.data, colorKey: png.transparency };
+  return { width, height, data: convertIndexedToRgb({ ...png, palette: png.palette ?? greys(depth) }) };
+}
+
+/** The shades that fewer than eight bits stand for. */
+function greys(depth: number): number[][] {
+  const most = 2 ** depth - 1;
+  return Array.from({ length: most + 1 }, (_, level) => Array(3).fill((level * WHITE) / most));
+}

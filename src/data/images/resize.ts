@@ -1,0 +1,63 @@
+import type { Picture } from './image.ts';
+
+/** Of each new row or column: the first old one that it is made of, and how much of each. */
+interface Mixture {
+  readonly first: number;
+  readonly weights: Float64Array;
+}
+
+/**
+ * The picture in another size. Each new pixel is a weighted mean of those around its place, of as many as it stands for, so that
+ * fine patterns turn to grey and not to others: what Pillow and torchvision call bilinear, with antialiasing.
+ */
+export function resized(picture: Picture, width: number, height: number): Picture {
+  if (width === picture.width && height === picture.height) return picture;
+  const { channels } = picture;
+  const low = lower(picture, height);
+  const pixels = new Uint8Array(width * height * channels);
+  const mixed = mixtures(picture.width, width);
+  for (let column = 0; column < width; column++) {
+    const { first, weights } = mixed[column]!;
+    for (let row = 0; row < height; row++) {
+      for (let channel = 0; channel < channels; channel++) {
+        let from = (row * picture.width + first) * channels + channel;
+        let sum = 0;
+        for (let at = 0; at < weights.length; at++, from += channels) sum += weights[at]! * low[from]!;
+        pixels[(row * width + column) * channels + channel] = Math.round(sum);
+      }
+    }
+  }
+  return { width, height, channels, pixels };
+}
+
+/** The picture's rows mixed to `height` of them. These go first: they are most of the work, and lie as memory does. */
+function lower({ width, height: oldHeight, channels, pixels }: Picture, height: number): Float32Array {
+  const line = width * channels;
+  const low = new Float32Array(line * height);
+  const mixed = mixtures(oldHeight, height);
+  for (let row = 0; row < height; row++) {
+    const { first, weights } = mixed[row]!;
+    for (let at = 0; at < weights.length; at++) {
+      const weight = weights[at]!;
+      const from = (first + at) * line;
+      const to = row * line;
+      for (let place = 0; place < line; place++) low[to + place]! += weight * pixels[from + place]!;
+    }
+  }
+  return low;
+}
+
+function mixtures(oldSize: number, newSize: number): Mixture[] {
+  const scale = oldSize / newSize;
+  const reach = Math.max(1, scale);
+  return Array.from({ length: newSize }, (_, place) => {
+    const centre = (place + 0.5) * scale;
+    const first = Math.max(0, Math.floor(centre - reach + 0.5));
+    const end = Math.min(oldSize, Math.floor(centre + reach + 0.5));
+    const weights = Float64Array.from({ length: end - first }, (_, at) =>
+      Math.max(0, 1 - Math.abs(first + at + 0.5 - centre) / reach),
+    );
+    const sum = weights.reduce((total, weight) => total + weight, 0);
+    return { first, weights: weights.map((weight) => weight / sum) };
+  });
+}

@@ -1,0 +1,44 @@
+import type { Disk, LargeFile } from '../../support/disk.ts';
+import { MurmurError } from '../../support/errors.ts';
+import { unreadable } from '../tables/table-errors.ts';
+import type { RecordFile } from './records.ts';
+
+export const JSON_NAME = /\.(jsonl|ndjson|json)(\.gz)?$/i;
+export const RECORDS_NAME = /\.(parquet|pq|(jsonl|ndjson|json)(\.gz)?)$/i;
+const JSON_START = /^\s*(\[\s*)?\{\s*"/;
+
+/** Opens a Parquet or JSON file, and returns null for any other format. Throws DATA_CORRUPT. */
+export async function openRecords(file: LargeFile): Promise<RecordFile | null> {
+  requireDownloaded(file);
+  const start = startOf(file);
+  // The readers are loaded on demand, so that peers with other data start without them.
+  if (start.startsWith('PAR1')) return (await import('./parquet.ts')).openParquet(file);
+  if (JSON_NAME.test(file.path) || (JSON_START.test(start) && !/\.(txt|log)$/i.test(file.path)))
+    return (await import('./json.ts')).openJson(file);
+  return null;
+}
+
+/** Opens the Parquet or JSON file at a path. Throws DATA_MISSING, DATA_CORRUPT. */
+export async function openRecordsAt(disk: Disk, path: string): Promise<RecordFile> {
+  const records = await openRecords(await openExisting(disk, path));
+  if (records !== null) return records;
+  throw unreadable(path, 'content', 'is neither Parquet nor JSON', 'fetch the file again from its source');
+}
+
+/** Throws DATA_MISSING. */
+export async function openExisting(disk: Disk, path: string): Promise<LargeFile> {
+  const file = await disk.open(path);
+  if (file !== null) return file;
+  throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: 'put the file back' });
+}
+
+/** A clone without Git LFS has small text files in place of the data. Throws DATA_CORRUPT. */
+export function requireDownloaded(file: LargeFile): void {
+  if (!startOf(file).startsWith('version https://git-lfs.')) return;
+  const hint = 'download the data with "git lfs pull" in its repository';
+  throw unreadable(file.path, 'content', 'is a Git LFS pointer, not the data', hint);
+}
+
+function startOf(file: LargeFile): string {
+  return new TextDecoder().decode(file.read(0, Math.min(64, file.size)));
+}

@@ -1,0 +1,197 @@
+import { basename, dirname, join, relative } from 'node:path';
+import type { Disk } from '../../support/disk.ts';
+import { MurmurError } from '../../support/errors.ts';
+import { type FoundFile, folderTree } from '../discovery/folder-tree.ts';
+import { tellOtherForm } from '../discovery/unsupported-formats.ts';
+import { LeftOut } from '../images/skipped-files.ts';
+import { findRecordSplits, type RecordSplits } from '../records/find-splits.ts';
+import { openRecords, openRecordsAt, RECORDS_NAME, requireDownloaded } from '../records/open-records.ts';
+import { missingShardsNote } from '../records/shards.ts';
+import { documentField, readCorpus } from '../records/text-corpus.ts';
+import { CARD_NAME, METADATA_NAME, tableName } from '../tables/table-files.ts';
+import { TextFile } from './text-file.ts';
+
+/** May lie with the text, and is none of it. */
+export const TOKENIZER_NAME = 'tokenizer.json';
+/** Deeper than any folder of source code; links to folders are not followed. */
+const MAX_DEPTH = 32;
+/** "train.txt", "wiki.valid.tokens", "val/01.txt": what data sets are published as. */
+const SPLIT =
+  /(?:^|[-_./\\ ])(train|training|val|valid|validation|dev|test)(?:[-_. ]?\d+(?:-of-\d+)?)?(?:\.[a-z]+)?(?:$|[/\\])/i;
+/** To be judged by, in the order of choice: what is named `test` is for after all choices. */
+const HELD_OUT = ['val', 'valid', 'validation', 'dev', 'test'];
+
+/** The YAML header of a data set card. */
+const CARD_METADATA =
+  /^---\n(.*\n)*?(license|language|dataset_info|configs|task_categories|annotations_creators|pretty_name|size_categories):/;
+
+export interface TextFiles {
+  readonly train: readonly TextFile[];
+  /** Null where a part of the others is to be held out. */
+  readonly heldOut: readonly TextFile[] | null;
+  /** What the user may have meant otherwise. */
+  readonly notes: readonly string[];
+}
+
+/**
+ * The text that a path stands for: a file, or all of a folder's files in the order of their names. Where most of a folder's text
+ * is in `.txt` files, the others are notes and programs that came with it.
+ *
+ * @param field the flag or setting that names the path
+ * @param textField the field to read from Parquet or JSON records; by default it is detected
+ * @throws DATA_MISSING where there is none, DATA_CORRUPT where a file that is named itself is no text
+ */
+export async function findText(disk: Disk, place: string, field: string, textField?: string): Promise<TextFiles> {
+  const single = await disk.open(place);
+  if (single !== null) {
+    const records = await openRecords(single);
+    if (records !== null) {
+      const alone = { train: [place], validation: [], test: [], notes: [] };
+      // A file that is named to be scored or continued stands for itself, not for the splits beside it.
+      const splits = field === 'data.path' ? await findRecordSplits(disk, place, field) : null;
+      return recordText(
+        disk,
+        splits?.train.includes(join(dirname(place), basename(place))) ? splits : alone,
+        textField,
+      );
+    }
+    requireNoField(place, textField);
+    const file = new TextFile(single);
+    if (!file.isText()) {
+      const problem = 'is no text: it has bytes that text never has';
+      const hint = tellOtherForm([{ folder: { path: dirname(place), parent: null }, name: basename(place) }]);
+      throw new MurmurError({
+        code: 'DATA_CORRUPT',
+        file: place,
+        field: 'content',
+        problem,
+        hint: hint ?? 'name a text file, or a folder of them',
+      });
+    }
+    return { train: [file], heldOut: null, notes: [] };
+  }
+  const files = await filesIn(disk, place, field);
+  if (await isMostlyRecords(disk, files)) {
+    const splits = await findRecordSplits(disk, place, field);
+    if (splits !== null) return recordText(disk, splits, textField);
+  }
+  requireNoField(place, textField);
+  const leftOut = new LeftOut();
+  const texts = await textsIn(disk, files, leftOut);
+  const plain = texts.filter(({ path }) => /\.txt$/i.test(path));
+  const chosen = 2 * sizeOf(plain) > sizeOf(texts) ? plain : texts;
+  if (chosen.length === 0) {
+    const hint = tellOtherForm(files) ?? 'name a text file, or a folder with text files that are not packed';
+    throw new MurmurError({
+      code: 'DATA_MISSING',
+      field,
+      path: place,
+      hint,
+      ...(files.length > 0 && { problem: 'holds no text to train on' }),
+    });
+  }
+  for (const file of chosen === plain ? texts : []) {
+    if (!/\.txt$/i.test(file.path)) leftOut.add('most of the text is in .txt files, and this is not', file.path);
+  }
+  return { ...splitByName(chosen, place, chosen === plain, leftOut), notes: leftOut.notes };
+}
+
+export function sizeOf(files: readonly TextFile[]): number {
+  return files.reduce((sum, { size }) => sum + size, 0);
+}
+
+/** The documents of Parquet or JSON files, one text for each split that is used. */
+async function recordText(disk: Disk, splits: RecordSplits, textField: string | undefined): Promise<TextFiles> {
+  const field = await documentField(await openRecordsAt(disk, splits.train[0]!), textField);
+  const [heldOut, unused] = [splits.validation, splits.test].filter(({ length }) => length > 0);
+  const notes = [`the text is the field ${JSON.stringify(field)} of each record`, ...splits.notes];
+  if (unused !== undefined) notes.push(`not used: ${unused[0]}, because there is a validation split`);
+  const read = async (shards: readonly string[]) => {
+    notes.push(...missingShardsNote(shards));
+    return [new TextFile(await readCorpus(disk, shards, field, notes))];
+  };
+  return { train: await read(splits.train), heldOut: heldOut === undefined ? null : await read(heldOut), notes };
+}
+
+function requireNoField(place: string, textField: string | undefined): void {
+  if (textField === undefined) return;
+  const problem = `names a field of Parquet or JSON records, but ${place} is plain text`;
+  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.target', problem, hint: 'leave it out' });
+}
+
+/** Whether a folder is a data set of records, rather than prose or source code that has some JSON files in it. */
+async function isMostlyRecords(disk: Disk, files: readonly FoundFile[]): Promise<boolean> {
+  const isRecords = ({ name }: FoundFile) => RECORDS_NAME.test(name) && tableName(name) !== null;
+  if (!files.some(isRecords)) return false;
+  let balance = 0;
+  for (const found of files) {
+    if (CARD_NAME.test(found.name) || METADATA_NAME.test(found.name)) continue;
+    const file = await disk.open(join(found.folder.path, found.name));
+    if (file === null) continue;
+    if (isRecords(found)) balance += file.size;
+    else if (new TextFile(file).isText()) balance -= file.size;
+  }
+  const programs = files.filter(({ name }) => name.endsWith('.py'));
+  const hasData = files.some((file) => isRecords(file) && !/\.json$/i.test(file.name));
+  return balance > 0 && (hasData || programs.length < 2);
+}
+
+async function filesIn(disk: Disk, place: string, field: string): Promise<readonly FoundFile[]> {
+  const tree = await folderTree(disk, place, MAX_DEPTH);
+  if (tree !== null && !tree.whole) {
+    const problem = `${place} holds more files than are looked at`;
+    const hint = 'join them to one: find FOLDER -type f -exec cat {} + > text.txt';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+  }
+  return tree?.files ?? [];
+}
+
+async function textsIn(disk: Disk, files: readonly FoundFile[], leftOut: LeftOut): Promise<TextFile[]> {
+  let texts: TextFile[] = [];
+  for (const { folder, name } of files) {
+    if (name === TOKENIZER_NAME) continue;
+    const file = await disk.open(join(folder.path, name));
+    if (file === null || file.size === 0) continue;
+    if (/\.txt$/i.test(name)) requireDownloaded(file);
+    const text = new TextFile(file);
+    if (!text.isText()) leftOut.add('no text', text.path);
+    else if (/\.(jsonl|ndjson)$/i.test(name)) leftOut.add('JSON Lines among plain text', text.path);
+    else texts.push(text);
+  }
+  const isCard = ({ path }: TextFile) => CARD_NAME.test(basename(path)) || METADATA_NAME.test(basename(path));
+  const isAllCards = texts.every((text) => isCard(text) && !text.path.endsWith('.py')) && tellOtherForm(files) !== null;
+  if (isAllCards || (await isDatasetRepository(disk, files))) {
+    for (const { path } of texts.filter(isCard)) leftOut.add('describes the data set', path);
+    texts = texts.filter((text) => !isCard(text));
+  }
+  return texts.sort((a, b) => (a.path < b.path ? -1 : 1));
+}
+
+/** Whether a folder is laid out as the Hugging Face Hub does it: its README starts with metadata, or it has `dataset_infos.json`. */
+async function isDatasetRepository(disk: Disk, files: readonly FoundFile[]): Promise<boolean> {
+  if (files.some(({ name }) => /^dataset_infos?\.json$/.test(name))) return true;
+  const readme = files.find(({ folder, name }) => folder.parent === null && name === 'README.md');
+  const file = readme === undefined ? null : await disk.open(join(readme.folder.path, readme.name));
+  return file !== null && CARD_METADATA.test(new TextFile(file).read(0, 4096));
+}
+
+/**
+ * By the names of files or of their folders. Programs, too, have files called "train" and "test": those of a folder that is not
+ * `plain` count only where every file is in a split.
+ */
+function splitByName(files: readonly TextFile[], place: string, plain: boolean, leftOut: LeftOut) {
+  const splits = new Map<string, TextFile[]>();
+  for (const file of files) {
+    const [, name] = SPLIT.exec(relative(place, file.path)) ?? [];
+    const split = name?.toLowerCase().replace('training', 'train') ?? '';
+    splits.set(split, [...(splits.get(split) ?? []), file]);
+  }
+  const train = splits.get('train');
+  const heldOut = HELD_OUT.map((name) => splits.get(name)).find((files) => files !== undefined);
+  if (train === undefined || heldOut === undefined || (!plain && splits.has('')))
+    return { train: files, heldOut: null };
+  for (const file of files) {
+    if (!train.includes(file) && !heldOut.includes(file)) leftOut.add('neither to train on nor held out', file.path);
+  }
+  return { train, heldOut };
+}

@@ -1,0 +1,40 @@
+import * as z from 'zod';
+import { characterTokeniser } from './characters.ts';
+import type { Tokeniser } from './tokenizer.ts';
+import { jsonTokeniser } from './tokenizer-json.ts';
+
+/** Those of a writing system with a character for each word, as Chinese. */
+export const MAX_CHARACTERS = 8192;
+/** A tokenizer.json of 250,000 tokens takes 17 MB as published. */
+export const MAX_TOKENIZER_BYTES = 2 ** 25;
+
+/** What text is cut into: enough to do it once more, wherever the network goes. */
+export const tokensSchema = z.discriminatedUnion('kind', [
+  /** In the order of their tokens. U+FFFD stands for all others, where it is among them. */
+  z.strictObject({
+    kind: z.literal('characters'),
+    characters: z
+      .string()
+      .min(1)
+      .max(2 * MAX_CHARACTERS),
+  }),
+  /** Of UTF-8. */
+  z.strictObject({ kind: z.literal('bytes') }),
+  /** The content of a `tokenizer.json`. */
+  z.strictObject({ kind: z.literal('tokenizer'), json: z.string().max(MAX_TOKENIZER_BYTES) }),
+]);
+export type Tokens = z.output<typeof tokensSchema>;
+
+/** Throws CONFIG_INVALID where a tokenizer.json cannot be used. */
+export function tokeniserOf(tokens: Tokens): Tokeniser {
+  if (tokens.kind === 'characters') return characterTokeniser(tokens.characters);
+  return tokens.kind === 'bytes' ? byteTokeniser : jsonTokeniser(tokens.json);
+}
+
+const byteTokeniser: Tokeniser = {
+  vocabulary: 256,
+  encode: (text) => Buffer.from(text),
+  decode: (tokens) => Buffer.from(Uint8Array.from(tokens)).toString(),
+  knows: () => true,
+  joinsCharacters: false,
+};

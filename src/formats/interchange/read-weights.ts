@@ -1,0 +1,56 @@
+import { io } from '@tensorflow/tfjs-core';
+import * as z from 'zod';
+import { chooseBackend, onBackend } from '../../compute/backends.ts';
+
+const specSchema = z.object({
+  name: z.string(),
+  shape: z.array(z.int().min(0)),
+  dtype: z.enum(['float32', 'int32', 'bool']),
+  quantization: z
+    .union([
+      z.object({ dtype: z.enum(['uint8', 'uint16']), min: z.number(), scale: z.number() }),
+      z.object({ dtype: z.literal('float16') }),
+    ])
+    .optional(),
+});
+/** The list of weights in a `model.json`: where their files are, and how they lie in them. */
+export const weightsManifestSchema = z.array(z.object({ paths: z.array(z.string()), weights: z.array(specSchema) }));
+
+type WeightSpec = z.infer<typeof specSchema>;
+
+const BYTES = { float32: 4, int32: 4, bool: 1, uint8: 1, uint16: 2, float16: 2 };
+
+/** Weights by name, each decoded when it is wanted. */
+export class Weights {
+  readonly #places = new Map<string, { readonly spec: WeightSpec; readonly bytes: Uint8Array }>();
+
+  /** Throws `RangeError` where there are more or fewer bytes than the weights take. */
+  constructor(specs: readonly WeightSpec[], bytes: Uint8Array) {
+    let end = 0;
+    for (const spec of specs) {
+      const from = end;
+      end += spec.shape.reduce((product, side) => product * side, BYTES[(spec.quantization ?? spec).dtype]);
+      this.#places.set(spec.name, { spec, bytes: bytes.subarray(from, end) });
+    }
+    if (end !== bytes.length) throw new RangeError(`its weights take ${end} bytes, and ${bytes.length} are there`);
+  }
+
+  get names(): readonly string[] {
+    return [...this.#places.keys()];
+  }
+
+  shapeOf(name: string): readonly number[] {
+    return this.#places.get(name)!.spec.shape;
+  }
+
+  async read(name: string): Promise<Float32Array> {
+    const { spec, bytes } = this.#places.get(name)!;
+    // Only for as long as it takes: peers choose their own backend.
+    return onBackend(await chooseBackend('cpu'), () => {
+      const tensor = io.decodeWeights(new Uint8Array(bytes).buffer, [spec as io.WeightsManifestEntry])[name]!;
+      const values = Float32Array.from(tensor.dataSync());
+      tensor.dispose();
+      return values;
+    });
+  }
+}

@@ -1,0 +1,71 @@
+import { crc32 } from 'node:zlib';
+import type { CodedTensor } from '../../compression/model/coded-tensor.ts';
+import type { TensorCoder } from '../../compression/tensor-coders/tensor-coder.ts';
+import { codersNamed, shortestCode } from '../../compression/tensor-coders/tensor-coders.ts';
+import { halfBits, toHalf } from '../../entropy-coding/half.ts';
+import type { TensorSlot } from '../../models/layout.ts';
+import { modelSpecOf } from '../../models/model-spec.ts';
+import { bytesOfEntries, leb128 } from '../../support/bytes.ts';
+import type { Container } from './container.ts';
+import { CHECKSUM_BYTES, MAGIC, PLAIN, SIXTEEN_BITS, VERSION, VERSION_WITH_USAGE } from './format.ts';
+import { packTopology } from './packed-topology.ts';
+import { inSixteenBits } from './sixteen-bits.ts';
+import { packUsage } from './usage.ts';
+
+/**
+ * The bytes of a `.mur` file; README.md draws them. Each tensor's codes are written by the coder that makes them shortest, or by that of the
+ * given name.
+ */
+export function encodeContainer(container: Container, coder?: string): Uint8Array {
+  const coders = codersNamed(coder);
+  const { model, fingerprint, tensors, usage } = container;
+  const { layout } = modelSpecOf(model.topology);
+  const name = Buffer.from(model.name);
+  const topology = packTopology(model.topology);
+  const pieces: Uint8Array[] = [
+    MAGIC,
+    Uint8Array.of(usage ? VERSION_WITH_USAGE : VERSION, ...leb128(name.length)),
+    name,
+    Uint8Array.from(leb128(topology.length)),
+    topology,
+    Buffer.from(fingerprint, 'hex'),
+  ];
+  if (usage) {
+    const packed = packUsage(usage);
+    pieces.push(Uint8Array.from(leb128(packed.length)), packed);
+  }
+  for (const [index, slot] of layout.tensors.entries()) {
+    const tensor = tensors[index]!;
+    pieces.push(...(tensor instanceof Float32Array ? floatPieces(tensor) : codedPieces(tensor, slot, coders)));
+  }
+  pieces.push(new Uint8Array(CHECKSUM_BYTES));
+  const bytes = new Uint8Array(Buffer.concat(pieces));
+  const end = bytes.length - CHECKSUM_BYTES;
+  new DataView(bytes.buffer).setUint32(end, crc32(bytes.subarray(0, end)));
+  return bytes;
+}
+
+/** Exact, in half the bytes where that can be. */
+function floatPieces(tensor: Float32Array): Uint8Array[] {
+  const short = inSixteenBits(tensor);
+  return short === null ? [Uint8Array.of(PLAIN), bytesOfEntries(tensor)] : [Uint8Array.of(SIXTEEN_BITS), short];
+}
+
+/** Coder, codebook, length of the codes, codes. */
+function codedPieces(
+  { codes, codebook }: CodedTensor,
+  { shape }: TensorSlot,
+  coders: readonly TensorCoder[],
+): Uint8Array[] {
+  const { coder, payload } = shortestCode(codes, { shape, levels: codebook.length }, coders);
+  const head = new Uint8Array(2 + 2 * codebook.length);
+  const view = new DataView(head.buffer);
+  head[0] = coder.id;
+  head[1] = codebook.length;
+  codebook.forEach((value, level) => {
+    // Whoever ships other values than it has scored must hear of it, not those who read them.
+    if (toHalf(value) !== value || value <= codebook[level - 1]!) throw new RangeError('no codebook of 16-bit values');
+    view.setUint16(2 + 2 * level, halfBits(value), true);
+  });
+  return [head, Uint8Array.from(leb128(payload.length)), payload];
+}

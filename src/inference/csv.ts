@@ -1,0 +1,65 @@
+import Papa from 'papaparse';
+import type { Container } from '../formats/mur/container.ts';
+import type { Usage } from '../formats/mur/usage.ts';
+import { entriesOf } from '../models/layers/layer.ts';
+import { modelSpecOf } from '../models/model-spec.ts';
+import { labelProbability, likeliest, type PredictedRow } from './answer.ts';
+import { usageOf } from './usage-of.ts';
+
+/** Text that a spreadsheet would run as a formula. A negative number is only a number. */
+const FORMULA = /^(?!-(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$)([\t\r]|\s*[=+\-@＝＋－＠])/i;
+/** Spreadsheets in some locales split cells at these characters too. */
+const OTHER_SEPARATORS = /[;\t]/;
+/** The precision of float32. */
+const DIGITS = 7;
+
+/** The cells of a CSV file of predictions. */
+export interface CsvLayout {
+  header(idName: string): string[];
+  /** A sample without a prediction has its ID and empty cells. */
+  cells(row: PredictedRow): string[];
+}
+
+export function csvLayout(container: Container): CsvLayout {
+  const { task, preparation } = usageOf(container);
+  const outputCount = entriesOf(modelSpecOf(container.model.topology).outputShape);
+  const columns = columnsOf(task, (output) => preparation.outputs?.[output] ?? `${output}`, outputCount);
+  return {
+    header: (idName) => [idName, ...columns],
+    cells: (row) => [row.id, ...(predictedCells(row) ?? columns.map(() => ''))],
+  };
+}
+
+/** One CSV record. Text that would be a formula gets a leading apostrophe, so that it stays text in a spreadsheet. */
+export function csvRecord(cells: readonly string[]): string {
+  return Papa.unparse([cells], { escapeFormulae: FORMULA, quotes: (cell) => OTHER_SEPARATORS.test(cell) });
+}
+
+function columnsOf(task: Usage['task'], nameOf: (output: number) => string, outputCount: number): string[] {
+  if (task === 'next-token') return ['prediction', 'probability', 'loss'];
+  const perOutput = (prefix: string) => Array.from({ length: outputCount }, (_, at) => `${prefix}_${nameOf(at)}`);
+  if (task === 'regression') return outputCount === 1 ? ['prediction'] : perOutput('prediction');
+  return ['prediction', ...perOutput('probability')];
+}
+
+function predictedCells({ prediction, outputs }: PredictedRow): string[] | null {
+  if (prediction === null) return null;
+  if ('values' in prediction) return Object.values(prediction.values).map(numberCell);
+  if ('next' in prediction) {
+    const { next, certainty, loss } = prediction;
+    return [next, numberCell(certainty), loss === null ? '' : numberCell(loss)];
+  }
+  if ('labels' in prediction) {
+    const probabilities = Array.from(outputs, labelProbability);
+    return [Object.keys(prediction.labels).join('|'), ...probabilities.map(numberCell)];
+  }
+  const { place, certainty } = likeliest(outputs);
+  return [
+    prediction.class,
+    ...Array.from(outputs, (logit) => numberCell(certainty * Math.exp(logit - outputs[place]!))),
+  ];
+}
+
+function numberCell(value: number): string {
+  return String(Number(value.toPrecision(DIGITS)));
+}

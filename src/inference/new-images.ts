@@ -1,0 +1,95 @@
+import { join } from 'node:path';
+import { isSystemName } from '../data/discovery/system-files.ts';
+import { type DecodePicture, pictureDecoder } from '../data/images/decode.ts';
+import { withChannels } from '../data/images/image.ts';
+import { isImageName } from '../data/images/image-formats.ts';
+import { openPicture } from '../data/images/open-image.ts';
+import { resized } from '../data/images/resize.ts';
+import { LeftOut } from '../data/images/skipped-files.ts';
+import { textFinder } from '../data/tables/table-samples.ts';
+import type { Usage } from '../formats/mur/usage.ts';
+import type { Disk } from '../support/disk.ts';
+import type { NewSamples, SampleIds } from './new-samples.ts';
+import { type PicturesInput, pixelWriter, whiteIn } from './pixel-writer.ts';
+
+/** As many as a data set may have. */
+const MAX_FILES = 4_000_000;
+/** The first pictures tell what white is. */
+const LOOKED_AT = 16;
+
+export interface PicturePlace {
+  /** The encoded image, if it is embedded in a table. */
+  readonly content?: Uint8Array;
+  readonly folder: string;
+  readonly name: string;
+  /** From the folder on that was asked about. */
+  readonly path: string;
+  /** That of the folder which it lies in. */
+  readonly className: string | null;
+}
+
+export interface ImageList {
+  readonly images: readonly PicturePlace[];
+  readonly ids: SampleIds;
+}
+
+/** An image file, or the images in and below a folder. Folders that are named after classes give the labels. */
+export async function imageFiles(path: string, disk: Disk): Promise<ImageList> {
+  const images = (await picturesIn(path, disk)) ?? [{ folder: '', name: path, path, className: null }];
+  return { images, ids: { name: 'file', values: images.map((image) => image.path) } };
+}
+
+/** Decodes and scales images as in training. */
+export async function newPictures(
+  { preparation }: Usage,
+  input: PicturesInput,
+  { images: files, ids }: ImageList,
+  disk: Disk,
+): Promise<NewSamples> {
+  const classOf = textFinder(preparation.outputs ?? []);
+  const decode = await pictureDecoder();
+  const leftOut = new LeftOut();
+  const open = openerOf(disk, decode, input);
+  const looked = files.slice(0, LOOKED_AT).map((file) => open(file, new LeftOut())?.pixels ?? []);
+  const write = pixelWriter(input, whiteIn(looked));
+  const [height, width, channels] = input.shape;
+  return {
+    count: files.length,
+    name: (index) => files[index]!.path,
+    ids,
+    read(index, into, offset) {
+      const picture = open(files[index]!, leftOut);
+      if (picture === null) return false;
+      write(resized(withChannels(picture, channels === 1 ? 1 : 3), width, height).pixels, 0, into, offset);
+      return true;
+    },
+    right(index) {
+      const { className } = files[index]!;
+      const place = className === null ? -1 : classOf(className);
+      return place < 0 ? null : [place];
+    },
+    notes: leftOut.notes,
+  };
+}
+
+function openerOf(disk: Disk, decode: DecodePicture, rendering: PicturesInput) {
+  return (file: PicturePlace, leftOut: LeftOut) =>
+    openPicture({ ...file, label: 0 }, { disk, decode, leftOut, rendering });
+}
+
+/** In the order of their names, numbers by their size. Null where the path is no folder. */
+async function picturesIn(root: string, disk: Disk): Promise<PicturePlace[] | null> {
+  const found: PicturePlace[] = [];
+  const visit = async (folder: string, path: string, className: string | null): Promise<boolean> => {
+    const entries = await disk.list(folder, MAX_FILES - found.length);
+    const order = new Intl.Collator('en', { numeric: true });
+    for (const { name, kind } of (entries ?? []).sort((a, b) => order.compare(a.name, b.name))) {
+      if (isSystemName(name)) continue;
+      const place = path === '' ? name : `${path}/${name}`;
+      if (kind === 'folder') await visit(join(folder, name), place, name.normalize('NFC'));
+      else if (isImageName(name)) found.push({ folder, name, path: place, className });
+    }
+    return entries !== null;
+  };
+  return (await visit(root, '', null)) ? found : null;
+}

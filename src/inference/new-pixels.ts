@@ -1,0 +1,125 @@
+import type { NpyArray } from '../data/arrays/npy-array.ts';
+import { MAX_IDX_BYTES, parseIdx } from '../data/builtin/idx.ts';
+import { openShards } from '../data/records/sharded-rows.ts';
+import { labelOfPictures } from '../data/tables/pixel-table.ts';
+import { readColumns } from '../data/tables/read-columns.ts';
+import { targetReader } from '../data/tables/table-target.ts';
+import type { Usage } from '../formats/mur/usage.ts';
+import type { Disk } from '../support/disk.ts';
+import { MurmurError } from '../support/errors.ts';
+import { openNewArray, rightInArray } from './new-arrays.ts';
+import type { NewSamples } from './new-samples.ts';
+import { type PicturesInput, pixelWriter, whiteIn } from './pixel-writer.ts';
+import { withRowIds } from './row-ids.ts';
+
+const LABEL_NAMES = /^(label|target|class|y|digit)$/i;
+const POINT = { kind: 'number', decimal: '.' } as const;
+const BRIGHTEST = 255;
+
+/** Pictures one behind the other in memory. */
+interface Pixels {
+  readonly file: string;
+  readonly values: ArrayLike<number>;
+  /** Sides of one. */
+  readonly shape: readonly number[];
+  readonly right: NewSamples['right'];
+  readonly notes: readonly string[];
+}
+
+/** Pictures in an array of NumPy's. */
+export async function pixelsInArray(usage: Usage, input: PicturesInput, path: string, disk: Disk): Promise<NewSamples> {
+  const { samples, targets, notes } = await openNewArray(path, disk, input.shape);
+  const { shape, values } = samples;
+  const right = rightInArray(targets, usage);
+  return samplesOf(input, {
+    file: path,
+    values: values as NpyArray['values'] & ArrayLike<number>,
+    shape: shape.slice(1),
+    right,
+    notes,
+  });
+}
+
+/** Pictures in an IDX file. */
+export async function pixelsInIdx(input: PicturesInput, path: string, disk: Disk): Promise<NewSamples> {
+  const { shape, bytes } = parseIdx(path, (await disk.read(path, MAX_IDX_BYTES))!, 3);
+  return samplesOf(input, { file: path, values: bytes, shape: shape.slice(1), right: () => null, notes: [] });
+}
+
+/** Pictures in a table with a column for each pixel, and perhaps one for what they show. */
+export async function pixelsInTable(
+  usage: Usage,
+  input: PicturesInput,
+  files: readonly string[],
+  disk: Disk,
+): Promise<NewSamples> {
+  const path = files[0]!;
+  const { rows, ids } = withRowIds(await openShards(disk, files), () => false);
+  const size = input.shape.reduce((product, side) => product * side, 1);
+  const table = await readColumns(path, rows, {
+    target: null,
+    wanted: { train: 0, test: null },
+    next: () => 'test',
+  });
+  const { names, headed, head } = rows;
+  const labelAt = headed ? names.findIndex((name) => LABEL_NAMES.test(name)) : (labelOfPictures(head) ?? -1);
+  const rowIds = ids();
+  const isPixel = (name: string, at: number) =>
+    at !== labelAt && name !== rowIds?.name && !rows.indexColumns?.includes(at);
+  const pixels = table.columns.filter(({ name }, at) => isPixel(name, at));
+  if (pixels.length !== size) {
+    const problem = `are ${names.length}, and the network takes pictures of ${input.shape.join(' x ')}`;
+    throw unfit(path, 'columns', problem, `give a column for each of the ${size} pixels, or pictures as PNG files`);
+  }
+  const { length: count } = table.rows.test;
+  const values = new Float32Array(count * size);
+  for (const [at, column] of pixels.entries()) {
+    const numberIn = column.numbers(POINT);
+    for (let row = 0; row < count; row++) values[row * size + at] = numberIn(row);
+  }
+  const blank = new Set<number>();
+  for (let row = 0; row < count; row++) {
+    const sample = values.subarray(row * size, (row + 1) * size);
+    if (!sample.every(Number.isNaN)) continue;
+    blank.add(row);
+    sample.fill(0);
+  }
+  const label = table.columns[labelAt];
+  const classes = [...(usage.preparation.outputs ?? [])];
+  const placeIn = label && targetReader(table, label, { classes, scale: null });
+  const right = (row: number) => (placeIn && placeIn(row) >= 0 ? [placeIn(row)] : null);
+  const notes = [...rows.notes, ...(blank.size > 0 ? [`left out: ${blank.size} rows without a value`] : [])];
+  const samples = samplesOf(input, { file: path, values, shape: [size], right, notes });
+  return { ...samples, ids: rowIds, read: (row, into, offset) => !blank.has(row) && samples.read(row, into, offset) };
+}
+
+function samplesOf(input: PicturesInput, { file, values, shape, right, notes }: Pixels): NewSamples {
+  const [height, width, channels] = input.shape;
+  const size = height * width * channels;
+  const fits = [[height, width, channels], [size], ...(channels === 1 ? [[height, width]] : [])];
+  const isPlanar = shape.join() === [channels, height, width].join();
+  if (!isPlanar && !fits.some((each) => each.join() === shape.join())) {
+    const problem = `have ${shape.join(' x ')} pixels, and the network takes ${input.shape.join(' x ')}`;
+    throw unfit(file, 'pictures', problem, 'save them in that size, or as PNG files, which are resized here');
+  }
+  for (let at = 0; at < values.length; at++) {
+    if (values[at]! >= 0 && values[at]! <= BRIGHTEST) continue;
+    const hint = `write them from 0 (black) to ${BRIGHTEST} (white), or to 1`;
+    throw unfit(file, 'pixels', `${values[at]} is among them`, hint);
+  }
+  const write = pixelWriter(input, whiteIn([values]), isPlanar && channels > 1);
+  return {
+    count: values.length / size,
+    name: (index) => `${index + 1}`,
+    read(index, into, offset) {
+      write(values, index * size, into, offset);
+      return true;
+    },
+    right,
+    notes,
+  };
+}
+
+function unfit(file: string, field: string, problem: string, hint: string): MurmurError {
+  return new MurmurError({ code: 'DATA_CORRUPT', file, field, problem, hint });
+}

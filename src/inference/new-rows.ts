@@ -1,0 +1,101 @@
+import { withLabelIndices } from '../data/records/record-rows.ts';
+import { openShards } from '../data/records/sharded-rows.ts';
+import { isMissing, isMissingNumber } from '../data/tables/cells.ts';
+import { columnFinder } from '../data/tables/column-types.ts';
+import { type ReadColumns, readColumns } from '../data/tables/read-columns.ts';
+import { majorityReading } from '../data/tables/readings.ts';
+import type { TablePreparation } from '../data/tables/table-preparation.ts';
+import type { TableRows } from '../data/tables/table-rows.ts';
+import { columnNamed, rowWriter } from '../data/tables/table-samples.ts';
+import { targetReader } from '../data/tables/table-target.ts';
+import { valueWarnings } from '../data/tables/value-warnings.ts';
+import type { Usage } from '../formats/mur/usage.ts';
+import type { Disk } from '../support/disk.ts';
+import { isFailure, MurmurError } from '../support/errors.ts';
+import type { NewSamples } from './new-samples.ts';
+import { withRowIds } from './row-ids.ts';
+
+/** Rows of a table that has the columns which the network learnt from, in any order, and perhaps the one that it says. */
+export async function newRows(
+  { preparation }: Usage,
+  input: TablePreparation,
+  files: readonly string[],
+  disk: Disk,
+): Promise<NewSamples> {
+  // A model that was trained on the indices of a Hugging Face ClassLabel gets indices instead of names.
+  const opened = withLabelIndices(await openRows(input, files, disk), (column, names) =>
+    column === input.target
+      ? !names.some((name) => preparation.outputs?.includes(name))
+      : input.columns.some(({ name, kind }) => name === column && kind === 'number'),
+  );
+  const dataColumn = columnFinder([...input.columns, { name: input.target }]);
+  const { rows, ids } = withRowIds(opened, (at) => dataColumn(opened.names[at]!) !== null);
+  const table = await readColumns(files[0]!, rows, {
+    target: null,
+    wanted: { train: 0, test: null },
+    next: () => 'test',
+  });
+  const write = rowWriter(table, input);
+  const { valueIn, notes } = rightIn(table, input.target, preparation);
+  const tableColumn = columnFinder(table.columns);
+  const used = input.columns.map(({ name }) => tableColumn(name)!);
+  const others = rows.names.filter((name, at) => dataColumn(name) === null && !rows.indexColumns?.includes(at));
+  const isEmpty = (row: number) => used.every((column) => isMissingNumber(column.cellAt(row)));
+  const filled = table.rows.test.filter((row) => !isEmpty(row));
+  const empty = table.rows.test.length - filled.length;
+  return {
+    count: table.rows.test.length,
+    name: (index) => `${index + 1}`,
+    ids: ids(),
+    warnings: valueWarnings(table, input, filled),
+    read(index, into, offset) {
+      write(index, into, offset);
+      return !isEmpty(index);
+    },
+    right(index) {
+      const value = valueIn?.(index) ?? Number.NaN;
+      return Number.isNaN(value) || (preparation.scale?.length === 0 && value < 0) ? null : [value];
+    },
+    notes: [
+      ...opened.notes,
+      ...(others.length > 0 ? [`not looked at: ${others.join(', ')}`] : []),
+      ...(empty > 0 ? [`left out: ${empty} rows without a value`] : []),
+      ...notes,
+    ],
+  };
+}
+
+async function openRows(
+  { columns, target }: TablePreparation,
+  files: readonly string[],
+  disk: Disk,
+): Promise<TableRows> {
+  try {
+    return await openShards(disk, files);
+  } catch (error) {
+    if (columns.length > 1 || !isFailure(error, 'DATA_CORRUPT')) throw error;
+    // Nothing tells one column from a text.
+    const hint = `add a column ${target} beside ${columns[0]!.name}, which may be empty`;
+    throw new MurmurError({ code: 'DATA_CORRUPT', file: files[0]!, field: 'the lines', problem: 'are no table', hint });
+  }
+}
+
+/** What a column says that the network does, too; null where there is none, or an empty one. */
+function rightIn(table: ReadColumns, name: string, { outputs, scale = [] }: Usage['preparation']) {
+  const column = columnNamed(table.columns, name);
+  const [numbers] = scale;
+  if (column === null) return { valueIn: null, notes: [] };
+  const target = numbers ? { classes: null, scale: numbers } : { classes: [...(outputs ?? [])], scale: null };
+  const valueIn =
+    numbers && majorityReading(column, table) === null ? () => Number.NaN : targetReader(table, column, target);
+  const isAbsent = numbers ? isMissingNumber : isMissing;
+  const unknown = table.rows.test.filter((row) => Number.isNaN(valueIn(row)) && !isAbsent(column.cellAt(row)));
+  const [first] = unknown;
+  if (first === undefined) return { valueIn, notes: [] };
+  const problem = numbers ? 'is not a number' : 'is not a class of the model';
+  const example = `row ${first + 1}: ${column.cellAt(first)}`;
+  return {
+    valueIn,
+    notes: [`not scored: ${unknown.length} of ${column.count} rows, whose ${name} ${problem} (${example})`],
+  };
+}

@@ -1,0 +1,101 @@
+import type * as core from '@tensorflow/tfjs-core';
+import type { Tensor, Tensor1D, Tensor2D } from '@tensorflow/tfjs-core';
+import type { Layout, TensorSlot } from '../models/layout.ts';
+import { DEFAULT_BETA2, EPSILON } from './adamw.ts';
+import { orthogonalised, stepLength } from './muon.ts';
+import { decays, type OptimiserSettings } from './optimizer.ts';
+
+type Core = typeof core;
+
+/** As `StepInput`, of vectors that lie on a device. */
+export interface DeviceStepInput {
+  readonly gradient: Tensor;
+  readonly clip: Tensor;
+  readonly weights: Tensor;
+  readonly rate: number;
+  /** As `Optimiser.state`. */
+  readonly state: readonly Tensor[];
+}
+
+/** An optimiser whose vectors lie on a device, in operations of TensorFlow.js. To be called in a `tidy`. */
+export interface DeviceOptimiser {
+  /** What is to be subtracted, then the new state. */
+  step(core: Core, input: DeviceStepInput): [step: Tensor, ...state: Tensor[]];
+  /** Whether what a sparse publication sends is to be forgotten: see `Optimiser.published`. */
+  readonly forgetsWhatIsSent: boolean;
+}
+
+export type CreateDeviceOptimiser = (layout: Layout, settings: OptimiserSettings) => DeviceOptimiser;
+
+/** SGD with momentum, ahead of itself where it is Nesterov's. */
+export function deviceSgd(isAhead: boolean): CreateDeviceOptimiser {
+  return (layout, { momentum, decay = 0 }) => {
+    const decaying = constantOf(layout, ({ role }) => (decays(role) ? decay : 0));
+    return {
+      forgetsWhatIsSent: true,
+      step({ add, mul, ...core }, { gradient, clip, weights, rate, state: [velocity] }) {
+        const clipped = mul(gradient, clip);
+        const pulled = decay === 0 ? clipped : add(clipped, mul(weights, decaying(core)));
+        const change = mul(pulled, rate);
+        const next = add(mul(velocity!, momentum), change);
+        return isAhead ? [add(mul(next, momentum), change), next] : [core.clone(next), next];
+      },
+    };
+  };
+}
+
+/** AdamW, or Muon, which has kernels go another way. */
+export function deviceAdam(isMuon: boolean): CreateDeviceOptimiser {
+  return (layout, { momentum, beta2 = DEFAULT_BETA2, decay = 0 }) => {
+    const isDirected = ({ role }: Pick<TensorSlot, 'role'>) => isMuon && role === 'kernel';
+    const squared = constantOf(layout, (slot) => (isDirected(slot) ? 0 : 1));
+    const decaying = constantOf(layout, ({ role }) => (decays(role) ? decay : 0));
+    return {
+      forgetsWhatIsSent: false,
+      step(core, { gradient, clip, weights, rate, state }) {
+        const { add, concat, div, mul, pow, sqrt, square, sub } = core;
+        const [mean, squares, steps] = state as [Tensor, Tensor, Tensor];
+        const fresh = mul(mul(gradient, clip), 1 - momentum);
+        const next = {
+          mean: add(mul(mean, momentum), fresh),
+          squares: add(mul(squares, beta2), mul(mul(square(mul(gradient, clip)), squared(core)), 1 - beta2)),
+          steps: add(steps, 1),
+        };
+        // Both averages began at zero, and are too small by these at first.
+        const [lacking, lackingSquares] = [momentum, beta2].map((beta) => sub(1, pow(beta, next.steps)));
+        const length = add(div(sqrt(next.squares), sqrt(lackingSquares!)), EPSILON);
+        const step = div(next.mean, mul(length, lacking!));
+        const ahead = isMuon ? add(mul(next.mean, momentum), fresh) : null;
+        const parts = layout.tensors.map((slot) =>
+          isDirected(slot) ? directed(core, ahead!, slot) : core.slice(step, slot.offset, slot.size),
+        );
+        const whole = isMuon ? concat(parts) : step;
+        return [mul(add(whole, mul(weights, decaying(core))), rate), next.mean, next.squares, next.steps];
+      },
+    };
+  };
+}
+
+/** The direction of a kernel's step, or those of the kernels that lie side by side in it. */
+function directed(core: Core, whole: Tensor, { offset, shape, size, kernels = 1 }: TensorSlot): Tensor {
+  const width = shape.at(-1)!;
+  const [rows, columns] = [size / width, width / kernels];
+  const matrix = core.reshape(core.slice(whole, offset, size), [rows, width]);
+  const directions = core.split(matrix, kernels, 1).map((each) => orthogonalised(core, each as Tensor2D));
+  return core.reshape(core.mul(core.concat(directions, 1), stepLength(rows, columns)), [size]);
+}
+
+/** A vector with one number for each tensor's entries, which stays on the device. */
+function constantOf(
+  layout: Layout,
+  numberOf: (slot: TensorSlot) => number,
+): (core: Pick<Core, 'keep' | 'tensor1d'>) => Tensor1D {
+  let constant: Tensor1D | null = null;
+  return ({ keep, tensor1d }) => {
+    if (constant !== null) return constant;
+    const values = new Float32Array(layout.size);
+    for (const slot of layout.tensors) values.fill(numberOf(slot), slot.offset, slot.offset + slot.size);
+    constant = keep(tensor1d(values));
+    return constant;
+  };
+}

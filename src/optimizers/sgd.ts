@@ -1,0 +1,62 @@
+import type { Kept } from '../compute/vectors.ts';
+import { addScaled, momentumStep } from '../compute/vectors.ts';
+import type { Layout } from '../models/layout.ts';
+import type { Delta } from '../sum/delta.ts';
+import { decays, type Optimiser, type OptimiserSettings, type StepInput } from './optimizer.ts';
+
+/**
+ * SGD with momentum. Momentum acts before anything is selected and sent (momentum correction, Lin et al., ICLR 2018,
+ * section 3.1).
+ */
+export class Sgd implements Optimiser {
+  protected readonly velocity: Float32Array;
+  protected readonly momentum: number;
+  readonly #layout: Layout;
+  readonly #decay: number;
+  readonly state: readonly Float32Array[];
+
+  constructor(layout: Layout, { momentum, decay = 0 }: OptimiserSettings) {
+    this.velocity = new Float32Array(layout.size);
+    this.momentum = momentum;
+    this.#layout = layout;
+    this.#decay = decay;
+    this.state = [this.velocity];
+  }
+
+  get latest(): Float32Array {
+    return this.velocity;
+  }
+
+  step(input: StepInput, into: Float32Array, kept: Kept): void {
+    this.pull(input);
+    const { velocity, momentum } = this;
+    const { gradient } = input;
+    const rate = input.rate * input.clip;
+    for (const places of kept ?? [null]) momentumStep(into, { velocity, gradient }, { momentum, rate }, places);
+  }
+
+  /** Weight decay is a part of the gradient here, and goes into momentum. Clipping does not shorten it. */
+  protected pull({ gradient, clip, weights }: StepInput): void {
+    if (this.#decay === 0) return;
+    const decay = this.#decay / clip;
+    for (const { role, offset, size } of this.#layout.tensors) {
+      if (!decays(role)) continue;
+      addScaled(gradient.subarray(offset, offset + size), weights.subarray(offset, offset + size), decay);
+    }
+  }
+
+  /** Momentum factor masking (Lin et al., section 3.2). */
+  published({ positions, offset, values }: Delta): void {
+    const { velocity } = this;
+    for (let k = 0; k < values.length; k++) velocity[positions === null ? offset + k : positions[k]!] = 0;
+  }
+
+  rest(mask: Uint8Array): void {
+    const { velocity } = this;
+    for (let i = 0; i < mask.length; i++) if (mask[i] === 0) velocity[i] = 0;
+  }
+
+  reset(): void {
+    this.velocity.fill(0);
+  }
+}

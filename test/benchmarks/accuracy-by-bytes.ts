@@ -1,0 +1,109 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import * as Plot from '@observablehq/plot';
+import { parseHTML } from 'linkedom';
+import type { Summary } from '../../runner/summary/summary.ts';
+import { formatBytes } from '../../src/support/format.ts';
+
+const SIZE = { width: 760, height: 300 };
+/** Below this nothing is decided. */
+const LEAST_ACCURACY = 0.86;
+
+/** The swarm at one moment. */
+interface Point {
+  readonly samples: number;
+  readonly sent: number;
+  readonly accuracy: number;
+}
+
+/** The fields of an `evaluation` that are read here. */
+interface Evaluation {
+  readonly type: string;
+  readonly index: number;
+  readonly swarmSamples: number;
+  readonly bytesSent: number;
+  readonly accuracy: number;
+}
+
+/** A point for each evaluation: the median of what all peers found last, by what all had sent by then. */
+function pointsOf(events: readonly Evaluation[], peers: number): Point[] {
+  const latest: Evaluation[] = Array(peers);
+  const points: Point[] = [];
+  for (const event of events) {
+    if (event.type !== 'evaluation') continue;
+    latest[event.index] = event;
+    const known = latest.filter(Boolean);
+    if (known.length < peers) continue;
+    const accuracies = known.map(({ accuracy }) => accuracy).sort((a, b) => a - b);
+    const sent = known.reduce((sum, { bytesSent }) => sum + bytesSent, 0);
+    points.push({ samples: event.swarmSamples, sent, accuracy: accuracies[peers >> 1]! });
+  }
+  return points.filter(({ accuracy }) => accuracy >= LEAST_ACCURACY);
+}
+
+/**
+ * The plot of the README: a run's accuracy over the bytes that all peers have sent, beside what the same steps would have taken with
+ * every gradient sent whole. It has paper of its own, for it is shown on light and on dark pages.
+ *
+ * @param folder of the run
+ */
+export async function accuracyByBytes(folder: string): Promise<string> {
+  const { peers, bytes, target }: Summary = JSON.parse(await readFile(join(folder, 'summary.json'), 'utf8'));
+  const lines = (await readFile(join(folder, 'events.jsonl'), 'utf8')).trim().split('\n');
+  const points = pointsOf(
+    lines.map((line) => JSON.parse(line)),
+    peers.length,
+  );
+  const samples = peers.reduce((sum, peer) => sum + (peer.samples ?? 0), 0);
+  /** Dark enough for text on white, and distinct to colour-blind eyes. */
+  const curves = [
+    { name: 'Murmuration', colour: '#0f6fb4', bytesAt: ({ sent }: Point) => sent },
+    {
+      name: 'every gradient sent whole',
+      colour: '#c2410c',
+      bytesAt: (point: Point) => (bytes.denseEquivalent! * point.samples) / samples,
+    },
+  ];
+  const percent = ({ accuracy }: Pick<Point, 'accuracy'>) => 100 * accuracy;
+  const goal = percent({ accuracy: target.value });
+  const end = points.at(-1)!;
+  const { document } = parseHTML('<!doctype html><html><body></body></html>');
+  const svg = Plot.plot({
+    document: document as never,
+    ...SIZE,
+    marginTop: 36,
+    marginRight: 40,
+    marginBottom: 44,
+    marginLeft: 52,
+    ariaLabel: 'Accuracy over the bytes that all peers have sent',
+    x: {
+      type: 'log',
+      domain: [1e5, 2e10],
+      label: 'bytes sent by all peers',
+      labelAnchor: 'center',
+      labelArrow: 'none',
+      tickFormat: formatBytes,
+      ticks: [1e5, 1e6, 1e7, 1e8, 1e9, 1e10],
+    },
+    y: { domain: [100 * LEAST_ACCURACY, 99], label: 'accuracy (%)', labelArrow: 'none', grid: true, ticks: 5 },
+    marks: [
+      Plot.ruleY([goal], { strokeDasharray: '5 4', strokeOpacity: 0.7 }),
+      Plot.text([`target ${goal.toFixed(1)} %`], { y: [goal], frameAnchor: 'middle', dy: -9 }),
+      ...curves.flatMap(({ name, colour, bytesAt }) => [
+        Plot.line(points, { x: bytesAt, y: percent, stroke: colour, strokeWidth: 2.5 }),
+        Plot.dot([end], { x: bytesAt, y: percent, fill: colour, r: 4 }),
+        Plot.text([`${name}: ${formatBytes(bytesAt(end))}`], {
+          x: [bytesAt(end)],
+          y: [percent(end)],
+          fill: colour,
+          fontWeight: 'bold',
+          textAnchor: 'end',
+          dy: -20,
+        }),
+      ]),
+    ],
+  });
+  const paper = 'background: #fff; color: #1c2330; font: 13px system-ui, sans-serif';
+  const image = svg.outerHTML.replace('<svg ', `<svg xmlns="http://www.w3.org/2000/svg" style="${paper}" `);
+  return `${image}\n`;
+}

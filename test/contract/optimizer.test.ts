@@ -1,0 +1,171 @@
+import * as core from '@tensorflow/tfjs-core';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { joinVectors, MAX_STATE_PER_PARAMETER, splitInto } from '../../peer/replica/runner-state.ts';
+import { chooseBackend } from '../../src/compute/backends.ts';
+import type { Optimiser } from '../../src/optimizers/optimizer.ts';
+import { optimisers } from '../../src/optimizers/optimizers.ts';
+import { seededRandom } from '../../src/support/random.ts';
+import { layoutOf } from '../support/layouts.ts';
+import { stepInput } from '../support/step-input.ts';
+import { ToyOptimiser } from '../support/toy-optimizer.ts';
+
+const layout = layoutOf([
+  { name: 'kernel', shape: [6, 5] },
+  { name: 'bias', shape: [10] },
+]);
+const SIZE = layout.size;
+const RATE = 0.05;
+const settings = { momentum: 0.9 };
+
+// Muon's products of matrices run on it.
+beforeAll(() => chooseBackend('cpu'));
+
+optimisers.set('toy', { create: (layout) => new ToyOptimiser(layout), defaults: { rate: 0.02 } });
+afterAll(() => optimisers.delete('toy'));
+
+/** Gradients of noise, the same ones each time. */
+function* gradients(seed = 1): Generator<Float32Array, never> {
+  const random = seededRandom(seed);
+  while (true) yield Float32Array.from({ length: SIZE }, () => random.normal());
+}
+
+/** So many steps on gradients of noise; what they add up to. */
+function walk(optimiser: Optimiser, steps: number, seed?: number): Float32Array {
+  const into = new Float32Array(SIZE);
+  const noise = gradients(seed);
+  for (let step = 0; step < steps; step++) optimiser.step(stepInput(noise.next().value, RATE), into, null);
+  return into;
+}
+
+function expectClose(actual: Float32Array, expected: Float32Array): void {
+  expected.forEach((value, i) => expect(actual[i]).toBeCloseTo(value, 5));
+}
+
+const every = (values: Iterable<number>, holds: (value: number, index: number) => boolean) => [...values].every(holds);
+
+describe.each([...optimisers])('optimiser contract: %s', (_name, { create, onDevice }) => {
+  const fresh = () => create(layout, settings);
+
+  test.runIf(onDevice)('takes the same steps on a device, clipped and with decay', () => {
+    const decaying = { ...settings, decay: 0.1 };
+    const [host, device] = [create(layout, decaying), onDevice!(layout, decaying)];
+    const [noise, weights, clip] = [gradients(), gradients(5).next().value, 0.7];
+    let state: core.Tensor[] = host.state.map((vector) => core.tensor1d(vector.slice()));
+    for (let step = 0; step < 4; step++) {
+      const gradient = noise.next().value;
+      const input = { gradient: core.tensor1d(gradient), clip: core.scalar(clip), weights: core.tensor1d(weights) };
+      const [latest, ...next] = core.tidy(() => device.step(core, { ...input, rate: RATE, state }));
+      host.step({ gradient: gradient.slice(), clip, weights, rate: RATE }, new Float32Array(SIZE), null);
+      expectClose(latest.dataSync<'float32'>(), host.latest);
+      next.forEach((vector, i) => expectClose(vector.dataSync<'float32'>(), host.state[i]!));
+      state = next;
+    }
+  });
+
+  test('steps go downhill, and stay finite', () => {
+    const optimiser = fresh();
+    const target = gradients(7).next().value;
+    const weights = new Float32Array(SIZE);
+    const distance = () => Math.hypot(...weights.map((weight, i) => weight - target[i]!));
+    const before = distance();
+    for (let step = 0; step < 300; step++) {
+      const gradient = weights.map((weight, i) => weight - target[i]!);
+      optimiser.step(stepInput(gradient, RATE), weights, null);
+      if (step === 0) expect(weights.reduce((sum, weight, i) => sum + weight * target[i]!, 0)).toBeGreaterThan(0);
+    }
+    expect(distance()).toBeLessThan(before / 2);
+    optimiser.step(stepInput(new Float32Array(SIZE), RATE), weights, null);
+    expect(every(weights, Number.isFinite)).toBe(true);
+  });
+
+  test('one gradient after the other gives the same steps each time', () => {
+    expect(walk(fresh(), 20)).toEqual(walk(fresh(), 20));
+  });
+
+  test('the latest step is what was subtracted', () => {
+    const optimiser = fresh();
+    const noise = gradients();
+    for (let step = 0; step < 5; step++) {
+      const into = new Float32Array(SIZE);
+      optimiser.step(stepInput(noise.next().value, RATE), into, null);
+      expect(into).toEqual(optimiser.latest.map((value) => 0 - value));
+    }
+  });
+
+  test('its state survives a checkpoint, and is all that it has', () => {
+    const [former, latter] = [fresh(), fresh()];
+    walk(former, 10);
+    expect(joinVectors(former.state).length).toBeLessThanOrEqual(MAX_STATE_PER_PARAMETER * SIZE);
+    splitInto(latter.state, joinVectors(former.state));
+    expect(joinVectors(latter.state)).toEqual(joinVectors(former.state));
+    expect(walk(latter, 10, 2)).toEqual(walk(former, 10, 2));
+  });
+
+  test('what rests stays where it is', () => {
+    const optimiser = fresh();
+    walk(optimiser, 10);
+    const learns = (i: number) => i % 3 === 0;
+    optimiser.rest(Uint8Array.from({ length: SIZE }, (_, i) => Number(learns(i))));
+    const kept = layout.tensors.map(({ offset, size }) =>
+      Uint32Array.from({ length: size }, (_, k) => offset + k).filter(learns),
+    );
+    const noise = gradients(3);
+    const into = new Float32Array(SIZE);
+    optimiser.step(stepInput(noise.next().value, RATE), into, kept);
+    for (const values of [into, optimiser.latest]) {
+      expect(every(values, (value, i) => (value !== 0) === learns(i))).toBe(true);
+    }
+  });
+
+  test('after a rest it learns as one that had nothing to learn until now', () => {
+    const [rested, idle] = [fresh(), fresh()];
+    walk(rested, 10);
+    for (let step = 0; step < 10; step++)
+      idle.step(stepInput(new Float32Array(SIZE), RATE), new Float32Array(SIZE), null);
+    rested.rest(new Uint8Array(SIZE));
+    expect(walk(rested, 3)).toEqual(walk(idle, 3));
+  });
+
+  test('what was sent goes on as before or rests, and nothing else changes', () => {
+    const [optimiser, other] = [fresh(), fresh()];
+    for (const each of [optimiser, other]) walk(each, 10);
+    const positions = Uint32Array.of(1, 5, 30);
+    optimiser.published({ positions, offset: 0, values: Int32Array.of(1, -1, 1) });
+    optimiser.published({ positions: null, offset: 10, values: Int32Array.of(1, 1) });
+    const sent = new Set([...positions, 10, 11]);
+    const [into, unmasked] = [new Float32Array(SIZE), new Float32Array(SIZE)];
+    optimiser.step(stepInput(new Float32Array(SIZE), RATE), into, null);
+    other.step(stepInput(new Float32Array(SIZE), RATE), unmasked, null);
+    expect(every(into, (value, i) => value === unmasked[i] || (sent.has(i) && value === 0))).toBe(true);
+  });
+
+  test('weight decay pulls kernels toward zero, if anything, and nothing else', () => {
+    const optimiser = create(layout, { ...settings, decay: 0.1 });
+    const weights = gradients(5).next().value;
+    const into = new Float32Array(SIZE);
+    optimiser.step({ ...stepInput(new Float32Array(SIZE), RATE), weights }, into, null);
+    const [kernel, bias] = layout.tensors.map(({ offset, size }) => into.subarray(offset, offset + size));
+    expect(every(kernel!, (value, i) => value * weights[i]! <= 0)).toBe(true);
+    expect(every(bias!, (value) => value === 0)).toBe(true);
+  });
+
+  test('a gradient that is clipped counts as a shorter one', () => {
+    const gradient = gradients().next().value;
+    const [clipped, shorter] = [new Float32Array(SIZE), new Float32Array(SIZE)];
+    const [former, latter] = [fresh(), fresh()];
+    for (const clip of [1, 0.25]) {
+      former.step({ ...stepInput(gradient, RATE), clip }, clipped, null);
+      const short = gradient.map((value) => clip * value);
+      latter.step(stepInput(short, RATE), shorter, null);
+    }
+    clipped.forEach((value, i) => expect(value).toBeCloseTo(shorter[i]!, 6));
+  });
+
+  test('a reset leaves nothing', () => {
+    const optimiser = fresh();
+    walk(optimiser, 10);
+    optimiser.reset();
+    expect(joinVectors(optimiser.state)).toEqual(joinVectors(fresh().state));
+    expect(walk(optimiser, 10, 2)).toEqual(walk(fresh(), 10, 2));
+  });
+});

@@ -1,0 +1,72 @@
+import fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import { nearest } from '../../src/compression/quantizers/quantizer.ts';
+import { quantisers } from '../../src/compression/quantizers/quantizers.ts';
+import { seededRandom } from '../../src/support/random.ts';
+
+const values = fc.float32Array({ minLength: 1, maxLength: 100, min: -100, max: 100, noNaN: true });
+
+function errorOf(all: Float32Array, codebook: Float32Array): number {
+  return all.reduce((sum, value) => sum + (codebook[nearest(codebook, value)]! - value) ** 2, 0);
+}
+
+describe.each([...quantisers])('quantiser %s', (_name, quantiser) => {
+  test('gives different values, ascending, no more than it may', () => {
+    fc.assert(
+      fc.property(values, fc.integer({ min: 1, max: 255 }), (all, levels) => {
+        const codebook = quantiser.codebook(all, levels);
+        expect(codebook.length).toBeGreaterThan(0);
+        expect(codebook.length).toBeLessThanOrEqual(levels);
+        for (let k = 1; k < codebook.length; k++) expect(codebook[k]!).toBeGreaterThan(codebook[k - 1]!);
+      }),
+    );
+  });
+
+  test('gives different values also for numbers so small that float32 has few of them', () => {
+    const codebook = quantiser.codebook(Float32Array.of(2 ** -149), 11);
+    expect([...codebook]).toEqual([...new Set(codebook)].sort((one, other) => one - other));
+  });
+
+  test('leaves its argument as it is', () => {
+    const all = Float32Array.of(3, 1, 2);
+    quantiser.codebook(all, 2);
+    expect([...all]).toEqual([3, 1, 2]);
+  });
+
+  test('errs no more with more values', () => {
+    const random = seededRandom(5);
+    const all = Float32Array.from({ length: 2_000 }, () => random.normal());
+    const errors = [3, 9, 65].map((levels) => errorOf(all, quantiser.codebook(all, levels)));
+    expect(errors[1]!).toBeLessThanOrEqual(errors[0]!);
+    expect(errors[2]!).toBeLessThanOrEqual(errors[1]!);
+  });
+});
+
+describe('few values by a formula', () => {
+  const codebookOf = (name: string, values: readonly number[]) => [
+    ...quantisers.get(name)!.codebook(Float32Array.from(values), 8),
+  ];
+
+  test('are the mean magnitude with both signs, for binary weights', () => {
+    expect(codebookOf('binary', [1, -2, 3, -6])).toEqual([-3, 3]);
+  });
+
+  test('are zero and the mean of what is above 0.7 mean magnitudes, for ternary ones', () => {
+    // The mean is 2.5, so 1 and -1.5 become 0.
+    expect(codebookOf('ternary', [1, -1.5, 2.5, 5])).toEqual([-3.75, 0, 3.75]);
+  });
+
+  test('are shifts, for powers of two', () => {
+    expect(codebookOf('powers-of-two', [0.9, -0.3])).toEqual([-1, -0.5, -0.25, -0.125, 0.125, 0.25, 0.5, 1]);
+  });
+});
+
+test('the value nearest to another', () => {
+  fc.assert(
+    fc.property(values, fc.float({ min: -120, max: 120, noNaN: true }), (all, value) => {
+      const codebook = Float32Array.from(new Set(all.map((each) => each + 0))).sort();
+      const chosen = Math.abs(codebook[nearest(codebook, value)]! - value);
+      expect(chosen).toBeCloseTo(Math.min(...codebook.map((each) => Math.abs(each - value))), 4);
+    }),
+  );
+});

@@ -1,0 +1,40 @@
+/**
+ * What a gradient step costs on one backend, parameters in, loss and gradient out: the medians of the whole process's processor
+ * time, which says more than a clock on a shared machine, and of the time that passes; and resident memory. Run with
+ * `npx tsx test/microbenchmarks/backends.ts native 2`: the backend, without which it takes the best present, and threads for `native`.
+ */
+import { setTensorFlowEnvironment } from '../../peer/machine/tensorflow-home.ts';
+import type { BackendName } from '../../src/compute/compute.ts';
+import { useKernelThreads } from '../../src/compute/kernel-set.ts';
+import { median } from './report.ts';
+import { zooStep } from './steps.ts';
+
+const WARM_UP_STEPS = 10;
+const backend = (process.argv[2] as BackendName | undefined) ?? null;
+
+async function measure(name: string, count: number, steps: number): Promise<void> {
+  const step = await zooStep(name, count, backend);
+  for (let i = 0; i < WARM_UP_STEPS; i++) await step();
+  const timesMs: number[] = [];
+  const passedMs: number[] = [];
+  for (let i = 0; i < steps; i++) {
+    const before = process.cpuUsage();
+    const beganMs = performance.now();
+    await step();
+    const { user, system } = process.cpuUsage(before);
+    timesMs.push((user + system) / 1000);
+    passedMs.push(performance.now() - beganMs);
+  }
+  const residentMb = process.memoryUsage.rss() / 1e6;
+  console.log(
+    `${name} batch ${count}: processor ${median(timesMs).toFixed(2)} ms, in ${median(passedMs).toFixed(2)} ms, resident ${residentMb.toFixed(0)} MB`,
+  );
+}
+
+setTensorFlowEnvironment();
+useKernelThreads(Number(process.argv[3] ?? 1));
+await measure('lenet-300-100', 64, 200);
+await measure('lenet-5', 64, 20);
+await measure('resnet-20', 64, 5);
+await measure('gpt-char', 12, 20);
+process.exit(0);

@@ -1,0 +1,96 @@
+import { describe, expect, test } from 'vitest';
+import { whileLive } from '../../../peer/membership/failure-detector.ts';
+import { Members } from '../../../peer/membership/members.ts';
+import { LogGaps, STALE_PATIENCE_MS } from '../../../peer/sync/log-gaps.ts';
+import { SHARE_IMAGE_MS } from '../../../protocols/snapshot/constants.ts';
+import { MAX_FEED_ORIGINS } from '../../../protocols/updates/constants.ts';
+import { VersionVector } from '../../../src/sum/version-vector.ts';
+import { sleep } from '../../../src/support/clock.ts';
+import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { statusOf } from '../../support/status.ts';
+
+const origin = 'a/0000000000000001';
+
+function logGapsOf() {
+  const clock = new VirtualClock();
+  const members = new Members(clock, () => {});
+  members.admit('a');
+  members.heard('a', statusOf('a', { origin, state: 'training', samples: 1 }));
+  return { clock, members, logGaps: new LogGaps(clock) };
+}
+
+describe('what a source holds and this peer lacks', () => {
+  test('grows while its peer is there and trains under that origin', () => {
+    const { members, logGaps } = logGapsOf();
+    expect(logGaps.grow(members)).toBe(false);
+    expect(logGaps.add('b', origin, 5)).toBe(true);
+    expect(logGaps.add('b', 'a/0000000000000002', 5)).toBe(false);
+    expect(logGaps.grow(members)).toBe(true);
+    logGaps.settle('b', true);
+    expect(logGaps.grow(members)).toBe(false);
+    logGaps.settle('b', false);
+    members.disconnected('a');
+    expect(logGaps.grow(members)).toBe(false);
+    members.heard('a', statusOf('a', { origin, state: 'finishing', samples: 1 }));
+    expect(members.isLive('a')).toBe(true);
+    expect(logGaps.grow(members)).toBe(false);
+  });
+
+  test('is waited for so long in all, however often the source begins anew, until this peer stands elsewhere', async () => {
+    const { clock, members, logGaps } = logGapsOf();
+    const pass = (ms: number) => clock.run(new Promise<void>((resolve) => clock.after(ms, resolve)));
+    logGaps.add('b', origin, 5);
+    await pass(STALE_PATIENCE_MS / 2);
+    logGaps.delete('b');
+    await pass(STALE_PATIENCE_MS);
+    expect(logGaps.add('b', origin, 5)).toBe(false);
+    expect(logGaps.grow(members)).toBe(true);
+    logGaps.drop(new VersionVector([[origin, 5]]), () => true);
+    logGaps.add('b', origin, 9);
+    await pass(STALE_PATIENCE_MS / 2);
+    expect(logGaps.grow(members)).toBe(false);
+    // It can be asked all the same.
+    expect([...logGaps.own()]).toEqual([origin]);
+    logGaps.clear();
+    expect(logGaps.add('b', origin, 9)).toBe(true);
+    expect(logGaps.grow(members)).toBe(true);
+  });
+});
+
+test('what is asked of a peer ends when that falls silent', async () => {
+  const { members } = logGapsOf();
+  const stop = new AbortController();
+  const { signal } = whileLive(members, 'a', stop.signal);
+  members.changes.notify();
+  await Promise.resolve();
+  expect(signal.aborted).toBe(false);
+  members.disconnected('a');
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(signal.aborted).toBe(true);
+  expect(stop.signal.aborted).toBe(false);
+});
+
+test('an image that stands below what its source has said is older than that word', () => {
+  const logGaps = new LogGaps(new VirtualClock());
+  logGaps.add('b', 'a/0000000000000001', 9);
+  const at = (sequence: number) => new VersionVector([['a/0000000000000001', sequence]]);
+  expect([8, 9, 10].map((sequence) => logGaps.isOlder('b', at(sequence)))).toEqual([true, false, false]);
+  expect(logGaps.isOlder('c', at(1))).toBe(false);
+});
+
+test('a word that comes again counts from when it came last', async () => {
+  const clock = new VirtualClock();
+  const logGaps = new LogGaps(clock);
+  const behind = new VersionVector([['a/0000000000000001', 8]]);
+  logGaps.add('b', 'a/0000000000000001', 9);
+  await clock.run(sleep(clock, 2 * SHARE_IMAGE_MS));
+  expect(logGaps.isOlder('b', behind)).toBe(false);
+  logGaps.add('b', 'a/0000000000000001', 9);
+  expect(logGaps.isOlder('b', behind)).toBe(true);
+});
+
+test('of one source no more origins are kept than a feed can be about', () => {
+  const logGaps = new LogGaps(new VirtualClock());
+  for (let n = 0; n < MAX_FEED_ORIGINS + 10; n++) logGaps.add('b', `a/${n.toString(16).padStart(16, '0')}`, 1);
+  expect([...logGaps.own()]).toHaveLength(MAX_FEED_ORIGINS);
+});

@@ -1,0 +1,51 @@
+import { expect, test } from 'vitest';
+import { requireKnownParts, requirePrunable } from '../../../peer/trainer/check-manifest.ts';
+import { topologyOf } from '../../../src/models/zoo.ts';
+import { testManifest } from '../../support/manifest.ts';
+
+const compression = { enabled: true, density: 0.1, levels: 8 };
+
+test.each([
+  ['pruner', '"layer-adaptive", "even"'],
+  ['quantiser', '"k-means"'],
+  ['regulariser', '"l1", "hoyer-square", "group-lasso"'],
+  ['coder', '"rice", "huffman", "context"'],
+])('a %s that nobody knows is refused with the names of those that are there, for any peer', (part, known) => {
+  const manifest = testManifest();
+  const refusal = expect.objectContaining({ code: 'CONFIG_INVALID', message: expect.stringContaining(known) });
+  for (const name of ['wrong', [known.split('"')[1]!, 'wrong']]) {
+    expect(() => requireKnownParts({ ...manifest, compression: { ...compression, [part]: name } })).toThrow(refusal);
+  }
+});
+
+test('a way of pruning that needs batch norms is refused for a network without, where replicas are pruned', () => {
+  const lenet = { ...topologyOf('lenet-300-100') };
+  const model = { name: lenet.name, topology: { ...lenet.topology } };
+  const pruned = { ...compression, pruner: ['even', 'batch-norm-scales'] };
+  expect(() => requirePrunable({ peers: 2, model, compression: pruned })).toThrow(
+    /batch-norm-scales needs a batch norm behind/,
+  );
+  expect(() => requirePrunable({ peers: 2, model, compression: { ...pruned, enabled: false } })).not.toThrow();
+});
+
+test('clustered kernels are refused for a network without convolutions', () => {
+  const model = topologyOf('lenet-300-100');
+  const clustered = { ...compression, quantiser: 'clustered-kernels' };
+  expect(() => requirePrunable({ peers: 2, model, compression: clustered })).toThrow(
+    /^compression.quantiser: clustered-kernels needs a convolution of 256 windows or more, which lenet-300-100 has not; choose another quantiser/,
+  );
+});
+
+test('values for replicas that are not pruned are refused where one is to be', () => {
+  const { peers, model, compression } = testManifest({
+    compression: { enabled: true, quantiser: '16-bit', density: 1 },
+  });
+  const check = (changed: object) => () =>
+    requirePrunable({ peers, model, compression: { ...compression, ...changed } });
+  expect(check({})).not.toThrow();
+  expect(check({ density: [1, 0.05] })).toThrow(
+    /16-bit is for replicas that are not pruned; set compression.density to 1/,
+  );
+  expect(check({ goal: '10 kB' })).toThrow(/not pruned/);
+  expect(check({ density: [1, 0.05], quantiser: ['16-bit', 'k-means'] })).not.toThrow();
+});

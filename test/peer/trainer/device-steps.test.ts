@@ -1,0 +1,152 @@
+import { describe, expect, test } from 'vitest';
+import { tensorflowFolder } from '../../../peer/machine/tensorflow-home.ts';
+import type { ExchangeSetting } from '../../../peer/replica/publisher.ts';
+import type { RoundRunner } from '../../../peer/replica/round-runner.ts';
+import { decodeTrainerState } from '../../../peer/replica/runner-state.ts';
+import { createTrainerRunner } from '../../../peer/trainer/trainer.ts';
+import { type BackendName, isGpu } from '../../../src/compute/compute.ts';
+import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
+import type { Dataset, Split } from '../../../src/data/dataset.ts';
+import { evaluationSamples } from '../../../src/data/evaluation-samples.ts';
+import type { Manifest } from '../../../src/manifest.ts';
+import { modelSpecOf } from '../../../src/models/model-spec.ts';
+import { type Network, network as networkOf } from '../../../src/models/network.ts';
+import { transformer } from '../../../src/models/transformer.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { taskOf } from '../../../src/tasks/tasks.ts';
+import { presentBackends } from '../../support/backends.ts';
+import { testManifest } from '../../support/manifest.ts';
+
+const ORIGIN = 'peer-0/0000000000000000';
+const COUNT = 64;
+
+const pictures = networkOf([12, 12, 3], ({ Conv2D, BatchNormalization, MaxPooling2D, Flatten, Dense }, input) => {
+  const seen = BatchNormalization(Conv2D(input, { filters: 8, kernelSize: 3, activation: 'relu' }));
+  return Dense(Flatten(MaxPooling2D(seen)), { units: 10 });
+});
+/** That of the scenario `gpt-char`, for GPUs. */
+const characters = transformer({ vocabulary: 65, context: 64, width: 128, heads: 4, blocks: 4 });
+const fewerCharacters = transformer({ vocabulary: 65, context: 16, width: 64, heads: 2, blocks: 1 });
+
+/** Those that keep vectors on a device, TensorFlow's build for processors in the place of that for GPUs, and `cpu`, which is always there. */
+const backends = presentBackends.filter((name) => isGpu(name) || name === 'tensorflow' || name === 'cpu');
+
+/** Noise for a network, and targets for it. */
+function noiseFor({ inputShape, outputShape }: ReturnType<typeof modelSpecOf>): Dataset {
+  const isText = inputShape.length === 1;
+  const [classes, size] = [outputShape.at(-1)!, inputShape.reduce((product, side) => product * side, 1)];
+  const split: Split = {
+    count: COUNT,
+    labels: isText ? null : Int32Array.from({ length: COUNT }, (_, index) => index % classes),
+    read(index, into, offset) {
+      const random = seededRandom(index);
+      for (let i = 0; i < size; i++) into[offset + i] = isText ? random.below(classes) : random.uniform();
+    },
+    ...(isText && {
+      readTargets(index: number, into: Float32Array, offset: number) {
+        for (let i = 0; i < size; i++) into[offset + i] = (index + i) % classes;
+      },
+    }),
+  };
+  const task = isText ? 'next-token' : 'classification';
+  const shapes = { sampleShape: inputShape, targetSize: isText ? size : 1, outputShape };
+  return { name: 'noise', task, ...shapes, preparation: null, digest: null, train: split, test: split };
+}
+
+async function trainerOn(backend: BackendName, isOnDevice: boolean, network: Network, sections: Partial<Manifest>) {
+  const spec = modelSpecOf(network.toJSON());
+  const manifest = testManifest({ ...sections, model: { name: 'noise', topology: { ...spec.topology } } });
+  const dataset = noiseFor(spec);
+  const task = taskOf({ name: dataset.task });
+  const compute = await createCompute({ topology: spec.topology, task, backend, tensorflowFolder: tensorflowFolder() });
+  const samples = evaluationSamples(dataset, 10, seededRandom(1));
+  const clock = new VirtualClock(1_790_000_000_000);
+  const init = { manifest, shard: 0, origin: ORIGIN, checkpoint: null };
+  return createTrainerRunner({ compute, dataset, samples, clock, isOnDevice }, init);
+}
+
+const round = (trainer: RoundRunner, setting: Partial<ExchangeSetting>) =>
+  trainer.round({
+    arrived: [],
+    members: 1,
+    swarmSamples: 0,
+    ownSamples: 0,
+    delayRounds: 1,
+    setting: { localSteps: 2, partitions: exchange.partitions, density: 0.9, ...setting },
+  });
+
+/** S and all that is pending, as one vector: what a peer trains on where it looks ahead by all that is its own. */
+async function latentOf(trainer: RoundRunner, start: Int32Array, statePerParameter: number): Promise<Float32Array> {
+  await trainer.settle();
+  const optimiserSize = statePerParameter === 1 ? start.length : statePerParameter * start.length + 1;
+  const { replica } = decodeTrainerState(trainer.checkpoint(), { start, hashSeed: 5, optimiserSize });
+  return replica.pending.map((value, i) => value + replica.sum.values[i]! * 2 ** -24);
+}
+
+const farthest = (values: Float32Array, others: Float32Array | Int32Array, unit = 1) =>
+  values.reduce((most, value, i) => Math.max(most, Math.abs(value - others[i]! * unit)), 0);
+
+const { training, exchange } = testManifest();
+/** Muon makes all singular values alike, the smallest too, of which rounding is a larger part. */
+const forTransformers = { ...training, batch: 1, optimiser: 'muon', momentum: 0.9, decay: 0.1, rate: 0.01 };
+
+describe.each(backends)('a trainer whose vectors lie on %s', (backend) => {
+  test.each([
+    ['a convolutional network', pictures, { ...training, batch: 4, clipNorm: 0.5, l1: 1e-4 }, 1, 1e-5],
+    ['a transformer', isGpu(backend) ? characters : fewerCharacters, { ...training, batch: 1, clipNorm: 1 }, 1, 1e-5],
+    ['a small one with Muon', fewerCharacters, forTransformers, 2, 1e-2],
+  ])('takes the steps of one on cpu: %s', async (_name, model, training, statePerParameter, tolerance) => {
+    const sections = { training, exchange: { ...exchange, lookahead: 1 as const } };
+    const device = await trainerOn(backend, true, model, sections);
+    const oracle = await trainerOn('cpu', false, model, sections);
+    const start = oracle.snapshot().values;
+    // The first round brings vectors over, and the next one finds them there. A driver without a GPU takes seconds a step.
+    const [rounds, localSteps] = model === pictures ? [2, 2] : [1, 1];
+    for (let n = 0; n < rounds; n++) {
+      const [ours, theirs] = [await round(device, { localSteps }), await round(oracle, { localSteps })];
+      expect(ours.loss).toBeCloseTo(theirs.loss, 4);
+      expect(ours.pendingShare).toBeCloseTo(theirs.pendingShare, 2);
+      const expected = await latentOf(oracle, start, statePerParameter);
+      const way = farthest(expected, start, 2 ** -24);
+      const apart = farthest(await latentOf(device, start, statePerParameter), expected);
+      // TensorFlow's own library adds in an order of its own.
+      expect(apart / way).toBeLessThan(backend.startsWith('tensorflow') ? 10 * tolerance : tolerance);
+    }
+  });
+});
+
+describe.runIf(presentBackends.includes('webgpu'))('webgpu', () => {
+  test.each([
+    ['pictures', pictures, training, 'partial', 0.1],
+    ['characters', fewerCharacters, forTransformers, 'trellis', 0.0125],
+  ])('hands back at most twice a frame a round: %s', async (_name, model, training, strategy, density) => {
+    const sections = {
+      training,
+      exchange: { ...exchange, strategy, partitions: 1, density, control: 'fixed' as const },
+    };
+    const trainer = await trainerOn('webgpu', true, model, sections);
+    const read = countReads();
+    for (let n = 0; n < 2; n++) {
+      const before = read.bytes;
+      const { frame } = await round(trainer, { localSteps: 1, partitions: 1, density });
+      expect(read.bytes - before).toBeGreaterThan(0);
+      expect(read.bytes - before).toBeLessThanOrEqual(2 * frame!.bytes.length);
+    }
+  });
+});
+
+/** Counts the bytes of all buffers that are opened for reading from now on. */
+function countReads(): { readonly bytes: number } {
+  const { GPUBuffer, GPUMapMode } = globalThis as unknown as {
+    GPUBuffer: { prototype: { size: number; mapAsync(mode: number, ...others: number[]): Promise<void> } };
+    GPUMapMode: { READ: number };
+  };
+  const counted = { bytes: 0 };
+  const { mapAsync } = GPUBuffer.prototype;
+  GPUBuffer.prototype.mapAsync = function (mode, ...others) {
+    if (mode === GPUMapMode.READ) counted.bytes += this.size;
+    return mapAsync.call(this, mode, ...others);
+  };
+  return counted;
+}

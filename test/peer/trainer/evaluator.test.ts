@@ -1,0 +1,65 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { Evaluator } from '../../../peer/trainer/evaluator.ts';
+import type { Minibatch } from '../../../src/data/dataset.ts';
+import { type MetricName, reaches } from '../../../src/tasks/metrics.ts';
+
+const COUNT = 400;
+const target = { metric: 'accuracy', value: 0.95 } as const;
+/** Each sample is nothing but its number. */
+const samplesOf = (count: number): Minibatch => ({
+  count,
+  inputs: Float32Array.from({ length: count }, (_, i) => i),
+  targets: new Float32Array(count),
+});
+
+/** A network is the set of samples that it misses, and counts how many it was asked for. */
+function evaluatorOf(metric: MetricName = 'accuracy') {
+  const asked: number[] = [];
+  const evaluate = async (missing: Float32Array, { count, inputs }: Minibatch, losses?: Float32Array) => {
+    asked.push(count);
+    const wrong = Float32Array.from(inputs, (sample) => (missing.includes(sample) ? 3 : 0.01));
+    losses?.set(wrong);
+    const missed = wrong.filter((loss) => loss === 3).length;
+    return { loss: 1, accuracy: (count - missed) / count, error: missed / count };
+  };
+  const samples = { whole: samplesOf(COUNT), standIn: samplesOf(50) };
+  return { asked, evaluator: new Evaluator({ evaluate }, samples, { ...target, metric }) };
+}
+
+const missing = (from: number, to: number) => Float32Array.from({ length: to - from }, (_, i) => from + i);
+
+test('a network that misses the same samples again is asked for those alone', async () => {
+  const { asked, evaluator } = evaluatorOf();
+  expect(await evaluator.whole(missing(100, 130))).toMatchObject({ whole: true, scores: { accuracy: 0.925 } });
+  expect(await evaluator.whole(missing(101, 130))).toMatchObject({ whole: false });
+  expect(await evaluator.whole(missing(110, 130))).toMatchObject({ whole: true, scores: { accuracy: 0.95 } });
+  expect(asked).toEqual([COUNT, 60, 60, COUNT]);
+});
+
+test('nothing is ruled out but what misses the target on the whole set', async () => {
+  const misses = fc.uniqueArray(fc.integer({ min: 0, max: COUNT - 1 }), { maxLength: 60 });
+  await fc.assert(
+    fc.asyncProperty(fc.array(misses, { minLength: 2, maxLength: 6 }), async (networks) => {
+      const { evaluator } = evaluatorOf();
+      for (const missed of networks) {
+        const { scores, whole } = await evaluator.whole(Float32Array.from(missed));
+        expect(whole && reaches(scores, target)).toBe((COUNT - missed.length) / COUNT >= target.value);
+      }
+    }),
+  );
+});
+
+test('other metrics, and networks that miss much, take the whole set', async () => {
+  const [ofError, ofBeginners] = [evaluatorOf('error'), evaluatorOf()];
+  for (let time = 0; time < 2; time++) {
+    expect(await ofError.evaluator.whole(missing(100, 130))).toMatchObject({ whole: true });
+    expect(await ofBeginners.evaluator.whole(missing(0, 200))).toMatchObject({ whole: true });
+  }
+});
+
+test('at the end all is looked at', async () => {
+  const { evaluator } = evaluatorOf();
+  await evaluator.whole(missing(100, 130));
+  expect(await evaluator.final(missing(100, 130))).toMatchObject({ whole: true, scores: { accuracy: 0.925 } });
+});

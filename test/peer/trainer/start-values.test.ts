@@ -1,0 +1,126 @@
+import { createHash } from 'node:crypto';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { readStart, startValues } from '../../../peer/trainer/start-values.ts';
+import { foldNorms } from '../../../src/compression/model/fold-norms.ts';
+import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
+import { type Container, parametersOf } from '../../../src/formats/mur/container.ts';
+import { encodeContainer } from '../../../src/formats/mur/encode-container.ts';
+import type { Manifest } from '../../../src/manifest.ts';
+import { modelSpecOf } from '../../../src/models/model-spec.ts';
+import { network } from '../../../src/models/network.ts';
+import { topologyOf } from '../../../src/models/zoo.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+import { randomContainer } from '../../support/containers.ts';
+import { failureOf } from '../../support/failures.ts';
+import { testManifest } from '../../support/manifest.ts';
+
+const container = randomContainer(seededRandom('start'), 'pooled-mlp-64');
+const { layout } = modelSpecOf(container.model.topology);
+
+let folder: string;
+beforeAll(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'murmur-start-'));
+});
+afterAll(() => rm(folder, { recursive: true }));
+
+/** The manifest of a run that begins with `start`, which lies where it says. */
+async function manifestWith(start: Container, more: Partial<Manifest> = {}): Promise<Manifest> {
+  const bytes = encodeContainer(start);
+  const path = join(folder, 'start.mur');
+  await writeFile(path, bytes);
+  const sha256 = createHash('sha256').update(bytes).digest('hex');
+  const { name, topology } = topologyOf('pooled-mlp-64');
+  return { ...testManifest(), model: { name, topology: { ...topology } }, start: { path, sha256 }, ...more };
+}
+
+describe('a run begins', () => {
+  test('with random values that follow from its seed, where it names no file', async () => {
+    const manifest = testManifest();
+    const own = modelSpecOf(manifest.model.topology).layout;
+    expect(await readStart(manifest)).toBeNull();
+    const values = startValues(manifest, own, null);
+    const larger = { ...manifest, peers: 7 };
+    expect(startValues(larger, own, null)).toEqual(values);
+    expect(startValues({ ...manifest, seed: 6 }, own, null)).not.toEqual(values);
+  });
+
+  test('with the weights of its file, in fixed point', async () => {
+    const manifest = await manifestWith(container);
+    const given = await readStart(manifest);
+    expect(given).toEqual(parametersOf(container));
+    const values = startValues(manifest, layout, given);
+    given!.forEach((value, at) => {
+      if (Math.abs(values[at]! / 2 ** 24 - value) > 2 ** -25) expect.fail(`entry ${at}`);
+    });
+  });
+
+  test('with adapters beside the weights of its file, which has none, alike at all peers', async () => {
+    const { topology } = container.model;
+    const dense = topology.config.layers.filter(({ class_name }) => class_name === 'Dense');
+    const layers = topology.config.layers.map((layer) =>
+      dense.includes(layer) ? { ...layer, config: { ...layer.config, lora_rank: 3 } } : layer,
+    );
+    const adapted = modelSpecOf({ ...topology, config: { ...topology.config, layers } });
+    const manifest = await manifestWith(container, { model: { name: 'adapted', topology: adapted.topology } });
+    const given = (await readStart(manifest))!;
+    expect(await readStart(manifest)).toEqual(given);
+    const samples = { count: 2, inputs: Float32Array.from({ length: 2 * 784 }, (_, i) => (i % 7) / 7) };
+    const outputs = async (model: unknown, parameters: Float32Array) =>
+      (await createCompute({ topology: model, backend: 'wasm' })).outputs(parameters, samples);
+    const [before, after] = [await outputs(topology, parametersOf(container)), await outputs(adapted.topology, given)];
+    expect(Math.max(...after.map((value, i) => Math.abs(value - before[i]!)))).toBeLessThan(1e-5);
+  });
+
+  test('never with another start than its manifest says', async () => {
+    const manifest = await manifestWith(container);
+    expect(() => startValues(manifest, layout, null)).toThrow();
+    expect(() => startValues({ ...manifest, start: null }, layout, new Float32Array(layout.size))).toThrow();
+  });
+});
+
+describe('a start is refused', () => {
+  test('where its file is missing, broken, or of another run', async () => {
+    const manifest = await manifestWith(container);
+    const path = join(folder, 'elsewhere.mur');
+    const missing = await failureOf(readStart({ ...manifest, start: { ...manifest.start!, path } }), 'FILE_INVALID');
+    expect(missing.message).toMatch(/elsewhere.mur: start: cannot be read \(ENOENT\); copy it/);
+    await writeFile(path, 'broken');
+    const broken = await failureOf(readStart({ ...manifest, start: { ...manifest.start!, path } }), 'FILE_INVALID');
+    expect(broken.message).toMatch(/elsewhere.mur: start: is not that of a .mur file; copy it/);
+    const start = { ...manifest.start!, sha256: 'ab'.repeat(32) };
+    const other = await failureOf(readStart({ ...manifest, start }), 'FILE_INVALID');
+    expect(other.message).toMatch(/start.mur: start: is not the file that the manifest names; copy it/);
+  });
+
+  test('where its batch norms are folded away, and the run would train them', async () => {
+    const { topology } = topologyOf(
+      network([784], ({ Dense, BatchNormalization }, x) =>
+        Dense(BatchNormalization(Dense(x, { units: 4 })), { units: 2 }),
+      ),
+    );
+    const { layout } = modelSpecOf(topology);
+    const tensors = layout.tensors.map(({ size }) => new Float32Array(size).fill(1));
+    const folded = foldNorms({ topology, tensors });
+    const start = { ...container, model: { name: 'folded', topology: folded.topology }, tensors: folded.tensors };
+    const run = { model: { name: 'normed', topology } };
+    const { failure } = await failureOf(readStart(await manifestWith(start, run)), 'CONFIG_INVALID');
+    expect(failure).toMatchObject({ field: 'start', problem: expect.stringMatching(/has no batch norms.*folded/) });
+    const same = await readStart(await manifestWith(start, { model: start.model }));
+    expect(same).toEqual(parametersOf(start));
+  });
+
+  test('where it is of another model, or has weights beyond its range', async () => {
+    const { model } = testManifest();
+    const unfit = await failureOf(readStart(await manifestWith(container, { model })), 'CONFIG_INVALID');
+    expect(unfit.failure).toMatchObject({
+      field: 'start',
+      problem: expect.stringMatching(/AveragePooling2D in the start and Dense in the run's model/),
+    });
+    const tensors = container.tensors.with(1, new Float32Array(64).fill(-65));
+    const large = await failureOf(readStart(await manifestWith({ ...container, tensors })), 'CONFIG_INVALID');
+    expect(large.failure).toMatchObject({ problem: expect.stringMatching(/-65.*latticeBits allows 64/) });
+  });
+});

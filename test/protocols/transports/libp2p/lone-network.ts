@@ -1,0 +1,14 @@
+import { createInterface } from 'node:readline';
+import '../../../../src/support/polyfill.ts';
+import { createLibp2pNetwork } from '../../../../protocols/transports/libp2p/network.ts';
+
+/** A process with one network, which listens where its arguments say, tells its addresses, and dials what it reads. */
+const network = await createLibp2pNetwork({ listen: process.argv.slice(2) });
+await network.start();
+const tell = (told: unknown) => console.log(JSON.stringify(told));
+tell(network.addresses);
+for await (const line of createInterface({ input: process.stdin })) {
+  const addresses = JSON.parse(line) as string[];
+  await network.dial(addresses).then(tell, (error: Error) => tell(error.message));
+}
+await network.stop();

@@ -1,0 +1,98 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { afterEach, describe, expect, test } from 'vitest';
+import type { Network } from '../../../../protocols/network.ts';
+import { createLibp2pNetwork } from '../../../../protocols/transports/libp2p/network.ts';
+import { formatSharedKey, KEY_BYTES, parseSharedKey } from '../../../../protocols/transports/libp2p/shared-key.ts';
+import { sleep } from '../../../../src/support/clock.ts';
+import { systemClock } from '../../../../src/support/system-clock.ts';
+import { failureOf } from '../../../support/failures.ts';
+
+const key = Uint8Array.from({ length: KEY_BYTES }, (_, i) => 7 * i);
+const other = key.map((byte) => byte ^ 1);
+const digits = Buffer.from(key).toString('hex');
+
+describe('a shared key', () => {
+  test('is a file as IPFS has it', () => {
+    expect(formatSharedKey(key)).toBe(`/key/swarm/psk/1.0.0/\n/base16/\n${digits}\n`);
+  });
+
+  test.each([
+    ['the file', formatSharedKey(key)],
+    ['with the line ends of Windows', formatSharedKey(key).replaceAll('\n', '\r\n')],
+    ['without its last line end', formatSharedKey(key).trim()],
+    ['in base64', `/key/swarm/psk/1.0.0/\n/base64/\n${Buffer.from(key).toString('base64')}\n`],
+    ['its last line alone', ` ${digits}\n`],
+    ['in capitals', digits.toUpperCase()],
+    ['in quotes, with its line ends written out', JSON.stringify(formatSharedKey(key))],
+  ])('is read: %s', (_, text) => {
+    expect(parseSharedKey(text)).toEqual(Buffer.from(key));
+  });
+
+  test.each([
+    ['nothing', ''],
+    ['too short', digits.slice(2)],
+    ['too long', `${digits}00`],
+    ['no hexadecimal digits', `g${digits.slice(1)}`],
+    ['another kind of key', formatSharedKey(key).replace('psk/1', 'psk/2')],
+    ['in a form that is not known', formatSharedKey(key).replace('base16', 'bin')],
+    ['a key among other things', `the key is ${digits}`],
+  ])('is refused: %s', (_, text) => {
+    expect(parseSharedKey(text)).toBeNull();
+  });
+});
+
+describe('a network with a key', () => {
+  const started: Network[] = [];
+  afterEach(() => Promise.all(started.splice(0).map((network) => network.stop())));
+
+  async function start(sharedKey: Uint8Array | null, allowed: ReadonlySet<string> | null = null): Promise<Network> {
+    const network = await createLibp2pNetwork({ listen: ['/ip4/127.0.0.1/tcp/0'], sharedKey, allowed });
+    await network.start();
+    started.push(network);
+    return network;
+  }
+
+  test('lets in who has the same', async () => {
+    const [one, two] = [await start(key), await start(key)];
+    expect(await two.dial(one.addresses)).toBe(one.self);
+  });
+
+  test.each([
+    ['another key', key, other],
+    ['none', key, null],
+    ['one, where this side has none', null, key],
+  ])('does not come together with who has %s', async (_, own, theirs) => {
+    const [one, two] = [await start(own), await start(theirs)];
+    const dialling = two.dial(one.addresses, AbortSignal.timeout(1_000));
+    expect((await failureOf(dialling, 'JOIN_FAILED')).message).toContain('--key');
+    expect([one.connected.size, two.connected.size]).toEqual([0, 0]);
+  });
+
+  test('talks only to those who are allowed, where these are named', async () => {
+    const [friend, stranger] = [await start(key), await start(key)];
+    const one = await start(key, new Set([friend.self]));
+    expect(await friend.dial(one.addresses)).toBe(one.self);
+    await one.dial(stranger.addresses).catch(() => {});
+    await stranger.dial(one.addresses).catch(() => {});
+    expect([...one.connected]).toEqual([friend.self]);
+    // It hears of it a moment later.
+    await expect.poll(() => stranger.connected.size).toBe(0);
+  });
+
+  test('tells a stranger nothing but a number that it has drawn, and serves others meanwhile', async () => {
+    const [one, two] = [await start(key), await start(key)];
+    const port = Number(/tcp\/(\d+)/.exec(one.addresses[0]!)![1]);
+    const stranger = connect(port, '127.0.0.1');
+    let told = 0;
+    stranger.on('data', (bytes) => (told += bytes.length));
+    await once(stranger, 'connect');
+    stranger.write('\x13/multistream/1.0.0\n\x07/noise\n');
+    const ended = once(stranger, 'close');
+    expect(await two.dial(one.addresses)).toBe(one.self);
+    await Promise.race([ended, sleep(systemClock, 2_000)]);
+    stranger.destroy();
+    const nonceBytes = 24;
+    expect(told).toBeLessThanOrEqual(nonceBytes);
+  });
+});

@@ -1,0 +1,40 @@
+import { expect, test } from 'vitest';
+import { scenarioOf } from '../../../bin/scenario-flags.ts';
+import { requireSuited, suitedMethods, withMethod } from '../../../runner/compare/compression-methods.ts';
+
+const lenet = (...set: string[]) => scenarioOf('pruned-lenet-300-100', { set: ['data.kind=digits', ...set] });
+
+test("methods of different kinds go together, in the place of the scenario's own", async () => {
+  const { compression, structure } = withMethod(await lenet(), 'global + ternary+hashed');
+  expect(compression).toEqual({ enabled: true, density: 0.06, levels: 8, pruner: 'global', quantiser: 'ternary' });
+  expect(structure).toBe('hashed');
+});
+
+test('methods are compared at a size with the parts that they name, and not at a loss', async () => {
+  const { compression } = withMethod(await lenet('compression.goal=10kB'), 'rice');
+  expect(compression).toMatchObject({ goal: '10kB', pruner: 'layer-adaptive', quantiser: 'k-means', coder: 'rice' });
+  await expect(suitedMethods(await lenet('compression.goal=1 point'), '.')).rejects.toThrow(/compare at a size/);
+});
+
+test('a student takes half the steps of its peer, and thin kernels a quarter of the rate', async () => {
+  const scenario = await lenet('limits.samples=25600');
+  expect(withMethod(scenario, 'distillation').compression.distillation).toBe(50);
+  expect(withMethod(scenario, 'low-rank').training.rate).toBe(0.075);
+});
+
+test.each([
+  ['globl', /expected one of .*"global".*got "globl"/],
+  ['global+even', /more than one pruner/],
+  ['batch-norm-scales', /needs a batch norm/],
+  ['separable', /would change no layer/],
+])('%s is refused before anything is trained', async (name, message) => {
+  await expect(requireSuited(await lenet(), name, '.')).rejects.toThrow(message);
+});
+
+test('a table has the methods that make a difference to its network', async () => {
+  const dense = await suitedMethods(await lenet(), '.');
+  const convolutional = await suitedMethods(await lenet('model=lenet-5', 'training.l1=0'), '.');
+  expect(dense[0]).toBe('layer-adaptive');
+  expect(dense.filter((name) => !convolutional.includes(name))).toEqual(['hoyer-square', 'group-lasso']);
+  expect(convolutional.filter((name) => !dense.includes(name))).toEqual(['clustered-kernels', 'separable', 'crelu']);
+});

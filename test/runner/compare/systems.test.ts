@@ -1,0 +1,62 @@
+import { describe, expect, test } from 'vitest';
+import { comparisonJson, verdict } from '../../../runner/compare/systems.ts';
+import { comparisonOf, system } from './runs.ts';
+
+describe('the verdict', () => {
+  test.each([
+    [
+      'a winner, by how much, and how sure that is',
+      [system('slow', [20, 22, 18, 21, 19]), system('fast', [10, 11, 9, 10.4, 9.6])],
+      /^fast won: it reached accuracy 95.00 % 2.0\d times as fast as slow \(95 % interval (1.9|2.0)\d to 2.\d\d\).$/,
+    ],
+    [
+      'no winner where the interval holds both',
+      [system('one', [10, 20, 10, 20, 11]), system('other', [20, 10, 21, 10, 11])],
+      /^one reached .* times as fast as other, but the 95 % interval 0.\d\d to \d.\d\d does not allow saying that it is faster.$/,
+    ],
+    ['too few runs', [system('one', [10]), system('other', [20])], /2.00 times as fast .* too few runs .* chance/],
+    ['the only one that arrived', [system('one', [10, 11]), system('other', [20, null])], /^Only one reached/],
+    ['nobody that arrived', [system('one', [null]), system('other', [null])], /^No system reached/],
+    ['nobody to compare with', [system('one', [10, 11])], /no other to compare it with/],
+  ])('names %s', (_, systems, text) => {
+    expect(verdict(comparisonOf(...systems))).toMatch(text);
+  });
+});
+
+test('the result has the keys that programs read, and counts misses', () => {
+  const json = comparisonJson(comparisonOf(system('one', [10, 12, 11, null, 13]), system('other', [null, null])));
+  expect(json).toEqual({
+    scenario: 'digits',
+    mode: 'simulated',
+    link: '10mbit',
+    step: null,
+    seeds: 5,
+    systems: [
+      {
+        name: 'one',
+        runs: 5,
+        missed: 1,
+        timeToTargetSeconds: { mean: 12, low: expect.any(Number), high: expect.any(Number) },
+        loadingSeconds: { mean: 0.5 },
+        bytesToTarget: { mean: 12_000 },
+        samplesToTarget: { mean: 1200 },
+        finalScore: { mean: expect.closeTo(0.95) },
+      },
+      {
+        name: 'other',
+        runs: 2,
+        missed: 2,
+        timeToTargetSeconds: null,
+        loadingSeconds: { mean: 0.5 },
+        bytesToTarget: null,
+        samplesToTarget: null,
+        finalScore: { mean: expect.closeTo(0.9) },
+      },
+    ],
+  });
+});
+
+test('no interval of a time reaches below zero', () => {
+  const [{ timeToTargetSeconds }] = comparisonJson(comparisonOf(system('one', [21, 27]))).systems as [never];
+  expect(timeToTargetSeconds).toEqual({ mean: 24, low: 0, high: expect.closeTo(24 + 12.706 * 3) });
+});

@@ -1,0 +1,44 @@
+import { afterAll, expect, test } from 'vitest';
+import type { Layout } from '../../src/models/layout.ts';
+import { optimisers } from '../../src/optimizers/optimizers.ts';
+import { ToyOptimiser } from '../support/toy-optimizer.ts';
+import { expectOneModel, witness } from './law.ts';
+import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';
+
+const made: ToyOptimiser[] = [];
+const create = (layout: Layout) => made[made.push(new ToyOptimiser(layout)) - 1]!;
+
+test('a toy optimiser is one file and one line', async () => {
+  optimisers.set('toy', { create, defaults: { rate: 0.02 } });
+  afterAll(() => optimisers.delete('toy'));
+
+  const rounds = 100;
+  const { manifest, compute } = await prepared({
+    ...fourPeers,
+    name: 'toy',
+    training: { batch: fourPeers.training.batch, optimiser: 'toy' },
+    limits: { samples: samplesOf(rounds) },
+  });
+  afterAll(() => compute.dispose());
+  expect(manifest.training.optimiser).toBe('toy');
+  const surroundings = { link: { latencyMs: 5 }, model: { stepMs: 40, evaluationMs: 5 }, checkpointSeconds: 1 };
+  const outcome = await witness(
+    { compute, ...digits({ train: 1_000, test: 500 }, 200) },
+    {
+      manifest,
+      ...surroundings,
+      faults: [
+        { kind: 'crash', peer: 3, atMs: 3_700 },
+        { kind: 'start', peer: 3, atMs: 4_000 },
+      ],
+    },
+  );
+  expectOneModel(outcome, 4);
+  const accuracies = outcome.events.flatMap((event) => (event.type === 'evaluation' ? [event.accuracy] : []));
+  expect(accuracies.at(-1)).toBeGreaterThan(0.4);
+  // The fifth one goes on where a checkpoint of the fourth stood, and counts its steps.
+  expect(made).toHaveLength(5);
+  const [restored] = outcome.events.filter(({ type }) => type === 'restored') as { rounds: number }[];
+  expect(restored!.rounds).toBeGreaterThan(20);
+  expect(made[4]!.steps).toBeGreaterThan(2 * restored!.rounds);
+});

@@ -1,0 +1,71 @@
+import { describe, expect, test } from 'vitest';
+import { rotatedSigns } from '../../../src/codecs/rotated-signs.ts';
+import { flip, hadamard, MIXED } from '../../../src/codecs/rotation.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+import { layoutOf } from '../../support/layouts.ts';
+
+const size = 40_000;
+const context = {
+  layout: layoutOf([{ name: 'kernel', shape: [size] }]),
+  range: { low: 0, high: size },
+  unit: 2 ** -24,
+};
+
+/** Share of the sum of squares that is no longer pending once an update has left. */
+function toldOf(pending: Float32Array, perBit: number): number {
+  const { delta } = rotatedSigns(perBit).encode(pending, null, context);
+  let [before, after] = [0, 0];
+  pending.forEach((value, i) => {
+    before += value ** 2;
+    after += (value - delta.values[i]! * context.unit) ** 2;
+  });
+  return 1 - after / before;
+}
+
+describe('rotated signs', () => {
+  // No code can tell more of Gaussian numbers than 1 - 2^(-2 bits).
+  test.each([1, 3, 8, 10, 24])('one bit for %i entries tells nearly as much as it can', (perBit) => {
+    const random = seededRandom(perBit);
+    const told = toldOf(
+      Float32Array.from({ length: size }, () => 1e-3 * random.normal()),
+      perBit,
+    );
+    const most = 1 - 2 ** (-2 / perBit);
+    expect(told).toBeGreaterThan(0.8 * most);
+    expect(told).toBeLessThan(1.01 * most);
+  });
+
+  test('a few large entries are told as well as many alike', () => {
+    const pending = new Float32Array(size);
+    for (let i = 0; i < size; i += 97) pending[i] = i % 2 === 0 ? 0.01 : -0.02;
+    expect(toldOf(pending, 8)).toBeGreaterThan(0.12);
+  });
+
+  test('what was lost is told by the updates that follow', () => {
+    const random = seededRandom('rest');
+    const start = Float32Array.from({ length: size }, () => 1e-3 * random.normal());
+    const pending = start.slice();
+    for (let round = 0; round < 30; round++) {
+      const { delta } = rotatedSigns(8).encode(pending, null, context);
+      for (let i = 0; i < size; i++) pending[i]! -= delta.values[i]! * context.unit;
+    }
+    const power = (values: Float32Array) => values.reduce((sum, value) => sum + value ** 2, 0);
+    expect(power(pending)).toBeLessThan(0.03 * power(start));
+  });
+
+  test('an update has one bit for so many entries, and a head', () => {
+    const { encoded } = rotatedSigns(8).encode(new Float32Array(size).fill(1), null, context);
+    expect(encoded.payload.length).toBe(5 + Math.ceil(size / MIXED) * (MIXED / 64));
+  });
+});
+
+test('turned round and mixed twice, integers are as before, times the factor', () => {
+  const random = seededRandom('rotation');
+  const values = Float32Array.from({ length: 3 * MIXED }, () => random.below(2001) - 1000);
+  const mixed = values.slice();
+  flip(mixed, 7);
+  hadamard(mixed);
+  hadamard(mixed);
+  flip(mixed, 7);
+  expect(mixed).toEqual(values.map((value) => MIXED * value));
+});

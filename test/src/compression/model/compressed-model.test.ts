@@ -1,0 +1,213 @@
+import { describe, expect, test } from 'vitest';
+import { type CodedTensor, restoreTensors } from '../../../../src/compression/model/coded-tensor.ts';
+import { QUANTISE_FROM, SmallReplica } from '../../../../src/compression/model/compressed-model.ts';
+import { fileBytes } from '../../../../src/compression/model/file-size.ts';
+import { modelSpecOf } from '../../../../src/models/model-spec.ts';
+import { network } from '../../../../src/models/network.ts';
+import { seededRandom } from '../../../../src/support/random.ts';
+import { layoutOf } from '../../../support/layouts.ts';
+
+const layout = layoutOf([
+  { name: 'wide/kernel', shape: [80, 50] },
+  { name: 'wide/bias', shape: [50] },
+  { name: 'last/kernel', shape: [50, 10] },
+  { name: 'last/bias', shape: [10] },
+]);
+const random = seededRandom(3);
+const shared = Float32Array.from({ length: layout.size }, () => random.normal());
+const isKernel = (index: number) =>
+  layout.tensors.some(({ role, offset, size }) => role === 'kernel' && index >= offset && index < offset + size);
+
+/** One byte an entry, 0 where it is pruned. */
+function maskOf(replica: SmallReplica): Uint8Array {
+  const kept = new Uint8Array(layout.size);
+  for (const place of replica.kept()?.flatMap((places) => [...places]) ?? kept.keys()) kept[place] = 1;
+  return kept;
+}
+
+function keptShare(replica: SmallReplica): number {
+  const kernels = maskOf(replica).filter((_, index) => isKernel(index));
+  return kernels.reduce((sum, kept) => sum + kept, 0) / kernels.length;
+}
+
+describe('a small replica', () => {
+  test('is whole for the first quarter of a run, then has fewer and fewer entries, never fewer biases', () => {
+    const replica = new SmallReplica(layout, { density: 0.1, levels: 4 });
+    expect(replica.isDue(0.24)).toBe(false);
+    expect(keptShare(replica)).toBe(1);
+    const shares = [0.3, 0.4, 0.5, 0.6, 0.9].map((progress) => {
+      expect(replica.isDue(progress)).toBe(true);
+      replica.renew(shared, progress);
+      expect(replica.isDue(progress)).toBe(false);
+      return keptShare(replica);
+    });
+    for (const [k, share] of shares.entries()) if (k > 0) expect(share).toBeLessThanOrEqual(shares[k - 1]!);
+    expect(shares.at(-1)!).toBeGreaterThan(0.08);
+    expect(shares.at(-1)!).toBeLessThan(0.15);
+    expect(maskOf(replica).every((kept, index) => kept === 1 || isKernel(index))).toBe(true);
+  });
+
+  test('keeps as much as a file of so many bytes has room for', () => {
+    const sizes = [700, 1200, 2400].map((bytes) => {
+      const replica = new SmallReplica(layout, { bytes, density: 1, levels: 8 });
+      for (let progress = 0.25; progress < 1; progress += 1 / 150) replica.renew(shared, progress);
+      return fileBytes(replica.tensors(shared), layout);
+    });
+    expect(sizes[0]).toBeGreaterThan(630);
+    expect(sizes[0]).toBeLessThanOrEqual(700);
+    expect(sizes[1]).toBeGreaterThan(1080);
+    expect(sizes[1]).toBeLessThanOrEqual(1200);
+    expect(sizes[2]).toBeGreaterThan(1800);
+    expect(sizes[2]).toBeLessThanOrEqual(2400);
+  });
+
+  test('trims a file that grows when the run is nearly over', () => {
+    const replica = new SmallReplica(layout, { bytes: 1200, density: 1, levels: 8, pruner: 'global' });
+    for (let progress = 0.25; progress < 0.97; progress += 1 / 150) replica.renew(shared, progress);
+    // Entries come back, while those that they overtake stay a little below the threshold.
+    const mask = maskOf(replica);
+    const grown = shared.map((value, i) => (mask[i] === 0 && i % 15 === 0 ? 2 * Math.sign(value) + value : value));
+    replica.renew(grown, 0.99);
+    expect(fileBytes(replica.tensors(grown), layout)).toBeLessThanOrEqual(1200);
+  });
+
+  test('has values that learn by the gradients taken with them', () => {
+    const large = layoutOf([{ name: 'large/kernel', shape: [80, 60] }]);
+    const values = shared.subarray(0, large.size);
+    const replica = new SmallReplica(large, { density: 1, levels: 5, quantiser: 'learnt-steps' });
+    replica.renew(values, QUANTISE_FROM);
+    const weights = new Float32Array(large.size);
+    const spread = () => {
+      replica.compress(values, weights);
+      return Math.max(...weights);
+    };
+    const before = spread();
+    // The loss falls where the largest weights grow.
+    for (let step = 0; step < 50; step++)
+      replica.learn(
+        weights,
+        weights.map((weight) => -weight),
+      );
+    expect(spread()).toBeGreaterThan(1.1 * before);
+    replica.renew(values, 0.9);
+    expect(spread()).toBeGreaterThan(1.1 * before);
+  });
+
+  test('takes an entry back that has grown, and none that only trembles', () => {
+    const replica = new SmallReplica(layout, { density: 0.1, levels: null });
+    replica.renew(shared, 0.7);
+    const before = maskOf(replica).slice();
+    const trembling = shared.map((value) => value * (1 + 0.04 * Math.sign(random.normal())));
+    const grown = before.indexOf(0);
+    trembling[grown] = 10;
+    replica.renew(trembling, 0.8);
+    const returned = [...maskOf(replica).keys()].filter((index) => maskOf(replica)[index]! > before[index]!);
+    expect(returned).toEqual([grown]);
+  });
+
+  test('is trained with the values that it ships, once it has few', () => {
+    const replica = new SmallReplica(layout, { density: 0.2, levels: 4 });
+    const [trained, shipped] = [new Float32Array(layout.size), new Float32Array(layout.size)];
+    replica.renew(shared, 0.65);
+    replica.compress(shared, trained);
+    expect(new Set(trained.subarray(0, 4_000)).size).toBeGreaterThan(100);
+    replica.renew(shared, QUANTISE_FROM);
+    replica.compress(shared, trained);
+    expect(new Set(trained.subarray(0, 4_000)).size).toBe(5);
+    restoreTensors(replica.tensors(shared), layout, shipped);
+    expect(shipped).toEqual(trained);
+  });
+
+  test('can be shipped small at any time', () => {
+    const replica = new SmallReplica(layout, { density: 0.2, levels: 4 });
+    const [wide, bias] = replica.tensors(shared) as readonly CodedTensor[];
+    expect([wide!.codebook.length, bias!.codebook.length]).toEqual([4, 16]);
+    expect(wide!.codes.every((code) => code >= 1 && code <= 4)).toBe(true);
+  });
+
+  test('keeps its values as they are where its budget says so', () => {
+    const replica = new SmallReplica(layout, { density: 0.2, levels: null });
+    replica.renew(shared, 0.9);
+    const [wide] = replica.tensors(shared) as readonly Float32Array[];
+    expect(wide).toEqual(
+      Float32Array.from(shared.subarray(0, 4_000), (value, i) => (maskOf(replica)[i] === 0 ? 0 : value)),
+    );
+  });
+
+  test('has only what is kept learn where that is little, and everything where it is much', () => {
+    for (const density of [0.1, 0.3]) {
+      const replica = new SmallReplica(layout, { density, levels: null });
+      expect([replica.learning(), replica.learningMask()]).toEqual([null, null]);
+      replica.renew(shared, 0.9);
+      expect(replica.learning()).toBe(density > 0.2 ? null : replica.kept());
+      expect(replica.learningMask()).toEqual(density > 0.2 ? null : maskOf(replica));
+    }
+  });
+
+  test('keeps convolutions whole where they are few among what is left', () => {
+    const picture = layoutOf([
+      { name: 'convolution/kernel', shape: [3, 3, 4, 8] },
+      { name: 'dense/kernel', shape: [100, 50] },
+    ]);
+    const values = Float32Array.from({ length: picture.size }, () => random.normal());
+    const keptAt = (density: number) => {
+      const replica = new SmallReplica(picture, { density, levels: null });
+      replica.renew(values, 0.9);
+      return replica.kept()!.map(({ length }) => length);
+    };
+    const [convolution, dense] = keptAt(0.2);
+    expect(convolution).toBe(288);
+    expect(convolution! + dense!).toBeGreaterThan(0.19 * picture.size);
+    expect(convolution! + dense!).toBeLessThan(0.22 * picture.size);
+    expect(keptAt(0.1)[0]).toBeLessThan(288);
+  });
+
+  test('never prunes depthwise kernels, embeddings, gains and biases, and gives them sixteen values', () => {
+    const { layout } = modelSpecOf(
+      network([8], ({ Embedding, Reshape, SeparableConv2D, LayerNormalization, Flatten, Dense }, tokens) => {
+        const picture = Reshape(Embedding(tokens, { inputDim: 20, outputDim: 32 }), { targetShape: [8, 8, 4] });
+        const seen = LayerNormalization(SeparableConv2D(picture, { filters: 24, kernelSize: 3, padding: 'same' }));
+        return Dense(Flatten(seen), { units: 4 });
+      }).toJSON(),
+    );
+    const values = Float32Array.from({ length: layout.size }, () => random.normal());
+    // The convolution of single pixels is more than a third of what is left, and pruned with the dense layer.
+    const replica = new SmallReplica(layout, { density: 0.03, levels: 4 });
+    replica.renew(values, 0.9);
+    const [kept, tensors] = [replica.kept()!, replica.tensors(values) as readonly CodedTensor[]];
+    for (const [index, { name, size }] of layout.tensors.entries()) {
+      const isPruned = /pointwise_kernel|dense_1.kernel/.test(name);
+      expect(kept[index]!.length < size, name).toBe(isPruned);
+      if (!isPruned && size > 16) expect(tensors[index]!.codebook.length, name).toBe(16);
+    }
+  });
+
+  test('has more values in an embedding that is a small part of the network', () => {
+    const valuesOf = (tokens: number) => {
+      const text = layoutOf([
+        { name: 'embedding/embeddings', shape: [tokens, 10] },
+        { name: 'dense/kernel', shape: [100, 200] },
+      ]);
+      const values = Float32Array.from({ length: text.size }, () => random.normal());
+      const replica = new SmallReplica(text, { density: 1, levels: 8 });
+      return (replica.tensors(values) as readonly CodedTensor[]).map(({ codebook }) => codebook.length);
+    };
+    expect(valuesOf(100)).toEqual([96, 8]);
+    expect(valuesOf(200)).toEqual([16, 8]);
+  });
+
+  test('has sixteen values in large convolutions that are not pruned, however many they are', () => {
+    const picture = layoutOf([
+      { name: 'convolution/kernel', shape: [3, 3, 32, 16] },
+      { name: 'dense/kernel', shape: [100, 50] },
+    ]);
+    const values = Float32Array.from({ length: picture.size }, () => random.normal());
+    const valuesAt = (density: number) => {
+      const replica = new SmallReplica(picture, { density, levels: 8 });
+      replica.renew(values, 0.9);
+      return (replica.tensors(values) as readonly CodedTensor[]).map(({ codebook }) => codebook.length);
+    };
+    expect(valuesAt(1)).toEqual([16, 8]);
+    expect(valuesAt(0.5)).toEqual([8, 8]);
+  });
+});

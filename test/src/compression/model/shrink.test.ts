@@ -1,0 +1,89 @@
+import { beforeAll, expect, test } from 'vitest';
+import { restoreTensors, type ShippedTensor } from '../../../../src/compression/model/coded-tensor.ts';
+import type { CurvatureSource } from '../../../../src/compression/model/curvature.ts';
+import { shrink } from '../../../../src/compression/model/shrink.ts';
+import { createCompute } from '../../../../src/compute/tensorflow-compute.ts';
+import { digitsDataset } from '../../../../src/data/builtin/digits.ts';
+import type { Container } from '../../../../src/formats/mur/container.ts';
+import { encodeContainer } from '../../../../src/formats/mur/encode-container.ts';
+import { modelSpecOf } from '../../../../src/models/model-spec.ts';
+import { topologyOf } from '../../../../src/models/zoo.ts';
+import { trainedContainer } from '../../../support/trained-container.ts';
+
+const { topology } = topologyOf('mlp-100');
+const { layout } = modelSpecOf(topology);
+const dataset = digitsDataset({ seed: 1, train: 1500, test: 500 });
+let container: Container;
+let accuracyOf: (parameters: Float32Array) => Promise<number>;
+let curvature: CurvatureSource;
+
+beforeAll(async () => {
+  container = await trainedContainer(topology, dataset, 150);
+  const inputs = new Float32Array(784 * dataset.test.count);
+  for (let index = 0; index < dataset.test.count; index++) dataset.test.read(index, inputs, 784 * index);
+  const samples = { count: dataset.test.count, inputs, targets: new Float32Array(dataset.test.labels!) };
+  const compute = await createCompute({ topology, backend: 'wasm' });
+  accuracyOf = async (parameters) => (await compute.evaluate(parameters, samples)).accuracy!;
+  const trained = new Float32Array(layout.size);
+  restoreTensors(container.tensors, layout, trained);
+  curvature = {
+    model: compute,
+    samples,
+    passing: (kernel) => compute.layerInputs(layout.tensors.indexOf(kernel), trained, samples),
+  };
+});
+
+function accuracyOfTensors(tensors: readonly ShippedTensor[]): Promise<number> {
+  const parameters = new Float32Array(layout.size);
+  restoreTensors(tensors, layout, parameters);
+  return accuracyOf(parameters);
+}
+
+test.each([0.004, 0.02])('at most %f of all samples are lost, and more allows for fewer bytes', async (loss) => {
+  const tensors = await shrink(container.tensors, { layout, loss, accuracyOf, trialCost: 1, ...curvature });
+  const [before, after] = [await accuracyOfTensors(container.tensors), await accuracyOfTensors(tensors)];
+  // In samples: two accuracies differ by a little more or less.
+  expect(Math.round(500 * (before - after))).toBeLessThanOrEqual(500 * loss);
+  const ratio = encodeContainer(container).length / encodeContainer({ ...container, tensors }).length;
+  expect(ratio).toBeGreaterThan(loss === 0.004 ? 1.2 : 2);
+});
+
+test('tensors that lose nothing on their own, and too much together, are made smaller all the same', async () => {
+  const trained = new Float32Array(layout.size);
+  restoreTensors(container.tensors, layout, trained);
+  const changeOf = (parameters: Float32Array) =>
+    layout.tensors.reduce((sum, { offset, size }) => {
+      let [squares, changed] = [0, 0];
+      for (let i = offset; i < offset + size; i++) {
+        squares += trained[i]! ** 2;
+        changed += (trained[i]! - parameters[i]!) ** 2;
+      }
+      return sum + changed / squares;
+    }, 0);
+  const isAlike = async (parameters: Float32Array) => (changeOf(parameters) < 0.8 ? 1 : 0);
+  const tensors = await shrink(container.tensors, {
+    layout,
+    loss: 0.01,
+    trialCost: 1,
+    accuracyOf: isAlike,
+    ...curvature,
+  });
+  const ratio = encodeContainer(container).length / encodeContainer({ ...container, tensors }).length;
+  expect(ratio).toBeGreaterThan(2);
+});
+
+test('where every change loses all, no value changes', async () => {
+  const parameters = new Float32Array(layout.size);
+  restoreTensors(container.tensors, layout, parameters);
+  const isUnchanged = async (others: Float32Array) => (others.every((value, i) => value === parameters[i]) ? 1 : 0);
+  const tensors = await shrink(container.tensors, {
+    layout,
+    loss: 0.01,
+    trialCost: 1,
+    accuracyOf: isUnchanged,
+    ...curvature,
+  });
+  const after = new Float32Array(layout.size);
+  restoreTensors(tensors, layout, after);
+  expect(after).toEqual(parameters);
+});

@@ -1,0 +1,59 @@
+import { expect, test } from 'vitest';
+import { SmallReplica } from '../../../../src/compression/model/compressed-model.ts';
+import { SharedWindows } from '../../../../src/compression/quantizers/shared-windows.ts';
+import { shortestCode } from '../../../../src/compression/tensor-coders/tensor-coders.ts';
+import { seededRandom } from '../../../../src/support/random.ts';
+import { layoutOf } from '../../../support/layouts.ts';
+
+/** 32 channels, 16 filters: 512 windows of four entries. */
+const layout = layoutOf([{ name: 'convolution/kernel', shape: [2, 2, 32, 16] }]);
+const [slot] = layout.tensors;
+const random = seededRandom('windows');
+/** Each window is one of these two, and a little off. */
+const kinds = [
+  [1, 2, 3, 4],
+  [-4, 0, -1, 2],
+];
+const kernel = Float32Array.from(
+  { length: slot!.size },
+  (_, i) => kinds[(i % 512) % 2]![Math.floor(i / 512)]! + 0.01 * random.normal(),
+);
+
+test('windows that are nearly alike become their mean', () => {
+  const windows = new SharedWindows(slot!);
+  windows.renew(kernel);
+  const shared = new Float32Array(slot!.size);
+  windows.share(kernel, shared);
+  const different = new Set(
+    Array.from({ length: 512 }, (_, i) => [0, 1, 2, 3].map((row) => shared[512 * row + i])).map(String),
+  );
+  expect(different.size).toBeGreaterThan(1);
+  expect(different.size).toBeLessThanOrEqual(64);
+  expect(Math.max(...shared.map((value, i) => Math.abs(value - kernel[i]!)))).toBeLessThan(0.1);
+  // The mean of all is kept, and so is what they do together.
+  const sum = (values: Float32Array) => values.reduce((total, value) => total + value, 0);
+  expect(sum(shared)).toBeCloseTo(sum(kernel), 1);
+});
+
+test('they follow the weights between renewals', () => {
+  const windows = new SharedWindows(slot!);
+  windows.renew(kernel);
+  const shared = new Float32Array(slot!.size);
+  windows.share(
+    kernel.map((value) => value + 1),
+    shared,
+  );
+  expect(Math.max(...shared.map((value, i) => Math.abs(value - 1 - kernel[i]!)))).toBeLessThan(0.1);
+});
+
+test('a file names each of them once', () => {
+  const replica = new SmallReplica(layout, { density: 0.1, levels: 4, quantiser: 'clustered-kernels' });
+  for (const progress of [0.6, 0.9]) replica.renew(kernel, progress);
+  const [tensor] = replica.tensors(kernel);
+  if (tensor === undefined || tensor instanceof Float32Array) throw new Error('has all values');
+  // Clustered kernels are not pruned.
+  expect(tensor.codes.every((code) => code > 0)).toBe(true);
+  const { coder, payload } = shortestCode(tensor.codes, { shape: slot!.shape, levels: tensor.codebook.length });
+  expect(coder.name).toBe('windows');
+  expect(payload.length).toBeLessThan(slot!.size / 8);
+});

@@ -1,0 +1,35 @@
+import { expect, test } from 'vitest';
+import { quantisers } from '../../../../src/compression/quantizers/quantizers.ts';
+import { inSixteenBits } from '../../../../src/formats/mur/sixteen-bits.ts';
+import { seededRandom } from '../../../../src/support/random.ts';
+
+const round = quantisers.get('16-bit')!.round!;
+const random = seededRandom(7);
+const weights = Float32Array.from({ length: 50_000 }, () => 0.1 * random.normal());
+/** The largest magnitude lies between 0.25 and 0.5, which 32,767 steps reach. */
+const STEP = 2 ** -16;
+
+test('a file has the nearest of 65,535 values, in two bytes each', () => {
+  const rounded = weights.slice();
+  round(rounded, false);
+  const errors = rounded.map((value, i) => Math.abs(value - weights[i]!));
+  expect(Math.max(...errors)).toBeLessThanOrEqual(STEP / 2);
+  expect(inSixteenBits(rounded)).not.toBeNull();
+});
+
+test('while a network trains chance keeps the mean, where the nearest value would not', () => {
+  const smaller = weights.map((weight) => Math.round(weight / STEP) * STEP + 0.25 * STEP);
+  const meanError = (byChance: boolean) => {
+    const rounded = smaller.slice();
+    round(rounded, byChance);
+    return rounded.reduce((sum, value, i) => sum + value - smaller[i]!, 0) / weights.length / STEP;
+  };
+  expect(meanError(false)).toBeCloseTo(-0.25, 2);
+  expect(meanError(true)).toBeCloseTo(0, 2);
+});
+
+test('a tensor of zeros stays one', () => {
+  const zeros = new Float32Array(3);
+  round(zeros, true);
+  expect(zeros).toEqual(new Float32Array(3));
+});

@@ -1,0 +1,13 @@
+import { expect, test } from 'vitest';
+import { digitsDataset } from '../../../src/data/builtin/digits.ts';
+import { modelAtFault, requireFit } from '../../../src/data/check-sample-shape.ts';
+import { topologyOf } from '../../../src/models/zoo.ts';
+
+const digits = digitsDataset({ seed: 1, train: 10, test: 10 });
+
+test('a model for other samples is refused by the field that is at fault', () => {
+  expect(() => requireFit(topologyOf('mlp-100').topology, digits, modelAtFault)).not.toThrow();
+  expect(() => requireFit(topologyOf('cifar10-cnn').topology, digits, modelAtFault)).toThrow(
+    /^model: digits has samples of 784 numbers in 10 classes, the model takes 3072 and knows 10; /,
+  );
+});

@@ -1,0 +1,215 @@
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import type { Dataset } from '../../../../src/data/dataset.ts';
+import { loadDataset } from '../../../../src/data/load.ts';
+import { nodeDisk } from '../../../../src/support/disk.ts';
+import { failureOf } from '../../../support/failures.ts';
+import { pngBytes } from './png-bytes.ts';
+
+let folder: string;
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'murmur-pictures-'));
+});
+afterEach(() => rm(folder, { recursive: true }));
+
+/** A picture of one shade of grey. */
+const grey = (level: number, width = 2, height = 2) =>
+  pngBytes({ width, height, depth: 8, type: 0 }, Array(height).fill(Array(width).fill(level)));
+
+async function write(files: Readonly<Record<string, string | Uint8Array>>): Promise<void> {
+  for (const [name, content] of Object.entries(files)) {
+    await mkdir(dirname(join(folder, name)), { recursive: true });
+    await writeFile(join(folder, name), content);
+  }
+}
+
+const open = (fields: object = {}) =>
+  loadDataset({ kind: 'pictures', path: folder, train: null, test: null, ...fields }, 1, {
+    disk: nodeDisk,
+    cacheFolder: '',
+  });
+
+/** The first pixel of each sample, from 0 to 255. */
+function levels({ sampleShape, ...dataset }: Dataset, split: 'train' | 'test' = 'train'): number[] {
+  const row = new Float32Array(sampleShape.reduce((product, side) => product * side, 1));
+  return Array.from({ length: dataset[split].count }, (_, index) => {
+    dataset[split].read(index, row, 0);
+    return Math.round(255 * row[0]!);
+  });
+}
+
+const classesOf = ({ preparation }: Dataset) => preparation!.outputs;
+
+describe('folders by class', () => {
+  test('are read as they lie, to train and to test on', async () => {
+    await write({
+      'train/cat/a.png': grey(100),
+      'train/dog/b.png': grey(200),
+      'test/dog/c.png': grey(150),
+    });
+    const dataset = await open();
+    expect(dataset).toMatchObject({ name: 'pictures', sampleShape: [2, 2], outputShape: [2], notes: [] });
+    expect(classesOf(dataset)).toEqual(['cat', 'dog']);
+    expect([...dataset.train.labels!, ...dataset.test.labels!]).toEqual([0, 1, 1]);
+    expect([levels(dataset), levels(dataset, 'test')]).toEqual([[100, 200], [150]]);
+  });
+
+  test.each([
+    ['Training', 'Validation'],
+    ['archive/seg_train/seg_train', 'archive/seg_test/seg_test'],
+    ['data/train', 'data/val'],
+    ['cats.train', 'cats.valid'],
+  ])('are found in %s and %s', async (train, test) => {
+    await write({
+      [`${train}/cat/a.png`]: grey(100),
+      [`${train}/dog/2020/may/b.png`]: grey(200),
+      [`${test}/Dog/c.png`]: grey(150),
+    });
+    const dataset = await open();
+    expect(classesOf(dataset)).toEqual(['cat', 'dog']);
+    expect([...dataset.test.labels!]).toEqual([1]);
+  });
+
+  test('test pictures without a class are not used, and those to validate on are', async () => {
+    await write({
+      'train/cat/a.png': grey(100),
+      'train/dog/b.png': grey(200),
+      'test/unknown/c.png': grey(1),
+      'valid/cat/d.png': grey(150),
+    });
+    const dataset = await open();
+    expect([dataset.outputShape, levels(dataset, 'test')]).toEqual([[2], [150]]);
+    expect(dataset.notes).toEqual(['left out: folders beside those that are used (test)']);
+  });
+
+  test('a class may be called train', async () => {
+    await write(
+      Object.fromEntries(['car/a', 'car/b', 'car/c', 'train/d', 'train/e'].map((name) => [`${name}.png`, grey(100)])),
+    );
+    expect(classesOf(await open())).toEqual(['car', 'train']);
+  });
+
+  test('numbers come in their order, capitals before small letters, and both cases may be classes', async () => {
+    const names = ['10/a', '9/a', '0/a', '0/b', '0/c'];
+    await write(Object.fromEntries(names.map((name) => [`${name}.png`, grey(100)])));
+    expect(classesOf(await open())).toEqual(['0', '9', '10']);
+    await write({ 'b/a.png': grey(100), 'B/a.png': grey(100) });
+    expect(classesOf(await open())).toEqual(['0', '9', '10', 'B', 'b']);
+  });
+
+  test('the first samples are of all classes', async () => {
+    const names = Array.from({ length: 12 }, (_, at) => String.fromCharCode(97 + at));
+    await write(Object.fromEntries(names.map((name) => [`train/cat/${name}.png`, grey(100)])));
+    await write(Object.fromEntries(names.slice(0, 4).map((name) => [`train/dog/${name}.png`, grey(200)])));
+    await write({ 'test/cat/a.png': grey(100) });
+    const { train } = await open({ train: 8 });
+    expect([...train.labels!].filter((label) => label === 1)).toHaveLength(2);
+  });
+});
+
+describe('without pictures to test on', () => {
+  test('a fifth is held out, by the seed', async () => {
+    for (let at = 0; at < 50; at++) await write({ [`${at % 2 ? 'cat' : 'dog'}/${at}.png`]: grey(100 + at) });
+    const [dataset, again] = [await open(), await open()];
+    expect([dataset.train.count, dataset.test.count]).toEqual([40, 10]);
+    const both = [...levels(dataset), ...levels(dataset, 'test')].sort((a, b) => a - b);
+    expect(both).toEqual(Array.from({ length: 50 }, (_, at) => 100 + at));
+    expect(levels(again, 'test')).toEqual(levels(dataset, 'test'));
+    expect(again.digest).toBe(dataset.digest);
+  });
+});
+
+describe('the form of all', () => {
+  const classes = (...pictures: Uint8Array[]) =>
+    write(
+      Object.fromEntries(
+        pictures.flatMap((file, at) => ['train', 'test'].map((part) => [`${part}/${at}/${at}.png`, file])),
+      ),
+    );
+
+  test('is their own size where they have one, and else 64 x 64, or what is asked for', async () => {
+    await classes(grey(100, 7, 3), grey(200, 7, 3));
+    expect((await open()).sampleShape).toEqual([3, 7]);
+    expect((await open({ size: 5 })).sampleShape).toEqual([5, 5]);
+    await classes(grey(100, 7, 3), grey(200, 8, 3));
+    expect((await open()).sampleShape).toEqual([64, 64]);
+    await classes(grey(100, 500, 3), grey(200, 500, 3));
+    expect((await open()).sampleShape).toEqual([64, 64]);
+  });
+
+  test('is grey where grey pictures were saved in colour, and colour where one has any', async () => {
+    const coloured = (...pixel: number[]) => pngBytes({ width: 1, height: 1, depth: 8, type: 2 }, [pixel]);
+    await classes(coloured(100, 100, 100), grey(200, 1, 1));
+    const dataset = await open();
+    expect([dataset.sampleShape, levels(dataset)]).toEqual([
+      [1, 1],
+      [100, 200],
+    ]);
+    await classes(coloured(100, 100, 100), coloured(255, 0, 0));
+    const { sampleShape, preparation, train } = await open();
+    expect(sampleShape).toEqual([1, 1, 3]);
+    const row = new Float32Array(3);
+    train.read(1, row, 0);
+    const { mean, deviation } = preparation!.input as { mean: number[]; deviation: number[] };
+    [1, 0, 0].forEach((share, channel) => {
+      expect(row[channel]).toBeCloseTo((share - mean[channel]!) / deviation[channel]!, 5);
+    });
+  });
+});
+
+describe('what is no picture', () => {
+  test('is left out and told', async () => {
+    await write({
+      'train/cat/a.png': grey(100),
+      'train/cat/.DS_Store': '',
+      'train/cat/Thumbs.db': '',
+      'train/cat/notes.txt': '',
+      'train/.ipynb_checkpoints/a.png': grey(1),
+      'train/dog/b.jpg': grey(200),
+      'train/dog/c.gif': '',
+      'train/masks/d.txt': '',
+      'train/e.png': grey(1),
+      'train/bird/.keep': '',
+      'test/cat/f.png': grey(100),
+      'README.md': '',
+    });
+    const dataset = await open();
+    // An empty folder names a class.
+    expect(classesOf(dataset)).toEqual(['bird', 'cat', 'dog']);
+    expect(levels(dataset)).toEqual([100, 200]);
+    expect([...dataset.notes!].sort()).toEqual([
+      `left out: GIF images, which must be converted to PNG, JPEG, WebP or BMP (${join(folder, 'train/dog/c.gif')})`,
+      'left out: folders without a supported image (masks)',
+      'left out: hidden files (.ipynb_checkpoints and 3 more)',
+      'left out: other files (notes.txt and 1 more)',
+      'left out: pictures in no folder of a class (e.png)',
+    ]);
+  });
+
+  test('a broken picture is noted when it is read, and the next one of its class takes its place', async () => {
+    const sound = Array.from({ length: 40 }, (_, at) => [`train/${at % 2}/${100 + at}.png`, grey(100 + at)] as const);
+    await write({
+      ...Object.fromEntries(sound),
+      'test/0/1.png': grey(100),
+      'train/1/103.png': grey(103).subarray(0, 50),
+    });
+    const dataset = await open();
+    expect(dataset.notes).toEqual([]);
+    expect([levels(dataset).slice(0, 6), levels(dataset)[3]]).toEqual([[100, 101, 102, 105, 104, 105], 105]);
+    const broken = join(folder, 'train/1/103.png');
+    expect(dataset.notes).toEqual([`left out: broken pictures (${broken} is damaged or cut short)`]);
+  });
+
+  test('a set of broken pictures is refused, and so is a folder without classes', async () => {
+    await write({ 'cat/a.png': 'a', 'dog/b.png': 'b' });
+    const broken = await failureOf(open(), 'DATA_CORRUPT');
+    expect(broken.failure).toMatchObject({ file: folder, problem: expect.stringContaining('is no picture') });
+    await rm(join(folder, 'cat'), { recursive: true });
+    await rm(join(folder, 'dog'), { recursive: true });
+    await write({ 'a.png': grey(100) });
+    const flat = await failureOf(open(), 'DATA_MISSING');
+    expect(flat.failure).toMatchObject({ path: folder, hint: expect.stringContaining('a folder for each class') });
+  });
+});

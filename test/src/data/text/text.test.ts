@@ -1,0 +1,264 @@
+import { existsSync } from 'node:fs';
+import { mkdir, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import type { DataOptions } from '../../../../src/data/data-source.ts';
+import type { Dataset, Split } from '../../../../src/data/dataset.ts';
+import { fetchDataset, loadDataset } from '../../../../src/data/load.ts';
+import { tokeniserOf } from '../../../../src/data/text/tokens.ts';
+import { nodeDisk } from '../../../../src/support/disk.ts';
+import { seededRandom } from '../../../../src/support/random.ts';
+import { VirtualClock } from '../../../../src/support/virtual-clock.ts';
+import { datasetPath } from '../../../benchmarks/local-datasets.ts';
+import { failureOf } from '../../../support/failures.ts';
+import { smallTokenizer } from '../../../support/small-tokenizer.ts';
+
+let folder: string;
+beforeAll(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'murmur-text-'));
+});
+afterAll(() => rm(folder, { recursive: true }));
+
+async function write(files: Readonly<Record<string, string | Uint8Array>>): Promise<string> {
+  const place = await mkdtemp(join(folder, 'case-'));
+  for (const [name, content] of Object.entries(files)) {
+    await mkdir(dirname(join(place, name)), { recursive: true });
+    await writeFile(join(place, name), content);
+  }
+  return place;
+}
+
+type Options = DataOptions & { train?: number; test?: number };
+const load = (path: string, { train, test, ...options }: Options = {}) =>
+  loadDataset({ kind: 'text', path, train: train ?? null, test: test ?? null, ...options }, 1, {
+    disk: nodeDisk,
+    cacheFolder: '',
+  });
+
+/** The text of a sample, and that of what is right of it. */
+function textsOf({ preparation, sampleShape }: Dataset, split: Split, index: number, draw?: number): [string, string] {
+  if (preparation?.input.kind !== 'text') return expect.fail('is no text');
+  const { decode } = tokeniserOf(preparation.input.tokens);
+  const [inputs, targets] = [new Float32Array(sampleShape[0]!), new Float32Array(sampleShape[0]!)];
+  split.read(index, inputs, 0, draw);
+  split.readTargets!(index, targets, 0, draw);
+  return [decode(inputs), decode(targets)];
+}
+
+/** Different everywhere, so that a place can be told by what stands there. */
+const VERSES = Array.from({ length: 400 }, (_, line) => `${line} times ${line} are ${line * line}.\n`).join('');
+
+describe('a text', () => {
+  test('that only one peer has is cut as any other, and judged by what all have', async () => {
+    const [own, shared] = [await write({ 'a.txt': VERSES }), await write({ 'b.txt': `of all ${VERSES}` })];
+    const options = { context: 20, tokens: 'bytes', shards: 'own' } as const;
+    const alone = await load(own, options);
+    expect(alone).toMatchObject({ outputShape: [20, 256], digest: null });
+    const judged = await load(own, { ...options, testPath: shared });
+    expect(textsOf(judged, judged.train, 3)).toEqual(textsOf(alone, alone.train, 3));
+    expect(textsOf(judged, judged.test, 3)).toEqual(textsOf(await load(shared, options), judged.test, 3));
+    const numbered = await failureOf(load(own, { shards: 'own' }), 'CONFIG_INVALID');
+    expect(numbered.message).toContain('data.tokens: each peer would number the characters of its own text');
+  });
+
+  test('is cut into windows, each with the characters behind its own', async () => {
+    const dataset = await load(await write({ 'a.txt': VERSES }), { context: 20 });
+    expect(dataset).toMatchObject({ task: 'next-token', sampleShape: [20], targetSize: 20 });
+    expect(dataset.outputShape).toEqual([20, new Set(VERSES).size]);
+    const cut = Math.floor(0.9 * VERSES.length);
+    expect(dataset.train.count).toBe(Math.floor((cut - 1) / 20));
+    expect(dataset.test.count).toBe(Math.floor((VERSES.length - cut - 1) / 20));
+    expect(textsOf(dataset, dataset.train, 3)).toEqual([VERSES.slice(60, 80), VERSES.slice(61, 81)]);
+    expect(textsOf(dataset, dataset.test, 2)[0]).toEqual(VERSES.slice(cut + 40, cut + 60));
+  });
+
+  test('has whole characters where it is cut, too', async () => {
+    for (const start of ['', 'a']) {
+      const { outputShape } = await load(await write({ 'a.txt': start + '😀'.repeat(99) }), { context: 1 });
+      expect(outputShape).toEqual([1, start.length + 1]);
+    }
+  });
+
+  test('is seen from every offset in training, but never behind its end', async () => {
+    const place = await write({ 'train.txt': VERSES.slice(0, 95), 'val.txt': VERSES });
+    const { train, ...dataset } = await load(place, { context: 10 });
+    const random = seededRandom(1);
+    const seen = new Set<string>();
+    for (let draw = 0; draw < 1000; draw++) {
+      const [input, target] = textsOf({ train, ...dataset }, train, draw % train.count, random.below(2 ** 32 - 1));
+      expect(VERSES.slice(0, 95)).toContain(input + target.at(-1));
+      seen.add(input);
+    }
+    expect(seen.size).toBe(95 - 10);
+  });
+
+  test('is judged by windows from all over what is held out', async () => {
+    const dataset = await load(await write({ 'train.txt': 'abc'.repeat(99), 'val.txt': VERSES }), {
+      context: 10,
+      test: 3,
+    });
+    const third = 10 * Math.floor(Math.floor((VERSES.length - 1) / 10) / 3);
+    expect(textsOf(dataset, dataset.test, 1)[0]).toBe(VERSES.slice(third, third + 10));
+  });
+
+  test('gives the same samples in every encoding and with any line ends', async () => {
+    const { digest } = await load(await write({ 'a.txt': VERSES }));
+    const windows = VERSES.replaceAll('\n', '\r\n');
+    for (const content of [`\u{FEFF}${VERSES}`, windows, Buffer.from(`\u{FEFF}${windows}`, 'utf16le')]) {
+      expect((await load(await write({ 'a.txt': content }))).digest).toBe(digest);
+    }
+    expect((await load(await write({ 'a.txt': VERSES.slice(0, -64) }))).digest).not.toBe(digest);
+  });
+
+  test('is read as bytes or as a tokenizer.json cuts it', async () => {
+    const place = await write({ 'a.txt': `the end of the é\n`.repeat(100), 'tokenizer.json': smallTokenizer() });
+    const bytes = await load(join(place, 'a.txt'), { tokens: 'bytes', context: 18 });
+    expect(bytes.outputShape).toEqual([18, 256]);
+    expect(textsOf(bytes, bytes.train, 1)).toEqual(['the end of the é\n', 'he end of the é\nt']);
+    // It is known by its path, and by its name where it lies with the text.
+    const ways = [join(place, 'tokenizer.json'), place, 'tokenizer.json'];
+    for (const [path, tokens] of [
+      ...ways.map((way) => [join(place, 'a.txt'), way] as const),
+      [place, ways[2]!] as const,
+    ]) {
+      const cut = await load(path, { tokens, context: 8 });
+      expect(cut.outputShape).toEqual([8, 263]);
+      expect(textsOf(cut, cut.train, 0)).toEqual(['the end of the', ' end of the ']);
+    }
+  });
+});
+
+describe('a folder', () => {
+  const contentOf = async (files: Record<string, string | Uint8Array>) => {
+    const dataset = await load(await write(files), { context: 1, tokens: 'bytes' });
+    const all = (split: Split) =>
+      Array.from({ length: split.count }, (_, index) => textsOf(dataset, split, index)[0]).join('');
+    return { train: all(dataset.train), test: all(dataset.test) };
+  };
+
+  test('is one text, of files in the order of their names', async () => {
+    const files = { 'b/c.py': 'third\n', 'a.md': 'first', 'b/a.md': 'second\n', 'z.png': Uint8Array.of(1, 0, 0, 7) };
+    const { train, test } = await contentOf(files);
+    // Nothing comes behind the last character of each, so that it is in no sample.
+    expect([train, test]).toEqual(['first\nsecond\nthi', 'd']);
+  });
+
+  test.each([
+    ['nanoGPT', 'train.txt', 'val.txt'],
+    ['WikiText', 'wiki.train.tokens', 'wiki.valid.tokens'],
+    ['folders', 'train/1.txt', 'test/1.txt'],
+  ])('has what is held out in files of its own, as in %s', async (_name, train, heldOut) => {
+    expect(await contentOf({ [train]: 'to learn.', [heldOut]: 'to tell.' })).toEqual({
+      train: 'to learn',
+      test: 'to tell',
+    });
+  });
+
+  test('of programs is not split by their names', async () => {
+    const { train, test } = await contentOf({ 'train.py': 'one()\n', 'test.py': 'two()\n', 'model.py': 'three()\n' });
+    expect(train + test).toContain('three');
+  });
+
+  test('with one text and notes on it is that text', async () => {
+    const files = { 'input.txt': 'abcdefghijklmnopqrstuvwxyz', 'readme.md': 'notes', 'prepare.py': 'program' };
+    expect(await contentOf(files)).toEqual({ train: 'abcdefghijklmnopqrstuv', test: 'xy' });
+  });
+
+  test('tells what of it is left out', async () => {
+    const place = await write({ 'train.txt': VERSES, 'val.txt': VERSES, 'test.txt': 'a', 'a.md': 'b', 'a.png': '\0' });
+    expect((await load(place)).notes).toEqual([
+      `left out: no text (${join(place, 'a.png')})`,
+      `left out: most of the text is in .txt files, and this is not (${join(place, 'a.md')})`,
+      `left out: neither to train on nor held out (${join(place, 'test.txt')})`,
+    ]);
+  });
+});
+
+describe('refused is', () => {
+  test('text in an unknown encoding', async () => {
+    const place = await write({ 'a.txt': Buffer.from('né\n'.repeat(100), 'latin1') });
+    const { failure } = await failureOf(load(place), 'DATA_CORRUPT');
+    expect(failure).toMatchObject({ file: join(place, 'a.txt'), field: 'line 1' });
+  });
+
+  test('a file that is no text, a folder without any, and a path to nothing', async () => {
+    const place = await write({ 'a.png': Uint8Array.of(0x89, 0x50, 0, 0) });
+    expect((await failureOf(load(join(place, 'a.png')), 'DATA_CORRUPT')).failure).toMatchObject({ field: 'content' });
+    for (const path of [place, join(place, 'absent')]) {
+      expect((await failureOf(load(path), 'DATA_MISSING')).failure).toMatchObject({ field: 'data.path', path });
+    }
+  });
+
+  test('a text shorter than a sample, and more samples than there are', async () => {
+    const short = await failureOf(load(await write({ 'a.txt': 'short' })), 'CONFIG_INVALID');
+    expect(short.failure).toMatchObject({ field: 'data.context' });
+    const many = await failureOf(load(await write({ 'a.txt': VERSES }), { train: 10_000 }), 'CONFIG_INVALID');
+    expect(many.failure).toMatchObject({ field: 'data.train' });
+  });
+
+  test('a tokenizer.json that is not there, or is something else', async () => {
+    const place = await write({ 'a.txt': VERSES, 'b.json': 'model' });
+    for (const [name, code] of [['c.json', 'DATA_MISSING'] as const, ['b.json', 'CONFIG_INVALID'] as const]) {
+      const { failure } = await failureOf(load(join(place, 'a.txt'), { tokens: join(place, name) }), code);
+      expect(failure).toMatchObject({ field: 'data.tokens' });
+    }
+  });
+});
+
+const published = datasetPath('text/tinyshakespeare-input.txt');
+test.skipIf(!existsSync(published))(
+  'Tiny Shakespeare is that where no path is given, as nanoGPT cuts it (skipped where MURMUR_DATASETS has no text)',
+  async () => {
+    const cacheFolder = await write({ 'text/input.txt': await readFile(published) });
+    const data = { kind: 'text', path: null, train: null, test: null };
+    // Asks nobody: the file is there as it was published.
+    const fetch = () => Promise.reject(new Error('asks'));
+    await fetchDataset(data, cacheFolder, { fetch, disk: nodeDisk, clock: new VirtualClock() });
+    const { outputShape, train, test } = await loadDataset(data, 1, { disk: nodeDisk, cacheFolder });
+    expect([outputShape, train.count, test.count]).toEqual([[64, 65], 15_685, 1742]);
+  },
+);
+
+describe('a text of gigabytes', () => {
+  const GIGABYTES = 6;
+  const PHRASE = 'All work and no play makes Jack a dull boy.\n';
+  let place: string;
+  beforeAll(async () => {
+    place = join(await write({}), 'large.txt');
+    const file = await open(place, 'w');
+    // Zeros between, which take no room on the disk.
+    for (let at = 0; at < GIGABYTES; at++) await file.write(PHRASE.repeat(2000), at * 2 ** 30);
+    await file.truncate(GIGABYTES * 2 ** 30);
+    await file.close();
+  });
+
+  test.each(['characters', 'bytes'])('is opened and trained on without being read whole, as %s', async (tokens) => {
+    let read = 0;
+    const disk = {
+      ...nodeDisk,
+      async open(path: string) {
+        const file = await nodeDisk.open(path);
+        if (file === null) return null;
+        return {
+          ...file,
+          read(from: number, length: number) {
+            read += length;
+            return file.read(from, length);
+          },
+        };
+      },
+    };
+    const data = { kind: 'text', path: place, train: null, test: null, tokens };
+    const dataset = await loadDataset(data, 1, { disk, cacheFolder: '' });
+    expect(dataset.train.count).toBe(2 ** 20);
+    expect(dataset.test.count).toBe(4096);
+    expect(textsOf(dataset, dataset.train, 0)).toEqual([
+      (PHRASE + PHRASE).slice(0, 64),
+      (PHRASE + PHRASE).slice(1, 65),
+    ]);
+    expect(textsOf(dataset, dataset.train, dataset.train.count - 1, 2 ** 32 - 1)[0]).toHaveLength(64);
+    expect(textsOf(dataset, dataset.test, 4095, 2 ** 32 - 1)[0]).toHaveLength(64);
+    expect(read).toBeLessThan(2 ** 24);
+  });
+});

@@ -1,0 +1,32 @@
+import { expect, test } from 'vitest';
+import { encodeContainer } from '../../../../src/formats/mur/encode-container.ts';
+import { inspect } from '../../../../src/formats/mur/inspection.ts';
+import { readContainer } from '../../../../src/formats/mur/read-container.ts';
+import { seededRandom } from '../../../../src/support/random.ts';
+import { inPieces, randomContainer } from '../../../support/containers.ts';
+
+test('an inspection tells of each tensor what it takes and what it could take', async () => {
+  const random = randomContainer(seededRandom(1), 'mlp-100');
+  // A quarter pruned, the rest spread evenly over three values: two bits an entry, and not less.
+  const codes = Uint8Array.from({ length: 1000 }, (_, i) => i % 4);
+  const output = { codes, codebook: Float32Array.of(-1, 0.5, 1) };
+  const container = { ...random, tensors: random.tensors.with(2, output) };
+  const bytes = encodeContainer(container);
+  const stored = await readContainer('a.mur', inPieces(bytes));
+  const inspection = inspect(stored);
+  expect(inspection).toMatchObject({ model: 'mlp-100', fingerprint: container.fingerprint, parameters: 79_510 });
+  expect(inspection.bytes).toBe(bytes.length);
+  expect(inspection.ratio).toBeCloseTo((4 * 79_510) / bytes.length);
+  expect(inspection.tensors[2]).toEqual({
+    name: 'dense_2/kernel',
+    shape: [100, 10],
+    density: 0.75,
+    ...stored.storage[2],
+    bitsPerEntry: (8 * stored.storage[2]!.bytes) / 1000,
+    entropyBytes: 250,
+    values: 3,
+  });
+  expect(inspection.tensors[3]).toMatchObject({ coder: 'float32', values: null, entropyBytes: null, density: 1 });
+  const kept = inspection.tensors.reduce((sum, { density, shape }) => sum + density * shape[0]! * (shape[1] ?? 1), 0);
+  expect(inspection.density).toBeCloseTo(kept / 79_510);
+});

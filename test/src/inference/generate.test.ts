@@ -1,0 +1,82 @@
+import { expect, test } from 'vitest';
+import type { Preparation } from '../../../src/data/preparation.ts';
+import { tokeniserOf } from '../../../src/data/text/tokens.ts';
+import type { Container } from '../../../src/formats/mur/container.ts';
+import { drawToken, spell, type WritingOptions, writeText } from '../../../src/inference/generate.ts';
+import { modelSpecOf } from '../../../src/models/model-spec.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+import { failureOf } from '../../support/failures.ts';
+import { smallTokenizer } from '../../support/small-tokenizer.ts';
+
+const CHARACTERS = '\nabc';
+const CONTEXT = 4;
+
+/** A network that knows of each character which one follows: in their order, and after the last again the first. */
+function container(preparation: Preparation | null, vocabulary = CHARACTERS.length): Container {
+  const layers = [
+    { class_name: 'InputLayer', config: { batch_input_shape: [null, CONTEXT] } },
+    { class_name: 'Embedding', config: { input_dim: vocabulary, output_dim: vocabulary } },
+  ];
+  const { topology } = modelSpecOf({ class_name: 'Sequential', config: { layers } });
+  const table = new Float32Array(vocabulary ** 2);
+  for (let token = 0; token < vocabulary; token++) table[token * vocabulary + ((token + 1) % vocabulary)] = 2;
+  const usage = preparation && { usage: { task: 'next-token' as const, preparation } };
+  return { model: { name: 'followers', topology }, ...usage, fingerprint: '0123456789abcdef', tensors: [table] };
+}
+
+const text: Preparation = {
+  input: { kind: 'text', tokens: { kind: 'characters', characters: CHARACTERS } },
+  outputs: null,
+};
+
+async function write(from: Container, options: Partial<WritingOptions>): Promise<string[]> {
+  const pieces: string[] = [];
+  const all = { prompt: 'a', length: 6, seed: 1, temperature: 0, ...options };
+  for await (const piece of writeText(from, all, '/nowhere')) pieces.push(piece);
+  return pieces;
+}
+
+test('goes on from the prompt, token by token, behind the end of its context, too', async () => {
+  expect(await write(container(text), {})).toEqual(['a', 'b', 'c', '\n', 'a', 'b', 'c']);
+  expect((await write(container(text), { prompt: 'cba', length: 3 })).join('')).toBe('cbabc\n');
+  expect((await write(container(text), { prompt: '', length: 3 })).join('')).toBe('abc');
+});
+
+test('one seed gives the same text, another one another', async () => {
+  const [one, again, other] = await Promise.all(
+    [1, 1, 2].map(async (seed) => (await write(container(text), { seed, length: 40, temperature: 1 })).join('')),
+  );
+  expect(again).toBe(one);
+  expect(other).not.toBe(one);
+});
+
+test('a prompt with characters that were never seen is refused, with these', async () => {
+  const { failure } = await failureOf(write(container(text), { prompt: 'a cab!' }), 'CONFIG_INVALID');
+  expect(failure).toMatchObject({ field: '--prompt', problem: 'the network has never seen " ", "!"' });
+});
+
+test('a network that is no language model is refused', async () => {
+  const bytes: Preparation = { input: { kind: 'text', tokens: { kind: 'bytes' } }, outputs: null };
+  for (const other of [null, bytes]) await failureOf(write(container(other), {}), 'FILE_INVALID');
+});
+
+test('a character of several tokens comes whole, and one that never ends does not hold up the rest', async () => {
+  const tokeniser = tokeniserOf({ kind: 'tokenizer', json: smallTokenizer() });
+  const tokens = [...Array.from(tokeniser.encode('the 漢!')), 0xe6, 0xe6, 0xe6, 0xe6, 0x21];
+  const pieces: string[] = [];
+  const next = tokens.values();
+  for await (const piece of spell(tokeniser, [0], tokens.length, async () => next.next().value!)) pieces.push(piece);
+  expect(pieces.slice(0, 4)).toEqual(['the', ' ', '漢', '!']);
+  expect(pieces.join('')).toMatch(/^the 漢!\u{FFFD}+!$/u);
+});
+
+test('tokens are drawn as often as the outputs say', () => {
+  const random = seededRandom(1);
+  const outputs = Float32Array.of(Math.log(1), Math.log(2), Math.log(1), -1000);
+  const counts = [0, 0, 0, 0];
+  for (let draw = 0; draw < 4000; draw++) counts[drawToken(outputs, 1, random)]!++;
+  for (const [token, share] of [0.25, 0.5, 0.25, 0].entries()) {
+    expect(Math.abs(counts[token]! / 4000 - share)).toBeLessThan(0.03);
+  }
+  expect(drawToken(outputs, 0.01, random)).toBe(1);
+});

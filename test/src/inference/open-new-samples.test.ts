@@ -1,0 +1,167 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { digitsDataset } from '../../../src/data/builtin/digits.ts';
+import { type Dataset, readTargets, sampleSize } from '../../../src/data/dataset.ts';
+import { loadDataset } from '../../../src/data/load.ts';
+import type { Usage } from '../../../src/formats/mur/usage.ts';
+import type { NewSamples } from '../../../src/inference/new-samples.ts';
+import { openNewSamples } from '../../../src/inference/open-new-samples.ts';
+import { usageOf } from '../../../src/inference/usage-of.ts';
+import { topologyOf } from '../../../src/models/zoo.ts';
+import { nodeDisk } from '../../../src/support/disk.ts';
+import { pixelsOf } from '../../support/digits-folder.ts';
+import { failureOf } from '../../support/failures.ts';
+import { memoryDisk } from '../../support/memory-disk.ts';
+import { writePictures } from '../../support/picture-folder.ts';
+import { npyBytes } from '../data/arrays/npy-bytes.ts';
+import { idxBytes } from '../data/idx-bytes.ts';
+
+type Files = Readonly<Record<string, Uint8Array | string>>;
+
+const learn = (kind: string, files: Files) =>
+  loadDataset({ kind, path: '/data', train: null, test: null }, 1, { disk: memoryDisk(files), cacheFolder: '' });
+const ask = (usage: Usage, name: string, content: Uint8Array | string) =>
+  openNewSamples(usage, `/data/${name}`, memoryDisk({ [name]: content }));
+const usageIn = ({ task, preparation }: Dataset): Usage => ({ task, preparation: preparation! });
+
+/** Inputs, and what is right, of each sample. */
+function allOf(samples: NewSamples, size: number) {
+  return Array.from({ length: samples.count }, (_, index) => {
+    const row = new Float32Array(size);
+    expect(samples.read(index, row, 0)).toBe(true);
+    return { row, right: samples.right(index)?.map(Math.fround) ?? null };
+  });
+}
+
+/** The same as a network is judged by it. */
+function judgedBy(dataset: Dataset) {
+  return Array.from({ length: dataset.test.count }, (_, index) => {
+    const [row, targets] = [new Float32Array(sampleSize(dataset)), new Float32Array(dataset.targetSize)];
+    dataset.test.read(index, row, 0);
+    readTargets(dataset.test, index, targets, 0);
+    return { row, right: [...targets] };
+  });
+}
+
+describe('digits are to a network what they were in training, to the bit,', () => {
+  const digits = digitsDataset({ seed: 1, train: 60, test: 30 });
+  const pixels = pixelsOf(digits.test);
+  const labels = digits.test.labels!;
+  const usage = usageOf({ model: topologyOf('mlp-100') });
+  let folder: string;
+  beforeAll(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'murmur-new-'));
+    await writePictures(folder, digits);
+  });
+  afterAll(() => rm(folder, { recursive: true }));
+
+  const table = (row: (index: number) => readonly unknown[], header: readonly string[]) =>
+    [header, ...Array.from({ length: 30 }, (_, index) => row(index))].map((cells) => cells.join(',')).join('\n');
+  const pixelRow = (index: number) => [...pixels.subarray(index * 784, (index + 1) * 784)];
+  const names = Array.from({ length: 784 }, (_, at) => `pixel${at}`);
+  const shares = Float32Array.from(pixels, (byte) => byte / 255);
+
+  test.each<[string, string, Uint8Array | string, boolean]>([
+    ['from a table with labels', 'train.csv', table((at) => [labels[at], ...pixelRow(at)], ['label', ...names]), true],
+    ['from a table without', 'test.csv', table(pixelRow, names), false],
+    ['from an array', 'x.npy', npyBytes('|u1', [30, 28, 28], pixels), false],
+    ['from an array of shares of white', 'x.npy', npyBytes('<f4', [30, 784], shares), false],
+    ['from an IDX file', 't10k-images-idx3-ubyte', idxBytes([30, 28, 28], pixels), false],
+  ])('%s', async (_from, name, content, hasLabels) => {
+    const wanted = judgedBy(digits).map(({ row, right }) => ({ row, right: hasLabels ? right : null }));
+    expect(allOf(await ask(usage, name, content), 784)).toEqual(wanted);
+  });
+
+  test('from pictures, whose folders say what they show', async () => {
+    await writeFile(join(folder, 'test/broken.png'), 'no picture');
+    const samples = await openNewSamples(usage, join(folder, 'test'), nodeDisk);
+    const [row, wanted] = [new Float32Array(784), judgedBy(digits)];
+    expect(samples.count).toBe(31);
+    for (let index = 0; index < samples.count; index++) {
+      const name = samples.name(index);
+      expect(samples.read(index, row, 0)).toBe(name !== 'broken.png');
+      if (name !== 'broken.png') expect({ row, right: samples.right(index) }).toEqual(wanted[Number(name.slice(2, 7))]);
+    }
+    expect(samples.notes).toEqual([expect.stringContaining('broken.png')]);
+    const one = await openNewSamples(usage, join(folder, 'test', samples.name(3)), nodeDisk);
+    expect([one.count, one.right(0)]).toEqual([1, null]);
+  });
+});
+
+describe('rows of a table', () => {
+  const rows = Array.from({ length: 40 }, (_, at) => [(at * 7) % 11, ['red', 'green'][at % 2], at % 3, 12.5 * at]);
+  const csv = (columns: readonly number[], all = rows) =>
+    [['weight', 'colour', 'kind', 'price'], ...all].map((row) => columns.map((at) => row[at]).join(',')).join('\n');
+
+  test.each([
+    ['classes', [0, 1, 3, 2]],
+    ['numbers', [0, 1, 2, 3]],
+  ])('are read as in training, with %s that are right', async (_what, columns) => {
+    const dataset = await learn('table', { 'train.csv': csv(columns), 'test.csv': csv(columns) });
+    const same = await ask(usageIn(dataset), 'new.csv', csv([...columns].reverse()));
+    expect(allOf(same, sampleSize(dataset))).toEqual(judgedBy(dataset));
+    const without = await ask(usageIn(dataset), 'new.csv', csv(columns.slice(0, 3)));
+    expect(allOf(without, sampleSize(dataset))).toEqual(judgedBy(dataset).map(({ row }) => ({ row, right: null })));
+  });
+
+  test('without a value, or with a class that nobody has learnt, are told', async () => {
+    const usage = usageIn(await learn('table', { 'train.csv': csv([0, 1, 3, 2]) }));
+    const samples = await ask(usage, 'new.csv', `${csv([0, 1, 3, 2])}\nNA,NA,NA,1\n3,red,5,seven`);
+    expect([samples.read(40, new Float32Array(9), 0), samples.read(41, new Float32Array(9), 0)]).toEqual([false, true]);
+    expect([samples.right(0), samples.right(41)]).toEqual([[0], null]);
+    expect(samples.notes).toEqual([
+      'left out: 1 rows without a value',
+      'not scored: 1 of 42 rows, whose kind is not a class of the model (row 42: seven)',
+    ]);
+  });
+
+  test('of one column need a second one, which may be empty', async () => {
+    const line = Array.from({ length: 40 }, (_, x) => `${x},${x / 7}`).join('\n');
+    const usage = usageIn(await learn('table', { 'line.csv': `x,y\n${line.replaceAll(/^(\d+),(.*)$/gm, '$2,$1')}` }));
+    const alone = await failureOf(ask(usage, 'new.csv', 'x\n1.5\n2.5\n'), 'DATA_CORRUPT');
+    expect(alone.message).toBe('/data/new.csv: the lines: are no table; add a column y beside x, which may be empty');
+    expect(await ask(usage, 'new.csv', 'x,y\n1.5,\n2.5,\n')).toMatchObject({ count: 2 });
+    const none = await failureOf(ask(usage, 'new.csv', 'x,y\n'), 'DATA_CORRUPT');
+    expect(none.message).toMatch(/holds no samples/);
+  });
+
+  test('that lack a column, or are something else, are refused with what to give', async () => {
+    const usage = usageIn(await learn('table', { 'train.csv': csv([0, 1, 3, 2]) }));
+    const lacking = await failureOf(ask(usage, 'new.csv', csv([0, 3])), 'DATA_CORRUPT');
+    expect(lacking.message).toMatch(/^\/data\/new.csv: columns: there is no colour among weight, price; give [^\n]+$/);
+    const picture = await failureOf(ask(usage, 'a.png', Uint8Array.of(0x89, 0x50, 0x4e, 0x47, 0)), 'DATA_CORRUPT');
+    expect(picture.message).toMatch(/is a picture; give a table .* with the columns weight, colour, price$/);
+    await failureOf(openNewSamples(usage, '/nowhere', memoryDisk({})), 'DATA_MISSING');
+  });
+});
+
+describe('arrays of numbers', () => {
+  const x = Float32Array.from({ length: 60 }, (_, at) => (at * 37) % 50);
+  const y = Float32Array.from({ length: 20 }, (_, at) => Math.sin(at));
+  const files = {
+    'x_train.npy': npyBytes('<f4', [20, 3], x),
+    'y_train.npy': npyBytes('<f4', [20], y),
+    'x_test.npy': npyBytes('<f4', [20, 3], x),
+    'y_test.npy': npyBytes('<f4', [20], y),
+  };
+
+  test('are scaled as in training; a single sample needs no side that counts it', async () => {
+    const dataset = await learn('arrays', files);
+    const wanted = judgedBy(dataset).map(({ row }) => ({ row, right: null }));
+    const usage = usageIn(dataset);
+    expect(allOf(await ask(usage, 'x.npy', files['x_test.npy']), 3)).toEqual(wanted);
+    const one = await ask(usage, 'one.npy', npyBytes('<f4', [3], x.subarray(3, 6)));
+    expect(allOf(one, 3)).toEqual([wanted[1]]);
+  });
+
+  test('of another size are refused with the right one', async () => {
+    const usage = usageIn(await learn('arrays', files));
+    const wide = await failureOf(ask(usage, 'x.npy', npyBytes('<f4', [15, 4], x)), 'DATA_CORRUPT');
+    expect(wide.message).toMatch(/samples: are 4, and the network takes 3; [^\n]+$/);
+    const pictures = usageOf({ model: topologyOf('lenet-5') });
+    const small = await failureOf(ask(pictures, 'x.npy', npyBytes('<f4', [15, 2, 2], x)), 'DATA_CORRUPT');
+    expect(small.message).toMatch(/pictures: have 2 x 2 pixels, and the network takes 28 x 28 x 1; [^\n]+$/);
+  });
+});

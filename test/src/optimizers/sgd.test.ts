@@ -1,0 +1,32 @@
+import { expect, test } from 'vitest';
+import { Nesterov } from '../../../src/optimizers/nesterov.ts';
+import { Sgd } from '../../../src/optimizers/sgd.ts';
+import { vectorLayout } from '../../support/layouts.ts';
+import { stepInput } from '../../support/step-input.ts';
+
+test('momentum carries steps on', () => {
+  const sgd = new Sgd(vectorLayout(2), { momentum: 0.5 });
+  const into = new Float32Array(2);
+  sgd.step(stepInput(Float32Array.of(1, -2), 0.5), into, null);
+  expect([...into]).toEqual([-0.5, 1]);
+  sgd.step(stepInput(Float32Array.of(1, 0), 0.5), into, null);
+  expect([...sgd.latest]).toEqual([0.75, -0.5]);
+  expect([...into]).toEqual([-1.25, 1.5]);
+});
+
+test('what is pruned rests: it neither learns nor goes on by itself', () => {
+  const sgd = new Sgd(vectorLayout(4), { momentum: 0.5 });
+  const into = new Float32Array(4);
+  sgd.step(stepInput(Float32Array.of(1, 1, 1, 1), 1), into, null);
+  sgd.rest(Uint8Array.of(1, 0, 1, 0));
+  sgd.step(stepInput(Float32Array.of(1, 1, 1, 1), 1), into, [Uint32Array.of(0), Uint32Array.of(2)]);
+  expect([...into]).toEqual([-2.5, -1, -2.5, -1]);
+  expect([...sgd.latest]).toEqual([1.5, 0, 1.5, 0]);
+});
+
+test.each([Sgd, Nesterov])('momentum of what was sent is masked, and of nothing else: %o', (Optimiser) => {
+  const optimiser = new Optimiser(vectorLayout(4), { momentum: 0.5 });
+  optimiser.step(stepInput(Float32Array.of(1, 2, 3, 4), 1), new Float32Array(4), null);
+  optimiser.published({ positions: Uint32Array.of(1, 3), offset: 0, values: Int32Array.of(7, 0) });
+  expect([...optimiser.state[0]!]).toEqual([1, 0, 3, 0]);
+});

@@ -1,0 +1,19 @@
+import { expect, test } from 'vitest';
+import { sleep } from '../../../src/support/clock.ts';
+import { PeriodicTasks } from '../../../src/support/periodic-tasks.ts';
+import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+
+test('periodic tasks are done at once and at their intervals, and no more once stopped', async () => {
+  const clock = new VirtualClock();
+  const tasks = new PeriodicTasks(clock);
+  const done: string[] = [];
+  tasks.every(100, () => done.push('often'));
+  tasks.every(250, () => done.push('seldom'));
+  await clock.run(sleep(clock, 499));
+  expect(done.filter((what) => what === 'often')).toHaveLength(5);
+  expect(done.filter((what) => what === 'seldom')).toHaveLength(2);
+  tasks.stop();
+  tasks.every(100, () => done.push('late'));
+  await clock.run(sleep(clock, 1000));
+  expect(done).toHaveLength(7);
+});

@@ -1,0 +1,90 @@
+import '../../src/support/polyfill.ts';
+import { parseArgs } from 'node:util';
+import { openContainer } from '../../peer/machine/container-file.ts';
+import { layerAdaptivePruner } from '../../src/compression/pruners/magnitude.ts';
+import type { Pruner } from '../../src/compression/pruners/pruner.ts';
+import { pruners } from '../../src/compression/pruners/pruners.ts';
+import { nearest, type Quantiser } from '../../src/compression/quantizers/quantizer.ts';
+import { quantisers } from '../../src/compression/quantizers/quantizers.ts';
+import { createCompute } from '../../src/compute/tensorflow-compute.ts';
+import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
+import { loadTestSet } from '../../src/data/load.ts';
+import { parametersOf } from '../../src/formats/mur/container.ts';
+import { modelSpecOf } from '../../src/models/model-spec.ts';
+import { nodeDisk } from '../../src/support/disk.ts';
+import { seededRandom } from '../../src/support/random.ts';
+
+/**
+ * What pruners and quantisers do to a trained replica at one blow, with no training after it: accuracy on the whole test
+ * set, in percent. Quantisers get what the layer-adaptive pruner leaves (Han et al., Deep Compression, ICLR 2016, figure 6).
+ *
+ *     npm run study:compression -- --file FILE.mur --data FOLDER
+ */
+const DENSITIES = [0.3, 0.2, 0.1, 0.05, 0.03];
+const LEVELS = [4, 8, 16, 32, 64];
+/** Of what quantisers get. */
+const PRUNED_TO = 0.1;
+
+const { values } = parseArgs({
+  options: { file: { type: 'string', default: '' }, data: { type: 'string', default: '' } },
+});
+const container = await openContainer(values.file);
+const trained = parametersOf(container);
+const { layout } = modelSpecOf(container.model.topology);
+const kernels = layout.tensors.filter(({ role }) => role === 'kernel');
+const { whole } = evaluationSamples(await loadTestSet(values.data, 1, nodeDisk, '--data'), 1, seededRandom(0));
+const compute = await createCompute({ topology: container.model.topology, backend: 'wasm' });
+
+/** The parameters with every kernel changed; biases stay. */
+function changed(parameters: Float32Array, change: (kernel: Float32Array, index: number) => Float32Array) {
+  const all = parameters.slice();
+  for (const [index, { offset, size }] of kernels.entries()) {
+    all.set(change(parameters.subarray(offset, offset + size), index), offset);
+  }
+  return all;
+}
+
+function pruned(pruner: Pruner, density: number): Float32Array {
+  const thresholds = pruner.thresholds(
+    kernels.map(({ offset, size }) => trained.subarray(offset, offset + size)),
+    density,
+  );
+  return changed(trained, (kernel, k) => kernel.map((value) => (Math.abs(value) < thresholds[k]! ? 0 : value)));
+}
+
+function quantised(parameters: Float32Array, quantiser: Quantiser, levels: number): Float32Array {
+  return changed(parameters, (kernel) => {
+    const codebook = quantiser.codebook(
+      kernel.filter((value) => value !== 0),
+      levels,
+    );
+    return kernel.map((value) => (value === 0 ? 0 : codebook[nearest(codebook, value)]!));
+  });
+}
+
+async function printTable<T extends { readonly name: string }>(
+  head: string,
+  columns: readonly number[],
+  rows: readonly T[],
+  cell: (row: T, column: number) => Float32Array,
+): Promise<void> {
+  console.log(`| ${head} | ${columns.join(' | ')} |\n| --- |${' --- |'.repeat(columns.length)}`);
+  for (const row of rows) {
+    const cells: string[] = [];
+    for (const column of columns) cells.push(await percent(cell(row, column)));
+    console.log(`| ${row.name} | ${cells.join(' | ')} |`);
+  }
+  console.log();
+}
+
+async function percent(parameters: Float32Array): Promise<string> {
+  return (100 * (await compute.evaluate(parameters, whole)).accuracy!).toFixed(2);
+}
+
+console.log(`As it is: ${await percent(trained)} %\n`);
+await printTable('kept of all kernels', DENSITIES, [...pruners.values()], pruned);
+const small = pruned(layerAdaptivePruner, PRUNED_TO);
+await printTable('values a kernel', LEVELS, [...quantisers.values()], (quantiser, levels) =>
+  quantised(small, quantiser, levels),
+);
+compute.dispose();

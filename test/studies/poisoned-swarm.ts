@@ -1,0 +1,127 @@
+import type { PublisherComponents } from '../../peer/replica/publisher.ts';
+import { largestEntries, partial } from '../../peer/strategies/partial.ts';
+import { PartitionPublisher } from '../../peer/strategies/partition-publisher.ts';
+import { strategies } from '../../peer/strategies.ts';
+import { runVirtualSwarm } from '../../runner/simulator/trainer-swarm.ts';
+import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
+import { manifestOf } from '../../scenarios/manifest.ts';
+import { signMagnitudeCode } from '../../src/codecs/sign-magnitude.ts';
+import type { BackendName } from '../../src/compute/compute.ts';
+import { createCompute } from '../../src/compute/tensorflow-compute.ts';
+import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
+import { loadDataset } from '../../src/data/load.ts';
+import { nodeDisk } from '../../src/support/disk.ts';
+import { type Random, seededRandom } from '../../src/support/random.ts';
+
+/** What a hostile peer makes of each entry that it would tell if it were honest. */
+export const attacks = {
+  'turned round': (value: number) => -value,
+  'ten times as long': (value: number) => 10 * value,
+  'turned round, ten times as long': (value: number) => -10 * value,
+  'ten times as long, random signs': (value: number, random: Random) => (random.uniform() < 0.5 ? -10 : 10) * value,
+} as const;
+export type Attack = keyof typeof attacks;
+
+export interface PoisonedSwarm {
+  readonly peers: number;
+  /** The last ones. */
+  readonly poisoners: number;
+  readonly attack: Attack;
+  /** Share of the run after which they begin. */
+  readonly since: number;
+  readonly untrusted: boolean;
+  readonly topology: 'direct' | 'gossip';
+  readonly seed: number;
+  readonly samples: number;
+  readonly data: NonNullable<ScenarioDefinition['data']>;
+  /** Null takes the fastest. */
+  readonly backend: BackendName | null;
+}
+
+export interface PoisonedOutcome {
+  /** Of the median honest peer's S, on the whole test set. */
+  readonly accuracy: number;
+  /** Names of those that more than half of the peers voted out. */
+  readonly expelled: readonly string[];
+  /** Whether all honest peers ended with the same bits. */
+  readonly areEqual: boolean;
+}
+
+const BATCH = 32;
+const STEP_MS = 10;
+
+/** Runs a swarm in which some peers send updates that are to spoil the model, on virtual time. */
+export async function runPoisoned(swarm: PoisonedSwarm, cacheFolder: string): Promise<PoisonedOutcome> {
+  const name = 'poisoned';
+  strategies.set(name, {
+    ...partial,
+    createPublisher: (components) =>
+      components.phase < swarm.peers - swarm.poisoners
+        ? partial.createPublisher(components)
+        : poisoner(components, swarm),
+  });
+  const manifest = await manifestOf(resolveScenario(definitionOf(swarm, name)), process.cwd());
+  const dataset = await loadDataset(manifest.data, swarm.seed, { disk: nodeDisk, cacheFolder });
+  const samples = evaluationSamples(dataset, 1, seededRandom(swarm.seed));
+  const compute = await createCompute({ topology: manifest.model.topology, backend: swarm.backend });
+  try {
+    const model = { stepMs: STEP_MS, evaluationMs: 0 };
+    const link = { latencyMs: 1 };
+    const { reports, events } = await runVirtualSwarm({ compute, dataset, samples }, { manifest, link, model });
+    const honest = reports.slice(0, swarm.peers - swarm.poisoners);
+    const told = events.flatMap((event) => (event.type === 'warning' && event.code === 'PEER_EXPELLED' ? [event] : []));
+    return {
+      accuracy: honest.map(({ accuracy }) => accuracy!).sort((a, b) => a - b)[honest.length >> 1]!,
+      expelled: [...new Set(told.map(({ message }) => /peer-\d+/.exec(message)![0]))].sort(),
+      areEqual: new Set(honest.map(({ fingerprint }) => fingerprint)).size === 1,
+    };
+  } finally {
+    compute.dispose();
+    strategies.delete(name);
+  }
+}
+
+function definitionOf(
+  { seed, peers, samples, data, untrusted, topology }: PoisonedSwarm,
+  strategy: string,
+): ScenarioDefinition {
+  return {
+    name: 'study',
+    seed,
+    peers,
+    model: 'mlp-100',
+    data,
+    training: { batch: BATCH, schedule: 'step' },
+    exchange: { strategy, staleness: 1, untrusted, topology } as ScenarioDefinition['exchange'],
+    // Only the end counts.
+    evaluation: { everySamples: 2 * samples },
+    target: { value: 1 },
+    limits: { samples, seconds: 86_400 },
+  };
+}
+
+/** Learns like an honest peer, and tells something else. */
+function poisoner(components: PublisherComponents, { attack, since, samples, peers, seed }: PoisonedSwarm) {
+  const { config, replica, phase } = components;
+  const { layout } = config;
+  const honest = largestEntries(components);
+  const random = seededRandom(seed).fork(phase);
+  const roundsBefore = (since * samples) / (peers * BATCH * config.exchange.localSteps);
+  let rounds = 0;
+  return new PartitionPublisher({ ...components, guard: undefined }, async (part) => {
+    const told = await honest(part);
+    if (rounds++ < roundsBefore) return told;
+    const { positions, values } = told.delta;
+    const hostile = new Float32Array(replica.size);
+    positions!.forEach((position, i) => {
+      hostile[position] = attacks[attack](values[i]! * replica.unit, random);
+    });
+    const context = { layout, range: part.range, unit: replica.unit };
+    const coded = signMagnitudeCode.encode(hostile, positions, context);
+    // What is told leaves `pending`: afterwards that is to be as if it had been the truth.
+    positions!.forEach((position, i) => {
+      replica.pending[position]! += (coded.delta.values[i]! - values[i]!) * replica.unit;
+    });
+    return { code: signMagnitudeCode.id, ...coded };
+  });
+}

@@ -1,0 +1,49 @@
+import type { Kept } from '../../src/compute/vectors.ts';
+import type { Layout } from '../../src/models/layout.ts';
+import type { Optimiser, StepInput } from '../../src/optimizers/optimizer.ts';
+import type { Delta } from '../../src/sum/delta.ts';
+
+/** Adagrad (Duchi, Hazan, Singer, JMLR 2011), with a counter beside it: state of another shape than SGD's. */
+export class ToyOptimiser implements Optimiser {
+  readonly latest: Float32Array;
+  readonly #squares: Float32Array;
+  readonly #steps = new Float32Array(1);
+  readonly state: readonly Float32Array[];
+
+  constructor({ size }: Layout) {
+    this.latest = new Float32Array(size);
+    this.#squares = new Float32Array(size);
+    this.state = [this.#squares, this.#steps];
+  }
+
+  get steps(): number {
+    return this.#steps[0]!;
+  }
+
+  step({ gradient: whole, clip, rate }: StepInput, into: Float32Array, kept: Kept): void {
+    const gradient = whole.map((value) => clip * value);
+    const { latest } = this;
+    const squares = this.#squares;
+    this.#steps[0]!++;
+    for (const places of kept ?? [into.keys()]) {
+      for (const i of places) {
+        squares[i]! += gradient[i]! ** 2;
+        latest[i] = gradient[i] === 0 ? 0 : (rate * gradient[i]!) / Math.sqrt(squares[i]!);
+        into[i]! -= latest[i]!;
+      }
+    }
+  }
+
+  /** Nothing of it goes on by itself. */
+  published(_delta: Delta): void {}
+
+  rest(mask: Uint8Array): void {
+    for (const vector of [this.latest, this.#squares]) {
+      for (let i = 0; i < mask.length; i++) if (mask[i] === 0) vector[i] = 0;
+    }
+  }
+
+  reset(): void {
+    for (const vector of [this.latest, ...this.state]) vector.fill(0);
+  }
+}
