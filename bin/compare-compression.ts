@@ -34,7 +34,7 @@ const scenarios = new Map<string, readonly string[]>([
 const QUICKER = 8;
 
 export const compareCompressionCommand = new Command('compare-compression')
-  .description('measure which way of pruning and quantising suits a network')
+  .description('measure which way of pruning and quantizing suits a network')
   .argument('<network>', `one of ${[...scenarios.keys()].join(', ')}`)
   .option(
     '--methods <names>',

@@ -5,6 +5,7 @@ import { applyOverrides, parseOverride } from '../scenarios/overrides.ts';
 import { type DataSourceName, dataSourceOf } from '../src/data/data-sources.ts';
 import { type Dataset, sampleSize } from '../src/data/dataset.ts';
 import { firstReadable, kindsAt, loadDataset } from '../src/data/load.ts';
+import { storedDataKind } from '../src/former-names.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { formatCount, listed } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
@@ -31,7 +32,11 @@ export const dataCommand = new Command('data')
     });
     if (flags.check) readAll(dataset);
     const overview = overviewOf(dataset);
-    process.stdout.write(flags.json ? `${JSON.stringify(overview)}\n` : `${linesOf(path, overview).join('\n')}\n`);
+    process.stdout.write(
+      flags.json
+        ? `${JSON.stringify({ ...overview, kind: storedDataKind(overview.kind) })}\n`
+        : `${linesOf(path, overview).join('\n')}\n`,
+    );
   });
 
 function readAll(dataset: Dataset): void {
@@ -48,7 +53,7 @@ function anyScenario(kind: string, path: string): ScenarioDefinition {
 }
 
 /** What a network is to say of a sample. */
-const learnt: Readonly<Record<TaskName, string>> = {
+const learned: Readonly<Record<TaskName, string>> = {
   classification: 'the class of each',
   labels: 'the labels of each',
   'next-token': 'which token comes next',
@@ -61,7 +66,7 @@ function linesOf(path: string, overview: Overview): string[] {
     ['samples', `${formatCount(samples.train)} to train on, ${formatCount(samples.test)} to test on`],
     ['shape', shape.join(' x ')],
     ['numbers', scaling],
-    ['learnt', learnt[task]],
+    ['learned', learned[task]],
     ...(classes === null ? [] : [['classes', classesText(classes)]]),
     ...(digest === null ? [] : [['digest', digest]]),
   ];

@@ -6,6 +6,7 @@ import { findImageColumn } from '../src/data/images/image-metadata.ts';
 import { openRecords } from '../src/data/records/open-records.ts';
 import type { Container } from '../src/formats/mur/container.ts';
 import type { Usage } from '../src/formats/mur/usage.ts';
+import { storedDataKind } from '../src/former-names.ts';
 import type { ContainerScore } from '../src/inference/evaluate.ts';
 import { usageOf } from '../src/inference/usage-of.ts';
 import { nodeDisk } from '../src/support/disk.ts';
@@ -64,7 +65,7 @@ async function evaluateTestSet(container: Container, flags: JudgingFlags): Promi
   const score = await scoreContainer(container, components);
   const warnings = [...(components.dataset.warnings ?? []), ...decodingWarnings(container.usage, components.dataset)];
   printRemarks({ notes: [], warnings });
-  return { ...score, data: name, task, ...(warnings.length > 0 && { warnings }) };
+  return { ...score, data: storedDataKind(name), task, ...(warnings.length > 0 && { warnings }) };
 }
 
 /** A data set of images chooses its own bit depth and background, which may not be those of the model. */
@@ -109,7 +110,7 @@ function linesOf(evaluation: Evaluation, usage: Usage | undefined): string[] {
   const { task, accuracy, samples, data, backend } = evaluation;
   const many = `${formatCount(samples)} samples of ${data}`;
   if (task === 'classification' && accuracy !== undefined) {
-    return [`${formatShare(accuracy)} of ${many} are recognised (${backend})`];
+    return [`${formatShare(accuracy)} of ${many} are recognized (${backend})`];
   }
   const line = `${metricsText(evaluation)} on ${many} (${backend})`;
   if (task !== 'regression') return [line];

@@ -62,7 +62,7 @@ export function printSummary({ summary, control, reportFile, replicas }: Measure
   else {
     const trained = replicas === undefined ? [] : [['trained networks', replicas] as const];
     const lines = [...finalLines(summary, control), ...trained, ['report', reportFile]] as const;
-    // Also where colours are asked for by the environment, a pipe or a file gets none.
+    // Also where colors are asked for by the environment, a pipe or a file gets none.
     const bold = process.stdout.isTTY ? pc.bold : String;
     const rows = lines.map(([label, text]) => `${bold(label!.padEnd(20))}${printable(text!)}`);
     writeStyled(process.stdout, `\n${rows.join('\n')}\n`);

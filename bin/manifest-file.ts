@@ -2,6 +2,7 @@ import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { requireKnownParts, requirePrunable } from '../peer/trainer/check-manifest.ts';
 import { check } from '../scenarios/check.ts';
+import { withCurrentNames } from '../src/former-names.ts';
 import { MANIFEST_VERSION, type Manifest, manifestIn, manifestSchema } from '../src/manifest.ts';
 import { decodeText } from '../src/support/decode-text.ts';
 import { MurmurError } from '../src/support/errors.ts';
@@ -31,7 +32,10 @@ export function parseManifest(file: string, text: string): Manifest {
     const hint = 'make it anew with murmur plan, and run one version everywhere';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: '--run', problem, hint });
   }
-  const manifest = check(manifestSchema, json, { name: file, hint: (field) => `correct ${field} in ${file}` });
+  const manifest = check(manifestSchema, withCurrentNames(json), {
+    name: file,
+    hint: (field) => `correct ${field} in ${file}`,
+  });
   requireKnownParts(manifest);
   requirePrunable(manifest);
   return manifest;

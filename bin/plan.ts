@@ -3,6 +3,7 @@ import { Command } from 'commander';
 import { manifestOf, requireData } from '../scenarios/manifest.ts';
 import { startFileOf } from '../scenarios/start.ts';
 import { isDownloaded } from '../src/data/load.ts';
+import { withStoredNames } from '../src/former-names.ts';
 import { printable } from '../src/support/printable.ts';
 import { keepFormer, writeFileAt, writeStart } from './plan-files.ts';
 import { makeKey } from './run-key.ts';
@@ -21,7 +22,7 @@ export const planCommand = takesScenario(
     const notes = isDownloaded(manifest.data) ? [] : await requireData(manifest);
     for (const note of notes) process.stderr.write(`data: ${printable(note)}\n`);
     const start = startFile && { ...manifest.start!, path: await writeStart(dirname(out), startFile) };
-    const text = Buffer.from(`${JSON.stringify({ ...manifest, start }, null, 2)}\n`);
+    const text = Buffer.from(`${JSON.stringify(withStoredNames({ ...manifest, start }), null, 2)}\n`);
     const former = await keepFormer(out, text);
     await writeFileAt(out, text);
     process.stdout.write(`${manifest.name} for ${manifest.peers} peers is in ${printable(out)}\n`);

@@ -12,7 +12,7 @@ export const predictCommand = new Command('predict')
   .argument('<file.mur>', 'a trained network, as peers write it')
   .argument(
     '<path>',
-    'a picture, a table, an array or a text of the kind that it learnt from, or a folder of such files',
+    'a picture, a table, an array or a text of the kind that it learned from, or a folder of such files',
   )
   .option('--json', 'print what it says as JSON')
   .addOption(
@@ -114,7 +114,7 @@ function formatNumber(value: number): string {
 function scoreLine(score: PredictionScore, task = 'classification'): string {
   const { accuracy, scored } = score;
   if (task === 'classification' && accuracy !== undefined) {
-    return `${formatShare(accuracy)} of ${formatCount(scored)} are recognised`;
+    return `${formatShare(accuracy)} of ${formatCount(scored)} are recognized`;
   }
   return `${metricsText(score)} on ${formatCount(scored)} ${task === 'next-token' ? 'tokens' : 'samples'}`;
 }

@@ -20,7 +20,7 @@ export const sampleCommand = new Command('sample')
     const container = await openContainer(file);
     setTensorFlowEnvironment();
     // Only here is TensorFlow.js wanted; other commands start without it.
-    const { writeText } = await import('../src/inference/generate.ts');
-    for await (const text of writeText(container, options, tensorflowFolder())) process.stdout.write(text);
+    const { generateText } = await import('../src/inference/generate.ts');
+    for await (const text of generateText(container, options, tensorflowFolder())) process.stdout.write(text);
     process.stdout.write('\n');
   });

@@ -55,7 +55,7 @@ export const shrinkCommand = new Command('shrink')
     const words = [
       `${out} has ${formatBytes(bytes)}, ${(container.bytes / bytes).toFixed(2)} times less than ${file}`,
       metric === 'accuracy'
-        ? `${now} of ${others} are recognised, ${before} before`
+        ? `${now} of ${others} are recognized, ${before} before`
         : `${metric} ${now} on ${others}, ${before} before`,
     ];
     process.stdout.write(`${json ? JSON.stringify(report) : words.map(printable).join('\n')}\n`);

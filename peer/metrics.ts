@@ -11,7 +11,7 @@ import type { Members } from './membership/members.ts';
 import type { Counters } from './progress/counters.ts';
 import type { DelayMeter } from './progress/delay-meter.ts';
 import type { SwarmClock } from './progress/swarm-clock.ts';
-import type { ReplicaScores, Snapshot } from './replica/replica-host.ts';
+import type { ReplicaScores, SumState } from './replica/replica-host.ts';
 
 /** Between two progress events: a live view needs no more. */
 const PROGRESS_MS = 1_000;
@@ -104,12 +104,12 @@ function clockLeads(members: Members): Record<PeerName, number> {
 export function reportOf(
   metrics: Metrics,
   scores: ReplicaScores,
-  snapshot: Snapshot,
+  sumState: SumState,
   rest: Pick<PeerReport, 'replicaBytes' | 'denseBytes' | 'file' | 'invalidMessages'>,
 ): PeerReport {
   const { network, inbox, swarm, delays, counters } = metrics;
   const { bytesSent, bytesReceived } = network.traffic();
-  const { vector, fingerprint, fingerprintHolds } = snapshot;
+  const { vector, fingerprint, fingerprintHolds } = sumState;
   return {
     rounds: counters.rounds,
     samples: swarm.own,

@@ -23,7 +23,7 @@ import { isInStep } from './exchange/strategy.ts';
 import { Connector } from './membership/connector.ts';
 import type { Member, MemberChange } from './membership/member.ts';
 import { Members } from './membership/members.ts';
-import { Neighbours } from './membership/neighbors.ts';
+import { Neighbors } from './membership/neighbors.ts';
 import { PeerConflicts } from './membership/peer-conflicts.ts';
 import type { OwnShard } from './membership/shard-assignment.ts';
 import { type Metrics, progressIntervalMs, reportOf, statusOf } from './metrics.ts';
@@ -80,7 +80,7 @@ export class Peer {
   readonly #reporter: EventReporter;
   readonly #members: Members;
   readonly #connector: Connector;
-  readonly #neighbours: Neighbours;
+  readonly #neighbors: Neighbors;
   readonly #exchange: Exchange;
   readonly #checkpoints: Checkpointer;
   readonly #completion: Completion;
@@ -143,8 +143,8 @@ export class Peer {
       { network, clock, replica, identity, members, connector, swarm, reporter, reader, delays: meters.delays },
       { config, strategy, logBytes: init.logBytes, onInvalid, onDuplicate, announce: () => this.#board.announce() },
     );
-    this.#neighbours = new Neighbours(
-      { network, clock, members, dialler: connector.dialler, exchange: this.#exchange },
+    this.#neighbors = new Neighbors(
+      { network, clock, members, dialer: connector.dialer, exchange: this.#exchange },
       config.peers,
     );
     this.#board = new StatusBoard(
@@ -254,7 +254,7 @@ export class Peer {
     const { file, replicaBytes } = shipped;
     const denseBytes = 4 * config.totalParameters;
     const rest = { file, replicaBytes, denseBytes, invalidMessages: this.#reporter.invalidMessages };
-    const report = reportOf(this.metrics, scores, await this.#replica.snapshot(), rest);
+    const report = reportOf(this.metrics, scores, await this.#replica.sumState(), rest);
     this.#reporter.say({ type: 'finished', report });
     return report;
   }
@@ -273,7 +273,7 @@ export class Peer {
   #checkMembers(): void {
     this.#members.suspectSilent();
     // Before that it looks for others itself.
-    this.#neighbours.tend(this.#state === 'joining' ? [] : this.#init.join);
+    this.#neighbors.tend(this.#state === 'joining' ? [] : this.#init.join);
     // A peer that wants to leave waits for this one's word.
     this.#exchange.inbox.tell();
     this.#conflicts.findRivals(this.#clock.nowMs());

@@ -115,9 +115,9 @@ export class RoundLoop {
     const { replica, inbox } = this.#components;
     const { identity } = this.#init;
     const next = identity.drawOrigin();
-    const { bytes: image, vector } = await replica.image();
+    const { bytes: snapshot, vector } = await replica.snapshot();
     const givenUp = { above: inbox.taken.get(identity.origin), updates: [], next };
-    await replica.adopt({ image, vector, replay: [], givenUp });
+    await replica.adopt({ snapshot, vector, replay: [], givenUp });
     identity.become(next);
   }
 

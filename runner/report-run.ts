@@ -1,4 +1,5 @@
 import { START_MS } from '../scenarios/simulation.ts';
+import { withStoredNames } from '../src/former-names.ts';
 import type { Manifest } from '../src/manifest.ts';
 import { manifestDigest } from '../src/run-identity.ts';
 import { MurmurError } from '../src/support/errors.ts';
@@ -69,7 +70,7 @@ export async function reportRun(manifest: Manifest, files: readonly string[], ou
 
   remarks.push(...runRemarks(metrics, leads));
   const summary = summarize(manifest, metrics, startedAtMs, startedAtMs === START_MS ? 'simulated' : 'real');
-  await folder.writeJson('manifest.json', manifest);
+  await folder.writeJson('manifest.json', withStoredNames(manifest));
   await folder.writeJson('summary.json', summary);
   const curves = tensorBoardFile(manifest, metrics, startedAtMs);
   if (curves !== null) await folder.write(curves.name, curves.content);

@@ -4,6 +4,7 @@ import type { Scenario } from '../scenarios/define-scenario.ts';
 import { manifestOf, peersCounted, requireData, START_FILE } from '../scenarios/manifest.ts';
 import { machinesOf, START_MS } from '../scenarios/simulation.ts';
 import { startFileOf } from '../scenarios/start.ts';
+import { withStoredNames } from '../src/former-names.ts';
 import { type Manifest, manifestIn } from '../src/manifest.ts';
 import { manifestDigest } from '../src/run-identity.ts';
 import type { Clock } from '../src/support/clock.ts';
@@ -140,7 +141,7 @@ async function runInto(folder: RunFolder, components: ScenarioComponents, course
   let ending: SwarmEnding;
   try {
     if (startFile !== null) await folder.write(START_FILE, startFile);
-    const manifestFile = await folder.writeJson('manifest.json', manifest);
+    const manifestFile = await folder.writeJson('manifest.json', withStoredNames(manifest));
     emit({ atMs: startedAtMs, peer: 'runner', type: 'run-started', manifest: manifestDigest(manifest) });
     ending = await (time === null
       ? runSwarm(

@@ -104,7 +104,7 @@ async function classesOfAll(
   const places = isAsked ? await ownPlaces({ data, peers }) : null;
   const names = new Set<string>();
   for (const path of places ?? []) {
-    const dataset = await openAt({ ...data, shards: 'dealt', path }, seed);
+    const dataset = await openAt({ ...data, shards: 'split', path }, seed);
     for (const name of dataset.preparation?.outputs ?? []) names.add(name);
   }
   return names.size === 0 ? {} : { classes: [...names].sort() };

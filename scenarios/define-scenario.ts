@@ -3,15 +3,15 @@ import * as z from 'zod';
 import type { StrategyName } from '../peer/strategies.ts';
 import { requireKnownParts } from '../peer/trainer/check-manifest.ts';
 import type { DataSourceName } from '../src/data/data-sources.ts';
+import { withCurrentNames } from '../src/former-names.ts';
 import { manifestSchema } from '../src/manifest.ts';
 import type { Network } from '../src/models/network.ts';
 import type { DataShapes } from '../src/models/zoo.ts';
 import { DEFAULT_BETA2 } from '../src/optimizers/adamw.ts';
-import { DEFAULT_OPTIMISER } from '../src/optimizers/optimizers.ts';
+import { DEFAULT_OPTIMIZER } from '../src/optimizers/optimizers.ts';
 import { defaultExchange, MAX_PEERS } from '../src/swarm-config.ts';
 import type { TaskName } from '../src/tasks/task.ts';
 import { check } from './check.ts';
-import { withCurrentNames } from './former-names.ts';
 import { simulationSchema } from './simulation.ts';
 import { DEFAULT_KIND, withTrainingDefaults, withUsualModel } from './training-defaults.ts';
 
@@ -72,14 +72,14 @@ export const scenarioSchema = z.strictObject({
     .prefault({}),
   training: z
     .strictObject({
-      batch: training.shape.batch.default(32),
-      rate: training.shape.rate.default(0.1),
+      batchSize: training.shape.batchSize.default(32),
+      learningRate: training.shape.learningRate.default(0.1),
       momentum: training.shape.momentum.default(0.9),
       schedule: training.shape.schedule.default('cosine'),
       clipNorm: training.shape.clipNorm.default(null),
       l1: training.shape.l1.default(0),
-      optimiser: training.shape.optimiser.unwrap().default(DEFAULT_OPTIMISER),
-      decay: training.shape.decay.unwrap().default(0),
+      optimizer: training.shape.optimizer.unwrap().default(DEFAULT_OPTIMIZER),
+      weightDecay: training.shape.weightDecay.unwrap().default(0),
       beta2: training.shape.beta2.unwrap().default(DEFAULT_BETA2),
       warmup: training.shape.warmup.unwrap().default(0),
     })
@@ -110,8 +110,8 @@ export const scenarioSchema = z.strictObject({
       density: compression.shape.density.default(0.05),
       levels: compression.shape.levels.default(8),
       pruner: compression.shape.pruner,
-      quantiser: compression.shape.quantiser,
-      regulariser: compression.shape.regulariser,
+      quantizer: compression.shape.quantizer,
+      regularizer: compression.shape.regularizer,
       coder: compression.shape.coder,
       distillation: compression.shape.distillation,
     })
@@ -144,8 +144,32 @@ export const scenarioSchema = z.strictObject({
   simulation: simulationSchema.prefault({}),
 });
 
+type ScenarioInput = z.input<typeof scenarioSchema>;
+type Section<Name extends keyof ScenarioInput> = NonNullable<ScenarioInput[Name]>;
+type WidenedField = 'model' | 'task' | 'data' | 'training' | 'exchange' | 'compression' | 'simulation';
+
 /** A scenario as its script writes it. */
-export type ScenarioDefinition = Omit<z.input<typeof scenarioSchema>, 'exchange' | 'model' | 'simulation' | 'task'> & {
+export type ScenarioDefinition = Omit<ScenarioInput, WidenedField> & {
+  readonly data?: Omit<Section<'data'>, 'kind' | 'shards'> & {
+    readonly kind?: Section<'data'>['kind'] | 'pictures';
+    readonly shards?: Section<'data'>['shards'] | 'dealt';
+  };
+  readonly training?: Section<'training'> & {
+    /** @deprecated Write `batchSize`. */
+    readonly batch?: number;
+    /** @deprecated Write `learningRate`. */
+    readonly rate?: number;
+    /** @deprecated Write `weightDecay`. */
+    readonly decay?: number;
+    /** @deprecated Write `optimizer`. */
+    readonly optimiser?: string;
+  };
+  readonly compression?: Section<'compression'> & {
+    /** @deprecated Write `quantizer`. */
+    readonly quantiser?: string | string[];
+    /** @deprecated Write `regularizer`. */
+    readonly regulariser?: string | string[];
+  };
   /** Defaults to a model that fits the data. */
   readonly model?: ModelSource;
   /** A name stands for `{ name }`. */

@@ -6,7 +6,7 @@ import { modelAtFault, requireFit } from '../src/data/check-sample-shape.ts';
 import { dataFieldsOf, taskForData } from '../src/data/task-for-data.ts';
 import { MANIFEST_VERSION, type Manifest, manifestSchema } from '../src/manifest.ts';
 import { DEFAULT_BETA2 } from '../src/optimizers/adamw.ts';
-import { DEFAULT_OPTIMISER } from '../src/optimizers/optimizers.ts';
+import { DEFAULT_OPTIMIZER } from '../src/optimizers/optimizers.ts';
 import { check } from './check.ts';
 import { openAt, ownPlaces, placedData } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
@@ -68,11 +68,17 @@ export function peersCounted({ limits, peers }: Scenario): number {
 }
 
 /** What a manifest need not say is left out where it is the usual, so that the manifest is the same as ever. */
-function trainingOf({ optimiser, decay, beta2, warmup, ...training }: Scenario['training']): Manifest['training'] {
+function trainingOf({
+  optimizer,
+  weightDecay: decay,
+  beta2,
+  warmup,
+  ...training
+}: Scenario['training']): Manifest['training'] {
   return {
     ...training,
-    ...(optimiser !== DEFAULT_OPTIMISER && { optimiser }),
-    ...(decay !== 0 && { decay }),
+    ...(optimizer !== DEFAULT_OPTIMIZER && { optimizer }),
+    ...(decay !== 0 && { weightDecay: decay }),
     ...(beta2 !== DEFAULT_BETA2 && { beta2 }),
     ...(warmup !== 0 && { warmup }),
   };

@@ -1,7 +1,7 @@
 import { randomNormal, type Tensor, tensor } from '@tensorflow/tfjs-core';
 import { initializers } from '@tensorflow/tfjs-layers';
 
-/** An initialiser of TensorFlow.js, as far as it matters here. */
+/** An initializer of TensorFlow.js, as far as it matters here. */
 interface Orthogonal {
   readonly gain: number;
   readonly seed?: number;
@@ -9,13 +9,13 @@ interface Orthogonal {
 }
 
 /**
- * Has TensorFlow.js' initialiser `orthogonal` take as long as its result is worth. Its own way, whole reflections one after the other, takes
+ * Has TensorFlow.js' initializer `orthogonal` take as long as its result is worth. Its own way, whole reflections one after the other, takes
  * minutes for a layer of 784 by 300.
  */
 export function hastenOrthogonal(): void {
   const { prototype } = initializers.orthogonal({}).constructor as unknown as { prototype: Orthogonal };
   prototype.apply = function (shape) {
-    if (shape.length < 2) throw new Error('an orthogonal initialiser is for kernels, which have two sides or more');
+    if (shape.length < 2) throw new Error('an orthogonal initializer is for kernels, which have two sides or more');
     const columns = shape.at(-1)!;
     const rows = shape.reduce((product, side) => product * side, 1) / columns;
     const [count, length] = [Math.min(rows, columns), Math.max(rows, columns)];

@@ -1,7 +1,7 @@
+import { currentPath, withCurrentNames } from '../src/former-names.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { formsOf, type SchemaNode, schemaNode, typesOf, unknownField } from './check.ts';
 import { type ScenarioDefinition, scenarioSchema, writtenOut } from './define-scenario.ts';
-import { currentPath, withCurrentNames } from './former-names.ts';
 
 /** One `--set path=value`, its value typed as the field is. */
 export interface Override {

@@ -19,10 +19,10 @@ const TABULAR_MODEL = 'linear-mlp-64';
  * decay, which is not clipped, regularizes in proportion to the noise in the targets. Nothing here depends on `limits`, because a run
  * can be resumed with other limits.
  */
-const TRAINING = { rate: 2, momentum: 0.5, clipNorm: 0.1 };
+const TRAINING = { learningRate: 2, momentum: 0.5, clipNorm: 0.1 };
 
 /** These only make sense together: a scenario that sets one of them gets the general defaults for the others. */
-const OPTIMIZER_FIELDS = ['optimiser', 'rate', 'momentum', 'clipNorm'] as const;
+const OPTIMIZER_FIELDS = ['optimizer', 'learningRate', 'momentum', 'clipNorm'] as const;
 
 /** A step of a small model takes less time than a message, so peers would otherwise run far ahead of each other and overshoot. */
 const STALENESS = 4;
@@ -62,7 +62,7 @@ export async function resolveWithTabularDefaults(given: ScenarioDefinition, work
       model,
       // Naming the task saves reading the data once more to find it.
       task: { ...task, name: dataset.task },
-      training: { ...TRAINING, decay, ...definedFields(definition.training) },
+      training: { ...TRAINING, weightDecay: decay, ...definedFields(definition.training) },
       exchange: { ...(general.exchange.strategy === 'partial' && exchangeDefaults), ...exchange },
     });
   };

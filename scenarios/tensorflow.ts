@@ -76,7 +76,7 @@ function shaped(this: core.Tensor, ...shape: number[]) {
 
 /**
  * Gives tensors the methods that TensorFlow.js' pages describe, such as `a.add(b)`. The package `@tensorflow/tfjs` does it, which brings
- * every browser backend along; its parts do not, and some initialisers of theirs fail without.
+ * every browser backend along; its parts do not, and some initializers of theirs fail without.
  */
 function addTensorMethods(): void {
   const methods = core.Tensor.prototype as unknown as Record<string, unknown>;

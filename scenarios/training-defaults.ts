@@ -1,6 +1,6 @@
 import { dataSources } from '../src/data/data-sources.ts';
 import { zooTraining } from '../src/models/zoo.ts';
-import { DEFAULT_OPTIMISER, optimisers } from '../src/optimizers/optimizers.ts';
+import { DEFAULT_OPTIMIZER, optimizers } from '../src/optimizers/optimizers.ts';
 
 /** Of data, where a scenario says none. */
 export const DEFAULT_KIND = 'digits';
@@ -15,8 +15,8 @@ export function withUsualModel<T>(definition: T): T {
 }
 
 /**
- * A definition that also says what its model and its optimiser are usually trained with, where it does not say so itself.
- * What a model is trained with belongs to one optimiser: it does not count where the definition names another.
+ * A definition that also says what its model and its optimizer are usually trained with, where it does not say so itself.
+ * What a model is trained with belongs to one optimizer: it does not count where the definition names another.
  */
 export function withTrainingDefaults<T>(definition: T): T {
   if (!isSection(definition)) return definition;
@@ -24,9 +24,9 @@ export function withTrainingDefaults<T>(definition: T): T {
   if (!isSection(training)) return definition;
   const given = Object.fromEntries(Object.entries(training).filter(([, value]) => value !== undefined));
   const usual = zooTraining.get(model as string) ?? {};
-  const { optimiser = DEFAULT_OPTIMISER } = usual;
-  const chosen = given['optimiser'] ?? optimiser;
-  const defaults = { ...optimisers.get(chosen as string)?.defaults, ...(chosen === optimiser && usual) };
+  const { optimizer = DEFAULT_OPTIMIZER } = usual;
+  const chosen = given['optimizer'] ?? optimizer;
+  const defaults = { ...optimizers.get(chosen as string)?.defaults, ...(chosen === optimizer && usual) };
   return { ...definition, training: { ...defaults, ...given } };
 }
 

@@ -23,7 +23,7 @@ export const MANIFEST_VERSION = 2;
 
 /** What only some kinds of data know of (see `DataSource.options`); each is left out where it does not matter. */
 const dataOptions = {
-  /** The column of a table that is to be learnt. */
+  /** The column of a table that is to be learned. */
   target: z.string().min(1).max(200).optional(),
   /** Types of a table's columns, by name, in place of the inferred ones. */
   columns: columnTypesSchema.optional(),
@@ -36,7 +36,7 @@ const dataOptions = {
   /** Varies pictures in training: they are turned round and moved. */
   augment: z.boolean().optional(),
   /** `own`: every peer has training samples that nobody else has, at its own path; else all have the same, dealt out among them. */
-  shards: z.enum(['dealt', 'own']).optional(),
+  shards: z.enum(['split', 'own']).optional(),
   /** Where the samples lie that all are scored by, if each trains on its own. Not compared. */
   testPath: z.string().min(1).optional(),
   /** Names of all classes, if a peer may have only some of them. */
@@ -92,8 +92,8 @@ export const manifestSchema = z.strictObject({
     ...dataOptions,
   }),
   training: z.strictObject({
-    batch: z.number().int().min(1).max(65_536),
-    rate: z.number().gt(0).max(100),
+    batchSize: z.number().int().min(1).max(65_536),
+    learningRate: z.number().gt(0).max(100),
     momentum: z.number().min(0).lt(1),
     /** How the rate goes with the swarm's samples, from 0 to `limits.samples`; the last one decays once replicas are pruned. */
     schedule: z.enum(['constant', 'step', 'linear', 'cosine', 'warmup-stable-decay']),
@@ -102,9 +102,9 @@ export const manifestSchema = z.strictObject({
     /** L1 penalty on kernels, until replicas are pruned: what is to go is small by then. */
     l1: z.number().min(0).max(1),
     /** What turns gradients into steps; left out for `sgd`. */
-    optimiser: registeredName.optional(),
+    optimizer: registeredName.optional(),
     /** Pulls kernels and embeddings to zero, this share of the rate at each step; left out where nothing does. */
-    decay: z.number().min(0).max(1).optional(),
+    weightDecay: z.number().min(0).max(1).optional(),
     /** How much AdamW remembers of the squares of gradients; left out for its usual 0.99. */
     beta2: z.number().min(0).lt(1).optional(),
     /** Share of the run in which the rate rises to what the schedule says; left out where it begins there. */
@@ -122,9 +122,9 @@ export const manifestSchema = z.strictObject({
     levels: z.union([levels, z.array(levels).min(1).max(MAX_PEERS)]),
     /** How it chooses what to keep, and which values; left out for the usual ways. Lists likewise. */
     pruner: dealtName.optional(),
-    quantiser: dealtName.optional(),
+    quantizer: dealtName.optional(),
     /** What pulls weights to zero, by `training.l1`, and what writes the codes of its file; left out likewise, and lists, too. */
-    regulariser: dealtName.optional(),
+    regularizer: dealtName.optional(),
     coder: dealtName.optional(),
     /** Steps in which a peer's small replica learns from the whole one, in the end; 0 for none, and left out only a loss as the goal has some. A list likewise. */
     distillation: z.union([steps, z.array(steps).min(1).max(MAX_PEERS)]).optional(),

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { withStoredNames } from './former-names.ts';
 
 /** Sections that peers must agree on, each with its own digest, so that a mismatch can be named. */
 export const manifestSections = [
@@ -39,10 +40,11 @@ export function manifestDigests(manifest: RunDescription): Record<ManifestSectio
 const digestsOf = new WeakMap<RunDescription, Record<ManifestSection, string>>();
 
 function digestSections(manifest: RunDescription): Record<ManifestSection, string> {
+  const stored = withStoredNames(manifest);
   const digests: Partial<Record<ManifestSection, string>> = {};
   for (const section of manifestSections) {
     digests[section] = createHash('sha256')
-      .update(canonicalJson(comparedPart(manifest, section)))
+      .update(canonicalJson(comparedPart(stored, section)))
       .digest('hex');
   }
   return digests as Record<ManifestSection, string>;

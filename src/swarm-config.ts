@@ -41,7 +41,7 @@ export const exchangeSchema = z.strictObject({
   staleness: z.number().int().min(1).max(1_000_000),
   /** Who takes updates from whom: all from all, or each from a few that pass everybody's on; see protocols/updates. */
   topology: z.enum(['auto', 'direct', 'gossip']),
-  /** Neighbours that a peer takes updates from in gossip, at a time. */
+  /** Neighbors that a peer takes updates from in gossip, at a time. */
   feeds: z.number().int().min(2).max(MAX_FEEDS),
   /** The unit of fixed point is 2^-latticeBits. */
   latticeBits: z.number().int().min(8).max(28),
@@ -120,7 +120,7 @@ export interface SwarmConfig {
   readonly manifest: RunDescription;
 }
 
-/** Whether a run's peers take updates from a few neighbours each, rather than from everybody. */
+/** Whether a run's peers take updates from a few neighbors each, rather than from everybody. */
 export function isGossip({ peers, exchange }: Pick<SwarmConfig, 'peers' | 'exchange'>): boolean {
   return exchange.topology === 'auto' ? peers > MAX_DIRECT_PEERS : exchange.topology === 'gossip';
 }

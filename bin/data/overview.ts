@@ -73,7 +73,7 @@ function className({ preparation }: Dataset, label: number): string {
   return preparation?.outputs?.[label] ?? String(label);
 }
 
-/** Empty where a text is to be learnt: what follows each token is in the sample itself. */
+/** Empty where a text is to be learned: what follows each token is in the sample itself. */
 function targetText(dataset: Dataset, index: number): string {
   const { train, task, targetSize, preparation } = dataset;
   if (train.labels !== null) return className(dataset, train.labels[index]!);

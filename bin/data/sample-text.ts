@@ -3,7 +3,7 @@ import { resized } from '../../src/data/images/resize.ts';
 import { scalingOf } from '../../src/data/input-scaling.ts';
 import type { Preparation } from '../../src/data/preparation.ts';
 import { type PreparedColumn, widthOf } from '../../src/data/tables/table-preparation.ts';
-import { tokeniserOf } from '../../src/data/text/tokens.ts';
+import { tokenizerOf } from '../../src/data/text/tokens.ts';
 import { listed } from '../../src/support/format.ts';
 
 /** Of a picture: three fit beside each other on a terminal. A character is twice as high as wide. */
@@ -20,7 +20,7 @@ export function sampleText(
   preparation: Preparation | null,
 ): readonly string[] {
   const input = preparation?.input;
-  if (input?.kind === 'text') return [JSON.stringify(tokeniserOf(input.tokens).decode(sample).slice(0, MAX_TEXT))];
+  if (input?.kind === 'text') return [JSON.stringify(tokenizerOf(input.tokens).decode(sample).slice(0, MAX_TEXT))];
   if (input?.kind === 'table') return [listed(cellsOf(sample, input.columns))];
   if (input?.kind === 'numbers') {
     const { mean, deviation } = input;

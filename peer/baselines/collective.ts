@@ -31,7 +31,7 @@ export function reducingBy(sum: SumName, createOuterStep?: (size: number) => Out
     // It reads only this peer's own frames, so a caching reader would not help.
     const reader = new FrameReader(layout, fixedPointUnit(exchange.latticeBits));
     const outerStep = createOuterStep?.(layout.size) ?? null;
-    const feeds = new SumFeeds(
+    const feeds = new Collective(
       { ...components, reader, direct: direct! },
       { sum, planned: peers, size: layout.size, outerStep, admits, onInvalid },
     );
@@ -49,7 +49,7 @@ export function reducingBy(sum: SumName, createOuterStep?: (size: number) => Out
   };
 }
 
-export interface SumFeedsComponents {
+export interface CollectiveComponents {
   readonly network: Network;
   readonly clock: Clock;
   readonly members: Members;
@@ -61,7 +61,7 @@ export interface SumFeedsComponents {
   readonly direct: Feeds;
 }
 
-export interface SumFeedsInit {
+export interface CollectiveInit {
   readonly sum: SumName;
   /** Peers of the run. */
   readonly planned: number;
@@ -77,9 +77,9 @@ export interface SumFeedsInit {
  * Synchronous training as others have it: after each round all peers add up their updates, and go on with the sum. As soon as one of them
  * goes or is done that is over for good, and direct feeds bring the rest, so that all end with the same.
  */
-export class SumFeeds implements Feeds {
-  readonly #components: SumFeedsComponents;
-  readonly #init: SumFeedsInit;
+export class Collective implements Feeds {
+  readonly #components: CollectiveComponents;
+  readonly #init: CollectiveInit;
   readonly #channels: PartChannels;
   readonly #end = new AbortController();
   readonly #releaseDirect: () => void;
@@ -90,7 +90,7 @@ export class SumFeeds implements Feeds {
   isAdding = false;
 
   /** Registers its protocol: create it before the network starts. */
-  constructor(components: SumFeedsComponents, init: SumFeedsInit) {
+  constructor(components: CollectiveComponents, init: CollectiveInit) {
     this.#components = components;
     this.#init = init;
     this.#channels = new PartChannels(components.network, { ...init, peers: init.planned });

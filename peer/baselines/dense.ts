@@ -21,7 +21,7 @@ export function allEntries(
 ): PartCoder {
   return async ({ range }) => {
     await entries.whole(range);
-    const { pending, unit } = replica;
-    return { code: code.id, ...code.encode(pending, null, { layout, range, unit }) };
+    const { residual, unit } = replica;
+    return { code: code.id, ...code.encode(residual, null, { layout, range, unit }) };
   };
 }

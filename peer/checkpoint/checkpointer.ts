@@ -82,7 +82,7 @@ export class Checkpointer {
     this.#refuseOneTooMany(info.vector, store.place);
     counters.rounds = checkpoint.rounds;
     swarm.toldOfSelf(checkpoint.samples);
-    for (const [name, samples] of checkpoint.samplesOfOthers) swarm.rumoured(name, samples);
+    for (const [name, samples] of checkpoint.samplesOfOthers) swarm.rumored(name, samples);
     const { rounds, samples } = checkpoint;
     reporter.say({ type: 'restored', rounds, samples, tookSeconds: (clock.nowMs() - startMs) / 1000 });
     return info;

@@ -1,3 +1,4 @@
+import { withCurrentNames } from '../../src/former-names.ts';
 import {
   canonicalJson,
   type ManifestSection,
@@ -16,7 +17,7 @@ const MAX_QUOTED_LENGTH = 40;
 /** The manifest that a checkpoint stores. Throws MESSAGE_INVALID. */
 export function parseSavedManifest(json: string): RunDescription {
   try {
-    const manifest = JSON.parse(json) as RunDescription;
+    const manifest = withCurrentNames(JSON.parse(json) as RunDescription);
     // Throws if a section is missing, or nested too deeply to compare.
     manifestDigests(manifest);
     return manifest;

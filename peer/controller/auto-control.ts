@@ -117,7 +117,7 @@ class AutoControl implements ExchangeControl {
     this.#startMs = nowMs;
     this.#blockedMs = counters.blockedMs;
     if (receivers === 0) return;
-    const ageMs = seen.pendingMs + delays.delayMs;
+    const ageMs = seen.residualMs + delays.delayMs;
     const parameters = this.#init.config.layout.size;
     const conditions: Conditions = {
       parameters,
@@ -129,7 +129,7 @@ class AutoControl implements ExchangeControl {
       isBudget: this.#budgetBytesPerSecond !== null,
       correction: 1,
       ageSteps: ageMs / seen.stepMs,
-      pendingShare: seen.pendingShare,
+      residualShare: seen.residualShare,
     };
     const correction = correctionOf(seen, receivers);
     const capacity = this.#capacityFrom(bytesPerSecondOf(this.#setting, { ...conditions, correction }));
@@ -160,7 +160,7 @@ class AutoControl implements ExchangeControl {
       allowedBytesPerSecond: allowed,
       sentBytesPerSecond: seen.sentBytesPerSecond,
       ageSeconds: ageMs / 1000,
-      residueShare: seen.pendingShare,
+      residueShare: seen.residualShare,
     });
   }
 

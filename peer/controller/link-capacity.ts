@@ -31,7 +31,7 @@ export interface LinkObservation {
 }
 
 /**
- * What a link carries, learnt as a congestion controller does: it grows until a queue builds up, and then is what came
+ * What a link carries, learned as a congestion controller does: it grows until a queue builds up, and then is what came
  * through while it did.
  */
 export class LinkCapacity {

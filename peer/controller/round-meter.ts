@@ -22,8 +22,8 @@ export interface RoundsSeen {
   readonly length: number;
   /** Bytes of updates that left of late for each that was published; null where that cannot be told. */
   readonly copies: number | null;
-  readonly pendingShare: number;
-  readonly pendingMs: number;
+  readonly residualShare: number;
+  readonly residualMs: number;
 }
 
 interface Metered {
@@ -42,8 +42,8 @@ export class RoundMeter {
   rounds = 0;
   #localSteps = 0;
   #computeMs = 0;
-  #pendingShares = 0;
-  #pendingMs = 0;
+  #residualShares = 0;
+  #residualMs = 0;
   #publishedBytes = 0;
   #foretoldBytes = 0;
   /** At the last decision. */
@@ -74,12 +74,12 @@ export class RoundMeter {
   }
 
   /** @param foretoldBytes length that the round's publication was to have */
-  ended({ localSteps, computeMs, pendingShare, pendingMs, frame }: RoundOutput, foretoldBytes: number): void {
+  ended({ localSteps, computeMs, residualShare, residualMs, frame }: RoundOutput, foretoldBytes: number): void {
     this.rounds++;
     this.#localSteps += localSteps;
     this.#computeMs += computeMs;
-    this.#pendingShares += pendingShare;
-    this.#pendingMs += pendingMs;
+    this.#residualShares += residualShare;
+    this.#residualMs += residualMs;
     this.#publishedBytes += frame?.bytes.length ?? 0;
     this.#foretoldBytes += foretoldBytes;
   }
@@ -96,8 +96,8 @@ export class RoundMeter {
       otherBytesPerSecond: 1000 * (this.#others.value ?? 0),
       length: this.#lengths.value!,
       copies: this.#copies.value,
-      pendingShare: this.#pendingShares / this.rounds,
-      pendingMs: this.#pendingMs / this.rounds,
+      residualShare: this.#residualShares / this.rounds,
+      residualMs: this.#residualMs / this.rounds,
     };
     this.begin();
     this.#publishedBytes = 0;
@@ -105,8 +105,8 @@ export class RoundMeter {
     this.rounds = 0;
     this.#localSteps = 0;
     this.#computeMs = 0;
-    this.#pendingShares = 0;
-    this.#pendingMs = 0;
+    this.#residualShares = 0;
+    this.#residualMs = 0;
     return seen;
   }
 

@@ -47,7 +47,7 @@ export interface Conditions {
   /** Local steps that this peer takes while an update waits and travels. */
   readonly ageSteps: number;
   /** See `RoundOutput`. */
-  readonly pendingShare: number;
+  readonly residualShare: number;
 }
 
 /** Length of a publication at a setting. */
@@ -103,7 +103,7 @@ export function tune(current: ExchangeSetting, conditions: Conditions): Exchange
   // Where the next rung is out of reach the density fills the gap; where there is none, more than this brings little.
   const most = at === 0 && !conditions.isBudget ? HIGH_DENSITY : mostDensity(conditions);
   const density = Math.min(most, Math.max(MIN_DENSITY, filled));
-  const enough = conditions.pendingShare < LITTLE_LEFT && rungs[at]!.partitions === current.partitions;
+  const enough = conditions.residualShare < LITTLE_LEFT && rungs[at]!.partitions === current.partitions;
   return { ...rungs[at]!, density: enough ? Math.min(density, current.density) : density };
 }
 

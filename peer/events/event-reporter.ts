@@ -1,8 +1,14 @@
+import type { Status } from '../../protocols/status/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
-import type { Member, MemberChange } from '../membership/member.ts';
-import type { Drift } from '../replica/replica-host.ts';
 import type { PeerEvent } from './events.ts';
+
+interface Member {
+  readonly name: PeerName;
+  readonly status: Status | null;
+}
+
+type MemberChange = Extract<PeerEvent, { type: 'member' }>['state'];
 
 type EventBody<E> = E extends unknown ? Omit<E, 'atMs' | 'peer'> : never;
 
@@ -93,7 +99,7 @@ export class EventReporter {
   }
 
   /** What was applied is not what its origin published. */
-  drifted(drifts: readonly Drift[]): void {
+  drifted(drifts: readonly { origin: string; sequence: number }[]): void {
     for (const { origin, sequence } of drifts) {
       this.warn('REPLICA_DRIFTED', `what was applied of ${origin} up to ${sequence} is not what it published`);
     }

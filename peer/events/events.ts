@@ -192,7 +192,7 @@ export type PeerEvent = { readonly atMs: number; readonly peer: PeerName } & (
       /** What may leave this peer, and what did of late, all protocols together. */
       readonly allowedBytesPerSecond: number;
       readonly sentBytesPerSecond: number;
-      /** Of updates when they are applied, the time in `pending` included; and what publications leave behind. */
+      /** Of updates when they are applied, the time in `residual` included; and what publications leave behind. */
       readonly ageSeconds: number;
       readonly residueShare: number;
     }

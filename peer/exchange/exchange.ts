@@ -110,7 +110,7 @@ export class Exchange {
       { network, clock },
       {
         admits: (peer) => this.#replicaRuns && admits(peer),
-        image: () => this.#image(),
+        snapshot: () => this.#snapshot(),
         samples: () => [[identity.peer, swarm.own], ...swarm.ofOthers()],
         onInvalid,
       },
@@ -175,7 +175,7 @@ export class Exchange {
     return this.expulsions?.accused;
   }
 
-  /** Whether updates pass between this peer and that neighbour, in any direction. */
+  /** Whether updates pass between this peer and that neighbor, in any direction. */
   isInUse(peer: PeerName): boolean {
     return this.source.feeds(peer) || (this.feeds?.uses(peer) ?? false);
   }
@@ -243,10 +243,10 @@ export class Exchange {
   }
 
   /** A replica that is being stopped answers no more. */
-  async #image() {
+  async #snapshot() {
     const { replica, identity } = this.#components;
     try {
-      return await replica.image();
+      return await replica.snapshot();
     } catch (error) {
       if (this.#replicaRuns) throw error;
       throw new MurmurError({ code: 'STREAM_CLOSED', peer: identity.peer, problem: 'the replica is stopped' });

@@ -16,11 +16,11 @@ export const ASSIGN_MS = 500;
 /** Or so much a peer, where that is longer: each look goes through all of them. */
 const ASSIGN_MS_PER_PEER = 2;
 const MAX_ASSIGN_MS = 2_000;
-/** A neighbour that broke a feed off, or turned it away, is asked again after this. */
+/** A neighbor that broke a feed off, or turned it away, is asked again after this. */
 const RETRY_MS = 2_000;
-/** A neighbour that brings nothing though there is something hands its arc over, and is asked again after this. */
+/** A neighbor that brings nothing though there is something hands its arc over, and is asked again after this. */
 export const AVOID_MS = 30_000;
-/** Missing updates are asked of one neighbour after the other, each this long after the last was level. */
+/** Missing updates are asked of one neighbor after the other, each this long after the last was level. */
 const REPAIR_MS = 1_000;
 /** This doubles, once everyone has been asked in vain, up to here. */
 const MAX_REPAIR_MS = 30_000;
@@ -49,9 +49,9 @@ interface Feed {
 }
 
 /**
- * The gossip topology: every peer takes everybody's updates from a few neighbours, each of which owns an arc of the ring
+ * The gossip topology: every peer takes everybody's updates from a few neighbors, each of which owns an arc of the ring
  * that starts at itself, so that no chain of relays is a circle; and whatever does not come in this way from one
- * neighbour after the other. See protocols/updates/README.md.
+ * neighbor after the other. See protocols/updates/README.md.
  */
 export class GossipFeeds implements Feeds {
   readonly #network: Network;
@@ -150,7 +150,7 @@ export class GossipFeeds implements Feeds {
       if (feed.end.signal.aborted) continue;
       const scope = missing.get(feed.source);
       if (feed === this.#repairFeed) {
-        if (!this.#isNeighbour(feed.source) || !this.#repair.hasAll(feed.scope)) feed.end.abort();
+        if (!this.#isNeighbor(feed.source) || !this.#repair.hasAll(feed.scope)) feed.end.abort();
       } else if (scope !== undefined && sameScope(scope, feed.scope)) {
         missing.delete(feed.source);
       } else {
@@ -161,11 +161,11 @@ export class GossipFeeds implements Feeds {
   }
 
   /**
-   * The neighbours to take updates from at present, upwards from this peer: of each class of distance the first. Until that
+   * The neighbors to take updates from at present, upwards from this peer: of each class of distance the first. Until that
    * is connected whoever brings them already goes on: the next best is often one whom many are connected to.
    */
   #sources(): PeerName[] {
-    const serves = (name: PeerName) => this.#isNeighbour(name) && !this.#isAvoided(name);
+    const serves = (name: PeerName) => this.#isNeighbor(name) && !this.#isAvoided(name);
     const present = new Set([...this.#feeds].map(({ source }) => source));
     const chosen = this.#fingerTable.classes().flatMap((names) => {
       if (serves(names[0]!)) return names[0]!;
@@ -174,7 +174,7 @@ export class GossipFeeds implements Feeds {
     return upwards(placeOf(this.#network.self), chosen);
   }
 
-  #isNeighbour(name: PeerName): boolean {
+  #isNeighbor(name: PeerName): boolean {
     return this.#network.connected.has(name) && this.#members.isLive(name) && this.#init.admits(name);
   }
 
@@ -230,21 +230,21 @@ export class GossipFeeds implements Feeds {
     if (this.#reached && !wasReached) this.#members.changes.notify();
   }
 
-  /** Asks one neighbour after the other for the missing updates, while there are any. */
+  /** Asks one neighbor after the other for the missing updates, while there are any. */
   async #repairInTurn(): Promise<void> {
     const { signal } = this.#stop;
     /** Asked since anything came. */
     let vain = 0;
     for (let turn = placeOf(this.#network.self); !signal.aborted; turn++) {
       const scope = this.#repair.names();
-      const neighbours = this.#asked(vain);
-      if (this.#holds === 0 && scope.length > 0 && neighbours.length > 0) {
-        this.#repairFeed = this.#open(neighbours[turn % neighbours.length]!, scope);
+      const neighbors = this.#asked(vain);
+      if (this.#holds === 0 && scope.length > 0 && neighbors.length > 0) {
+        this.#repairFeed = this.#open(neighbors[turn % neighbors.length]!, scope);
         await this.#repairFeed.done;
         vain = this.#repairFeed.hasBrought ? 0 : vain + 1;
         this.#repairFeed = null;
       }
-      const doublings = this.#repair.isLacking ? 0 : Math.max(0, vain - neighbours.length);
+      const doublings = this.#repair.isLacking ? 0 : Math.max(0, vain - neighbors.length);
       if (await this.#pause(Math.min(MAX_REPAIR_MS, REPAIR_MS * 2 ** Math.min(doublings, 16)))) vain = 0;
     }
   }
@@ -254,9 +254,9 @@ export class GossipFeeds implements Feeds {
    * updates nobody else has.
    */
   #asked(vain: number): PeerName[] {
-    const neighbours = [...this.#network.connected].filter((name) => this.#isNeighbour(name)).sort();
-    const apt = neighbours.filter((name) => !this.#isAvoided(name));
-    return vain < apt.length ? apt : neighbours;
+    const neighbors = [...this.#network.connected].filter((name) => this.#isNeighbor(name)).sort();
+    const apt = neighbors.filter((name) => !this.#isAvoided(name));
+    return vain < apt.length ? apt : neighbors;
   }
 
   /** Waits, no longer than until one more peer needs repair; tells whether there is. */

@@ -1,5 +1,5 @@
 import type { Share } from '../../protocols/reduce/messages.ts';
-import { MAX_IMAGE_ORIGINS } from '../../protocols/snapshot/constants.ts';
+import { MAX_SNAPSHOT_ORIGINS } from '../../protocols/snapshot/constants.ts';
 import { MAX_INCARNATIONS } from '../../protocols/updates/constants.ts';
 import { encodeFrame, type Frame } from '../../protocols/updates/frame.ts';
 import type { UpdateFeed } from '../../protocols/updates/update-feed.ts';
@@ -100,11 +100,11 @@ export class Inbox {
    * The next update of each of these peers, as their sum: nobody knows what is whose. So it stands behind the first, the others have
    * added nothing, and the log has none of it for anybody else.
    */
-  acceptSum(shares: readonly Share[], sum: Int32Array, { publishedAtMs, pendingMs }: FrameTimes): void {
+  acceptSum(shares: readonly Share[], sum: Int32Array, { publishedAtMs, residualMs }: FrameTimes): void {
     const size = sum.length;
     for (const [place, { origin, samples }] of shares.entries()) {
       const from = this.arrived.get(origin);
-      const mark = { from, to: from + 1, samples, publishedAtMs, pendingMs };
+      const mark = { from, to: from + 1, samples, publishedAtMs, residualMs };
       const nothing = writeValues(new Uint32Array(0), new Int32Array(0), { low: 0, high: size });
       const frame = place === 0 ? denseFrame(sum, mark) : wholeFrame(fixedPointValuesCode.id, nothing, mark);
       const entry = { origin, from, to: from + 1, bytes: encodeFrame(frame) };
@@ -119,7 +119,7 @@ export class Inbox {
 
   /** A change to the model that this peer alone has. Numbers of one origin follow each other from 1 on. */
   acceptPrivate(origin: OriginKey, sequence: number, change: Int32Array): void {
-    const times = { publishedAtMs: this.#clock.nowMs(), pendingMs: 0 };
+    const times = { publishedAtMs: this.#clock.nowMs(), residualMs: 0 };
     const frame = denseFrame(change, { from: sequence - 1, to: sequence, samples: 0, ...times });
     const entry = { origin, from: sequence - 1, to: sequence, bytes: encodeFrame(frame) };
     this.#queue.push({ entry, times, feed: null, isPrivate: true });
@@ -179,8 +179,8 @@ export class Inbox {
   }
 
   #countOrigin(peer: PeerName): void {
-    // More would fit no image of the replica. No real run has as many: 4,096 peers, each restarted 15 times.
-    if (this.#origins >= MAX_IMAGE_ORIGINS) throw outOfOrder('one origin too many');
+    // More would fit no snapshot of the replica. No real run has as many: 4,096 peers, each restarted 15 times.
+    if (this.#origins >= MAX_SNAPSHOT_ORIGINS) throw outOfOrder('one origin too many');
     this.#incarnations.set(peer, (this.#incarnations.get(peer) ?? 0) + 1);
     this.#origins++;
   }
@@ -192,7 +192,7 @@ export class Inbox {
   }
 }
 
-type FrameMark = Pick<Frame, 'from' | 'to' | 'samples' | 'publishedAtMs' | 'pendingMs'>;
+type FrameMark = Pick<Frame, 'from' | 'to' | 'samples' | 'publishedAtMs' | 'residualMs'>;
 
 function denseFrame(change: Int32Array, mark: FrameMark): Frame {
   return wholeFrame(denseInt32Code.id, bytesOfEntries(change), mark);

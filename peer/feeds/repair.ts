@@ -51,7 +51,7 @@ interface Claim {
 }
 
 /**
- * Peers whose updates no chain of relays brings, so that they are asked of one neighbour after the other: those that are
+ * Peers whose updates no chain of relays brings, so that they are asked of one neighbor after the other: those that are
  * gone, those between this peer and its nearest source, those of whom others know more and nothing comes, and those of
  * whose former processes others hold more.
  */

@@ -10,7 +10,7 @@ import { type EventReporter, MAX_TOLD_SHARDS } from '../events/event-reporter.ts
 import type { Connector } from './connector.ts';
 import type { Members } from './members.ts';
 
-/** Before an address at which nobody answered is dialled again: its peer may still be starting. Twice as long each time, up to the latter. */
+/** Before an address at which nobody answered is dialed again: its peer may still be starting. Twice as long each time, up to the latter. */
 const [FIRST_RETRY_MS, JOIN_RETRY_MS] = [50, 500];
 /**
  * A peer looks this long for somebody of its run, and then waits as long for all planned peers to meet; so much more for each of
@@ -132,7 +132,7 @@ export class Bootstrap {
     for (let retryMs = FIRST_RETRY_MS; !signal.aborted; retryMs = Math.min(2 * retryMs, JOIN_RETRY_MS)) {
       try {
         // One that is under way goes on once another has led to somebody: its peer, too, is to be met.
-        const peer = await connector.dialler.reach(address, this.#signal);
+        const peer = await connector.dialer.reach(address, this.#signal);
         if (peer !== network.self) await connector.meet(peer);
         return;
       } catch (error) {

@@ -5,7 +5,7 @@ import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { PeriodicTasks } from '../../src/support/periodic-tasks.ts';
-import { Dialler } from './dialer.ts';
+import { Dialer } from './dialer.ts';
 import { MAX_MEMBERS, type Members } from './members.ts';
 import { PeerBans } from './peer-bans.ts';
 
@@ -19,7 +19,7 @@ const MAX_REGREET_MS = 60_000;
 export const MAX_MENTIONED = 64;
 
 export interface ConnectorInit {
-  /** Whether everybody is to be connected, and so is dialled when heard of. */
+  /** Whether everybody is to be connected, and so is dialed when heard of. */
   readonly dialsAll: boolean;
   /** Whether any of the first so many updates of an origin is missing here; none ever is of the one that this peer publishes under. */
   readonly lacks: (origin: OriginKey, sequence: number) => boolean;
@@ -28,7 +28,7 @@ export interface ConnectorInit {
   readonly onMentioned: (origin: OriginKey, sequence: number) => void;
   /** A peer was turned away, with the reason. */
   readonly onRefused: (peer: PeerName, error: MurmurError) => void;
-  /** A peer is there and cannot be dialled: what it says and publishes comes through others. */
+  /** A peer is there and cannot be dialed: what it says and publishes comes through others. */
   readonly onOutOfReach: (peer: PeerName) => void;
   /** A peer is not talked to for `BAN_MS`, for it has broken the protocols too often. */
   readonly onBanned: (peer: PeerName) => void;
@@ -50,7 +50,7 @@ export class Connector {
   readonly #regreets = new Map<PeerName, () => void>();
   readonly #tasks: PeriodicTasks;
   /** Connects to those who are known and not connected. */
-  readonly dialler: Dialler;
+  readonly dialer: Dialer;
 
   /** Listens for connections: create it before the network starts. */
   constructor(components: { network: Network; hello: Hello; clock: Clock; members: Members }, init: ConnectorInit) {
@@ -60,7 +60,7 @@ export class Connector {
     this.#init = init;
     this.#peerBans = new PeerBans(components.clock);
     this.#tasks = new PeriodicTasks(components.clock);
-    this.dialler = new Dialler(components, {
+    this.dialer = new Dialer(components, {
       onRelayed: init.onAdmitted,
       // Where peers need no connection, nobody misses one.
       onOutOfReach: (peer) => init.dialsAll && init.onOutOfReach(peer),
@@ -120,7 +120,7 @@ export class Connector {
     if (this.#peerBans.bans(from)) return;
     this.#members.heard(from, status);
     if (this.#members.get(from) !== undefined) for (const entry of status.vector ?? []) this.mention(...entry);
-    if (this.#init.dialsAll && status.state !== 'left') this.dialler.seek(from, status.addresses);
+    if (this.#init.dialsAll && status.state !== 'left') this.dialer.seek(from, status.addresses);
   }
 
   /**
@@ -143,7 +143,7 @@ export class Connector {
 
   stop(): void {
     this.#tasks.stop();
-    this.dialler.stop();
+    this.dialer.stop();
   }
 
   #ban(peer: PeerName): void {

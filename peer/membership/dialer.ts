@@ -9,49 +9,49 @@ import { MAX_MEMBERS, type Members } from './members.ts';
 const SECOND_DIAL_MS = 2_000;
 /** What a peer publishes that does not answer a dial for so long comes through others, until it does. */
 const RELAYED_AFTER_MS = 1_000;
-/** Peers dialled at a time that only others told of: anybody can make them up. */
-const MAX_DIALLING = 64;
-/** Of these, such as were dialled in vain before: however many are not there, newcomers are dialled, too. */
-const MAX_REDIALLING = 32;
+/** Peers dialed at a time that only others told of: anybody can make them up. */
+const MAX_DIALING = 64;
+/** Of these, such as were dialed in vain before: however many are not there, newcomers are dialed, too. */
+const MAX_REDIALING = 32;
 /** Between two attempts to dial the same peer. */
 const REDIAL_MS = 3_000;
-/** Peers remembered as dialled in vain, and addresses that answered: both are free to make up, so the oldest goes for a newer one. */
+/** Peers remembered as dialed in vain, and addresses that answered: both are free to make up, so the oldest goes for a newer one. */
 const MAX_REMEMBERED = MAX_MEMBERS;
 
-export interface DiallerComponents {
+export interface DialerComponents {
   readonly network: Network;
   readonly clock: Clock;
   readonly members: Members;
 }
 
-export interface DiallerInit {
+export interface DialerInit {
   /** A peer that cannot be connected to at present is a member by what it says through others. */
   readonly onRelayed: (peer: PeerName) => void;
-  /** A peer is there and cannot be dialled. */
+  /** A peer is there and cannot be dialed. */
   readonly onOutOfReach: (peer: PeerName) => void;
   /** Whether a peer is not to be talked to at present. */
   readonly bans: (peer: PeerName) => boolean;
 }
 
 /** Connects to peers that are known from their statuses, and to whoever is at an address. */
-export class Dialler {
+export class Dialer {
   readonly #network: Network;
   readonly #clock: Clock;
   readonly #members: Members;
-  readonly #init: DiallerInit;
+  readonly #init: DialerInit;
   readonly #tasks: PeriodicTasks;
-  readonly #dialling = new Set<PeerName>();
-  /** Addresses that are being dialled, or were until a moment ago, whoever is there. */
+  readonly #dialing = new Set<PeerName>();
+  /** Addresses that are being dialed, or were until a moment ago, whoever is there. */
   readonly #calling = new Set<string>();
   /** Who was found at an address, by nothing but that. */
   readonly #found = new Map<string, PeerName>();
-  /** Dialled in vain when they were last, the latest last; from when on their statuses tell that they are there. */
+  /** Dialed in vain when they were last, the latest last; from when on their statuses tell that they are there. */
   readonly #vain = new Map<PeerName, number>();
   /** Those of them that are there all the same, and were told of. */
   readonly #outOfReach = new Set<PeerName>();
 
   /** Listens for connections: create it before the network starts. */
-  constructor({ network, clock, members }: DiallerComponents, init: DiallerInit) {
+  constructor({ network, clock, members }: DialerComponents, init: DialerInit) {
     this.#network = network;
     this.#clock = clock;
     this.#members = members;
@@ -66,20 +66,20 @@ export class Dialler {
 
   /** Dials a peer that is known only from its status. */
   seek(peer: PeerName, addresses: readonly string[]): void {
-    if (this.#tasks.stopped || this.#dialling.size >= MAX_DIALLING) return;
-    if (this.#dialling.has(peer) || this.#network.connected.has(peer) || this.#init.bans(peer)) return;
-    if (this.#vain.has(peer) && this.#redialling() >= MAX_REDIALLING) return;
-    this.#dialling.add(peer);
+    if (this.#tasks.stopped || this.#dialing.size >= MAX_DIALING) return;
+    if (this.#dialing.has(peer) || this.#network.connected.has(peer) || this.#init.bans(peer)) return;
+    if (this.#vain.has(peer) && this.#redialing() >= MAX_REDIALING) return;
+    this.#dialing.add(peer);
     const waitMs = this.#network.self < peer ? 0 : SECOND_DIAL_MS;
     this.#tasks.after(waitMs, () => void this.#dial(peer, addresses));
   }
 
-  /** Whether a peer is being dialled, or was until a moment ago. */
+  /** Whether a peer is being dialed, or was until a moment ago. */
   seeks(peer: PeerName): boolean {
-    return this.#dialling.has(peer);
+    return this.#dialing.has(peer);
   }
 
-  /** Whether a peer was dialled in vain when it was last. */
+  /** Whether a peer was dialed in vain when it was last. */
   missed(peer: PeerName): boolean {
     return this.#vain.has(peer);
   }
@@ -110,14 +110,14 @@ export class Dialler {
   }
 
   async #dial(peer: PeerName, addresses: readonly string[]): Promise<void> {
-    if (this.#tasks.stopped || this.#network.connected.has(peer)) return void this.#dialling.delete(peer);
+    if (this.#tasks.stopped || this.#network.connected.has(peer)) return void this.#dialing.delete(peer);
     const startMs = this.#clock.nowMs();
     this.#tasks.after(RELAYED_AFTER_MS, () => {
       if (!this.#network.connected.has(peer) && this.#members.admitUnmet(peer)) this.#init.onRelayed(peer);
     });
     await this.#tryDial(peer, addresses);
     if (!this.#network.connected.has(peer)) this.#miss(peer, startMs);
-    this.#tasks.after(REDIAL_MS, () => this.#dialling.delete(peer));
+    this.#tasks.after(REDIAL_MS, () => this.#dialing.delete(peer));
   }
 
   /** Addresses come from others: a bad one is no failure of ours, and keeps the good ones from nothing. */
@@ -131,7 +131,7 @@ export class Dialler {
     await failureOf(this.reach(address));
   }
 
-  /** A peer was dialled in vain. Who goes on speaking is there, and out of reach: its last statuses before a crash are on their way. */
+  /** A peer was dialed in vain. Who goes on speaking is there, and out of reach: its last statuses before a crash are on their way. */
   #miss(peer: PeerName, startMs: number): void {
     const sinceMs = this.#vain.get(peer) ?? startMs + RELAYED_AFTER_MS;
     remember(this.#vain, peer, sinceMs);
@@ -141,8 +141,8 @@ export class Dialler {
     this.#init.onOutOfReach(peer);
   }
 
-  #redialling(): number {
-    return [...this.#dialling].filter((peer) => this.#vain.has(peer)).length;
+  #redialing(): number {
+    return [...this.#dialing].filter((peer) => this.#vain.has(peer)).length;
   }
 }
 

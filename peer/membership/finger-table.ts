@@ -35,7 +35,7 @@ export function growingClasses<T>(list: readonly T[], count: number): T[][] {
 }
 
 /**
- * Whom a peer takes as neighbours: of each class of distance one after the other, at the rank at which everybody takes
+ * Whom a peer takes as neighbors: of each class of distance one after the other, at the rank at which everybody takes
  * its own at that time. So each peer is taken by one other of each class, and all relay alike: taken at random, some
  * would pass on twice the mean, and some hardly anything.
  */
@@ -48,7 +48,7 @@ export class FingerTable {
   #made: { readonly key: string; readonly classes: PeerName[][] } = { key: '', classes: [] };
 
   /**
-   * @param init.count classes, and neighbours to take updates from
+   * @param init.count classes, and neighbors to take updates from
    * @param init.planned peers of the run
    */
   constructor(

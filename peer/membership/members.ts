@@ -12,7 +12,7 @@ import { UnmetPeers } from './unmet-peers.ts';
 /** Peers kept in mind, gone ones included, for their samples count on. */
 export const MAX_MEMBERS = MAX_PEERS;
 
-/** Lost peers that let the next ones go first each time: fewer than are dialled at a time. */
+/** Lost peers that let the next ones go first each time: fewer than are dialed at a time. */
 const LOST_TURN = 16;
 
 /**
@@ -170,7 +170,7 @@ export class Members {
 
   /**
    * Peers that are gone without having said so, with where they could be reached: after a partition nobody else dials.
-   * Each time another one comes first, as not all may be dialled at once.
+   * Each time another one comes first, as not all may be dialed at once.
    */
   lost(): { readonly name: PeerName; readonly addresses: readonly string[] }[] {
     if (this.#live === this.#members.size) return [];
@@ -189,7 +189,7 @@ export class Members {
     return quiet.map(({ name, status }) => ({ name, addresses: status?.addresses ?? [] }));
   }
 
-  /** A dial has found nobody: who is quiet as well is gone. Others may be out of reach, and speak through their neighbours. */
+  /** A dial has found nobody: who is quiet as well is gone. Others may be out of reach, and speak through their neighbors. */
   unreachable(name: PeerName): void {
     const member = this.#members.get(name);
     if (this.#byGossip && member?.live && this.isQuiet(member)) this.#suspect(member);
@@ -197,9 +197,9 @@ export class Members {
 
   /** Takes a peer in that cannot be connected to and speaks through others, without a hello. Tells whether it did. */
   admitUnmet(name: PeerName): boolean {
-    const rumour = this.#unmetPeers.get(name);
-    if (rumour === undefined || rumour.status.state === 'left') return false;
-    if (this.#ageMs - rumour.heardMs > this.#intervalMs || this.#unmetMembers() >= MAX_UNMET) return false;
+    const rumor = this.#unmetPeers.get(name);
+    if (rumor === undefined || rumor.status.state === 'left') return false;
+    if (this.#ageMs - rumor.heardMs > this.#intervalMs || this.#unmetMembers() >= MAX_UNMET) return false;
     this.#add(name);
     this.heard(name, this.#unmetPeers.take(name)!);
     return true;

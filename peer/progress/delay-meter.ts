@@ -3,7 +3,7 @@ import type { Quantiles } from '../events/events.ts';
 /** When a frame was published, by its origin's clock, and how long its content had waited in the residual. */
 export interface FrameTimes {
   readonly publishedAtMs: number;
-  readonly pendingMs: number;
+  readonly residualMs: number;
 }
 
 /** Updates over which ages are reported: enough for a 99th percentile, small enough to sort at every report. */
@@ -17,7 +17,7 @@ const MAX_GROWTH = 3;
 
 /**
  * Measures how late updates are applied. The delay counts from publication, the age from the gradient's computation,
- * the time in `pending` included. Both rely on the peers' clocks being set alike, as NTP sets them; an age below zero
+ * the time in `residual` included. Both rely on the peers' clocks being set alike, as NTP sets them; an age below zero
  * counts as zero.
  */
 export class DelayMeter {
@@ -26,10 +26,10 @@ export class DelayMeter {
   #delayMs: number | null = null;
   #roundMs: number | null = null;
 
-  applied({ publishedAtMs, pendingMs }: FrameTimes, nowMs: number): void {
+  applied({ publishedAtMs, residualMs }: FrameTimes, nowMs: number): void {
     const delayMs = Math.max(0, nowMs - publishedAtMs);
     this.#delayMs = average(this.#delayMs, Math.min(delayMs, MAX_GROWTH * (this.#delayMs ?? 0) + FIRST_DELAY_MS));
-    this.#ages[this.#applied++ % REMEMBERED] = delayMs + pendingMs;
+    this.#ages[this.#applied++ % REMEMBERED] = delayMs + residualMs;
   }
 
   /** Mean time from an update's publication elsewhere to its application here; 0 before the first. */

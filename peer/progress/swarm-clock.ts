@@ -18,7 +18,7 @@ export class SwarmClock {
   /** What the own frames of others than members told of them. */
   readonly #told = new Map<PeerName, number>();
   /** What others told of it, and the checkpoint, which had it from them in part. */
-  readonly #rumours = new Map<PeerName, number>();
+  readonly #rumors = new Map<PeerName, number>();
   #own = 0;
   /** What was added up last, and from what: it is asked for several times a round, and goes over everybody. */
   #added = { own: -1, statuses: -1, generation: -1, standings: { count: 0, sum: 0, best: 0, next: 0 } };
@@ -52,8 +52,8 @@ export class SwarmClock {
   }
 
   /** Somebody else, or the checkpoint, says so: all that is known only in this way counts for no more than one peer may. */
-  rumoured(name: PeerName, samples: number): void {
-    this.#note(this.#rumours, name, samples);
+  rumored(name: PeerName, samples: number): void {
+    this.#note(this.#rumors, name, samples);
   }
 
   /** The head of a replica tells of everybody who is in it: of others that it names it knows nothing. */
@@ -62,7 +62,7 @@ export class SwarmClock {
     for (const [name, count] of samples) {
       if (!summed.has(name)) continue;
       if (name === self) this.toldOfSelf(Math.min(count, this.#most()));
-      else this.rumoured(name, count);
+      else this.rumored(name, count);
     }
   }
 
@@ -77,16 +77,16 @@ export class SwarmClock {
     const most = mostOf(count, next);
     // Of all who count, the first alone may be beyond.
     const beyond = best > this.#own ? Math.max(0, best - most) : 0;
-    let rumoured = 0;
-    for (const [name, samples] of this.#rumours) rumoured += Math.max(0, samples - this.#firstHandOf(name));
-    return this.#own + sum - beyond + Math.min(rumoured, most);
+    let rumored = 0;
+    for (const [name, samples] of this.#rumors) rumored += Math.max(0, samples - this.#firstHandOf(name));
+    return this.#own + sum - beyond + Math.min(rumored, most);
   }
 
   /** Samples of every other peer, as far as known here. */
   ofOthers(): Iterable<readonly [PeerName, number]> {
     const all = new Map<PeerName, number>();
     for (const { name } of this.#members.all()) all.set(name, this.#firstHandOf(name));
-    for (const counts of [this.#told, this.#rumours]) {
+    for (const counts of [this.#told, this.#rumors]) {
       for (const [name, samples] of counts) all.set(name, Math.max(samples, all.get(name) ?? 0));
     }
     return all;

@@ -1,12 +1,12 @@
 import { isWithin, MAX_FIXED_POINT_VALUE } from '../../src/sum/fixed-point.ts';
-import type { ReplicatedSum, SumImage } from '../../src/sum/replicated-sum.ts';
+import type { ReplicatedSum, SumSnapshot } from '../../src/sum/replicated-sum.ts';
 
 /** The shared sum at the evaluation with the lowest loss. A failed run saves it if the latest weights are worse. */
 export class BestWeights {
   readonly #sum: ReplicatedSum;
   /** The swarm's progress at the latest evaluation. */
   swarmSamples = 0;
-  #best: SumImage | null = null;
+  #best: SumSnapshot | null = null;
   #loss = Number.POSITIVE_INFINITY;
 
   constructor(sum: ReplicatedSum) {
@@ -17,7 +17,7 @@ export class BestWeights {
   offer(loss: number, swarmSamples: number): void {
     this.swarmSamples = swarmSamples;
     if (!(loss < this.#loss)) return;
-    const current = this.#sum.image();
+    const current = this.#sum.snapshot();
     const values = this.#best?.values ?? new Int32Array(current.values.length);
     values.set(current.values);
     this.#best = { ...current, values };

@@ -1,4 +1,4 @@
-import type { MadeImage } from '../../protocols/snapshot/recent-snapshots.ts';
+import type { MadeSnapshot } from '../../protocols/snapshot/recent-snapshots.ts';
 import type {
   Adoption,
   ArrivedFrame,
@@ -10,14 +10,14 @@ import type {
   RoundInput,
   RoundOutput,
   Shipped,
-  Snapshot,
+  SumState,
 } from './replica-host.ts';
 import type { RoundRunner } from './round-runner.ts';
 
 /** The calls of a `RoundRunner` that every host forwards unchanged. */
 export type HostedRunner = Pick<
   RoundRunner,
-  'info' | 'absorb' | 'snapshot' | 'ship' | 'rollBack' | 'image' | 'adopt' | 'checkpoint'
+  'info' | 'absorb' | 'sumState' | 'ship' | 'rollBack' | 'snapshot' | 'adopt' | 'checkpoint'
 >;
 
 /** Receives a peer's model file and returns where it will be stored, or null. */
@@ -49,8 +49,8 @@ export abstract class QueuedHost<Runner extends HostedRunner> implements Replica
     return this.enqueue((runner) => runner.absorb(arrived));
   }
 
-  snapshot(): Promise<Snapshot> {
-    return this.enqueue((runner) => runner.snapshot());
+  sumState(): Promise<SumState> {
+    return this.enqueue((runner) => runner.sumState());
   }
 
   ship(): Promise<Shipped> {
@@ -64,8 +64,8 @@ export abstract class QueuedHost<Runner extends HostedRunner> implements Replica
     return this.enqueue((runner) => runner.rollBack());
   }
 
-  image(): Promise<MadeImage> {
-    return this.enqueue((runner) => runner.image());
+  snapshot(): Promise<MadeSnapshot> {
+    return this.enqueue((runner) => runner.snapshot());
   }
 
   adopt(adoption: Adoption): Promise<readonly Drift[]> {

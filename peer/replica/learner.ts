@@ -3,7 +3,7 @@ import type { Random } from '../../src/support/random.ts';
 import type { Scores } from '../../src/tasks/metrics.ts';
 import type { LocalWeights } from './local-weights.ts';
 import type { EvaluationScope, LearnerInfo } from './replica-host.ts';
-import type { HostEntries, PendingEntries } from './residual-entries.ts';
+import type { HostEntries, ResidualEntries } from './residual-entries.ts';
 
 /**
  * The training side of a peer: model, data and optimizer. The swarm calls it between exchanges and sees only the steps that
@@ -72,7 +72,7 @@ export interface LossProbe {
 
 export interface DeviceResidual {
   /** Top-k selection on the device. `fallback` selects on the host where the device cannot. */
-  entries(fallback: HostEntries, random: Random): PendingEntries;
+  entries(fallback: HostEntries, random: Random): ResidualEntries;
   /** Copies the residual and the optimizer state back to host memory. */
   settle(): Promise<void>;
   /** Throws if the host's copies are stale. */

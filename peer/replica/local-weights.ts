@@ -29,6 +29,6 @@ export class LocalWeights {
   /** Subtracts one optimizer step, such as `learningRate * gradient`. It stays in the residual until it is published. */
   applyStep(step: Float32Array): void {
     this.replica.learn({ latest: step, step: (_, residual) => addScaled(residual, step, -1) }, null);
-    this.lookahead.learnt(step);
+    this.lookahead.learned(step);
   }
 }

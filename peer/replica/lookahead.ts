@@ -16,20 +16,20 @@ export interface LookaheadConditions {
 
 /**
  * What a peer adds to S where it trains: `w = S * unit + lookahead`. Each of n peers takes the same step unseen by
- * the others, so a peer that adds only its own `pending` sees 1/n of what the swarm has in its hands and overshoots
+ * the others, so a peer that adds only its own `residual` sees 1/n of what the swarm has in its hands and overshoots
  * (docs/algorithm.md, Lookahead).
  */
 export interface Lookahead {
-  /** For the report, for example `2 x pending`. */
+  /** For the report, for example `2 x residual`. */
   describe(): string;
   /** Whether momentum of what a sparse publication sends is masked. */
   readonly masksMomentum: boolean;
   beginRound(conditions: LookaheadConditions): void;
-  /** After a step was entered into the replica's `pending`, by which it fell. */
-  learnt(step: Float32Array): void;
-  /** After a delta was moved from `pending` to S. */
+  /** After a step was entered into the replica's `residual`, by which it fell. */
+  learned(step: Float32Array): void;
+  /** After a delta was moved from `residual` to S. */
   published(delta: Delta): void;
-  /** What is added to S, `factor` times: the replica's `pending`, or a vector of its own. */
+  /** What is added to S, `factor` times: the replica's `residual`, or a vector of its own. */
   readonly ahead: Float32Array;
   readonly factor: number;
   /** The share of a vector of its own that the round has begun with. */
@@ -44,13 +44,13 @@ export function weightsAhead(replica: Replica, lookahead: Lookahead, into: Float
 
 /** From this share of foreign labels on a shard counts as unlike the others. */
 const SKEWED_LABELS = 0.25;
-/** Up to this many peers `pending` is at least as good with like shards (docs/algorithm.md, Lookahead). */
-const PENDING_MEMBERS = 8;
+/** Up to this many peers `residual` is at least as good with like shards (docs/algorithm.md, Lookahead). */
+const RESIDUAL_MEMBERS = 8;
 /** Unless updates take long: with H = 4 the factor below reaches n at a delay of 16 rounds, and cannot grow. */
-const PENDING_DELAY_ROUNDS = 16;
+const RESIDUAL_DELAY_ROUNDS = 16;
 
-/** `c * pending`: all that is not published yet, weighed up. */
-export class PendingLookahead implements Lookahead {
+/** `c * residual`: all that is not published yet, weighed up. */
+export class ResidualLookahead implements Lookahead {
   readonly masksMomentum = true;
   readonly ahead: Float32Array;
   readonly kept = 1;
@@ -58,8 +58,8 @@ export class PendingLookahead implements Lookahead {
   #factor = 1;
 
   /** @param fixedFactor c; null lets the conditions choose */
-  constructor({ pending }: Replica, fixedFactor: number | null) {
-    this.ahead = pending;
+  constructor({ residual }: Replica, fixedFactor: number | null) {
+    this.ahead = residual;
     this.#fixedFactor = fixedFactor;
   }
 
@@ -68,14 +68,14 @@ export class PendingLookahead implements Lookahead {
   }
 
   describe(): string {
-    return `${Number(this.#factor.toFixed(2))} x pending`;
+    return `${Number(this.#factor.toFixed(2))} x residual`;
   }
 
   beginRound(conditions: LookaheadConditions): void {
-    this.#factor = this.#fixedFactor ?? pendingFactor(conditions);
+    this.#factor = this.#fixedFactor ?? residualFactor(conditions);
   }
 
-  learnt(): void {}
+  learned(): void {}
   published(): void {}
 }
 
@@ -115,7 +115,7 @@ export class RecentLookahead implements Lookahead {
     else for (let i = 0; i < ahead.length; i++) ahead[i]! *= kept;
   }
 
-  learnt(step: Float32Array): void {
+  learned(step: Float32Array): void {
     addScaled(this.ahead, step, -1);
   }
 
@@ -131,7 +131,7 @@ export class AutoLookahead implements Lookahead {
 
   constructor(replica: Replica) {
     this.#replica = replica;
-    this.#form = new PendingLookahead(replica, null);
+    this.#form = new ResidualLookahead(replica, null);
   }
 
   describe(): string {
@@ -155,18 +155,18 @@ export class AutoLookahead implements Lookahead {
   }
 
   beginRound(conditions: LookaheadConditions): void {
-    const isPending =
-      conditions.members <= PENDING_MEMBERS &&
-      conditions.delayRounds <= PENDING_DELAY_ROUNDS &&
+    const isResidual =
+      conditions.members <= RESIDUAL_MEMBERS &&
+      conditions.delayRounds <= RESIDUAL_DELAY_ROUNDS &&
       conditions.labelSkew < SKEWED_LABELS;
-    if (isPending !== this.#form instanceof PendingLookahead) {
-      this.#form = isPending ? new PendingLookahead(this.#replica, null) : new RecentLookahead(this.#replica);
+    if (isResidual !== this.#form instanceof ResidualLookahead) {
+      this.#form = isResidual ? new ResidualLookahead(this.#replica, null) : new RecentLookahead(this.#replica);
     }
     this.#form.beginRound(conditions);
   }
 
-  learnt(step: Float32Array): void {
-    this.#form.learnt(step);
+  learned(step: Float32Array): void {
+    this.#form.learned(step);
   }
 
   published(delta: Delta): void {
@@ -176,10 +176,10 @@ export class AutoLookahead implements Lookahead {
 
 export function createLookahead(kind: 'auto' | 'recent' | number, replica: Replica): Lookahead {
   if (kind === 'auto') return new AutoLookahead(replica);
-  return kind === 'recent' ? new RecentLookahead(replica) : new PendingLookahead(replica, kind);
+  return kind === 'recent' ? new RecentLookahead(replica) : new ResidualLookahead(replica, kind);
 }
 
-/** The c of `c * pending`: too little is a catastrophe, too much costs a few tenths of a point (docs/algorithm.md, Lookahead). */
-export function pendingFactor({ members: n, localSteps, delayRounds }: LookaheadConditions): number {
+/** The c of `c * residual`: too little is a catastrophe, too much costs a few tenths of a point (docs/algorithm.md, Lookahead). */
+export function residualFactor({ members: n, localSteps, delayRounds }: LookaheadConditions): number {
   return Math.min(n, Math.max(Math.sqrt(n), n / 4, (n * Math.sqrt(localSteps * delayRounds)) / 8));
 }

@@ -25,7 +25,7 @@ interface Conduct {
 }
 
 /** Finds out whose updates harm the model, on samples that nobody else chooses (docs/algorithm.md, Untrusted peers). */
-export class HarmWatch {
+export class PoisoningDetector {
   readonly #replica: Replica;
   readonly #drawTrials: () => BatchLosses;
   readonly #conducts = new Map<PeerName, Conduct>();
@@ -67,7 +67,7 @@ export class HarmWatch {
 
   /**
    * Takes back what these peers have added since they are suspected, where the model is better without: each of the others does its
-   * share, in `pending`.
+   * share, in `residual`.
    */
   async expel(peers: readonly PeerName[], members: number): Promise<void> {
     this.#members = members;
@@ -133,8 +133,8 @@ export class HarmWatch {
   }
 
   #takeBack(delta: Delta): void {
-    const { pending, unit } = this.#replica;
-    addInUnits(pending, delta, -unit / this.#members);
+    const { residual, unit } = this.#replica;
+    addInUnits(residual, delta, -unit / this.#members);
   }
 
   #conductOf(peer: PeerName): Conduct {

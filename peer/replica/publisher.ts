@@ -3,7 +3,7 @@ import type { Delta } from '../../src/sum/delta.ts';
 import type { ExchangeConfig, SwarmConfig } from '../../src/swarm-config.ts';
 import type { Replica } from './replica.ts';
 import type { RoundTimes } from './residual-age.ts';
-import type { PendingEntries } from './residual-entries.ts';
+import type { ResidualEntries } from './residual-entries.ts';
 import type { UpdateGuard } from './update-guard.ts';
 
 /** The part of a strategy that runs next to the replica. */
@@ -37,20 +37,20 @@ export interface ExchangeSetting {
 
 /** Chooses what a peer publishes. */
 export interface Publisher {
-  /** Chooses and codes what leaves `pending` at the end of a round. The caller moves it. Throws TRAINING_DIVERGED. */
+  /** Chooses and codes what leaves `residual` at the end of a round. The caller moves it. Throws TRAINING_DIVERGED. */
   publication(moment: PublicationMoment): Promise<Publication>;
 }
 
 export interface PublisherComponents {
   readonly config: SwarmConfig;
   readonly replica: Replica;
-  /** What is pending in it. */
-  readonly entries: PendingEntries;
+  /** What is residual in it. */
+  readonly entries: ResidualEntries;
   /** Checks each update before it is published. */
   readonly guard?: Pick<UpdateGuard, 'check'> | undefined;
   /** Offset of this peer in the partition schedule, so that peers are out of phase. */
   readonly phase: number;
-  /** When what is in `pending` was there; null where nothing is. */
+  /** When what is in `residual` was there; null where nothing is. */
   readonly sinceMs: number | null;
 }
 
@@ -62,7 +62,7 @@ export interface PublicationMoment extends RoundTimes {
   readonly mask: Uint8Array | null;
 }
 
-/** What a round ends with: a part of `pending`, quantised and coded. */
+/** What a round ends with: a part of `residual`, quantized and coded. */
 export interface Publication {
   readonly partition: number;
   readonly partitions: number;
@@ -72,8 +72,8 @@ export interface Publication {
   readonly delta: Delta;
   /** Whether most of the partition stays behind: then momentum of what is sent may be masked. */
   readonly sparse: boolean;
-  /** Mean time that the content waited in `pending`. */
-  readonly pendingMs: number;
-  /** Share of the partition's mass (sum of |pending|) that stays behind. */
-  readonly pendingShare: number;
+  /** Mean time that the content waited in `residual`. */
+  readonly residualMs: number;
+  /** Share of the partition's mass (sum of |residual|) that stays behind. */
+  readonly residualShare: number;
 }

@@ -1,4 +1,4 @@
-import type { MadeImage } from '../../protocols/snapshot/recent-snapshots.ts';
+import type { MadeSnapshot } from '../../protocols/snapshot/recent-snapshots.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { Scores } from '../../src/tasks/metrics.ts';
 import type { ExchangeSetting } from './publisher.ts';
@@ -52,10 +52,10 @@ export interface RoundOutput {
   /** Samples of this round. */
   readonly samples: number;
   readonly localSteps: number;
-  /** Share of the partition's mass (sum of |pending|) that the publication left behind. */
-  readonly pendingShare: number;
-  /** Mean time that what it carries has waited in `pending`. */
-  readonly pendingMs: number;
+  /** Share of the partition's mass (sum of |residual|) that the publication left behind. */
+  readonly residualShare: number;
+  /** Mean time that what it carries has waited in `residual`. */
+  readonly residualMs: number;
   readonly loss: number;
   readonly lookahead: string;
   readonly computeMs: number;
@@ -88,14 +88,14 @@ export interface ReplicaScores extends Scores {
 
 /** How to put another peer's S in the place of the own. */
 export interface Adoption {
-  readonly image: Uint8Array;
-  /** Where the image stands, as its source told before it came. */
+  readonly snapshot: Uint8Array;
+  /** Where the snapshot stands, as its source told before it came. */
   readonly vector: readonly (readonly [OriginKey, number])[];
-  /** Updates that the image lacks and this peer holds, in an order in which they can be applied. */
+  /** Updates that the snapshot lacks and this peer holds, in an order in which they can be applied. */
   readonly replay: readonly ArrivedFrame[];
   /** Set where own updates are lost to the shared sum. */
   readonly givenUp: {
-    /** Own updates beyond this sequence go back into `pending`. */
+    /** Own updates beyond this sequence go back into `residual`. */
     readonly above: number;
     readonly updates: readonly ArrivedFrame[];
     /** The origin to publish under from now on. */
@@ -113,7 +113,7 @@ export interface Shipped {
 }
 
 /** S and the applied vector at one instant. */
-export interface Snapshot {
+export interface SumState {
   readonly values: Int32Array;
   readonly vector: readonly (readonly [OriginKey, number])[];
   readonly fingerprint: string;
@@ -121,7 +121,7 @@ export interface Snapshot {
 }
 
 /**
- * The replica side of a peer: S, `pending`, optimiser, data, compute, and the vector of what is applied. A real peer's lives
+ * The replica side of a peer: S, `residual`, optimizer, data, compute, and the vector of what is applied. A real peer's lives
  * in a worker thread. Calls are answered one after the other, in their order.
  */
 export interface ReplicaHost {
@@ -138,14 +138,14 @@ export interface ReplicaHost {
   absorb(arrived: readonly ArrivedFrame[]): Promise<readonly Drift[]>;
   /** @param swarmSamples by which the replica's masks and codebooks are to be up to date */
   evaluate(scope: EvaluationScope, swarmSamples: number): Promise<ReplicaScores>;
-  snapshot(): Promise<Snapshot>;
+  sumState(): Promise<SumState>;
   /** Writes the replica as this peer ships it. */
   ship(): Promise<Shipped>;
   /** After a failure: returns to the best evaluated weights if the current ones are worse. Only `ship` may follow. */
   rollBack(): Promise<void>;
   /** For others that are too far behind. */
-  image(): Promise<MadeImage>;
-  /** Between rounds. Throws MESSAGE_INVALID and changes nothing where the image is bad, or stands elsewhere than told. */
+  snapshot(): Promise<MadeSnapshot>;
+  /** Between rounds. Throws MESSAGE_INVALID and changes nothing where the snapshot is bad, or stands elsewhere than told. */
   adopt(adoption: Adoption): Promise<readonly Drift[]>;
   /** What a later process needs to go on from here. */
   checkpoint(): Promise<Uint8Array>;

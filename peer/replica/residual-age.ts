@@ -7,11 +7,11 @@ export interface RoundTimes {
 }
 
 /**
- * How long what a publication carries has waited in `pending`. Per partition, the mean time of the steps in it, by
- * mass (the sum of |pending|): steps taken since the last publication count from the middle of that time, what stays
+ * How long what a publication carries has waited in `residual`. Per partition, the mean time of the steps in it, by
+ * mass (the sum of |residual|): steps taken since the last publication count from the middle of that time, what stays
  * of before keeps its own mean. What is sent is taken to be as old as the mean.
  */
-export class PendingAge {
+export class ResidualAge {
   #mass: Float64Array;
   #meanMs: Float64Array;
   #publishedMs: Float64Array;

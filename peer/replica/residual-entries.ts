@@ -8,23 +8,23 @@ import type { Replica } from './replica.ts';
 import { mass, massWithout } from './residual-age.ts';
 
 /**
- * What publishers ask of `pending`, wherever it lies. Of the replica's own vector they read only what they have asked for.
+ * What publishers ask of `residual`, wherever it lies. Of the replica's own vector they read only what they have asked for.
  */
-export interface PendingEntries {
+export interface ResidualEntries {
   /** The sum of the magnitudes of a stretch's entries whose `mask` is not 0; null counts all. */
   mass(range: Range, mask: Uint8Array | null): Promise<number>;
   /** The same of all of them, once a delta of the whole stretch has left. */
   massBehind(range: Range, delta: Delta): Promise<number>;
-  /** Positions of about the `wanted` largest entries, ascending; see `Selector`. The replica's `pending` has them, or their means. */
+  /** Positions of about the `wanted` largest entries, ascending; see `Selector`. The replica's `residual` has them, or their means. */
   largest(range: Range, wanted: number, mask: Uint8Array | null): Promise<Uint32Array>;
-  /** Has the replica's `pending` hold a stretch as it is. */
+  /** Has the replica's `residual` hold a stretch as it is. */
   whole(range: Range): Promise<void>;
   /** A rough picture of a stretch, with a bit for so many entries. */
   picture(perBit: number, context: CodeContext): Promise<{ encoded: EncodedDelta; delta: Delta }>;
 }
 
 /** Of a replica whose vectors lie in the process' memory. */
-export class HostEntries implements PendingEntries {
+export class HostEntries implements ResidualEntries {
   readonly #replica: Replica;
   readonly #random: Random;
   /** Entries of the longest partition. */
@@ -39,22 +39,22 @@ export class HostEntries implements PendingEntries {
   }
 
   async mass({ low, high }: Range, mask: Uint8Array | null): Promise<number> {
-    return mass(this.#replica.pending, low, high, mask);
+    return mass(this.#replica.residual, low, high, mask);
   }
 
   async massBehind(_range: Range, { offset, values }: Delta): Promise<number> {
-    const { pending, unit } = this.#replica;
-    return massWithout(pending.subarray(offset), values, unit);
+    const { residual, unit } = this.#replica;
+    return massWithout(residual.subarray(offset), values, unit);
   }
 
   async largest(range: Range, wanted: number, mask: Uint8Array | null): Promise<Uint32Array> {
     this.#selector ??= new Selector(this.#longest);
-    return this.#selector.select(this.#replica.pending, range, wanted, this.#random, mask);
+    return this.#selector.select(this.#replica.residual, range, wanted, this.#random, mask);
   }
 
   async whole(): Promise<void> {}
 
   async picture(perBit: number, context: CodeContext) {
-    return rotatedSigns(perBit).encode(this.#replica.pending, null, context);
+    return rotatedSigns(perBit).encode(this.#replica.residual, null, context);
   }
 }

@@ -1,5 +1,5 @@
-import type { MadeImage } from '../../protocols/snapshot/recent-snapshots.ts';
-import { decodeToldImage, encodeReplicaImage } from '../../protocols/snapshot/snapshot.ts';
+import type { MadeSnapshot } from '../../protocols/snapshot/recent-snapshots.ts';
+import { decodeToldSnapshot, encodeSnapshot } from '../../protocols/snapshot/snapshot.ts';
 import { FrameReader, type ReadUpdate, type UpdateReader } from '../../protocols/updates/update-reader.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { areFinite, fixedPointUnit, requireRange } from '../../src/sum/fixed-point.ts';
@@ -11,7 +11,7 @@ import { BestWeights } from './best-weights.ts';
 import type { CreateLearner, Learner } from './learner.ts';
 import { LocalWeights } from './local-weights.ts';
 import { createLookahead, type Lookahead } from './lookahead.ts';
-import { HarmWatch } from './poisoning-detector.ts';
+import { PoisoningDetector } from './poisoning-detector.ts';
 import { contributionOf, type Publisher, type PublishingPolicy } from './publisher.ts';
 import { Replica, type ReplicaInit } from './replica.ts';
 import type {
@@ -23,11 +23,11 @@ import type {
   ReplicaScores,
   RoundInput,
   RoundOutput,
-  Snapshot,
+  SumState,
 } from './replica-host.ts';
 import type { RoundTimes } from './residual-age.ts';
 import { HostEntries } from './residual-entries.ts';
-import { decodeTrainerState, encodeTrainerState, joinVectors, splitInto, type TrainerState } from './runner-state.ts';
+import { decodeRunnerState, encodeRunnerState, joinVectors, type RunnerState, splitInto } from './runner-state.ts';
 import { absorb, frameOf } from './update-frames.ts';
 import { UpdateGuard } from './update-guard.ts';
 
@@ -55,7 +55,7 @@ export interface RoundRunnerInit {
   readonly checkpoint: Uint8Array | null;
 }
 
-type Published = Pick<RoundOutput, 'frame' | 'pendingShare' | 'pendingMs' | 'discarded'>;
+type Published = Pick<RoundOutput, 'frame' | 'residualShare' | 'residualMs' | 'discarded'>;
 
 const UNDESCRIBED_LEARNER = { backend: 'custom', shardSamples: 0, testSamples: 0, dataDigest: null };
 
@@ -69,7 +69,7 @@ export class RoundRunner {
   readonly #guard: UpdateGuard;
   readonly #best: BestWeights;
   /** Null if peers trust each other. */
-  readonly #harmWatch: HarmWatch | null;
+  readonly #poisoningDetector: PoisoningDetector | null;
   readonly #read: (frame: ArrivedFrame) => ReadUpdate;
   #round = 0;
   #samples = 0;
@@ -80,7 +80,7 @@ export class RoundRunner {
     const { layout, exchange, seed } = config;
     const unit = fixedPointUnit(exchange.latticeBits);
     const reader = components.reader ?? new FrameReader(layout, unit);
-    const onApplied = (from: OriginKey, delta: Delta) => this.#harmWatch?.applied(from, delta);
+    const onApplied = (from: OriginKey, delta: Delta) => this.#poisoningDetector?.applied(from, delta);
     const replica = createReplica(start.slice(), { unit, origin, hashSeed: seed, onApplied });
     this.#components = components;
     this.#read = (frame) => reader.read(frame.origin, frame.bytes, clock.nowMs());
@@ -89,10 +89,10 @@ export class RoundRunner {
     this.#learner = components.createLearner(new LocalWeights(layout, replica, this.#lookahead), shard);
     this.#guard = new UpdateGuard(replica, this.#learner.probe ?? null);
     this.#best = new BestWeights(replica.sum);
-    this.#harmWatch = exchange.untrusted ? this.#createHarmWatch() : null;
+    this.#poisoningDetector = exchange.untrusted ? this.#createPoisoningDetector() : null;
 
-    const optimiserSize = this.#learnerState.reduce((sum, { length }) => sum + length, 0);
-    const state = checkpoint && decodeTrainerState(checkpoint, { start, hashSeed: seed, optimiserSize });
+    const optimizerSize = this.#learnerState.reduce((sum, { length }) => sum + length, 0);
+    const state = checkpoint && decodeRunnerState(checkpoint, { start, hashSeed: seed, optimizerSize });
     const random = peerRandom(seed, shard).fork('selection');
     const hostEntries = new HostEntries(replica, random, exchange);
     this.#publisher = strategy.createPublisher({
@@ -119,12 +119,12 @@ export class RoundRunner {
     // Updates from this peer's earlier processes change the residual.
     if (input.arrived.some(({ origin }) => this.#replica.isFormer(origin))) await this.settle();
     const drifts = absorb(this.#replica, input.arrived, this.#read);
-    await this.#harmWatch?.expel(input.expelled ?? [], input.members);
+    await this.#poisoningDetector?.expel(input.expelled ?? [], input.members);
 
     const trainMs = clock.nowMs();
     const loss = await this.#train(input);
     this.#samples += samples;
-    const harmful = await this.#harmWatch?.ended({ loss, samples });
+    const harmful = await this.#poisoningDetector?.ended({ loss, samples });
 
     const publishMs = clock.nowMs();
     const published = await this.#publishOrDiscard(input, { loss, samples }, { beganMs, nowMs: publishMs });
@@ -160,38 +160,40 @@ export class RoundRunner {
     return absorb(this.#replica, arrived, this.#read);
   }
 
-  /** Replaces the shared sum with another peer's snapshot, then replays the updates that the snapshot lacks. */
-  adopt({ image, vector, replay, givenUp }: Adoption): readonly Drift[] {
+  /** Replaces the shared sum with another peer's sumState, then replays the updates that the sumState lacks. */
+  adopt({ snapshot, vector, replay, givenUp }: Adoption): readonly Drift[] {
     const { start, config } = this.#components;
     this.#learner.device?.requireSettled();
-    const isResidualDiscarded = this.#replica.adopt(decodeToldImage(image, vector, { start, hashSeed: config.seed }));
+    const isResidualDiscarded = this.#replica.adopt(
+      decodeToldSnapshot(snapshot, vector, { start, hashSeed: config.seed }),
+    );
     if (isResidualDiscarded) this.#learner.reset?.();
     if (givenUp !== null) {
       const deltas = givenUp.updates.map((frame) => this.#read(frame).delta);
       this.#replica.giveUp(givenUp.above, deltas, givenUp.next);
     }
-    this.#harmWatch?.moved();
+    this.#poisoningDetector?.moved();
     return this.absorb(replay);
   }
 
-  image(): MadeImage {
-    const image = this.#replica.sum.image();
-    return { bytes: encodeReplicaImage(image, this.#components.start), vector: image.vector };
+  snapshot(): MadeSnapshot {
+    const snapshot = this.#replica.sum.snapshot();
+    return { bytes: encodeSnapshot(snapshot, this.#components.start), vector: snapshot.vector };
   }
 
   checkpoint(): Uint8Array {
     this.#learner.device?.requireSettled();
     // An unreadable checkpoint must never replace a good one.
     requireRange(this.#replica.sum.values);
-    if (![this.#replica.pending, ...this.#learnerState].every(areFinite)) this.#discardSteps();
+    if (![this.#replica.residual, ...this.#learnerState].every(areFinite)) this.#discardSteps();
     const state = {
       replica: this.#replica.state(),
-      optimiser: joinVectors(this.#learnerState),
+      optimizer: joinVectors(this.#learnerState),
       round: this.#round,
       drawn: this.#samples,
       atMs: this.#components.clock.nowMs(),
     };
-    return encodeTrainerState(state, this.#components.start);
+    return encodeRunnerState(state, this.#components.start);
   }
 
   async evaluate(scope: EvaluationScope, swarmSamples: number): Promise<ReplicaScores> {
@@ -205,8 +207,8 @@ export class RoundRunner {
     return { ...defaults, ...scores, fingerprintHolds: sum.holds(), tookMs: clock.nowMs() - startMs };
   }
 
-  snapshot(): Snapshot {
-    return this.#replica.snapshot();
+  sumState(): SumState {
+    return this.#replica.sumState();
   }
 
   /** The learner's model file. Empty if the learner saves none. */
@@ -224,9 +226,9 @@ export class RoundRunner {
     return this.#learner.state ?? [];
   }
 
-  #createHarmWatch(): HarmWatch {
+  #createPoisoningDetector(): PoisoningDetector {
     const { probe } = this.#learner;
-    if (probe !== undefined) return new HarmWatch(this.#replica, () => probe.trials());
+    if (probe !== undefined) return new PoisoningDetector(this.#replica, () => probe.trials());
     throw new MurmurError({
       code: 'CONFIG_INVALID',
       field: 'exchange.untrusted',
@@ -235,10 +237,10 @@ export class RoundRunner {
     });
   }
 
-  #restore(state: TrainerState): void {
+  #restore(state: RunnerState): void {
     this.#replica.restore(state.replica);
-    this.#harmWatch?.moved();
-    splitInto(this.#learnerState, state.optimiser);
+    this.#poisoningDetector?.moved();
+    splitInto(this.#learnerState, state.optimizer);
     this.#round = state.round;
     this.#samples = state.drawn;
     this.#learner.skipSamples?.(state.drawn);
@@ -277,7 +279,7 @@ export class RoundRunner {
 
   /** Restarts training from the shared weights. */
   #discardSteps(): void {
-    this.#replica.discardPending();
+    this.#replica.discardResidual();
     this.#lookahead.ahead.fill(0);
     this.#learner.reset?.();
   }
@@ -287,13 +289,13 @@ export class RoundRunner {
     const { isShared, isCollective = false } = this.#components.strategy;
     const mask = this.#learner.mask?.() ?? null;
     const publication = await this.#publisher.publication({ ...times, round: this.#round, setting, mask });
-    const { delta, sparse, pendingShare, pendingMs } = publication;
+    const { delta, sparse, residualShare, residualMs } = publication;
     const sequence = this.#replica.publish(delta);
     await this.#learner.published?.(delta, sparse);
     // A device keeps the lookahead itself.
     if (this.#learner.device === undefined) this.#lookahead.published(delta);
-    if (!isShared) return { frame: null, pendingShare, pendingMs };
+    if (!isShared) return { frame: null, residualShare, residualMs };
     const mark = { sequence, samples: ownSamples + samples, publishedAtMs: times.nowMs, isTraceable: !isCollective };
-    return { frame: { sequence, bytes: frameOf(this.#replica, publication, mark) }, pendingShare, pendingMs };
+    return { frame: { sequence, bytes: frameOf(this.#replica, publication, mark) }, residualShare, residualMs };
   }
 }

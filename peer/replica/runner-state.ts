@@ -1,33 +1,33 @@
 import * as z from 'zod';
 import { packTuple } from '../../protocols/flat-tuple.ts';
-import { maxImageBytes } from '../../protocols/snapshot/constants.ts';
-import { decodeReplicaImage, encodeReplicaImage } from '../../protocols/snapshot/snapshot.ts';
+import { maxSnapshotBytes } from '../../protocols/snapshot/constants.ts';
+import { decodeSnapshot, encodeSnapshot } from '../../protocols/snapshot/snapshot.ts';
 import { countField, decodeTuple, vectorField } from '../../protocols/tuples.ts';
-import type { SumImage } from '../../src/sum/replicated-sum.ts';
+import type { SumSnapshot } from '../../src/sum/replicated-sum.ts';
 import { bytesOfEntries } from '../../src/support/bytes.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { ReplicaState } from './replica.ts';
 
 /** The replica side's part of a checkpoint. The lookahead starts anew: it has no memory, or one of a few rounds. */
-export interface TrainerState {
+export interface RunnerState {
   readonly replica: ReplicaState;
-  /** The optimiser's vectors, one after the other. */
-  readonly optimiser: Float32Array;
+  /** The optimizer's vectors, one after the other. */
+  readonly optimizer: Float32Array;
   /** Rounds so far: whose partition's turn it is. */
   readonly round: number;
   /** Samples drawn from this peer's shard. */
   readonly drawn: number;
-  /** When it was made, in milliseconds since the epoch: what is pending is at least as old. */
+  /** When it was made, in milliseconds since the epoch: what is residual is at least as old. */
   readonly atMs: number;
 }
 
 /** What follows from the manifest. */
-export interface TrainerContext {
+export interface RunnerContext {
   /** What S starts from. */
   readonly start: Int32Array;
   readonly hashSeed: number;
-  /** Numbers in all vectors of the optimiser. */
-  readonly optimiserSize: number;
+  /** Numbers in all vectors of the optimizer. */
+  readonly optimizerSize: number;
 }
 
 /** The most optimizer state per parameter, in floats. It bounds the size of a checkpoint. */
@@ -35,7 +35,7 @@ export const MAX_STATE_PER_PARAMETER = 4;
 const STATE_VERSION = 2;
 /** Former origins in either list: a peer has another after each restart, and each partition longer than the logs reach. */
 const MAX_FORMER = 4096;
-/** Beside the image and the vectors of float32: numbers, former origins at 160 bytes each, heads of byte strings. */
+/** Beside the snapshot and the vectors of float32: numbers, former origins at 160 bytes each, heads of byte strings. */
 const MAX_STATE_HEAD_BYTES = 2 ** 21;
 
 const bytesField = z.instanceof(Uint8Array);
@@ -53,15 +53,15 @@ const schema = z.tuple([
 
 /** The most that a state of so many parameters takes. */
 export function maxStateBytes(parameters: number): number {
-  return maxImageBytes(parameters) + 4 * (1 + MAX_STATE_PER_PARAMETER) * parameters + MAX_STATE_HEAD_BYTES;
+  return maxSnapshotBytes(parameters) + 4 * (1 + MAX_STATE_PER_PARAMETER) * parameters + MAX_STATE_HEAD_BYTES;
 }
 
-export function encodeTrainerState(
-  { replica, optimiser, round, drawn, atMs }: TrainerState,
+export function encodeRunnerState(
+  { replica, optimizer, round, drawn, atMs }: RunnerState,
   start: Int32Array,
 ): Uint8Array {
-  const { sum, pending } = replica;
-  const image = encodeReplicaImage(sum, start);
+  const { sum, residual } = replica;
+  const snapshot = encodeSnapshot(sum, start);
   const givenUp = replica.givenUp.slice(-MAX_FORMER);
   const returned = replica.returned.slice(-MAX_FORMER);
   return packTuple([
@@ -71,25 +71,25 @@ export function encodeTrainerState(
     atMs,
     givenUp,
     returned,
-    bytesOfEntries(pending),
-    bytesOfEntries(optimiser),
-    image,
+    bytesOfEntries(residual),
+    bytesOfEntries(optimizer),
+    snapshot,
   ]);
 }
 
 /** Throws MESSAGE_INVALID where it is not a sound state of this model, the fingerprint equation included. */
-export function decodeTrainerState(bytes: Uint8Array, context: TrainerContext): TrainerState {
+export function decodeRunnerState(bytes: Uint8Array, context: RunnerContext): RunnerState {
   const parameters = context.start.length;
   const fields = decodeTuple('checkpoint', bytes, schema, maxStateBytes(parameters));
-  const [, round, drawn, atMs, givenUp, returned, pending, optimiser, image] = fields;
+  const [, round, drawn, atMs, givenUp, returned, residual, optimizer, snapshot] = fields;
   return {
     replica: {
-      sum: decodeReplicaImage(image, context),
-      pending: floatsOf('pending', pending, parameters),
+      sum: decodeSnapshot(snapshot, context),
+      residual: floatsOf('residual', residual, parameters),
       givenUp,
       returned,
     },
-    optimiser: floatsOf('optimiser', optimiser, context.optimiserSize),
+    optimizer: floatsOf('optimizer', optimizer, context.optimizerSize),
     round,
     drawn,
     atMs,
@@ -97,9 +97,9 @@ export function decodeTrainerState(bytes: Uint8Array, context: TrainerContext): 
 }
 
 /** Only the shared sum of a state. Throws MESSAGE_INVALID. */
-export function decodeSharedSum(bytes: Uint8Array, context: Omit<TrainerContext, 'optimiserSize'>): SumImage {
+export function decodeSharedSum(bytes: Uint8Array, context: Omit<RunnerContext, 'optimizerSize'>): SumSnapshot {
   const fields = decodeTuple('checkpoint', bytes, schema, maxStateBytes(context.start.length));
-  return decodeReplicaImage(fields[8], context);
+  return decodeSnapshot(fields[8], context);
 }
 
 export function joinVectors(vectors: readonly Float32Array[]): Float32Array {

@@ -3,7 +3,7 @@ import { lengthOf, partitionRange } from '../../src/sum/delta.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { Publication } from './publisher.ts';
 
-/** The publication, made shorter where it is above the bound: the rest stays in `pending`. */
+/** The publication, made shorter where it is above the bound: the rest stays in `residual`. */
 export function within<T extends Pick<Publication, 'partition' | 'partitions' | 'code' | 'encoded' | 'delta'>>(
   longest: number | null,
   publication: T,

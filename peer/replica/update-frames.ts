@@ -21,14 +21,14 @@ export interface PublicationMark {
 
 /** The frame of what `replica` has just published. */
 export function frameOf({ sum, origin }: Replica, publication: Publication, mark: PublicationMark): Uint8Array {
-  const { partition, partitions, code, encoded, pendingMs } = publication;
+  const { partition, partitions, code, encoded, residualMs } = publication;
   const { sequence, samples, publishedAtMs, isTraceable } = mark;
   return encodeFrame({
     from: sequence - 1,
     to: sequence,
     samples,
     publishedAtMs,
-    pendingMs,
+    residualMs,
     partition,
     partitions,
     code,

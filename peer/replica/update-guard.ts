@@ -114,7 +114,7 @@ export class UpdateGuard {
     }
     // On a skewed shard, a sound update fits the shard at the expense of other classes.
     const own = await this.#lossChange(delta, probe.shard());
-    if (own.before < validation.before && logRatio(own.before, own.after) > MAX_SUSPECT_HARM) return;
+    if (own.before < validation.before && logRatio(own.after, own.before) <= MAX_SUSPECT_HARM) return;
     const error = diverged(
       `an update would raise the validation loss from ${rounded(validation.before)} to ${rounded(validation.after)}`,
     );

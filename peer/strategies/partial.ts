@@ -18,7 +18,7 @@ export const partial: Strategy = {
     const { localSteps, partitions } = config.exchange;
     return (swarmSamples) => ({ localSteps, partitions, density: densityAt(config, swarmSamples) });
   },
-  createPublisher: (components) => new PartitionPublisher(components, largestEntries(components)),
+  createPublisher: (components) => new PartitionPublisher(components, topKEntries(components)),
 };
 
 /** The density after `swarmSamples`. Each warm-up stage lasts one pass over all partitions. */
@@ -28,16 +28,16 @@ export function densityAt({ exchange, batchSize, peers }: SwarmConfig, swarmSamp
 }
 
 /** The largest entries, as a sign each and one magnitude a tensor. */
-export function largestEntries({ config, replica, entries }: PublisherComponents): PartCoder {
+export function topKEntries({ config, replica, entries }: PublisherComponents): PartCoder {
   const { layout } = config;
   // Both give the same delta. The shorter one takes over ten times as long to read: little for the updates of a few
   // peers, much for those of hundreds.
   const usual = isGossip(config) ? signMagnitudeCode : adaptiveSignsCode;
   return async ({ range, density, mask }) => {
-    const { pending, unit } = replica;
+    const { residual, unit } = replica;
     const wanted = Math.max(1, Math.floor((range.high - range.low) * density));
     const positions = await entries.largest(range, wanted, mask);
     const code = positions.length > MOST_ADAPTIVE ? signMagnitudeCode : usual;
-    return { code: code.id, ...code.encode(pending, positions, { layout, range, unit }) };
+    return { code: code.id, ...code.encode(residual, positions, { layout, range, unit }) };
   };
 }

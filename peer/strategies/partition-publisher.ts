@@ -3,7 +3,7 @@ import { type Delta, partitionRange, type Range } from '../../src/sum/delta.ts';
 import { requireFinite } from '../../src/sum/fixed-point.ts';
 import { PartitionSchedule } from '../replica/partition-schedule.ts';
 import type { Publication, PublicationMoment, Publisher, PublisherComponents } from '../replica/publisher.ts';
-import { PendingAge } from '../replica/residual-age.ts';
+import { ResidualAge } from '../replica/residual-age.ts';
 import { within } from '../replica/update-bound.ts';
 
 /** Up to this density factor masking helps; masking what a dense publication sends resets all momentum (docs/algorithm.md, Lookahead). */
@@ -25,24 +25,24 @@ export interface CodedPart {
   readonly delta: Delta;
 }
 
-/** Chooses what is told of a partition of `pending`, and codes it. */
+/** Chooses what is told of a partition of `residual`, and codes it. */
 export type PartCoder = (part: Part) => Promise<CodedPart>;
 
 /**
- * Each round publishes something of one partition of `pending`. The partitions take turns, each peer in a phase of its own, so
+ * Each round publishes something of one partition of `residual`. The partitions take turns, each peer in a phase of its own, so
  * that in any round every partition is in flight from somebody.
  */
 export class PartitionPublisher implements Publisher {
   readonly #components: PublisherComponents;
   readonly #coder: PartCoder;
   readonly #schedule: PartitionSchedule;
-  readonly #age: PendingAge;
+  readonly #age: ResidualAge;
 
   constructor(components: PublisherComponents, coder: PartCoder) {
     this.#components = components;
     this.#coder = coder;
     this.#schedule = new PartitionSchedule(components.phase);
-    this.#age = new PendingAge(components.config.exchange.partitions, components.sinceMs);
+    this.#age = new ResidualAge(components.config.exchange.partitions, components.sinceMs);
   }
 
   async publication({ round, setting, beganMs, nowMs, mask }: PublicationMoment): Promise<Publication> {
@@ -63,12 +63,12 @@ export class PartitionPublisher implements Publisher {
         ? await entries.massBehind(range, delta)
         : Math.max(0, before - replica.unit * delta.values.reduce((sum, value) => sum + Math.abs(value), 0));
     this.#age.repartition(partitions);
-    const pendingMs = this.#age.publish(partition, before, after, { beganMs, nowMs });
+    const residualMs = this.#age.publish(partition, before, after, { beganMs, nowMs });
     return {
       ...coded,
       sparse: delta.positions !== null && density <= SPARSE_DENSITY,
-      pendingMs,
-      pendingShare: before > 0 ? after / before : 0,
+      residualMs,
+      residualShare: before > 0 ? after / before : 0,
     };
   }
 }

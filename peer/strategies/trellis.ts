@@ -2,7 +2,7 @@ import { ROTATED_SIGNS } from '../../src/codecs/rotated-signs.ts';
 import { MAX_PER_BIT } from '../../src/codecs/trellis.ts';
 import { placedSignBits } from '../../src/entropy-coding/entropy.ts';
 import type { Strategy } from '../exchange/strategy.ts';
-import { largestEntries, partial } from './partial.ts';
+import { partial, topKEntries } from './partial.ts';
 import { PartitionPublisher } from './partition-publisher.ts';
 
 /** As `partial`, but each update is a rough picture of all entries, in as many bytes as the largest of them would take. */
@@ -11,7 +11,7 @@ export const trellis: Strategy = {
   createPublisher: (components) => {
     const { replica, entries } = components;
     const { layout } = components.config;
-    const largest = largestEntries(components);
+    const largest = topKEntries(components);
     return new PartitionPublisher(components, async (part) => {
       const { range, density, mask } = part;
       const entriesPerBit = 1 / (density * placedSignBits(density));

@@ -10,9 +10,9 @@ type Entries = readonly (readonly [OriginKey, number])[];
 export interface AdoptionPlan {
   /** Where the peer stands afterwards. */
   readonly vector: Entries;
-  /** Updates that the image lacks and the own log holds from there on, each origin's in order. */
+  /** Updates that the snapshot lacks and the own log holds from there on, each origin's in order. */
   readonly replay: readonly LogEntry[];
-  /** Updates of others that the image lacks and the own log no longer reaches back to: their owners do the same. */
+  /** Updates of others that the snapshot lacks and the own log no longer reaches back to: their owners do the same. */
   readonly othersGivenUp: number;
   /** Own ones of that kind. */
   readonly ownGivenUp: number;
@@ -29,8 +29,8 @@ export interface Standpoint {
   readonly log: UpdateLog;
 }
 
-export function planAdoption({ origin: own, arrived, log }: Standpoint, image: Entries): AdoptionPlan {
-  const after = new VersionVector(image);
+export function planAdoption({ origin: own, arrived, log }: Standpoint, snapshot: Entries): AdoptionPlan {
+  const after = new VersionVector(snapshot);
   const replay: LogEntry[] = [];
   let givenUp = 0;
   for (const [origin, sequence] of arrived.entries()) {
@@ -55,7 +55,7 @@ export function givesUp({ othersGivenUp, ownGivenUp }: AdoptionPlan): number {
 /** What the replica side needs to know of it; `next` is the origin to publish under where any are given up. */
 export function adoptionOf({ bytes, vector }: FetchedReplica, plan: AdoptionPlan, next: OriginKey | null): Adoption {
   const { replay, putBack, putBackAbove } = plan;
-  return { image: bytes, vector, replay, givenUp: next && { above: putBackAbove, updates: putBack, next } };
+  return { snapshot: bytes, vector, replay, givenUp: next && { above: putBackAbove, updates: putBack, next } };
 }
 
 /** For the event: updates put back, own ones lost, and others' given up. */
@@ -68,9 +68,9 @@ export function countsOf({ putBack, ownGivenUp, othersGivenUp }: AdoptionPlan) {
  * that stands lower, by the vector's total, and by its hash where those are equal (docs/algorithm.md, Adoption). Neither total
  * ever falls, so no two peers take each other's and lose both.
  */
-export function mayAdopt(plan: AdoptionPlan, arrived: VersionVector, image: Entries): boolean {
+export function mayAdopt(plan: AdoptionPlan, arrived: VersionVector, snapshot: Entries): boolean {
   if (givesUp(plan) === 0) return true;
-  const theirs = new VersionVector(image);
+  const theirs = new VersionVector(snapshot);
   const difference = theirs.total() - arrived.total();
   return difference === 0 ? arrived.digest() < theirs.digest() : difference > 0;
 }

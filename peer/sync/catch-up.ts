@@ -1,5 +1,5 @@
 import type { Network } from '../../protocols/network.ts';
-import { maxImageBytes } from '../../protocols/snapshot/constants.ts';
+import { maxSnapshotBytes } from '../../protocols/snapshot/constants.ts';
 import { type FetchedReplica, fetchReplica, type ReplicaHead } from '../../protocols/snapshot/snapshot-fetch.ts';
 import type { Identity } from '../../src/sum/identity.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
@@ -119,7 +119,7 @@ export class CatchUp {
 
   /**
    * Whether updates of a peer that goes on publishing no longer come: training here would add what the model has long
-   * learnt, or push it back. Whoever waits for that looks again at every word of a peer: patience ends.
+   * learned, or push it back. Whoever waits for that looks again at every word of a peer: patience ends.
    */
   get isStale(): boolean {
     this.#dropOld();
@@ -132,7 +132,7 @@ export class CatchUp {
   }
 
   /**
-   * Before the first round: until what the others have is here, or this peer would add what the model has long learnt.
+   * Before the first round: until what the others have is here, or this peer would add what the model has long learned.
    * @param absorb applies what has arrived, or adopts what was fetched
    * @returns whether it came so far before patience ended
    */
@@ -174,11 +174,11 @@ export class CatchUp {
     }
   }
 
-  async #takeOver({ replica: image, source, startMs }: Fetched, plan: AdoptionPlan): Promise<readonly Drift[]> {
+  async #takeOver({ replica: snapshot, source, startMs }: Fetched, plan: AdoptionPlan): Promise<readonly Drift[]> {
     const { identity, inbox, feeds, replica, clock, reporter } = this.#components;
     // Under another origin its statuses count, though its vector has gone back.
     const next = givesUp(plan) > 0 ? identity.drawOrigin() : null;
-    const drifts = await replica.adopt(adoptionOf(image, plan, next));
+    const drifts = await replica.adopt(adoptionOf(snapshot, plan, next));
     inbox.rebase(plan.vector);
     this.#init.onMoved();
     this.#logGaps.clear();
@@ -189,7 +189,7 @@ export class CatchUp {
       feeds.follow(identity.peer);
     }
     const seconds = (clock.nowMs() - startMs) / 1000;
-    reporter.say({ type: 'adopted', source, bytes: image.imageBytes, seconds, ...countsOf(plan) });
+    reporter.say({ type: 'adopted', source, bytes: snapshot.snapshotBytes, seconds, ...countsOf(plan) });
     return drifts;
   }
 
@@ -257,7 +257,7 @@ export class CatchUp {
     const startMs = clock.nowMs();
     const end = whileLive(members, source, this.#stop.signal);
     const wants = (head: ReplicaHead) => this.#wants(head, source);
-    const limits = { maxImageBytes: maxImageBytes(this.#init.parameters), signal: end.signal };
+    const limits = { maxSnapshotBytes: maxSnapshotBytes(this.#init.parameters), signal: end.signal };
     try {
       const replica = await fetchReplica({ network, clock }, { source, wants, ...limits });
       if (replica !== null) {
@@ -276,23 +276,23 @@ export class CatchUp {
     }
   }
 
-  /** Learns from a head what there is, and decides whether the image is needed, and whether to adopt it. */
+  /** Learns from a head what there is, and decides whether the snapshot is needed, and whether to adopt it. */
   #wants(head: ReplicaHead, source: PeerName): boolean {
     const { identity, inbox, log, swarm, reporter } = this.#components;
-    const { vector, imageBytes } = head;
+    const { vector, snapshotBytes } = head;
     swarm.toldByHead(head, identity.peer);
     for (const entry of vector) this.#init.onMentioned(...entry);
     const theirs = new VersionVector(vector);
     if (this.#joining !== null) this.#goal = { vector: theirs, source };
     if (!this.#logGaps.isIn(source, theirs, inbox.arrived)) {
-      // An image that is shared for a while may be older than that word: then the source is asked again.
+      // A snapshot that is shared for a while may be older than that word: then the source is asked again.
       if (!this.#logGaps.isOlder(source, theirs)) this.#logGaps.delete(source);
       if (!this.#joining?.emptyHanded && !this.#damaged) return false;
     }
     const plan = planAdoption({ origin: identity.origin, arrived: inbox.arrived, log }, vector);
     const adopts = this.#damaged || mayAdopt(plan, inbox.arrived, vector);
     this.#logGaps.settle(source, !adopts);
-    if (adopts) reporter.say({ type: 'transferring', source, bytes: imageBytes });
+    if (adopts) reporter.say({ type: 'transferring', source, bytes: snapshotBytes });
     return adopts;
   }
 }

@@ -1,4 +1,4 @@
-import { SHARE_IMAGE_MS } from '../../protocols/snapshot/constants.ts';
+import { SHARE_SNAPSHOT_MS } from '../../protocols/snapshot/constants.ts';
 import { MAX_FEED_ORIGINS } from '../../protocols/updates/constants.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { VersionVector } from '../../src/sum/version-vector.ts';
@@ -90,12 +90,12 @@ export class LogGaps {
   }
 
   /**
-   * Whether a vector that stands below where the source has just said that its log begins is of an image from before that
+   * Whether a vector that stands below where the source has just said that its log begins is of a snapshot from before that
    * word. Later on the source has gone back itself.
    */
   isOlder(source: PeerName, vector: VersionVector): boolean {
     const mark = this.#marks.get(source);
-    if (mark === undefined || this.#clock.nowMs() - mark.toldMs > SHARE_IMAGE_MS) return false;
+    if (mark === undefined || this.#clock.nowMs() - mark.toldMs > SHARE_SNAPSHOT_MS) return false;
     return [...mark.floors].some(([origin, floor]) => vector.get(origin) < floor);
   }
 

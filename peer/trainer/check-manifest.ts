@@ -1,13 +1,13 @@
 import { budgetOf } from '../../src/compression/model/budget.ts';
 import { fileGoal } from '../../src/compression/model/file-goal.ts';
 import { prunerOf } from '../../src/compression/pruners/pruners.ts';
-import { quantiserOf } from '../../src/compression/quantizers/quantizers.ts';
-import { regulariserOf } from '../../src/compression/regularizers/regularizers.ts';
+import { quantizerOf } from '../../src/compression/quantizers/quantizers.ts';
+import { regularizerOf } from '../../src/compression/regularizers/regularizers.ts';
 import { codersNamed } from '../../src/compression/tensor-coders/tensor-coders.ts';
 import { requireKnownOptions } from '../../src/data/data-sources.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
-import { optimiserOf } from '../../src/optimizers/optimizers.ts';
+import { optimizerOf } from '../../src/optimizers/optimizers.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { registered } from '../../src/support/registered.ts';
 import { tasks } from '../../src/tasks/tasks.ts';
@@ -27,11 +27,11 @@ export function requireKnownParts({
 }): void {
   if (task?.name) registered(tasks, task.name, 'task.name');
   requireKnownOptions(data);
-  optimiserOf(training);
+  optimizerOf(training);
   for (const goal of [compression.goal ?? []].flat()) fileGoal(goal);
   for (const name of [compression.pruner].flat()) prunerOf(name);
-  for (const name of [compression.quantiser].flat()) quantiserOf(name);
-  for (const name of [compression.regulariser].flat()) regulariserOf(name);
+  for (const name of [compression.quantizer].flat()) quantizerOf(name);
+  for (const name of [compression.regularizer].flat()) regularizerOf(name);
   for (const name of [compression.coder].flat()) codersNamed(name);
   const { isAdjustable } = strategyOf(exchange);
   if (!exchange.untrusted) return;
@@ -55,16 +55,16 @@ export function requirePrunable({
   if (!compression.enabled) return;
   for (let shard = 0; shard < peers; shard++) {
     const budget = budgetOf({ compression, model }, shard)!;
-    const { bytes, density, quantiser } = budget.student?.budget ?? budget;
-    if (!quantiserOf(quantiser).round || (density === 1 && bytes === undefined)) continue;
-    const problem = `${quantiser} is for replicas that are not pruned`;
-    const hint = 'set compression.density to 1, without a goal, or choose another quantiser';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'compression.quantiser', problem, hint });
+    const { bytes, density, quantizer } = budget.student?.budget ?? budget;
+    if (!quantizerOf(quantizer).round || (density === 1 && bytes === undefined)) continue;
+    const problem = `${quantizer} is for replicas that are not pruned`;
+    const hint = 'set compression.density to 1, without a goal, or choose another quantizer';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'compression.quantizer', problem, hint });
   }
-  const { pruner, quantiser } = compression;
+  const { pruner, quantizer } = compression;
   const parts = [
     ...[pruner].flat().map((name) => ({ kind: 'pruner', part: prunerOf(name) })),
-    ...[quantiser].flat().map((name) => ({ kind: 'quantiser', part: quantiserOf(name) })),
+    ...[quantizer].flat().map((name) => ({ kind: 'quantizer', part: quantizerOf(name) })),
   ];
   for (const { kind, part } of parts) {
     const lacking = part.lacking?.(modelSpecOf(model.topology).layout) ?? null;

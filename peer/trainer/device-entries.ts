@@ -4,10 +4,10 @@ import type { DeviceLearner } from '../../src/compute/device-learner.ts';
 import type { Delta, Range } from '../../src/sum/delta.ts';
 import type { Random } from '../../src/support/random.ts';
 import type { Replica } from '../replica/replica.ts';
-import type { HostEntries, PendingEntries } from '../replica/residual-entries.ts';
+import type { HostEntries, ResidualEntries } from '../replica/residual-entries.ts';
 
 /** Of a replica whose vectors lie on a device. What it cannot choose there is read whole, and chosen here. */
-export class DeviceEntries implements PendingEntries {
+export class DeviceEntries implements ResidualEntries {
   readonly #device: DeviceLearner;
   readonly #replica: Replica;
   readonly #random: Random;
@@ -30,14 +30,14 @@ export class DeviceEntries implements PendingEntries {
   }
 
   async largest(range: Range, wanted: number): Promise<Uint32Array> {
-    const positions = await this.#device.largest(range, wanted, this.#replica.pending);
+    const positions = await this.#device.largest(range, wanted, this.#replica.residual);
     if (positions !== null) return positions;
     await this.whole(range);
     return this.#host.largest(range, wanted, null);
   }
 
   async whole(range: Range): Promise<void> {
-    this.#replica.pending.set(await this.#device.entries(range), range.low);
+    this.#replica.residual.set(await this.#device.entries(range), range.low);
   }
 
   async picture(perBit: number, context: CodeContext) {

@@ -2,7 +2,7 @@ import type { DeviceLearner } from '../../src/compute/device-learner.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import type { Random } from '../../src/support/random.ts';
 import type { DeviceResidual } from '../replica/learner.ts';
-import type { HostEntries, PendingEntries } from '../replica/residual-entries.ts';
+import type { HostEntries, ResidualEntries } from '../replica/residual-entries.ts';
 import { DeviceEntries, floatsOf } from './device-entries.ts';
 import { LocalSteps, type LocalStepsComponents, type LocalStepsInit } from './local-steps.ts';
 
@@ -41,13 +41,13 @@ export class DeviceSteps extends LocalSteps implements DeviceResidual {
     await this.#device.sent(low, sent, isSparse && lookahead.masksMomentum);
   }
 
-  entries(fallback: HostEntries, random: Random): PendingEntries {
+  entries(fallback: HostEntries, random: Random): ResidualEntries {
     return new DeviceEntries(this.#device, this.#parts.replica, random, fallback);
   }
 
   upload(): Promise<void> {
-    const { replica, optimiser, lookahead } = this.#parts;
-    return this.#device.load({ pending: replica.pending, state: optimiser.state, ahead: lookahead.ahead });
+    const { replica, optimizer, lookahead } = this.#parts;
+    return this.#device.load({ residual: replica.residual, state: optimizer.state, ahead: lookahead.ahead });
   }
 
   settle(): Promise<void> {

@@ -1,4 +1,4 @@
-import { PRUNE_FROM, PRUNE_TO, QUANTISE_FROM } from '../../src/compression/model/compressed-model.ts';
+import { PRUNE_FROM, PRUNE_TO, QUANTIZE_FROM } from '../../src/compression/model/compressed-model.ts';
 import type { Manifest } from '../../src/manifest.ts';
 
 /** `step` cuts the rate to a tenth for the last quarter. */
@@ -20,14 +20,14 @@ export class Schedule {
 
   /** Learning rate after `swarmSamples`, before the contribution factor. */
   rate(swarmSamples: number): number {
-    const { rate, schedule, warmup = 0 } = this.#manifest.training;
+    const { learningRate: rate, schedule, warmup = 0 } = this.#manifest.training;
     const progress = this.progress(swarmSamples);
     return rate * factorOf(schedule, progress) * rise(progress, warmup);
   }
 
   /** The factor of the L1 penalty on kernels. Once replicas are pruned, what is left of them is to be right, not small. */
   l1(swarmSamples: number): number {
-    return this.progress(swarmSamples) < QUANTISE_FROM ? this.#manifest.training.l1 : 0;
+    return this.progress(swarmSamples) < QUANTIZE_FROM ? this.#manifest.training.l1 : 0;
   }
 
   /** Share of the run that is over, in [0, 1]. */

@@ -3,7 +3,7 @@ import type { Compute } from '../../src/compute/compute.ts';
 import type { Kept } from '../../src/compute/vectors.ts';
 import { squares } from '../../src/compute/vectors.ts';
 import type { Minibatches } from '../../src/data/minibatches.ts';
-import type { Optimiser } from '../../src/optimizers/optimizer.ts';
+import type { Optimizer } from '../../src/optimizers/optimizer.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { type Lookahead, weightsAhead } from '../replica/lookahead.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -13,7 +13,7 @@ export interface LocalStepsComponents {
   readonly minibatches: Minibatches;
   readonly replica: Replica;
   readonly compressor: ReplicaCompressor;
-  readonly optimiser: Optimiser;
+  readonly optimizer: Optimizer;
   readonly lookahead: Lookahead;
 }
 
@@ -41,7 +41,7 @@ export class LocalSteps {
 
   /** Returns the mean loss. `weights` is written over. */
   async take({ localSteps, rate, l1, clipNorm }: LocalStepsInit, weights: Float32Array): Promise<number> {
-    const { model, minibatches, replica, compressor, optimiser, lookahead } = this.#components;
+    const { model, minibatches, replica, compressor, optimizer, lookahead } = this.#components;
     const gradient = this.#gradient;
     const learning = compressor.learning();
     let loss = 0;
@@ -50,18 +50,18 @@ export class LocalSteps {
       compressor.disturb(weights);
       loss += await model.gradient(weights, minibatches.next(), gradient);
       compressor.learn(weights, gradient);
-      compressor.penalise(gradient, weights, l1);
+      compressor.penalize(gradient, weights, l1);
       const clip = clipFactor(gradient, learning, clipNorm);
-      replica.learn(optimiser, { gradient, clip, weights, rate }, learning);
-      lookahead.learnt(optimiser.latest);
+      replica.learn(optimizer, { gradient, clip, weights, rate }, learning);
+      lookahead.learned(optimizer.latest);
     }
     return loss / localSteps;
   }
 
-  /** After a publication has left `pending`; `isSparse` where most of its partition stays behind. */
+  /** After a publication has left `residual`; `isSparse` where most of its partition stays behind. */
   async published(delta: Delta, isSparse: boolean): Promise<void> {
-    const { optimiser, lookahead } = this.#components;
-    if (isSparse && lookahead.masksMomentum) optimiser.published(delta);
+    const { optimizer, lookahead } = this.#components;
+    if (isSparse && lookahead.masksMomentum) optimizer.published(delta);
   }
 
   /** Writes the weights to train on over `into`: S and what lies ahead of it, as small as this peer keeps its replica. */
@@ -74,7 +74,7 @@ export class LocalSteps {
 
 /**
  * What a gradient is to be multiplied with so that its Euclidean norm, over the entries that learn, is `maxNorm` at the
- * most: one odd minibatch at a high rate must not undo what was learnt (Pascanu, Mikolov, Bengio, On the difficulty of
+ * most: one odd minibatch at a high rate must not undo what was learned (Pascanu, Mikolov, Bengio, On the difficulty of
  * training recurrent neural networks, ICML 2013). Null clips nothing.
  */
 export function clipFactor(gradient: Float32Array, kept: Kept, maxNorm: number | null): number {

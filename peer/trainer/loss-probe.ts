@@ -28,7 +28,7 @@ export function lossProbe(
   { seed, training }: Manifest,
   shard: number,
 ): LossProbe {
-  const size = Math.min(training.batch, MAX_PROBE_BATCH_SIZE);
+  const size = Math.min(training.batchSize, MAX_PROBE_BATCH_SIZE);
   const random = peerRandom(seed, shard).fork('probes');
   const testIndices = () => Uint32Array.from({ length: size }, () => random.below(dataset.test.count));
   // Each stream holds a copy of the shard's indices, and most runs never need either.

@@ -18,7 +18,7 @@ import { merit } from '../../src/tasks/metrics.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { SharedModel } from './shared-model.ts';
 
-export interface ShippedReplicaComponents {
+export interface ModelExportComponents {
   readonly replica: Replica;
   readonly compressor: ReplicaCompressor;
   readonly model: SharedModel;
@@ -28,8 +28,8 @@ export interface ShippedReplicaComponents {
 }
 
 /** The shared sum as this peer would ship it, at any moment: as small as the peer keeps it. */
-export class ShippedReplica {
-  readonly #components: ShippedReplicaComponents;
+export class ModelExport {
+  readonly #components: ModelExportComponents;
   readonly #manifest: Manifest;
   readonly #shared: Float32Array;
   readonly #restored: Float32Array;
@@ -38,7 +38,7 @@ export class ShippedReplica {
   /** Fingerprint of the replica whose file has left. */
   #handedOver: string | null = null;
 
-  constructor(components: ShippedReplicaComponents, manifest: Manifest) {
+  constructor(components: ModelExportComponents, manifest: Manifest) {
     this.#components = components;
     this.#manifest = manifest;
     this.#shared = new Float32Array(components.replica.size);
@@ -94,7 +94,7 @@ export class ShippedReplica {
   async #distilled(student: Student): Promise<readonly ShippedTensor[]> {
     const { model, dataset, shard } = this.#components;
     const { training, seed } = this.#manifest;
-    const minibatches = new Minibatches(dataset, shard, training.batch, seededRandom(seed).fork('distillation'));
+    const minibatches = new Minibatches(dataset, shard, training.batchSize, seededRandom(seed).fork('distillation'));
     const shared = this.#values();
     const teach = await model.teacher(shared);
     return distil({ model, lesson: () => teach(minibatches.next()) }, shared, student);
@@ -129,12 +129,12 @@ export class ShippedReplica {
     const { compressor, model, dataset } = this.#components;
     const { task, preparation } = dataset;
     const fingerprint = this.#fingerprint();
-    const learnt = [...this.#tensors()];
-    restoreTensors(learnt, model.layout, this.#restored);
+    const learned = [...this.#tensors()];
+    restoreTensors(learned, model.layout, this.#restored);
     const all = await model.complete(this.#restored);
     const { topology, layout } = modelSpecOf(this.#manifest.model.topology);
     const tensors = layout.tensors.map((slot) =>
-      learns(slot) ? learnt.shift()! : all.slice(slot.offset, slot.offset + slot.size),
+      learns(slot) ? learned.shift()! : all.slice(slot.offset, slot.offset + slot.size),
     );
     const folded = foldNorms({ topology, tensors });
     const named = { name: this.#manifest.model.name, topology: folded.topology };

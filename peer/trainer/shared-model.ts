@@ -3,7 +3,7 @@ import { DeviceLearner } from '../../src/compute/device-learner.ts';
 import type { Minibatch } from '../../src/data/dataset.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { type Layout, learningPart, learns, type TensorSlot } from '../../src/models/layout.ts';
-import { optimiserOf } from '../../src/optimizers/optimizers.ts';
+import { optimizerOf } from '../../src/optimizers/optimizers.ts';
 import type { Scores } from '../../src/tasks/metrics.ts';
 
 /** Samples that are enough to see what passes through a network. */
@@ -80,16 +80,16 @@ export class SharedModel implements Pick<Compute, 'layout' | 'gradient' | 'evalu
     return this.#compute.loss(this.#isWhole ? parameters : this.#all, batch);
   }
 
-  /** A learner whose vectors lie where the network is computed; null where that is no device, or the run's optimiser knows none. */
+  /** A learner whose vectors lie where the network is computed; null where that is no device, or the run's optimizer knows none. */
   deviceLearner({ training }: Pick<Manifest, 'training'>): DeviceLearner | null {
     const { backend, layout, differentiate } = this.#compute;
-    const { onDevice } = optimiserOf(training);
+    const { onDevice } = optimizerOf(training);
     if (differentiate === undefined || onDevice === undefined) return null;
     return new DeviceLearner({
       compute: { backend, layout, differentiate },
       parameters: this.#all,
       layout: this.layout,
-      optimiser: onDevice(this.layout, training),
+      optimizer: onDevice(this.layout, training),
     });
   }
 

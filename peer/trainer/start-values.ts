@@ -95,7 +95,7 @@ function isAdapted({ tensors }: Layout): boolean {
   return tensors.some(({ name }) => name.includes('/lora_'));
 }
 
-/** They add nothing before they have learnt something. */
+/** They add nothing before they have learned something. */
 function withoutAdapters(topology: unknown): unknown {
   return JSON.parse(JSON.stringify(topology, (key, value) => (key === 'lora_rank' ? undefined : value)));
 }

@@ -2,7 +2,7 @@ import { mostLoss } from '../../src/compression/model/budget.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { type Layout, learningPart } from '../../src/models/layout.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
-import { optimiserOf } from '../../src/optimizers/optimizers.ts';
+import { optimizerOf } from '../../src/optimizers/optimizers.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 
@@ -16,7 +16,7 @@ export function swarmConfigOf(manifest: Manifest): SwarmConfig {
     peers,
     layout,
     totalParameters: all.size,
-    batchSize: manifest.training.batch,
+    batchSize: manifest.training.batchSize,
     exchange,
     evaluation,
     target,
@@ -36,9 +36,9 @@ export function swarmConfigOf(manifest: Manifest): SwarmConfig {
 export function longestUpdate(manifest: Manifest, { size }: Pick<Layout, 'size'>): number | null {
   const { training, exchange, peers } = manifest;
   if (exchange.untrusted !== true) return null;
-  const longestStep = optimiserOf(training).longestStep?.(training, size) ?? Math.sqrt(size);
+  const longestStep = optimizerOf(training).longestStep?.(training, size) ?? Math.sqrt(size);
   const contribution = exchange.contribution === 'mean' ? 1 / peers : 1;
-  const step = training.rate * contribution * longestStep;
+  const step = training.learningRate * contribution * longestStep;
   const steps = exchange.localSteps * exchange.partitions;
   return ((Math.sqrt(steps) / 2) * step) / fixedPointUnit(exchange.latticeBits);
 }

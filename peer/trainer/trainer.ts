@@ -6,8 +6,8 @@ import type { Dataset } from '../../src/data/dataset.ts';
 import { type EvaluationSamples, measuringSamples } from '../../src/data/evaluation-samples.ts';
 import { Minibatches } from '../../src/data/minibatches.ts';
 import type { Manifest } from '../../src/manifest.ts';
-import type { Optimiser } from '../../src/optimizers/optimizer.ts';
-import { optimiserOf } from '../../src/optimizers/optimizers.ts';
+import type { Optimizer } from '../../src/optimizers/optimizer.ts';
+import { optimizerOf } from '../../src/optimizers/optimizers.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import { seededRandom } from '../../src/support/random.ts';
@@ -21,7 +21,7 @@ import { Evaluator } from './evaluator.ts';
 import { Schedule } from './learning-rate.ts';
 import { LocalSteps } from './local-steps.ts';
 import { lossProbe } from './loss-probe.ts';
-import { ShippedReplica } from './model-export.ts';
+import { ModelExport } from './model-export.ts';
 import { peerShard, sampleRandom } from './peer-shard.ts';
 import { SharedModel } from './shared-model.ts';
 import { startValues } from './start-values.ts';
@@ -76,10 +76,10 @@ class Trainer implements Learner {
   readonly #model: SharedModel;
   readonly #samples: EvaluationSamples;
   readonly #minibatches: Minibatches;
-  readonly #optimiser: Optimiser;
+  readonly #optimizer: Optimizer;
   readonly #schedule: Schedule;
   readonly #compressor: ReplicaCompressor;
-  readonly #shipped: ShippedReplica;
+  readonly #shipped: ModelExport;
   readonly #evaluator: Evaluator;
   readonly #steps: LocalSteps;
   /** The weights that the model currently trains or evaluates with. */
@@ -92,9 +92,9 @@ class Trainer implements Learner {
     const { indices, skew } = peerShard(dataset, manifest, shard);
     const budget = budgetOf(manifest, shard);
     const compressor = createCompressor(model.layout, budget);
-    const optimiser = optimiserOf(training).create(model.layout, training);
-    const minibatches = new Minibatches(dataset, indices, training.batch, sampleRandom(seed, shard));
-    const stepParts = { model, replica, lookahead, compressor, optimiser, minibatches };
+    const optimizer = optimizerOf(training).create(model.layout, training);
+    const minibatches = new Minibatches(dataset, indices, training.batchSize, sampleRandom(seed, shard));
+    const stepParts = { model, replica, lookahead, compressor, optimizer, minibatches };
     // Pruning and the poisoning detector work on the residual in host memory.
     const isOnDevice = parts.isOnDevice && !compresses(budget) && !manifest.exchange.untrusted;
     const deviceLearner = isOnDevice ? model.deviceLearner(manifest) : null;
@@ -107,17 +107,17 @@ class Trainer implements Learner {
     this.#model = model;
     this.#samples = samples;
     this.#minibatches = minibatches;
-    this.#optimiser = optimiser;
+    this.#optimizer = optimizer;
     this.#schedule = new Schedule(manifest);
     this.#compressor = compressor;
-    this.#shipped = new ShippedReplica({ replica, compressor, model, dataset, shard: indices }, manifest);
+    this.#shipped = new ModelExport({ replica, compressor, model, dataset, shard: indices }, manifest);
     this.#evaluator = new Evaluator(model, samples, manifest.target);
     this.#steps = this.device ?? new LocalSteps(stepParts);
     this.#scratch = new Float32Array(model.layout.size);
   }
 
   get state(): readonly Float32Array[] {
-    return this.#optimiser.state;
+    return this.#optimizer.state;
   }
 
   async train({ steps, contribution, swarmSamples }: LocalRound): Promise<number> {
@@ -148,7 +148,7 @@ class Trainer implements Learner {
   }
 
   reset(): void {
-    this.#optimiser.reset();
+    this.#optimizer.reset();
   }
 
   mask(): Uint8Array | null {
@@ -168,7 +168,7 @@ class Trainer implements Learner {
   /** Recomputes pruning masks and codebooks when they are due. */
   async #updateMasks(swarmSamples: number): Promise<void> {
     const mask = await this.#shipped.keepUp(this.#schedule.progress(swarmSamples));
-    if (mask !== null) this.#optimiser.rest(mask);
+    if (mask !== null) this.#optimizer.rest(mask);
   }
 }
 

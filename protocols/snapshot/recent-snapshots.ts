@@ -1,40 +1,40 @@
 import { createHash } from 'node:crypto';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
-import { KEEP_IMAGE_MS, KEPT_IMAGES, SHARE_IMAGE_MS } from './constants.ts';
+import { KEEP_SNAPSHOT_MS, KEPT_SNAPSHOTS, SHARE_SNAPSHOT_MS } from './constants.ts';
 
-/** An image as the replica gives it, and its applied vector, both of one instant. */
-export interface MadeImage {
+/** A snapshot as the replica gives it, and its applied vector, both of one instant. */
+export interface MadeSnapshot {
   readonly bytes: Uint8Array;
   readonly vector: readonly (readonly [OriginKey, number])[];
 }
 
-export interface KeptImage extends MadeImage {
+export interface KeptSnapshot extends MadeSnapshot {
   /** SHA-256 in hexadecimal. */
   readonly hash: string;
 }
 
-/** The images that a source made last: shared by receivers that come together, and kept for those whose stream breaks. */
-export class RecentImages {
+/** The snapshots that a source made last: shared by receivers that come together, and kept for those whose stream breaks. */
+export class RecentSnapshots {
   readonly #clock: Clock;
-  readonly #make: () => Promise<MadeImage>;
+  readonly #make: () => Promise<MadeSnapshot>;
   /** The newest last. */
-  readonly #kept: { readonly image: KeptImage; madeAtMs: number; forget: () => void }[] = [];
-  #making: Promise<KeptImage> | null = null;
+  readonly #kept: { readonly snapshot: KeptSnapshot; madeAtMs: number; forget: () => void }[] = [];
+  #making: Promise<KeptSnapshot> | null = null;
   /** How often the replica has gone elsewhere than forward. */
   #moves = 0;
   #closed = false;
 
-  constructor(clock: Clock, make: () => Promise<MadeImage>) {
+  constructor(clock: Clock, make: () => Promise<MadeSnapshot>) {
     this.#clock = clock;
     this.#make = make;
   }
 
-  /** The newest where it is not older than `SHARE_IMAGE_MS`, or else a new one, the same for all who ask meanwhile. */
-  async current(): Promise<KeptImage> {
+  /** The newest where it is not older than `SHARE_SNAPSHOT_MS`, or else a new one, the same for all who ask meanwhile. */
+  async current(): Promise<KeptSnapshot> {
     if (this.#making !== null) return this.#making;
     const newest = this.#kept.at(-1);
-    if (newest !== undefined && this.#clock.nowMs() - newest.madeAtMs <= SHARE_IMAGE_MS) return newest.image;
+    if (newest !== undefined && this.#clock.nowMs() - newest.madeAtMs <= SHARE_SNAPSHOT_MS) return newest.snapshot;
     const making = this.#makeAndKeep(this.#moves).finally(() => {
       if (this.#making === making) this.#making = null;
     });
@@ -49,13 +49,13 @@ export class RecentImages {
     for (const kept of this.#kept) kept.madeAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** The image of that hash while it is kept, which this prolongs. */
-  find(hash: string): KeptImage | null {
-    const kept = this.#kept.find(({ image }) => image.hash === hash);
+  /** The snapshot of that hash while it is kept, which this prolongs. */
+  find(hash: string): KeptSnapshot | null {
+    const kept = this.#kept.find(({ snapshot }) => snapshot.hash === hash);
     if (kept === undefined) return null;
     kept.forget();
     kept.forget = this.#forgetLater(hash);
-    return kept.image;
+    return kept.snapshot;
   }
 
   /** Keeps nothing from now on, and leaves no timer. */
@@ -64,26 +64,26 @@ export class RecentImages {
     for (const { forget } of this.#kept.splice(0)) forget();
   }
 
-  async #makeAndKeep(moves: number): Promise<KeptImage> {
+  async #makeAndKeep(moves: number): Promise<KeptSnapshot> {
     const made = await this.#make();
     const hash = createHash('sha256').update(made.bytes).digest('hex');
-    const image = { ...made, hash };
-    if (this.#closed) return image;
+    const snapshot = { ...made, hash };
+    if (this.#closed) return snapshot;
     // The same again where nothing was applied since.
     this.#drop(hash);
-    if (this.#kept.length === KEPT_IMAGES) this.#drop(this.#kept[0]!.image.hash);
+    if (this.#kept.length === KEPT_SNAPSHOTS) this.#drop(this.#kept[0]!.snapshot.hash);
     const madeAtMs = moves === this.#moves ? this.#clock.nowMs() : Number.NEGATIVE_INFINITY;
-    this.#kept.push({ image, madeAtMs, forget: this.#forgetLater(hash) });
-    return image;
+    this.#kept.push({ snapshot, madeAtMs, forget: this.#forgetLater(hash) });
+    return snapshot;
   }
 
   #drop(hash: string): void {
-    const at = this.#kept.findIndex(({ image }) => image.hash === hash);
+    const at = this.#kept.findIndex(({ snapshot }) => snapshot.hash === hash);
     if (at >= 0) for (const { forget } of this.#kept.splice(at, 1)) forget();
   }
 
   /** Returns what cancels it. */
   #forgetLater(hash: string): () => void {
-    return this.#clock.after(KEEP_IMAGE_MS, () => this.#drop(hash));
+    return this.#clock.after(KEEP_SNAPSHOT_MS, () => this.#drop(hash));
   }
 }

@@ -11,16 +11,16 @@ export type { ReplicaHead } from './messages.ts';
 
 export interface ReplicaFetchInit {
   readonly source: PeerName;
-  /** The most that this model's image can take: `maxImageBytes` of its parameters. */
-  readonly maxImageBytes: number;
-  /** Decides on the head, before the bulk comes; asked again where the source has another image by then. */
+  /** The most that this model's snapshot can take: `maxSnapshotBytes` of its parameters. */
+  readonly maxSnapshotBytes: number;
+  /** Decides on the head, before the bulk comes; asked again where the source has another snapshot by then. */
   readonly wants: (head: ReplicaHead) => boolean;
   readonly onProgress?: (receivedBytes: number, totalBytes: number) => void;
   readonly signal: AbortSignal;
 }
 
 export interface FetchedReplica extends ReplicaHead {
-  /** An image for `decodeReplicaImage`; its hash was compared, its content not looked at. */
+  /** A snapshot for `decodeSnapshot`; its hash was compared, its content not looked at. */
   readonly bytes: Uint8Array;
 }
 
@@ -31,7 +31,7 @@ interface Components {
 
 /**
  * Fetches the replica of a connected peer, going on where a stream breaks; null where `wants` says no. Throws
- * MESSAGE_INVALID where the source breaks the protocol or the image does not have its hash; STREAM_CLOSED or TIMED_OUT
+ * MESSAGE_INVALID where the source breaks the protocol or the snapshot does not have its hash; STREAM_CLOSED or TIMED_OUT
  * where `MAX_TRIES` streams were not enough; STREAM_CLOSED after an abort.
  */
 export async function fetchReplica(components: Components, init: ReplicaFetchInit): Promise<FetchedReplica | null> {
@@ -47,13 +47,13 @@ export async function fetchReplica(components: Components, init: ReplicaFetchIni
   }
 }
 
-/** What there is of an image, over all streams that bring it. */
+/** What there is of a snapshot, over all streams that bring it. */
 class ReplicaFetch {
   readonly #network: Network;
   readonly #clock: Clock;
   readonly #init: ReplicaFetchInit;
   #head: ReplicaHead | null = null;
-  #image = new Uint8Array(0);
+  #snapshot = new Uint8Array(0);
   #received = 0;
 
   constructor({ network, clock }: Components, init: ReplicaFetchInit) {
@@ -94,25 +94,26 @@ class ReplicaFetch {
 
   async #receive(channel: Channel): Promise<FetchedReplica | null> {
     const messages = channel.messages()[Symbol.asyncIterator]();
-    await this.#send(channel, { kind: 'ask', imageHash: this.#head?.imageHash ?? null });
+    await this.#send(channel, { kind: 'ask', snapshotHash: this.#head?.snapshotHash ?? null });
     const head = await this.#readHead(channel, messages);
     if (!this.#continues(head) && !this.#begins(head)) return null;
     this.#head = head;
     await this.#send(channel, { kind: 'send', offset: this.#received });
-    while (this.#received < head.imageBytes) await this.#readPiece(channel, messages);
-    const hash = createHash('sha256').update(this.#image).digest('hex');
-    if (hash !== head.imageHash) throw violation('hash', 'is not that of the image');
-    return { ...head, bytes: this.#image };
+    while (this.#received < head.snapshotBytes) await this.#readPiece(channel, messages);
+    const hash = createHash('sha256').update(this.#snapshot).digest('hex');
+    if (hash !== head.snapshotHash) throw violation('hash', 'is not that of the snapshot');
+    return { ...head, bytes: this.#snapshot };
   }
 
-  #continues({ imageHash, imageBytes }: ReplicaHead): boolean {
-    return imageHash === this.#head?.imageHash && imageBytes === this.#image.length;
+  #continues({ snapshotHash, snapshotBytes }: ReplicaHead): boolean {
+    return snapshotHash === this.#head?.snapshotHash && snapshotBytes === this.#snapshot.length;
   }
 
   #begins(head: ReplicaHead): boolean {
-    if (head.imageBytes > this.#init.maxImageBytes) throw violation('length', 'exceeds any image of this model');
+    if (head.snapshotBytes > this.#init.maxSnapshotBytes)
+      throw violation('length', 'exceeds any snapshot of this model');
     if (!this.#init.wants(head)) return false;
-    this.#image = new Uint8Array(head.imageBytes);
+    this.#snapshot = new Uint8Array(head.snapshotBytes);
     this.#received = 0;
     return true;
   }
@@ -128,11 +129,11 @@ class ReplicaFetch {
   async #readPiece(channel: Channel, messages: AsyncIterator<Uint8Array>): Promise<void> {
     const message = decodeSourceMessage(await this.#next(channel, messages));
     if (message.kind !== 'piece') throw violation('kind', 'is not that of a piece');
-    const expected = Math.min(PIECE_BYTES, this.#image.length - this.#received);
+    const expected = Math.min(PIECE_BYTES, this.#snapshot.length - this.#received);
     if (message.bytes.length !== expected) throw violation('piece', 'is of another length');
-    this.#image.set(message.bytes, this.#received);
+    this.#snapshot.set(message.bytes, this.#received);
     this.#received += expected;
-    this.#init.onProgress?.(this.#received, this.#image.length);
+    this.#init.onProgress?.(this.#received, this.#snapshot.length);
   }
 
   #send(channel: Channel, message: ReceiverMessage): Promise<void> {

@@ -4,14 +4,14 @@ import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import type { Channel, Network } from '../network.ts';
 import { MAX_REQUEST_BYTES, MAX_TRANSFERS, PIECE_BYTES, REPLICA_PROTOCOL } from './constants.ts';
 import { decodeReceiverMessage, encodeSourceMessage, type ReceiverMessage, type SourceMessage } from './messages.ts';
-import { type KeptImage, type MadeImage, RecentImages } from './recent-snapshots.ts';
+import { type KeptSnapshot, type MadeSnapshot, RecentSnapshots } from './recent-snapshots.ts';
 import { beforeStall } from './stall.ts';
 
 export interface ReplicaSourceInit {
   /** Receivers that have not said the same manifest's hello are turned away. */
   readonly admits: (peer: PeerName) => boolean;
-  /** The replica now: its image and the applied vector, read at one instant. Costs the replica a moment. */
-  readonly image: () => Promise<MadeImage>;
+  /** The replica now: its snapshot and the applied vector, read at one instant. Costs the replica a moment. */
+  readonly snapshot: () => Promise<MadeSnapshot>;
   /** The swarm's clock: samples per peer, so that a joiner is at once where the others are. */
   readonly samples: () => readonly (readonly [PeerName, number])[];
   readonly onInvalid: (peer: PeerName, problem: string) => void;
@@ -21,7 +21,7 @@ export interface ReplicaSourceInit {
 export class ReplicaSource {
   readonly #clock: Clock;
   readonly #init: ReplicaSourceInit;
-  readonly #images: RecentImages;
+  readonly #snapshots: RecentSnapshots;
   /** One a receiver. */
   readonly #transfers = new Map<PeerName, Channel>();
   #stopped = false;
@@ -30,7 +30,7 @@ export class ReplicaSource {
   constructor({ network, clock }: { network: Network; clock: Clock }, init: ReplicaSourceInit) {
     this.#clock = clock;
     this.#init = init;
-    this.#images = new RecentImages(clock, init.image);
+    this.#snapshots = new RecentSnapshots(clock, init.snapshot);
     network.handle(REPLICA_PROTOCOL, { maxMessageBytes: MAX_REQUEST_BYTES }, (channel) => {
       void this.#serve(channel);
     });
@@ -38,14 +38,14 @@ export class ReplicaSource {
 
   /** The replica has gone somewhere else than forward: who asks now is to see where it stands. */
   moved(): void {
-    this.#images.outdate();
+    this.#snapshots.outdate();
   }
 
   /** Ends all transfers and keeps nothing. */
   stop(): void {
     this.#stopped = true;
     for (const channel of this.#transfers.values()) channel.abort();
-    this.#images.close();
+    this.#snapshots.close();
   }
 
   async #serve(channel: Channel): Promise<void> {
@@ -74,31 +74,31 @@ export class ReplicaSource {
     await beforeStall(this.#clock, channel, channel.close());
   }
 
-  /** Until the receiver closes, which it may do before the image or after it. */
+  /** Until the receiver closes, which it may do before the snapshot or after it. */
   async #transfer(channel: Channel): Promise<void> {
     const messages = channel.messages()[Symbol.asyncIterator]();
     const first = await this.#next(channel, messages);
     if (first === null) return channel.close();
     if (first.kind !== 'ask') throw violation('must ask first');
-    const kept = first.imageHash === null ? null : this.#images.find(first.imageHash);
-    const image = kept ?? (await this.#images.current());
-    const { vector, bytes, hash } = image;
-    const head = { vector, samples: this.#init.samples(), imageBytes: bytes.length, imageHash: hash };
+    const kept = first.snapshotHash === null ? null : this.#snapshots.find(first.snapshotHash);
+    const snapshot = kept ?? (await this.#snapshots.current());
+    const { vector, bytes, hash } = snapshot;
+    const head = { vector, samples: this.#init.samples(), snapshotBytes: bytes.length, snapshotHash: hash };
     await this.#send(channel, { kind: 'head', head });
     const answer = await this.#next(channel, messages);
-    if (answer !== null) await this.#sendPieces(channel, image, answer);
+    if (answer !== null) await this.#sendPieces(channel, snapshot, answer);
     await beforeStall(this.#clock, channel, channel.close());
     if (answer !== null && (await this.#next(channel, messages)) !== null) throw violation('speaks on');
   }
 
-  async #sendPieces(channel: Channel, { bytes, hash }: KeptImage, answer: ReceiverMessage): Promise<void> {
+  async #sendPieces(channel: Channel, { bytes, hash }: KeptSnapshot, answer: ReceiverMessage): Promise<void> {
     if (answer.kind !== 'send') throw violation('asks once');
     if (answer.offset > bytes.length) throw violation('starts beyond the end');
     for (let at = answer.offset; at < bytes.length; at += PIECE_BYTES) {
       await this.#send(channel, { kind: 'piece', bytes: bytes.subarray(at, at + PIECE_BYTES) });
     }
     // Should the rest be lost on the way, the receiver is soon back for it.
-    this.#images.find(hash);
+    this.#snapshots.find(hash);
   }
 
   #send(channel: Channel, message: SourceMessage): Promise<void> {

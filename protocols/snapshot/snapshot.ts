@@ -3,14 +3,20 @@ import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import * as z from 'zod';
 import { addFingerprints, LinearHash, sameFingerprint, zeroFingerprint } from '../../src/sum/fingerprint.ts';
 import { MAX_FIXED_POINT_VALUE } from '../../src/sum/fixed-point.ts';
-import type { SumImage } from '../../src/sum/replicated-sum.ts';
+import type { SumSnapshot } from '../../src/sum/replicated-sum.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { packTuple } from '../flat-tuple.ts';
 import { countField, decodeTuple, listField, originField } from '../tuples.ts';
-import { IMAGE_VERSION, MAX_HEAD_BYTES, MAX_HEAD_TOKENS, MAX_IMAGE_ORIGINS, maxImageBytes } from './constants.ts';
+import {
+  MAX_HEAD_BYTES,
+  MAX_HEAD_TOKENS,
+  MAX_SNAPSHOT_ORIGINS,
+  maxSnapshotBytes,
+  SNAPSHOT_VERSION,
+} from './constants.ts';
 
-/** An image begins with as much of the SHA-256 of the rest: names and sequences are in no fingerprint. */
+/** A snapshot begins with as much of the SHA-256 of the rest: names and sequences are in no fingerprint. */
 const CHECKSUM_BYTES = 8;
 const HEAD_LENGTH_BYTES = 4;
 const HEAD_AT = CHECKSUM_BYTES + HEAD_LENGTH_BYTES;
@@ -22,20 +28,20 @@ const laneField = z
   .min(0)
   .max(2 ** 32 - 1);
 const headSchema = z.tuple([
-  z.literal(IMAGE_VERSION),
+  z.literal(SNAPSHOT_VERSION),
   z.number().int(),
   z.tuple([laneField, laneField]),
-  listField(z.tuple([originField, countField, laneField, laneField]), MAX_IMAGE_ORIGINS),
+  listField(z.tuple([originField, countField, laneField, laneField]), MAX_SNAPSHOT_ORIGINS),
 ]);
 
 /** Tells one start vector from another, whatever the run's own seed is. */
 const startHash = new LinearHash(0);
 
-/** S - `start`, compressed, and what is known of S; an image is read with the same start. */
-export function encodeReplicaImage({ values, vector, fingerprints }: SumImage, start: Int32Array): Uint8Array {
+/** S - `start`, compressed, and what is known of S; a snapshot is read with the same start. */
+export function encodeSnapshot({ values, vector, fingerprints }: SumSnapshot, start: Int32Array): Uint8Array {
   const hashes = new Map(fingerprints);
   const origins = vector.map(([origin, sequence]) => [origin, sequence, ...(hashes.get(origin) ?? zeroFingerprint)]);
-  const head = packTuple([IMAGE_VERSION, values.length, startHash.ofVector(start), origins]);
+  const head = packTuple([SNAPSHOT_VERSION, values.length, startHash.ofVector(start), origins]);
   const body = compress(values, start);
   const bytes = new Uint8Array(HEAD_AT + head.length + body.length);
   new DataView(bytes.buffer).setUint32(CHECKSUM_BYTES, head.length);
@@ -46,18 +52,18 @@ export function encodeReplicaImage({ values, vector, fingerprints }: SumImage, s
 }
 
 /**
- * Reads an image, every part checked, and the fingerprint equation with it, so that no S is adopted that is not the sum
+ * Reads a snapshot, every part checked, and the fingerprint equation with it, so that no S is adopted that is not the sum
  * of its origins' updates (but for a chance of 2^-64). Throws MESSAGE_INVALID.
  *
  * @param init the start vector and the hash's seed, equal at all peers of a run
  */
-export function decodeReplicaImage(
+export function decodeSnapshot(
   bytes: Uint8Array,
   { start, hashSeed }: { start: Int32Array; hashSeed: number },
-): SumImage {
+): SumSnapshot {
   const { head, body } = unwrap(bytes, start.length);
   const [, parameters, startLanes, origins] = decodeTuple(
-    'replica image',
+    'snapshot',
     head,
     headSchema,
     MAX_HEAD_BYTES,
@@ -79,21 +85,21 @@ export function decodeReplicaImage(
   };
 }
 
-/** The same of an image that was told to stand at a vector before it came: what is replayed goes on from there. */
-export function decodeToldImage(
+/** The same of a snapshot that was told to stand at a vector before it came: what is replayed goes on from there. */
+export function decodeToldSnapshot(
   bytes: Uint8Array,
-  vector: SumImage['vector'],
+  vector: SumSnapshot['vector'],
   context: { start: Int32Array; hashSeed: number },
-): SumImage {
-  const image = decodeReplicaImage(bytes, context);
-  if (new VersionVector(image.vector).equals(new VersionVector(vector))) return image;
+): SumSnapshot {
+  const snapshot = decodeSnapshot(bytes, context);
+  if (new VersionVector(snapshot.vector).equals(new VersionVector(vector))) return snapshot;
   throw invalid('vector', 'is not the one that was told before it came');
 }
 
-/** Head and body of an image that came whole. */
+/** Head and body of a snapshot that came whole. */
 function unwrap(bytes: Uint8Array, parameters: number): { head: Uint8Array; body: Uint8Array } {
-  if (bytes.length > maxImageBytes(parameters)) throw invalid('length', 'exceeds any image of this model');
-  if (bytes.length < HEAD_AT) throw invalid('length', 'is below that of any image');
+  if (bytes.length > maxSnapshotBytes(parameters)) throw invalid('length', 'exceeds any snapshot of this model');
+  if (bytes.length < HEAD_AT) throw invalid('length', 'is below that of any snapshot');
   if (!checksum(bytes).every((byte, at) => byte === bytes[at])) throw invalid('checksum', 'is not that of the bytes');
   const bodyAt = HEAD_AT + new DataView(bytes.buffer, bytes.byteOffset).getUint32(CHECKSUM_BYTES);
   if (bodyAt > bytes.length) throw invalid('head', 'ends early');
@@ -121,7 +127,7 @@ function compress(values: Int32Array, start: Int32Array): Uint8Array {
     planes[2 * size + i] = zigzag >>> 16;
     planes[3 * size + i] = zigzag >>> 24;
   }
-  // No larger a window than there is to see: to prepare the usual one takes longer than a small image.
+  // No larger a window than there is to see: to prepare the usual one takes longer than a small snapshot.
   const windowBits = Math.min(
     constants.BROTLI_DEFAULT_WINDOW,
     Math.max(constants.BROTLI_MIN_WINDOW_BITS, Math.ceil(Math.log2(planes.length)) + 1),
@@ -164,5 +170,5 @@ function inflate(body: Uint8Array, length: number): Uint8Array {
 }
 
 function invalid(field: string, problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'replica image', field, problem });
+  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'snapshot', field, problem });
 }

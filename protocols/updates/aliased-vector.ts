@@ -21,8 +21,8 @@ export class AliasedVector {
     this.#strangers = new Map(vector.map(([alias, count], number) => [alias, { number, count }]));
   }
 
-  /** The place of an origin that is known here and was not recognised before; null where it has none. */
-  recognise(origin: OriginKey): Place | null {
+  /** The place of an origin that is known here and was not recognized before; null where it has none. */
+  recognize(origin: OriginKey): Place | null {
     if (this.#strangers.size === 0) return null;
     const alias = aliasOf(origin, this.#salt);
     const place = this.#strangers.get(alias);

@@ -3,8 +3,8 @@ import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 /** Version of the frame's format, its first field. */
 export const FRAME_VERSION = 1;
 
-/** The longest wait in `pending` that is told, 12 days: a field that fits 32 bits with room to add. */
-export const MAX_PENDING_MS = 2 ** 30;
+/** The longest wait in `residual` that is told, 12 days: a field that fits 32 bits with room to add. */
+export const MAX_RESIDUAL_MS = 2 ** 30;
 
 /** Bytes of an Ed25519 signature, the only length that the slot takes. */
 export const SIGNATURE_BYTES = 64;

@@ -7,7 +7,7 @@ import { MurmurError } from '../../src/support/errors.ts';
 import { MAX_PARTITIONS } from '../../src/swarm-config.ts';
 import { packTuple, unpackTuple } from '../flat-tuple.ts';
 import { MAX_COUNT } from '../tuples.ts';
-import { FRAME_VERSION, MAX_PENDING_MS, maxFrameBytes, SIGNATURE_BYTES } from './constants.ts';
+import { FRAME_VERSION, MAX_RESIDUAL_MS, maxFrameBytes, SIGNATURE_BYTES } from './constants.ts';
 
 /** One published update, or consecutive ones of one origin merged. The stream that carries it names the origin. */
 export interface Frame {
@@ -19,8 +19,8 @@ export interface Frame {
   readonly samples: number;
   /** When it was published by the origin's clock, in whole milliseconds since the Unix epoch. */
   readonly publishedAtMs: number;
-  /** Mean time that its content had waited in the origin's `pending`, in whole milliseconds. */
-  readonly pendingMs: number;
+  /** Mean time that its content had waited in the origin's `residual`, in whole milliseconds. */
+  readonly residualMs: number;
   /** Which of `partitions` near-equal slices of the parameter vector it changes. */
   readonly partition: number;
   readonly partitions: number;
@@ -48,12 +48,12 @@ const MAX_FIELDS = 13;
 
 /** A frame's bytes, in a buffer of their own that may be transferred. */
 export function encodeFrame(frame: Frame): Uint8Array {
-  const { from, to, samples, publishedAtMs, pendingMs, partition, partitions, code, magnitudes, payload } = frame;
+  const { from, to, samples, publishedAtMs, residualMs, partition, partitions, code, magnitudes, payload } = frame;
   // The origin's clock travels as its lowest 32 bits.
   const publishedAt = Math.round(publishedAtMs) >>> 0;
-  const pending = Math.min(Math.round(pendingMs), MAX_PENDING_MS);
+  const residual = Math.min(Math.round(residualMs), MAX_RESIDUAL_MS);
   const span = to - from;
-  const fields: unknown[] = [FRAME_VERSION, to, span, samples, publishedAt, pending, partition, partitions, code];
+  const fields: unknown[] = [FRAME_VERSION, to, span, samples, publishedAt, residual, partition, partitions, code];
   fields.push(magnitudes, payload);
   if (frame.fingerprint !== null || frame.signature !== null) fields.push(frame.fingerprint);
   if (frame.signature !== null) fields.push(frame.signature);
@@ -82,7 +82,7 @@ export function decodeFrame(bytes: Uint8Array, { layout, nowMs }: FrameContext):
     to,
     samples: integer('samples', fields[3], 0, MAX_COUNT),
     publishedAtMs: unwrapNear(publishedAt, nowMs),
-    pendingMs: integer('pendingMs', fields[5], 0, MAX_PENDING_MS),
+    residualMs: integer('residualMs', fields[5], 0, MAX_RESIDUAL_MS),
     partition: integer('partition', fields[6], 0, partitions - 1),
     partitions,
     code: integer('code', fields[8], 0, 255),

@@ -68,11 +68,11 @@ function sparse(sums: Float64Array): Delta | null {
 /** The content is as old, on average, as that of the frames when the last one was published. */
 function joint(frames: readonly Frame[], { positions, values }: Delta, size: number): Frame {
   const last = frames.at(-1)!;
-  const waits = frames.map((frame) => frame.pendingMs + Math.max(0, last.publishedAtMs - frame.publishedAtMs));
+  const waits = frames.map((frame) => frame.residualMs + Math.max(0, last.publishedAtMs - frame.publishedAtMs));
   return {
     ...last,
     from: frames[0]!.from,
-    pendingMs: waits.reduce((total, wait) => total + wait, 0) / waits.length,
+    residualMs: waits.reduce((total, wait) => total + wait, 0) / waits.length,
     partition: 0,
     partitions: 1,
     code: fixedPointValuesCode.id,

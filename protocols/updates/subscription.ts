@@ -136,7 +136,7 @@ export class Subscription {
 
   /** Where an origin stands in the receiver's vector, from when it is known here. */
   #standing(origin: OriginKey) {
-    const place = this.#vector.recognise(origin);
+    const place = this.#vector.recognize(origin);
     if (place !== null) this.#onTold(origin, place.count);
     return place;
   }

@@ -5,7 +5,7 @@ import type { Estimate } from './estimate.ts';
 
 export interface Bar {
   readonly name: string;
-  readonly colour: string;
+  readonly color: string;
   /** Null draws none. */
   readonly value: (Pick<Estimate, 'mean'> & Partial<Estimate>) | null;
   /** Stands beside it. */
@@ -28,9 +28,9 @@ export function barsFigure(title: string, x: Quantity, bars: readonly Bar[]): Fi
     xDomain: [0, Math.max(...ends, 0) || 1],
     y: null,
     yDomain: bars.map(({ name }) => name),
-    labelled: true,
+    labeled: true,
     marks: (frame) => [
-      Plot.barX(drawn, { ...rows, x: ({ mean }) => frame.x(mean), fill: ({ colour }) => colour }),
+      Plot.barX(drawn, { ...rows, x: ({ mean }) => frame.x(mean), fill: ({ color }) => color }),
       Plot.ruleY(
         drawn.filter(({ low, high }) => high > low),
         { ...rows, x1: ({ low }) => frame.x(low), x2: ({ high }) => frame.x(high), strokeWidth: 2 },

@@ -80,13 +80,13 @@ async function measured(
 ): Promise<System[] | null> {
   const systems: { contestant: Contestant; rate: number; runs: ComparedRun[] }[] = [];
   const run = (contestant: Contestant, rate: number, seed: number, label: string, pacer?: ComparedRun) => {
-    const cell = { ...scenario, seed, training: { ...scenario.training, rate } };
+    const cell = { ...scenario, seed, training: { ...scenario.training, learningRate: rate } };
     return keptRun(surroundings, contestant, cell, `${contestant.name}, ${label}`, pacer);
   };
   // Of no run that is compared.
   const tuningSeed = (scenario.seed + 2 ** 31) % 2 ** 32;
   for (const contestant of contestants) {
-    const { rate: given } = scenario.training;
+    const { learningRate: given } = scenario.training;
     const runWith = (tried: number) => run(contestant, tried, tuningSeed, `rate ${formatRate(tried)}`);
     const rate = tunes ? await tunedRate(given, target.metric, runWith) : given;
     if (rate === null) return null;

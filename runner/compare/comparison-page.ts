@@ -1,5 +1,5 @@
 import { formatBytes, formatCount, formatScore, formatSeconds } from '../../src/support/format.ts';
-import { peerColours } from '../report/colours.ts';
+import { peerColors } from '../report/colors.ts';
 import { curvesFigure, type Point } from '../report/curves.ts';
 import type { Figure } from '../report/figure.ts';
 import { overPeers } from '../report/over-peers.ts';
@@ -87,7 +87,7 @@ ${figures(comparison).map(figureSection).join('\n')}`,
 
 function figures(comparison: Comparison): Figure[] {
   const { systems } = comparison;
-  const colours = peerColours(systems.length);
+  const colors = peerColors(systems.length);
   const results = systems.map(resultOf);
   const bars = (
     title: string,
@@ -100,7 +100,7 @@ function figures(comparison: Comparison): Figure[] {
       x,
       results.map((result, index) => {
         const value = of(result, index);
-        return { name: result.name, colour: colours[index]!, value, text: value ? format(value.mean) : MISSED };
+        return { name: result.name, color: colors[index]!, value, text: value ? format(value.mean) : MISSED };
       }),
     );
   const speeds = systems.map(({ runs }) => trimmedMean(runs.flatMap(({ samplesPerSecond }) => samplesPerSecond ?? [])));
@@ -117,11 +117,11 @@ function figures(comparison: Comparison): Figure[] {
 /** Of each system the median of its runs. */
 function scores({ target, systems }: Comparison, by: string, x: Quantity, of: (run: ComparedRun) => Point[]): Figure {
   const { metric, value } = target;
-  const colours = peerColours(systems.length);
+  const colors = peerColors(systems.length);
   const curves = systems.map(({ runs }, index) => ({
     // They end far from the edge, where names stand.
     label: null,
-    colour: colours[index]!,
+    color: colors[index]!,
     dash: 'solid' as const,
     strong: false,
     points: overPeers(runs.map(of), (values) => spread(values)!.median),
@@ -130,7 +130,7 @@ function scores({ target, systems }: Comparison, by: string, x: Quantity, of: (r
   return curvesFigure({
     title: `${name} by ${by}`,
     description: `${name} on held-out samples, the median over the runs of each system, by ${by}`,
-    legend: systems.map(({ name }, index) => ({ label: name, colour: colours[index]! })),
+    legend: systems.map(({ name }, index) => ({ label: name, color: colors[index]! })),
     x,
     y: scoreIn(metric),
     curves,

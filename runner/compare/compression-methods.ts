@@ -5,18 +5,18 @@ import { modelOf } from '../../scenarios/model.ts';
 import { MAX_LEVELS } from '../../src/compression/model/coded-tensor.ts';
 import { fileGoal } from '../../src/compression/model/file-goal.ts';
 import { DEFAULT_PRUNER, pruners } from '../../src/compression/pruners/pruners.ts';
-import { DEFAULT_QUANTISER, quantisers } from '../../src/compression/quantizers/quantizers.ts';
-import { DEFAULT_REGULARISER, regularisers } from '../../src/compression/regularizers/regularizers.ts';
+import { DEFAULT_QUANTIZER, quantizers } from '../../src/compression/quantizers/quantizers.ts';
+import { DEFAULT_REGULARIZER, regularizers } from '../../src/compression/regularizers/regularizers.ts';
 import { codersByName } from '../../src/compression/tensor-coders/tensor-coders.ts';
 import { MAX_DISTILLATION_STEPS } from '../../src/manifest.ts';
 import { structures } from '../../src/models/structures.ts';
-import { DEFAULT_OPTIMISER } from '../../src/optimizers/optimizers.ts';
+import { DEFAULT_OPTIMIZER } from '../../src/optimizers/optimizers.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { registered } from '../../src/support/registered.ts';
 
 /** A way to keep replicas small. Those of different kinds go together. */
 interface CompressionMethod {
-  readonly kind: 'pruner' | 'quantiser' | 'regulariser' | 'coder' | 'distillation' | 'structure';
+  readonly kind: 'pruner' | 'quantizer' | 'regularizer' | 'coder' | 'distillation' | 'structure';
   apply(scenario: Scenario): Scenario;
 }
 
@@ -25,15 +25,15 @@ const STUDENTS_SHARE = 1 / 2;
 /** The gradient of one thin kernel grows with the other: SGD diverges at the rate of a whole one. */
 const THIN_RATE = 1 / 4;
 /** The first row of a table has them, under the name of its pruner. */
-const USUAL = [DEFAULT_QUANTISER, DEFAULT_REGULARISER];
+const USUAL = [DEFAULT_QUANTIZER, DEFAULT_REGULARIZER];
 
 const methods = new Map<string, CompressionMethod>([
   ...[...pruners.keys()].map((name) => named('pruner', name)),
-  ...[...quantisers.keys()].map((name) => named('quantiser', name)),
+  ...[...quantizers.keys()].map((name) => named('quantizer', name)),
   // Fewer bits for each weight of a network that is not pruned, as inference has them.
-  named('quantiser', '8-bit', { quantiser: 'uniform', density: 1, levels: MAX_LEVELS }),
-  named('quantiser', '16-bit', { density: 1 }),
-  ...[...regularisers.keys()].map((name) => named('regulariser', name)),
+  named('quantizer', '8-bit', { quantizer: 'uniform', density: 1, levels: MAX_LEVELS }),
+  named('quantizer', '16-bit', { density: 1 }),
+  ...[...regularizers.keys()].map((name) => named('regularizer', name)),
   ['distillation', { kind: 'distillation', apply: withStudent }],
   ...[...structures.keys()].map(structure),
   ...[...codersByName.keys()].map((name) => named('coder', name)),
@@ -52,7 +52,7 @@ function named(
 
 function withStudent(scenario: Scenario): Scenario {
   const { limits, peers, training, compression } = scenario;
-  const steps = (peersCounted(scenario) * limits.samples) / (peers * training.batch);
+  const steps = (peersCounted(scenario) * limits.samples) / (peers * training.batchSize);
   return {
     ...scenario,
     compression: { ...compression, distillation: Math.min(MAX_DISTILLATION_STEPS, Math.ceil(STUDENTS_SHARE * steps)) },
@@ -61,8 +61,8 @@ function withStudent(scenario: Scenario): Scenario {
 
 function structure(name: string): [string, CompressionMethod] {
   const apply = ({ training, ...scenario }: Scenario): Scenario => {
-    const share = name === 'low-rank' && training.optimiser === DEFAULT_OPTIMISER ? THIN_RATE : 1;
-    return { ...scenario, structure: name, training: { ...training, rate: share * training.rate } };
+    const share = name === 'low-rank' && training.optimizer === DEFAULT_OPTIMIZER ? THIN_RATE : 1;
+    return { ...scenario, structure: name, training: { ...training, learningRate: share * training.learningRate } };
   };
   return [name, { kind: 'structure', apply }];
 }
@@ -81,7 +81,7 @@ export function withMethod(scenario: Scenario, name: string): Scenario {
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'compression.goal', problem, hint });
   }
   // A goal would choose parts of its own.
-  const sized = goal === undefined ? {} : { goal, quantiser: DEFAULT_QUANTISER };
+  const sized = goal === undefined ? {} : { goal, quantizer: DEFAULT_QUANTIZER };
   const usual: Scenario = {
     ...scenario,
     compression: { enabled: true, density, levels, pruner: DEFAULT_PRUNER, ...sized },
@@ -99,7 +99,7 @@ export async function requireSuited(scenario: Scenario, name: string, working: s
 export async function suitedMethods(scenario: Scenario, working: string): Promise<string[]> {
   const suited: string[] = [];
   for (const [name, { kind }] of methods) {
-    if (USUAL.includes(name) || (kind === 'regulariser' && scenario.training.l1 === 0)) continue;
+    if (USUAL.includes(name) || (kind === 'regularizer' && scenario.training.l1 === 0)) continue;
     try {
       await requireSuited(scenario, name, working);
       suited.push(name);

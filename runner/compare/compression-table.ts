@@ -31,6 +31,9 @@ export function compressionTable({
   return {
     caption: `Whole replicas have ${formatShare(unpruned)} and a loss of ${unprunedLoss?.toFixed(3)}.`,
     rows: [['method', 'file', 'ratio', 'accuracy', 'loss', 'multiply-adds', 'time', 'published'], ...rows],
-    notes: [...diverged.map((name) => `Training diverged with ${name}: try a lower training.rate.`), ...sources],
+    notes: [
+      ...diverged.map((name) => `Training diverged with ${name}: try a lower training.learningRate.`),
+      ...sources,
+    ],
   };
 }

@@ -26,10 +26,10 @@ export function trimmedMean(values: readonly number[]): Estimate | null {
   if (kept.length === 0 || !kept.every(Number.isFinite)) return null;
   const mean = meanOf(kept);
   if (kept.length === 1) return { mean, low: null, high: null };
-  // Those dropped count as their neighbours.
+  // Those dropped count as their neighbors.
   const drawnIn = sorted.map((value) => Math.min(kept.at(-1)!, Math.max(kept[0]!, value)));
-  const centre = meanOf(drawnIn);
-  const variance = drawnIn.reduce((sum, value) => sum + (value - centre) ** 2, 0) / (drawnIn.length - 1);
+  const center = meanOf(drawnIn);
+  const variance = drawnIn.reduce((sum, value) => sum + (value - center) ** 2, 0) / (drawnIn.length - 1);
   const reach = (studentT(kept.length - 1) * Math.sqrt(variance * drawnIn.length)) / kept.length;
   return { mean, low: mean - reach, high: mean + reach };
 }

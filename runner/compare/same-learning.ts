@@ -8,10 +8,10 @@ type Place = Pick<Cell, 'scenario' | 'manifest' | 'out'>;
 
 /**
  * Where all peers add up their updates after every round, lines and machines say when a round is over, and not what it brings. So one seed
- * tells how much longer rounds take in one place than in another, and what was learnt on the other seeds is not learnt again.
+ * tells how much longer rounds take in one place than in another, and what was learned on the other seeds is not learned again.
  */
 export class SameLearning {
-  /** By what is learnt: where it was learnt first. */
+  /** By what is learned: where it was learned first. */
   readonly #made = new Map<string, { readonly out: string; readonly run: ComparedRun }>();
 
   /** Keeps a run that was made, unless it ended because time was up: elsewhere it may go on. */
@@ -51,14 +51,14 @@ export class SameLearning {
   }
 }
 
-/** Stands for all that decides what is learnt; null where time does, too. */
+/** Stands for all that decides what is learned; null where time does, too. */
 function learningOf({ manifest, scenario: { mode, simulation } }: Place): string | null {
   const { learnsAs } = strategies.get(manifest.exchange.strategy)!;
   if (learnsAs === undefined || mode !== 'simulated' || simulation.faults.length > 0) return null;
   return manifestDigest({ ...manifest, exchange: { ...manifest.exchange, strategy: learnsAs } });
 }
 
-/** Of a sample, over the whole run, which a limit may have ended before the target; null where nothing was learnt. */
+/** Of a sample, over the whole run, which a limit may have ended before the target; null where nothing was learned. */
 function costOf(run: ComparedRun): { seconds: number; bytes: number } | null {
   const { samplesPerSecond, samples, byTime, byBytes } = run;
   const [time, sent] = [byTime.at(-1)?.x, byBytes.at(-1)?.x];

@@ -41,8 +41,8 @@ function nextRate(trials: readonly Trial[], metric: MetricName): number {
   const above = trials.filter(({ rate }) => rate > best.rate).sort((one, other) => one.rate - other.rate)[0];
   if (below === undefined) return best.rate / 2;
   if (above === undefined) return best.rate * 2;
-  const neighbour = isFaster(above.run, below.run, metric) ? above : below;
-  return Math.sqrt(best.rate * neighbour.rate);
+  const neighbor = isFaster(above.run, below.run, metric) ? above : below;
+  return Math.sqrt(best.rate * neighbor.rate);
 }
 
 function bestOf(trials: readonly Trial[], metric: MetricName): Trial {

@@ -4,6 +4,7 @@ import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
 import { isIPv6 } from 'node:net';
 import { dirname, join } from 'node:path';
 import type { PeerEvent } from '../../peer/events/events.ts';
+import { withStoredNames } from '../../src/former-names.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { MurmurError } from '../../src/support/errors.ts';
@@ -153,7 +154,10 @@ class Launch {
   /** Gives every host its folder with all files. */
   async prepare(): Promise<void> {
     const { manifest, hosts, ssh, timeoutSeconds } = this.#init;
-    const files = new Map([...this.#init.files, ['manifest.json', Buffer.from(JSON.stringify(manifest))]]);
+    const files = new Map([
+      ...this.#init.files,
+      ['manifest.json', Buffer.from(JSON.stringify(withStoredNames(manifest)))],
+    ]);
     const uploads = [...new Set(hosts)].map(async (name, index) => {
       const host = new RemoteHost(name, ssh, timeoutSeconds);
       // Several names may be of one machine.

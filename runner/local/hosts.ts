@@ -143,7 +143,7 @@ function scriptOf(addresses: HostAddresses): string {
 function way(host: string, mac: string): (address: string) => string[] {
   return (address) => [
     `ip -n ${host} route add ${address} dev eth0`,
-    `ip -n ${host} neighbour replace ${address} lladdr ${mac} nud permanent dev eth0`,
+    `ip -n ${host} neighbor replace ${address} lladdr ${mac} nud permanent dev eth0`,
   ];
 }
 

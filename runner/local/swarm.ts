@@ -72,7 +72,7 @@ export interface SwarmInit {
 export async function runSwarm(components: SwarmComponents, init: SwarmInit): Promise<SwarmEnding> {
   const swarm = new Swarm(components, init);
   let ending = await swarm.run();
-  // The others would look for it in vain, and nothing is learnt yet.
+  // The others would look for it in vain, and nothing is learned yet.
   if (swarm.lostItsFirst && !components.interrupt.aborted) ending = await new Swarm(components, init).run();
   components.emit({ atMs: components.clock.nowMs(), peer: 'runner', type: 'run-ended', ending: ending.kind });
   return ending;

@@ -10,7 +10,7 @@ export interface Point {
 export interface Curve {
   /** Stands beside its last point; null leaves it to the legend. */
   readonly label: string | null;
-  readonly colour: string;
+  readonly color: string;
   readonly dash: Dash;
   /** Drawn over the others, and heavier. */
   readonly strong: boolean;
@@ -53,13 +53,13 @@ export function curvesFigure(init: CurvesInit): Figure {
   const ys = drawn.flatMap(({ points }) => points.map(({ y }) => y));
   const top = Math.min(init.yTo ?? Number.POSITIVE_INFINITY, largest([...ys, target?.level ?? 0]));
   const bottom = init.yFrom ?? ys.reduce((least, y) => Math.min(least, y), top);
-  const labelled = drawn.filter(({ label }) => label !== null);
-  const labels = labelled.length <= MAX_LABELS ? labelled : [];
+  const labeled = drawn.filter(({ label }) => label !== null);
+  const labels = labeled.length <= MAX_LABELS ? labeled : [];
   return {
     ...init,
     xDomain: [init.isLogarithmic ? Math.min(...xs) : 0, largest([...xs, reachedAt ?? 0])],
     yDomain: [bottom, top],
-    labelled: labels.length > 0,
+    labeled: labels.length > 0,
     marks: (frame) =>
       drawn.length === 0
         ? []
@@ -71,10 +71,10 @@ export function curvesFigure(init: CurvesInit): Figure {
   };
 }
 
-function line({ x, y }: Frame, { points, colour, dash, strong }: Curve): Plot.Markish {
+function line({ x, y }: Frame, { points, color, dash, strong }: Curve): Plot.Markish {
   return Plot.line(
     points.map((point) => [x(point.x), y(point.y)]),
-    { stroke: colour, strokeDasharray: dashes[dash], strokeWidth: strong ? 2.6 : 1.5, clip: true },
+    { stroke: color, strokeDasharray: dashes[dash], strokeWidth: strong ? 2.6 : 1.5, clip: true },
   );
 }
 
@@ -99,7 +99,7 @@ function endLabels({ y, top }: Frame, curves: readonly Curve[]): Plot.Markish[] 
   ends.sort((a, b) => top(a.end.y) - top(b.end.y));
   const block = (ends.length - 1) * LABEL_HEIGHT;
   let free = Number.NEGATIVE_INFINITY;
-  // A heap of names is centred on its curves rather than hung below the first.
+  // A heap of names is centered on its curves rather than hung below the first.
   const lift =
     ends.length > 1 ? Math.min(block, Math.max(0, block - (top(ends.at(-1)!.end.y) - top(ends[0]!.end.y)))) / 2 : 0;
   return ends.map(({ curve, end }) => {
@@ -108,7 +108,7 @@ function endLabels({ y, top }: Frame, curves: readonly Curve[]): Plot.Markish[] 
     free = place + LABEL_HEIGHT;
     return Plot.text([curve.label!], {
       y: [y(end.y)],
-      fill: curve.colour,
+      fill: curve.color,
       fontWeight: curve.strong ? 'bold' : 'normal',
       frameAnchor: 'right',
       textAnchor: 'start',

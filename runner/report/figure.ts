@@ -8,7 +8,7 @@ export const dashes: Readonly<Record<Dash, string>> = { solid: '', dashed: '6 3'
 
 export interface LegendItem {
   readonly label: string;
-  readonly colour: string;
+  readonly color: string;
   /** A stroke of this kind; left out, an area. */
   readonly dash?: Dash;
 }
@@ -27,7 +27,7 @@ export interface Figure {
   readonly y: Quantity | null;
   readonly yDomain: readonly [number, number] | readonly string[];
   /** Room at the right for labels beside the last values. */
-  readonly labelled: boolean;
+  readonly labeled: boolean;
   /** What is drawn, by the frame that it is drawn in. Empty: nothing was measured. */
   readonly marks: (frame: Frame) => Plot.Markish[];
 }
@@ -94,7 +94,7 @@ export function renderFigure(figure: Figure, size: Size): string | null {
     marginTop: MARGIN.top,
     marginBottom: MARGIN.bottom,
     marginLeft: MARGIN.left,
-    marginRight: figure.labelled ? LABEL_ROOM : END_ROOM,
+    marginRight: figure.labeled ? LABEL_ROOM : END_ROOM,
     className: 'chart',
     ariaLabel: figure.title,
     ariaDescription: figure.description,
@@ -105,7 +105,7 @@ export function renderFigure(figure: Figure, size: Size): string | null {
       labelArrow: 'none',
       labelAnchor: 'center',
       grid: rows,
-      nice: !figure.labelled,
+      nice: !figure.labeled,
       tickSpacing: TICK_SPACING.x,
     },
     y: y as never,

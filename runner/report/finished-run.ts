@@ -2,7 +2,7 @@ import type { Manifest } from '../../src/manifest.ts';
 import type { PeerMetrics, RunMetrics } from '../sinks/run-metrics.ts';
 import type { Summary } from '../summary/summary.ts';
 import { spread } from '../summary/summary.ts';
-import { peerColours, swarmColour } from './colours.ts';
+import { peerColors, swarmColor } from './colors.ts';
 import type { Curve, Point } from './curves.ts';
 import type { Dash, LegendItem } from './figure.ts';
 import { overPeers } from './over-peers.ts';
@@ -43,16 +43,16 @@ export function peerCurves(
     const all = metrics.peers.map(points).filter((each) => each.length > 0);
     return ends.map((end, index) => ({
       label: label(0) === null ? null : end,
-      colour: peerColours(ends.length)[index]!,
+      color: peerColors(ends.length)[index]!,
       dash,
       strong: false,
       points: overPeers(all, (values) => spread(values)![end]),
     }));
   }
-  const colours = peerColours(metrics.peers.length);
+  const colors = peerColors(metrics.peers.length);
   return metrics.peers.map((peer) => ({
     label: label(peer.index),
-    colour: colours[peer.index]!,
+    color: colors[peer.index]!,
     dash,
     strong: false,
     points: points(peer),
@@ -60,18 +60,18 @@ export function peerCurves(
 }
 
 export function swarmCurve(label: string | null, dash: Dash, points: readonly Point[]): Curve {
-  return { label, colour: swarmColour, dash, strong: true, points };
+  return { label, color: swarmColor, dash, strong: true, points };
 }
 
-/** The colours of the peers, or of their median and ends, and what else the plot shows. */
+/** The colors of the peers, or of their median and ends, and what else the plot shows. */
 export function peerLegend({ metrics }: FinishedRun, ...more: readonly LegendItem[]): LegendItem[] {
   const many = metrics.peers.length > MAX_SHOWN_PEERS;
   const labels = many ? ends.map((end) => `${end} of the peers`) : metrics.peers.map(({ index }) => peerLabel(index));
-  const colours = peerColours(labels.length);
-  return [...labels.map((label, index) => ({ label, colour: colours[index]! })), ...more];
+  const colors = peerColors(labels.length);
+  return [...labels.map((label, index) => ({ label, color: colors[index]! })), ...more];
 }
 
 /** In the page's ink: what a kind of stroke stands for. */
 export function stroke(dash: Dash, label: string): LegendItem {
-  return { label, colour: swarmColour, dash };
+  return { label, color: swarmColor, dash };
 }

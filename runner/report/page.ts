@@ -42,11 +42,11 @@ export function figureSection(figure: Figure): string {
 ${body}</section>`;
 }
 
-function legendItem({ label, colour, dash }: LegendItem): string {
+function legendItem({ label, color, dash }: LegendItem): string {
   const sample =
     dash === undefined
-      ? `<i style="background:${colour}"></i>`
-      : `<svg width="26" height="8" aria-hidden="true"><path d="M0 4H26" stroke="${colour}" stroke-width="2"${
+      ? `<i style="background:${color}"></i>`
+      : `<svg width="26" height="8" aria-hidden="true"><path d="M0 4H26" stroke="${color}" stroke-width="2"${
           dash === 'solid' ? '' : ` stroke-dasharray="${dashes[dash]}"`
         }/></svg>`;
   return `<li>${sample}${escapeHtml(label)}</li>`;

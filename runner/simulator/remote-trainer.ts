@@ -7,9 +7,9 @@ import type {
   ReplicaScores,
   RoundInput,
   RoundOutput,
-  Snapshot,
+  SumState,
 } from '../../peer/replica/replica-host.ts';
-import type { MadeImage } from '../../protocols/snapshot/recent-snapshots.ts';
+import type { MadeSnapshot } from '../../protocols/snapshot/recent-snapshots.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import type { BlockingCalls } from './blocking-calls.ts';
 import { FramePacker } from './packed-frames.ts';
@@ -70,8 +70,8 @@ export class RemoteTrainer implements VirtualTrainer {
     return this.#calls.answerTo(id) as ReplicaScores;
   }
 
-  snapshot(): Snapshot {
-    return this.#answer('snapshot');
+  sumState(): SumState {
+    return this.#answer('sumState');
   }
 
   async ship(): Promise<Uint8Array> {
@@ -82,8 +82,8 @@ export class RemoteTrainer implements VirtualTrainer {
     this.#answer('rollBack');
   }
 
-  image(): MadeImage {
-    return this.#answer('image');
+  snapshot(): MadeSnapshot {
+    return this.#answer('snapshot');
   }
 
   adopt(adoption: Adoption): readonly Drift[] {

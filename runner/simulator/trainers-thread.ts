@@ -104,7 +104,7 @@ function of<T>(answer: (trainer: RoundRunner, argument: T, unpacker: FrameUnpack
 
 await answerCalls(workerData as CallChannel, {
   load,
-  measure: () => measureStepMs({ ...components, compute, clock: systemClock }, manifest.training.batch),
+  measure: () => measureStepMs({ ...components, compute, clock: systemClock }, manifest.training.batchSize),
   start: ({ trainer: number, atMs, argument }: TrainerCall<TrainerStart>) => {
     for (const former of argument.forgotten) hosted.delete(former);
     nowMs = atMs;
@@ -120,13 +120,13 @@ await answerCalls(workerData as CallChannel, {
   }),
   absorb: of((trainer, arrived: PackedFrames, unpacker) => trainer.absorb(unpacker.unpack(arrived))),
   evaluate: of((trainer, { scope, swarmSamples }: EvaluationCall) => trainer.evaluate(scope, swarmSamples)),
-  snapshot: of((trainer) => {
-    const snapshot = trainer.snapshot();
-    return moved(snapshot, snapshot.values);
+  sumState: of((trainer) => {
+    const sumState = trainer.sumState();
+    return moved(sumState, sumState.values);
   }),
   ship: of((trainer) => trainer.ship()),
   rollBack: of((trainer) => trainer.rollBack()),
-  image: of((trainer) => trainer.image()),
+  snapshot: of((trainer) => trainer.snapshot()),
   adopt: of((trainer, adoption: Adoption) => trainer.adopt(adoption)),
   checkpoint: of((trainer) => trainer.checkpoint()),
 });

@@ -66,7 +66,7 @@ export function peerIndex(name: PeerName): number {
   return Number(name.slice('peer-'.length));
 }
 
-/** So many join one planned peer, so that none of hundreds is dialled by all. */
+/** So many join one planned peer, so that none of hundreds is dialed by all. */
 const JOINERS = 16;
 
 /** A simulated machine with a disk, on which one peer process runs after the other. */
@@ -100,7 +100,7 @@ export class VirtualPeer {
 
   /** S of the process that runs; a copy. */
   values(): Int32Array {
-    return this.#trainer!.snapshot().values;
+    return this.#trainer!.sumState().values;
   }
 
   start(): void {

@@ -63,7 +63,7 @@ function hearing(peers: readonly PeerMetrics[]): string {
     return { name, applied, published };
   });
   const isKnown = peers.length <= MAX_SHOWN_PEERS && told.some(({ applied }) => applied);
-  if (!isKnown) return `<p>${escapeHtml(fewNeighbours(peers))}</p>`;
+  if (!isKnown) return `<p>${escapeHtml(fewNeighbors(peers))}</p>`;
   const labels = peers.map(({ index }) => peerLabel(index));
   const rows = told.map(({ applied }, row) => [
     labels[row]!,
@@ -76,7 +76,7 @@ function hearing(peers: readonly PeerMetrics[]): string {
 ${table(['', ...labels], rows)}`;
 }
 
-function fewNeighbours(peers: readonly PeerMetrics[]): string {
+function fewNeighbors(peers: readonly PeerMetrics[]): string {
   const feeds = spread(peers.flatMap(({ progress }) => progress?.footprint?.feeds ?? []));
   const links = spread(peers.flatMap(({ progress }) => progress?.footprint?.connections ?? []));
   if (feeds === null || links === null) return 'Not known yet.';

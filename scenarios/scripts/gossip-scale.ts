@@ -11,7 +11,7 @@ export default defineScenario({
   peers: 256,
   model: 'pooled-mlp-64',
   data: { kind: 'digits', train: 16_384, test: 2_000 },
-  training: { batch },
+  training: { batchSize: batch },
   exchange: { control: 'auto', budgetBytesPerSecond: 30_000, localSteps, partitions: 1, density: 0.02, warmup: [] },
   evaluation: { samples: 500, everySamples: samples / 5 },
   // Out of reach: the run is for its length.

@@ -6,7 +6,7 @@ export default defineScenario({
   peers: 4,
   model: 'gpt-char',
   data: { kind: 'text' },
-  training: { rate: 0.004 },
+  training: { learningRate: 0.004 },
   // All that peers send is then less than a 4,000th of float32 all-to-all exchange.
   exchange: { strategy: 'trellis', localSteps: 16, partitions: 1, density: 0.0125, warmup: [] },
   evaluation: { samples: 256 },

@@ -7,7 +7,7 @@ export default defineScenario({
   model: 'lenet-300-100',
   data: { kind: 'mnist' },
   // The shared model is half a point better once the rate has fallen: with a cosine it passes the target gently.
-  training: { batch: 64, rate: 0.2, schedule: 'cosine' },
+  training: { batchSize: 64, learningRate: 0.2, schedule: 'cosine' },
   // A short warm-up: a first sweep at 25 % would take a fifth of the bytes of the whole run.
   exchange: { warmup: [0.06, 0.015] },
   evaluation: { everySamples: 20_000 },

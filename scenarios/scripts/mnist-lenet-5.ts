@@ -6,7 +6,7 @@ export default defineScenario({
   peers: 4,
   model: 'lenet-5',
   data: { kind: 'mnist' },
-  training: { batch: 64, rate: 0.05, schedule: 'cosine' },
+  training: { batchSize: 64, learningRate: 0.05, schedule: 'cosine' },
   exchange: { warmup: [0.06, 0.015] },
   evaluation: { everySamples: 20_000 },
   target: { value: 0.989 },

@@ -7,9 +7,9 @@ export default defineScenario({
   peers: 4,
   model: 'gpt-char',
   data: { kind: 'text' },
-  training: { rate: 0.004 },
+  training: { learningRate: 0.004 },
   exchange: { strategy: 'trellis', localSteps: 16, partitions: 1, density: 0.0125, warmup: [] },
-  compression: { enabled: true, density: 1, levels: 17, quantiser: 'uniform' },
+  compression: { enabled: true, density: 1, levels: 17, quantizer: 'uniform' },
   evaluation: { samples: 256 },
   // Out of reach: a small replica takes the whole of its schedule.
   target: { metric: 'loss', value: 0 },

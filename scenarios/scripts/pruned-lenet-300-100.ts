@@ -6,9 +6,9 @@ export default defineScenario({
   peers: 4,
   model: 'lenet-300-100',
   data: { kind: 'mnist' },
-  training: { batch: 64, rate: 0.3, schedule: 'cosine', l1: 3e-5 },
+  training: { batchSize: 64, learningRate: 0.3, schedule: 'cosine', l1: 3e-5 },
   exchange: { warmup: [0.06, 0.015] },
-  compression: { enabled: true, density: 0.06, levels: 8, regulariser: 'group-lasso' },
+  compression: { enabled: true, density: 0.06, levels: 8, regularizer: 'group-lasso' },
   // Out of reach: a small replica takes the whole of its schedule.
   target: { value: 1 },
   limits: { samples: 1_536_000 },

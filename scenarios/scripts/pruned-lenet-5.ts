@@ -6,15 +6,15 @@ export default defineScenario({
   peers: 4,
   model: 'lenet-5',
   data: { kind: 'mnist' },
-  training: { batch: 32, rate: 0.1, schedule: 'warmup-stable-decay', clipNorm: 2, l1: 2e-5 },
+  training: { batchSize: 32, learningRate: 0.1, schedule: 'warmup-stable-decay', clipNorm: 2, l1: 2e-5 },
   exchange: { warmup: [0.06, 0.015] },
   compression: {
     enabled: true,
     density: 0.024,
     levels: 8,
     pruner: 'optimal-brain-damage',
-    quantiser: 'clip-q',
-    regulariser: 'group-lasso',
+    quantizer: 'clip-q',
+    regularizer: 'group-lasso',
   },
   // Out of reach: a small replica takes the whole of its schedule.
   target: { value: 1 },

@@ -7,7 +7,7 @@ export default defineScenario({
   processes: 1,
   model: 'mlp-100',
   data: { kind: 'digits', train: 40_000, test: 4_000 },
-  training: { batch: 32, rate: 0.2 },
+  training: { batchSize: 32, learningRate: 0.2 },
   target: { value: 0.95 },
   limits: { samples: 200_000, seconds: 300 },
   control: 'none',

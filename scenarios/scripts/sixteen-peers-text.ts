@@ -11,7 +11,7 @@ export default defineScenario({
   model: ({ sampleShape: [context], outputShape }) =>
     transformer({ vocabulary: outputShape.at(-1)!, context: context!, width: 64, heads: 4, blocks: 2 }),
   data: { kind: 'text', context: 32, test: 1024 },
-  training: { optimiser: 'adamw', batch: 8, rate: 0.012, schedule: 'cosine' },
+  training: { optimizer: 'adamw', batchSize: 8, learningRate: 0.012, schedule: 'cosine' },
   exchange: { localSteps: 1, partitions: 1, density: 0.01, warmup: [], staleness: 1, lookahead: 4 },
   evaluation: { samples: 256 },
   target: { metric: 'loss', value: 2.3 },

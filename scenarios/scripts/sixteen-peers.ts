@@ -7,7 +7,7 @@ export default defineScenario({
   peers: 16,
   model: 'lenet-300-100',
   data: { kind: 'mnist' },
-  training: { batch: 64, rate: 0.4, schedule: 'cosine' },
+  training: { batchSize: 64, learningRate: 0.4, schedule: 'cosine' },
   // Steps take as long everywhere, and longer than an exchange: so many peers learn most from the state that all have.
   exchange: { localSteps: 1, partitions: 1, density: 0.002, staleness: 1, lookahead: 4 },
   target: { value: 0.975 },

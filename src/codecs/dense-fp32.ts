@@ -12,8 +12,8 @@ export const denseFp32Code: UpdateCode = {
   id: 2,
   name: 'dense-fp32',
 
-  encode(pending, positions, { range, unit }: CodeContext) {
-    const entries = denseEntries(pending, positions, range);
+  encode(residual, positions, { range, unit }: CodeContext) {
+    const entries = denseEntries(residual, positions, range);
     const delta: Delta = { positions: null, offset: range.low, values: fixedPointValues(entries, unit) };
     return { encoded: { magnitudes: [], payload: bytesOfEntries(entries) }, delta };
   },

@@ -9,8 +9,8 @@ export const denseInt32Code: UpdateCode = {
   id: 6,
   name: 'dense-int32',
 
-  encode(pending, positions, { range, unit }: CodeContext) {
-    const values = fixedPointValues(denseEntries(pending, positions, range), unit);
+  encode(residual, positions, { range, unit }: CodeContext) {
+    const values = fixedPointValues(denseEntries(residual, positions, range), unit);
     const delta: Delta = { positions: null, offset: range.low, values };
     return { encoded: { magnitudes: [], payload: bytesOfEntries(values) }, delta };
   },

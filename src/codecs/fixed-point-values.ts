@@ -16,10 +16,10 @@ export const fixedPointValuesCode: UpdateCode = {
   id: 3,
   name: 'fixed-point-values',
 
-  encode(pending, selected, { range, unit }: CodeContext) {
+  encode(residual, selected, { range, unit }: CodeContext) {
     const positions = selected === null ? everyPosition(range) : selected.slice();
     const values = Int32Array.from(positions, (position) => {
-      const entry = pending[position]!;
+      const entry = residual[position]!;
       requireFinite(entry);
       return Math.max(1, fixedPointValue(Math.abs(entry), unit)) * (entry < 0 ? -1 : 1);
     });

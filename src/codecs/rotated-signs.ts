@@ -23,14 +23,14 @@ export function rotatedSigns(perBit: number): UpdateCode {
   return {
     id: ROTATED_SIGNS,
     name: 'rotated-signs',
-    encode: (pending, _, context) => encode(pending, perBit, context),
+    encode: (residual, _, context) => encode(residual, perBit, context),
     decode,
   };
 }
 
-function encode(pending: Float32Array, perBit: number, context: CodeContext) {
+function encode(residual: Float32Array, perBit: number, context: CodeContext) {
   const { range } = context;
-  const entries = pending.subarray(range.low, range.high);
+  const entries = residual.subarray(range.low, range.high);
   const seed = seedOf(entries);
   const rotated = new Float32Array(codedLength(entries.length, perBit));
   rotated.set(entries);

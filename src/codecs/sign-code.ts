@@ -21,7 +21,7 @@ export interface SignPayload {
 
 /**
  * A sign per entry, one magnitude per tensor touched: the mean of `|x|` over its entries, at least one unit. With error
- * feedback the kept entries are nearly equal, so that little is lost, and what is lost stays pending (EF-signSGD:
+ * feedback the kept entries are nearly equal, so that little is lost, and what is lost stays residual (EF-signSGD:
  * Karimireddy et al., ICML 2019, there per whole gradient). Codes that differ in their payload alone give the same
  * delta.
  */
@@ -29,8 +29,8 @@ export function signCode(id: number, name: string, payload: SignPayload): Update
   return {
     id,
     name,
-    encode(pending, selected, context) {
-      const { magnitudes, delta } = quantised(pending, selected, context);
+    encode(residual, selected, context) {
+      const { magnitudes, delta } = quantized(residual, selected, context);
       return { encoded: { magnitudes, payload: payload.write(delta, context) }, delta };
     },
     decode: (encoded, context) => withMagnitudes(payload.read(encoded.payload, context), encoded, context),
@@ -38,8 +38,8 @@ export function signCode(id: number, name: string, payload: SignPayload): Update
 }
 
 /** The delta of `signCode`, and the magnitudes in it. */
-export function quantised(
-  pending: Float32Array,
+export function quantized(
+  residual: Float32Array,
   selected: Uint32Array | null,
   { layout, range, unit }: CodeContext,
 ): { magnitudes: number[]; delta: Delta & Signs } {
@@ -48,8 +48,8 @@ export function quantised(
   const values = new Int32Array(positions.length);
   for (let first = 0; first < positions.length; ) {
     const last = endOfTensor(positions, first, layout);
-    const magnitude = sharedMagnitude(pending, positions, first, last, unit);
-    for (let i = first; i < last; i++) values[i] = pending[positions[i]!]! < 0 ? -magnitude : magnitude;
+    const magnitude = sharedMagnitude(residual, positions, first, last, unit);
+    for (let i = first; i < last; i++) values[i] = residual[positions[i]!]! < 0 ? -magnitude : magnitude;
     magnitudes.push(magnitude);
     first = last;
   }
@@ -82,10 +82,10 @@ function endOfTensor(positions: Uint32Array, first: number, layout: TensorLayout
   return last;
 }
 
-/** Mean of `|pending|` at `positions[first]` to `positions[last - 1]`, in units of the fixed point. */
-function sharedMagnitude(pending: Float32Array, positions: Uint32Array, first: number, last: number, unit: number) {
+/** Mean of `|residual|` at `positions[first]` to `positions[last - 1]`, in units of the fixed point. */
+function sharedMagnitude(residual: Float32Array, positions: Uint32Array, first: number, last: number, unit: number) {
   let sum = 0;
-  for (let i = first; i < last; i++) sum += Math.abs(pending[positions[i]!]!);
+  for (let i = first; i < last; i++) sum += Math.abs(residual[positions[i]!]!);
   requireFinite(sum);
   return Math.max(1, fixedPointValue(sum / (last - first), unit));
 }

@@ -17,7 +17,7 @@ const ANY_MAGNITUDE = 2 ** -149;
 const MAGNITUDE_BITS = 0x7fffffff;
 
 /**
- * Chooses the largest entries of a stretch of `pending` by a sampled threshold (Lin et al., Deep Gradient
+ * Chooses the largest entries of a stretch of `residual` by a sampled threshold (Lin et al., Deep Gradient
  * Compression, ICLR 2018, section 3.1): a strided sample from a random start gives the threshold, one scan the
  * candidates. Where DGC accepts up to 1.3 times the wanted count, an excess is here cut to it exactly, which costs
  * little as the candidates are few.
@@ -38,39 +38,39 @@ export class Selector {
    * entries whose `mask` is 0 never compete; of equals at the threshold those of lower position win.
    * The array returned is scratch, overwritten by the next call.
    *
-   * @param mask one byte per entry of `pending`, or null
+   * @param mask one byte per entry of `residual`, or null
    */
-  select(pending: Float32Array, range: Range, wanted: number, random: Random, mask: Uint8Array | null): Uint32Array {
+  select(residual: Float32Array, range: Range, wanted: number, random: Random, mask: Uint8Array | null): Uint32Array {
     const length = range.high - range.low;
     if (length > this.#positions.length) throw new RangeError('the range is longer than the selector');
     if (wanted < 1) return this.#positions.subarray(0, 0);
-    if (length <= MIN_SAMPLE || wanted >= length) return this.#largest(pending, range, wanted, ANY_MAGNITUDE, mask);
+    if (length <= MIN_SAMPLE || wanted >= length) return this.#largest(residual, range, wanted, ANY_MAGNITUDE, mask);
 
-    const sampled = this.#sample(pending, range, random, mask);
+    const sampled = this.#sample(residual, range, random, mask);
     // One standard deviation above what the sample is expected to hold of the wanted entries.
     const expected = (wanted * sampled) / length;
     let rank = Math.ceil(expected + Math.sqrt(expected));
     for (let adaptation = 0; adaptation <= MAX_ADAPTATIONS && rank <= sampled; adaptation++, rank *= 2) {
       const threshold = nthLargest(this.#magnitudes, sampled, rank);
       if (threshold === 0) break;
-      const count = this.#gather(pending, range, threshold, mask);
-      if (count >= wanted) return this.#cut(pending, count, wanted);
+      const count = this.#gather(residual, range, threshold, mask);
+      if (count >= wanted) return this.#cut(residual, count, wanted);
       if (count >= ACCEPTED_SHARE * wanted) {
-        if (moreThan(wanted, pending, range, mask)) return this.#positions.subarray(0, count);
+        if (moreThan(wanted, residual, range, mask)) return this.#positions.subarray(0, count);
         break;
       }
     }
-    return this.#largest(pending, range, wanted, ANY_MAGNITUDE, mask);
+    return this.#largest(residual, range, wanted, ANY_MAGNITUDE, mask);
   }
 
   /** Fills the first magnitudes with a sample of the range, entries that do not compete as zeros; tells how many. */
-  #sample(pending: Float32Array, { low, high }: Range, random: Random, mask: Uint8Array | null): number {
+  #sample(residual: Float32Array, { low, high }: Range, random: Random, mask: Uint8Array | null): number {
     const target = Math.max(MIN_SAMPLE, SAMPLE_SHARE * (high - low));
     // Odd, so that it does not walk along a few columns of a matrix whose rows are a power of two long.
     const stride = Math.floor((high - low) / target) | 1;
     let sampled = 0;
     for (let i = low + random.below(stride); i < high; i += stride) {
-      const magnitude = Math.abs(pending[i]!);
+      const magnitude = Math.abs(residual[i]!);
       const competes = magnitude > 0 && (mask === null || mask[i] !== 0);
       this.#magnitudes[sampled++] = competes ? magnitude : 0;
     }
@@ -78,31 +78,31 @@ export class Selector {
   }
 
   /** The `wanted` largest among the entries that reach `threshold`. */
-  #largest(pending: Float32Array, range: Range, wanted: number, threshold: number, mask: Uint8Array | null) {
-    return this.#cut(pending, this.#gather(pending, range, threshold, mask), wanted);
+  #largest(residual: Float32Array, range: Range, wanted: number, threshold: number, mask: Uint8Array | null) {
+    return this.#cut(residual, this.#gather(residual, range, threshold, mask), wanted);
   }
 
   /** Fills the first positions with the entries that reach `threshold`, ascending; tells how many. */
-  #gather(pending: Float32Array, { low, high }: Range, threshold: number, mask: Uint8Array | null): number {
+  #gather(residual: Float32Array, { low, high }: Range, threshold: number, mask: Uint8Array | null): number {
     const positions = this.#positions;
-    const bits = new Int32Array(pending.buffer, pending.byteOffset, pending.length);
+    const bits = new Int32Array(residual.buffer, residual.byteOffset, residual.length);
     const least = new Int32Array(Float32Array.of(threshold).buffer)[0]!;
     let count = 0;
     for (let next = low; next < high; ) {
       next = nextReaching(least, bits, next, high);
       for (const end = Math.min(next + BLOCK, high); next < end; next++) {
-        if (Math.abs(pending[next]!) >= threshold && (mask === null || mask[next] !== 0)) positions[count++] = next;
+        if (Math.abs(residual[next]!) >= threshold && (mask === null || mask[next] !== 0)) positions[count++] = next;
       }
     }
     return count;
   }
 
   /** Cuts the first `count` positions down to the `wanted` largest of their entries. */
-  #cut(pending: Float32Array, count: number, wanted: number): Uint32Array {
+  #cut(residual: Float32Array, count: number, wanted: number): Uint32Array {
     const positions = this.#positions;
     if (count <= wanted) return positions.subarray(0, count);
     const magnitudes = this.#magnitudes;
-    for (let i = 0; i < count; i++) magnitudes[i] = Math.abs(pending[positions[i]!]!);
+    for (let i = 0; i < count; i++) magnitudes[i] = Math.abs(residual[positions[i]!]!);
     const least = nthLargest(magnitudes, count, wanted);
     let above = 0;
     for (let i = 0; i < count; i++) if (magnitudes[i]! > least) above++;
@@ -110,7 +110,7 @@ export class Selector {
     let kept = 0;
     for (let i = 0; i < count; i++) {
       const position = positions[i]!;
-      const magnitude = Math.abs(pending[position]!);
+      const magnitude = Math.abs(residual[position]!);
       if (magnitude > least || (magnitude === least && ties-- > 0)) positions[kept++] = position;
     }
     return positions.subarray(0, kept);
@@ -140,10 +140,10 @@ function below(bits: number, least: number): number {
 }
 
 /** Whether more than `count` entries compete; stops at the first too many. */
-function moreThan(count: number, pending: Float32Array, { low, high }: Range, mask: Uint8Array | null): boolean {
+function moreThan(count: number, residual: Float32Array, { low, high }: Range, mask: Uint8Array | null): boolean {
   let competing = 0;
   for (let i = low; i < high && competing <= count; i++) {
-    if (Math.abs(pending[i]!) > 0 && (mask === null || mask[i] !== 0)) competing++;
+    if (Math.abs(residual[i]!) > 0 && (mask === null || mask[i] !== 0)) competing++;
   }
   return competing > count;
 }

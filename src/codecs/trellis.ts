@@ -19,7 +19,7 @@ export const MAX_PER_BIT = 24;
 export const patterns = Int32Array.from({ length: STATES }, (_, state) => mixedBits(0, state));
 
 /**
- * Trellis-coded quantisation (Marcellin and Fischer, 1990) at less than a bit a number: of all rows of signs that its
+ * Trellis-coded quantization (Marcellin and Fischer, 1990) at less than a bit a number: of all rows of signs that its
  * states can make, the one that is most like `values`, by Viterbi's algorithm.
  * @param perBit numbers that one bit stands for; the length of `values` is a multiple
  * @returns a byte for each bit

@@ -10,7 +10,7 @@ export interface CodeContext {
   readonly unit: number;
 }
 
-/** A coded part of `pending`. */
+/** A coded part of `residual`. */
 export interface EncodedDelta {
   /** One fixed-point magnitude per tensor touched, in layout order; empty where the code needs none. */
   readonly magnitudes: readonly number[];
@@ -27,11 +27,11 @@ export interface UpdateCode {
   readonly id: number;
   readonly name: string;
   /**
-   * Quantises the entries of `pending` at `positions` (absolute, ascending, inside the range; null takes the whole
+   * Quantizes the entries of `residual` at `positions` (absolute, ascending, inside the range; null takes the whole
    * range) to fixed point and codes them.
    */
   encode(
-    pending: Float32Array,
+    residual: Float32Array,
     positions: Uint32Array | null,
     context: CodeContext,
   ): { encoded: EncodedDelta; delta: Delta };

@@ -4,7 +4,7 @@ import { codedLength, type Picture } from '../codecs/rotated-signs.ts';
 import { flip, hadamard, MIXED, paddedLength } from '../codecs/rotation.ts';
 import type { Minibatch } from '../data/dataset.ts';
 import { type Layout, learns } from '../models/layout.ts';
-import type { DeviceOptimiser } from '../optimizers/device-optimizers.ts';
+import type { DeviceOptimizer } from '../optimizers/device-optimizers.ts';
 import type { Range } from '../sum/delta.ts';
 import { onBackend } from './backends.ts';
 import type { BackendName, Compute, Differentiate } from './compute.ts';
@@ -14,10 +14,10 @@ import { WEBGPU } from './webgpu/webgpu-backend.ts';
 
 /** A learner's vectors as the process has them. */
 export interface LearnerVectors {
-  readonly pending: Float32Array;
-  /** Of the optimiser. */
+  readonly residual: Float32Array;
+  /** Of the optimizer. */
   readonly state: readonly Float32Array[];
-  /** What the learner adds to the shared model where it trains: `pending`, or a vector of its own. */
+  /** What the learner adds to the shared model where it trains: `residual`, or a vector of its own. */
   readonly ahead: Float32Array;
 }
 
@@ -27,7 +27,7 @@ export interface DeviceLearnerInit {
   readonly parameters: Float32Array;
   /** Of what learns: all vectors are as long. */
   readonly layout: Layout;
-  readonly optimiser: DeviceOptimiser;
+  readonly optimizer: DeviceOptimizer;
 }
 
 export interface DeviceStepSettings {
@@ -72,10 +72,10 @@ export class DeviceLearner {
   }
 
   async load(vectors: LearnerVectors): Promise<void> {
-    const { pending, state, ahead } = vectors;
+    const { residual, state, ahead } = vectors;
     await this.#hold(() => ({
-      pending: vectorOf(pending),
-      ...(ahead !== pending && { ahead: vectorOf(ahead) }),
+      residual: vectorOf(residual),
+      ...(ahead !== residual && { ahead: vectorOf(ahead) }),
       ...Object.fromEntries(state.map((vector, i) => [`state ${i}`, vectorOf(vector)])),
     }));
     this.#loaded = vectors;
@@ -84,9 +84,9 @@ export class DeviceLearner {
   /** Writes all back over what was loaded. */
   async unload(): Promise<void> {
     if (this.#loaded === null) return;
-    const { pending, state, ahead } = this.#loaded;
-    pending.set(await this.#read(this.#held['pending']!));
-    if (ahead !== pending) ahead.set(await this.#read(this.#held['ahead']!));
+    const { residual, state, ahead } = this.#loaded;
+    residual.set(await this.#read(this.#held['residual']!));
+    if (ahead !== residual) ahead.set(await this.#read(this.#held['ahead']!));
     for (const [i, vector] of state.entries()) vector.set(await this.#read(this.#held[`state ${i}`]!));
     for (const tensor of Object.values(this.#held)) tensor.dispose();
     this.#held = {};
@@ -105,20 +105,20 @@ export class DeviceLearner {
     }));
   }
 
-  /** One step of the optimiser into `pending`. */
+  /** One step of the optimizer into `residual`. */
   async step(batch: Minibatch, { rate, l1, clipNorm, factor }: DeviceStepSettings): Promise<void> {
     const { add, concat, div, maximum, minimum, mul, norm, reshape, scalar, sign, sub } = core;
-    await this.#hold(({ shared, pending, ahead, loss, ...held }) => {
-      const weights = add(shared!, mul(ahead ?? pending!, factor));
+    await this.#hold(({ shared, residual, ahead, loss, ...held }) => {
+      const weights = add(shared!, mul(ahead ?? residual!, factor));
       const [lossHere, ...gradients] = this.#init.compute.differentiate(this.#variables(weights), batch);
       const plain = concat(gradients.map((gradient) => reshape(gradient, [-1])));
       const gradient = l1 === 0 ? plain : add(plain, mul(mul(sign(weights), this.#isKernel()), l1));
       const clip = clipNorm === null ? scalar(1) : minimum(1, div(clipNorm, maximum(norm(gradient), SMALLEST)));
       const state = Object.keys(held).filter((name) => name.startsWith('state'));
       const input = { gradient, clip, weights, rate, state: state.map((name) => held[name]!) };
-      const [step, ...next] = this.#init.optimiser.step(core, input);
+      const [step, ...next] = this.#init.optimizer.step(core, input);
       return {
-        pending: sub(pending!, step),
+        residual: sub(residual!, step),
         loss: add(loss!, lossHere),
         ...(ahead && { ahead: sub(ahead, step) }),
         ...Object.fromEntries(next.map((vector, i) => [state[i]!, vector])),
@@ -131,19 +131,19 @@ export class DeviceLearner {
     return (await this.#read(this.#held['loss']!))[0]!;
   }
 
-  /** The sum of the magnitudes in a stretch of `pending`, less what is given. */
+  /** The sum of the magnitudes in a stretch of `residual`, less what is given. */
   async mass({ low, high }: Range, less: Float32Array | null): Promise<number> {
     return (
-      await this.#find(({ pending }) => {
-        const entries = core.slice(pending!, low, high - low);
+      await this.#find(({ residual }) => {
+        const entries = core.slice(residual!, low, high - low);
         return core.sum(core.abs(less === null ? entries : core.sub(entries, less)));
       })
     )[0]!;
   }
 
-  /** A stretch of `pending`. */
+  /** A stretch of `residual`. */
   entries({ low, high }: Range): Promise<Float32Array> {
-    return this.#find(({ pending }) => core.slice(pending!, low, high - low));
+    return this.#find(({ residual }) => core.slice(residual!, low, high - low));
   }
 
   /**
@@ -159,7 +159,7 @@ export class DeviceLearner {
     await onBackend(this.#backend, () =>
       Object.assign(
         found,
-        core.tidy(() => ({ ...select(this.#held['pending']!, range, wanted, slots) })),
+        core.tidy(() => ({ ...select(this.#held['residual']!, range, wanted, slots) })),
       ),
     );
     const [words, means] = await Promise.all([found['words']!.data<'int32'>(), found['means']!.data<'float32'>()]);
@@ -183,8 +183,8 @@ export class DeviceLearner {
     const length = codedLength(count, perBit);
     const turns = new Float32Array(padded).fill(1);
     flip(turns, seed);
-    const words = await this.#find<'int32'>(({ pending }) => {
-      const entries = core.pad(core.slice(pending!, low, count), [[0, padded - count]]);
+    const words = await this.#find<'int32'>(({ residual }) => {
+      const entries = core.pad(core.slice(residual!, low, count), [[0, padded - count]]);
       const rows = core.reshape(core.mul(entries, core.tensor1d(turns)), [MIXED, -1]) as core.Tensor2D;
       const mixed = core.reshape(core.matMul(this.#mixer(), rows), [-1]);
       return signsOnDevice(core.pad(mixed, [[0, length - padded]]), perBit);
@@ -193,17 +193,17 @@ export class DeviceLearner {
   }
 
   /**
-   * Takes what was sent of a stretch, and starts there, off `pending` and what is added to the shared model.
-   * @param forgets whether the optimiser forgets the entries sent
+   * Takes what was sent of a stretch, and starts there, off `residual` and what is added to the shared model.
+   * @param forgets whether the optimizer forgets the entries sent
    */
   async sent(low: number, values: Float32Array, forgets: boolean): Promise<void> {
     const { pad, sub, where, equal, zerosLike } = core;
-    await this.#hold(({ pending, ahead, ...held }) => {
-      const sent = pad(core.tensor1d(values), [[low, pending!.size - low - values.length]]);
-      const state = forgets && this.#init.optimiser.forgetsWhatIsSent ? Object.entries(held) : [];
+    await this.#hold(({ residual, ahead, ...held }) => {
+      const sent = pad(core.tensor1d(values), [[low, residual!.size - low - values.length]]);
+      const state = forgets && this.#init.optimizer.forgetsWhatIsSent ? Object.entries(held) : [];
       const forgotten = state.filter(([name]) => name.startsWith('state'));
       return {
-        pending: sub(pending!, sent),
+        residual: sub(residual!, sent),
         ...(ahead && { ahead: sub(ahead, sent) }),
         ...Object.fromEntries(
           forgotten.map(([name, vector]) => [name, where(equal(sent, 0), vector, zerosLike(vector))]),

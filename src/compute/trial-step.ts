@@ -13,10 +13,10 @@ const PERIOD = 251;
 export async function runTrialStep(compute: Compute, { layout, inputShape, outputShape }: ModelSpec): Promise<void> {
   // A fixed pattern at the initializers' scale: drawing random weights would take longer than the step.
   const parameters = new Float32Array(layout.size);
-  for (const { offset, size, initialiser } of layout.tensors) {
+  for (const { offset, size, initializer } of layout.tensors) {
     const period = Math.min(PERIOD, size);
     for (let i = 0; i < period; i++)
-      parameters[offset + i] = initialiser.mean + initialiser.deviation * Math.sin(i * i);
+      parameters[offset + i] = initializer.mean + initializer.deviation * Math.sin(i * i);
     for (let filled = period; filled < size; filled *= 2) {
       parameters.copyWithin(offset + filled, offset, offset + Math.min(filled, size - filled));
     }

@@ -9,7 +9,7 @@ export interface WasmBackend {
     _malloc(bytes: number): number;
     _free(address: number): void;
   };
-  /** Takes uninitialised memory for a tensor. Views of the heap taken earlier may be dead afterwards: it can grow. */
+  /** Takes uninitialized memory for a tensor. Views of the heap taken earlier may be dead afterwards: it can grow. */
   makeOutput(shape: readonly number[], dtype: 'float32'): TensorInfo;
   /** Takes memory for a copy of the values. */
   write(values: Float32Array, shape: readonly number[], dtype: 'float32'): object;

@@ -10,8 +10,8 @@ export const fusedKernels: Readonly<Record<FusedOperation, { forward: KernelFunc
   Attend: { forward: attention('attend', 1), gradient: attention('attendGradient', 2) },
   Gate: { forward: gate('gated'), gradient: gate('gatedGradient') },
   Rectify: { forward: rectification, gradient: rectificationGradient },
-  NormaliseRows: normalisation('normaliseRows', 'normaliseRowsGradient'),
-  NormaliseColumns: normalisation('normaliseColumns', 'normaliseColumnsGradient'),
+  NormaliseRows: normalization('normaliseRows', 'normaliseRowsGradient'),
+  NormaliseColumns: normalization('normaliseColumns', 'normaliseColumnsGradient'),
 };
 
 /** @param squares matrices of all places by all places that it needs memory for */
@@ -41,7 +41,7 @@ function gate(kernel: 'gated' | 'gatedGradient'): KernelFunc {
   };
 }
 
-function normalisation(
+function normalization(
   kernel: keyof KernelSet,
   gradientKernel: keyof KernelSet,
 ): { forward: KernelFunc; gradient: KernelFunc } {

@@ -5,9 +5,9 @@ const REACH = 4;
 const PLACES = 2 * REACH + 1;
 
 /**
- * The data set with pictures that are varied each time they are trained on: moved a little, and those in colour turned round half of
+ * The data set with pictures that are varied each time they are trained on: moved a little, and those in color turned round half of
  * the time (He et al., "Deep residual learning for image recognition", 2016, section 4.2). Letters and digits turned round would be
- * others. What comes in from beyond the edge is 0: black, or the mean colour.
+ * others. What comes in from beyond the edge is 0: black, or the mean color.
  */
 export function augmented(dataset: Dataset): Dataset {
   const [height = 1, width = 1, channels = 1] = dataset.sampleShape;

@@ -39,7 +39,7 @@ export interface DataOptions {
   readonly tokens?: string | undefined;
   readonly size?: number | undefined;
   readonly augment?: boolean | undefined;
-  readonly shards?: 'dealt' | 'own' | undefined;
+  readonly shards?: 'split' | 'own' | undefined;
   readonly testPath?: string | undefined;
   readonly classes?: readonly string[] | undefined;
 }

@@ -17,7 +17,7 @@ const members = [
   ['cifar10', cifar10],
   ['cifar100', cifar100],
   ['idx', idx],
-  ['pictures', pictures],
+  ['images', pictures],
   ['text', text],
   ['table', table],
   ['arrays', arrays],

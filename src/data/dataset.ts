@@ -8,10 +8,10 @@ export interface Split {
   readonly count: number;
   /** The class of each sample, where each has exactly one: known without reading the samples, so that shards can be dealt out by it. */
   readonly labels: Int32Array | null;
-  /** Whether neighbours are parts of one text: a peer gets a passage of it, not windows from everywhere. */
+  /** Whether neighbors are parts of one text: a peer gets a passage of it, not windows from everywhere. */
   readonly isText?: true;
   /**
-   * Writes sample `index` as float32, scaled or normalised as the data set does it, into `into` from `offset` on.
+   * Writes sample `index` as float32, scaled or normalized as the data set does it, into `into` from `offset` on.
    *
    * @param draw 32 random bits by which a sample is varied in training; left out, it is as it is
    */

@@ -1,7 +1,7 @@
 import type { Preparation } from './preparation.ts';
 
 /**
- * Mean and standard deviation of each channel over CIFAR-10's training pixels, as shares of 255: computed from the files. All coloured
+ * Mean and standard deviation of each channel over CIFAR-10's training pixels, as shares of 255: computed from the files. All colored
  * pictures are scaled by them: those of photos hardly differ.
  */
 const CIFAR10_MEAN = [0.4914, 0.4822, 0.4465];
@@ -9,7 +9,7 @@ const CIFAR10_DEVIATION = [0.247, 0.2435, 0.2616];
 const CIFAR10_SHAPE = [32, 32, 3];
 
 const GREY = 'grey levels row after row, from 0 (black) to 1 (white): byte / 255';
-const COLOUR =
+const COLOR =
   'red, green and blue of each pixel, row after row: (byte / 255 - mean) / deviation, ' +
   `mean ${CIFAR10_MEAN.join(', ')}, deviation ${CIFAR10_DEVIATION.join(', ')}`;
 
@@ -18,10 +18,10 @@ const COLOUR =
  * where it fits two, both are told.
  */
 export function describeInput(inputShape: readonly number[]): string {
-  if (inputShape.length === 3 && inputShape[2] === 3) return COLOUR;
+  if (inputShape.length === 3 && inputShape[2] === 3) return COLOR;
   const size = (shape: readonly number[]) => shape.reduce((product, side) => product * side, 1);
   if (size(inputShape) !== size(CIFAR10_SHAPE)) return GREY;
-  return `trained on CIFAR-10: ${COLOUR}; trained on grey pictures: ${GREY}`;
+  return `trained on CIFAR-10: ${COLOR}; trained on grey pictures: ${GREY}`;
 }
 
 /** By channel, what a network gets for each byte of a picture where `white` stands for white. */

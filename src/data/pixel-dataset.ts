@@ -4,7 +4,7 @@ import { numbersOfBytes, picturePreparation } from './input-scaling.ts';
 import { whiteLevel } from './pixel-range.ts';
 
 /** Pictures in bytes, one after the other, and the class of each. */
-export interface LabelledPixels {
+export interface LabeledPixels {
   /** The name that errors carry. */
   readonly file: string;
   readonly pixels: Uint8Array;
@@ -14,7 +14,7 @@ export interface LabelledPixels {
 /**
  * A data set of pictures in bytes, scaled as all are.
  *
- * @param sampleShape [height, width] of grey pictures, [height, width, 3] of coloured ones
+ * @param sampleShape [height, width] of grey pictures, [height, width, 3] of colored ones
  * @param classes their names
  * @throws DATA_CORRUPT where these are not bytes from black to white
  */
@@ -22,13 +22,13 @@ export function pixelDataset(
   name: string,
   sampleShape: readonly number[],
   classes: readonly string[],
-  train: LabelledPixels,
-  test: LabelledPixels,
+  train: LabeledPixels,
+  test: LabeledPixels,
 ): Dataset {
   const [one, other] = [train, test].map(({ file, pixels }) => ({ file, pixels: [pixels] }));
   const numbers = numbersOfBytes(sampleShape[2] ?? 1, whiteLevel(one!, other!));
   const size = sampleShape.reduce((product, side) => product * side, 1);
-  const splitOf = ({ pixels, labels }: LabelledPixels): Split => ({
+  const splitOf = ({ pixels, labels }: LabeledPixels): Split => ({
     count: labels.length,
     labels,
     read: (index, into, offset) => {

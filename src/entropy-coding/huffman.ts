@@ -86,7 +86,7 @@ export class HuffmanReader {
   }
 }
 
-/** Each length as its difference from the one before: neighbours are about equally frequent. */
+/** Each length as its difference from the one before: neighbors are about equally frequent. */
 function writeLengths(writer: BitWriter, lengths: Uint8Array): void {
   let before = 0;
   for (const length of lengths) {

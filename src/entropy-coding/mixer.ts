@@ -17,7 +17,7 @@ export class Mixer {
   /**
    * @param weights of each opinion at first
    * @param slowness the learning rate is 2^-slowness
-   * @param sets of weights, each learnt for itself
+   * @param sets of weights, each learned for itself
    */
   constructor(weights: readonly number[], slowness: number, sets = 1) {
     this.opinions = new Int32Array(weights.length);

@@ -19,7 +19,7 @@ export class Ratios {
     this.#prior = prior;
   }
 
-  /** Forgets what a context has learnt. */
+  /** Forgets what a context has learned. */
   reset(context: number): void {
     this.#above[context] = this.#prior;
     this.#below[context] = this.#prior;

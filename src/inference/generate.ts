@@ -1,7 +1,7 @@
 import { probeBackend } from '../../peer/machine/tensorflow-home.ts';
 import { createCompute } from '../compute/tensorflow-compute.ts';
-import type { Tokeniser } from '../data/text/tokenizer.ts';
-import { tokeniserOf } from '../data/text/tokens.ts';
+import type { Tokenizer } from '../data/text/tokenizer.ts';
+import { tokenizerOf } from '../data/text/tokens.ts';
 import { type Container, parametersOf } from '../formats/mur/container.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import { MurmurError } from '../support/errors.ts';
@@ -26,14 +26,14 @@ const BROKEN = '\u{FFFD}';
  *
  * @throws FILE_INVALID for another kind of network, CONFIG_INVALID for a prompt that it cannot read
  */
-export async function* writeText(
+export async function* generateText(
   container: Container,
   { prompt, length, seed, temperature }: WritingOptions,
   tensorflowFolder: string,
 ): AsyncGenerator<string> {
   const { topology } = container.model;
-  const { tokeniser, context } = languageOf(container);
-  const tokens = readPrompt(prompt, tokeniser);
+  const { tokenizer, context } = languageOf(container);
+  const tokens = readPrompt(prompt, tokenizer);
   yield prompt;
   const parameters = parametersOf(container);
   const compute = await createCompute({ topology, backend: null, tensorflowFolder, probe: probeBackend });
@@ -44,45 +44,45 @@ export async function* writeText(
     const inputs = new Float32Array(context);
     inputs.set(seen);
     const outputs = await compute.outputs(parameters, { count: 1, inputs });
-    const end = tokeniser.vocabulary * seen.length;
-    return drawToken(outputs.subarray(end - tokeniser.vocabulary, end), temperature, random);
+    const end = tokenizer.vocabulary * seen.length;
+    return drawToken(outputs.subarray(end - tokenizer.vocabulary, end), temperature, random);
   };
   try {
-    yield* spell(tokeniser, tokens, length, next);
+    yield* spell(tokenizer, tokens, length, next);
   } finally {
     compute.dispose();
   }
 }
 
-function languageOf({ model, usage }: Container): { tokeniser: Tokeniser; context: number } {
+function languageOf({ model, usage }: Container): { tokenizer: Tokenizer; context: number } {
   const refusal = (problem: string) => {
     const hint = 'give one that was trained with data.kind=text';
     return new MurmurError({ code: 'FILE_INVALID', file: model.name, field: 'model', problem, hint });
   };
   const input = usage?.preparation.input;
   if (input?.kind !== 'text') throw refusal(`is a network for ${input?.kind ?? 'pictures'}, which writes no text`);
-  const tokeniser = tokeniserOf(input.tokens);
+  const tokenizer = tokenizerOf(input.tokens);
   const { inputShape, outputShape } = modelSpecOf(model.topology);
   const [context] = inputShape as [number];
-  if (outputShape.join() === [context, tokeniser.vocabulary].join()) return { tokeniser, context };
+  if (outputShape.join() === [context, tokenizer.vocabulary].join()) return { tokenizer, context };
   throw refusal(
-    `gives ${outputShape.join(' x ')} numbers for a text, not one for each of ${tokeniser.vocabulary} tokens`,
+    `gives ${outputShape.join(' x ')} numbers for a text, not one for each of ${tokenizer.vocabulary} tokens`,
   );
 }
 
 /** Adds `length` tokens, and gives their text as soon as it is whole. */
 export async function* spell(
-  tokeniser: Tokeniser,
+  tokenizer: Tokenizer,
   tokens: number[],
   length: number,
   next: () => Promise<number>,
 ): AsyncGenerator<string> {
   const end = tokens.length + length;
-  // Some tokenisers drop the space before the first word: the tokens told last are decoded once more with those that follow.
+  // Some tokenizers drop the space before the first word: the tokens told last are decoded once more with those that follow.
   let [before, told] = [Math.max(0, tokens.length - MAX_CHARACTER_TOKENS), tokens.length];
   while (tokens.length < end) {
     tokens.push(await next());
-    const text = tokeniser.decode(tokens.slice(before)).slice(tokeniser.decode(tokens.slice(before, told)).length);
+    const text = tokenizer.decode(tokens.slice(before)).slice(tokenizer.decode(tokens.slice(before, told)).length);
     const waits = text.endsWith(BROKEN) && tokens.length - told < MAX_CHARACTER_TOKENS && tokens.length < end;
     if (waits) continue;
     yield text;
@@ -91,14 +91,14 @@ export async function* spell(
 }
 
 /** Throws CONFIG_INVALID where a character of it has no token. */
-function readPrompt(prompt: string, tokeniser: Tokeniser): number[] {
-  const unknown = new Set([...prompt].filter((character) => !tokeniser.knows(character)));
+function readPrompt(prompt: string, tokenizer: Tokenizer): number[] {
+  const unknown = new Set([...prompt].filter((character) => !tokenizer.knows(character)));
   if (unknown.size > 0) {
     const problem = `the network has never seen ${[...unknown].map((each) => JSON.stringify(each)).join(', ')}`;
     const hint = 'write it without, or train on text that has it';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: '--prompt', problem, hint });
   }
-  const tokens = Array.from(tokeniser.encode(prompt === '' ? '\n' : prompt));
+  const tokens = Array.from(tokenizer.encode(prompt === '' ? '\n' : prompt));
   return tokens.length > 0 ? tokens : [0];
 }
 

@@ -10,7 +10,7 @@ import { MurmurError } from '../support/errors.ts';
 import { arrayWarnings } from './array-warnings.ts';
 import type { NewSamples } from './new-samples.ts';
 
-/** Of a file with several, those that a network has not learnt from come first. */
+/** Of a file with several, those that a network has not learned from come first. */
 const PARTS = ['test', 'validation', null, 'train'] as const;
 
 const NPY_NAME = /\.npy$/i;

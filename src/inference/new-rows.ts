@@ -15,7 +15,7 @@ import { isFailure, MurmurError } from '../support/errors.ts';
 import type { NewSamples } from './new-samples.ts';
 import { withRowIds } from './row-ids.ts';
 
-/** Rows of a table that has the columns which the network learnt from, in any order, and perhaps the one that it says. */
+/** Rows of a table that has the columns which the network learned from, in any order, and perhaps the one that it says. */
 export async function newRows(
   { preparation }: Usage,
   input: TablePreparation,

@@ -5,7 +5,7 @@ export type PicturesInput = Preparation['input'] & { readonly kind: 'pictures' }
 /** Writes the pixels of a picture, `from` on, as the network takes them: channels of a pixel side by side. */
 export type PixelWriter = (pixels: ArrayLike<number>, from: number, into: Float32Array, offset: number) => void;
 
-/** @param isPlanar whether one colour stands behind the other, as PyTorch has them */
+/** @param isPlanar whether one color stands behind the other, as PyTorch has them */
 export function pixelWriter(input: PicturesInput, white: number, isPlanar = false): PixelWriter {
   const { mean, deviation } = input;
   const [height, width, channels] = input.shape;

@@ -11,7 +11,7 @@ import type { NewSamples } from './new-samples.ts';
 const PIECE = 256;
 const NO_OUTPUTS = new Float32Array(0);
 
-/** A network that has learnt. */
+/** A network that has learned. */
 export interface TrainedNetwork extends Pick<ModelSpec, 'inputShape' | 'outputShape'> {
   readonly compute: Compute;
   readonly parameters: Float32Array;

@@ -1,6 +1,6 @@
 import type { TextFile } from '../data/text/text-file.ts';
 import { findText } from '../data/text/text-files.ts';
-import type { Tokeniser } from '../data/text/tokenizer.ts';
+import type { Tokenizer } from '../data/text/tokenizer.ts';
 import { entriesOf } from '../models/layers/layer.ts';
 import { nodeDisk } from '../support/disk.ts';
 import { scoreClasses } from '../tasks/classification.ts';
@@ -22,7 +22,7 @@ interface Sums {
 /** Asks a language model what follows texts, and scores it by what is in them. */
 export async function predictTexts(
   network: TrainedNetwork,
-  tokeniser: Tokeniser,
+  tokenizer: Tokenizer,
   path: string,
   take: (row: PredictedRow) => void,
 ): Promise<PredictionScore> {
@@ -31,8 +31,8 @@ export async function predictTexts(
   const unknown = new Set<string>();
   for (const file of [...train, ...(heldOut ?? [])]) {
     const text = endOf(file);
-    for (const character of new Set(text)) if (!tokeniser.knows(character)) unknown.add(character);
-    const tokens = Array.from(tokeniser.encode(text));
+    for (const character of new Set(text)) if (!tokenizer.knows(character)) unknown.add(character);
+    const tokens = Array.from(tokenizer.encode(text));
     const { loss, accuracy, tokens: said } = await scoreText(network, tokens);
     all.loss += loss;
     all.accuracy += accuracy;
@@ -40,7 +40,7 @@ export async function predictTexts(
     const { place, certainty } = await nextToken(network, tokens);
     const prediction = {
       name: file.path,
-      next: tokeniser.decode([place]),
+      next: tokenizer.decode([place]),
       certainty,
       loss: said > 0 ? loss / said : null,
     };

@@ -2,7 +2,7 @@ import { probeBackend } from '../../peer/machine/tensorflow-home.ts';
 import type { BackendName } from '../compute/compute.ts';
 import { createCompute } from '../compute/tensorflow-compute.ts';
 import { inputsOf } from '../data/tables/table-samples.ts';
-import { tokeniserOf } from '../data/text/tokens.ts';
+import { tokenizerOf } from '../data/text/tokens.ts';
 import { type Container, parametersOf } from '../formats/mur/container.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { entriesOf } from '../models/layers/layer.ts';
@@ -41,8 +41,8 @@ export async function predict(
   const { backend } = compute;
   try {
     if (samples !== null) return { ...(await predictSamples(network, samples, { usage, task }, take)), backend };
-    const tokeniser = tokeniserOf((input as TextInput).tokens);
-    return { ...(await predictTexts(network, tokeniser, path, take)), backend };
+    const tokenizer = tokenizerOf((input as TextInput).tokens);
+    return { ...(await predictTexts(network, tokenizer, path, take)), backend };
   } finally {
     compute.dispose();
   }
@@ -56,7 +56,7 @@ function requireFit({ model }: Container, { preparation: { input } }: Usage): vo
   const { inputShape, outputShape } = modelSpecOf(model.topology);
   const [taken, said] =
     input.kind === 'text'
-      ? [outputShape.at(-1)!, tokeniserOf(input.tokens).vocabulary]
+      ? [outputShape.at(-1)!, tokenizerOf(input.tokens).vocabulary]
       : [entriesOf(inputShape), sizeOf(input)];
   if (taken === said) return;
   const problem = `says ${said} ${input.kind === 'text' ? 'tokens' : 'inputs'} where the network has ${taken}`;

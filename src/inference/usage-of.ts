@@ -4,7 +4,7 @@ import type { Usage } from '../formats/mur/usage.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 
 /** What CIFAR-10's pictures have; a square of grey pixels comes to it nowhere. */
-const FLAT_COLOUR = 3072;
+const FLAT_COLOR = 3072;
 
 /** How a network is asked: as its file says or, where that says nothing, as MNIST, CIFAR-10 and generated digits are. */
 export function usageOf({ usage, model }: Pick<Container, 'usage' | 'model'>): Usage {
@@ -22,7 +22,7 @@ function sidesOf(inputShape: readonly number[]): readonly number[] | null {
   const [first, , channels] = inputShape;
   if (inputShape.length === 3) return channels === 1 || channels === 3 ? inputShape : null;
   if (inputShape.length === 2) return inputShape;
-  if (first === FLAT_COLOUR) return [32, 32, 3];
+  if (first === FLAT_COLOR) return [32, 32, 3];
   const side = Math.sqrt(first!);
   return inputShape.length === 1 && Number.isInteger(side) ? [side, side] : null;
 }

@@ -1,25 +1,25 @@
 import { concatenate, type Placed, type TensorLayout } from '../sum/tensor-layout.ts';
 
 /**
- * What a variable does in its layer. Kernels are pruned and penalised, kernels and embeddings decay. A statistic is not learnt but
+ * What a variable does in its layer. Kernels are pruned and penalized, kernels and embeddings decay. A statistic is not learned but
  * measured over samples, by each peer for itself.
  */
 export type Role = 'kernel' | 'embedding' | 'bias' | 'gain' | 'statistic' | 'other';
 
 /** What a variable's entries are at the start of a run: normal draws, all equal to the mean where `deviation` is 0. */
-export interface Initialiser {
+export interface Initializer {
   readonly mean: number;
   readonly deviation: number;
 }
 
-export const zeros: Initialiser = { mean: 0, deviation: 0 };
+export const zeros: Initializer = { mean: 0, deviation: 0 };
 
 /** One tensor of a model. */
 export interface VariableSpec {
   readonly name: string;
   readonly shape: readonly number[];
   readonly role: Role;
-  readonly initialiser: Initialiser;
+  readonly initializer: Initializer;
   /** Keeps the value that it starts with. */
   readonly frozen?: true;
   /** So many kernels lie in it, side by side in its last dimension; one where left out. */

@@ -52,7 +52,7 @@ export interface ModelNode {
 
 /** What is known of a model without building it. */
 export interface ModelSpec {
-  /** In canonical form: no initialisers, no versions, layers named by kind and number, logits as output. */
+  /** In canonical form: no initializers, no versions, layers named by kind and number, logits as output. */
   readonly topology: Topology;
   /** Shape of one sample. */
   readonly inputShape: readonly number[];
@@ -67,7 +67,7 @@ export interface ModelSpec {
 
 /**
  * Checks a topology, which is untrusted input, and works out shapes and parameters before any memory is taken.
- * Accepts what `LayersModel.toJSON(null, false)` gives for a model of the layers in `layers.ts`. Its initialisers
+ * Accepts what `LayersModel.toJSON(null, false)` gives for a model of the layers in `layers.ts`. Its initializers
  * are ignored (see `initialParameters`) and a last softmax is taken away, since the loss takes logits.
  * Throws `CONFIG_INVALID`.
  */

@@ -110,14 +110,14 @@ const zoo: ReadonlyMap<string, ZooModel> = new Map([
 
 export const zooNames: readonly string[] = [...zoo.keys()];
 
-const forResidual = { batch: 64, rate: 0.1, decay: 1e-4, warmup: 0.05 };
+const forResidual = { batchSize: 64, learningRate: 0.1, weightDecay: 1e-4, warmup: 0.05 };
 
-/** What models of the zoo are trained with where a scenario does not say; the others as their optimiser usually is. */
+/** What models of the zoo are trained with where a scenario does not say; the others as their optimizer usually is. */
 export const zooTraining = new Map<string, Partial<Manifest['training']>>([
-  ['gpt-char', { optimiser: 'muon', batch: 12 }],
+  ['gpt-char', { optimizer: 'muon', batchSize: 12 }],
   ['resnet-8', forResidual],
   ['resnet-20', forResidual],
-  ['resnet-8-wide', { optimiser: 'muon', batch: 32, rate: 0.02 }],
+  ['resnet-8-wide', { optimizer: 'muon', batchSize: 32, learningRate: 0.02 }],
 ]);
 
 /**

@@ -1,7 +1,7 @@
 import type { Kept } from '../compute/vectors.ts';
 import { adamStep, type Places } from '../compute/vectors.ts';
 import type { Layout, TensorSlot } from '../models/layout.ts';
-import { decays, type Optimiser, type OptimiserSettings, type StepInput } from './optimizer.ts';
+import { decays, type Optimizer, type OptimizerSettings, type StepInput } from './optimizer.ts';
 
 /** Where a manifest says none. Below the usual 0.999: a run of a few thousand steps has no time for a longer memory. */
 export const DEFAULT_BETA2 = 0.99;
@@ -11,7 +11,7 @@ export const EPSILON = 1e-8;
  * AdamW (Loshchilov, Hutter, Decoupled weight decay regularization, ICLR 2019): each entry moves by about the rate, however
  * large its gradients are. `momentum` is the first beta.
  */
-export class AdamW implements Optimiser {
+export class AdamW implements Optimizer {
   readonly latest: Float32Array;
   readonly #layout: Layout;
   /** Of gradients, the late ones weighing most. */
@@ -24,7 +24,7 @@ export class AdamW implements Optimiser {
   protected readonly decay: number;
   readonly state: readonly Float32Array[];
 
-  constructor(layout: Layout, { momentum, beta2 = DEFAULT_BETA2, decay = 0 }: OptimiserSettings) {
+  constructor(layout: Layout, { momentum, beta2 = DEFAULT_BETA2, weightDecay: decay = 0 }: OptimizerSettings) {
     this.latest = new Float32Array(layout.size);
     this.#layout = layout;
     this.mean = new Float32Array(layout.size);

@@ -3,7 +3,7 @@ import type { Tensor, Tensor1D, Tensor2D } from '@tensorflow/tfjs-core';
 import type { Layout, TensorSlot } from '../models/layout.ts';
 import { DEFAULT_BETA2, EPSILON } from './adamw.ts';
 import { orthogonalised, stepLength } from './muon.ts';
-import { decays, type OptimiserSettings } from './optimizer.ts';
+import { decays, type OptimizerSettings } from './optimizer.ts';
 
 type Core = typeof core;
 
@@ -13,23 +13,23 @@ export interface DeviceStepInput {
   readonly clip: Tensor;
   readonly weights: Tensor;
   readonly rate: number;
-  /** As `Optimiser.state`. */
+  /** As `Optimizer.state`. */
   readonly state: readonly Tensor[];
 }
 
-/** An optimiser whose vectors lie on a device, in operations of TensorFlow.js. To be called in a `tidy`. */
-export interface DeviceOptimiser {
+/** An optimizer whose vectors lie on a device, in operations of TensorFlow.js. To be called in a `tidy`. */
+export interface DeviceOptimizer {
   /** What is to be subtracted, then the new state. */
   step(core: Core, input: DeviceStepInput): [step: Tensor, ...state: Tensor[]];
-  /** Whether what a sparse publication sends is to be forgotten: see `Optimiser.published`. */
+  /** Whether what a sparse publication sends is to be forgotten: see `Optimizer.published`. */
   readonly forgetsWhatIsSent: boolean;
 }
 
-export type CreateDeviceOptimiser = (layout: Layout, settings: OptimiserSettings) => DeviceOptimiser;
+export type CreateDeviceOptimizer = (layout: Layout, settings: OptimizerSettings) => DeviceOptimizer;
 
 /** SGD with momentum, ahead of itself where it is Nesterov's. */
-export function deviceSgd(isAhead: boolean): CreateDeviceOptimiser {
-  return (layout, { momentum, decay = 0 }) => {
+export function deviceSgd(isAhead: boolean): CreateDeviceOptimizer {
+  return (layout, { momentum, weightDecay: decay = 0 }) => {
     const decaying = constantOf(layout, ({ role }) => (decays(role) ? decay : 0));
     return {
       forgetsWhatIsSent: true,
@@ -45,8 +45,8 @@ export function deviceSgd(isAhead: boolean): CreateDeviceOptimiser {
 }
 
 /** AdamW, or Muon, which has kernels go another way. */
-export function deviceAdam(isMuon: boolean): CreateDeviceOptimiser {
-  return (layout, { momentum, beta2 = DEFAULT_BETA2, decay = 0 }) => {
+export function deviceAdam(isMuon: boolean): CreateDeviceOptimizer {
+  return (layout, { momentum, beta2 = DEFAULT_BETA2, weightDecay: decay = 0 }) => {
     const isDirected = ({ role }: Pick<TensorSlot, 'role'>) => isMuon && role === 'kernel';
     const squared = constantOf(layout, (slot) => (isDirected(slot) ? 0 : 1));
     const decaying = constantOf(layout, ({ role }) => (decays(role) ? decay : 0));

@@ -3,7 +3,7 @@ import type { Tensor2D } from '@tensorflow/tfjs-core';
 import { directedStep, meanAhead, type Places } from '../compute/vectors.ts';
 import type { Layout, TensorSlot } from '../models/layout.ts';
 import { AdamW, partOf } from './adamw.ts';
-import type { OptimiserSettings, StepInput } from './optimizer.ts';
+import type { OptimizerSettings, StepInput } from './optimizer.ts';
 
 const require = createRequire(import.meta.url);
 type Core = typeof import('@tensorflow/tfjs-core');
@@ -20,14 +20,14 @@ export function stepLength(rows: number, columns: number): number {
 
 /**
  * Muon (Jordan et al., 2024): a kernel's step is its momentum with all singular values made equal, so that what few samples
- * tell is learnt as fast as what most do. Embeddings, biases and norms go as AdamW has them. Its products of matrices run on
+ * tell is learned as fast as what most do. Embeddings, biases and norms go as AdamW has them. Its products of matrices run on
  * the current backend of TensorFlow.js.
  */
 export class Muon extends AdamW {
   /** The mean of the gradients as it is about to be, then the direction of the step. */
   readonly #direction: Float32Array;
 
-  constructor(layout: Layout, settings: OptimiserSettings) {
+  constructor(layout: Layout, settings: OptimizerSettings) {
     super(layout, settings);
     this.#direction = new Float32Array(layout.size);
   }
@@ -58,7 +58,7 @@ type Vectors = [Float32Array, Float32Array, Float32Array];
 
 /** Puts what `orthogonalised` makes of some columns of a matrix in their place, from the column `first` on. */
 function orthogonalise(whole: Float32Array, first: number, columns: number, width: number): void {
-  // Loaded by now wherever a network is trained. All commands know the optimisers' names, and start without it.
+  // Loaded by now wherever a network is trained. All commands know the optimizers' names, and start without it.
   const core: Core = require('@tensorflow/tfjs-core');
   const rows = whole.length / width;
   const isWhole = columns === width;

@@ -1,13 +1,13 @@
 import type { Kept } from '../compute/vectors.ts';
 import type { Layout } from '../models/layout.ts';
-import type { OptimiserSettings, StepInput } from './optimizer.ts';
+import type { OptimizerSettings, StepInput } from './optimizer.ts';
 import { Sgd } from './sgd.ts';
 
 /** SGD with Nesterov's momentum, in the form of Sutskever et al. (ICML 2013): a step goes where momentum will lead next. */
 export class Nesterov extends Sgd {
   readonly #latest: Float32Array;
 
-  constructor(layout: Layout, settings: OptimiserSettings) {
+  constructor(layout: Layout, settings: OptimizerSettings) {
     super(layout, settings);
     this.#latest = new Float32Array(layout.size);
   }

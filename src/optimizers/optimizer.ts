@@ -2,7 +2,7 @@ import type { Kept } from '../compute/vectors.ts';
 import type { Layout, Role } from '../models/layout.ts';
 import type { Delta } from '../sum/delta.ts';
 
-/** What an optimiser makes a step of. */
+/** What an optimizer makes a step of. */
 export interface StepInput {
   /** May be written over. */
   readonly gradient: Float32Array;
@@ -14,8 +14,8 @@ export interface StepInput {
   readonly rate: number;
 }
 
-/** Turns gradients into steps. Nothing of it is sent: peers learn of a step by what it left in `pending`. */
-export interface Optimiser {
+/** Turns gradients into steps. Nothing of it is sent: peers learn of a step by what it left in `residual`. */
+export interface Optimizer {
   /**
    * Adds one step to `into`, against the gradient.
    *
@@ -37,16 +37,16 @@ export interface Optimiser {
   readonly state: readonly Float32Array[];
 }
 
-/** What the manifest's `training` says to an optimiser. */
-export interface OptimiserSettings {
+/** What the manifest's `training` says to an optimizer. */
+export interface OptimizerSettings {
   readonly momentum: number;
   /** Left out: nothing decays. */
-  readonly decay?: number | undefined;
-  /** Left out: the optimiser's own. */
+  readonly weightDecay?: number | undefined;
+  /** Left out: the optimizer's own. */
   readonly beta2?: number | undefined;
 }
 
-export type CreateOptimiser = (layout: Layout, settings: OptimiserSettings) => Optimiser;
+export type CreateOptimizer = (layout: Layout, settings: OptimizerSettings) => Optimizer;
 
 /** Whether weight decay acts on tensors of this role. Biases and gains are few, and have no reason to be small. */
 export function decays(role: Role): boolean {

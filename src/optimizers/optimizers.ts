@@ -1,40 +1,40 @@
 import type { Manifest } from '../manifest.ts';
 import { registered } from '../support/registered.ts';
 import { AdamW } from './adamw.ts';
-import { type CreateDeviceOptimiser, deviceAdam, deviceSgd } from './device-optimizers.ts';
+import { type CreateDeviceOptimizer, deviceAdam, deviceSgd } from './device-optimizers.ts';
 import { Muon } from './muon.ts';
 import { Nesterov } from './nesterov.ts';
-import type { CreateOptimiser } from './optimizer.ts';
+import type { CreateOptimizer } from './optimizer.ts';
 import { Sgd } from './sgd.ts';
 
-export interface OptimiserKind {
-  readonly create: CreateOptimiser;
+export interface OptimizerKind {
+  readonly create: CreateOptimizer;
   /** The same on a device; left out by one that works in the process' own memory alone. */
-  readonly onDevice?: CreateDeviceOptimiser;
+  readonly onDevice?: CreateDeviceOptimizer;
   /** Euclidean length of the longest usual step at a rate of 1, for so many parameters; left out, that of one that moves each by the rate. */
   readonly longestStep?: (training: Manifest['training'], parameters: number) => number;
-  /** What `training` is where a scenario names this optimiser and says no more. */
-  readonly defaults: Partial<Manifest['training']> & { readonly rate: number };
+  /** What `training` is where a scenario names this optimizer and says no more. */
+  readonly defaults: Partial<Manifest['training']> & { readonly learningRate: number };
 }
 
 /** Where a manifest names none. */
-export const DEFAULT_OPTIMISER = 'sgd';
+export const DEFAULT_OPTIMIZER = 'sgd';
 
 /** Momentum adds up gradients, each of which `clipNorm` bounds: where it does not, few are longer than 1. */
-const summedGradients: NonNullable<OptimiserKind['longestStep']> = ({ clipNorm, momentum }) =>
+const summedGradients: NonNullable<OptimizerKind['longestStep']> = ({ clipNorm, momentum }) =>
   (clipNorm ?? 1) / (1 - momentum);
 
-const forTransformers = { decay: 0.1, warmup: 0.05, clipNorm: 1 };
+const forTransformers = { weightDecay: 0.1, warmup: 0.05, clipNorm: 1 };
 
-/** All optimisers, by the name that `training.optimiser` gives. */
-export const optimisers = new Map<string, OptimiserKind>([
+/** All optimizers, by the name that `training.optimizer` gives. */
+export const optimizers = new Map<string, OptimizerKind>([
   [
-    DEFAULT_OPTIMISER,
+    DEFAULT_OPTIMIZER,
     {
       create: (...given) => new Sgd(...given),
       onDevice: deviceSgd(false),
       longestStep: summedGradients,
-      defaults: { rate: 0.1 },
+      defaults: { learningRate: 0.1 },
     },
   ],
   [
@@ -43,7 +43,7 @@ export const optimisers = new Map<string, OptimiserKind>([
       create: (...given) => new Nesterov(...given),
       onDevice: deviceSgd(true),
       longestStep: summedGradients,
-      defaults: { rate: 0.1 },
+      defaults: { learningRate: 0.1 },
     },
   ],
   [
@@ -51,7 +51,7 @@ export const optimisers = new Map<string, OptimiserKind>([
     {
       create: (...given) => new AdamW(...given),
       onDevice: deviceAdam(false),
-      defaults: { rate: 0.003, ...forTransformers },
+      defaults: { learningRate: 0.003, ...forTransformers },
     },
   ],
   [
@@ -59,12 +59,12 @@ export const optimisers = new Map<string, OptimiserKind>([
     {
       create: (...given) => new Muon(...given),
       onDevice: deviceAdam(true),
-      defaults: { rate: 0.01, ...forTransformers },
+      defaults: { learningRate: 0.01, ...forTransformers },
     },
   ],
 ]);
 
-/** The optimiser that a manifest's `training` names. Throws CONFIG_INVALID where there is none of that name. */
-export function optimiserOf({ optimiser }: { readonly optimiser?: string | undefined }): OptimiserKind {
-  return registered(optimisers, optimiser ?? DEFAULT_OPTIMISER, 'training.optimiser');
+/** The optimizer that a manifest's `training` names. Throws CONFIG_INVALID where there is none of that name. */
+export function optimizerOf({ optimizer }: { readonly optimizer?: string | undefined }): OptimizerKind {
+  return registered(optimizers, optimizer ?? DEFAULT_OPTIMIZER, 'training.optimizer');
 }

@@ -2,20 +2,20 @@ import type { Kept } from '../compute/vectors.ts';
 import { addScaled, momentumStep } from '../compute/vectors.ts';
 import type { Layout } from '../models/layout.ts';
 import type { Delta } from '../sum/delta.ts';
-import { decays, type Optimiser, type OptimiserSettings, type StepInput } from './optimizer.ts';
+import { decays, type Optimizer, type OptimizerSettings, type StepInput } from './optimizer.ts';
 
 /**
  * SGD with momentum. Momentum acts before anything is selected and sent (momentum correction, Lin et al., ICLR 2018,
  * section 3.1).
  */
-export class Sgd implements Optimiser {
+export class Sgd implements Optimizer {
   protected readonly velocity: Float32Array;
   protected readonly momentum: number;
   readonly #layout: Layout;
   readonly #decay: number;
   readonly state: readonly Float32Array[];
 
-  constructor(layout: Layout, { momentum, decay = 0 }: OptimiserSettings) {
+  constructor(layout: Layout, { momentum, weightDecay: decay = 0 }: OptimizerSettings) {
     this.velocity = new Float32Array(layout.size);
     this.momentum = momentum;
     this.#layout = layout;

@@ -1,7 +1,7 @@
 import { nativeLoop } from '../compute/native-loop.ts';
 import { MurmurError } from '../support/errors.ts';
 
-/** S wraps at 2^31, which keeps replicas equal and ruins the model: half of that is never learnt, only diverged to. */
+/** S wraps at 2^31, which keeps replicas equal and ruins the model: half of that is never learned, only diverged to. */
 export const MAX_FIXED_POINT_VALUE = 2 ** 30;
 
 /** Each value as the nearest number of units: `round(value / unit)`. */
@@ -19,7 +19,7 @@ export function fixedPointUnit(bits: number): number {
 /**
  * Largest step that one update may make at one parameter, in units of the fixed point: an eighth of what Int32 spans to either
  * side (16.0 with units of 2^-24), so that no single update brings the sum near wrap-around. Larger values are
- * published up to here and leave their rest pending.
+ * published up to here and leave their rest residual.
  */
 export const MAX_MAGNITUDE = 2 ** 28;
 
@@ -75,9 +75,9 @@ export function isMagnitude(value: number): boolean {
   return Number.isInteger(value) && value >= 1 && value <= MAX_MAGNITUDE;
 }
 
-/** Pending updates hold finite numbers while training is sound. Throws TRAINING_DIVERGED. */
+/** Residual updates hold finite numbers while training is sound. Throws TRAINING_DIVERGED. */
 export function requireFinite(value: number): void {
-  if (!Number.isFinite(value)) throw diverged(`a pending update is ${value}`);
+  if (!Number.isFinite(value)) throw diverged(`a residual update is ${value}`);
 }
 
 /** Throws TRAINING_DIVERGED where a weight may soon wrap. */
@@ -87,6 +87,6 @@ export function requireRange(sum: Int32Array): void {
 
 export function diverged(problem: string): MurmurError {
   const hint =
-    "check this peer's data for extreme values (murmur data PATH); if every peer diverges, lower training.rate";
-  return new MurmurError({ code: 'TRAINING_DIVERGED', field: 'training.rate', problem, hint });
+    "check this peer's data for extreme values (murmur data PATH); if every peer diverges, lower training.learningRate";
+  return new MurmurError({ code: 'TRAINING_DIVERGED', field: 'training.learningRate', problem, hint });
 }

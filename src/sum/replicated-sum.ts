@@ -14,7 +14,7 @@ export interface Update {
 }
 
 /** S and what is known of it, at one instant; the entries of both lists are of the same origins. */
-export interface SumImage {
+export interface SumSnapshot {
   /** S, one fixed-point integer per parameter. */
   readonly values: Int32Array;
   /** What is applied, per origin. */
@@ -56,7 +56,7 @@ export class ReplicatedSum {
   }
 
   /** Puts another peer's sum in the place of this one; both have the same start. */
-  adopt({ values, vector, fingerprints }: SumImage): void {
+  adopt({ values, vector, fingerprints }: SumSnapshot): void {
     this.values.set(values);
     this.vector.replace(vector);
     this.#origins.clear();
@@ -64,7 +64,7 @@ export class ReplicatedSum {
   }
 
   /** For another peer to adopt. The values are not copied. */
-  image(): SumImage {
+  snapshot(): SumSnapshot {
     return { values: this.values, vector: [...this.vector.entries()], fingerprints: [...this.#origins] };
   }
 

@@ -55,12 +55,12 @@ export async function accuracyByBytes(folder: string): Promise<string> {
     peers.length,
   );
   const samples = peers.reduce((sum, peer) => sum + (peer.samples ?? 0), 0);
-  /** Dark enough for text on white, and distinct to colour-blind eyes. */
+  /** Dark enough for text on white, and distinct to color-blind eyes. */
   const curves = [
-    { name: 'Murmuration', colour: '#0f6fb4', bytesAt: ({ sent }: Point) => sent },
+    { name: 'Murmuration', color: '#0f6fb4', bytesAt: ({ sent }: Point) => sent },
     {
       name: 'every gradient sent whole',
-      colour: '#c2410c',
+      color: '#c2410c',
       bytesAt: (point: Point) => (bytes.denseEquivalent! * point.samples) / samples,
     },
   ];
@@ -89,13 +89,13 @@ export async function accuracyByBytes(folder: string): Promise<string> {
     marks: [
       Plot.ruleY([goal], { strokeDasharray: '5 4', strokeOpacity: 0.7 }),
       Plot.text([`target ${goal.toFixed(1)} %`], { y: [goal], frameAnchor: 'middle', dy: -9 }),
-      ...curves.flatMap(({ name, colour, bytesAt }) => [
-        Plot.line(points, { x: bytesAt, y: percent, stroke: colour, strokeWidth: 2.5 }),
-        Plot.dot([end], { x: bytesAt, y: percent, fill: colour, r: 4 }),
+      ...curves.flatMap(({ name, color, bytesAt }) => [
+        Plot.line(points, { x: bytesAt, y: percent, stroke: color, strokeWidth: 2.5 }),
+        Plot.dot([end], { x: bytesAt, y: percent, fill: color, r: 4 }),
         Plot.text([`${name}: ${formatBytes(bytesAt(end))}`], {
           x: [bytesAt(end)],
           y: [percent(end)],
-          fill: colour,
+          fill: color,
           fontWeight: 'bold',
           textAnchor: 'end',
           dy: -20,

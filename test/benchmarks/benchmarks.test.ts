@@ -82,7 +82,7 @@ test('ways to make a network small are told with what was published, and with wh
   expect(told.split('\n').slice(-4)).toEqual([
     '| `one` | 2 kB | 50.0 | 90.00 % | 0.500 | 1,234 | 2.00 s | 40, 98.00 % |',
     '',
-    '- Training diverged with other: try a lower training.rate.',
+    '- Training diverged with other: try a lower training.learningRate.',
     '- Published for one: a paper.',
   ]);
 });

@@ -17,14 +17,14 @@ const MNIST = 'mnist-lenet-300-100 --set data.path=DIR';
 const SIXTEEN_PEERS = 'sixteen-peers --set data.path=DIR --backend native';
 const EACH_SHAPE = '--links 10mbit,100mbit,1gbit --steps 5ms,50ms,500ms';
 /** These learn less from a sample: with as many as the others they miss the target. */
-const LOCAL_SGD = '--strategies local-sgd --set training.rate=0.14 --set limits.samples=3200000';
-const SPARSELOCO = '--strategies sparseloco --set training.rate=0.1 --set limits.samples=3200000';
-const DILOCO = '--strategies diloco --set training.rate=0.05 --set limits.samples=1600000';
-const DIVSHARE = '--strategies divshare --set training.rate=0.1 --set limits.samples=1600000';
-const AKO = '--strategies ako --set training.rate=0.05 --set exchange.partitions=4';
+const LOCAL_SGD = '--strategies local-sgd --set training.learningRate=0.14 --set limits.samples=3200000';
+const SPARSELOCO = '--strategies sparseloco --set training.learningRate=0.1 --set limits.samples=3200000';
+const DILOCO = '--strategies diloco --set training.learningRate=0.05 --set limits.samples=1600000';
+const DIVSHARE = '--strategies divshare --set training.learningRate=0.1 --set limits.samples=1600000';
+const AKO = '--strategies ako --set training.learningRate=0.05 --set exchange.partitions=4';
 /** The time of 4,000 steps: a run that has not reached its target by then misses it. */
 const PATIENCE = ['5ms --set limits.seconds=20', '50ms --set limits.seconds=200', '500ms --set limits.seconds=2000'];
-const BESIDE_PYTORCH = `${MNIST} --set target.value=0.975 --set training.rate=0.1 --set limits.seconds=200 \\
+const BESIDE_PYTORCH = `${MNIST} --set target.value=0.975 --set training.learningRate=0.1 --set limits.seconds=200 \\
   --mode hosts --strategies partial --external ddp,ddp-fp16,powersgd,hivemind --seeds 1`;
 
 export const benchmarks: readonly Benchmark[] = [
@@ -43,7 +43,7 @@ export const benchmarks: readonly Benchmark[] = [
     'sixteen-peers',
     100,
     `${SIXTEEN_PEERS} --strategies partial,dgc --seeds 10`,
-    `${SIXTEEN_PEERS} --strategies ad-psgd,all-reduce,parameter-server --seeds 10 --set training.rate=0.2`,
+    `${SIXTEEN_PEERS} --strategies ad-psgd,all-reduce,parameter-server --seeds 10 --set training.learningRate=0.2`,
     `${SIXTEEN_PEERS} ${LOCAL_SGD} --seeds 10`,
     `${SIXTEEN_PEERS} ${SPARSELOCO} --seeds 10`,
     `${SIXTEEN_PEERS} ${DILOCO} --seeds 10`,
@@ -54,22 +54,24 @@ export const benchmarks: readonly Benchmark[] = [
     'sixteen-peers-text',
     20,
     'sixteen-peers-text --backend native --strategies partial,dgc,all-reduce --seeds 3',
-    'sixteen-peers-text --backend native --strategies ad-psgd,local-sgd --seeds 3 --set training.rate=0.006 --set limits.samples=120000',
+    'sixteen-peers-text --backend native --strategies ad-psgd,local-sgd --seeds 3 --set training.learningRate=0.006 --set limits.samples=120000',
   ),
   {
     name: 'lines-and-steps',
     minutes: 600,
     commands: [
       `compare ${SIXTEEN_PEERS} --strategies partial,dgc --seeds 10 \\\n  ${EACH_SHAPE}`,
-      `compare ${SIXTEEN_PEERS} --strategies all-reduce,parameter-server --seeds 10 --set training.rate=0.2 \\\n  --links 100mbit,1gbit,10mbit --steps 50ms,5ms,500ms`,
-      `compare ${SIXTEEN_PEERS} --strategies ad-psgd --seeds 10 --set training.rate=0.2 \\\n  ${EACH_SHAPE}`,
+      `compare ${SIXTEEN_PEERS} --strategies all-reduce,parameter-server --seeds 10 --set training.learningRate=0.2 \\\n  --links 100mbit,1gbit,10mbit --steps 50ms,5ms,500ms`,
+      `compare ${SIXTEEN_PEERS} --strategies ad-psgd --seeds 10 --set training.learningRate=0.2 \\\n  ${EACH_SHAPE}`,
       `compare ${SIXTEEN_PEERS} ${LOCAL_SGD} --seeds 10 \\\n  --links 100mbit,10mbit,1gbit --steps 50ms,5ms,500ms`,
       `compare ${SIXTEEN_PEERS} ${DILOCO} --seeds 10 \\\n  --links 100mbit,10mbit,1gbit --steps 50ms,5ms,500ms`,
       `compare ${SIXTEEN_PEERS} ${SPARSELOCO} --seeds 10 \\\n  ${EACH_SHAPE}`,
-      ...[DIVSHARE, AKO, '--strategies consgd,dynsgd --set training.rate=0.2', '--strategies dense'].flatMap((slow) =>
-        PATIENCE.map(
-          (steps) => `compare ${SIXTEEN_PEERS} ${slow} --seeds 10 \\\n  --links 10mbit,100mbit,1gbit --steps ${steps}`,
-        ),
+      ...[DIVSHARE, AKO, '--strategies consgd,dynsgd --set training.learningRate=0.2', '--strategies dense'].flatMap(
+        (slow) =>
+          PATIENCE.map(
+            (steps) =>
+              `compare ${SIXTEEN_PEERS} ${slow} --seeds 10 \\\n  --links 10mbit,100mbit,1gbit --steps ${steps}`,
+          ),
       ),
     ],
     tell: async (results) => tellGrid(results.flat() as ComparisonJson[]),

@@ -73,7 +73,11 @@ describe('murmur run refuses', () => {
     ['an unknown scenario', ['quickstat'], /neither a built-in scenario nor a file; did you mean quickstart\?/],
     ['an unknown key', ['mistyped.mjs'], /trianing: unknown in the scenario; did you mean training\?/],
     ['an unknown --set', ['small.mjs', '--set', 'limits.sample=1'], /limits.sample: .*did you mean limits.samples\?/],
-    ['a wrong value', ['small.mjs', '--set', 'training.batch=0'], /training.batch: expected an integer.*got 0; set it/],
+    [
+      'a wrong value',
+      ['small.mjs', '--set', 'training.batchSize=0'],
+      /training.batchSize: expected an integer.*got 0; set it/,
+    ],
     ['a scenario that holds itself', ['circle.mjs'], /seed: expected an integer.*got object; set it/],
     ['a scenario with an endless integer', ['large.mjs'], /seed: expected an integer.*got bigint; set it/],
     ['a scenario with what is no number', ['no-number.mjs'], /peers: expected an integer.*got null; set it/],
@@ -101,7 +105,10 @@ describe('murmur peer refuses', () => {
   test.each<[string, RegExp]>([
     ['deep.json', /--run: deep.json is nested deeper than 32 levels; give a manifest/],
     ['deep-model.json', /--run: deep-model.json is nested deeper than 32 levels; give a manifest/],
-    ['infinite.json', /training.rate: expected a number .*got null; correct training.rate in infinite.json/],
+    [
+      'infinite.json',
+      /training.learningRate: expected a number .*got null; correct training.learningRate in infinite.json/,
+    ],
     ['loop.json', /--run: cannot read loop.json \(ELOOP\); give a manifest/],
     ['empty', /--run: cannot read empty \(EISDIR\); give a manifest/],
     ['text.json', /--run: text.json is not JSON; give a manifest/],
@@ -124,7 +131,7 @@ describe('murmur peer refuses', () => {
   test('to join a run of another manifest, which goes on with a warning', async () => {
     const long = { peers: 1, target: { value: 1 }, limits: { samples: 1e9 } };
     const file = await workplace.write('theirs.json', JSON.stringify(testManifest(long)));
-    const other = testManifest({ ...long, training: { rate: 0.2 } });
+    const other = testManifest({ ...long, training: { learningRate: 0.2 } });
     const otherFile = await workplace.write('other.json', JSON.stringify(other));
     const running = workplace.start('peer', '--json', '--run', file, ...listen);
     const { addresses } = await running.told('listening');

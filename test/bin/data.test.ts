@@ -30,7 +30,7 @@ test('tells kind, shapes and classes, the first samples in characters, and what 
   const { status, stdout } = await murmur(['data', 'png', '--check'], folder);
   expect(status).toBe(0);
   const lines = stdout.split('\n');
-  expect(lines[0]).toBe('png is read as data.kind=pictures');
+  expect(lines[0]).toBe('png is read as data.kind=images');
   expect(lines).toContain('samples  41 to train on, 20 to test on');
   expect(lines).toContain('shape    28 x 28');
   expect(stdout).toMatch(/^classes {2}10: 0 \(5\), 1 \(4\), .*, 9 \(4\)$/m);

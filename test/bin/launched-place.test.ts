@@ -70,7 +70,7 @@ test.each([
   ['n1', '/dns4/n1/tcp/4001'],
   ['10.0.0.1', '/ip4/10.0.0.1/tcp/4001'],
   ['fd00::1', '/ip6/fd00::1/tcp/4001'],
-])('%s is dialled as %s', (host, address) => {
+])('%s is dialed as %s', (host, address) => {
   expect(hostAddress(host, 4001)).toBe(address);
 });
 

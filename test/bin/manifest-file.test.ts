@@ -29,7 +29,7 @@ test.each([
 
 test.each([
   ['exchange.strategy', { exchange: { ...manifest.exchange, strategy: 'x' } }, /"partial", "trellis".*, got "x"/],
-  ['training.optimiser', { training: { ...manifest.training, optimiser: 'x' } }, /"adamw".*, got "x"/],
+  ['training.optimizer', { training: { ...manifest.training, optimizer: 'x' } }, /"adamw".*, got "x"/],
 ])('a manifest with an unknown %s is refused, and told the known ones', async (field, changed, message) => {
   const read = saved(JSON.stringify({ ...manifest, ...changed }));
   await expect(read).rejects.toThrow(message);

@@ -19,7 +19,7 @@ beforeAll(async () => {
   const manifest = await manifestOf(resolveScenario(definition), '/');
   const files: Record<string, string> = {
     'manifest.json': JSON.stringify(manifest),
-    'wrong.json': JSON.stringify({ ...manifest, training: { ...manifest.training, batch: -1 } }),
+    'wrong.json': JSON.stringify({ ...manifest, training: { ...manifest.training, batchSize: -1 } }),
     'unknown.json': JSON.stringify({ ...manifest, sede: 1 }),
     'text.json': 'not json',
     'large.json': ' '.repeat(MAX_MANIFEST_BYTES + 1),
@@ -87,7 +87,10 @@ describe('bad input is refused with status 2 and one line that names field and m
     [['peer', '--run', 'FOLDER/empty', ...listen], /^--run: cannot read .*empty \(EISDIR\)/],
     [['peer', '--run', 'FOLDER/text.json', ...listen], /^--run: .*text.json is not JSON/],
     [['peer', '--run', 'FOLDER/large.json', ...listen], /^--run: .*large.json is larger than \d+ bytes/],
-    [['peer', '--run', 'FOLDER/wrong.json', ...listen], /^training.batch: .*got -1; correct training.batch in .*wrong/],
+    [
+      ['peer', '--run', 'FOLDER/wrong.json', ...listen],
+      /^training.batchSize: .*got -1; correct training.batchSize in .*wrong/,
+    ],
     [['peer', '--run', 'FOLDER/unknown.json', ...listen], /^sede: unknown in .*unknown.json; did you mean seed\?/],
   ])('murmur %j', async (args, message) => {
     const { status, line } = await refusal(args.map((arg) => arg.replace('FOLDER', folder)));

@@ -59,7 +59,7 @@ test('names each picture of a folder, and scores what the folders say', async ()
   const lines = stdout.trimEnd().split('\n');
   expect(lines).toHaveLength(62);
   for (const line of lines.slice(0, 60)) expect(line).toMatch(/^\d\/\d{5}\.png {2}\d {2}\d+\.\d\d %( {2}is \d)?$/);
-  expect(lines[61]).toMatch(/^[5-9]\d\.\d\d % of 60 are recognised$/);
+  expect(lines[61]).toMatch(/^[5-9]\d\.\d\d % of 60 are recognized$/);
   const json = JSON.parse((await murmur(['predict', 'digits.mur', 'png/test', '--json'], folder)).stdout);
   expect(json).toMatchObject({ scored: 60, notes: [] });
   const right = json.predictions.filter((each: { class: string; right: string }) => each.class === each.right);

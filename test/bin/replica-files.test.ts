@@ -44,7 +44,7 @@ test('evaluate scores it on a folder of files, and on digits of the seed', async
   expect(score.accuracy).toBeGreaterThan(0.6);
   const digits = await murmur(['evaluate', 'small.mur', '--data', 'digits', '--seed', '2'], folder);
   expect(digits).toMatchObject({ status: 0, stderr: '' });
-  expect(digits.stdout).toMatch(/^[6-9]\d\.\d\d % of 4,000 samples of digits are recognised \(\S+\)\n$/);
+  expect(digits.stdout).toMatch(/^[6-9]\d\.\d\d % of 4,000 samples of digits are recognized \(\S+\)\n$/);
 });
 
 test('shrink writes a smaller file, judged by samples that did not choose it', async () => {

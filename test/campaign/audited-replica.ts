@@ -3,7 +3,7 @@ import { Replica, type ReplicaInit, type ReplicaState } from '../../peer/replica
 import type { Kept } from '../../src/compute/vectors.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { type OriginKey, peerOf } from '../../src/sum/origin.ts';
-import type { SumImage, Update } from '../../src/sum/replicated-sum.ts';
+import type { SumSnapshot, Update } from '../../src/sum/replicated-sum.ts';
 import { type Standing, VersionVector } from '../../src/sum/version-vector.ts';
 import { Ledger } from './ledger.ts';
 import { ReturnedLedger } from './returned-ledger.ts';
@@ -11,7 +11,7 @@ import { ReturnedLedger } from './returned-ledger.ts';
 /** What a checkpoint of a peer ought to hold, noted when it was made. */
 export interface CheckpointNote {
   readonly vector: VersionVector;
-  readonly pending: Float32Array;
+  readonly residual: Float32Array;
   readonly past: ReturnedLedger;
 }
 
@@ -22,7 +22,7 @@ export interface Audit {
   readonly found: (problem: string) => void;
 }
 
-/** A replica as any other, with books of what enters and leaves `pending`, and of what is applied. */
+/** A replica as any other, with books of what enters and leaves `residual`, and of what is applied. */
 export class AuditedReplica extends Replica {
   readonly ledger: Ledger;
   readonly start: Int32Array;
@@ -48,7 +48,7 @@ export class AuditedReplica extends Replica {
     if (made === undefined) {
       this.#audit.found('a checkpoint comes back that was never made');
     } else {
-      this.ledger.add(made.pending, 1);
+      this.ledger.add(made.residual, 1);
       this.#past = new ReturnedLedger(made.past, vector);
     }
   }
@@ -56,16 +56,16 @@ export class AuditedReplica extends Replica {
   override state(): ReplicaState {
     const state = super.state();
     const vector = new VersionVector(state.sum.vector);
-    this.#audit.checkpoints.push({ vector, pending: this.pending.slice(), past: new ReturnedLedger(this.#past) });
+    this.#audit.checkpoints.push({ vector, residual: this.residual.slice(), past: new ReturnedLedger(this.#past) });
     return state;
   }
 
-  override learn<Input>(optimiser: StepSource<Input>, input: Input, kept: Kept): void {
+  override learn<Input>(optimizer: StepSource<Input>, input: Input, kept: Kept): void {
     // Only the one that stands lower adopts, or two peers could take each other's replica for ever.
     if (this.sum.vector.total() < this.#totalBefore) this.#audit.found('an adoption takes it back');
     this.#totalBefore = 0;
-    super.learn(optimiser, input, kept);
-    this.ledger.add(optimiser.latest, -1);
+    super.learn(optimizer, input, kept);
+    this.ledger.add(optimizer.latest, -1);
   }
 
   override publish(delta: Delta): number {
@@ -77,7 +77,7 @@ export class AuditedReplica extends Replica {
 
   override apply(update: Update): Standing {
     const { origin, from, to, delta } = update;
-    const before = this.#isReturnedUpdates(origin) ? this.pending.slice() : null;
+    const before = this.#isReturnedUpdates(origin) ? this.residual.slice() : null;
     const standing = super.apply(update);
     if (standing !== 'next') return standing;
     this.appliedTotal += to - from;
@@ -85,15 +85,15 @@ export class AuditedReplica extends Replica {
     return standing;
   }
 
-  override adopt(image: SumImage): boolean {
-    const had = this.pending.some((value) => value !== 0);
+  override adopt(snapshot: SumSnapshot): boolean {
+    const had = this.residual.some((value) => value !== 0);
     this.#totalBefore = this.sum.vector.total();
-    const isDropped = super.adopt(image);
-    this.appliedTotal = new VersionVector(image.vector).total();
-    if (!had || this.pending.some((value) => value !== 0)) return isDropped;
-    // All of it goes in one case: the image may hold some of it, and nobody can tell which.
-    if (!image.vector.some(([origin]) => this.#isReturnedUpdates(origin)))
-      this.#audit.found('pending is dropped without need');
+    const isDropped = super.adopt(snapshot);
+    this.appliedTotal = new VersionVector(snapshot.vector).total();
+    if (!had || this.residual.some((value) => value !== 0)) return isDropped;
+    // All of it goes in one case: the snapshot may hold some of it, and nobody can tell which.
+    if (!snapshot.vector.some(([origin]) => this.#isReturnedUpdates(origin)))
+      this.#audit.found('residual is dropped without need');
     this.ledger.clear();
     this.#past.clear();
     return isDropped;
@@ -118,12 +118,12 @@ export class AuditedReplica extends Replica {
 }
 
 /** How each entry moves that goes toward zero by at most the delta's, and never across (docs/algorithm.md, Returned updates). */
-function shrinkage(pending: Float32Array, { positions, offset, values }: Delta, unit: number): Float64Array {
-  const moved = new Float64Array(pending.length);
+function shrinkage(residual: Float32Array, { positions, offset, values }: Delta, unit: number): Float64Array {
+  const moved = new Float64Array(residual.length);
   for (let k = 0; k < values.length; k++) {
     const index = positions === null ? offset + k : positions[k]!;
     const value = values[k]! * unit;
-    const held = pending[index]!;
+    const held = residual[index]!;
     if (held * value > 0) moved[index] = -Math.sign(held) * Math.min(Math.abs(held), Math.abs(value));
   }
   return moved;

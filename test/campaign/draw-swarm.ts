@@ -46,8 +46,8 @@ export function drawSwarm(seed: number, { topology, data, batch, rate, frameByte
     start: null,
     data,
     training: {
-      batch,
-      rate: rate ?? 2 ** (random.below(8) - exchange.latticeBits),
+      batchSize: batch,
+      learningRate: rate ?? 2 ** (random.below(8) - exchange.latticeBits),
       momentum: pick(random, [0, 0.5, 0.9]),
       schedule: pick(random, ['constant', 'cosine']),
       clipNorm: null,

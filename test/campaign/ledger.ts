@@ -5,20 +5,20 @@ const ROUNDING = 2 ** -23;
 
 /**
  * One peer's account of its learning, an entry a parameter, in the order in which things happened: `steps taken =
- * published + pending + damped`. What ought to be pending is kept here, in float64.
+ * published + residual + damped`. What ought to be residual is kept here, in float64.
  */
 export class Ledger {
-  readonly pending: Float64Array;
+  readonly residual: Float64Array;
   /** The largest that each entry ever was: what its roundings are measured by. */
   readonly #peaks: Float64Array;
   #entries = 1;
 
   constructor(size: number) {
-    this.pending = new Float64Array(size);
+    this.residual = new Float64Array(size);
     this.#peaks = new Float64Array(size);
   }
 
-  /** Of a step, where `scale` is -1 the optimiser's latest. */
+  /** Of a step, where `scale` is -1 the optimizer's latest. */
   add(values: Float32Array | Float64Array, scale: number): void {
     this.#entries++;
     for (let i = 0; i < values.length; i++) this.#enter(i, values[i]! * scale);
@@ -31,23 +31,23 @@ export class Ledger {
     }
   }
 
-  /** Damped: all that is pending is dropped. */
+  /** Damped: all that is residual is dropped. */
   clear(): void {
-    this.pending.fill(0);
+    this.residual.fill(0);
   }
 
-  /** Index of an entry that differs from what is pending by more than roundings can explain, or -1. */
-  mismatch(pending: Float32Array): number {
-    for (let i = 0; i < pending.length; i++) {
-      const allowed = this.#entries * ROUNDING * Math.max(this.#peaks[i]!, Math.abs(pending[i]!));
-      if (!(Math.abs(pending[i]! - this.pending[i]!) <= allowed)) return i;
+  /** Index of an entry that differs from what is residual by more than roundings can explain, or -1. */
+  mismatch(residual: Float32Array): number {
+    for (let i = 0; i < residual.length; i++) {
+      const allowed = this.#entries * ROUNDING * Math.max(this.#peaks[i]!, Math.abs(residual[i]!));
+      if (!(Math.abs(residual[i]! - this.residual[i]!) <= allowed)) return i;
     }
     return -1;
   }
 
   #enter(index: number, value: number): void {
-    const sum = this.pending[index]! + value;
-    this.pending[index] = sum;
+    const sum = this.residual[index]! + value;
+    this.residual[index] = sum;
     const magnitude = Math.max(Math.abs(sum), Math.abs(value));
     if (magnitude > this.#peaks[index]!) this.#peaks[index] = magnitude;
   }

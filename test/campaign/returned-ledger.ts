@@ -1,10 +1,10 @@
 import type { OriginKey } from '../../src/sum/origin.ts';
 import type { VersionVector } from '../../src/sum/version-vector.ts';
 
-/** What an update that comes back from this peer's past ought to do to `pending`. */
+/** What an update that comes back from this peer's past ought to do to `residual`. */
 export type Effect = 'taken out whole' | 'shrinks' | 'none';
 
-/** Which updates of a peer's past may be in its `pending` still; outlives its processes by way of checkpoints. */
+/** Which updates of a peer's past may be in its `residual` still; outlives its processes by way of checkpoints. */
 export class ReturnedLedger {
   readonly #givenUp: Set<OriginKey>;
   readonly #putBack: Set<string>;
@@ -19,7 +19,7 @@ export class ReturnedLedger {
     this.#restoredAt = restoredAt;
   }
 
-  /** Updates of `origin` beyond `above`, `count` of them, went back into `pending`; the rest of them is none of it. */
+  /** Updates of `origin` beyond `above`, `count` of them, went back into `residual`; the rest of them is none of it. */
   gaveUp(origin: OriginKey, above: number, count: number): void {
     this.#givenUp.add(origin);
     for (let sequence = above + 1; sequence <= above + count; sequence++) this.#putBack.add(`${origin} ${sequence}`);
@@ -35,7 +35,7 @@ export class ReturnedLedger {
     return 'shrinks';
   }
 
-  /** Nothing of the past is pending any more. */
+  /** Nothing of the past is residual any more. */
   clear(): void {
     this.#givenUp.clear();
     this.#putBack.clear();

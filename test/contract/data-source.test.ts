@@ -44,7 +44,7 @@ const writers: Readonly<Record<string, (folder: string) => Promise<void>>> = {
         { length: count },
         (_, at) => `${(at * 7) % 30},${at % 4 === 0 ? 'red' : 'green'},${at % 3}\n`,
       );
-      await writeFile(join(folder, `${name}.csv`), `size,colour,label\n${rows.join('')}`);
+      await writeFile(join(folder, `${name}.csv`), `size,color,label\n${rows.join('')}`);
     }
   },
   async arrays(folder) {
@@ -59,7 +59,7 @@ const writers: Readonly<Record<string, (folder: string) => Promise<void>>> = {
   },
 };
 
-/** Noise in colour, with so many labels each. */
+/** Noise in color, with so many labels each. */
 function cifarRecords(count: number, labels: number): Uint8Array {
   const random = seededRandom(1);
   const record = labels + PICTURE_BYTES;

@@ -2,12 +2,12 @@ import * as core from '@tensorflow/tfjs-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { joinVectors, MAX_STATE_PER_PARAMETER, splitInto } from '../../peer/replica/runner-state.ts';
 import { chooseBackend } from '../../src/compute/backends.ts';
-import type { Optimiser } from '../../src/optimizers/optimizer.ts';
-import { optimisers } from '../../src/optimizers/optimizers.ts';
+import type { Optimizer } from '../../src/optimizers/optimizer.ts';
+import { optimizers } from '../../src/optimizers/optimizers.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { layoutOf } from '../support/layouts.ts';
 import { stepInput } from '../support/step-input.ts';
-import { ToyOptimiser } from '../support/toy-optimizer.ts';
+import { ToyOptimizer } from '../support/toy-optimizer.ts';
 
 const layout = layoutOf([
   { name: 'kernel', shape: [6, 5] },
@@ -20,8 +20,8 @@ const settings = { momentum: 0.9 };
 // Muon's products of matrices run on it.
 beforeAll(() => chooseBackend('cpu'));
 
-optimisers.set('toy', { create: (layout) => new ToyOptimiser(layout), defaults: { rate: 0.02 } });
-afterAll(() => optimisers.delete('toy'));
+optimizers.set('toy', { create: (layout) => new ToyOptimizer(layout), defaults: { learningRate: 0.02 } });
+afterAll(() => optimizers.delete('toy'));
 
 /** Gradients of noise, the same ones each time. */
 function* gradients(seed = 1): Generator<Float32Array, never> {
@@ -30,10 +30,10 @@ function* gradients(seed = 1): Generator<Float32Array, never> {
 }
 
 /** So many steps on gradients of noise; what they add up to. */
-function walk(optimiser: Optimiser, steps: number, seed?: number): Float32Array {
+function walk(optimizer: Optimizer, steps: number, seed?: number): Float32Array {
   const into = new Float32Array(SIZE);
   const noise = gradients(seed);
-  for (let step = 0; step < steps; step++) optimiser.step(stepInput(noise.next().value, RATE), into, null);
+  for (let step = 0; step < steps; step++) optimizer.step(stepInput(noise.next().value, RATE), into, null);
   return into;
 }
 
@@ -43,7 +43,7 @@ function expectClose(actual: Float32Array, expected: Float32Array): void {
 
 const every = (values: Iterable<number>, holds: (value: number, index: number) => boolean) => [...values].every(holds);
 
-describe.each([...optimisers])('optimiser contract: %s', (_name, { create, onDevice }) => {
+describe.each([...optimizers])('optimizer contract: %s', (_name, { create, onDevice }) => {
   const fresh = () => create(layout, settings);
 
   test.runIf(onDevice)('takes the same steps on a device, clipped and with decay', () => {
@@ -63,18 +63,18 @@ describe.each([...optimisers])('optimiser contract: %s', (_name, { create, onDev
   });
 
   test('steps go downhill, and stay finite', () => {
-    const optimiser = fresh();
+    const optimizer = fresh();
     const target = gradients(7).next().value;
     const weights = new Float32Array(SIZE);
     const distance = () => Math.hypot(...weights.map((weight, i) => weight - target[i]!));
     const before = distance();
     for (let step = 0; step < 300; step++) {
       const gradient = weights.map((weight, i) => weight - target[i]!);
-      optimiser.step(stepInput(gradient, RATE), weights, null);
+      optimizer.step(stepInput(gradient, RATE), weights, null);
       if (step === 0) expect(weights.reduce((sum, weight, i) => sum + weight * target[i]!, 0)).toBeGreaterThan(0);
     }
     expect(distance()).toBeLessThan(before / 2);
-    optimiser.step(stepInput(new Float32Array(SIZE), RATE), weights, null);
+    optimizer.step(stepInput(new Float32Array(SIZE), RATE), weights, null);
     expect(every(weights, Number.isFinite)).toBe(true);
   });
 
@@ -83,12 +83,12 @@ describe.each([...optimisers])('optimiser contract: %s', (_name, { create, onDev
   });
 
   test('the latest step is what was subtracted', () => {
-    const optimiser = fresh();
+    const optimizer = fresh();
     const noise = gradients();
     for (let step = 0; step < 5; step++) {
       const into = new Float32Array(SIZE);
-      optimiser.step(stepInput(noise.next().value, RATE), into, null);
-      expect(into).toEqual(optimiser.latest.map((value) => 0 - value));
+      optimizer.step(stepInput(noise.next().value, RATE), into, null);
+      expect(into).toEqual(optimizer.latest.map((value) => 0 - value));
     }
   });
 
@@ -102,17 +102,17 @@ describe.each([...optimisers])('optimiser contract: %s', (_name, { create, onDev
   });
 
   test('what rests stays where it is', () => {
-    const optimiser = fresh();
-    walk(optimiser, 10);
+    const optimizer = fresh();
+    walk(optimizer, 10);
     const learns = (i: number) => i % 3 === 0;
-    optimiser.rest(Uint8Array.from({ length: SIZE }, (_, i) => Number(learns(i))));
+    optimizer.rest(Uint8Array.from({ length: SIZE }, (_, i) => Number(learns(i))));
     const kept = layout.tensors.map(({ offset, size }) =>
       Uint32Array.from({ length: size }, (_, k) => offset + k).filter(learns),
     );
     const noise = gradients(3);
     const into = new Float32Array(SIZE);
-    optimiser.step(stepInput(noise.next().value, RATE), into, kept);
-    for (const values of [into, optimiser.latest]) {
+    optimizer.step(stepInput(noise.next().value, RATE), into, kept);
+    for (const values of [into, optimizer.latest]) {
       expect(every(values, (value, i) => (value !== 0) === learns(i))).toBe(true);
     }
   });
@@ -127,23 +127,23 @@ describe.each([...optimisers])('optimiser contract: %s', (_name, { create, onDev
   });
 
   test('what was sent goes on as before or rests, and nothing else changes', () => {
-    const [optimiser, other] = [fresh(), fresh()];
-    for (const each of [optimiser, other]) walk(each, 10);
+    const [optimizer, other] = [fresh(), fresh()];
+    for (const each of [optimizer, other]) walk(each, 10);
     const positions = Uint32Array.of(1, 5, 30);
-    optimiser.published({ positions, offset: 0, values: Int32Array.of(1, -1, 1) });
-    optimiser.published({ positions: null, offset: 10, values: Int32Array.of(1, 1) });
+    optimizer.published({ positions, offset: 0, values: Int32Array.of(1, -1, 1) });
+    optimizer.published({ positions: null, offset: 10, values: Int32Array.of(1, 1) });
     const sent = new Set([...positions, 10, 11]);
     const [into, unmasked] = [new Float32Array(SIZE), new Float32Array(SIZE)];
-    optimiser.step(stepInput(new Float32Array(SIZE), RATE), into, null);
+    optimizer.step(stepInput(new Float32Array(SIZE), RATE), into, null);
     other.step(stepInput(new Float32Array(SIZE), RATE), unmasked, null);
     expect(every(into, (value, i) => value === unmasked[i] || (sent.has(i) && value === 0))).toBe(true);
   });
 
   test('weight decay pulls kernels toward zero, if anything, and nothing else', () => {
-    const optimiser = create(layout, { ...settings, decay: 0.1 });
+    const optimizer = create(layout, { ...settings, weightDecay: 0.1 });
     const weights = gradients(5).next().value;
     const into = new Float32Array(SIZE);
-    optimiser.step({ ...stepInput(new Float32Array(SIZE), RATE), weights }, into, null);
+    optimizer.step({ ...stepInput(new Float32Array(SIZE), RATE), weights }, into, null);
     const [kernel, bias] = layout.tensors.map(({ offset, size }) => into.subarray(offset, offset + size));
     expect(every(kernel!, (value, i) => value * weights[i]! <= 0)).toBe(true);
     expect(every(bias!, (value) => value === 0)).toBe(true);
@@ -162,10 +162,10 @@ describe.each([...optimisers])('optimiser contract: %s', (_name, { create, onDev
   });
 
   test('a reset leaves nothing', () => {
-    const optimiser = fresh();
-    walk(optimiser, 10);
-    optimiser.reset();
-    expect(joinVectors(optimiser.state)).toEqual(joinVectors(fresh().state));
-    expect(walk(optimiser, 10, 2)).toEqual(walk(fresh(), 10, 2));
+    const optimizer = fresh();
+    walk(optimizer, 10);
+    optimizer.reset();
+    expect(joinVectors(optimizer.state)).toEqual(joinVectors(fresh().state));
+    expect(walk(optimizer, 10, 2)).toEqual(walk(fresh(), 10, 2));
   });
 });

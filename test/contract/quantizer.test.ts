@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { nearest } from '../../src/compression/quantizers/quantizer.ts';
-import { quantisers } from '../../src/compression/quantizers/quantizers.ts';
+import { quantizers } from '../../src/compression/quantizers/quantizers.ts';
 import { seededRandom } from '../../src/support/random.ts';
 
 const values = fc.float32Array({ minLength: 1, maxLength: 100, min: -100, max: 100, noNaN: true });
@@ -10,11 +10,11 @@ function errorOf(all: Float32Array, codebook: Float32Array): number {
   return all.reduce((sum, value) => sum + (codebook[nearest(codebook, value)]! - value) ** 2, 0);
 }
 
-describe.each([...quantisers])('quantiser %s', (_name, quantiser) => {
+describe.each([...quantizers])('quantizer %s', (_name, quantizer) => {
   test('gives different values, ascending, no more than it may', () => {
     fc.assert(
       fc.property(values, fc.integer({ min: 1, max: 255 }), (all, levels) => {
-        const codebook = quantiser.codebook(all, levels);
+        const codebook = quantizer.codebook(all, levels);
         expect(codebook.length).toBeGreaterThan(0);
         expect(codebook.length).toBeLessThanOrEqual(levels);
         for (let k = 1; k < codebook.length; k++) expect(codebook[k]!).toBeGreaterThan(codebook[k - 1]!);
@@ -23,20 +23,20 @@ describe.each([...quantisers])('quantiser %s', (_name, quantiser) => {
   });
 
   test('gives different values also for numbers so small that float32 has few of them', () => {
-    const codebook = quantiser.codebook(Float32Array.of(2 ** -149), 11);
+    const codebook = quantizer.codebook(Float32Array.of(2 ** -149), 11);
     expect([...codebook]).toEqual([...new Set(codebook)].sort((one, other) => one - other));
   });
 
   test('leaves its argument as it is', () => {
     const all = Float32Array.of(3, 1, 2);
-    quantiser.codebook(all, 2);
+    quantizer.codebook(all, 2);
     expect([...all]).toEqual([3, 1, 2]);
   });
 
   test('errs no more with more values', () => {
     const random = seededRandom(5);
     const all = Float32Array.from({ length: 2_000 }, () => random.normal());
-    const errors = [3, 9, 65].map((levels) => errorOf(all, quantiser.codebook(all, levels)));
+    const errors = [3, 9, 65].map((levels) => errorOf(all, quantizer.codebook(all, levels)));
     expect(errors[1]!).toBeLessThanOrEqual(errors[0]!);
     expect(errors[2]!).toBeLessThanOrEqual(errors[1]!);
   });
@@ -44,7 +44,7 @@ describe.each([...quantisers])('quantiser %s', (_name, quantiser) => {
 
 describe('few values by a formula', () => {
   const codebookOf = (name: string, values: readonly number[]) => [
-    ...quantisers.get(name)!.codebook(Float32Array.from(values), 8),
+    ...quantizers.get(name)!.codebook(Float32Array.from(values), 8),
   ];
 
   test('are the mean magnitude with both signs, for binary weights', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { penalise, regularisers } from '../../src/compression/regularizers/regularizers.ts';
+import { penalize, regularizers } from '../../src/compression/regularizers/regularizers.ts';
 import { layoutOf } from '../support/layouts.ts';
 
 const layout = layoutOf([
@@ -7,10 +7,10 @@ const layout = layoutOf([
   { name: 'bias', shape: [1] },
 ]);
 
-describe.each([...regularisers.values()])('regulariser $name', (regulariser) => {
+describe.each([...regularizers.values()])('regularizer $name', (regularizer) => {
   const pulls = (weights: readonly number[], factor = 0.5) => {
     const gradient = new Float32Array(layout.size);
-    penalise(regulariser, gradient, Float32Array.from(weights), { layout, factor });
+    penalize(regularizer, gradient, Float32Array.from(weights), { layout, factor });
     return [...gradient];
   };
 
@@ -31,7 +31,7 @@ describe('the pull of', () => {
   const pullOf = (name: string, weights: readonly number[]) => {
     const gradient = new Float32Array(layout.size);
     const factor = 0.5;
-    penalise(regularisers.get(name)!, gradient, Float32Array.of(...weights, 0), { layout, factor });
+    penalize(regularizers.get(name)!, gradient, Float32Array.of(...weights, 0), { layout, factor });
     return [...gradient.subarray(0, 4)];
   };
 

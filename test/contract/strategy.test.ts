@@ -8,8 +8,8 @@ import { strategies, strategyOf } from '../../peer/strategies.ts';
 import { swarmConfigOf } from '../../peer/trainer/swarm-config-of.ts';
 import { updateCode } from '../../src/codecs/update-codes.ts';
 import type { Manifest } from '../../src/manifest.ts';
-import type { Optimiser } from '../../src/optimizers/optimizer.ts';
-import { optimiserOf } from '../../src/optimizers/optimizers.ts';
+import type { Optimizer } from '../../src/optimizers/optimizer.ts';
+import { optimizerOf } from '../../src/optimizers/optimizers.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import { ReplicatedSum } from '../../src/sum/replicated-sum.ts';
 import { seededRandom } from '../../src/support/random.ts';
@@ -28,7 +28,7 @@ const layout = layoutOf([
 interface Peer {
   readonly publisher: Publisher;
   readonly replica: Replica;
-  readonly optimiser: Optimiser;
+  readonly optimizer: Optimizer;
   /** Takes a step of noise, and publishes as the round ends. */
   round(round: number, swarmSamples?: number, mask?: Uint8Array): Promise<Publication>;
 }
@@ -43,17 +43,17 @@ function peerOf(exchange: Partial<Manifest['exchange']>, phase = 0, seed = 1): P
   const strategy = strategyOf(manifest.exchange);
   const publisher = strategy.createPublisher(components);
   const setting = strategy.settings(config);
-  const optimiser = optimiserOf(manifest.training).create(layout, manifest.training);
+  const optimizer = optimizerOf(manifest.training).create(layout, manifest.training);
   const gradient = new Float32Array(layout.size);
   return {
     publisher,
     replica,
-    optimiser,
+    optimizer,
     round(round, swarmSamples = 1e6, mask) {
       gradient.forEach((_, i) => {
         gradient[i] = random.normal();
       });
-      replica.learn(optimiser, stepInput(gradient, 0.1));
+      replica.learn(optimizer, stepInput(gradient, 0.1));
       return publisher.publication({
         round,
         setting: setting(swarmSamples),
@@ -79,13 +79,13 @@ describe.each([...strategies])('strategy contract: %s', (name, strategy) => {
         const { replica, round } = peerOf({ ...exchange, strategy: name }, phase, seed);
         const receiver = new ReplicatedSum(new Int32Array(layout.size), 3);
         for (let n = 0; n < 6; n++) {
-          const { partition, partitions, code, encoded, delta, pendingMs } = await round(n, n * 100);
+          const { partition, partitions, code, encoded, delta, residualMs } = await round(n, n * 100);
           const range = partitionRange(partition, partitions, layout.size);
           const positions = delta.positions ?? Uint32Array.from(delta.values, (_, k) => delta.offset + k);
           expect(positions.every((at) => at >= range.low && at < range.high)).toBe(true);
           expect(partition).toBeLessThan(partitions);
-          expect(pendingMs).toBeGreaterThanOrEqual(0);
-          expect(pendingMs).toBeLessThanOrEqual(100 * (n + 1));
+          expect(residualMs).toBeGreaterThanOrEqual(0);
+          expect(residualMs).toBeLessThanOrEqual(100 * (n + 1));
           const received = updateCode(code).decode(structuredClone(encoded), { layout, range, unit });
           expect(receiver.apply({ origin, from: n, to: n + 1, delta: received })).toBe('next');
           expect(replica.publish(delta)).toBe(n + 1);
@@ -99,7 +99,7 @@ describe.each([...strategies])('strategy contract: %s', (name, strategy) => {
   test('choosing and coding moves nothing: the caller does', async () => {
     const { replica, publisher, round } = peerOf({ strategy: name });
     await round(0);
-    const before = replica.pending.slice();
+    const before = replica.residual.slice();
     await publisher.publication({
       round: 1,
       setting: { localSteps: 2, partitions: 4, density: 0.05 },
@@ -107,7 +107,7 @@ describe.each([...strategies])('strategy contract: %s', (name, strategy) => {
       nowMs: 200,
       mask: null,
     });
-    expect(replica.pending).toEqual(before);
+    expect(replica.residual).toEqual(before);
     expect(replica.sum.vector.isEmpty()).toBe(true);
   });
 
@@ -147,9 +147,9 @@ describe('partial', () => {
     const { low, high } = partitionRange(partition, 2, layout.size);
     expect(delta.positions).toHaveLength(Math.floor((high - low) * density));
     const sent = new Set(delta.positions);
-    const least = Math.min(...[...sent].map((at) => Math.abs(replica.pending[at]!)));
+    const least = Math.min(...[...sent].map((at) => Math.abs(replica.residual[at]!)));
     for (let at = low; at < high; at++) {
-      if (!sent.has(at)) expect(Math.abs(replica.pending[at]!)).toBeLessThanOrEqual(least);
+      if (!sent.has(at)) expect(Math.abs(replica.residual[at]!)).toBeLessThanOrEqual(least);
     }
   });
 
@@ -169,18 +169,18 @@ describe('partial', () => {
     expect(positions!.every((at) => at % 3 !== 0)).toBe(true);
   });
 
-  test('publishes one entry where the density rounds to none, and none where nothing is pending', async () => {
+  test('publishes one entry where the density rounds to none, and none where nothing is residual', async () => {
     const { round } = peerOf({ strategy: 'partial', density: 0.0001 });
     expect((await round(0)).delta.values).toHaveLength(1);
     const pruned = new Uint8Array(layout.size);
     expect((await round(1, 1e6, pruned)).delta.values).toHaveLength(0);
   });
 
-  test('everything that was learnt leaves in the end', async () => {
+  test('everything that was learned leaves in the end', async () => {
     const { replica, publisher, round } = peerOf({ strategy: 'partial', density: 0.25 });
     const publish = ({ delta }: Publication) => replica.publish(delta);
     publish(await round(0));
-    const still = () => Math.max(...replica.pending.map(Math.abs));
+    const still = () => Math.max(...replica.residual.map(Math.abs));
     const before = still();
     for (let n = 1; n < 400; n++) {
       publish(
@@ -217,7 +217,7 @@ describe('trellis', () => {
   });
 });
 
-test.each(['dense', 'none'] as const)('%s empties pending to half a fixed-point unit or less', async (name) => {
+test.each(['dense', 'none'] as const)('%s empties residual to half a fixed-point unit or less', async (name) => {
   const { replica, round } = peerOf({ strategy: name });
   for (let n = 0; n < 5; n++) {
     const { delta, sparse, partitions } = await round(n);
@@ -226,6 +226,6 @@ test.each(['dense', 'none'] as const)('%s empties pending to half a fixed-point 
     expect(partitions).toBe(1);
     expect(delta.values.filter((value) => value !== 0).length).toBeGreaterThan(layout.size / 2);
     replica.publish(delta);
-    for (const value of replica.pending) expect(Math.abs(value)).toBeLessThanOrEqual(unit / 2);
+    for (const value of replica.residual) expect(Math.abs(value)).toBeLessThanOrEqual(unit / 2);
   }
 });

@@ -14,7 +14,7 @@ const unit = 2 ** -24;
 const pictures = updateCode(5);
 
 interface Case {
-  readonly pending: Float32Array;
+  readonly residual: Float32Array;
   readonly positions: Uint32Array | null;
   readonly context: CodeContext;
 }
@@ -36,10 +36,10 @@ const cases: fc.Arbitrary<Case> = fc
     const layout = layoutOf(sizes.map((size, i) => ({ name: `t${i}`, shape: [size] })));
     const ends = cut.map((share) => Math.round(share * layout.size)).sort((a, b) => a - b);
     const range = { low: ends[0]!, high: ends[1]! };
-    const pending = new Float32Array(layout.size).map(() => random.normal() * scale);
+    const residual = new Float32Array(layout.size).map(() => random.normal() * scale);
     const inside = Array.from({ length: range.high - range.low }, (_, i) => range.low + i);
     const positions = density === null ? null : Uint32Array.from(inside.filter(() => random.uniform() < density));
-    return { pending, positions, context: { layout, range, unit } };
+    return { residual, positions, context: { layout, range, unit } };
   });
 
 /** Decodes; null where the code refuses as it should. Any other error is a failure of the test. */
@@ -69,8 +69,8 @@ function expectSound({ positions, offset, values }: Delta, { range }: CodeContex
 describe.each(updateCodes.map((code) => [code.name, code] as const))('the update code %s', (_name, code) => {
   test('decodes to the very delta that its sender subtracts', () => {
     fc.assert(
-      fc.property(cases, ({ pending, positions, context }) => {
-        const { encoded, delta } = code.encode(pending, positions, context);
+      fc.property(cases, ({ residual, positions, context }) => {
+        const { encoded, delta } = code.encode(residual, positions, context);
         expectSound(delta, context);
         // No frame carries others.
         expect(encoded.magnitudes.every(isMagnitude)).toBe(true);
@@ -83,13 +83,13 @@ describe.each(updateCodes.map((code) => [code.name, code] as const))('the update
 
   test.skipIf(code === pictures)('changes nothing but the positions it was given', () => {
     fc.assert(
-      fc.property(cases, ({ pending, positions, context }) => {
-        const { delta } = code.encode(pending, positions, context);
-        const touched = new Set(positions ?? pending.keys());
+      fc.property(cases, ({ residual, positions, context }) => {
+        const { delta } = code.encode(residual, positions, context);
+        const touched = new Set(positions ?? residual.keys());
         delta.values.forEach((value, k) => {
           const position = delta.positions === null ? delta.offset + k : delta.positions[k]!;
           if (value !== 0) expect(touched.has(position)).toBe(true);
-          if (value !== 0) expect(Math.sign(value)).toBe(pending[position]! < 0 ? -1 : 1);
+          if (value !== 0) expect(Math.sign(value)).toBe(residual[position]! < 0 ? -1 : 1);
         });
       }),
     );
@@ -115,7 +115,7 @@ describe.each(updateCodes.map((code) => [code.name, code] as const))('the update
   test('a number that is not finite tells that training has diverged', () => {
     const context = { layout: layoutOf([{ name: 't', shape: [2] }]), range: { low: 0, high: 2 }, unit };
     for (const bad of [Number.NaN, Number.POSITIVE_INFINITY]) {
-      const diverged = { code: 'TRAINING_DIVERGED', field: 'training.rate' };
+      const diverged = { code: 'TRAINING_DIVERGED', field: 'training.learningRate' };
       const encode = () => code.encode(Float32Array.of(bad, 1), null, context);
       expect(encode).toThrow(expect.objectContaining({ failure: expect.objectContaining(diverged) }));
     }
@@ -135,8 +135,8 @@ describe.each(updateCodes.map((code) => [code.name, code] as const))('the update
       ),
     });
     fc.assert(
-      fc.property(cases, fc.array(mutation, { maxLength: 3 }), ({ pending, positions, context }, mutations) => {
-        let { magnitudes, payload } = code.encode(pending, positions, context).encoded;
+      fc.property(cases, fc.array(mutation, { maxLength: 3 }), ({ residual, positions, context }, mutations) => {
+        let { magnitudes, payload } = code.encode(residual, positions, context).encoded;
         for (const { at, xor, cut, extra, magnitudes: others } of mutations) {
           const longer = new Uint8Array(Math.max(0, payload.length - cut) + extra);
           longer.set(payload.subarray(0, longer.length));
@@ -153,8 +153,8 @@ describe.each(updateCodes.map((code) => [code.name, code] as const))('the update
 
   test('a payload with bytes behind its end is refused', () => {
     fc.assert(
-      fc.property(cases, ({ pending, positions, context }) => {
-        const { magnitudes, payload } = code.encode(pending, positions, context).encoded;
+      fc.property(cases, ({ residual, positions, context }) => {
+        const { magnitudes, payload } = code.encode(residual, positions, context).encoded;
         const longer = new Uint8Array(payload.length + 1);
         longer.set(payload);
         expect(decodeOrRefuse(code, [...magnitudes], longer, context)).toBeNull();

@@ -33,7 +33,7 @@ export class BuiltMurmur {
       cwd: folder,
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe'],
-      // Asks for colours, as far as there are any: none may come through a pipe.
+      // Asks for colors, as far as there are any: none may come through a pipe.
       env: { ...process.env, CI: 'true' },
     });
     this.#child.stdout!.on('data', (chunk) => (this.stdout += chunk));

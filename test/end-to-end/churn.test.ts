@@ -23,7 +23,7 @@ const endlessRun = (rate: number) =>
   testManifest({
     peers: 4,
     data: { train: 4_000, test: 3_000 },
-    training: { rate },
+    training: { learningRate: rate },
     exchange: { localSteps: 4, density: 0.05 },
     evaluation: { everySamples: 10_000, samples: 3_000 },
     target: { value: 1 },

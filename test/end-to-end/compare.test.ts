@@ -109,7 +109,7 @@ test.each(['simulated', 'real'])(
       '--mode',
       mode,
       '--set',
-      'training.rate=90',
+      'training.learningRate=90',
       '--json',
     ];
     const { status, stdout } = await workplace.run('compare', 'small.mjs', ...flags);

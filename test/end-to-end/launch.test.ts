@@ -71,7 +71,7 @@ async function launched(hosts: string, murmur: string, ...more: readonly string[
 const here = `${userInfo().username}@127.0.0.1 slots=3\n`;
 const builtMurmur = `${process.execPath} ${builtModule}`;
 
-test('peers that are started by ssh reach their target, and what they learnt comes back', async () => {
+test('peers that are started by ssh reach their target, and what they learned comes back', async () => {
   await workplace.run('plan', 'small.mjs', '--out', 'manifest.json');
   const launch = await launched(here, builtMurmur);
   const { status, stdout, stderr } = await launch.ended;

@@ -157,13 +157,13 @@ test('four peers in two processes end alike, and tell the memory of their proces
 });
 
 test('eight peers in two processes reach their target by gossip, with no more feeds than they may have', async () => {
-  const gossip = ['--set', 'exchange.topology=gossip', '--set', 'exchange.feeds=3', '--set', 'training.batch=16'];
+  const gossip = ['--set', 'exchange.topology=gossip', '--set', 'exchange.feeds=3', '--set', 'training.batchSize=16'];
   const { ended, summary } = await run('small.mjs', 'gossip', '--peers', '8', '--processes', '2', ...gossip);
   expect(ended.status, ended.stderr).toBe(0);
   expect(summary).toMatchObject({ converged: true, vectorsEqual: true, fingerprintsEqual: true });
   expect(summary.peers.map(({ appliedShare }) => appliedShare)).toEqual(Array(8).fill(1));
   for (const { feeds, connections } of summary.peers) {
-    // One more, for those whom no chain of neighbours reaches.
+    // One more, for those whom no chain of neighbors reaches.
     expect(feeds).toBeLessThanOrEqual(3 + 1);
     expect(feeds).toBeGreaterThan(0);
     expect(connections).toBeGreaterThan(0);

@@ -75,8 +75,8 @@ async function timed(target: FuzzTarget, seed: string, index: number, outcome: F
   const start = process.cpuUsage();
   try {
     // Not awaited where there is nothing to wait for: a tick each would be most of the time.
-    const pending = target.attempt(caseRandom(seed, target, index));
-    if (pending !== undefined) await pending;
+    const residual = target.attempt(caseRandom(seed, target, index));
+    if (residual !== undefined) await residual;
     outcome.read++;
   } catch (error) {
     if (!isFailure(error) || !target.codes.includes(error.code)) throw error;

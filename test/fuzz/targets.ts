@@ -9,7 +9,7 @@ import { idx } from './targets/idx.ts';
 import { inboxes } from './targets/inboxes.ts';
 import { manifests } from './targets/manifests.ts';
 import { overrides, scenarioObjects } from './targets/scenarios.ts';
-import { replicaImages, replicaMessages } from './targets/snapshots.ts';
+import { replicaMessages, snapshots } from './targets/snapshots.ts';
 import { statuses } from './targets/statuses.ts';
 import { tensorCodes } from './targets/tensor-codes.ts';
 import { tuples } from './targets/tuples.ts';
@@ -26,7 +26,7 @@ export const targets: readonly FuzzTarget[] = [
   tuples,
   framing,
   replicaMessages,
-  replicaImages,
+  snapshots,
   tensorCodes,
   checkpoints,
   containers,

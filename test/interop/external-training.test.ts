@@ -45,7 +45,7 @@ function scenarioOf(model: string) {
     peers: 3,
     model,
     data: { kind: 'digits', train: 300, test: 50 },
-    training: { batch: 8, rate: 0.1, schedule: 'linear' },
+    training: { batchSize: 8, learningRate: 0.1, schedule: 'linear' },
     target: { value: 0.9 },
     limits: { samples: 1200 },
   });

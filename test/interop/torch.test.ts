@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
 import { picturePreparation } from '../../src/data/input-scaling.ts';
-import { tokeniserOf } from '../../src/data/text/tokens.ts';
+import { tokenizerOf } from '../../src/data/text/tokens.ts';
 import { encodeContainer } from '../../src/formats/mur/encode-container.ts';
 import type { Usage } from '../../src/formats/mur/usage.ts';
 import { type PicturesInput, pixelWriter } from '../../src/inference/pixel-writer.ts';
@@ -69,7 +69,7 @@ const cases: Record<'pictures' | 'text', Case> = {
     network: transformer({ vocabulary: characters.length, context: text.length, width: 16, heads: 2, blocks: 2 }),
     usage: { task: 'next-token', preparation: { input: { kind: 'text', tokens }, outputs: null } },
     raw: Buffer.from(text),
-    inputs: () => Float32Array.from(tokeniserOf(tokens).encode(text)),
+    inputs: () => Float32Array.from(tokenizerOf(tokens).encode(text)),
   },
 };
 
@@ -78,7 +78,7 @@ describe('PyTorch computes what we do, from nothing but an exported file, of', (
     if (!hasTorch) return skip(`${python} has no torch and safetensors: name one that does with MURMUR_PYTHON`);
     const { topology, layout } = modelSpecOf(network.toJSON());
     const random = seededRandom(kind);
-    // Biases, gains and statistics are as if learnt, too.
+    // Biases, gains and statistics are as if learned, too.
     const parameters = initialParameters(layout, random).map((entry) => entry + 0.2 * random.uniform());
     const tensors = layout.tensors.map(({ offset, size }) => parameters.slice(offset, offset + size));
     const container = { model: { name: kind, topology }, fingerprint: '0123456789abcdef', tensors, usage };

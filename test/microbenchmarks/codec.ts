@@ -29,15 +29,15 @@ const partition = PARTITIONS - 1;
 const range = partitionRange(partition, PARTITIONS, layout.size);
 const context = { layout, range, unit };
 const random = seededRandom('codec');
-const pending = new Float32Array(layout.size).map(() => random.normal() ** 3 * 1e-3);
+const residual = new Float32Array(layout.size).map(() => random.normal() ** 3 * 1e-3);
 const copy = new Float32Array(range.high - range.low);
 
 export function codecRows(): Row[] {
   const selector = new Selector(layout.size);
   const wanted = Math.round(DENSITY * copy.length);
-  const select = () => selector.select(pending, range, wanted, random, null);
-  const sparse = signMagnitudeCode.encode(pending, select(), context).encoded;
-  const dense = denseFp32Code.encode(pending, null, context).encoded;
+  const select = () => selector.select(residual, range, wanted, random, null);
+  const sparse = signMagnitudeCode.encode(residual, select(), context).encoded;
+  const dense = denseFp32Code.encode(residual, null, context).encoded;
   const sum = new ReplicatedSum(new Int32Array(layout.size), 1);
   let sequence = 0;
   const apply = (encoded: EncodedDelta, code: number) => {
@@ -48,15 +48,15 @@ export function codecRows(): Row[] {
     };
   };
   return [
-    beside('encodeOverMemcpy', 'select 1 % and code it', () => signMagnitudeCode.encode(pending, select(), context)),
+    beside('encodeOverMemcpy', 'select 1 % and code it', () => signMagnitudeCode.encode(residual, select(), context)),
     beside('decodeOverMemcpy', 'read, decode and apply it', apply(sparse, signMagnitudeCode.id)),
-    beside(null, 'code the partition as dense-fp32', () => denseFp32Code.encode(pending, null, context)),
+    beside(null, 'code the partition as dense-fp32', () => denseFp32Code.encode(residual, null, context)),
     beside(null, 'read, decode and apply that', apply(dense, denseFp32Code.id)),
   ];
 }
 
 function beside(figure: Row['figure'], what: string, action: () => void): Row {
-  const memcpy = () => copy.set(pending.subarray(range.low, range.high));
+  const memcpy = () => copy.set(residual.subarray(range.low, range.high));
   const [copies, works] = interleaved([memcpy, action], ROUNDS, REPEATS) as [number[], number[]];
   return {
     figure,
@@ -67,7 +67,7 @@ function beside(figure: Row['figure'], what: string, action: () => void): Row {
 }
 
 function frameOf({ magnitudes, payload }: EncodedDelta, code: number): Frame {
-  const times = { from: 299, to: 300, samples: 76_800, publishedAtMs: 2 ** 31, pendingMs: 90 };
+  const times = { from: 299, to: 300, samples: 76_800, publishedAtMs: 2 ** 31, residualMs: 90 };
   const optional = { fingerprint: null, signature: null };
   return { ...times, partition, partitions: PARTITIONS, code, magnitudes, payload, ...optional };
 }
@@ -103,9 +103,9 @@ function positionRow(density: number): Row {
 
 /** A frame of about 1 kB: as many entries of the partition as that takes. */
 function frameRow(): Row {
-  const positions = new Selector(layout.size).select(pending, range, 815, random, null);
+  const positions = new Selector(layout.size).select(residual, range, 815, random, null);
   const bytes = encodeFrame(
-    frameOf(signMagnitudeCode.encode(pending, positions, context).encoded, signMagnitudeCode.id),
+    frameOf(signMagnitudeCode.encode(residual, positions, context).encoded, signMagnitudeCode.id),
   ).length;
   const what = `a whole frame of ${bytes} bytes`;
   const row = against('frameBitsOverEntropy', what, (8 * bytes) / positions.length, positions.length / copy.length);

@@ -19,7 +19,7 @@ const murmur = fileURLToPath(new URL('../../dist/bin/murmur.js', import.meta.url
 /** Never reached: both train on as many samples. */
 const own = { ...ownShards, 'target.value': 1 };
 const { 'data.testPath': shared, ...rest } = own;
-const dealt = { ...rest, 'data.shards': 'dealt', 'data.path': shared };
+const dealt = { ...rest, 'data.shards': 'split', 'data.path': shared };
 
 for (let seed = 1; seed <= Number(values.seeds); seed++) {
   const folder = await mkdtemp(join(tmpdir(), 'murmur-own-shards-'));

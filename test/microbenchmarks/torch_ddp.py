@@ -40,14 +40,14 @@ def train(rank: int, o: argparse.Namespace) -> None:
         model = DistributedDataParallel(model)
     inputs, labels = split(o.folder, "train")
     tried, wanted = split(o.folder, "t10k")
-    optimiser = torch.optim.SGD(model.parameters(), lr=o.rate, momentum=0.9)
+    optimizer = torch.optim.SGD(model.parameters(), lr=o.rate, momentum=0.9)
     mine = torch.arange(rank, len(labels), o.processes)
     accuracy, steps = 0.0, 0
     while accuracy < o.target and steps < 100_000:
         for batch in mine[torch.randperm(len(mine))].split(o.batch):
-            optimiser.zero_grad()
+            optimizer.zero_grad()
             F.cross_entropy(model(inputs[batch]), labels[batch]).backward()
-            optimiser.step()
+            optimizer.step()
             steps += 1
             if steps % o.every > 0:
                 continue

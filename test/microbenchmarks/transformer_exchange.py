@@ -79,7 +79,7 @@ def orthogonal(matrix: Tensor) -> Tensor:
     return x.mT if tall else x
 
 
-class Optimiser:
+class Optimizer:
     """Muon for kernels, AdamW for the rest; a state for each peer."""
 
     def __init__(self, net: Transformer, peers: int, momentum: float):
@@ -185,10 +185,10 @@ def run(o: argparse.Namespace) -> None:
         characters = file.read()
     index = {character: place for place, character in enumerate(sorted(set(characters)))}
     text = torch.tensor([index[character] for character in characters])
-    learnt, held_out = text.split([int(0.9 * len(text)), len(text) - int(0.9 * len(text))])
-    net, shards = Transformer(len(index)), learnt.chunk(o.peers)
+    learned, held_out = text.split([int(0.9 * len(text)), len(text) - int(0.9 * len(text))])
+    net, shards = Transformer(len(index)), learned.chunk(o.peers)
     randoms = [torch.Generator().manual_seed(1000 * o.seed + peer) for peer in range(o.peers)]
-    optimiser, pending = Optimiser(net, o.peers, o.momentum), torch.zeros(o.peers, net.size)
+    optimizer, pending = Optimizer(net, o.peers, o.momentum), torch.zeros(o.peers, net.size)
     shared, ahead, warmup = (net.start(o.seed).double() / UNIT).round(), 1 if o.peers == 1 else o.lookahead, o.steps // 40
     bits = 32 * o.local_steps / o.ratio
     trellis, mixer = Trellis(max(1, round(1 / bits))), hadamard()
@@ -202,7 +202,7 @@ def run(o: argparse.Namespace) -> None:
             gradient = at.grad * (1 / at.grad.norm(dim=1, keepdim=True)).clamp(max=1)
             late = max(0, step - warmup) / (o.steps - warmup)
             rate = o.rate * min((step + 1) / warmup, 0.01 + 0.99 * (1 + math.cos(math.pi * late)) / 2)
-            moved = optimiser.step(weights, gradient, rate, o.kernel_rate * rate) / o.peers
+            moved = optimizer.step(weights, gradient, rate, o.kernel_rate * rate) / o.peers
             pending, weights = pending - moved, weights - ahead * moved
         if o.code == "everything" or o.peers == 1:
             update = pending

@@ -306,7 +306,7 @@ describe('a run of stand-in peers', () => {
     expect(ending).toEqual({ kind: 'finished' });
   });
 
-  test('one of which stays when the others are done is stopped in the end; what is learnt counts', async () => {
+  test('one of which stays when the others are done is stopped in the end; what is learned counts', async () => {
     let isLate = false;
     const { ending, summary, folder, events } = await run('one-stays', {}, (text, hand) => {
       if (isLate || !/(finished.*){2}/s.test(text)) return;

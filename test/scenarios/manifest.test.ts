@@ -30,9 +30,23 @@ describe('the manifest of a scenario', () => {
   });
 
   test('says of training what is not as ever, and nothing else', async () => {
-    const usual = { batch: 32, rate: 0.1, momentum: 0.9, schedule: 'cosine', clipNorm: null, l1: 0 } as const;
+    const usual = {
+      batchSize: 32,
+      learningRate: 0.1,
+      momentum: 0.9,
+      schedule: 'cosine',
+      clipNorm: null,
+      l1: 0,
+    } as const;
     expect((await manifest()).training).toEqual(usual);
-    const training = { optimiser: 'adamw', rate: 0.003, decay: 0.1, beta2: 0.95, warmup: 0.05, clipNorm: null };
+    const training = {
+      optimizer: 'adamw',
+      learningRate: 0.003,
+      weightDecay: 0.1,
+      beta2: 0.95,
+      warmup: 0.05,
+      clipNorm: null,
+    };
     expect((await manifest({ training })).training).toEqual({ ...usual, ...training });
   });
 

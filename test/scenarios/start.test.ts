@@ -65,7 +65,7 @@ describe('what the peers of a scenario begin with', () => {
     expect(remarks).toEqual([expect.stringMatching(/^start: small.safetensors .*activations/)]);
   });
 
-  test("is what the script's own model has learnt", async () => {
+  test("is what the script's own model has learned", async () => {
     const model = tf.sequential({ layers: [tf.layers.dense({ units: 2, inputShape: [3] })] });
     const weights = model.getWeights().flatMap((weight) => [...weight.dataSync()]);
     for (const source of [model, () => model]) {

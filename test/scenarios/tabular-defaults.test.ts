@@ -39,20 +39,20 @@ describe('the defaults for tables', () => {
     const scenario = await resolved('numbers.csv');
     expect(scenario).toMatchObject({
       model: 'linear-mlp-64',
-      training: { rate: 2, momentum: 0.5, clipNorm: 0.1, decay: 0.016 },
+      training: { learningRate: 2, momentum: 0.5, clipNorm: 0.1, weightDecay: 0.016 },
       exchange: { partitions: 1, density: 0.25, staleness: 4 },
     });
     expect((await resolved('numbers.csv', { limits: { samples: 1e7 } })).training).toEqual(scenario.training);
   });
 
   test('yield to the fields that a scenario sets', async () => {
-    const more = { training: { batch: 8, decay: 0 }, exchange: { density: 0.1 } };
+    const more = { training: { batchSize: 8, weightDecay: 0 }, exchange: { density: 0.1 } };
     expect(await resolved('numbers.csv', more)).toMatchObject(more);
   });
 
   test.each<[string, string, Partial<ScenarioDefinition>]>([
-    ['a learning rate', 'numbers.csv', { training: { rate: 0.01 } }],
-    ['an optimizer', 'numbers.csv', { training: { optimiser: 'adamw' } }],
+    ['a learning rate', 'numbers.csv', { training: { learningRate: 0.01 } }],
+    ['an optimizer', 'numbers.csv', { training: { optimizer: 'adamw' } }],
     ['its own classifier', 'classes.csv', { model: 'mlp-64' }],
     ['images in a table', 'images.csv', {}],
   ])('do not apply to a scenario with %s', async (_name, path, more) => {

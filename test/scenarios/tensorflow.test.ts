@@ -32,7 +32,7 @@ test.each([
   [[784, 300], 300],
   [[8, 32], 8],
   [[3, 3, 4, 16], 16],
-])('the initialiser orthogonal makes a kernel of %j with vectors at right angles', (shape, count) => {
+])('the initializer orthogonal makes a kernel of %j with vectors at right angles', (shape, count) => {
   const kernel = tf.initializers.orthogonal({ gain: 2, seed: 1 }).apply(shape);
   expect(kernel.shape).toEqual(shape);
   const matrix = kernel.reshape([-1, shape.at(-1)!]);

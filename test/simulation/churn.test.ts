@@ -54,7 +54,7 @@ describe('a peer that crashed and comes back', () => {
     // At this rate the shared model does not get worse by itself.
     const calm = {
       ...manifest,
-      training: { ...manifest.training, rate: 0.01 },
+      training: { ...manifest.training, learningRate: 0.01 },
       evaluation: { ...manifest.evaluation, everySamples: 1_000 },
     };
     const outcome = await swarm(

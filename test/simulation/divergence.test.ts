@@ -14,7 +14,7 @@ test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
     const random = seededRandom(seed);
     const faulty = random.below(4);
     const fault = { kind: faultKinds[seed % faultKinds.length]!, peers: [faulty], from: random.uniform() ** 2 };
-    const training = random.below(2) === 0 ? {} : { optimiser: 'adamw', rate: 0.01 };
+    const training = random.below(2) === 0 ? {} : { optimizer: 'adamw', learningRate: 0.01 };
     const three = await runWithFault({ seed, training, peers: 3 }, null);
     expect(three.warnings).toEqual([]);
 
@@ -40,7 +40,7 @@ test.each([
   { untrusted: true },
   { control: 'auto' },
 ] as const)('with the exchange %j, a diverging peer stops alone', async (exchange) => {
-  const definition = { exchange, training: { rate: 0.03 }, limits: { samples: 16_000 } };
+  const definition = { exchange, training: { learningRate: 0.03 }, limits: { samples: 16_000 } };
   const { reports, survivors, files } = await runWithFault(definition, { kind: 'another unit', peers: [0], from: 0.3 });
   expect(survivors).toEqual(['peer-1', 'peer-2', 'peer-3']);
   expect(files.size).toBe(4);

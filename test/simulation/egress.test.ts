@@ -31,7 +31,7 @@ async function swarm(
       sequential({
         layers: [layers.dense({ inputShape: [784], units: 16, activation: 'relu' }), layers.dense({ units: 10 })],
       }),
-    training: { batch: 4, rate: 0.05, schedule: 'constant' },
+    training: { batchSize: 4, learningRate: 0.05, schedule: 'constant' },
     evaluation: { everySamples: 1e9, samples: 20 },
     target: { value: 1 },
     limits: { samples: 1e9, seconds },

@@ -14,7 +14,7 @@ const dataset = digitsDataset({ seed: 1, train: 400, test: 50 });
 const samples = evaluationSamples(dataset, 50, seededRandom(1));
 const manifest = testManifest({
   peers: 4,
-  training: { batch: 4 },
+  training: { batchSize: 4 },
   exchange: { localSteps: 1 },
   evaluation: { everySamples: 2_000, samples: 50 },
   target: { value: 1 },

@@ -83,8 +83,8 @@ function withFault(manifest: Manifest, { kind, from }: Fault): { manifest: Manif
   };
   const training = {
     ...manifest.training,
-    get rate() {
-      return manifest.training.rate * (kind === 'learning rate' && hasBegun() ? 1000 : 1);
+    get learningRate() {
+      return manifest.training.learningRate * (kind === 'learning rate' && hasBegun() ? 1000 : 1);
     },
   };
   return { manifest: { ...manifest, training }, dataset: { ...dataset, train: { ...dataset.train, read } } };

@@ -22,7 +22,7 @@ const definition: ScenarioDefinition = {
     sequential({
       layers: [layers.dense({ inputShape: [784], units: 8, activation: 'relu' }), layers.dense({ units: 10 })],
     }),
-  training: { batch: 8 },
+  training: { batchSize: 8 },
   exchange: { topology: 'gossip', feeds: 3, localSteps: 2, partitions: 2, density: 0.05 },
   evaluation: { everySamples: 8 * 2 * PEERS * 50 },
   target: { value: 1 },

@@ -20,7 +20,7 @@ test('half of eight peers are killed every minute: the others compute on, and al
     ...fourPeers,
     name: 'killed-half',
     peers: PEERS,
-    training: { batch: BATCH, rate: 0.05 },
+    training: { batchSize: BATCH, learningRate: 0.05 },
     exchange: { localSteps: 4, partitions: 2, density: 0.05 },
     evaluation: { everySamples: 8_000 },
     target: { value: TARGET },

@@ -17,7 +17,7 @@ export const perceptron = (units: number) =>
 export const fourPeers = {
   peers: 4,
   model: () => perceptron(12),
-  training: { batch: 16 },
+  training: { batchSize: 16 },
   exchange: { localSteps: 2, partitions: 2, density: 0.05 },
   // Never reached: they train to the end.
   target: { value: 1 },

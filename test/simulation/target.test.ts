@@ -12,7 +12,7 @@ const SEEDS = 40;
 function swarm(seed: number, replaced: Partial<Manifest> = {}): Promise<Outcome> {
   const drawn = drawSwarm(seed, syntheticWorkload.subject);
   const { peers, training, exchange, target } = drawn.manifest;
-  const everySamples = 4 * training.batch * exchange.localSteps * peers;
+  const everySamples = 4 * training.batchSize * exchange.localSteps * peers;
   const manifest = {
     ...drawn.manifest,
     ...replaced,

@@ -1,26 +1,26 @@
 import { afterAll, expect, test } from 'vitest';
 import type { Layout } from '../../src/models/layout.ts';
-import { optimisers } from '../../src/optimizers/optimizers.ts';
-import { ToyOptimiser } from '../support/toy-optimizer.ts';
+import { optimizers } from '../../src/optimizers/optimizers.ts';
+import { ToyOptimizer } from '../support/toy-optimizer.ts';
 import { expectOneModel, witness } from './law.ts';
 import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';
 
-const made: ToyOptimiser[] = [];
-const create = (layout: Layout) => made[made.push(new ToyOptimiser(layout)) - 1]!;
+const made: ToyOptimizer[] = [];
+const create = (layout: Layout) => made[made.push(new ToyOptimizer(layout)) - 1]!;
 
-test('a toy optimiser is one file and one line', async () => {
-  optimisers.set('toy', { create, defaults: { rate: 0.02 } });
-  afterAll(() => optimisers.delete('toy'));
+test('a toy optimizer is one file and one line', async () => {
+  optimizers.set('toy', { create, defaults: { learningRate: 0.02 } });
+  afterAll(() => optimizers.delete('toy'));
 
   const rounds = 100;
   const { manifest, compute } = await prepared({
     ...fourPeers,
     name: 'toy',
-    training: { batch: fourPeers.training.batch, optimiser: 'toy' },
+    training: { batchSize: fourPeers.training.batchSize, optimizer: 'toy' },
     limits: { samples: samplesOf(rounds) },
   });
   afterAll(() => compute.dispose());
-  expect(manifest.training.optimiser).toBe('toy');
+  expect(manifest.training.optimizer).toBe('toy');
   const surroundings = { link: { latencyMs: 5 }, model: { stepMs: 40, evaluationMs: 5 }, checkpointSeconds: 1 };
   const outcome = await witness(
     { compute, ...digits({ train: 1_000, test: 500 }, 200) },

@@ -4,8 +4,8 @@ import { openContainer } from '../../peer/machine/container-file.ts';
 import { layerAdaptivePruner } from '../../src/compression/pruners/magnitude.ts';
 import type { Pruner } from '../../src/compression/pruners/pruner.ts';
 import { pruners } from '../../src/compression/pruners/pruners.ts';
-import { nearest, type Quantiser } from '../../src/compression/quantizers/quantizer.ts';
-import { quantisers } from '../../src/compression/quantizers/quantizers.ts';
+import { nearest, type Quantizer } from '../../src/compression/quantizers/quantizer.ts';
+import { quantizers } from '../../src/compression/quantizers/quantizers.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
 import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
 import { loadTestSet } from '../../src/data/load.ts';
@@ -15,14 +15,14 @@ import { nodeDisk } from '../../src/support/disk.ts';
 import { seededRandom } from '../../src/support/random.ts';
 
 /**
- * What pruners and quantisers do to a trained replica at one blow, with no training after it: accuracy on the whole test
- * set, in percent. Quantisers get what the layer-adaptive pruner leaves (Han et al., Deep Compression, ICLR 2016, figure 6).
+ * What pruners and quantizers do to a trained replica at one blow, with no training after it: accuracy on the whole test
+ * set, in percent. Quantizers get what the layer-adaptive pruner leaves (Han et al., Deep Compression, ICLR 2016, figure 6).
  *
  *     npm run study:compression -- --file FILE.mur --data FOLDER
  */
 const DENSITIES = [0.3, 0.2, 0.1, 0.05, 0.03];
 const LEVELS = [4, 8, 16, 32, 64];
-/** Of what quantisers get. */
+/** Of what quantizers get. */
 const PRUNED_TO = 0.1;
 
 const { values } = parseArgs({
@@ -52,9 +52,9 @@ function pruned(pruner: Pruner, density: number): Float32Array {
   return changed(trained, (kernel, k) => kernel.map((value) => (Math.abs(value) < thresholds[k]! ? 0 : value)));
 }
 
-function quantised(parameters: Float32Array, quantiser: Quantiser, levels: number): Float32Array {
+function quantized(parameters: Float32Array, quantizer: Quantizer, levels: number): Float32Array {
   return changed(parameters, (kernel) => {
-    const codebook = quantiser.codebook(
+    const codebook = quantizer.codebook(
       kernel.filter((value) => value !== 0),
       levels,
     );
@@ -84,7 +84,7 @@ async function percent(parameters: Float32Array): Promise<string> {
 console.log(`As it is: ${await percent(trained)} %\n`);
 await printTable('kept of all kernels', DENSITIES, [...pruners.values()], pruned);
 const small = pruned(layerAdaptivePruner, PRUNED_TO);
-await printTable('values a kernel', LEVELS, [...quantisers.values()], (quantiser, levels) =>
-  quantised(small, quantiser, levels),
+await printTable('values a kernel', LEVELS, [...quantizers.values()], (quantizer, levels) =>
+  quantized(small, quantizer, levels),
 );
 compute.dispose();

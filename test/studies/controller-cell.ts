@@ -46,7 +46,7 @@ export async function runCell({ mbits, exchange, seed, target, seconds, relink }
       sequential({
         layers: [layers.dense({ inputShape: [784], units: 32, activation: 'relu' }), layers.dense({ units: 10 })],
       }),
-    training: { batch: BATCH, rate: 0.1, momentum: 0.9, schedule: 'constant' },
+    training: { batchSize: BATCH, learningRate: 0.1, momentum: 0.9, schedule: 'constant' },
     exchange,
     evaluation: { everySamples: EVALUATION_SAMPLES, samples: TEST_SAMPLES },
     target: { value: target },

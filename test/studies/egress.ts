@@ -4,7 +4,7 @@ import type { PeerName } from '../../src/sum/origin.ts';
 /** What the egress of a run is computed from. */
 export type EgressEvent = Extract<PeerEvent, { type: 'progress' | 'finishing' }>;
 
-/** Peers that have just met still look for their neighbours: until they have found them, some relay for many. */
+/** Peers that have just met still look for their neighbors: until they have found them, some relay for many. */
 export const SETTLING_MS = 10_000;
 
 /** What each peer sent a second, from its first word of progress after settling to its last before anybody finished. */

@@ -32,7 +32,7 @@ const scenario = resolveScenario({
   ...mnist,
   data: { kind: 'mnist', path: values.data ?? null },
   // How many samples there will be is not known, and the exchange must not calm down before the end.
-  training: { ...mnist.training, rate: 0.1, schedule: 'constant' },
+  training: { ...mnist.training, learningRate: 0.1, schedule: 'constant' },
   target: { value: 1 },
   limits: { samples: 1e12, seconds },
 });

@@ -56,7 +56,7 @@ function definitionOf(cell: Cell, path: string): ScenarioDefinition {
     peers,
     model: 'mlp-100',
     data: { kind: 'mnist', path, labelsPerPeer },
-    training: { batch: BATCH, rate: 0.1, momentum: 0.9, schedule: 'step' },
+    training: { batchSize: BATCH, learningRate: 0.1, momentum: 0.9, schedule: 'step' },
     exchange: { localSteps, partitions, density: 0.01, warmup: [0.25, 0.06, 0.015], lookahead, staleness },
     // Only the end counts.
     evaluation: { everySamples: 2 * samples },

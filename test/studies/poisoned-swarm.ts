@@ -1,5 +1,5 @@
 import type { PublisherComponents } from '../../peer/replica/publisher.ts';
-import { largestEntries, partial } from '../../peer/strategies/partial.ts';
+import { partial, topKEntries } from '../../peer/strategies/partial.ts';
 import { PartitionPublisher } from '../../peer/strategies/partition-publisher.ts';
 import { strategies } from '../../peer/strategies.ts';
 import { runVirtualSwarm } from '../../runner/simulator/trainer-swarm.ts';
@@ -91,7 +91,7 @@ function definitionOf(
     peers,
     model: 'mlp-100',
     data,
-    training: { batch: BATCH, schedule: 'step' },
+    training: { batchSize: BATCH, schedule: 'step' },
     exchange: { strategy, staleness: 1, untrusted, topology } as ScenarioDefinition['exchange'],
     // Only the end counts.
     evaluation: { everySamples: 2 * samples },
@@ -104,7 +104,7 @@ function definitionOf(
 function poisoner(components: PublisherComponents, { attack, since, samples, peers, seed }: PoisonedSwarm) {
   const { config, replica, phase } = components;
   const { layout } = config;
-  const honest = largestEntries(components);
+  const honest = topKEntries(components);
   const random = seededRandom(seed).fork(phase);
   const roundsBefore = (since * samples) / (peers * BATCH * config.exchange.localSteps);
   let rounds = 0;
@@ -118,9 +118,9 @@ function poisoner(components: PublisherComponents, { attack, since, samples, pee
     });
     const context = { layout, range: part.range, unit: replica.unit };
     const coded = signMagnitudeCode.encode(hostile, positions, context);
-    // What is told leaves `pending`: afterwards that is to be as if it had been the truth.
+    // What is told leaves `residual`: afterwards that is to be as if it had been the truth.
     positions!.forEach((position, i) => {
-      replica.pending[position]! += (coded.delta.values[i]! - values[i]!) * replica.unit;
+      replica.residual[position]! += (coded.delta.values[i]! - values[i]!) * replica.unit;
     });
     return { code: signMagnitudeCode.id, ...coded };
   });

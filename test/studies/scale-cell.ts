@@ -30,7 +30,7 @@ export interface ScaleRow {
   /** What each peer sent from its first round until the first one finished, over its budget. */
   readonly egress: { readonly min: number; readonly median: number; readonly max: number };
   readonly connections: number;
-  /** Medians over the peers, of updates when they are applied, the time in `pending` included. */
+  /** Medians over the peers, of updates when they are applied, the time in `residual` included. */
   readonly ageSeconds: { readonly p50: number; readonly p99: number };
   /** From an update's publication until every peer has applied it; the median of those watched. */
   readonly spreadRounds: number;
@@ -55,7 +55,7 @@ const TEST_SAMPLES = 10_000;
 export async function runScaleCell(peers: number, rounds: number): Promise<ScaleRow> {
   await chooseBackend('wasm');
   const { data, training, exchange, evaluation, limits, simulation, seed } = resolveScenario(gossipScale);
-  const eachSamples = rounds * training.batch * exchange.localSteps;
+  const eachSamples = rounds * training.batchSize * exchange.localSteps;
   const scenario = resolveScenario({
     ...gossipScale,
     peers,

@@ -1,4 +1,4 @@
-import { peerColours } from '../../runner/report/colours.ts';
+import { peerColors } from '../../runner/report/colors.ts';
 import { curvesFigure } from '../../runner/report/curves.ts';
 import { age, bytes, type Quantity, scoreIn } from '../../runner/report/quantity.ts';
 import { formatBytes, formatCount } from '../../src/support/format.ts';
@@ -154,7 +154,7 @@ function drawn({ title, y, series }: Drawing, rows: readonly ScaleRow[]): string
     yFrom: 0,
     curves: series.map(({ name, value }, index) => ({
       label: name,
-      colour: peerColours(series.length)[index]!,
+      color: peerColors(series.length)[index]!,
       dash: 'solid',
       strong: true,
       points: rows.map((row) => ({ x: Math.log2(row.peers), y: value(row) })),

@@ -17,7 +17,7 @@ test('synchronous training learns, from the shards of all peers, and ends at the
       name: 'reference',
       peers: 4,
       model: 'pooled-mlp-64',
-      training: { batch: 8 },
+      training: { batchSize: 8 },
       target: { value: 1 },
     };
     const scenario = resolveScenario({ ...definition, limits: { samples: 4 * 8 * steps } });

@@ -15,7 +15,7 @@ import { seededRandom } from '../../src/support/random.ts';
 export async function synchronousAccuracy(components: VirtualSwarmComponents, manifest: Manifest): Promise<number> {
   const { compute, dataset, samples } = components;
   const { peers, seed, limits } = manifest;
-  const { batch, momentum } = manifest.training;
+  const { batchSize: batch, momentum } = manifest.training;
   const random = seededRandom(seed);
   const size = sampleSize(dataset);
   const streams = Array.from({ length: peers }, (_, peer) => {

@@ -10,7 +10,7 @@ export interface Trend {
 const BLOCKS = 25;
 
 /**
- * Least squares through the means of 25 spans of equal length: neighbouring readings of one process depend on one another, and
+ * Least squares through the means of 25 spans of equal length: neighboring readings of one process depend on one another, and
  * taken one by one they would make the standard error look far smaller than it is. Null of fewer than three spans
  * with points in them.
  */

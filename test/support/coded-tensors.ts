@@ -8,7 +8,7 @@ export interface CodedCase {
 }
 
 /**
- * Every entry survives with probability `density`, and has any of the values: nothing to be learnt from its neighbours.
+ * Every entry survives with probability `density`, and has any of the values: nothing to be learned from its neighbors.
  */
 export function independentTensor(
   random: Random,

@@ -9,8 +9,8 @@ export const frameLayout = layoutOf([
 ]);
 
 const range = { low: 0, high: frameLayout.size };
-const pending = new Float32Array(frameLayout.size).fill(0.01);
-const { encoded } = signMagnitudeCode.encode(pending, Uint32Array.of(3, 41), {
+const residual = new Float32Array(frameLayout.size).fill(0.01);
+const { encoded } = signMagnitudeCode.encode(residual, Uint32Array.of(3, 41), {
   layout: frameLayout,
   range,
   unit: frameUnit,
@@ -27,7 +27,7 @@ export function frameFields(to: number): Frame {
     to,
     samples: 100 * to,
     publishedAtMs: 1000,
-    pendingMs: 50,
+    residualMs: 50,
     partition: 0,
     partitions: 1,
     code: signMagnitudeCode.id,

@@ -1,7 +1,7 @@
 import { GossipFeeds } from '../../peer/feeds/gossip-feeds.ts';
 import { Connector } from '../../peer/membership/connector.ts';
 import { FingerTable } from '../../peer/membership/finger-table.ts';
-import { Neighbours } from '../../peer/membership/neighbors.ts';
+import { Neighbors } from '../../peer/membership/neighbors.ts';
 import { Hello } from '../../protocols/hello/hello.ts';
 import type { Channel, Network } from '../../protocols/network.ts';
 import { MAX_SUBSCRIPTION_BYTES, UPDATES_PROTOCOL } from '../../protocols/updates/constants.ts';
@@ -21,7 +21,7 @@ export interface Gossiper {
   readonly node: UpdateNode;
   readonly feeds: GossipFeeds;
   readonly connector: Connector;
-  readonly neighbours: Neighbours;
+  readonly neighbors: Neighbors;
 }
 
 /** Gossiping peers that hear of each other once a second. */
@@ -80,9 +80,9 @@ export class GossipSwarm {
         );
         node.onLacking = (origin, sequence) => connector.mention(origin, sequence);
         const exchange = { fingerTable, isInUse: (other: string) => feeds.uses(other) || node.source.feeds(other) };
-        const { dialler } = connector;
-        const neighbours = new Neighbours({ network, clock, members, dialler, exchange }, 1);
-        peer = { node, feeds, connector, neighbours };
+        const { dialer } = connector;
+        const neighbors = new Neighbors({ network, clock, members, dialer, exchange }, 1);
+        peer = { node, feeds, connector, neighbors };
       },
       { byGossip: true },
     );
@@ -158,10 +158,10 @@ export class GossipSwarm {
         if (other.node !== node) other.node.members.heard(network.self, statusOf(network.self, { published }));
       }
     }
-    for (const { node, neighbours } of this.peers) {
+    for (const { node, neighbors } of this.peers) {
       node.absorb();
       node.members.suspectSilent();
-      neighbours.tend([]);
+      neighbors.tend([]);
     }
     this.#world.clock.after(1000, () => this.#tend());
   }

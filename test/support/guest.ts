@@ -15,7 +15,7 @@ export interface Guest {
   readonly members: Members;
   /** What happened, in order. */
   readonly happened: string[];
-  /** The addresses that it dialled, each with its time. */
+  /** The addresses that it dialed, each with its time. */
   readonly dials: string[];
 }
 

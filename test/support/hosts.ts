@@ -18,7 +18,7 @@ export function swallow(hosts: Hosts, addresses: readonly string[]): void {
     for (const address of addresses) {
       const family = isIPv6(address) ? '-6' : '-4';
       hosts.run(host, 'ip', family, 'route', 'add', address, 'dev', 'eth0');
-      hosts.run(host, 'ip', 'neighbour', 'replace', address, 'lladdr', NOBODY, 'nud', 'permanent', 'dev', 'eth0');
+      hosts.run(host, 'ip', 'neighbor', 'replace', address, 'lladdr', NOBODY, 'nud', 'permanent', 'dev', 'eth0');
     }
   }
 }

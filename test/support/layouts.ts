@@ -2,7 +2,7 @@ import { type Layout, layoutOf as layoutOfVariables, type Role, zeros } from '..
 
 /** A layout of tensors that no layer has declared: those of one dimension are biases, or gains where they are named so, the others kernels or embeddings. */
 export function layoutOf(tensors: readonly { readonly name: string; readonly shape: readonly number[] }[]): Layout {
-  return layoutOfVariables(tensors.map((tensor) => ({ ...tensor, role: roleOf(tensor), initialiser: zeros })));
+  return layoutOfVariables(tensors.map((tensor) => ({ ...tensor, role: roleOf(tensor), initializer: zeros })));
 }
 
 function roleOf({ name, shape }: { readonly name: string; readonly shape: readonly number[] }): Role {

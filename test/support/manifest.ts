@@ -25,7 +25,7 @@ export function testManifest(replaced: Sections = {}): Manifest {
     model: { name: 'mlp-16', topology: { ...topology } },
     start: null,
     data: { kind: 'digits', path: null, train: 600, test: 200, labelsPerPeer: null },
-    training: { batch: 16, rate: 0.1, momentum: 0.9, schedule: 'constant', clipNorm: null, l1: 0 },
+    training: { batchSize: 16, learningRate: 0.1, momentum: 0.9, schedule: 'constant', clipNorm: null, l1: 0 },
     exchange: {
       strategy: 'partial',
       control: 'fixed',

@@ -2,19 +2,19 @@ import { createHash } from 'node:crypto';
 import type { Channel } from '../../protocols/network.ts';
 import type { ReplicaFetchInit } from '../../protocols/snapshot/snapshot-fetch.ts';
 import type { ReplicaSourceInit } from '../../protocols/snapshot/snapshot-source.ts';
-import { fetchFrom, imageBytes, serveReplica, watched } from './replica-transfers.ts';
+import { fetchFrom, serveReplica, snapshotBytes, watched } from './replica-transfers.ts';
 import type { SimulatedWorld } from './simulated-world.ts';
 
 /** Three windows of a channel and a bit, so that neither end is on the edge of a piece. */
-export const largeImage = imageBytes(3 * 2 ** 20 + 1234);
-export const largeImageHash = createHash('sha256').update(largeImage).digest('hex');
+export const largeSnapshot = snapshotBytes(3 * 2 ** 20 + 1234);
+export const largeSnapshotHash = createHash('sha256').update(largeSnapshot).digest('hex');
 
-/** The source `s`, which serves the large image, and who fetches from it; `channels` are those that `r` has opened. */
+/** The source `s`, which serves the large snapshot, and who fetches from it; `channels` are those that `r` has opened. */
 export async function meetReplica(world: SimulatedWorld, init: Partial<ReplicaSourceInit> = {}) {
   const { clock } = world;
   let served!: ReturnType<typeof serveReplica>;
   const network = await world.start('s', (prepared) => {
-    served = serveReplica(prepared, clock, largeImage, init);
+    served = serveReplica(prepared, clock, largeSnapshot, init);
   });
   const receiver = await world.connected('r', network);
   const channels: Channel[] = [];

@@ -1,18 +1,18 @@
 import type { Channel, Network } from '../../protocols/network.ts';
-import { maxImageBytes, REPLICA_PROTOCOL } from '../../protocols/snapshot/constants.ts';
+import { maxSnapshotBytes, REPLICA_PROTOCOL } from '../../protocols/snapshot/constants.ts';
 import { type FetchedReplica, fetchReplica, type ReplicaFetchInit } from '../../protocols/snapshot/snapshot-fetch.ts';
 import { ReplicaSource, type ReplicaSourceInit } from '../../protocols/snapshot/snapshot-source.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { seededRandom } from '../../src/support/random.ts';
 
-export const imageVector = [['s/0000000000000001', 7]] as const;
-export const imageSamples = [
+export const snapshotVector = [['s/0000000000000001', 7]] as const;
+export const snapshotSamples = [
   ['s', 700],
   ['other', 300],
 ] as const;
 
-/** Bytes that stand for an image: a transfer does not look into it. */
-export function imageBytes(length: number, seed: number | string = 1): Uint8Array {
+/** Bytes that stand for a snapshot: a transfer does not look into it. */
+export function snapshotBytes(length: number, seed: number | string = 1): Uint8Array {
   const random = seededRandom(seed);
   return new Uint8Array(
     Uint32Array.from({ length: Math.ceil(length / 4) }, () => random.below(2 ** 32)).buffer,
@@ -21,7 +21,7 @@ export function imageBytes(length: number, seed: number | string = 1): Uint8Arra
   );
 }
 
-/** A source of one image, or of what `init` says, that admits everyone. */
+/** A source of one snapshot, or of what `init` says, that admits everyone. */
 export function serveReplica(
   network: Network,
   clock: Clock,
@@ -33,8 +33,8 @@ export function serveReplica(
     { network, clock },
     {
       admits: () => true,
-      image: async () => ({ bytes, vector: imageVector }),
-      samples: () => imageSamples,
+      snapshot: async () => ({ bytes, vector: snapshotVector }),
+      samples: () => snapshotSamples,
       onInvalid: (peer, problem) => invalid.push(`${peer}: ${problem}`),
       ...init,
     },
@@ -50,7 +50,7 @@ export function fetchFrom(
 ): Promise<FetchedReplica | null> {
   return fetchReplica(components, {
     source,
-    maxImageBytes: maxImageBytes(2_000_000),
+    maxSnapshotBytes: maxSnapshotBytes(2_000_000),
     wants: () => true,
     signal: new AbortController().signal,
     ...init,

@@ -7,7 +7,7 @@ export const scale: Layer = {
     config: {},
     outputShape: inputShape,
     variables: [
-      { name: 'factor', shape: [inputShape.at(-1)!], role: 'other', initialiser: { mean: 1, deviation: 0.1 } },
+      { name: 'factor', shape: [inputShape.at(-1)!], role: 'other', initializer: { mean: 1, deviation: 0.1 } },
     ],
   }),
   call: ([x], { core, variables }) => core.mul(x!, variables[0]!),

@@ -1,10 +1,10 @@
 import type { Kept } from '../../src/compute/vectors.ts';
 import type { Layout } from '../../src/models/layout.ts';
-import type { Optimiser, StepInput } from '../../src/optimizers/optimizer.ts';
+import type { Optimizer, StepInput } from '../../src/optimizers/optimizer.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 
 /** Adagrad (Duchi, Hazan, Singer, JMLR 2011), with a counter beside it: state of another shape than SGD's. */
-export class ToyOptimiser implements Optimiser {
+export class ToyOptimizer implements Optimizer {
   readonly latest: Float32Array;
   readonly #squares: Float32Array;
   readonly #steps = new Float32Array(1);

@@ -11,7 +11,7 @@ import { seededRandom } from '../../src/support/random.ts';
 const BATCH = 32;
 const LEVELS = 31;
 
-/** A model that has learnt a little of a data set, its kernels rounded to `LEVELS` values and the smallest pruned. */
+/** A model that has learned a little of a data set, its kernels rounded to `LEVELS` values and the smallest pruned. */
 export async function trainedContainer(topology: Topology, dataset: Dataset, steps: number): Promise<Container> {
   const compute = await createCompute({ topology, backend: 'wasm' });
   const random = seededRandom('trained');

@@ -2,10 +2,10 @@ import type { Network } from '../../protocols/network.ts';
 import { UpdateFeed, type UpdateFeedInit } from '../../protocols/updates/update-feed.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
-import { labelOf } from './labelled-frames.ts';
+import { labelOf } from './labeled-frames.ts';
 import type { SimulatedWorld } from './simulated-world.ts';
 
-/** One feed of labelled frames, and what it brought. */
+/** One feed of labeled frames, and what it brought. */
 export class UpdateReader {
   /** As `origin#sequence`. */
   readonly received: string[] = [];

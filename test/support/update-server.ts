@@ -4,10 +4,10 @@ import { Identity } from '../../src/sum/identity.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import { UpdateLog } from '../../src/sum/update-log.ts';
 import { frameLayout, frameUnit } from './frames.ts';
-import { labelledFrame } from './labelled-frames.ts';
+import { labeledFrame } from './labeled-frames.ts';
 import type { SimulatedWorld } from './simulated-world.ts';
 
-/** A peer that serves its log of labelled frames, and does nothing else. */
+/** A peer that serves its log of labeled frames, and does nothing else. */
 export class UpdateServer {
   readonly log: UpdateLog;
   readonly invalid: string[] = [];
@@ -41,7 +41,7 @@ export class UpdateServer {
   /** The next updates of an origin, up to `to`. */
   publish(origin: OriginKey, to: number, bytes = 100): void {
     for (let sequence = this.head(origin) + 1; sequence <= to; sequence++) {
-      const frame = labelledFrame(origin, sequence, bytes);
+      const frame = labeledFrame(origin, sequence, bytes);
       this.log.append({ origin, from: sequence - 1, to: sequence, bytes: frame });
     }
     this.source.logChanged();

@@ -8,7 +8,7 @@ export type WeighProgress = (staleness: number, workers: number) => number;
 
 /**
  * A parameter server for which no worker waits for another: the first peer beside its training. Each of the others sends it what it has
- * learnt since the last time, and gets its model (docs/comparison.md). Nothing delays the server's own steps, so it takes one for as many
+ * learned since the last time, and gets its model (docs/comparison.md). Nothing delays the server's own steps, so it takes one for as many
  * of the others' as there are workers: else the model would know little but its samples.
  */
 export class AsynchronousServer implements Mixer {

@@ -7,7 +7,7 @@ import type { Inbox } from '../../feeds/inbox.ts';
 import type { ReplicaHost } from '../../replica/replica-host.ts';
 
 export interface OwnModelComponents {
-  readonly replica: Pick<ReplicaHost, 'snapshot'>;
+  readonly replica: Pick<ReplicaHost, 'sumState'>;
   readonly inbox: Pick<Inbox, 'acceptPrivate'>;
   readonly identity: Pick<Identity, 'origin'>;
   readonly swarm: { readonly own: number };
@@ -32,7 +32,7 @@ export class OwnModel {
 
   /** A copy, as it stands between two rounds. */
   async values(): Promise<Int32Array> {
-    const { values, vector } = await this.#components.replica.snapshot();
+    const { values, vector } = await this.#components.replica.sumState();
     const applied = new Map(vector);
     this.#waiting = this.#waiting.filter(({ origin, sequence }) => (applied.get(origin) ?? 0) < sequence);
     for (const { delta } of this.#waiting) addTo(values, delta);

@@ -1,5 +1,5 @@
 import { SHARE_ENV, Worker } from 'node:worker_threads';
-import type { MadeImage } from '../../../protocols/snapshot/recent-snapshots.ts';
+import type { MadeSnapshot } from '../../../protocols/snapshot/recent-snapshots.ts';
 import { type BackendName, computesInThreads } from '../../../src/compute/compute.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
 import type { OwnShard } from '../../membership/shard-assignment.ts';
@@ -14,7 +14,7 @@ import type {
   RoundInput,
   RoundOutput,
   Shipped,
-  Snapshot,
+  SumState,
 } from '../../replica/replica-host.ts';
 import type { ReplicaCall, ReplicaStart, ReplicaThreadInit } from './replica-worker.ts';
 import { ThreadCalls } from './thread-calls.ts';
@@ -148,8 +148,8 @@ class ThreadReplica implements ReplicaHost {
     return this.#call('evaluate', { scope, swarmSamples });
   }
 
-  snapshot(): Promise<Snapshot> {
-    return this.#call('snapshot');
+  sumState(): Promise<SumState> {
+    return this.#call('sumState');
   }
 
   ship(): Promise<Shipped> {
@@ -160,8 +160,8 @@ class ThreadReplica implements ReplicaHost {
     return this.#call('rollBack');
   }
 
-  image(): Promise<MadeImage> {
-    return this.#call('image');
+  snapshot(): Promise<MadeSnapshot> {
+    return this.#call('snapshot');
   }
 
   adopt(adoption: Adoption): Promise<readonly Drift[]> {

@@ -152,9 +152,9 @@ serve(parentPort!, {
   evaluate: of((trainer, { scope, swarmSamples }: { scope: EvaluationScope; swarmSamples: number }) =>
     trainer.evaluate(scope, swarmSamples),
   ),
-  snapshot: of((trainer) => {
-    const snapshot = trainer.snapshot();
-    return moved(snapshot, snapshot.values);
+  sumState: of((trainer) => {
+    const sumState = trainer.sumState();
+    return moved(sumState, sumState.values);
   }),
   ship: async ({ replica }: ReplicaCall<undefined>): Promise<Shipped> => {
     const bytes = await trainers.get(replica)!.ship();
@@ -164,15 +164,15 @@ serve(parentPort!, {
       if (file !== null) await nodeDisk.replace(file, bytes);
       return { file, replicaBytes };
     } catch (error) {
-      // What was learnt and measured counts all the same.
+      // What was learned and measured counts all the same.
       if (!isFailure(error)) throw error;
       return { file: null, replicaBytes, problem: `cannot write ${file}` };
     }
   },
   rollBack: of((trainer) => trainer.rollBack()),
-  image: of((trainer) => {
-    const image = trainer.image();
-    return moved(image, image.bytes);
+  snapshot: of((trainer) => {
+    const snapshot = trainer.snapshot();
+    return moved(snapshot, snapshot.bytes);
   }),
   adopt: ofSettled((trainer, adoption: Adoption) => trainer.adopt(adoption)),
   checkpoint: ofSettled((trainer) => {

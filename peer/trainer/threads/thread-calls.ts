@@ -23,7 +23,7 @@ export class MovedAnswer {
   }
 }
 
-/** An answer with parts that own their buffers, as frames, snapshots, images and checkpoints do. */
+/** An answer with parts that own their buffers, as frames, snapshots, snapshots and checkpoints do. */
 export function moved(value: unknown, ...parts: readonly ArrayBufferView[]): MovedAnswer {
   return new MovedAnswer(
     value,

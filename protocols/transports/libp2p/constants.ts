@@ -5,7 +5,7 @@ export const MAX_STREAMS = 64;
 export const MAX_INBOUND_STREAMS = 4 * MAX_STREAMS;
 
 /**
- * Streams that a dialler may open before the listener has finished its side of the connection; one more ends the
+ * Streams that a dialer may open before the listener has finished its side of the connection; one more ends the
  * connection. Room for a protocol's full share, and for libp2p's own.
  */
 export const MAX_EARLY_STREAMS = MAX_STREAMS + 16;
@@ -52,7 +52,7 @@ export const CONNECT_TIMEOUT_MS = 5_000;
  */
 export const DIAL_TIMEOUT_MS = 60_000;
 
-/** So long after an address the next one is dialled, as RFC 8305 has it, where no connection stands by then. */
+/** So long after an address the next one is dialed, as RFC 8305 has it, where no connection stands by then. */
 export const CONNECT_HEAD_START_MS = 250;
 /** And so much later where one does: mostly it is the right one, and its peer has only much to do. */
 export const HANDSHAKE_HEAD_START_MS = 5_000;
@@ -61,13 +61,13 @@ export const HANDSHAKE_HEAD_START_MS = 5_000;
 export const OPEN_TIMEOUT_MS = 60_000;
 
 /**
- * Neighbours to which a peer forwards gossip. An author sends to all its neighbours by itself (flood publishing), so
+ * Neighbors to which a peer forwards gossip. An author sends to all its neighbors by itself (flood publishing), so
  * forwarding only has to bridge to those further away: a low degree keeps the duplicates down.
  */
 export const GOSSIP_DEGREE = 3;
 
 /**
- * Neighbours beyond which others are sent away as such, and told of `EXCHANGED_PEERS` more instead, whom they dial: a
+ * Neighbors beyond which others are sent away as such, and told of `EXCHANGED_PEERS` more instead, whom they dial: a
  * swarm begins as a star around the peer that all have joined, and who knows nobody else there hears of nobody else.
  */
 export const MAX_GOSSIP_DEGREE = 8;

@@ -7,8 +7,8 @@ import { systemClock } from '../../../src/support/system-clock.ts';
 import { nameIn, withoutName } from './addresses.ts';
 import { CONNECT_HEAD_START_MS, DIAL_TIMEOUT_MS, HANDSHAKE_HEAD_START_MS } from './constants.ts';
 
-/** What a dialler needs of a libp2p node. */
-export interface DiallerComponents {
+/** What a dialer needs of a libp2p node. */
+export interface DialerComponents {
   readonly peerId: PeerId;
   readonly transportManager: {
     getAddrs(): Multiaddr[];
@@ -32,12 +32,12 @@ class OwnAddressError extends Error {}
  * Dials addresses side by side. libp2p's own queue dials those of one peer one after the other, so that a dead one holds up
  * the live ones behind it.
  */
-export class Dialler {
+export class Dialer {
   readonly #self: PeerName;
-  readonly #components: DiallerComponents;
+  readonly #components: DialerComponents;
   readonly #stopping = new AbortController();
 
-  constructor(components: DiallerComponents) {
+  constructor(components: DialerComponents) {
     this.#self = components.peerId.toString();
     this.#components = components;
   }

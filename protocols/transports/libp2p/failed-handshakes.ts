@@ -12,7 +12,7 @@ const SUSPECT_MS = 10_000;
 const MAX_SUSPECTS = 4096;
 
 /** Spares a node most handshakes with hosts that open connections again and again and never come through one. */
-export function limitVainConnections(transport: Transport): Transport {
+export function limitFailedHandshakes(transport: Transport): Transport {
   const createListener = transport.createListener.bind(transport);
   const hosts = new Hosts();
   transport.createListener = (options) => createListener({ ...options, upgrader: guarded(options.upgrader, hosts) });

@@ -6,27 +6,27 @@ type Registrar = GossipSubComponents['registrar'];
 type Topology = Parameters<Registrar['register']>[1];
 type StreamHandler = Parameters<Registrar['handle']>[1];
 
-/** Where what is said to a neighbour leaves. */
+/** Where what is said to a neighbor leaves. */
 interface Link {
   readonly connection: Connection;
   readonly stream: Stream;
 }
 
 /**
- * Opens the streams on which gossipsub speaks to its neighbours. By itself it opens one after the other, so that one
- * neighbour who does not answer holds up all who come later; and none again where a pair has two connections and the one
+ * Opens the streams on which gossipsub speaks to its neighbors. By itself it opens one after the other, so that one
+ * neighbor who does not answer holds up all who come later; and none again where a pair has two connections and the one
  * with the stream is lost. Here each is opened by itself, on the newest connection, and anew on another as long as there is one.
  */
 export class GossipLinks {
   readonly #connectionsOf: (peer: PeerId) => readonly Connection[];
   readonly #links = new Map<PeerName, Link>();
   readonly #opening = new WeakSet<Connection>();
-  /** Where a stream came to nothing: no other is opened there until the neighbour opens one. */
+  /** Where a stream came to nothing: no other is opened there until the neighbor opens one. */
   readonly #spent = new WeakSet<Connection>();
   readonly #protocols = new Set<string>();
-  /** The router's ear for neighbours; it has the same one for all its protocols. */
+  /** The router's ear for neighbors; it has the same one for all its protocols. */
   #topology: Topology = {};
-  /** A neighbour can be spoken to from now on. */
+  /** A neighbor can be spoken to from now on. */
   onOpened: (peer: PeerName) => void = () => {};
 
   constructor({ connectionManager }: GossipSubComponents) {
@@ -42,7 +42,7 @@ export class GossipLinks {
     const register: Registrar['register'] = (protocol, topology) => {
       this.#topology = topology;
       const onConnect = (peer: PeerId) => void this.#reach(peer);
-      // Told late, where the neighbour has come back meanwhile.
+      // Told late, where the neighbor has come back meanwhile.
       const onDisconnect = (peer: PeerId) => {
         if (this.#connectionsOf(peer).length === 0) topology.onDisconnect?.(peer);
       };
@@ -51,7 +51,7 @@ export class GossipLinks {
     return Object.assign(Object.create(registrar) as Registrar, { handle, register });
   }
 
-  /** Sends bytes to a neighbour; false where no stream leads there. */
+  /** Sends bytes to a neighbor; false where no stream leads there. */
   send(peer: PeerName, bytes: Uint8Array): boolean {
     const stream = this.#links.get(peer)?.stream;
     if (stream?.writeStatus !== 'writable') return false;
@@ -111,7 +111,7 @@ function withStream(connection: Connection, stream: Stream | null): Connection {
   return Object.assign(Object.create(connection) as Connection, { newStream });
 }
 
-/** A stream whose loss looks like its end: at a loss the router would forget a neighbour who has another connection. */
+/** A stream whose loss looks like its end: at a loss the router would forget a neighbor who has another connection. */
 function quietly(stream: Stream): Stream {
   const bytes = async function* () {
     try {

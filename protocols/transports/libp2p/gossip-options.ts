@@ -17,7 +17,7 @@ export const gossipOptions: Partial<GossipsubOpts> = {
   Dlazy: 0,
   gossipFactor: 0,
   floodPublish: true,
-  // Who may not join a full peer's neighbourhood is told of others, whom it dials.
+  // Who may not join a full peer's neighborhood is told of others, whom it dials.
   doPX: true,
   prunePeers: limits.EXCHANGED_PEERS,
   scoreThresholds: { acceptPXThreshold: 0 },

@@ -6,18 +6,18 @@ import type { PeerName } from '../../../src/sum/origin.ts';
 import { lengthPrefix } from './framing.ts';
 import type { GossipLinks } from './gossip-links.ts';
 
-/** What a neighbour has missed that the router does not know yet: the newest message of each topic. */
+/** What a neighbor has missed that the router does not know yet: the newest message of each topic. */
 type Missed = Map<string, Uint8Array>;
 
 /**
- * Topics over gossipsub, such that what is published right after a connection reaches the new neighbour too, and nobody
+ * Topics over gossipsub, such that what is published right after a connection reaches the new neighbor too, and nobody
  * waits for one that is slow.
  */
 export class Gossip {
   readonly #router: GossipSub;
   readonly #links: GossipLinks;
   readonly #receivers = new Map<string, (from: PeerName, data: Uint8Array) => void>();
-  /** Neighbours to whom the router has sent nothing yet. */
+  /** Neighbors to whom the router has sent nothing yet. */
   readonly #newcomers = new Map<PeerName, Missed>();
   /** This peer's own messages as they were signed, by their data. */
   readonly #signed = new WeakMap<Uint8Array, SignedMessage>();

@@ -23,8 +23,8 @@ import { parseAddress } from './addresses.ts';
 import { limitConnects } from './connect-limit.ts';
 import * as limits from './constants.ts';
 import { countedTcp, SocketCounter } from './counted-tcp.ts';
-import { Dialler } from './dialer.ts';
-import { limitVainConnections } from './failed-handshakes.ts';
+import { Dialer } from './dialer.ts';
+import { limitFailedHandshakes } from './failed-handshakes.ts';
 import { Gossip } from './gossip.ts';
 import { GossipLinks } from './gossip-links.ts';
 import { gossipOptions } from './gossip-options.ts';
@@ -37,7 +37,7 @@ import { StreamMeter } from './stream-meter.ts';
 
 type Services = {
   addresses: OwnAddresses;
-  dialler: Dialler;
+  dialer: Dialer;
   identify: Identify;
   links: GossipLinks;
   gossip: GossipSub;
@@ -92,7 +92,7 @@ class Libp2pNetwork implements Network {
     this.#counter = counter;
     this.#meter = meter;
     this.#listen = listen;
-    // Before the listeners below: what they publish is for the new neighbour, too.
+    // Before the listeners below: what they publish is for the new neighbor, too.
     this.#gossip = new Gossip(node);
     node.addEventListener('peer:connect', ({ detail }) => this.#connectionChanged(detail.toString(), true));
     node.addEventListener('peer:disconnect', ({ detail }) => this.#connectionChanged(detail.toString(), false));
@@ -128,7 +128,7 @@ class Libp2pNetwork implements Network {
   async dial(addresses: string | readonly string[], signal?: AbortSignal): Promise<PeerName> {
     const targets = [...new Set([addresses].flat())].map((address) => parseAddress(address, '--join'));
     try {
-      return await this.#node.services.dialler.dial(targets, signal);
+      return await this.#node.services.dialer.dial(targets, signal);
     } catch (error) {
       const { errors } = error as AggregateError;
       const problem = errors.length === 0 ? 'no address was given' : [...new Set(errors.map(causeOf))].join(', ');
@@ -185,7 +185,7 @@ class Libp2pNetwork implements Network {
 
   /** Connections first: libp2p would tell nobody of their end once it stops. */
   async #shutDown(): Promise<void> {
-    this.#node.services.dialler.stop();
+    this.#node.services.dialer.stop();
     const connections = this.#node.getConnections();
     await Promise.all(connections.map((connection) => connection.close().catch((error) => connection.abort(error))));
     await this.#node.stop();
@@ -212,7 +212,7 @@ function libp2pOptions(
     start: false,
     privateKey: init.privateKey,
     addresses: { listen: [...init.listen], announce: [...(init.announce ?? [])] },
-    transports: [(components) => limitConnects(limitVainConnections(countedTcp(counter)(components)))],
+    transports: [(components) => limitConnects(limitFailedHandshakes(countedTcp(counter)(components)))],
     ...(init.sharedKey && { connectionProtector: preSharedKey({ psk: Buffer.from(formatSharedKey(init.sharedKey)) }) }),
     ...(init.allowed && { connectionGater: gaterOf(init.allowed) }),
     connectionEncrypters: [noise()],
@@ -233,7 +233,7 @@ function libp2pOptions(
     },
     services: {
       addresses: (components) => new OwnAddresses(components),
-      dialler: (components) => new Dialler(components),
+      dialer: (components) => new Dialer(components),
       // Who is not identified within it is never found by gossip, however long its connection stands.
       identify: identify({ timeout: limits.OPEN_TIMEOUT_MS }),
       links: (components) => new GossipLinks(components),

@@ -2,13 +2,13 @@ import type { PeerName } from '../../../src/sum/origin.ts';
 import type { Clock } from '../../../src/support/clock.ts';
 import { assertGossipBound } from '../../network.ts';
 
-/** To so many neighbours a message is passed on at once, as in the real network's mesh; its author tells all. */
+/** To so many neighbors a message is passed on at once, as in the real network's mesh; its author tells all. */
 const GOSSIP_DEGREE = 3;
 /** After this much whoever has it passes it on to all whom it has not reached, as the real gossip does by its heartbeat. */
 const GOSSIP_HEARTBEAT_MS = 1000;
 
 /** A message, and whom it has reached or is on its way to. */
-interface Rumour {
+interface Rumor {
   readonly author: PeerName;
   readonly topic: string;
   readonly data: Uint8Array;
@@ -17,12 +17,12 @@ interface Rumour {
   reachedCount: number;
   /** Whoever has it. */
   readonly holders: SimulatedGossip[];
-  /** So many neighbours each passes it on to. */
+  /** So many neighbors each passes it on to. */
   degree: number;
 }
 
 /** One of the peers that a peer is connected to. */
-interface Neighbour {
+interface Neighbor {
   readonly remote: { readonly gossip: SimulatedGossip };
   /** The remote's. */
   readonly number: number;
@@ -41,17 +41,17 @@ export class SimulatedGossip {
   readonly number: number;
   readonly #network: { readonly self: PeerName; readonly isRunning: boolean };
   readonly #around: GossipSurroundings;
-  readonly #neighbours: () => Iterable<Neighbour>;
+  readonly #neighbors: () => Iterable<Neighbor>;
   readonly #receivers = new Map<string, (from: PeerName, data: Uint8Array) => void>();
 
   constructor(
     network: { readonly self: PeerName; readonly isRunning: boolean },
     around: GossipSurroundings,
-    neighbours: () => Iterable<Neighbour>,
+    neighbors: () => Iterable<Neighbor>,
   ) {
     this.#network = network;
     this.#around = around;
-    this.#neighbours = neighbours;
+    this.#neighbors = neighbors;
     this.number = around.numbers.get(network.self) ?? around.numbers.size;
     around.numbers.set(network.self, this.number);
   }
@@ -67,34 +67,34 @@ export class SimulatedGossip {
     const everybody = Number.POSITIVE_INFINITY;
     const reached = new Array<boolean>(numbers.size).fill(false);
     reached[this.number] = true;
-    const rumour: Rumour = { author: self, topic, data, reached, reachedCount: 1, holders: [], degree: everybody };
-    this.#spread(rumour);
-    rumour.degree = GOSSIP_DEGREE;
+    const rumor: Rumor = { author: self, topic, data, reached, reachedCount: 1, holders: [], degree: everybody };
+    this.#spread(rumor);
+    rumor.degree = GOSSIP_DEGREE;
     clock.after(GOSSIP_HEARTBEAT_MS, () => {
-      if (rumour.reachedCount >= running.size) return;
-      rumour.degree = everybody;
-      for (const holder of rumour.holders.splice(0)) if (holder.#network.isRunning) holder.#spread(rumour);
+      if (rumor.reachedCount >= running.size) return;
+      rumor.degree = everybody;
+      for (const holder of rumor.holders.splice(0)) if (holder.#network.isRunning) holder.#spread(rumor);
     });
   }
 
-  #spread(rumour: Rumour): void {
-    const { author, topic, data, reached, degree } = rumour;
+  #spread(rumor: Rumor): void {
+    const { author, topic, data, reached, degree } = rumor;
     let told = 0;
-    rumour.holders.push(this);
+    rumor.holders.push(this);
     // Most who hear of it are the last to.
-    if (rumour.reachedCount >= this.#around.running.size) return;
-    for (const neighbour of this.#neighbours()) {
+    if (rumor.reachedCount >= this.#around.running.size) return;
+    for (const neighbor of this.#neighbors()) {
       if (told === degree) return;
-      if (reached[neighbour.number]) continue;
-      const { gossip } = neighbour.remote;
+      if (reached[neighbor.number]) continue;
+      const { gossip } = neighbor.remote;
       const receive = gossip.#receivers.get(topic);
       if (receive === undefined) continue;
-      reached[neighbour.number] = true;
-      rumour.reachedCount++;
+      reached[neighbor.number] = true;
+      rumor.reachedCount++;
       told++;
-      neighbour.gossip(data, (received) => {
+      neighbor.gossip(data, (received) => {
         receive(author, received);
-        gossip.#spread(rumour);
+        gossip.#spread(rumor);
       });
     }
   }

@@ -15,7 +15,7 @@ export interface PathSettings {
   readonly jitterMs?: number;
   /** Further time that a channel's message may take while other channels overtake it; in one order where left out. */
   readonly overtakingMs?: number;
-  /** Mean life of a connection, exponentially distributed; without end where left out. Told by the dialler's path. */
+  /** Mean life of a connection, exponentially distributed; without end where left out. Told by the dialer's path. */
   readonly connectionMs?: number;
   /** Chance of a message to arrive with one byte flipped. */
   readonly corruption?: number;

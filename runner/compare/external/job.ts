@@ -43,7 +43,7 @@ export async function writeJob(
   const dataset = await openData(manifest.data, seed);
   const unit = fixedPointUnit(exchange.latticeBits);
   const start = Float32Array.from(startValues(manifest, layout, await readStart(manifest)), (value) => value * unit);
-  const samplesPerStep = training.batch * peers;
+  const samplesPerStep = training.batchSize * peers;
   const steps = Math.ceil(limits.samples / samplesPerStep);
   const schedule = new Schedule(manifest);
   const write = (name: string, values: Float32Array | Int32Array) =>
@@ -70,7 +70,7 @@ export async function writeJob(
     sampleShape: dataset.sampleShape,
     train: dataset.train.count,
     test: dataset.test.count,
-    batch: training.batch,
+    batch: training.batchSize,
     momentum: training.momentum,
     clipNorm: training.clipNorm,
     steps,
@@ -89,7 +89,7 @@ export function orderOf(
   steps: number,
 ): Int32Array {
   const { indices } = peerShard({ train, outputShape }, manifest, peer);
-  const { batch } = manifest.training;
+  const { batchSize: batch } = manifest.training;
   const order = new Int32Array(steps * batch);
   let drawn = 0;
   const read = (index: number) => void (order[drawn++] = index);
@@ -120,7 +120,7 @@ function layersOf({ model, task, data, training, target }: Manifest): readonly L
   }
   if (task !== undefined || target.metric !== 'accuracy') throw refuse('task', 'PyTorch trains only plain classifiers');
   if (data.augment || data.shards === 'own') throw refuse('data', 'PyTorch takes samples only as they are, dealt out');
-  if (training.optimiser !== undefined || training.l1 > 0 || training.decay) {
+  if (training.optimizer !== undefined || training.l1 > 0 || training.weightDecay) {
     throw refuse('training', 'PyTorch trains only with sgd, without l1 and decay');
   }
   return config.layers;

@@ -114,8 +114,8 @@ def distributed(model: nn.Module, system: str) -> nn.Module:
     return shared
 
 
-def hivemind_optimiser(
-    folder: Path, job: dict[str, Any], rank: int, optimiser: torch.optim.Optimizer, rates: list[float]
+def hivemind_optimizer(
+    folder: Path, job: dict[str, Any], rank: int, optimizer: torch.optim.Optimizer, rates: list[float]
 ) -> Any:
     """Each trains alone, and all take the mean of their models, as in hivemind's quickstart."""
     import hivemind
@@ -137,7 +137,7 @@ def hivemind_optimiser(
         run_id="murmuration",
         batch_size_per_step=job["batch"],
         target_batch_size=AVERAGED,
-        optimizer=optimiser,
+        optimizer=optimizer,
         scheduler=lambda own: LambdaLR(own, lambda turn: rates[min(turn * AVERAGED // per_step, len(rates) - 1)]),
         use_local_updates=True,
         matchmaking_time=5.0,
@@ -169,11 +169,11 @@ def main(folder: Path, rank: int) -> None:
         dist.init_process_group("gloo", store, timedelta(minutes=30), peers, rank)
     model: nn.Module = Chain(folder, job)
     rates = floats(folder / "rates.f32", job["steps"]).tolist()
-    optimiser = torch.optim.SGD(model.parameters(), lr=1.0, momentum=job["momentum"])
+    optimizer = torch.optim.SGD(model.parameters(), lr=1.0, momentum=job["momentum"])
     if system == "hivemind":
-        trained, stepper = model, hivemind_optimiser(folder, job, rank, optimiser, rates)
+        trained, stepper = model, hivemind_optimizer(folder, job, rank, optimizer, rates)
     else:
-        trained, stepper = distributed(model, system), optimiser
+        trained, stepper = distributed(model, system), optimizer
     meet(folder, rank, peers)
     if rank == 0:
         tell("begun")
@@ -181,7 +181,7 @@ def main(folder: Path, rank: int) -> None:
     tried, wanted = split(folder, "test", job["test"], job["sampleShape"])
     order = whole(folder / f"order-{rank}.i32", job["steps"] * job["batch"]).long().view(-1, job["batch"])
     for step, (batch, rate) in enumerate(zip(order, rates), 1):
-        for group in optimiser.param_groups if system != "hivemind" else ():
+        for group in optimizer.param_groups if system != "hivemind" else ():
             group["lr"] = rate
         stepper.zero_grad()
         F.cross_entropy(trained(inputs[batch]), labels[batch]).backward()

@@ -2,7 +2,7 @@ import * as Plot from '@observablehq/plot';
 import { formatBytes } from '../../../src/support/format.ts';
 import type { Summary } from '../../summary/summary.ts';
 import { addWireBytes, type WireBytes, type WireKind, wireBytes, wireKinds } from '../../summary/wire-bytes.ts';
-import { wireColours } from '../colours.ts';
+import { wireColors } from '../colors.ts';
 import { curvesFigure } from '../curves.ts';
 import type { Figure, LegendItem } from '../figure.ts';
 import {
@@ -73,7 +73,7 @@ function swarmByKind(run: FinishedRun): Figure {
     xDomain: [0, (parts.at(-1)?.at as number) ?? 1],
     y: bytes('bytes sent by all peers'),
     yDomain: [0, total(last)],
-    labelled: false,
+    labeled: false,
     marks: ({ x, y }) =>
       parts.length === 0
         ? []
@@ -93,7 +93,7 @@ function peersByKind({ summary }: FinishedRun): Figure {
     xDomain: [0, most],
     y: null,
     yDomain: peers.map(({ at }) => at),
-    labelled: true,
+    labeled: true,
     marks: ({ x }) =>
       most === 0
         ? []
@@ -122,7 +122,7 @@ function shownPeers({ peers }: Summary): { at: string; sent: WireBytes }[] {
 const stack = {
   z: 'kind',
   order: kinds,
-  fill: ({ kind }: Part) => wireColours[kind],
+  fill: ({ kind }: Part) => wireColors[kind],
   stroke: 'var(--card, white)',
   strokeWidth: 0.5,
 };
@@ -133,6 +133,6 @@ function kindLegend(sent: WireBytes): LegendItem[] {
     .filter((kind) => sent[kind] > 0)
     .map((kind) => {
       const share = ((100 * sent[kind]) / total(sent)).toFixed(1);
-      return { label: `${wireKinds[kind]} ${formatBytes(sent[kind])}, ${share} %`, colour: wireColours[kind] };
+      return { label: `${wireKinds[kind]} ${formatBytes(sent[kind])}, ${share} %`, color: wireColors[kind] };
     });
 }

@@ -1,12 +1,12 @@
 import { registered } from '../../support/registered.ts';
 import type { BudgetSearch } from './budget-search.ts';
-import { learntController } from './controller.ts';
+import { learnedController } from './controller.ts';
 import { errorBoundSearch } from './error-bound.ts';
 import { geneticSearch } from './genetic.ts';
 
 /** All searches, by the name that `murmur shrink --search` takes. */
 export const budgetSearches = new Map<string, BudgetSearch>(
-  [errorBoundSearch, geneticSearch, learntController].map((search) => [search.name, search]),
+  [errorBoundSearch, geneticSearch, learnedController].map((search) => [search.name, search]),
 );
 
 /** Throws CONFIG_INVALID where there is none of that name. */

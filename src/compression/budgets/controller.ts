@@ -14,7 +14,7 @@ const WORST = -1;
  * A controller that learns which choices pay, from what its own trials gain (REINFORCE, as in Zoph, Le, Neural Architecture Search with
  * Reinforcement Learning, ICLR 2017). It has no more than a preference for each choice of each tensor.
  */
-export const learntController: BudgetSearch = {
+export const learnedController: BudgetSearch = {
   name: 'controller',
   async search(problem) {
     const { tensors, allowed, lossWith, trials } = problem;

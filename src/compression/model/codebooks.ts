@@ -1,7 +1,7 @@
 import { nativeLoop } from '../../compute/native-loop.ts';
 import type { Layout, TensorSlot } from '../../models/layout.ts';
-import { halves, type LearntValues, nearest, type Quantiser } from '../quantizers/quantizer.ts';
-import { quantiserOf } from '../quantizers/quantizers.ts';
+import { halves, type LearnedValues, nearest, type Quantizer } from '../quantizers/quantizer.ts';
+import { quantizerOf } from '../quantizers/quantizers.ts';
 import { hasWindows, SharedWindows } from '../quantizers/shared-windows.ts';
 import type { CodedTensor } from './coded-tensor.ts';
 
@@ -16,7 +16,7 @@ const EMBEDDING_LEVELS = 96;
 const FEW_EMBEDDINGS = 0.05;
 
 export interface CodebookSettings {
-  readonly quantiser: Quantiser;
+  readonly quantizer: Quantizer;
   /** Values in a large kernel. */
   readonly levels: number;
   /** The kernels that may be pruned. */
@@ -30,7 +30,7 @@ export class Codebooks {
   /** By the place of a tensor in the layout, as all below. */
   #values: readonly Float32Array[] = [];
   /** Of codebooks that learn by gradient. */
-  readonly #learnt = new Map<number, LearntValues>();
+  readonly #learned = new Map<number, LearnedValues>();
   readonly #windows = new Map<number, SharedWindows>();
   readonly #embeddingLevels: number;
 
@@ -39,7 +39,7 @@ export class Codebooks {
     const embedded = tensors.reduce((sum, slot) => sum + (slot.role === 'embedding' ? slot.size : 0), 0);
     this.#embeddingLevels = embedded <= FEW_EMBEDDINGS * size ? EMBEDDING_LEVELS : FINE_LEVELS;
     this.#settings = settings;
-    if (!settings.quantiser.sharesWindows) return;
+    if (!settings.quantizer.sharesWindows) return;
     for (const [index, slot] of tensors.entries())
       if (hasWindows(slot)) this.#windows.set(index, new SharedWindows(slot));
   }
@@ -50,7 +50,7 @@ export class Codebooks {
 
   /** @param kept per tensor, the places in the whole vector of what is not pruned */
   renew(shared: Float32Array, kept: readonly Uint32Array[]): void {
-    const { quantiser, levels } = this.#settings;
+    const { quantizer, levels } = this.#settings;
     const isFirst = this.isEmpty;
     this.#values = this.#slots.map((slot, index) => {
       this.#windows.get(index)?.renew(entriesOf(slot, shared));
@@ -62,21 +62,21 @@ export class Codebooks {
       const isFine = slot.size < SMALL_KERNEL || !this.#settings.prunable.includes(slot);
       if (isFine) {
         const fine = slot.role === 'embedding' ? this.#embeddingLevels : FINE_LEVELS;
-        return renewed(quantiserOf(), values, Math.max(levels, fine), this.#values[index]);
+        return renewed(quantizerOf(), values, Math.max(levels, fine), this.#values[index]);
       }
-      if (isFirst && quantiser.createLearnt) this.#learnt.set(index, quantiser.createLearnt(values, levels));
-      const learnt = this.#learnt.get(index);
-      return learnt ? halves(learnt.codebook) : renewed(quantiser, values, levels, this.#values[index]);
+      if (isFirst && quantizer.createLearned) this.#learned.set(index, quantizer.createLearned(values, levels));
+      const learned = this.#learned.get(index);
+      return learned ? halves(learned.codebook) : renewed(quantizer, values, levels, this.#values[index]);
     });
   }
 
   /** Takes a gradient, and the weights before they got their values. */
   learn(weights: Float32Array, gradient: Float32Array, kept: readonly Uint32Array[]): void {
-    if (this.#learnt.size === 0) return;
-    for (const [index, values] of this.#learnt) values.learn(weights, gradient, kept[index]!);
+    if (this.#learned.size === 0) return;
+    for (const [index, values] of this.#learned) values.learn(weights, gradient, kept[index]!);
     this.#values = this.#values.map((values, index) => {
-      const learnt = this.#learnt.get(index);
-      return learnt === undefined ? values : halves(learnt.codebook);
+      const learned = this.#learned.get(index);
+      return learned === undefined ? values : halves(learned.codebook);
     });
   }
 
@@ -122,8 +122,8 @@ function entriesOf({ offset, size }: TensorSlot, parameters: Float32Array): Floa
   return parameters.subarray(offset, offset + size);
 }
 
-function renewed(quantiser: Quantiser, values: Float32Array, levels: number, former?: Float32Array): Float32Array {
+function renewed(quantizer: Quantizer, values: Float32Array, levels: number, former?: Float32Array): Float32Array {
   return halves(
-    former && quantiser.renewed ? quantiser.renewed(values, levels, former) : quantiser.codebook(values, levels),
+    former && quantizer.renewed ? quantizer.renewed(values, levels, former) : quantizer.codebook(values, levels),
   );
 }

@@ -3,11 +3,11 @@ import type { Kept } from '../../compute/vectors.ts';
 import type { Layout, TensorSlot } from '../../models/layout.ts';
 import type { Judge, Passing, Pruner } from '../pruners/pruner.ts';
 import { prunerOf } from '../pruners/pruners.ts';
-import type { Quantiser } from '../quantizers/quantizer.ts';
-import { quantiserOf } from '../quantizers/quantizers.ts';
+import type { Quantizer } from '../quantizers/quantizer.ts';
+import { quantizerOf } from '../quantizers/quantizers.ts';
 import { hasWindows } from '../quantizers/shared-windows.ts';
-import type { Regulariser } from '../regularizers/regularizer.ts';
-import { penalise, regulariserOf } from '../regularizers/regularizers.ts';
+import type { Regularizer } from '../regularizers/regularizer.ts';
+import { penalize, regularizerOf } from '../regularizers/regularizers.ts';
 import { Codebooks } from './codebooks.ts';
 import type { ShippedTensor } from './coded-tensor.ts';
 import { densityFor, fileBytes } from './file-size.ts';
@@ -17,7 +17,7 @@ import type { ReplicaBudget, ReplicaCompressor } from './replica-compressor.ts';
 export const PRUNE_FROM = 0.25;
 export const PRUNE_TO = 0.6;
 /** From here on the replica has few values, too. */
-export const QUANTISE_FROM = 0.7;
+export const QUANTIZE_FROM = 0.7;
 /** Masks and codebooks are made anew so often in a run: each costs about as much as a gradient step. */
 const RENEWALS = 150;
 /** An entry goes below so much of the threshold, and comes back above so much: else those beside it would flap. */
@@ -48,7 +48,7 @@ const TRIMMING_STEP = 0.02;
  * prune, 2017), with entries that may come back (Guo et al., Dynamic Network Surgery, 2016); then codebooks by k-means,
  * trained through (Han et al., Deep Compression, 2016).
  */
-export class SmallReplica implements ReplicaCompressor {
+export class CompressedModel implements ReplicaCompressor {
   readonly #layout: Layout;
   readonly #budget: ReplicaBudget;
   /** Kernels that may be pruned. */
@@ -58,10 +58,10 @@ export class SmallReplica implements ReplicaCompressor {
   readonly #pruner: Pruner;
   /** Null where entries are worth their magnitude. */
   readonly #judge: Judge | null;
-  readonly #quantiser: Quantiser;
+  readonly #quantizer: Quantizer;
   /** Null where weights have all values. */
   readonly #codebooks: Codebooks | null;
-  readonly #regulariser: Regulariser;
+  readonly #regularizer: Regularizer;
   readonly #mask: Uint8Array;
   /** Places in the whole vector of what is kept, tensor by tensor. */
   #kept: readonly Uint32Array[];
@@ -77,9 +77,9 @@ export class SmallReplica implements ReplicaCompressor {
     this.#budget = budget;
     this.#pruner = prunerOf(budget.pruner);
     this.#judge = this.#pruner.createJudge?.(layout) ?? null;
-    this.#quantiser = quantiserOf(budget.quantiser);
-    this.#regulariser = regulariserOf(budget.regulariser);
-    const sharesWindows = (slot: TensorSlot) => this.#quantiser.sharesWindows === true && hasWindows(slot);
+    this.#quantizer = quantizerOf(budget.quantizer);
+    this.#regularizer = regularizerOf(budget.regularizer);
+    const sharesWindows = (slot: TensorSlot) => this.#quantizer.sharesWindows === true && hasWindows(slot);
     const kernels = layout.tensors.filter((slot) => slot.role === 'kernel' && !sharesWindows(slot));
     const convolutions = kernels.filter(isConvolution);
     const left = budget.density * entriesOf(kernels);
@@ -105,8 +105,8 @@ export class SmallReplica implements ReplicaCompressor {
     if (this.#latent !== null) this.#codebooks?.learn(this.#latent, gradient, this.#kept);
   }
 
-  penalise(gradient: Float32Array, weights: Float32Array, factor: number): void {
-    penalise(this.#regulariser, gradient, weights, { layout: this.#layout, factor });
+  penalize(gradient: Float32Array, weights: Float32Array, factor: number): void {
+    penalize(this.#regularizer, gradient, weights, { layout: this.#layout, factor });
   }
 
   async observe(shared: Float32Array, passing: Passing): Promise<void> {
@@ -121,14 +121,14 @@ export class SmallReplica implements ReplicaCompressor {
     this.#renewedAt = Math.floor(progress * RENEWALS);
     if (progress >= PRUNE_TO && this.#renewedAt % MEASURED_EVERY === 0) this.#reachSize(shared);
     if (this.#budget.density < 1) this.#prune(shared, densityAt(progress, this.#density));
-    if (progress >= QUANTISE_FROM) this.#codebooks?.renew(shared, this.#kept);
+    if (progress >= QUANTIZE_FROM) this.#codebooks?.renew(shared, this.#kept);
     if (progress >= TRIMMED_FROM) this.#trim(shared);
   }
 
   compress(parameters: Float32Array, into: Float32Array): void {
     this.#latent = parameters;
     this.#restrict(parameters, into);
-    if (this.#quantiser.round) for (const tensor of this.#tensorsOf(into)) this.#quantiser.round(tensor, true);
+    if (this.#quantizer.round) for (const tensor of this.#tensorsOf(into)) this.#quantizer.round(tensor, true);
   }
 
   /** What is kept, with the values of the codebooks where there are some. */
@@ -168,14 +168,14 @@ export class SmallReplica implements ReplicaCompressor {
     const values = new Float32Array(parameters.length);
     this.#restrict(parameters, values);
     const tensors = this.#tensorsOf(values);
-    for (const tensor of tensors) this.#quantiser.round?.(tensor, false);
+    for (const tensor of tensors) this.#quantizer.round?.(tensor, false);
     return tensors;
   }
 
   #createCodebooks(): Codebooks | null {
     const { levels } = this.#budget;
-    if (levels === null || this.#quantiser.round) return null;
-    return new Codebooks(this.#layout, { quantiser: this.#quantiser, levels, prunable: this.#prunable });
+    if (levels === null || this.#quantizer.round) return null;
+    return new Codebooks(this.#layout, { quantizer: this.#quantizer, levels, prunable: this.#prunable });
   }
 
   /** Views. */

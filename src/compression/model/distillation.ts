@@ -4,7 +4,7 @@ import type { Minibatch } from '../../data/dataset.ts';
 import type { TensorSlot } from '../../models/layout.ts';
 import { AdamW } from '../../optimizers/adamw.ts';
 import type { ShippedTensor } from './coded-tensor.ts';
-import { PRUNE_FROM, SmallReplica } from './compressed-model.ts';
+import { CompressedModel, PRUNE_FROM } from './compressed-model.ts';
 import type { Student } from './replica-compressor.ts';
 
 /** How far a weight moves in the first steps, as a share of the root mean square of the teacher's kernels. */
@@ -20,8 +20,8 @@ export interface DistillationComponents {
 }
 
 /**
- * A small replica that has learnt to answer as the whole one does (`withSoftTargets`). It begins as a copy of the teacher, and is pruned and
- * quantised as in a run. Its steps stay its own: a teacher that moved with its student would diverge.
+ * A small replica that has learned to answer as the whole one does (`withSoftTargets`). It begins as a copy of the teacher, and is pruned and
+ * quantized as in a run. Its steps stay its own: a teacher that moved with its student would diverge.
  */
 export async function distil(
   { model, lesson }: DistillationComponents,
@@ -29,8 +29,8 @@ export async function distil(
   { budget, steps }: Student,
 ): Promise<readonly ShippedTensor[]> {
   const { layout } = model;
-  const student = new SmallReplica(layout, budget);
-  const optimiser = new AdamW(layout, { momentum: MOMENTUM });
+  const student = new CompressedModel(layout, budget);
+  const optimizer = new AdamW(layout, { momentum: MOMENTUM });
   const latent = teacher.slice();
   const [weights, gradient] = [new Float32Array(layout.size), new Float32Array(layout.size)];
   const rate = RATE * usualWeight(teacher, layout.tensors);
@@ -44,7 +44,7 @@ export async function distil(
     student.disturb(weights);
     await model.gradient(weights, await lesson(), gradient);
     student.learn(weights, gradient);
-    optimiser.step({ gradient, clip: 1, weights, rate: rate * (1 - step / steps) }, latent, student.learning());
+    optimizer.step({ gradient, clip: 1, weights, rate: rate * (1 - step / steps) }, latent, student.learning());
   }
   return student.tensors(latent);
 }

@@ -8,16 +8,16 @@ export interface ReplicaBudget {
   readonly bytes?: number | undefined;
   /** What the network may lose when its file is made small in the end. Left out, its tensors are as they have been trained. */
   readonly loss?: number | undefined;
-  /** What is shipped in the place of this replica, once it has learnt from it. With a `loss`, its size is searched for. */
+  /** What is shipped in the place of this replica, once it has learned from it. With a `loss`, its size is searched for. */
   readonly student?: Student | undefined;
   /** Share of all kernels' entries that is left in the end; 1 prunes nothing. */
   readonly density: number;
   /** Different values in a kernel; null leaves all as they are. */
   readonly levels: number | null;
-  /** Of `pruners`, `quantisers`, `regularisers` and `tensorCoders`; left out, the usual ones. */
+  /** Of `pruners`, `quantizers`, `regularizers` and `tensorCoders`; left out, the usual ones. */
   readonly pruner?: string | undefined;
-  readonly quantiser?: string | undefined;
-  readonly regulariser?: string | undefined;
+  readonly quantizer?: string | undefined;
+  readonly regularizer?: string | undefined;
   readonly coder?: string | undefined;
 }
 
@@ -42,7 +42,7 @@ export interface ReplicaCompressor {
   /** Told every gradient, and the weights that it was taken at: pruners may judge by them. */
   learn(weights: Float32Array, gradient: Float32Array): void;
   /** Adds to a gradient what pulls kernels to zero, by `factor`. */
-  penalise(gradient: Float32Array, weights: Float32Array, factor: number): void;
+  penalize(gradient: Float32Array, weights: Float32Array, factor: number): void;
   /** Shows the network to a pruner that judges by what passes through it, before masks are made anew. */
   observe(shared: Float32Array, passing: Passing): Promise<void>;
   /** Whether masks or codebooks are old by now. */

@@ -165,7 +165,7 @@ function rootMeanSquare(values: Float32Array): number {
   return count === 0 ? 0 : Math.sqrt(sum / count);
 }
 
-/** Some samples are recognised by chance. What a tensor loses grows with the square of what is changed, up to what it may lose. */
+/** Some samples are recognized by chance. What a tensor loses grows with the square of what is changed, up to what it may lose. */
 function withoutLuck(choices: readonly TriedTensor[], values: Float32Array, allowed: number): TriedTensor[] {
   const squares = choices.map(({ tensor }) => (tensor instanceof Float32Array ? 0 : squaresBetween(values, tensor)));
   const most = Math.max(Number.MIN_VALUE, ...squares);

@@ -41,14 +41,14 @@ export const movementPruner: Pruner = {
   thresholds: evenPruner.thresholds,
   createJudge({ size, tensors }) {
     const movements = new Float32Array(size);
-    let hasLearnt = false;
+    let hasLearned = false;
     return {
       learn(weights, gradient) {
-        hasLearnt = true;
+        hasLearned = true;
         for (let i = 0; i < size; i++) movements[i]! -= weights[i]! * gradient[i]!;
       },
       writeWorths(parameters, into) {
-        if (!hasLearnt) return into.set(parameters);
+        if (!hasLearned) return into.set(parameters);
         for (const { offset, size } of tensors) {
           const own = movements.subarray(offset, offset + size);
           const deviation = Math.sqrt(own.reduce((sum, value) => sum + value ** 2, 0) / size) || 1;

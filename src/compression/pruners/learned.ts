@@ -3,7 +3,7 @@ import { Slopes } from '../slopes.ts';
 import { globalPruner } from './magnitude.ts';
 import type { Pruner } from './pruner.ts';
 
-/** How far what is learnt goes at a time, as a logarithm. */
+/** How far what is learned goes at a time, as a logarithm. */
 const STEP = 0.01;
 /** Weights that learn more than their value do so by turns, one in so many after each minibatch: all at a time would take longer than the gradient. */
 const TURNS = 16;
@@ -14,10 +14,10 @@ const STEEPNESS = 10;
 /**
  * A threshold for each kernel, which learns by gradient as weights do (Manessi et al., Automated Pruning for Deep Neural Network Compression,
  * ICPR 2018). What is left of a weight `w` beyond a threshold `t` is `w - t + t * logistic(steepness * (w - t))`, and falls
- * smoothly to 0 below it. The density says how high all thresholds are; learnt is how they differ.
+ * smoothly to 0 below it. The density says how high all thresholds are; learned is how they differ.
  */
 export const thresholdPruner: Pruner = {
-  name: 'learnt-thresholds',
+  name: 'learned-thresholds',
   thresholds: globalPruner.thresholds,
   createJudge({ tensors }) {
     const kernels = tensors.filter(({ role }) => role === 'kernel').map((slot) => ({ ...slot, threshold: 0 }));

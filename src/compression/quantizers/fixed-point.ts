@@ -1,7 +1,7 @@
-import type { Quantiser } from './quantizer.ts';
+import type { Quantizer } from './quantizer.ts';
 
 /** Equal steps around zero up to the largest magnitude: what 8-bit inference uses (Vanhoucke et al., 2011). */
-export const uniformQuantiser: Quantiser = {
+export const uniformQuantizer: Quantizer = {
   name: 'uniform',
   codebook(values, levels) {
     const most = largest(values);
@@ -11,7 +11,7 @@ export const uniformQuantiser: Quantiser = {
 };
 
 /** Signed powers of two down from the largest magnitude: a shift in the place of a product. */
-export const powerOfTwoQuantiser: Quantiser = {
+export const powerOfTwoQuantizer: Quantizer = {
   name: 'powers-of-two',
   codebook(values, levels) {
     const exponent = Math.round(Math.log2(largest(values) || 1));
@@ -21,16 +21,16 @@ export const powerOfTwoQuantiser: Quantiser = {
 };
 
 /** One magnitude with both signs: the mean, which errs least (Rastegari et al., XNOR-Net, ECCV 2016). */
-export const binaryQuantiser: Quantiser = {
+export const binaryQuantizer: Quantizer = {
   name: 'binary',
   codebook: (values, levels) => withSigns(meanMagnitude(values, 0), levels),
 };
 
-/** In `ternaryQuantiser` what is below so many times the mean magnitude becomes 0. */
+/** In `ternaryQuantizer` what is below so many times the mean magnitude becomes 0. */
 const DEAD_ZONE = 0.7;
 
 /** Zero, and the mean magnitude of what is not near it with both signs (Li et al., Ternary Weight Networks, 2016). */
-export const ternaryQuantiser: Quantiser = {
+export const ternaryQuantizer: Quantizer = {
   name: 'ternary',
   codebook(values, levels) {
     const magnitude = meanMagnitude(values, DEAD_ZONE * meanMagnitude(values, 0));

@@ -1,5 +1,5 @@
 import type { Random } from '../../support/random.ts';
-import type { Quantiser } from './quantizer.ts';
+import type { Quantizer } from './quantizer.ts';
 
 /** Lloyd's iterations from a fresh start; hardly anything moves after these. */
 const FRESH_SWEEPS = 30;
@@ -19,7 +19,7 @@ function evenSteps(sorted: Float32Array, levels: number): Float32Array {
 }
 
 /** The means of equal intervals of what is not pruned (Tung, Mori, CLIP-Q, CVPR 2018): one iteration from even steps. */
-export const intervalMeans: Quantiser = {
+export const intervalMeans: Quantizer = {
   name: 'clip-q',
   codebook(values, levels) {
     const sorted = values.slice().sort();
@@ -33,13 +33,13 @@ export const densityKMeans = kMeansFrom('k-means-by-density', (sorted, levels) =
 );
 
 /** Values drawn at random (Forgy). */
-export function forgyKMeans(random: Random): Quantiser {
+export function forgyKMeans(random: Random): Quantizer {
   return kMeansFrom('k-means-at-random', (sorted, levels) =>
     Float32Array.from({ length: levels }, () => sorted[random.below(sorted.length)]!).sort(),
   );
 }
 
-function kMeansFrom(name: string, start: Start): Quantiser {
+function kMeansFrom(name: string, start: Start): Quantizer {
   return {
     name,
     codebook(values, levels) {

@@ -1,15 +1,15 @@
 import { Slopes } from '../slopes.ts';
 import { different } from './fixed-point.ts';
-import type { LearntValues, Quantiser } from './quantizer.ts';
+import type { LearnedValues, Quantizer } from './quantizer.ts';
 
 /** How far the length goes after a minibatch, as a logarithm. */
 const STEP = 0.01;
 
 /** Even steps around zero, whose length learns by gradient (Esser et al., Learned Step Size Quantization, ICLR 2020). */
-export const learntSteps: Quantiser = {
-  name: 'learnt-steps',
+export const learnedSteps: Quantizer = {
+  name: 'learned-steps',
   codebook: (values, levels) => grid(firstStep(values, levels), levels),
-  createLearnt(values, levels): LearntValues {
+  createLearned(values, levels): LearnedValues {
     const most = reach(levels);
     const slopes = new Slopes(1);
     let step = firstStep(values, levels);

@@ -2,7 +2,7 @@ import { toHalf } from '../../entropy-coding/half.ts';
 import type { Layout } from '../../models/layout.ts';
 
 /** Chooses the few values that the entries of a tensor may have in a small replica. */
-export interface Quantiser {
+export interface Quantizer {
   readonly name: string;
   /** What a network lacks that this one needs; null where nothing. */
   readonly lacking?: (layout: Layout) => string | null;
@@ -11,14 +11,14 @@ export interface Quantiser {
   /** The same where the values have changed a little since there was a former one; left out, it is made anew. */
   renewed?(values: Float32Array, levels: number, former: Float32Array): Float32Array;
   /** Values that learn by gradient from now on; left out, they only follow the weights. */
-  createLearnt?(values: Float32Array, levels: number): LearntValues;
+  createLearned?(values: Float32Array, levels: number): LearnedValues;
   /** Has windows of convolutions that are nearly alike share their values (`SharedWindows`). */
   readonly sharesWindows?: true;
   /** Of one with more values than a codebook holds: changes each entry to the nearest of them or, by chance, to one of the two beside it. */
   round?(entries: Float32Array, byChance: boolean): void;
 }
 
-export interface LearntValues {
+export interface LearnedValues {
   /** As they are now, ascending. */
   readonly codebook: Float32Array;
   /** Takes a gradient, the weights before they got these values, and the places of both that have them. */

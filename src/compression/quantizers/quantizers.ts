@@ -1,33 +1,33 @@
 import { seededRandom } from '../../support/random.ts';
 import { registered } from '../../support/registered.ts';
-import { binaryQuantiser, powerOfTwoQuantiser, ternaryQuantiser, uniformQuantiser } from './fixed-point.ts';
+import { binaryQuantizer, powerOfTwoQuantizer, ternaryQuantizer, uniformQuantizer } from './fixed-point.ts';
 import { densityKMeans, forgyKMeans, intervalMeans, linearKMeans } from './k-means.ts';
-import { learntSteps } from './learned.ts';
-import type { Quantiser } from './quantizer.ts';
+import { learnedSteps } from './learned.ts';
+import type { Quantizer } from './quantizer.ts';
 import { clusteredKernels } from './shared-windows.ts';
-import { sixteenBitQuantiser } from './sixteen-bits.ts';
+import { sixteenBitQuantizer } from './sixteen-bits.ts';
 
-/** All quantisers, by the name that `compression.quantiser` gives. */
-export const quantisers = new Map<string, Quantiser>(
+/** All quantizers, by the name that `compression.quantizer` gives. */
+export const quantizers = new Map<string, Quantizer>(
   [
     linearKMeans,
     densityKMeans,
     forgyKMeans(seededRandom(1)),
     intervalMeans,
-    uniformQuantiser,
-    learntSteps,
-    powerOfTwoQuantiser,
-    ternaryQuantiser,
-    binaryQuantiser,
-    sixteenBitQuantiser,
+    uniformQuantizer,
+    learnedSteps,
+    powerOfTwoQuantizer,
+    ternaryQuantizer,
+    binaryQuantizer,
+    sixteenBitQuantizer,
     clusteredKernels,
-  ].map((quantiser) => [quantiser.name, quantiser]),
+  ].map((quantizer) => [quantizer.name, quantizer]),
 );
 
 /** Where a manifest names none. */
-export const DEFAULT_QUANTISER = linearKMeans.name;
+export const DEFAULT_QUANTIZER = linearKMeans.name;
 
 /** Throws CONFIG_INVALID where there is none of that name. */
-export function quantiserOf(name = DEFAULT_QUANTISER): Quantiser {
-  return registered(quantisers, name, 'compression.quantiser');
+export function quantizerOf(name = DEFAULT_QUANTIZER): Quantizer {
+  return registered(quantizers, name, 'compression.quantizer');
 }

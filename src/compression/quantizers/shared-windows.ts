@@ -1,6 +1,6 @@
 import type { Layout, TensorSlot } from '../../models/layout.ts';
 import { linearKMeans } from './k-means.ts';
-import type { Quantiser } from './quantizer.ts';
+import type { Quantizer } from './quantizer.ts';
 
 /** The most different windows of a convolution, and how many are to share each at the least. */
 const MOST_CENTROIDS = 256;
@@ -12,7 +12,7 @@ const FRESH_SWEEPS = 10;
 const REFINING_SWEEPS = 2;
 
 /** Other tensors have values by k-means. */
-export const clusteredKernels: Quantiser = {
+export const clusteredKernels: Quantizer = {
   ...linearKMeans,
   name: 'clustered-kernels',
   sharesWindows: true,

@@ -1,6 +1,6 @@
 import { mixedBits } from '../../support/random.ts';
-import { uniformQuantiser } from './fixed-point.ts';
-import type { Quantiser } from './quantizer.ts';
+import { uniformQuantizer } from './fixed-point.ts';
+import type { Quantizer } from './quantizer.ts';
 
 /** Steps on either side of zero that 16 bits tell apart. */
 const MOST = 2 ** 15 - 1;
@@ -10,9 +10,9 @@ const MOST = 2 ** 15 - 1;
  * goes to one of the two values beside it, with chances that keep its mean (Gupta et al., Deep Learning with Limited Numerical Precision,
  * ICML 2015).
  */
-export const sixteenBitQuantiser: Quantiser = {
+export const sixteenBitQuantizer: Quantizer = {
   name: '16-bit',
-  codebook: uniformQuantiser.codebook,
+  codebook: uniformQuantizer.codebook,
   round(entries, byChance) {
     const unit = unitOf(entries);
     const bits = new Uint32Array(entries.buffer, entries.byteOffset, entries.length);

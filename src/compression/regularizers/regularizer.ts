@@ -1,7 +1,7 @@
 import type { TensorSlot } from '../../models/layout.ts';
 
 /** Pulls weights to zero while they learn, until they are of so little use that they are pruned. */
-export interface Regulariser {
+export interface Regularizer {
   readonly name: string;
   /**
    * Adds to the gradient what pulls a kernel's weights. A small weight on its own feels `factor`.

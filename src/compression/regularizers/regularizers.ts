@@ -1,10 +1,10 @@
 import { nativeLoop } from '../../compute/native-loop.ts';
 import type { Layout } from '../../models/layout.ts';
 import { registered } from '../../support/registered.ts';
-import type { Regulariser } from './regularizer.ts';
+import type { Regularizer } from './regularizer.ts';
 
 /** All weights alike. */
-const l1: Regulariser = {
+const l1: Regularizer = {
   name: 'l1',
   pull(gradient, weights, { offset, size }, factor) {
     addSigns(gradient.subarray(offset, offset + size), weights.subarray(offset, offset + size), factor);
@@ -19,7 +19,7 @@ const addSigns = nativeLoop('addSigns', (into: Float32Array, weights: Float32Arr
  * Small weights toward zero and large ones away from it, so that few are left to do the work: the squared sum of magnitudes over the sum
  * of squares (Yang, Wen, Li, DeepHoyer, ICLR 2020), its gradient scaled to that of L1 at zero.
  */
-const hoyerSquare: Regulariser = {
+const hoyerSquare: Regularizer = {
   name: 'hoyer-square',
   pull(gradient, weights, { offset, size }, factor) {
     let [sum, squares] = [0, 0];
@@ -36,7 +36,7 @@ const hoyerSquare: Regulariser = {
 };
 
 /** All of a filter, a column of its kernel, together (Wen et al., Learning Structured Sparsity in Deep Neural Networks, NIPS 2016). */
-const groupLasso: Regulariser = {
+const groupLasso: Regularizer = {
   name: 'group-lasso',
   pull(gradient, weights, { offset, size, shape }, factor) {
     const columns = shape.at(-1)!;
@@ -60,28 +60,28 @@ const addScaledColumns = nativeLoop(
   },
 );
 
-/** All regularisers, by the name that `compression.regulariser` gives. */
-export const regularisers = new Map<string, Regulariser>(
-  [l1, hoyerSquare, groupLasso].map((regulariser) => [regulariser.name, regulariser]),
+/** All regularizers, by the name that `compression.regularizer` gives. */
+export const regularizers = new Map<string, Regularizer>(
+  [l1, hoyerSquare, groupLasso].map((regularizer) => [regularizer.name, regularizer]),
 );
 
 /** Where a manifest names none. */
-export const DEFAULT_REGULARISER = l1.name;
+export const DEFAULT_REGULARIZER = l1.name;
 
 /** Throws CONFIG_INVALID where there is none of that name. */
-export function regulariserOf(name = DEFAULT_REGULARISER): Regulariser {
-  return registered(regularisers, name, 'compression.regulariser');
+export function regularizerOf(name = DEFAULT_REGULARIZER): Regularizer {
+  return registered(regularizers, name, 'compression.regularizer');
 }
 
-/** Lets a regulariser pull at all kernels. */
-export function penalise(
-  regulariser: Regulariser,
+/** Lets a regularizer pull at all kernels. */
+export function penalize(
+  regularizer: Regularizer,
   gradient: Float32Array,
   weights: Float32Array,
   { layout, factor }: { readonly layout: Layout; readonly factor: number },
 ): void {
   if (factor === 0) return;
   for (const slot of layout.tensors) {
-    if (slot.role === 'kernel') regulariser.pull(gradient, weights, slot, factor);
+    if (slot.role === 'kernel') regularizer.pull(gradient, weights, slot, factor);
   }
 }

@@ -1,7 +1,7 @@
 import { invalidCode } from '../../entropy-coding/invalid-code.ts';
 import { type BitCoder, RangeDecoder, RangeEncoder } from '../../entropy-coding/range-coder.ts';
 import { Grid } from './grid.ts';
-import { NeighbourContext } from './neighbor-context.ts';
+import { NeighborContext } from './neighbor-context.ts';
 import { PositionModel } from './position-model.ts';
 import { entriesOf } from './survivors.ts';
 import type { TensorCoder, TensorContext } from './tensor-coder.ts';
@@ -45,18 +45,18 @@ export function codeTensor(coder: BitCoder, codes: Uint8Array, context: TensorCo
   if (negatives > context.levels) throw invalidCode('has more values below zero than values');
 
   const grid = new Grid(rows, side);
-  const neighbourContext = new NeighbourContext(rows, grid);
-  const positions = density < ALL ? new PositionModel(rows, grid, neighbourContext, densityOf(density)) : null;
-  const values = new ValueModel(neighbourContext, context.levels, negatives);
+  const neighborContext = new NeighborContext(rows, grid);
+  const positions = density < ALL ? new PositionModel(rows, grid, neighborContext, densityOf(density)) : null;
+  const values = new ValueModel(neighborContext, context.levels, negatives);
   for (let column = 0; column < columns; column++) {
-    neighbourContext.clear();
+    neighborContext.clear();
     positions?.startColumn();
     values.startColumn();
     for (let row = 0, at = column; row < rows; row++, at += columns) {
       const code = codes[at]!;
       if (positions !== null && positions.code(coder, code > 0 ? 1 : 0, row) === 0) continue;
       codes[at] = values.code(coder, code, row);
-      neighbourContext.add(row, values.valueOf(codes[at]!));
+      neighborContext.add(row, values.valueOf(codes[at]!));
     }
   }
 }

@@ -1,7 +1,7 @@
 /** The largest picture that a coder looks for: its side takes a byte. */
 const MAX_SIDE = 255;
 
-/** Steps to neighbours, [right, down, weight] each: what an entry tells of those around it. */
+/** Steps to neighbors, [right, down, weight] each: what an entry tells of those around it. */
 export type Stencil = readonly (readonly [number, number, number])[];
 
 /**

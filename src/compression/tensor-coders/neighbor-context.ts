@@ -1,6 +1,6 @@
 import type { Grid, Stencil } from './grid.ts';
 
-/** Neighbours behind an entry in the order of coding, weighed by how alike they are. */
+/** Neighbors behind an entry in the order of coding, weighed by how alike they are. */
 const SIMILAR: Stencil = [
   [1, 0, 8],
   [0, 1, 8],
@@ -13,16 +13,16 @@ const SIMILAR: Stencil = [
   [2, 1, 1],
   [-2, 1, 1],
 ];
-/** The same neighbours in three rings, each with a digit of its own in a context's number. */
+/** The same neighbors in three rings, each with a digit of its own in a context's number. */
 const RINGS: Stencil = SIMILAR.map(([right, down]) => [right, down, [1, 4, 16][ringOf(right, down)]!]);
 /** One above the largest number that `RINGS` add up to: 2 + 2 * 4 + 6 * 16. */
 export const RING_CONTEXTS = 107;
 
 /** What the survivors of a column tell of the entries behind them: weights of one unit change smoothly over a picture. */
-export class NeighbourContext {
+export class NeighborContext {
   /** Per row: how many survivors there are in each ring, as one number below `RING_CONTEXTS`. */
   readonly rings: Int32Array;
-  /** Per row: the sum of the neighbours' values, with sign, weighed. */
+  /** Per row: the sum of the neighbors' values, with sign, weighed. */
   readonly pull: Int32Array;
   readonly #grid: Grid;
 

@@ -3,9 +3,9 @@ import { Mixer } from '../../entropy-coding/mixer.ts';
 import { type BitCoder, CERTAIN } from '../../entropy-coding/range-coder.ts';
 import { Ratios } from '../../entropy-coding/ratios.ts';
 import type { Grid, Stencil } from './grid.ts';
-import { type NeighbourContext, RING_CONTEXTS } from './neighbor-context.ts';
+import { type NeighborContext, RING_CONTEXTS } from './neighbor-context.ts';
 
-/** Rows are as dense as those beside them: an entry counts for its neighbours' rows, too. */
+/** Rows are as dense as those beside them: an entry counts for its neighbors' rows, too. */
 const NEARBY: Stencil = [
   [0, -1, 128],
   [-1, 0, 128],
@@ -21,16 +21,16 @@ const OWN = 192;
 const PRIOR = 384;
 /** Columns after which all before weigh half, so that the sums of their weights stay in 31 bits. */
 const MOST_COLUMNS = 2 ** 17;
-/** Degrees of the neighbours' pull that are told apart. */
+/** Degrees of the neighbors' pull that are told apart. */
 const PULLS = 16;
 
 /**
  * Which entries of a tensor survive, column after column. The log-odds of each are mixed of four opinions: how dense
  * its row is (an input that matters does so for many units), and by how much survivors are more frequent than that in
- * this column (some units have many inputs), with as many neighbours, and where the neighbours pull as strongly.
+ * this column (some units have many inputs), with as many neighbors, and where the neighbors pull as strongly.
  */
 export class PositionModel {
-  readonly #neighbourContext: NeighbourContext;
+  readonly #neighborContext: NeighborContext;
   readonly #grid: Grid;
   /** Per row: weights of the survivors in it and beside it. */
   readonly #taken: Int32Array;
@@ -46,8 +46,8 @@ export class PositionModel {
   readonly #mixer = new Mixer([0, 0.9, 0.6, 0.7, 0.5], 9);
 
   /** @param density probability, out of `CERTAIN`, that an entry survives */
-  constructor(rows: number, grid: Grid, neighbourContext: NeighbourContext, density: number) {
-    this.#neighbourContext = neighbourContext;
+  constructor(rows: number, grid: Grid, neighborContext: NeighborContext, density: number) {
+    this.#neighborContext = neighborContext;
     this.#grid = grid;
     this.#below = 1 + Math.floor((PRIOR * (CERTAIN - density)) / density);
     this.#taken = new Int32Array(rows);
@@ -64,8 +64,8 @@ export class PositionModel {
 
   /** Codes whether the entry of the current column in `row` survives; returns 1 if so. */
   code(coder: BitCoder, kept: number, row: number): number {
-    const ring = this.#neighbourContext.rings[row]!;
-    const pull = Math.min(PULLS - 1, (3 * Math.abs(this.#neighbourContext.pull[row]!)) >> 3);
+    const ring = this.#neighborContext.rings[row]!;
+    const pull = Math.min(PULLS - 1, (3 * Math.abs(this.#neighborContext.pull[row]!)) >> 3);
     const { opinions } = this.#mixer;
     const ofRow = this.#logOddsOf(row);
     const ofColumn = this.#column.log(0);
@@ -89,7 +89,7 @@ export class PositionModel {
 
   #logOddsOf(row: number): number {
     const taken = this.#taken[row]!;
-    // Neighbours of this very column count already, so that more may be taken than there was.
+    // Neighbors of this very column count already, so that more may be taken than there was.
     const left = Math.max(0, this.#reach[row]! * this.#columns - taken);
     return logOf(taken + PRIOR) - logOf(left + this.#below);
   }

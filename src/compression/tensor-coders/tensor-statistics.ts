@@ -56,11 +56,11 @@ function degreeOf(share: number): number {
 }
 
 /**
- * Where to cut the codebook in two so that neighbours in a picture of this side lie most often on the same side of the
+ * Where to cut the codebook in two so that neighbors in a picture of this side lie most often on the same side of the
  * cut, and how many standard deviations that is above chance. Weights change smoothly, so the cut is at zero.
  */
 function likeness(codes: Uint8Array, columns: number, side: number, levels: number) {
-  // Pairs of neighbours by the lower and by the higher of their codes.
+  // Pairs of neighbors by the lower and by the higher of their codes.
   const lower = new Uint32Array(MAX_LEVELS + 1);
   const higher = new Uint32Array(MAX_LEVELS + 1);
   let pairs = 0;
@@ -72,10 +72,10 @@ function likeness(codes: Uint8Array, columns: number, side: number, levels: numb
     for (let column = 0; column < columns; column++, at++) {
       const code = codes[at]!;
       if (code === 0) continue;
-      for (const neighbour of [codes[at + right], codes[at + down]]) {
-        if (neighbour === undefined || neighbour === 0) continue;
-        lower[Math.min(code, neighbour)]!++;
-        higher[Math.max(code, neighbour)]!++;
+      for (const neighbor of [codes[at + right], codes[at + down]]) {
+        if (neighbor === undefined || neighbor === 0) continue;
+        lower[Math.min(code, neighbor)]!++;
+        higher[Math.max(code, neighbor)]!++;
         pairs++;
       }
     }
@@ -85,7 +85,7 @@ function likeness(codes: Uint8Array, columns: number, side: number, levels: numb
     both += higher[cut]!;
     either += lower[cut]!;
     const below = (both + either) / (2 * pairs);
-    // Of two independent neighbours; what is beyond that is twice their covariance.
+    // Of two independent neighbors; what is beyond that is twice their covariance.
     const excess = both + pairs - either - pairs * (below * below + (1 - below) * (1 - below));
     const deviations = excess / (2 * below * (1 - below) * Math.sqrt(pairs));
     if (deviations > best.deviations) best = { negatives: cut, deviations };

@@ -3,7 +3,7 @@ import { invalidCode } from '../../entropy-coding/invalid-code.ts';
 import { Mixer } from '../../entropy-coding/mixer.ts';
 import type { BitCoder } from '../../entropy-coding/range-coder.ts';
 import { Ratios } from '../../entropy-coding/ratios.ts';
-import type { NeighbourContext } from './neighbor-context.ts';
+import type { NeighborContext } from './neighbor-context.ts';
 
 /** What one bit counts in the sums of its contexts, so that priors may be parts of it. */
 const BIT = 1024;
@@ -16,11 +16,11 @@ const DEGREES = 8;
 
 /**
  * Which value of the codebook a survivor has: first on which side of zero, then step by step how far from it.
- * Neighbours in a picture pull to their own side, the more the larger they are, and units differ in how large their
+ * Neighbors in a picture pull to their own side, the more the larger they are, and units differ in how large their
  * weights are.
  */
 export class ValueModel {
-  readonly #neighbourContext: NeighbourContext;
+  readonly #neighborContext: NeighborContext;
   readonly #levels: number;
   readonly #negatives: number;
   readonly #sides = new Ratios(2 * PULLS, BIT);
@@ -35,8 +35,8 @@ export class ValueModel {
   #lately = 0;
 
   /** @param negatives values of the codebook below zero */
-  constructor(neighbourContext: NeighbourContext, levels: number, negatives: number) {
-    this.#neighbourContext = neighbourContext;
+  constructor(neighborContext: NeighborContext, levels: number, negatives: number) {
+    this.#neighborContext = neighborContext;
     this.#levels = levels;
     this.#negatives = negatives;
   }
@@ -47,7 +47,7 @@ export class ValueModel {
 
   /** Codes the `code` (1 to `levels`) of a survivor in `row` of the current column, and returns it. */
   code(coder: BitCoder, code: number, row: number): number {
-    const pull = this.#neighbourContext.pull[row]!;
+    const pull = this.#neighborContext.pull[row]!;
     const positive = this.#codeSide(coder, code > this.#negatives ? 1 : 0, pull);
     const farthest = positive === 1 ? this.#levels - this.#negatives - 1 : this.#negatives - 1;
     const steps = positive === 1 ? code - this.#negatives - 1 : this.#negatives - code;
@@ -63,7 +63,7 @@ export class ValueModel {
     return positive === 1 ? this.#negatives + 1 + taken : this.#negatives - taken;
   }
 
-  /** A code as a number that grows with the distance from zero, for `NeighbourContext`. */
+  /** A code as a number that grows with the distance from zero, for `NeighborContext`. */
   valueOf(code: number): number {
     return code > this.#negatives ? code - this.#negatives : code - this.#negatives - 1;
   }

@@ -27,7 +27,7 @@ export interface GuardedBackend {
   read(dataId: object): Promise<unknown>;
 }
 
-const SMALLER_HINT = 'lower training.batch, use a smaller model, or use --backend native';
+const SMALLER_HINT = 'lower training.batchSize, use a smaller model, or use --backend native';
 const DRIVER_HINT = "update the GPU's driver, or use --backend native";
 
 const descriptions: Record<ErrorFilter | 'lost', { problem: string; hint: string }> = {

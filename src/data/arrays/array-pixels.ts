@@ -1,7 +1,7 @@
-import type { LabelledPixels } from '../pixel-dataset.ts';
+import type { LabeledPixels } from '../pixel-dataset.ts';
 import type { NpyArray } from './npy-array.ts';
 
-/** Widths of flat rows that are pictures: MNIST's, and CIFAR-10's in colour. */
+/** Widths of flat rows that are pictures: MNIST's, and CIFAR-10's in color. */
 const FLAT_PICTURES = [784, 3072];
 /** No pictures that were saved as bytes are darker; 1 is white where they were saved as 0 and 1. */
 const DARKEST_WHITE = 64;
@@ -10,7 +10,7 @@ const DARKEST_WHITE = 64;
 export interface PictureLayout {
   /** [height, width], [height, width, 3], or [numbers] where nothing tells the sides. */
   readonly shape: readonly number[];
-  /** Whether one colour stands behind the other, as PyTorch has them. */
+  /** Whether one color stands behind the other, as PyTorch has them. */
   readonly isPlanar: boolean;
 }
 
@@ -44,7 +44,7 @@ export function pixelsOf(
   { isPlanar }: PictureLayout,
   rows: Uint32Array,
   labels: Int32Array,
-): LabelledPixels {
+): LabeledPixels {
   const size = shape.slice(1).reduce((product, side) => product * side, 1);
   const pixels = new Uint8Array(rows.length * size);
   const plane = size / 3;

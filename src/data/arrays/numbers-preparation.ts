@@ -30,7 +30,7 @@ export function writeNumbers(
 }
 
 /**
- * How samples are scaled, learnt from those to train on. Numbers between -1 and 1 have been scaled before, and stay; of rows each
+ * How samples are scaled, learned from those to train on. Numbers between -1 and 1 have been scaled before, and stay; of rows each
  * column has a mean of its own, and of what has sides all numbers have one.
  */
 export function prepareNumbers({ file, shape, values }: NpyArray, rows: Uint32Array): NumbersPreparation {

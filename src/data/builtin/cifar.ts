@@ -17,7 +17,7 @@ export const PICTURE_BYTES = CHANNELS * PIXELS;
 export interface CifarForm {
   readonly name: string;
   readonly classes: number;
-  /** Of each record; the last one is learnt. */
+  /** Of each record; the last one is learned. */
   readonly labels: number;
   /** The parts that have samples to train and to test on, in their order. */
   readonly train: readonly string[];

@@ -13,7 +13,7 @@ const CLASSES =
   'shark shrew skunk skyscraper snail snake spider squirrel streetcar sunflower sweet_pepper table tank telephone television tiger ' +
   'tractor train trout tulip turtle wardrobe whale willow_tree wolf woman worm';
 
-/** A coarse label, a fine one, which is learnt, and a picture. */
+/** A coarse label, a fine one, which is learned, and a picture. */
 const RECORD_BYTES = 2 + PICTURE_BYTES;
 
 const form: CifarForm = {

@@ -93,7 +93,7 @@ export class DigitPen {
     }
   }
 
-  /** A stray line, as of a neighbouring character or a ruled page. */
+  /** A stray line, as of a neighboring character or a ruled page. */
   #scratch(random: Random, radius: number): void {
     const x = between(random, 0, DIGIT_SIDE);
     const y = between(random, 0, DIGIT_SIDE);

@@ -2,7 +2,7 @@ import type { Disk } from '../../support/disk.ts';
 import { MurmurError } from '../../support/errors.ts';
 import { type FileForm, type SampleCounts, usedSamples } from '../data-source.ts';
 import type { FileSet } from '../discovery/file-sets.ts';
-import type { LabelledPixels } from '../pixel-dataset.ts';
+import type { LabeledPixels } from '../pixel-dataset.ts';
 import { type IdxArray, MAX_IDX_BYTES, parseIdx } from './idx.ts';
 
 /** Its publisher's and torchvision's names, those of archives that write a dot for the dash, and EMNIST's, with more before them. */
@@ -69,14 +69,14 @@ export function joinIdx(
   { trainImages, trainLabels, testImages, testLabels }: IdxArrays,
   counts: SampleCounts,
   classOf: (label: number) => number,
-): { sampleShape: number[]; train: LabelledPixels; test: LabelledPixels } {
+): { sampleShape: number[]; train: LabeledPixels; test: LabeledPixels } {
   const sampleShape = trainImages.shape.slice(1);
   if (testImages.shape.slice(1).join() !== sampleShape.join()) {
     const problem = `${testImages.shape.join('x')} differs from ${trainImages.shape.join('x')} of training`;
     throw unfitting(testImages, 'shape', problem);
   }
   const size = sampleShape.reduce((product, side) => product * side, 1);
-  const splitOf = (name: keyof SampleCounts, images: IdxArray, labels: IdxArray): LabelledPixels => {
+  const splitOf = (name: keyof SampleCounts, images: IdxArray, labels: IdxArray): LabeledPixels => {
     const present = images.shape[0]!;
     if (labels.shape[0] !== present) {
       throw unfitting(labels, 'shape[0]', `is ${labels.shape[0]} where ${images.file} has ${present} images`);

@@ -36,7 +36,7 @@ export interface IdxArray {
  * bytes: labels and pixels from 0 to 255 as they are, pixels from 0 to 1 as shares of white.
  *
  * @param file the name that errors carry
- * @param dimensions 1 for labels, 3 for pictures; these have a fourth where they are in colour
+ * @param dimensions 1 for labels, 3 for pictures; these have a fourth where they are in color
  * @throws DATA_CORRUPT naming the field of the header that is wrong
  */
 export function parseIdx(file: string, content: Uint8Array, dimensions: 1 | 3): IdxArray {
@@ -48,8 +48,8 @@ export function parseIdx(file: string, content: Uint8Array, dimensions: 1 | 3): 
   if (view.getUint16(0) !== 0) throw corrupt(file, 'magic', 'does not begin with two zero bytes');
   const element = types[type];
   if (element === undefined) throw corrupt(file, 'type', `is ${type}, which the format does not know`);
-  const isColoured = dimensions === 3 && rank === 4;
-  if (rank !== dimensions && !isColoured) {
+  const isColored = dimensions === 3 && rank === 4;
+  if (rank !== dimensions && !isColored) {
     const problem = `are ${rank} where ${dimensions === 1 ? 'labels have 1' : 'pictures have 3: count, height, width'}`;
     throw corrupt(file, 'dimensions', problem, 'give each file what its name says: pictures, or a label for each');
   }
@@ -62,7 +62,7 @@ export function parseIdx(file: string, content: Uint8Array, dimensions: 1 | 3): 
     const most = axis === 0 ? MAX_IDX_SAMPLES : MAX_IDX_SIDE;
     if (side < 1 || side > most) throw corrupt(file, `shape[${axis}]`, `is ${side}, outside 1 to ${most}`);
   });
-  if (isColoured && shape[3] !== 1 && shape[3] !== 3) {
+  if (isColored && shape[3] !== 1 && shape[3] !== 3) {
     const problem = `is ${shape[3]} where a pixel has 1 or 3 channels`;
     throw corrupt(
       file,

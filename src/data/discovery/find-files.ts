@@ -46,7 +46,7 @@ export interface Search {
  * @throws DATA_MISSING with what was found in its place, CONFIG_INVALID where there are several data sets
  */
 export async function findFiles(disk: Disk, place: string, search: Search): Promise<FoundSet> {
-  const images = search.sources.find(({ name }) => name === 'pictures');
+  const images = search.sources.find(({ name }) => name === 'images');
   if (images !== undefined && search.sources.length > 1 && (await hasImageMetadata(disk, place))) {
     return { folder: place, set: '', files: new Map(), sources: [images] };
   }

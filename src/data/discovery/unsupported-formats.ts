@@ -43,7 +43,7 @@ const otherForms: readonly OtherForm[] = [
   {
     names: /\.(png|jpe?g|bmp|gif|webp|tiff?|pgm|ppm)$/i,
     description: 'a file for each picture',
-    hint: 'make a folder for each class with its PNG or JPEG files, and set data.kind=pictures',
+    hint: 'make a folder for each class with its PNG or JPEG files, and set data.kind=images',
   },
   { names: /\.(arrow|feather)$/i, description: 'Arrow files', hint: 'save them as Parquet, and set data.kind=table' },
   { names: /\.(pt|pth|pkl|pickle)$/i, description: "Python's pickles", hint: asArrays },

@@ -98,9 +98,9 @@ function numbered(train: readonly ClassFolder[], test: readonly ClassFolder[] | 
   };
   const classes = [...new Set([...own, ...[...others].map(nameOf)])].sort(byName);
   const numbers = new Map(classes.map((name, number) => [name, number]));
-  const labelled = (folders: readonly ClassFolder[]) =>
+  const labeled = (folders: readonly ClassFolder[]) =>
     inOrder(folders.map(({ name, files }) => files.map((file) => ({ ...file, label: numbers.get(nameOf(name))! }))));
-  return { classes, train: labelled(train), test: test && labelled(test), leftOut };
+  return { classes, train: labeled(train), test: test && labeled(test), leftOut };
 }
 
 /** The form in which class names are compared across splits. */

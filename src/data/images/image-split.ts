@@ -8,7 +8,7 @@ import { resized } from './resize.ts';
 
 /** Pictures that are tried in place of a broken one: as many in a row are no accident. */
 const MAX_TRIES = 100;
-/** Decoded pictures are kept up to here, 43,000 of 64 x 64 in colour. Those that no longer fit are decoded each time. */
+/** Decoded pictures are kept up to here, 43,000 of 64 x 64 in color. Those that no longer fit are decoded each time. */
 const MAX_KEPT_BYTES = 2 ** 29;
 
 /** What each picture is made. */

@@ -16,7 +16,7 @@ export function requirePixels(width: number, height: number): void {
   throw new Error(`says that it has ${width} x ${height} pixels, where ${MAX_PIXELS} in all are the most`);
 }
 
-/** Whether all its pixels are shades of grey, as where grey pictures were saved in colour. */
+/** Whether all its pixels are shades of grey, as where grey pictures were saved in color. */
 export function isGrey({ channels, pixels }: Picture): boolean {
   if (channels === 1) return true;
   for (let at = 0; at < pixels.length; at += 3) {
@@ -25,7 +25,7 @@ export function isGrey({ channels, pixels }: Picture): boolean {
   return true;
 }
 
-/** The picture with so many channels: grey is the brightness of a colour (ITU-R BT.601), a colour of grey has it three times. */
+/** The picture with so many channels: grey is the brightness of a color (ITU-R BT.601), a color of grey has it three times. */
 export function withChannels(picture: Picture, channels: 1 | 3): Picture {
   if (picture.channels === channels) return picture;
   const { pixels: from, width, height } = picture;

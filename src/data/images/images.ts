@@ -31,7 +31,7 @@ const USUAL_SIDE = 64;
 /** Pictures in files of their own, in a folder for each class: what torchvision calls an image folder. */
 export const pictures: DataSource = {
   model: 'resnet-20',
-  name: 'pictures',
+  name: 'images',
   task: 'classification',
   files: {
     description: 'pictures in a folder for each class',

@@ -51,11 +51,11 @@ function mixtures(oldSize: number, newSize: number): Mixture[] {
   const scale = oldSize / newSize;
   const reach = Math.max(1, scale);
   return Array.from({ length: newSize }, (_, place) => {
-    const centre = (place + 0.5) * scale;
-    const first = Math.max(0, Math.floor(centre - reach + 0.5));
-    const end = Math.min(oldSize, Math.floor(centre + reach + 0.5));
+    const center = (place + 0.5) * scale;
+    const first = Math.max(0, Math.floor(center - reach + 0.5));
+    const end = Math.min(oldSize, Math.floor(center + reach + 0.5));
     const weights = Float64Array.from({ length: end - first }, (_, at) =>
-      Math.max(0, 1 - Math.abs(first + at + 0.5 - centre) / reach),
+      Math.max(0, 1 - Math.abs(first + at + 0.5 - center) / reach),
     );
     const sum = weights.reduce((total, weight) => total + weight, 0);
     return { first, weights: weights.map((weight) => weight / sum) };

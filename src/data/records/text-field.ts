@@ -18,8 +18,8 @@ export async function textFieldOf(file: RecordFile): Promise<string | null> {
 }
 
 /** The kind of data that a Parquet or JSON file holds. */
-export async function kindOfRecords(file: RecordFile): Promise<'pictures' | 'text' | 'table'> {
-  if (file.columns.some(({ type }) => type === 'image')) return 'pictures';
+export async function kindOfRecords(file: RecordFile): Promise<'images' | 'text' | 'table'> {
+  if (file.columns.some(({ type }) => type === 'image')) return 'images';
   const columns = file.columns.filter(({ isIndex }) => !isIndex);
   const hasLabel = columns.some(({ name }) => LABEL_FIELD.test(name));
   const numbers = columns.filter(

@@ -32,7 +32,7 @@ type Decision =
   | { readonly type: ColumnSummary['type']; readonly dropped: string };
 
 /**
- * What becomes of each column, learnt from the rows to train on.
+ * What becomes of each column, learned from the rows to train on.
  *
  * @param types the user's choices, by column position
  * @throws DATA_CORRUPT where a cell is ambiguous, or no number among numbers; CONFIG_INVALID if a column cannot have its type

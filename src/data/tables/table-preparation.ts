@@ -36,7 +36,7 @@ const columnSchema = z.discriminatedUnion('kind', [
 export const tablePreparationSchema = z.strictObject({
   kind: z.literal('table'),
   columns: z.array(columnSchema).min(1).max(MAX_COLUMNS),
-  /** The column that is learnt. */
+  /** The column that is learned. */
   target: name,
 });
 

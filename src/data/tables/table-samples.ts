@@ -22,7 +22,7 @@ export function inputsOf({ columns }: TablePreparation): number {
 }
 
 /**
- * Makes samples of a table's rows as it was done for those that a network learnt from. Columns may stand in another order, and
+ * Makes samples of a table's rows as it was done for those that a network learned from. Columns may stand in another order, and
  * further ones are not looked at.
  *
  * @throws DATA_CORRUPT where a column is missing, or has only texts for numbers
@@ -51,7 +51,7 @@ function columnWriter(table: FileColumns, column: Column | null, prepared: Prepa
   if (column === null) {
     const names = table.columns.map(({ name }) => name).join(', ');
     const problem = `there is no ${prepared.name} among ${names.length > 200 ? `${names.slice(0, 200)} ...` : names}`;
-    throw unreadable(table.file, 'columns', problem, 'give the columns that the network learnt from');
+    throw unreadable(table.file, 'columns', problem, 'give the columns that the network learned from');
   }
   return prepared.kind === 'number' ? numberWriter(table, column, prepared) : categoryWriter(column, prepared);
 }

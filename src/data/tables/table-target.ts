@@ -77,7 +77,7 @@ function looksLikeIndex({ names, head }: TableRows, at: number): boolean {
 }
 
 /** A column to learn, in one of the files. */
-export interface LabelledRows {
+export interface LabeledRows {
   readonly table: FileColumns;
   readonly column: Column;
   readonly rows: Uint32Array;
@@ -91,8 +91,8 @@ export interface LabelledRows {
  * @param train rows of the first file by which numbers are scaled
  * @throws CONFIG_INVALID where there is nothing to learn, DATA_CORRUPT
  */
-export function targetOf(files: readonly LabelledRows[], train: Uint32Array, options: TargetOptions): Target {
-  const [{ table, column, classOrder }] = files as [LabelledRows];
+export function targetOf(files: readonly LabeledRows[], train: Uint32Array, options: TargetOptions): Target {
+  const [{ table, column, classOrder }] = files as [LabeledRows];
   const { type, isNamed } = options;
   const isGuessed = !isNamed && !USUAL_NAMES.test(column.name);
   const refuse = (problem: string, hint: string) => {
@@ -156,7 +156,7 @@ function targetReading(table: FileColumns, column: Column, type: ColumnType | un
  *
  * @throws CONFIG_INVALID where some are of another class, DATA_CORRUPT where they are texts and not numbers
  */
-export function targetAsIn({ task, preparation }: Dataset, { table, column, rows }: LabelledRows): Target {
+export function targetAsIn({ task, preparation }: Dataset, { table, column, rows }: LabeledRows): Target {
   const { outputs, scale = [] } = preparation!;
   if (task === 'regression') {
     requireNumbers(column, table);
@@ -175,7 +175,7 @@ export function targetAsIn({ task, preparation }: Dataset, { table, column, rows
 }
 
 /** Null where a column has numbers to be said as such. */
-function numberClasses(files: readonly LabelledRows[], reading: Reading, task?: string): string[] | null {
+function numberClasses(files: readonly LabeledRows[], reading: Reading, task?: string): string[] | null {
   if (task === 'regression') return null;
   if (reading.kind === 'date' || files.some(({ column }) => column.reading !== null)) return null;
   const texts = files.flatMap(({ column, rows }) => textsIn(column, rows));

@@ -5,7 +5,7 @@ import { withDigest } from '../dataset-digest.ts';
 import { pixelDataset } from '../pixel-dataset.ts';
 import type { Column } from './column.ts';
 import { type ColumnSummary, columnFinder, resolveColumnTypes } from './column-types.ts';
-import { readTrainAndTest, type TrainAndTest } from './labelled-rows.ts';
+import { readTrainAndTest, type TrainAndTest } from './labeled-rows.ts';
 import { pictureSide, pixelsOf } from './pixel-table.ts';
 import { inputSummary, type PreparedColumns, prepareColumns } from './prepare-columns.ts';
 import { majorityReading, unitOf } from './readings.ts';
@@ -15,7 +15,7 @@ import { unreadable } from './table-errors.ts';
 import { tableFiles } from './table-files.ts';
 import type { NumberColumn, TablePreparation } from './table-preparation.ts';
 import { inputsOf, type RowWriter, rowWriter } from './table-samples.ts';
-import { type LabelledRows, type Target, targetAsIn, targetOf, targetReader } from './table-target.ts';
+import { type LabeledRows, type Target, targetAsIn, targetOf, targetReader } from './table-target.ts';
 import { targetWarnings, valueWarnings } from './value-warnings.ts';
 import { examples, quoted, statistics } from './wording.ts';
 
@@ -79,7 +79,7 @@ async function openTable(fields: DataFields, surroundings: Surroundings): Promis
 }
 
 /** The columns of a private table, which is prepared like the table that all peers have. */
-function followingCommon({ table, column: target }: LabelledRows, { columns }: TablePreparation): PreparedColumns {
+function followingCommon({ table, column: target }: LabeledRows, { columns }: TablePreparation): PreparedColumns {
   const find = columnFinder(table.columns);
   const inputs = new Map(columns.map((prepared) => [find(prepared.name), prepared]));
   const summaries = table.columns.flatMap((column): ColumnSummary[] => {
@@ -94,7 +94,7 @@ function followingCommon({ table, column: target }: LabelledRows, { columns }: T
 }
 
 /** Describes a regression target like a numeric input, so that it is clipped and checked in the same way. */
-function numericTarget({ table, column, rows }: LabelledRows, scale: NonNullable<Target['scale']>): NumberColumn {
+function numericTarget({ table, column, rows }: LabeledRows, scale: NonNullable<Target['scale']>): NumberColumn {
   const reading = majorityReading(column, table)!;
   const { maxDeviations } = spreadOf(column.numbers(reading), rows)!;
   return { kind: 'number', name: column.name, ...scale, missing: false, maxDeviations, unit: unitOf(column, reading) };
@@ -112,7 +112,7 @@ function targetSummary(name: string, { classes }: Target, numeric: NumberColumn 
 }
 
 /** The rows that are used of each file. Rows held out of the training file are checked together with it. */
-function distinctFiles(train: LabelledRows, test: LabelledRows): LabelledRows[] {
+function distinctFiles(train: LabeledRows, test: LabeledRows): LabeledRows[] {
   if (train.table !== test.table) return [train, test];
   return [{ ...train, rows: new Uint32Array(train.column.count).map((_, row) => row) }];
 }
@@ -123,7 +123,7 @@ function pictures(
   side: number,
   dropped: ReadonlySet<string>,
 ): Dataset {
-  const partOf = (part: LabelledRows) => {
+  const partOf = (part: LabeledRows) => {
     const labelIn = targetReader(part.table, part.column, target);
     return {
       file: part.table.file,
@@ -138,17 +138,17 @@ function pictures(
   };
 }
 
-function unlikePictures({ table: { file } }: LabelledRows): MurmurError {
+function unlikePictures({ table: { file } }: LabeledRows): MurmurError {
   const problem = 'hold no pixels, and those of the file that all peers have do';
   return unreadable(file, 'columns', problem, 'write each pixel as a whole number from 0 to 255');
 }
 
 /** The columns that may be pixels. A table of images can have an index or an ID too. */
-function pixelColumns({ table, column }: LabelledRows, dropped: ReadonlySet<string>): Column[] {
+function pixelColumns({ table, column }: LabeledRows, dropped: ReadonlySet<string>): Column[] {
   return table.columns.filter((each) => each !== column && !dropped.has(each.name) && !isNamedIndex(each));
 }
 
-function rowSplit({ table, column, rows: all }: LabelledRows, write: RowWriter, target: Target, limit: number): Split {
+function rowSplit({ table, column, rows: all }: LabeledRows, write: RowWriter, target: Target, limit: number): Split {
   const valueIn = targetReader(table, column, target);
   // A cell such as "unknown" is neither a number nor a class to learn.
   const rows = all.filter((row) => !Number.isNaN(valueIn(row)));

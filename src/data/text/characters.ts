@@ -1,4 +1,4 @@
-import type { Tokeniser } from './tokenizer.ts';
+import type { Tokenizer } from './tokenizer.ts';
 
 /** Stands for every character that has no token of its own. */
 export const UNKNOWN = '\u{FFFD}';
@@ -6,7 +6,7 @@ export const UNKNOWN = '\u{FFFD}';
 const CODE_POINTS = 0x110000;
 
 /** One token a character, numbered as they stand in `characters`. */
-export function characterTokeniser(characters: string): Tokeniser {
+export function characterTokenizer(characters: string): Tokenizer {
   const known = [...characters];
   const tokenOf = new Int16Array(CODE_POINTS).fill(known.indexOf(UNKNOWN));
   for (const [token, character] of known.entries()) tokenOf[character.codePointAt(0)!] = token;

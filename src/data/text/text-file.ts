@@ -8,7 +8,7 @@ const NEWLINE = 0x0a;
 const TOLD_BYTES = 16;
 /** By which text is told from other files. */
 const HEAD_BYTES = 4096;
-/** What text has beside characters to see: those of lines and pages, and of colours in a terminal. */
+/** What text has beside characters to see: those of lines and pages, and of colors in a terminal. */
 const CONTROLS = '\t\n\v\f\r\b\x1b';
 
 /** A file of text that is read in parts, wherever these begin. */

@@ -10,7 +10,7 @@ import { charactersOf } from './characters.ts';
 import { type Passage, passagesOf } from './passage.ts';
 import { shakespeareFiles, shakespeareMirrors } from './shakespeare.ts';
 import { findText, TOKENIZER_NAME } from './text-files.ts';
-import { MAX_CHARACTERS, MAX_TOKENIZER_BYTES, type Tokens, tokeniserOf } from './tokens.ts';
+import { MAX_CHARACTERS, MAX_TOKENIZER_BYTES, type Tokens, tokenizerOf } from './tokens.ts';
 import { windowsOf } from './windows.ts';
 
 /** nanoGPT's for small networks. */
@@ -20,8 +20,8 @@ const SHAKESPEARE_CHARACTERS = 65;
 /** Text that is read whole: a second's work, and twice as much memory. */
 const MOST_WHOLE_BYTES = 2 ** 26;
 /** The same where a library finds the tokens, which takes a hundred times as long. */
-const MOST_TOKENISED_BYTES = 2 ** 22;
-/** Of each piece of a long text that its characters are learnt from: four megabytes in all. */
+const MOST_TOKENIZED_BYTES = 2 ** 22;
+/** Of each piece of a long text that its characters are learned from: four megabytes in all. */
 const PIECE_BYTES = 2 ** 14;
 
 /** Of files that are text and no table; others are read where `data.kind` says so. */
@@ -58,20 +58,20 @@ async function openText(fields: DataFields, place: string, disk: Disk): Promise<
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.tokens', problem, hint });
   }
   const isSimple = asked === 'characters' || asked === 'bytes';
-  const mostBytes = isSimple ? MOST_WHOLE_BYTES : MOST_TOKENISED_BYTES;
+  const mostBytes = isSimple ? MOST_WHOLE_BYTES : MOST_TOKENIZED_BYTES;
   const found = await findText(disk, place, 'data.path', fields.target);
   const passages = passagesOf(found, mostBytes);
   const tokens = await tokensOf(asked, passages, place, disk);
-  const tokeniser = tokeniserOf(tokens);
+  const tokenizer = tokenizerOf(tokens);
   const [train, test] = (['train', 'test'] as const).map((split, at) =>
-    windowsOf(passages[at]!, { tokeniser, context, split, asked: fields[split], place }),
+    windowsOf(passages[at]!, { tokenizer, context, split, asked: fields[split], place }),
   );
   return withDigest({
     name: text.name,
     task: 'next-token',
     sampleShape: [context],
     targetSize: context,
-    outputShape: [context, tokeniser.vocabulary],
+    outputShape: [context, tokenizer.vocabulary],
     preparation: { input: { kind: 'text', tokens }, outputs: null },
     notes: found.notes,
     train: train!,
@@ -110,7 +110,7 @@ async function readTokenizer(path: string, place: string, disk: Disk): Promise<s
     return JSON.stringify(JSON.parse(decodeText(bytes) ?? ''));
   } catch {
     const problem = `${path} is no JSON`;
-    const hint = 'save the tokeniser as a tokenizer.json, as the library tokenizers of Hugging Face does';
+    const hint = 'save the tokenizer as a tokenizer.json, as the library tokenizers of Hugging Face does';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.tokens', problem, hint });
   }
 }

@@ -1,10 +1,10 @@
-import { Tokenizer } from '@huggingface/tokenizers';
+import { Tokenizer as HubTokenizer } from '@huggingface/tokenizers';
 import { MurmurError } from '../../support/errors.ts';
-import type { Tokeniser } from './tokenizer.ts';
+import type { Tokenizer } from './tokenizer.ts';
 import { correctTokenizer } from './tokenizer-corrections.ts';
 
 /** As a `tokenizer.json` cuts text: the format of Hugging Face, which most published language models come with. */
-export function jsonTokeniser(json: string): Tokeniser {
+export function jsonTokenizer(json: string): Tokenizer {
   const tokenizer = read(json);
   let last = 0;
   for (const token of tokenizer.get_vocab(true).values()) last = Math.max(last, token);
@@ -23,7 +23,7 @@ export function jsonTokeniser(json: string): Tokeniser {
 }
 
 /** Throws CONFIG_INVALID, as Python does, if the text needs an unknown token and the vocabulary has none. */
-function encode(tokenizer: Tokenizer, text: string): number[] {
+function encode(tokenizer: HubTokenizer, text: string): number[] {
   const { ids, tokens } = tokenizer.encode(text, { add_special_tokens: false });
   const missing = ids.findIndex((id: unknown) => typeof id !== 'number');
   if (missing < 0) return ids;
@@ -35,10 +35,10 @@ function encode(tokenizer: Tokenizer, text: string): number[] {
   });
 }
 
-function read(json: string): Tokenizer {
+function read(json: string): HubTokenizer {
   try {
     const config = JSON.parse(json);
-    const tokenizer = new Tokenizer(config, {});
+    const tokenizer = new HubTokenizer(config, {});
     correctTokenizer(tokenizer, config);
     tokenizer.encode('a b');
     return tokenizer;

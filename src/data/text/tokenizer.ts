@@ -1,5 +1,5 @@
 /** Text as numbers below `vocabulary`, and back. */
-export interface Tokeniser {
+export interface Tokenizer {
   readonly vocabulary: number;
   /** Without marks of beginning or end. What has no token is left out, or becomes the one for all such. */
   encode(text: string): ArrayLike<number>;

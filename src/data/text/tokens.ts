@@ -1,7 +1,7 @@
 import * as z from 'zod';
-import { characterTokeniser } from './characters.ts';
-import type { Tokeniser } from './tokenizer.ts';
-import { jsonTokeniser } from './tokenizer-json.ts';
+import { characterTokenizer } from './characters.ts';
+import type { Tokenizer } from './tokenizer.ts';
+import { jsonTokenizer } from './tokenizer-json.ts';
 
 /** Those of a writing system with a character for each word, as Chinese. */
 export const MAX_CHARACTERS = 8192;
@@ -26,12 +26,12 @@ export const tokensSchema = z.discriminatedUnion('kind', [
 export type Tokens = z.output<typeof tokensSchema>;
 
 /** Throws CONFIG_INVALID where a tokenizer.json cannot be used. */
-export function tokeniserOf(tokens: Tokens): Tokeniser {
-  if (tokens.kind === 'characters') return characterTokeniser(tokens.characters);
-  return tokens.kind === 'bytes' ? byteTokeniser : jsonTokeniser(tokens.json);
+export function tokenizerOf(tokens: Tokens): Tokenizer {
+  if (tokens.kind === 'characters') return characterTokenizer(tokens.characters);
+  return tokens.kind === 'bytes' ? byteTokenizer : jsonTokenizer(tokens.json);
 }
 
-const byteTokeniser: Tokeniser = {
+const byteTokenizer: Tokenizer = {
   vocabulary: 256,
   encode: (text) => Buffer.from(text),
   decode: (tokens) => Buffer.from(Uint8Array.from(tokens)).toString(),

@@ -2,7 +2,7 @@ import { MurmurError } from '../../support/errors.ts';
 import { type SampleCounts, usedSamples } from '../data-source.ts';
 import type { Split } from '../dataset.ts';
 import type { LongPassage, Passage } from './passage.ts';
-import type { Tokeniser } from './tokenizer.ts';
+import type { Tokenizer } from './tokenizer.ts';
 
 /** Places of a long text that samples begin at: each stands for the text up to the next, so that orders of them stay small. */
 const MAX_PLACES = 2 ** 20;
@@ -17,7 +17,7 @@ const MAX_READ_BYTES = 2 ** 20;
 
 /** What the windows of a text are made with. */
 export interface WindowOptions {
-  readonly tokeniser: Tokeniser;
+  readonly tokenizer: Tokenizer;
   /** Tokens that a network sees at a time. */
   readonly context: number;
   /** Which samples these are. */
@@ -37,8 +37,8 @@ export function windowsOf(passage: Passage, options: WindowOptions): Split {
   return typeof passage === 'string' ? shortSplit(passage, options) : longSplit(passage, options);
 }
 
-function shortSplit(text: string, { tokeniser, context, split, asked, place }: WindowOptions): Split {
-  const tokens = tokeniser.encode(text);
+function shortSplit(text: string, { tokenizer, context, split, asked, place }: WindowOptions): Split {
+  const tokens = tokenizer.encode(text);
   const last = tokens.length - context - 1;
   if (last < 0) throw tooShort(tokens.length, context, place);
   const present = Math.floor(last / context) + 1;
@@ -51,8 +51,8 @@ function shortSplit(text: string, { tokeniser, context, split, asked, place }: W
 }
 
 function longSplit(text: LongPassage, options: WindowOptions): Split {
-  const { tokeniser, context, split, asked, place } = options;
-  const bytesPerToken = measure(text, tokeniser);
+  const { tokenizer, context, split, asked, place } = options;
+  const bytesPerToken = measure(text, tokenizer);
   const present = Math.floor(text.size / bytesPerToken / context);
   const count = countOf(split, asked, present, place);
   const counted = split === 'train' && asked !== null ? present : count;
@@ -87,11 +87,11 @@ function splitOf(count: number, context: number, find: (index: number, draw?: nu
 }
 
 /** Bytes that a token stands for in this text, on average. */
-function measure(text: LongPassage, tokeniser: Tokeniser): number {
+function measure(text: LongPassage, tokenizer: Tokenizer): number {
   let tokens = 0;
   let pieces = 0;
   for (const piece of text.pieces(MEASURED_BYTES)) {
-    tokens += tokeniser.encode(piece).length;
+    tokens += tokenizer.encode(piece).length;
     pieces++;
   }
   return (pieces * MEASURED_BYTES) / Math.max(1, tokens);
@@ -99,13 +99,13 @@ function measure(text: LongPassage, tokeniser: Tokeniser): number {
 
 /** The tokens of a window that begins at byte `start`, or before it where the text ends too soon. */
 function tokensAt(text: LongPassage, start: number, bytesPerToken: number, options: WindowOptions): ArrayLike<number> {
-  const { tokeniser, place } = options;
+  const { tokenizer, place } = options;
   const count = options.context + 1;
   let from = start;
   for (let bytes = Math.ceil(1.25 * count * bytesPerToken) + SPARE_BYTES; bytes <= MAX_READ_BYTES; bytes *= 2) {
     const to = Math.min(from + bytes, text.size);
     const read = text.read(from, to);
-    const tokens = tokeniser.encode(tokeniser.joinsCharacters ? wholeWords(read) : read);
+    const tokens = tokenizer.encode(tokenizer.joinsCharacters ? wholeWords(read) : read);
     if (tokens.length >= count) return tokens;
     if (to === text.size) from = Math.max(0, text.size - 2 * bytes);
   }
@@ -113,7 +113,7 @@ function tokensAt(text: LongPassage, start: number, bytesPerToken: number, optio
   throw new MurmurError({ code: 'DATA_CORRUPT', file: place, field: `byte ${from}`, problem, hint: 'leave it out' });
 }
 
-/** From the first end of a word to the last one: what tokenisers take the space before a word for belongs to it. */
+/** From the first end of a word to the last one: what tokenizers take the space before a word for belongs to it. */
 function wholeWords(text: string): string {
   const cut = text.slice(text.search(/\S\s/) + 1, text.search(/\s\S*$/) >>> 0);
   return cut === '' ? text : cut;

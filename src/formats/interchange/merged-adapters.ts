@@ -1,7 +1,7 @@
 import type { GraphLayer } from '../../models/layer-graph.ts';
 import { graphOf, modelSpecOf, specifyGraph, type Topology } from '../../models/model-spec.ts';
 
-/** A network in which low-rank adapters are part of the kernels that they were learnt beside: others have no such layer. */
+/** A network in which low-rank adapters are part of the kernels that they were learned beside: others have no such layer. */
 export function mergedAdapters(
   topology: Topology,
   parameters: Float32Array,

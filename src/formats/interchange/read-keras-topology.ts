@@ -18,7 +18,7 @@ const trainingOnly: ReadonlyMap<string, string> = new Map([
   ['AlphaDropout', 'dropout'],
   ['GaussianDropout', 'dropout'],
   ['GaussianNoise', 'noise'],
-  ['ActivityRegularization', 'regularisers'],
+  ['ActivityRegularization', 'regularizers'],
 ]);
 
 const record = z.record(z.string(), z.unknown());
@@ -50,7 +50,7 @@ const modelSchema = z.object({
 });
 
 /**
- * Reads what `modelTopology` holds in a `model.json`. Initialisers do not matter where weights are given, nor do regularisers, data
+ * Reads what `modelTopology` holds in a `model.json`. Initializers do not matter where weights are given, nor do regularizers, data
  * types and the size of batches.
  *
  * @throws ZodError where it is no model, CONFIG_INVALID where its layers form no graph
@@ -59,7 +59,7 @@ export function readKerasTopology(modelTopology: unknown): KerasTopology {
   const { model_config = modelTopology } = record.parse(modelTopology);
   const { class_name, config } = modelSchema.parse(model_config);
   const given = graphOf({ class_name, config });
-  const trainedWith = given.flatMap((layer) => trainingOnly.get(layer.className) ?? regularisersOf(layer));
+  const trainedWith = given.flatMap((layer) => trainingOnly.get(layer.className) ?? regularizersOf(layer));
   const graph = withoutLayers(given, ({ className }) => trainingOnly.has(className));
   const first = graph[0]!;
   const batchShape = first.config['batch_shape'] ?? first.config['batch_input_shape'] ?? config['build_input_shape'];
@@ -75,17 +75,17 @@ export function readKerasTopology(modelTopology: unknown): KerasTopology {
   };
 }
 
-function regularisersOf({ config }: GraphLayer): string[] {
-  return Object.entries(config).some(([key, value]) => isRegulariser(key) && value !== null) ? ['regularisers'] : [];
+function regularizersOf({ config }: GraphLayer): string[] {
+  return Object.entries(config).some(([key, value]) => isRegularizer(key) && value !== null) ? ['regularizers'] : [];
 }
 
-function isRegulariser(key: string): boolean {
+function isRegularizer(key: string): boolean {
   return key.endsWith('_regularizer');
 }
 
 /** The layer as TensorFlow.js names it and its settings. */
 function inTensorFlowJs({ className, config, inputs }: GraphLayer): GraphLayer {
-  const settings = Object.fromEntries(Object.entries(config).filter(([key]) => !isRegulariser(key)));
+  const settings = Object.fromEntries(Object.entries(config).filter(([key]) => !isRegularizer(key)));
   const { negative_slope: slope, max_value, threshold } = settings;
   const leaks =
     className === 'LeakyReLU' || (className === 'ReLU' && Boolean(slope) && max_value == null && !threshold);

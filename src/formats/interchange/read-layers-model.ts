@@ -7,7 +7,7 @@ import { isFailure, MurmurError } from '../../support/errors.ts';
 import { type KerasTopology, readKerasTopology } from './read-keras-topology.ts';
 import { Weights, weightsManifestSchema } from './read-weights.ts';
 
-/** A model of a thousand layers takes less than 1 MB, and the largest tokeniser that may stand beside it 64 MB. */
+/** A model of a thousand layers takes less than 1 MB, and the largest tokenizer that may stand beside it 64 MB. */
 const MAX_JSON_BYTES = 2 ** 26;
 /** Of all files together. */
 const MAX_WEIGHT_BYTES = 4 * MAX_PARAMETERS;

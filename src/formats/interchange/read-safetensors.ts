@@ -6,7 +6,7 @@ import type { Disk } from '../../support/disk.ts';
 import { isFailure, MurmurError } from '../../support/errors.ts';
 import type { ForeignModel } from './read-layers-model.ts';
 
-/** As the format's own library has it: a tokeniser may stand there. */
+/** As the format's own library has it: a tokenizer may stand there. */
 const MAX_HEADER_BYTES = 100_000_000;
 /** In 64 bits each, with the length of the header before them. */
 const MAX_BYTES = 8 + MAX_HEADER_BYTES + 8 * MAX_PARAMETERS;

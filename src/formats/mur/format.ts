@@ -3,7 +3,7 @@ import { MurmurError } from '../../support/errors.ts';
 
 /** "mur" */
 export const MAGIC: Uint8Array = Uint8Array.of(0x6d, 0x75, 0x72);
-/** Of a file that says no more than what was learnt, and of one that also says how it is used. */
+/** Of a file that says no more than what was learned, and of one that also says how it is used. */
 export const VERSION = 2;
 export const VERSION_WITH_USAGE = 3;
 /** Of the shared sum: two lanes of 32 bits. */

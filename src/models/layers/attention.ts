@@ -28,12 +28,12 @@ export const attention: Layer = {
     if (inputShape.length !== 2) throw unusable('input', `has the shape [${inputShape}] and must be [places, width]`);
     if (width % num_heads !== 0)
       throw unusable('num_heads', `is ${num_heads}, which does not divide the width ${width}`);
-    const initialiser = { mean: 0, deviation: deviation ?? 1 / Math.sqrt(width) };
+    const initializer = { mean: 0, deviation: deviation ?? 1 / Math.sqrt(width) };
     const kernel = (name: string, units: number) => ({
       name,
       shape: [width, units],
       role: 'kernel' as const,
-      initialiser,
+      initializer,
     });
     const bias = (name: string, units: number) => (use_bias ? [{ ...biasOf(units), name }] : []);
     const variables = [

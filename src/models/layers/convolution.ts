@@ -184,9 +184,9 @@ function placesOf(
 
 function depthVariables(channels: number, gain: number, settings: WindowSettings): LayerSpec['variables'] {
   const { kernel_size, depth_multiplier, trainable, use_bias, deviation } = settings;
-  const initialiser = { mean: 0, deviation: deviation ?? Math.sqrt(gain / entriesOf(kernel_size)) };
+  const initializer = { mean: 0, deviation: deviation ?? Math.sqrt(gain / entriesOf(kernel_size)) };
   const shape = [...kernel_size, channels, depth_multiplier];
-  const kernel = { name: 'depthwise_kernel', shape, role: 'kernel' as const, initialiser };
+  const kernel = { name: 'depthwise_kernel', shape, role: 'kernel' as const, initializer };
   return frozenIf(trainable === false, use_bias ? [kernel, biasOf(channels * depth_multiplier)] : [kernel]);
 }
 

@@ -42,8 +42,8 @@ export const dense: Layer = {
       outputShape,
       variables: [
         ...frozenIf(true, variables),
-        { name: 'lora_kernel_a', shape: [inputs, rank], role: 'kernel', initialiser: down },
-        { name: 'lora_kernel_b', shape: [rank, units], role: 'kernel', initialiser: zeros },
+        { name: 'lora_kernel_a', shape: [inputs, rank], role: 'kernel', initializer: down },
+        { name: 'lora_kernel_b', shape: [rank, units], role: 'kernel', initializer: zeros },
       ],
       multiplyAdds: multiplyAdds + (entriesOf(inputShape) + entriesOf(outputShape)) * rank,
     };

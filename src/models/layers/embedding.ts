@@ -8,13 +8,13 @@ const DEVIATION = 0.02;
 
 const embeddingSchema = z.object({ input_dim: sideSchema, output_dim: sideSchema, ...learningSettings });
 
-/** A learnt row for each token: whole numbers become vectors. */
+/** A learned row for each token: whole numbers become vectors. */
 export const embedding: Layer = {
   prefix: 'embedding',
   specify(config, inputShape) {
     const { input_dim, output_dim, trainable, deviation } = embeddingSchema.parse(config);
-    const initialiser = { mean: 0, deviation: deviation ?? DEVIATION };
-    const table = { name: 'embeddings', shape: [input_dim, output_dim], role: 'embedding' as const, initialiser };
+    const initializer = { mean: 0, deviation: deviation ?? DEVIATION };
+    const table = { name: 'embeddings', shape: [input_dim, output_dim], role: 'embedding' as const, initializer };
     return {
       config: {
         input_dim,
@@ -35,14 +35,14 @@ export const embedding: Layer = {
 
 const positionSchema = z.object({ ...learningSettings });
 
-/** Adds a learnt row for each place of a text. */
+/** Adds a learned row for each place of a text. */
 export const positionEmbedding: Layer = {
   prefix: 'position_embedding',
   specify(config, inputShape) {
     const { trainable, deviation } = positionSchema.parse(config);
     if (inputShape.length !== 2) throw unusable('input', `has the shape [${inputShape}] and must be [places, width]`);
-    const initialiser = { mean: 0, deviation: deviation ?? DEVIATION };
-    const table = { name: 'embeddings', shape: inputShape, role: 'embedding' as const, initialiser };
+    const initializer = { mean: 0, deviation: deviation ?? DEVIATION };
+    const table = { name: 'embeddings', shape: inputShape, role: 'embedding' as const, initializer };
     return {
       config: { ...(trainable === false && { trainable }), ...(deviation !== undefined && { deviation }) },
       outputShape: inputShape,

@@ -55,14 +55,14 @@ export function keptSettings({ activation, use_bias, trainable, deviation }: Ker
 export function kernelVariables(shape: readonly number[], gain: number, settings: KernelSettings): VariableSpec[] {
   const outputs = shape.at(-1)!;
   const fanIn = entriesOf(shape) / outputs;
-  const initialiser = { mean: 0, deviation: settings.deviation ?? Math.sqrt(gain / fanIn) };
-  const kernel: VariableSpec = { name: 'kernel', shape, role: 'kernel', initialiser };
+  const initializer = { mean: 0, deviation: settings.deviation ?? Math.sqrt(gain / fanIn) };
+  const kernel: VariableSpec = { name: 'kernel', shape, role: 'kernel', initializer };
   const variables = settings.use_bias ? [kernel, biasOf(outputs)] : [kernel];
   return frozenIf(settings.trainable === false, variables);
 }
 
 export function biasOf(size: number): VariableSpec {
-  return { name: 'bias', shape: [size], role: 'bias', initialiser: zeros };
+  return { name: 'bias', shape: [size], role: 'bias', initializer: zeros };
 }
 
 export function frozenIf(frozen: boolean, variables: readonly VariableSpec[]): VariableSpec[] {

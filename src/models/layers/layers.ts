@@ -6,7 +6,7 @@ import { dropout } from './dropout.ts';
 import { embedding, positionEmbedding, tiedLogits } from './embedding.ts';
 import type { Layer } from './layer.ts';
 import { add, concatenate, multiply } from './merging.ts';
-import { batchNormalisation, groupNormalisation, layerNormalisation } from './normalization.ts';
+import { batchNormalization, groupNormalization, layerNormalization } from './normalization.ts';
 import {
   averagePooling,
   globalAveragePooling,
@@ -31,9 +31,9 @@ const members = [
   ['ZeroPadding2D', zeroPadding],
   ['Flatten', flatten],
   ['Reshape', reshape],
-  ['BatchNormalization', batchNormalisation],
-  ['LayerNormalization', layerNormalisation],
-  ['GroupNormalization', groupNormalisation],
+  ['BatchNormalization', batchNormalization],
+  ['LayerNormalization', layerNormalization],
+  ['GroupNormalization', groupNormalization],
   ['Dropout', dropout],
   ['Embedding', embedding],
   ['PositionEmbedding', positionEmbedding],

@@ -35,27 +35,27 @@ const schema = (rank: number) =>
  * Each channel with the mean and variance that it has in the minibatch (Ioffe, Szegedy, ICML 2015). What it has over many samples is a
  * statistic: each peer measures it where a model is scored or shipped.
  */
-export const batchNormalisation: Layer = {
+export const batchNormalization: Layer = {
   prefix: 'batch_normalization',
   specify(config, inputShape) {
     const given = schema(inputShape.length).parse(config);
     const shape = [inputShape.at(-1)!];
     const spec = specifyNorm(given, inputShape);
     const statistics: VariableSpec[] = [
-      { name: 'moving_mean', shape, role: 'statistic', initialiser: zeros },
-      { name: 'moving_variance', shape, role: 'statistic', initialiser: ones },
+      { name: 'moving_mean', shape, role: 'statistic', initializer: zeros },
+      { name: 'moving_variance', shape, role: 'statistic', initializer: ones },
     ];
     return { ...spec, variables: [...spec.variables, ...statistics] };
   },
   call([x], call) {
     const { core, config, variables, mode } = call;
     const [mean, variance] = variables.slice(-2) as [Tensor, Tensor];
-    const learnt = variables.slice(0, -2);
+    const learned = variables.slice(0, -2);
     const epsilon = config['epsilon'] as number;
     const channels = x!.shape.at(-1)!;
     if (mode === 'infer') {
       const normal = core.mul(core.sub(x!, mean), core.rsqrt(core.add(variance, epsilon)));
-      return scaled(normal, learnt, call);
+      return scaled(normal, learned, call);
     }
     const rows = core.reshape(x!, [-1, channels]);
     if (mode === 'measure') {
@@ -63,23 +63,23 @@ export const batchNormalisation: Layer = {
       call.measured(variables.length - 2, moments.mean);
       call.measured(variables.length - 1, moments.variance);
     }
-    return core.reshape(normalised(rows, 0, learnt, call), x!.shape);
+    return core.reshape(normalized(rows, 0, learned, call), x!.shape);
   },
 };
 
 /** Each place of a sample by itself, over its last dimension (Ba, Kiros, Hinton, Layer normalization, 2016). */
-export const layerNormalisation: Layer = {
+export const layerNormalization: Layer = {
   prefix: 'layer_normalization',
   specify: (config, inputShape) => specifyNorm(schema(inputShape.length).parse(config), inputShape),
   call([x], call) {
     const { core, variables } = call;
     const rows = core.reshape(x!, [-1, x!.shape.at(-1)!]);
-    return core.reshape(normalised(rows, 1, variables, call), x!.shape);
+    return core.reshape(normalized(rows, 1, variables, call), x!.shape);
   },
 };
 
 /** Channels of a sample in groups (Wu, He, ECCV 2018): no other sample matters, so it suits small minibatches. */
-export const groupNormalisation: Layer = {
+export const groupNormalization: Layer = {
   prefix: 'group_normalization',
   specify(config, inputShape) {
     const channels = inputShape.at(-1)!;
@@ -95,7 +95,7 @@ export const groupNormalisation: Layer = {
     // A group's channels lie side by side in each place: they are brought into one row.
     const apart = core.transpose(core.reshape(x!, [count, -1, groups, channels / groups]), [0, 2, 1, 3]);
     const rows = core.reshape(apart, [count * groups, -1]);
-    const normal = core.reshape(normalised(rows, 1, [], call), apart.shape);
+    const normal = core.reshape(normalized(rows, 1, [], call), apart.shape);
     return scaled(core.reshape(core.transpose(normal, [0, 2, 1, 3]), x!.shape), variables, call);
   },
 };
@@ -104,8 +104,8 @@ function specifyNorm(given: z.infer<ReturnType<typeof schema>>, inputShape: read
   const { epsilon, center, scale, trainable } = given;
   const shape = [inputShape.at(-1)!];
   const variables: VariableSpec[] = [
-    ...(scale ? [{ name: 'gamma', shape, role: 'gain' as const, initialiser: ones }] : []),
-    ...(center ? [{ name: 'beta', shape, role: 'bias' as const, initialiser: zeros }] : []),
+    ...(scale ? [{ name: 'gamma', shape, role: 'gain' as const, initializer: ones }] : []),
+    ...(center ? [{ name: 'beta', shape, role: 'bias' as const, initializer: zeros }] : []),
   ];
   return {
     config: { epsilon, center, scale, ...(trainable === false && { trainable }) },
@@ -114,25 +114,25 @@ function specifyNorm(given: z.infer<ReturnType<typeof schema>>, inputShape: read
   };
 }
 
-/** With what the layer has learnt of gain and bias. */
-function scaled(normal: Tensor, learnt: readonly Tensor[], { core, config }: LayerCall): Tensor {
-  const { gain, bias } = named(learnt, config);
+/** With what the layer has learned of gain and bias. */
+function scaled(normal: Tensor, learned: readonly Tensor[], { core, config }: LayerCall): Tensor {
+  const { gain, bias } = named(learned, config);
   const wide = gain === undefined ? normal : core.mul(normal, gain);
   return bias === undefined ? wide : core.add(wide, bias);
 }
 
-function named(learnt: readonly Tensor[], config: LayerCall['config']): { gain?: Tensor; bias?: Tensor } {
-  const [gain, bias] = config['scale'] === true ? learnt : [undefined, learnt[0]];
+function named(learned: readonly Tensor[], config: LayerCall['config']): { gain?: Tensor; bias?: Tensor } {
+  const [gain, bias] = config['scale'] === true ? learned : [undefined, learned[0]];
   return { ...(gain && { gain }), ...(bias && { bias }) };
 }
 
 /** A matrix with mean 0 and variance 1 along an axis, then `scaled`. */
-function normalised(matrix: Tensor, axis: 0 | 1, learnt: readonly Tensor[], call: LayerCall): Tensor {
+function normalized(matrix: Tensor, axis: 0 | 1, learned: readonly Tensor[], call: LayerCall): Tensor {
   const { core, config } = call;
   const epsilon = config['epsilon'] as number;
-  const inputs = { x: matrix, ...named(learnt, config) };
+  const inputs = { x: matrix, ...named(learned, config) };
   const operation = axis === 0 ? 'NormaliseColumns' : 'NormaliseRows';
-  return fused(core, operation, inputs, { epsilon }) ?? scaled(composed(core, matrix, axis, epsilon), learnt, call);
+  return fused(core, operation, inputs, { epsilon }) ?? scaled(composed(core, matrix, axis, epsilon), learned, call);
 }
 
 /**
@@ -144,9 +144,9 @@ function composed(core: LayerCall['core'], matrix: Tensor, axis: 0 | 1, epsilon:
   const mean = (x: Tensor) => core.div(core.sum(x, axis, true), count);
   return core.customGrad((...given) => {
     const [x, save] = given as unknown as [Tensor, (kept: Tensor[]) => void];
-    const centred = core.sub(x, mean(x));
-    const inverse = core.rsqrt(core.add(mean(core.square(centred)), epsilon));
-    const normal = core.mul(centred, inverse);
+    const centered = core.sub(x, mean(x));
+    const inverse = core.rsqrt(core.add(mean(core.square(centered)), epsilon));
+    const normal = core.mul(centered, inverse);
     save([normal, inverse]);
     const gradFunc = (dy: Tensor, saved: Tensor[]) => {
       const [normal, inverse] = saved as [Tensor, Tensor];

@@ -65,8 +65,8 @@ export function madeVariables(
   [kernel, ...others]: readonly VariableSpec[],
   { weight_norm, hashed_to, paired }: MadeSettings,
 ): VariableSpec[] {
-  const { shape, initialiser, frozen } = kernel!;
-  const { deviation } = initialiser;
+  const { shape, initializer, frozen } = kernel!;
+  const { deviation } = initializer;
   const size = entriesOf(shape);
   const outputs = shape.at(-1)!;
   if (paired && (outputs % 2 === 1 || weight_norm || hashed_to !== undefined)) {
@@ -83,11 +83,11 @@ export function madeVariables(
           ...kernel!,
           shape: [hashed_to],
           role: 'other',
-          initialiser: { mean: 0, deviation: deviation / scaleOf(size, hashed_to) },
+          initializer: { mean: 0, deviation: deviation / scaleOf(size, hashed_to) },
         };
   if (!weight_norm) return [made, ...others];
   const length = { mean: deviation * Math.sqrt(size / outputs), deviation: 0 };
-  const gain = { name: 'kernel_length', shape: [outputs], role: 'gain', initialiser: length } as const;
+  const gain = { name: 'kernel_length', shape: [outputs], role: 'gain', initializer: length } as const;
   return [made, ...others, { ...gain, ...(frozen && { frozen }) }];
 }
 

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { decodeCheckpoint, encodeCheckpoint } from '../../../peer/checkpoint/checkpoint-format.ts';
-import { decodeTrainerState, encodeTrainerState } from '../../../peer/replica/runner-state.ts';
+import { decodeRunnerState, encodeRunnerState } from '../../../peer/replica/runner-state.ts';
 import { packTuple, unpackTuple } from '../../../protocols/flat-tuple.ts';
 import { type Random, seededRandom } from '../../../src/support/random.ts';
-import { imageHashSeed as hashSeed, randomReplica } from '../../support/snapshots.ts';
+import { snapshotHashSeed as hashSeed, randomReplica } from '../../support/snapshots.ts';
 import type { FuzzTarget } from '../fuzz.ts';
 import { hostileTuple, mutatedBytes } from '../mutations.ts';
 
@@ -13,12 +13,12 @@ const SIZE = 20;
 const BODY_AT = 40;
 const REPLICA = 5;
 
-const { start, image } = randomReplica(seededRandom('checkpoint'), { size: SIZE, origins: 2, updates: 3 });
+const { start, snapshot } = randomReplica(seededRandom('checkpoint'), { size: SIZE, origins: 2, updates: 3 });
 const floats = () => new Float32Array(SIZE).fill(0.25);
-const state = encodeTrainerState(
+const state = encodeRunnerState(
   {
-    replica: { sum: image, pending: floats(), givenUp: [], returned: [] },
-    optimiser: floats(),
+    replica: { sum: snapshot, residual: floats(), givenUp: [], returned: [] },
+    optimizer: floats(),
     round: 9,
     drawn: 70,
     atMs: 1e12,
@@ -61,10 +61,10 @@ export const checkpoints: FuzzTarget = {
   attempt(random) {
     const read = decodeCheckpoint(hostileCheckpoint(random), SIZE);
     assert.match(read.manifest, /^[0-9a-f]{64}$/);
-    const { replica, optimiser, atMs } = decodeTrainerState(read.replica, { start, hashSeed, optimiserSize: SIZE });
+    const { replica, optimizer, atMs } = decodeRunnerState(read.replica, { start, hashSeed, optimizerSize: SIZE });
     assert.ok(Number.isFinite(atMs));
-    assert.ok(replica.pending.length === SIZE && replica.pending.every(Number.isFinite));
-    assert.ok(optimiser.length === SIZE && optimiser.every(Number.isFinite));
+    assert.ok(replica.residual.length === SIZE && replica.residual.every(Number.isFinite));
+    assert.ok(optimizer.length === SIZE && optimizer.every(Number.isFinite));
     assert.equal(replica.sum.values.length, SIZE);
   },
 };

@@ -22,16 +22,16 @@ function fieldsOf(code: number, partitions: number, seed: number): readonly unkn
   const random = seededRandom(`frames/${code}/${partitions}/${seed}`);
   const partition = random.below(partitions);
   const range = partitionRange(partition, partitions, layout.size);
-  const pending = new Float32Array(layout.size).map(() => 0.01 * random.normal());
+  const residual = new Float32Array(layout.size).map(() => 0.01 * random.normal());
   const chosen = Uint32Array.from({ length: range.high - range.low }, (_, i) => range.low + i);
   const positions = chosen.filter(() => random.below(4) === 0);
-  const { encoded } = updateCodes.find(({ id }) => id === code)!.encode(pending, positions, { layout, range, unit });
+  const { encoded } = updateCodes.find(({ id }) => id === code)!.encode(residual, positions, { layout, range, unit });
   const bytes = encodeFrame({
     from: seed,
     to: seed + 1,
     samples: 64 * (seed + 1),
     publishedAtMs: NOW_MS - 10,
-    pendingMs: 50,
+    residualMs: 50,
     partition,
     partitions,
     code,

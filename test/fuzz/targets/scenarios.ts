@@ -12,7 +12,7 @@ const sound: ScenarioDefinition = {
   peers: 4,
   model: 'mlp-100',
   data: { kind: 'digits', train: 600 },
-  training: { batch: 16, rate: 0.1 },
+  training: { batchSize: 16, learningRate: 0.1 },
   exchange: { localSteps: 2, warmup: [0.5, 0.1], lookahead: 'auto' },
   evaluation: { samples: 100 },
   target: { value: 0.9 },

@@ -6,44 +6,44 @@ import {
   encodeReceiverMessage,
   encodeSourceMessage,
 } from '../../../protocols/snapshot/messages.ts';
-import { decodeReplicaImage, encodeReplicaImage } from '../../../protocols/snapshot/snapshot.ts';
+import { decodeSnapshot, encodeSnapshot } from '../../../protocols/snapshot/snapshot.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { imageHashSeed as hashSeed, randomReplica, sealImage } from '../../support/snapshots.ts';
+import { snapshotHashSeed as hashSeed, randomReplica, sealSnapshot } from '../../support/snapshots.ts';
 import type { FuzzTarget } from '../fuzz.ts';
 import { hostileTuple, mutatedBytes } from '../mutations.ts';
 
-const { start, image } = randomReplica(seededRandom('image'), { size: 44, origins: 3, updates: 5 });
-const sample = encodeReplicaImage(image, start);
-const imageHash = '0123456789abcdef'.repeat(4);
-const { vector } = image;
+const { start, snapshot } = randomReplica(seededRandom('snapshot'), { size: 44, origins: 3, updates: 5 });
+const sample = encodeSnapshot(snapshot, start);
+const snapshotHash = '0123456789abcdef'.repeat(4);
+const { vector } = snapshot;
 
 /** A whole replica, its checksum right half of the time: what lies behind it is to be reached. */
-export const replicaImages: FuzzTarget = {
-  name: 'replica-image',
+export const snapshots: FuzzTarget = {
+  name: 'replica-snapshot',
   perMille: 40,
   codes: ['MESSAGE_INVALID'],
   attempt(random) {
     const changed = random.below(20) === 0 ? sample.slice() : mutatedBytes(random, sample, [sample]);
-    const bytes = random.below(2) === 0 ? sealImage(changed) : changed;
-    const read = decodeReplicaImage(bytes, { start, hashSeed });
+    const bytes = random.below(2) === 0 ? sealSnapshot(changed) : changed;
+    const read = decodeSnapshot(bytes, { start, hashSeed });
     // Whatever was changed in what is said of S, it is S, or its fingerprint would be another.
-    assert.deepEqual(read.values, image.values);
+    assert.deepEqual(read.values, snapshot.values);
     assert.equal(new Set(read.vector.map(([origin]) => origin)).size, read.fingerprints.length);
   },
 };
 
 const asked = [
-  encodeReceiverMessage({ kind: 'ask', imageHash }),
+  encodeReceiverMessage({ kind: 'ask', snapshotHash }),
   encodeReceiverMessage({ kind: 'send', offset: 70_000 }),
 ].map((bytes) => unpackTuple(bytes, 1000)!);
 
 const answered = [
-  encodeSourceMessage({ kind: 'head', head: { vector, samples: [['peer-1', 640]], imageBytes: 900, imageHash } }),
+  encodeSourceMessage({ kind: 'head', head: { vector, samples: [['peer-1', 640]], snapshotBytes: 900, snapshotHash } }),
   encodeSourceMessage({ kind: 'piece', bytes: new Uint8Array(40) }),
   encodeSourceMessage({ kind: 'busy' }),
 ].map((pieces) => unpackTuple(Buffer.concat(pieces), 1000)!);
 
-/** What is said of images, in both directions. */
+/** What is said of snapshots, in both directions. */
 export const replicaMessages: FuzzTarget = {
   name: 'replica-message',
   perMille: 60,
@@ -56,7 +56,7 @@ export const replicaMessages: FuzzTarget = {
     }
     const message = decodeSourceMessage(hostileTuple(random, answered));
     if (message.kind !== 'head') return;
-    assert.match(message.head.imageHash, /^[0-9a-f]{64}$/);
-    assert.ok(Number.isInteger(message.head.imageBytes) && message.head.imageBytes >= 0);
+    assert.match(message.head.snapshotHash, /^[0-9a-f]{64}$/);
+    assert.ok(Number.isInteger(message.head.snapshotBytes) && message.head.snapshotBytes >= 0);
   },
 };

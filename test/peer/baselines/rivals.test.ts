@@ -4,7 +4,7 @@ import { Replica } from '../../../peer/replica/replica.ts';
 import { HostEntries } from '../../../peer/replica/residual-entries.ts';
 import { strategyOf } from '../../../peer/strategies.ts';
 import { swarmConfigOf } from '../../../peer/trainer/swarm-config-of.ts';
-import { optimiserOf } from '../../../src/optimizers/optimizers.ts';
+import { optimizerOf } from '../../../src/optimizers/optimizers.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { layoutOf } from '../../support/layouts.ts';
 import { testManifest } from '../../support/manifest.ts';
@@ -23,7 +23,7 @@ function peerOf(strategy: string, gradient: readonly number[], partitions = 1) {
   const config = { ...swarmConfigOf(manifest), layout };
   const { createPublisher, settings, lookahead: kind = manifest.exchange.lookahead } = strategyOf(manifest.exchange);
   const publisher = createPublisher({ config, replica, entries, phase: 0, sinceMs: null });
-  const optimiser = optimiserOf(manifest.training).create(layout, manifest.training);
+  const optimizer = optimizerOf(manifest.training).create(layout, manifest.training);
   const lookahead = createLookahead(kind, replica);
   const setting = settings(config)(manifest.limits.samples);
   let round = 0;
@@ -33,14 +33,14 @@ function peerOf(strategy: string, gradient: readonly number[], partitions = 1) {
     async next(): Promise<number[]> {
       lookahead.beginRound({ members: 2, delayRounds: 1, localSteps: setting.localSteps, labelSkew: 0 });
       for (let step = 0; step < setting.localSteps; step++) {
-        replica.learn(optimiser, stepInput(Float32Array.from(gradient), RATE));
-        lookahead.learnt(optimiser.latest);
+        replica.learn(optimizer, stepInput(Float32Array.from(gradient), RATE));
+        lookahead.learned(optimizer.latest);
       }
       const times = { beganMs: 0, nowMs: 1 };
       const { delta, sparse } = await publisher.publication({ round: round++, setting, mask: null, ...times });
       replica.publish(delta);
       lookahead.published(delta);
-      if (sparse && lookahead.masksMomentum) optimiser.published(delta);
+      if (sparse && lookahead.masksMomentum) optimizer.published(delta);
       const update = gradient.map(() => 0);
       delta.values.forEach((value, k) => {
         update[delta.positions?.[k] ?? delta.offset + k] = value * UNIT;
@@ -66,7 +66,7 @@ test('DGC gathers steps with their momentum, sends the largest entry, and lets i
   expect(await next()).toEqual(close([-0.1, 0]));
   // Of the first only the new step is there, 0.1; the second has 0.06 and 0.114. With its momentum the first would have had 0.19.
   expect(await next()).toEqual(close([0, -0.174]));
-  expect(replica.pending[0]).toBeCloseTo(-0.1, 6);
+  expect(replica.residual[0]).toBeCloseTo(-0.1, 6);
   // All train where all are.
   expect(lookahead.factor).toBe(0);
 });
@@ -76,7 +76,7 @@ test('SparseLoCo takes thirty steps from where all are, and keeps what it does n
   // A tenth of the sum of `1 - 0.9^k` over thirty steps.
   const gathered = (30 - (0.9 * (1 - 0.9 ** 30)) / 0.1) / 10;
   expect(await next()).toEqual(close([-gathered, 0]));
-  expect(replica.pending[1]).toBeCloseTo(-gathered / 2, 5);
+  expect(replica.residual[1]).toBeCloseTo(-gathered / 2, 5);
   lookahead.beginRound({ members: 2, delayRounds: 1, localSteps: 30, labelSkew: 0 });
   expect([...lookahead.ahead]).toEqual([0, 0]);
 });

@@ -8,23 +8,23 @@ import {
   maxCheckpointBytes,
 } from '../../../peer/checkpoint/checkpoint-format.ts';
 import { Replica } from '../../../peer/replica/replica.ts';
-import { decodeTrainerState, encodeTrainerState, maxStateBytes } from '../../../peer/replica/runner-state.ts';
+import { decodeRunnerState, encodeRunnerState, maxStateBytes } from '../../../peer/replica/runner-state.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import { failureOf } from '../../support/failures.ts';
 
 const PARAMETERS = 6;
-const context = { start: Int32Array.of(1, -2, 3, -4, 5, -6), hashSeed: 7, optimiserSize: PARAMETERS };
+const context = { start: Int32Array.of(1, -2, 3, -4, 5, -6), hashSeed: 7, optimizerSize: PARAMETERS };
 
 function replicaOf(): Replica {
   const replica = new Replica(context.start.slice(), { unit: 2 ** -24, origin: 'a/0000000000000001', hashSeed: 7 });
-  replica.pending.set([0.5, -0.25, 0, 1e-9, 3, -4]);
+  replica.residual.set([0.5, -0.25, 0, 1e-9, 3, -4]);
   replica.publish({ positions: Uint32Array.of(1, 4), offset: 0, values: Int32Array.of(77, -88) });
   return replica;
 }
 
 const state = () => ({
   replica: replicaOf().state(),
-  optimiser: Float32Array.of(1, 2, 3, 4, 5, 6),
+  optimizer: Float32Array.of(1, 2, 3, 4, 5, 6),
   round: 12,
   drawn: 3_456,
   atMs: 1_790_000_000_000.5,
@@ -39,7 +39,7 @@ const checkpoint = (): Checkpoint & { manifestJson: string } => ({
     ['b', 5_000],
     ['c', 0],
   ],
-  replica: encodeTrainerState(state(), context.start),
+  replica: encodeRunnerState(state(), context.start),
 });
 
 describe('a checkpoint', () => {
@@ -51,7 +51,7 @@ describe('a checkpoint', () => {
       ...checkpoint(),
       replica: [...checkpoint().replica],
     });
-    const { replica, ...rest } = decodeTrainerState(read.replica, context);
+    const { replica, ...rest } = decodeRunnerState(read.replica, context);
     const { replica: written, ...writtenRest } = state();
     expect(rest).toEqual(writtenRest);
     expect(replica).toEqual(written);
@@ -79,33 +79,33 @@ describe('a checkpoint', () => {
 
 describe('the state of a replica', () => {
   test('of another model is refused', async () => {
-    const bytes = encodeTrainerState(state(), context.start);
+    const bytes = encodeRunnerState(state(), context.start);
     expect(bytes.length).toBeLessThan(maxStateBytes(PARAMETERS));
-    await failureOf(() => decodeTrainerState(bytes, { ...context, start: new Int32Array(7) }), 'MESSAGE_INVALID');
-    await failureOf(() => decodeTrainerState(bytes, { ...context, start: new Int32Array(6) }), 'MESSAGE_INVALID');
-    const ofAnother = { ...context, optimiserSize: 2 * PARAMETERS };
-    expect((await failureOf(() => decodeTrainerState(bytes, ofAnother), 'MESSAGE_INVALID')).failure).toMatchObject({
-      field: 'optimiser',
+    await failureOf(() => decodeRunnerState(bytes, { ...context, start: new Int32Array(7) }), 'MESSAGE_INVALID');
+    await failureOf(() => decodeRunnerState(bytes, { ...context, start: new Int32Array(6) }), 'MESSAGE_INVALID');
+    const ofAnother = { ...context, optimizerSize: 2 * PARAMETERS };
+    expect((await failureOf(() => decodeRunnerState(bytes, ofAnother), 'MESSAGE_INVALID')).failure).toMatchObject({
+      field: 'optimizer',
     });
   });
 
   test('that holds what is no number is refused', async () => {
     const replica = replicaOf().state();
-    replica.pending[3] = Number.NaN;
-    const bytes = encodeTrainerState({ ...state(), replica }, context.start);
-    expect((await failureOf(() => decodeTrainerState(bytes, context), 'MESSAGE_INVALID')).failure).toMatchObject({
-      field: 'pending',
+    replica.residual[3] = Number.NaN;
+    const bytes = encodeRunnerState({ ...state(), replica }, context.start);
+    expect((await failureOf(() => decodeRunnerState(bytes, context), 'MESSAGE_INVALID')).failure).toMatchObject({
+      field: 'residual',
     });
   });
 
   test('is read, or refused with a code, whatever the bytes are', () => {
-    const bytes = encodeTrainerState(state(), context.start);
+    const bytes = encodeRunnerState(state(), context.start);
     fc.assert(
       fc.property(fc.nat(bytes.length - 1), fc.nat(255), (at, value) => {
         const changed = bytes.slice();
         changed[at] = value;
         try {
-          decodeTrainerState(changed, context);
+          decodeRunnerState(changed, context);
         } catch (error) {
           if (!isFailure(error, 'MESSAGE_INVALID')) throw error;
         }

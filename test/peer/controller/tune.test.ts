@@ -24,7 +24,7 @@ const usual: Conditions = {
   isBudget: false,
   correction: 1,
   ageSteps: 20,
-  pendingShare: 0.9,
+  residualShare: 0.9,
 };
 const allowing = (bytesPerSecond: number, others: Partial<Conditions> = {}): Conditions => ({
   ...usual,
@@ -43,7 +43,7 @@ const conditions = fc.record({
   isBudget: fc.boolean(),
   correction: fc.double({ min: 0.25, max: 4, noNaN: true }),
   ageSteps: fc.integer({ min: 0, max: 1_000 }),
-  pendingShare: fc.double({ min: 0, max: 1, noNaN: true }),
+  residualShare: fc.double({ min: 0, max: 1, noNaN: true }),
 });
 
 describe('tune', () => {
@@ -69,7 +69,7 @@ describe('tune', () => {
   test('takes 0.8 of what is allowed at least, where there is enough to say and the frames are more than headers', () => {
     fc.assert(
       fc.property(conditions, budgets, (others, budget) => {
-        const under = allowing(budget, { ...others, parameters: 1_000_000, pendingShare: 0.9 });
+        const under = allowing(budget, { ...others, parameters: 1_000_000, residualShare: 0.9 });
         const next = tune(start, under);
         const rungs = rungsOf(under.parameters, under.isBudget);
         const dearest = { ...rungs[0]!, density: under.isBudget ? 1 : HIGH_DENSITY };
@@ -83,7 +83,7 @@ describe('tune', () => {
   test('more allowed never means to tell less', () => {
     fc.assert(
       fc.property(conditions, budgets, fc.double({ min: 1.001, max: 100, noNaN: true }), (others, budget, factor) => {
-        const enough = { ...others, pendingShare: 1 };
+        const enough = { ...others, residualShare: 1 };
         const less = bytesPerSecondOf(tune(start, allowing(budget, enough)), allowing(budget, enough));
         const more = bytesPerSecondOf(tune(start, allowing(budget * factor, enough)), allowing(budget, enough));
         expect(more).toBeGreaterThanOrEqual(less * 0.5);
@@ -113,7 +113,7 @@ describe('tune', () => {
   });
 
   test('goes no denser while little is left behind, and no further from it', () => {
-    const little = tune(start, allowing(1e9, { pendingShare: 0.1 }));
+    const little = tune(start, allowing(1e9, { residualShare: 0.1 }));
     expect(little).toEqual({ ...start, density: start.density });
   });
 

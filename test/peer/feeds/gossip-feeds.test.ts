@@ -44,7 +44,7 @@ describe('gossip feeds', () => {
     return world.run(async () => {
       const swarm = await swarmOf(world, peers, feeds);
       await world.pass(15_000);
-      // As the swarm grows others become the better neighbours: dialled at once, these were twice as many as are needed.
+      // As the swarm grows others become the better neighbors: dialed at once, these were twice as many as are needed.
       expect(swarm.connections).toBeLessThan(1.8 * peers * feeds);
       for (const { node } of swarm.peers) node.publish(3);
       const startMs = world.clock.nowMs();
@@ -81,7 +81,7 @@ describe('gossip feeds', () => {
     });
   });
 
-  test('bring the last updates of one that is gone to all, though some neighbours answer no subscription any more', () => {
+  test('bring the last updates of one that is gone to all, though some neighbors answer no subscription any more', () => {
     const world = new SimulatedWorld({ latencyMs: 10 });
     return world.run(async () => {
       const swarm = await swarmOf(world, 12, 3);

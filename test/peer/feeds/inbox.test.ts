@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { Inbox } from '../../../peer/feeds/inbox.ts';
-import { MAX_IMAGE_ORIGINS } from '../../../protocols/snapshot/constants.ts';
+import { MAX_SNAPSHOT_ORIGINS } from '../../../protocols/snapshot/constants.ts';
 import { MAX_INCARNATIONS } from '../../../protocols/updates/constants.ts';
 import type { UpdateFeed } from '../../../protocols/updates/update-feed.ts';
 import { FrameReader } from '../../../protocols/updates/update-reader.ts';
@@ -56,7 +56,7 @@ describe('an inbox', () => {
       [b, frames[2]],
     ]);
     expect(times).toHaveLength(3);
-    expect(times[0]).toMatchObject({ publishedAtMs: 1000, pendingMs: 50 });
+    expect(times[0]).toMatchObject({ publishedAtMs: 1000, residualMs: 50 });
     expect([inbox.waiting, inbox.take(() => {}).length]).toEqual([0, 0]);
   });
 
@@ -151,14 +151,14 @@ test('more than MAX_INCARNATIONS of one peer are dropped without blame, and othe
   expect(inbox.waiting).toBe(MAX_INCARNATIONS + 2);
 });
 
-test('no more than MAX_IMAGE_ORIGINS are believed', async () => {
+test('no more than MAX_SNAPSHOT_ORIGINS are believed', async () => {
   const inbox = inboxOf();
   const frame = frameOf(1);
   const originOf = (n: number) => `p${n >> 4}/${n.toString(16).padStart(16, '0')}`;
-  for (let n = 0; n < MAX_IMAGE_ORIGINS; n++) inbox.accept(originOf(n), frame, feed);
-  await failureOf(() => inbox.accept(originOf(MAX_IMAGE_ORIGINS), frame, feed), 'MESSAGE_INVALID');
+  for (let n = 0; n < MAX_SNAPSHOT_ORIGINS; n++) inbox.accept(originOf(n), frame, feed);
+  await failureOf(() => inbox.accept(originOf(MAX_SNAPSHOT_ORIGINS), frame, feed), 'MESSAGE_INVALID');
   inbox.accept(originOf(0), frameOf(2), feed);
-  expect(inbox.waiting).toBe(MAX_IMAGE_ORIGINS + 1);
+  expect(inbox.waiting).toBe(MAX_SNAPSHOT_ORIGINS + 1);
 });
 
 test('an inbox stands where its replica does: what waits goes, and the log goes on from there', () => {

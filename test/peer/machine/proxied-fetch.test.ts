@@ -12,7 +12,11 @@ import { localhostCertificate } from '../../support/localhost-certificate.ts';
 
 let downloader: string;
 const content = Buffer.alloc(200_000, 'pixels');
-const file = { name: 'images.gz', bytes: content.length, sha256: createHash('sha256').update(content).digest('hex') };
+const file = {
+  name: 'snapshots.gz',
+  bytes: content.length,
+  sha256: createHash('sha256').update(content).digest('hex'),
+};
 
 /** Who uses the proxy must give this name and password, where there is one. */
 let credentials: string | null;

@@ -34,7 +34,7 @@ test.each([4, 64])('one of %i peers looks for others as long as it waits for all
   });
 });
 
-test('who comes at last is joined, whether it was dialled or came by itself', () => {
+test('who comes at last is joined, whether it was dialed or came by itself', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const guest = await guestOf(world, 'a');

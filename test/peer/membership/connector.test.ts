@@ -61,48 +61,48 @@ describe('a hello on every connection', () => {
 });
 
 describe('a peer known from hearsay', () => {
-  test('is dialled at once by the one of the lower name, and later by the other', () => {
+  test('is dialed at once by the one of the lower name, and later by the other', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const [a, b, c] = [await guestOf(world, 'a'), await guestOf(world, 'b'), await guestOf(world, 'c')];
-      a.connector.dialler.seek('b', ['/simulated/b']);
-      b.connector.dialler.seek('a', ['/simulated/a']);
-      c.connector.dialler.seek('a', ['/simulated/a']);
+      a.connector.dialer.seek('b', ['/simulated/b']);
+      b.connector.dialer.seek('a', ['/simulated/a']);
+      c.connector.dialer.seek('a', ['/simulated/a']);
       await world.until(() => c.connector.admits('a') && b.connector.admits('a'));
       expect([a.dials, b.dials, c.dials]).toEqual([['/simulated/b at 0'], [], ['/simulated/a at 2000']]);
     });
   });
 
-  test('is dialled at all addresses, a bad one among them, and not again while that goes on', () => {
+  test('is dialed at all addresses, a bad one among them, and not again while that goes on', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const [a] = [await guestOf(world, 'a'), await guestOf(world, 'b')];
       const addresses = ['not an address', '/simulated/nobody', '/simulated/b', '/simulated/b'];
-      a.connector.dialler.seek('b', addresses);
-      a.connector.dialler.seek('b', addresses);
+      a.connector.dialer.seek('b', addresses);
+      a.connector.dialer.seek('b', addresses);
       await world.until(() => a.connector.admits('b'));
       const dials = () => a.dials.map((dial) => dial.split(' at ')[0]);
       expect(dials()).toEqual([`${addresses}`, ...addresses.slice(0, 3)]);
-      a.connector.dialler.seek('b', addresses);
+      a.connector.dialer.seek('b', addresses);
       await world.pass(10_000);
       expect(a.dials).toHaveLength(4);
     });
   });
 
-  test('is dialled again with a later word of it', () => {
+  test('is dialed again with a later word of it', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const a = await guestOf(world, 'a');
-      a.connector.dialler.seek('b', ['/simulated/b']);
+      a.connector.dialer.seek('b', ['/simulated/b']);
       await world.pass(60_000);
       await guestOf(world, 'b');
       expect(a.connector.admits('b')).toBe(false);
-      a.connector.dialler.seek('b', ['/simulated/b']);
+      a.connector.dialer.seek('b', ['/simulated/b']);
       await world.until(() => a.connector.admits('b'));
     });
   });
 
-  test('is dialled however many others are not there, and these in turn', () => {
+  test('is dialed however many others are not there, and these in turn', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const [a] = [await guestOf(world, 'a'), await guestOf(world, 'z')];
@@ -114,8 +114,8 @@ describe('a peer known from hearsay', () => {
       const redial = async () => {
         const before = a.dials.length;
         for (let tick = 0; tick < 20; tick++) {
-          for (const { name, addresses } of a.members.lost()) a.connector.dialler.seek(name, addresses);
-          a.connector.dialler.seek('z', ['/simulated/z']);
+          for (const { name, addresses } of a.members.lost()) a.connector.dialer.seek(name, addresses);
+          a.connector.dialer.seek('z', ['/simulated/z']);
           await world.pass(3_000);
         }
         return new Set(a.dials.slice(before).map((dial) => dial.split(' at')[0])).size;
@@ -126,28 +126,26 @@ describe('a peer known from hearsay', () => {
     });
   });
 
-  test('is found at an address alone, which is no name that was dialled in vain', () => {
+  test('is found at an address alone, which is no name that was dialed in vain', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const [a] = [await guestOf(world, 'a'), await guestOf(world, 'b')];
-      a.connector.dialler.call(['/simulated/b', '/simulated/nobody']);
-      a.connector.dialler.call(['/simulated/b']);
+      a.connector.dialer.call(['/simulated/b', '/simulated/nobody']);
+      a.connector.dialer.call(['/simulated/b']);
       await world.until(() => a.connector.admits('b'));
       await world.pass(20_000);
       expect(a.dials).toHaveLength(2);
-      expect(['/simulated/b', '/simulated/nobody'].filter((address) => a.connector.dialler.missed(address))).toEqual(
-        [],
-      );
+      expect(['/simulated/b', '/simulated/nobody'].filter((address) => a.connector.dialer.missed(address))).toEqual([]);
     });
   });
 
-  test('is not dialled after the stop', () => {
+  test('is not dialed after the stop', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const [, b] = [await guestOf(world, 'a'), await guestOf(world, 'b')];
-      b.connector.dialler.seek('a', ['/simulated/a']);
+      b.connector.dialer.seek('a', ['/simulated/a']);
       b.connector.stop();
-      b.connector.dialler.seek('c', ['/simulated/c']);
+      b.connector.dialer.seek('c', ['/simulated/c']);
       await world.pass(10_000);
       expect(b.dials).toEqual([]);
     });

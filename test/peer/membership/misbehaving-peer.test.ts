@@ -32,7 +32,7 @@ describe('a peer that misbehaves', () => {
     });
   });
 
-  test('is not dialled while it is banned, lost as it is', () => {
+  test('is not dialed while it is banned, lost as it is', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const [a] = [await guestOf(world, 'a'), await guestOf(world, 'b')];
@@ -42,11 +42,11 @@ describe('a peer that misbehaves', () => {
       for (let n = 0; n < 50; n++) a.connector.offended('b');
       await world.pass(100);
       const [{ name, addresses }] = a.members.lost() as [{ name: string; addresses: string[] }];
-      a.connector.dialler.seek(name, addresses);
+      a.connector.dialer.seek(name, addresses);
       await world.pass(10_000);
       expect(a.dials).toHaveLength(1);
       await world.pass(BAN_MS);
-      a.connector.dialler.seek(name, addresses);
+      a.connector.dialer.seek(name, addresses);
       await world.until(() => a.connector.admits('b'));
     });
   });

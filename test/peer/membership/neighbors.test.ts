@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import { FingerTable } from '../../../peer/membership/finger-table.ts';
 import { Members } from '../../../peer/membership/members.ts';
-import { CALM_MS, CHURN_PATIENCE_MS, Neighbours } from '../../../peer/membership/neighbors.ts';
+import { CALM_MS, CHURN_PATIENCE_MS, Neighbors } from '../../../peer/membership/neighbors.ts';
 import { guestOf } from '../../support/guest.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 import { statusOf } from '../../support/status.ts';
 
-test('who is heard of by others and not connected is dialled, where everybody is to be connected', () => {
+test('who is heard of by others and not connected is dialed, where everybody is to be connected', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const [a, b] = [await guestOf(world, 'a'), await guestOf(world, 'b')];
@@ -14,31 +14,31 @@ test('who is heard of by others and not connected is dialled, where everybody is
     await world.until(() => a.connector.admits('b') && b.connector.admits('a'));
     a.network.disconnect('b');
     await world.until(() => !a.connector.admits('b') && !b.connector.admits('a'));
-    // By a third peer, before anybody has dialled: it is live again, and was never lost for long.
+    // By a third peer, before anybody has dialed: it is live again, and was never lost for long.
     a.members.heard('b', statusOf('b', { samples: 1 }));
     expect(a.members.lost()).toEqual([]);
     const { network, members, connector } = a;
     const exchange = { fingerTable: null, isInUse: () => true };
-    const { dialler } = connector;
-    const neighbours = new Neighbours({ network, clock: world.clock, members, dialler, exchange }, 2);
-    neighbours.tend([]);
+    const { dialer } = connector;
+    const neighbors = new Neighbors({ network, clock: world.clock, members, dialer, exchange }, 2);
+    neighbors.tend([]);
     await world.until(() => a.connector.admits('b'));
     expect(a.happened.slice(-2)).toEqual(['b back', 'admitted b']);
   });
 });
 
-/** A peer that has found one neighbour for each of three classes while others came, and prefers others by now. */
+/** A peer that has found one neighbor for each of three classes while others came, and prefers others by now. */
 async function settling(world: SimulatedWorld) {
   const { clock } = world;
   const { network, connector, dials } = await guestOf(world, 'a');
   const members = new Members(clock, () => {}, true);
   const fingerTable = new FingerTable({ clock, members }, { self: 'a', count: 3, planned: 4 });
-  const neighbours = new Neighbours(
-    { network, clock, members, dialler: connector.dialler, exchange: { fingerTable, isInUse: () => true } },
+  const neighbors = new Neighbors(
+    { network, clock, members, dialer: connector.dialer, exchange: { fingerTable, isInUse: () => true } },
     4,
   );
   const tend = async () => {
-    neighbours.tend([]);
+    neighbors.tend([]);
     await world.pass(CALM_MS / 2);
   };
   const names = Array.from({ length: 7 }, (_, n) => `peer-${n}`);
@@ -51,7 +51,7 @@ async function settling(world: SimulatedWorld) {
   return { network, members, fingerTable, dials, tend };
 }
 
-test('who has neighbours enough looks for better ones once nobody comes any more', () => {
+test('who has neighbors enough looks for better ones once nobody comes any more', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const { network, fingerTable, tend } = await settling(world);
@@ -87,10 +87,10 @@ test('where a peer is missing, whoever has taken its place is found by its addre
     members.heard('b', statusOf('b', { addresses: ['/simulated/heir/p2p/b'] }));
     members.disconnected('b');
     const exchange = { fingerTable: null, isInUse: () => true };
-    const { dialler } = connector;
-    const neighbours = new Neighbours({ network, clock: world.clock, members, dialler, exchange }, 3);
+    const { dialer } = connector;
+    const neighbors = new Neighbors({ network, clock: world.clock, members, dialer, exchange }, 3);
     for (let second = 0; second < 60; second++) {
-      neighbours.tend(['/simulated/a', '/simulated/nobody']);
+      neighbors.tend(['/simulated/a', '/simulated/nobody']);
       await world.pass(1_000);
     }
     expect(connector.admits('heir')).toBe(true);

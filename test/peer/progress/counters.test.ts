@@ -7,10 +7,10 @@ const output = (fields: Partial<RoundOutput> = {}): RoundOutput => ({
   frame: null,
   samples: 100,
   localSteps: 4,
-  pendingShare: 0.5,
-  pendingMs: 20,
+  residualShare: 0.5,
+  residualMs: 20,
   loss: 0.5,
-  lookahead: '2 x pending',
+  lookahead: '2 x residual',
   computeMs: 30,
   codecMs: 2,
   drifts: [],
@@ -24,7 +24,7 @@ test('counters add up rounds and keep the latest of what is a state', () => {
     to: 1,
     samples: 100,
     publishedAtMs: 0,
-    pendingMs: 0,
+    residualMs: 0,
     partition: 0,
     partitions: 4,
     code: 1,
@@ -34,10 +34,10 @@ test('counters add up rounds and keep the latest of what is a state', () => {
     signature: null,
   });
   counters.round(output({ frame: { sequence: 1, bytes: frame } }), 0);
-  counters.round(output({ loss: 0.25, lookahead: '3 x pending' }), 100);
+  counters.round(output({ loss: 0.25, lookahead: '3 x residual' }), 100);
   expect(counters).toMatchObject({ rounds: 2, localSteps: 8, computeMs: 60, codecMs: 4 });
   expect(counters).toMatchObject({ publishedBytes: frame.length, publishedPayloadBytes: 321 });
-  expect(counters).toMatchObject({ loss: 0.25, lookahead: '3 x pending' });
+  expect(counters).toMatchObject({ loss: 0.25, lookahead: '3 x residual' });
 });
 
 test('the rate of samples is that of late, whatever the length of a round', () => {

@@ -67,16 +67,16 @@ test('what heads of replicas tell cannot end the run, however many peers they ma
   expect([...swarm.ofOthers()].some(([name]) => name === 'unnamed')).toBe(false);
 });
 
-test('what is rumoured of a peer counts as far as it is more than the peer itself has told', () => {
+test('what is rumored of a peer counts as far as it is more than the peer itself has told', () => {
   const swarm = new SwarmClock(new Members(new VirtualClock(), () => {}), null, 1_000_000);
   for (const [name, told] of [
     ['a', 100],
     ['b', 100],
   ] as const)
     swarm.told(name, told);
-  swarm.rumoured('a', 130);
-  swarm.rumoured('b', 70);
-  swarm.rumoured('gone', 60);
+  swarm.rumored('a', 130);
+  swarm.rumored('b', 70);
+  swarm.rumored('gone', 60);
   expect(swarm.samples()).toBe(290);
   expect(new Map(swarm.ofOthers())).toEqual(
     new Map([

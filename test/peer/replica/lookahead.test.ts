@@ -3,7 +3,7 @@ import {
   createLookahead,
   type Lookahead,
   type LookaheadConditions,
-  pendingFactor,
+  residualFactor,
   weightsAhead,
 } from '../../../peer/replica/lookahead.ts';
 import { Replica } from '../../../peer/replica/replica.ts';
@@ -27,11 +27,11 @@ function weightsOf(lookahead: Lookahead, replica: Replica): number[] {
   return [...weights];
 }
 
-/** One local step without momentum: `pending` falls by the gradient. */
+/** One local step without momentum: `residual` falls by the gradient. */
 function step(replica: Replica, lookahead: Lookahead, ...gradient: number[]): void {
-  const optimiser = new Sgd(vectorLayout(replica.size), { momentum: 0 });
-  replica.learn(optimiser, stepInput(Float32Array.from(gradient), 1));
-  lookahead.learnt(optimiser.latest);
+  const optimizer = new Sgd(vectorLayout(replica.size), { momentum: 0 });
+  replica.learn(optimizer, stepInput(Float32Array.from(gradient), 1));
+  lookahead.learned(optimizer.latest);
 }
 
 function publish(replica: Replica, lookahead: Lookahead, positions: number[], values: number[]): void {
@@ -44,7 +44,7 @@ function publish(replica: Replica, lookahead: Lookahead, positions: number[], va
   lookahead.published(delta);
 }
 
-describe('the factor on what is pending', () => {
+describe('the factor on what is residual', () => {
   test.each([
     // n, H, delay, c: rows of the table in docs/algorithm.md, Lookahead, each where it was stable.
     [4, 4, 1, 2],
@@ -57,7 +57,7 @@ describe('the factor on what is pending', () => {
     [1, 4, 100, 1],
     [2, 1, 1, Math.SQRT2],
   ])('of %i peers, %i local steps and a delay of %i rounds is %f', (members, localSteps, delayRounds, factor) => {
-    expect(pendingFactor({ members, localSteps, delayRounds, labelSkew: 0 })).toBeCloseTo(factor, 2);
+    expect(residualFactor({ members, localSteps, delayRounds, labelSkew: 0 })).toBeCloseTo(factor, 2);
   });
 
   test('is min(n, max(sqrt(n), n/4, n sqrt(H delay)/8)), from 1 to n, and grows with delay', () => {
@@ -65,7 +65,7 @@ describe('the factor on what is pending', () => {
       let former = 0;
       for (const localSteps of [1, 4, 32]) {
         for (const delayRounds of [1, 1.5, 7, 40]) {
-          const factor = pendingFactor({ members, localSteps, delayRounds, labelSkew: 0 });
+          const factor = residualFactor({ members, localSteps, delayRounds, labelSkew: 0 });
           const wanted = Math.max(members ** 0.5, members / 4, (members * (localSteps * delayRounds) ** 0.5) / 8);
           expect(factor).toBeCloseTo(Math.min(members, wanted), 9);
           expect(factor).toBeGreaterThanOrEqual(1);
@@ -79,7 +79,7 @@ describe('the factor on what is pending', () => {
 });
 
 describe('a factor', () => {
-  test('adds c times what is pending to S, and moves back by c - 1 of what is published', () => {
+  test('adds c times what is residual to S, and moves back by c - 1 of what is published', () => {
     const replica = replicaOf(1, 2);
     const lookahead = createLookahead(3, replica);
     lookahead.beginRound(likely);
@@ -88,10 +88,10 @@ describe('a factor', () => {
     expect(weightsOf(lookahead, replica)).toEqual([1 - 3 * 0.5, 2]);
     publish(replica, lookahead, [0], [-0.5]);
     expect(weightsOf(lookahead, replica)).toEqual([0.5, 2]);
-    expect(lookahead.describe()).toBe('3 x pending');
+    expect(lookahead.describe()).toBe('3 x residual');
   });
 
-  test('keeps looking at what was pending before in later rounds', () => {
+  test('keeps looking at what was residual before in later rounds', () => {
     const replica = replicaOf(0);
     const lookahead = createLookahead(2, replica);
     lookahead.beginRound(likely);
@@ -116,7 +116,7 @@ describe('recent', () => {
     expect(lookahead.describe()).toBe('4 x recent');
   });
 
-  test('shrinks by 1 - 1/delay a round, whatever stays pending', () => {
+  test('shrinks by 1 - 1/delay a round, whatever stays residual', () => {
     const replica = replicaOf(0);
     const lookahead = createLookahead('recent', replica);
     const conditions = { ...likely, members: 1, delayRounds: 4 };
@@ -127,7 +127,7 @@ describe('recent', () => {
     expect(weightsOf(lookahead, replica)).toEqual([-0.75]);
     lookahead.beginRound({ ...conditions, delayRounds: 2 });
     expect(weightsOf(lookahead, replica)).toEqual([-0.375]);
-    expect([...replica.pending]).toEqual([-1]);
+    expect([...replica.residual]).toEqual([-1]);
   });
 
   test('loses what is published, sparse or dense', () => {
@@ -146,19 +146,19 @@ describe('recent', () => {
 
 describe('auto', () => {
   test.each<[string, Partial<LookaheadConditions>]>([
-    ['2 x pending', {}],
-    ['2.83 x pending', { members: 8 }],
+    ['2 x residual', {}],
+    ['2.83 x residual', { members: 8 }],
     ['9 x recent', { members: 9 }],
-    ['4 x pending', { delayRounds: 16 }],
+    ['4 x residual', { delayRounds: 16 }],
     ['4 x recent', { delayRounds: 16.1 }],
-    ['2 x pending', { labelSkew: 0.24 }],
+    ['2 x residual', { labelSkew: 0.24 }],
     ['4 x recent', { labelSkew: 0.25 }],
   ])('is %s at %o', (chosen, conditions) => {
     const replica = replicaOf(0);
     const lookahead = createLookahead('auto', replica);
     lookahead.beginRound({ ...likely, ...conditions });
     expect(lookahead.describe()).toBe(`auto: ${chosen}`);
-    expect(lookahead.masksMomentum).toBe(chosen.endsWith('pending'));
+    expect(lookahead.masksMomentum).toBe(chosen.endsWith('residual'));
     step(replica, lookahead, 1);
     expect(weightsOf(lookahead, replica)[0]).toBeCloseTo(-Number.parseFloat(chosen), 2);
   });

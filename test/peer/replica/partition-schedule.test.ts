@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { overlaps, PartitionSchedule } from '../../../peer/replica/partition-schedule.ts';
-import { PendingAge } from '../../../peer/replica/residual-age.ts';
+import { ResidualAge } from '../../../peer/replica/residual-age.ts';
 
 const partitionCounts = fc.integer({ min: 1, max: 40 });
 
@@ -55,8 +55,8 @@ test('overlaps share out every old partition, and fill every new one', () => {
   );
 });
 
-test('the age of what is pending follows the partitions', () => {
-  const age = new PendingAge(2, 0);
+test('the age of what is residual follows the partitions', () => {
+  const age = new ResidualAge(2, 0);
   const round = { beganMs: 0 };
   age.publish(0, 4, 2, { ...round, nowMs: 100 });
   age.publish(1, 8, 8, { ...round, nowMs: 200 });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { HarmWatch, MAX_WATCHED } from '../../../peer/replica/poisoning-detector.ts';
+import { MAX_WATCHED, PoisoningDetector } from '../../../peer/replica/poisoning-detector.ts';
 import { Replica } from '../../../peer/replica/replica.ts';
 import { trialsFrom } from '../../../peer/trainer/loss-probe.ts';
 import type { Minibatch } from '../../../src/data/dataset.ts';
@@ -27,13 +27,13 @@ function watched() {
   const train = { count: 64, labels: new Int32Array(64), read };
   const shard = Uint32Array.from({ length: 64 }, (_, index) => index);
   const init = { unit, origin: 'me/0000000000000001', hashSeed: 1 };
-  let watch: HarmWatch | null = null;
+  let watch: PoisoningDetector | null = null;
   const replica = new Replica(new Int32Array(SIZE), {
     ...init,
     onApplied: (...update) => watch?.applied(...update),
   });
   const trials = trialsFrom(model, { train, sampleShape: [SIZE], targetSize: 1 }, shard, random);
-  watch = new HarmWatch(replica, trials);
+  watch = new PoisoningDetector(replica, trials);
   const sequences = new Map<string, number>();
   const publish = (peer: string, value: number) => {
     const from = sequences.get(peer) ?? 0;
@@ -73,23 +73,23 @@ describe('who does harm', () => {
     const { watch, replica, publish, pass } = watched();
     await pass({ a: 0.01, b: 0.01, c: -0.01 });
     await watch.expel(['c'], 4);
-    for (const value of replica.pending) expect(value).toBeCloseTo(0.08 / 4, 3);
+    for (const value of replica.residual) expect(value).toBeCloseTo(0.08 / 4, 3);
     publish('c', -0.04);
-    for (const value of replica.pending) expect(value).toBeCloseTo(0.12 / 4, 3);
+    for (const value of replica.residual) expect(value).toBeCloseTo(0.12 / 4, 3);
   });
 
   test('keeps what helped', async () => {
     const { watch, replica, pass } = watched();
     await pass({ a: 0.01, b: 0.01, c: 0.01 });
     await watch.expel(['c'], 4);
-    expect([...replica.pending]).toEqual(new Array(SIZE).fill(0));
+    expect([...replica.residual]).toEqual(new Array(SIZE).fill(0));
   });
 
   test('is not asked of more peers than there is room for: what they add is taken back', () => {
     const { replica, publish } = watched();
     for (let peer = 0; peer < MAX_WATCHED; peer++) publish(`peer-${peer}`, 0.01);
-    expect([...replica.pending]).toEqual(new Array(SIZE).fill(0));
+    expect([...replica.residual]).toEqual(new Array(SIZE).fill(0));
     publish('stranger', 0.5);
-    for (const value of replica.pending) expect(value).toBeCloseTo(-0.5, 3);
+    for (const value of replica.residual) expect(value).toBeCloseTo(-0.5, 3);
   });
 });

@@ -37,7 +37,7 @@ function replicaAt({ seed, scale }: Moment): { replica: Replica; start: Int32Arr
   const random = seededRandom(seed);
   const start = new Int32Array(layout.size).map(() => random.below(2 ** 26) - 2 ** 25);
   const replica = new Replica(start.slice(), { unit, origin, hashSeed: 3 });
-  for (let i = 0; i < layout.size; i++) replica.pending[i] = random.normal() * scale;
+  for (let i = 0; i < layout.size; i++) replica.residual[i] = random.normal() * scale;
   return { replica, start };
 }
 
@@ -47,20 +47,20 @@ function encode(code: UpdateCode, replica: Replica, { seed, partitions, density 
   const all = Array.from({ length: range.high - range.low }, (_, i) => range.low + i);
   const positions = density === null ? null : Uint32Array.from(all.filter(() => random.uniform() < density));
   const context = { layout, range, unit };
-  return { context, ...code.encode(replica.pending, positions, context) };
+  return { context, ...code.encode(replica.residual, positions, context) };
 }
 
 describe.each(updateCodes)('publishing with $name', (code) => {
-  test('conserves S * unit + pending to float rounding', () => {
+  test('conserves S * unit + residual to float rounding', () => {
     fc.assert(
       fc.property(moments, (moment) => {
         const { replica } = replicaAt(moment);
-        const total = () => Array.from(replica.pending, (value, i) => replica.sum.values[i]! * unit + value);
+        const total = () => Array.from(replica.residual, (value, i) => replica.sum.values[i]! * unit + value);
         const before = total();
         expect(replica.publish(encode(code, replica, moment).delta)).toBe(1);
         total().forEach((value, i) => {
-          // Half a unit in the last place of what stays pending.
-          expect(Math.abs(value - before[i]!)).toBeLessThanOrEqual(Math.abs(replica.pending[i]!) * 2 ** -24);
+          // Half a unit in the last place of what stays residual.
+          expect(Math.abs(value - before[i]!)).toBeLessThanOrEqual(Math.abs(replica.residual[i]!) * 2 ** -24);
         });
       }),
     );
@@ -86,19 +86,19 @@ describe.each(updateCodes)('publishing with $name', (code) => {
   });
 });
 
-test('an optimiser steps into pending alone', () => {
+test('an optimizer steps into residual alone', () => {
   const replica = new Replica(new Int32Array(2), { unit, origin, hashSeed: 0 });
-  const optimiser = new Sgd(vectorLayout(2), { momentum: 0.5 });
-  replica.learn(optimiser, stepInput(Float32Array.of(1, -2), 0.5));
-  expect([...replica.pending]).toEqual([-0.5, 1]);
-  replica.learn(optimiser, stepInput(Float32Array.of(1, 0), 0.5), [Uint32Array.of(0)]);
-  expect([...replica.pending]).toEqual([-1.25, 1]);
+  const optimizer = new Sgd(vectorLayout(2), { momentum: 0.5 });
+  replica.learn(optimizer, stepInput(Float32Array.of(1, -2), 0.5));
+  expect([...replica.residual]).toEqual([-0.5, 1]);
+  replica.learn(optimizer, stepInput(Float32Array.of(1, 0), 0.5), [Uint32Array.of(0)]);
+  expect([...replica.residual]).toEqual([-1.25, 1]);
   expect([...replica.sum.values]).toEqual([0, 0]);
 });
 
 test('the shared model is S times its unit', () => {
   const replica = new Replica(Int32Array.of(2 ** 24, -(2 ** 23), 1), { unit, origin, hashSeed: 0 });
-  replica.pending.fill(5);
+  replica.residual.fill(5);
   const weights = new Float32Array(3);
   replica.shared(weights);
   expect([...weights]).toEqual([1, -0.5, unit]);

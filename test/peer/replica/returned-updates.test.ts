@@ -13,10 +13,10 @@ test('shrinking goes toward zero by at most the value, and never across or away'
   const entry = fc.integer({ min: -100, max: 100 });
   fc.assert(
     fc.property(entry, entry, (held, value) => {
-      const pending = Float32Array.of(held * unit);
-      shrink(pending, dense(value), unit);
+      const residual = Float32Array.of(held * unit);
+      shrink(residual, dense(value), unit);
       // Zero has no sign here.
-      const after = pending[0]! / unit + 0;
+      const after = residual[0]! / unit + 0;
       const sameSign = held * value > 0;
       expect(after).toBe((sameSign ? Math.sign(held) * Math.max(0, Math.abs(held) - Math.abs(value)) : held) + 0);
     }),
@@ -24,41 +24,41 @@ test('shrinking goes toward zero by at most the value, and never across or away'
 });
 
 describe('an own update that comes back', () => {
-  test('after a checkpoint was restored shrinks what is pending', () => {
-    const pending = Float32Array.of(5 * unit, 2 * unit, -3 * unit);
+  test('after a checkpoint was restored shrinks what is residual', () => {
+    const residual = Float32Array.of(5 * unit, 2 * unit, -3 * unit);
     new ReturnedUpdates({ restored: true, givenUp: [], returned: [] }).comesBack(
       former!,
       7,
       dense(4, 4, 4),
-      pending,
+      residual,
       unit,
     );
-    expect([...pending]).toEqual([unit, 0, -3 * unit]);
+    expect([...residual]).toEqual([unit, 0, -3 * unit]);
   });
 
   test('and was put back leaves it whole; one that was lost leaves it as it is', () => {
     const past = new ReturnedUpdates({ restored: true, givenUp: [[former!, 6]], returned: [] });
-    const pending = Float32Array.of(5 * unit, 2 * unit, -3 * unit);
-    past.comesBack(former!, 6, dense(1, 1, 1), pending, unit);
-    past.comesBack(former!, 7, dense(4, 4, 4), pending, unit);
-    expect([...pending]).toEqual([unit, -2 * unit, -7 * unit]);
+    const residual = Float32Array.of(5 * unit, 2 * unit, -3 * unit);
+    past.comesBack(former!, 6, dense(1, 1, 1), residual, unit);
+    past.comesBack(former!, 7, dense(4, 4, 4), residual, unit);
+    expect([...residual]).toEqual([unit, -2 * unit, -7 * unit]);
   });
 
   test('from a process that left no checkpoint is nothing to this one', () => {
-    const pending = Float32Array.of(unit);
-    new ReturnedUpdates({ restored: false, givenUp: [], returned: [] }).comesBack(former!, 1, dense(4), pending, unit);
-    expect([...pending]).toEqual([unit]);
+    const residual = Float32Array.of(unit);
+    new ReturnedUpdates({ restored: false, givenUp: [], returned: [] }).comesBack(former!, 1, dense(4), residual, unit);
+    expect([...residual]).toEqual([unit]);
   });
 });
 
 describe('a replica', () => {
   const replicaOf = (origin: string) => new Replica(new Int32Array(2), { unit, origin, hashSeed: 1 });
-  const held = ({ sum, pending }: Replica) => [...pending].map((value, i) => value / unit + sum.values[i]!);
+  const held = ({ sum, residual }: Replica) => [...residual].map((value, i) => value / unit + sum.values[i]!);
 
-  test('that gives up own updates has them in `pending`, and conserves the sum of both', () => {
+  test('that gives up own updates has them in `residual`, and conserves the sum of both', () => {
     const replica = replicaOf(former!);
-    replica.pending.set([8 * unit, 3 * unit]);
-    const other = replicaOf('b/0000000000000001').sum.image();
+    replica.residual.set([8 * unit, 3 * unit]);
+    const other = replicaOf('b/0000000000000001').sum.snapshot();
     const empty = { ...other, values: other.values.slice() };
     replica.publish(dense(5, 1));
     replica.publish(dense(2, 1));
@@ -74,78 +74,78 @@ describe('a replica', () => {
     expect(replica.state().givenUp).toEqual([[former, 1]]);
   });
 
-  test('that was restored and adopts later own updates unseen forgets what is pending', () => {
+  test('that was restored and adopts later own updates unseen forgets what is residual', () => {
     const replica = replicaOf(present!);
     const state = replicaOf(former!).state();
-    replica.restore({ ...state, pending: Float32Array.of(1, 2) });
+    replica.restore({ ...state, residual: Float32Array.of(1, 2) });
     const other = replicaOf('b/0000000000000001');
     other.apply({ origin: 'b/0000000000000001', from: 0, to: 1, delta: dense(9, 9) });
-    expect(replica.adopt(other.sum.image())).toBe(false);
-    expect([...replica.pending]).toEqual([1, 2]);
+    expect(replica.adopt(other.sum.snapshot())).toBe(false);
+    expect([...replica.residual]).toEqual([1, 2]);
     other.apply({ origin: former!, from: 0, to: 1, delta: dense(9, 9) });
-    expect(replica.adopt(other.sum.image())).toBe(true);
-    expect([...replica.pending]).toEqual([0, 0]);
+    expect(replica.adopt(other.sum.snapshot())).toBe(true);
+    expect([...replica.residual]).toEqual([0, 0]);
     expect([...replica.sum.values]).toEqual([18, 18]);
     expect(replica.sum.holds()).toBe(true);
   });
 
-  describe('that came back, and is replayed after an image without it was adopted, acts on `pending` no more', () => {
-    const empty = () => structuredClone(replicaOf('b/0000000000000001').sum.image());
+  describe('that came back, and is replayed after a snapshot without it was adopted, acts on `residual` no more', () => {
+    const empty = () => structuredClone(replicaOf('b/0000000000000001').sum.snapshot());
     const back = { origin: former!, from: 0, to: 1, delta: dense(8, 0) };
 
     test('where it was given up', () => {
       const replica = replicaOf(former!);
-      replica.pending[0] = 8 * unit;
+      replica.residual[0] = 8 * unit;
       replica.publish(back.delta);
       replica.adopt(empty());
       replica.giveUp(0, [back.delta], present!);
       for (let times = 0; times < 3; times++) {
         replica.apply(back);
-        expect([replica.sum.values[0], replica.pending[0]]).toEqual([8, 0]);
+        expect([replica.sum.values[0], replica.residual[0]]).toEqual([8, 0]);
         replica.adopt(empty());
       }
-      // An image that has it does not clear what was learnt since.
-      replica.pending[0] = unit;
+      // A snapshot that has it does not clear what was learned since.
+      replica.residual[0] = unit;
       const other = replicaOf('b/0000000000000001');
       other.apply(back);
-      replica.adopt(other.sum.image());
-      expect(replica.pending[0]).toBe(unit);
+      replica.adopt(other.sum.snapshot());
+      expect(replica.residual[0]).toBe(unit);
     });
 
     test('where a checkpoint was restored, also in the process after the next', () => {
       const replica = replicaOf(present!);
-      replica.restore({ ...replicaOf(former!).state(), pending: Float32Array.of(20 * unit, 0) });
+      replica.restore({ ...replicaOf(former!).state(), residual: Float32Array.of(20 * unit, 0) });
       for (let times = 0; times < 3; times++) {
         replica.apply(back);
-        expect(replica.pending[0]).toBe(12 * unit);
+        expect(replica.residual[0]).toBe(12 * unit);
         replica.adopt(empty());
       }
       const next = replicaOf('a/0000000000000003');
       next.restore(replica.state());
       next.apply(back);
-      expect(next.pending[0]).toBe(12 * unit);
+      expect(next.residual[0]).toBe(12 * unit);
     });
 
     test('where the checkpoint already had it', () => {
       const before = replicaOf(former!);
-      before.pending[0] = 20 * unit;
+      before.residual[0] = 20 * unit;
       before.publish(back.delta);
       const replica = replicaOf(present!);
       replica.restore(before.state());
       replica.adopt(empty());
       replica.apply(back);
-      expect(replica.pending[0]).toBe(12 * unit);
+      expect(replica.residual[0]).toBe(12 * unit);
     });
   });
 
-  test('whose `pending` was cleared for what it held takes nothing more out of it', () => {
+  test('whose `residual` was cleared for what it held takes nothing more out of it', () => {
     const replica = replicaOf(present!);
-    replica.restore({ ...replicaOf(former!).state(), pending: Float32Array.of(20 * unit, 0) });
+    replica.restore({ ...replicaOf(former!).state(), residual: Float32Array.of(20 * unit, 0) });
     const other = replicaOf('b/0000000000000001');
     other.apply({ origin: former!, from: 0, to: 1, delta: dense(8, 0) });
-    replica.adopt(other.sum.image());
-    replica.pending[0] = 5 * unit;
+    replica.adopt(other.sum.snapshot());
+    replica.residual[0] = 5 * unit;
     replica.apply({ origin: former!, from: 1, to: 2, delta: dense(3, 0) });
-    expect(replica.pending[0]).toBe(5 * unit);
+    expect(replica.residual[0]).toBe(5 * unit);
   });
 });

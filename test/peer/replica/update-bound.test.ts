@@ -12,21 +12,21 @@ const unit = 2 ** -24;
 describe('the length of updates', () => {
   test('is bounded by two of the longest steps, where peers are not trusted', () => {
     const base = testManifest({ peers: 4 });
-    const training = { ...base.training, rate: 0.1, momentum: 0.9, clipNorm: 1 };
+    const training = { ...base.training, learningRate: 0.1, momentum: 0.9, clipNorm: 1 };
     const manifest = { ...base, training, exchange: { ...base.exchange, localSteps: 4, partitions: 4 } };
     expect(longestUpdate(manifest, layout)).toBeNull();
     const untrusted = { ...manifest, exchange: { ...manifest.exchange, untrusted: true } };
     // 0.1 / 4 / (1 - 0.9), twice.
     expect(longestUpdate(untrusted, layout)! * unit).toBeCloseTo(0.5, 12);
-    const adamw = { ...untrusted, training: { ...training, optimiser: 'adamw' } };
+    const adamw = { ...untrusted, training: { ...training, optimizer: 'adamw' } };
     expect(longestUpdate(adamw, layout)! * unit).toBeCloseTo(0.5, 12);
   });
 
   test('is kept by telling less of each entry, and by nothing where it is within', () => {
-    const pending = new Float32Array(100).fill(1, 0, 4);
+    const residual = new Float32Array(100).fill(1, 0, 4);
     const context = { layout, range: { low: 0, high: 100 }, unit };
     const positions = Uint32Array.of(0, 1, 2, 3);
-    const coded = signMagnitudeCode.encode(pending, positions, context);
+    const coded = signMagnitudeCode.encode(residual, positions, context);
     const publication = { partition: 0, partitions: 1, code: signMagnitudeCode.id, ...coded };
     expect(within(2 / unit, publication, context)).toBe(publication);
     const short = within(0.5 / unit, publication, context);

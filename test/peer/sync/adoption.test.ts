@@ -27,7 +27,7 @@ const sequences = (entries: readonly { origin: OriginKey; to: number }[]) =>
   entries.map(({ origin, to }) => `${origin[0]}${to}`);
 
 describe('a plan', () => {
-  test('replays what the image lacks and the log holds, of every origin', () => {
+  test('replays what the snapshot lacks and the log holds, of every origin', () => {
     const plan = planAdoption(standpoint({ [a]: 5, [b]: 3 }, { [a]: 2 }), [
       [a, 3],
       [b, 7],
@@ -54,15 +54,15 @@ describe('a plan', () => {
     expect([plan.ownGivenUp, plan.putBack, plan.putBackAbove]).toEqual([5, [], 9]);
   });
 
-  test('accounts for every update: it is in the image, replayed, or given up', () => {
+  test('accounts for every update: it is in the snapshot, replayed, or given up', () => {
     const vector = fc.record({ [a]: fc.nat(6), [b]: fc.nat(6), [c]: fc.nat(6) });
     fc.assert(
-      fc.property(vector, vector, vector, (arrived, floors, image) => {
+      fc.property(vector, vector, vector, (arrived, floors, snapshot) => {
         for (const origin of [a, b, c]) floors[origin] = Math.min(floors[origin]!, arrived[origin]!);
-        const plan = planAdoption(standpoint(arrived, floors), Object.entries(image));
+        const plan = planAdoption(standpoint(arrived, floors), Object.entries(snapshot));
         let kept = 0;
         for (const [origin, sequence] of plan.vector) {
-          expect(sequence).toBeGreaterThanOrEqual(image[origin]!);
+          expect(sequence).toBeGreaterThanOrEqual(snapshot[origin]!);
           kept += Math.min(sequence, arrived[origin]!);
         }
         const all = new VersionVector(Object.entries(arrived)).total();
@@ -84,9 +84,9 @@ describe('of two peers', () => {
       fc.property(fc.integer({ min: 1, max: 9 }), fc.integer({ min: 1, max: 9 }), (mine, theirs) => {
         const one = standpoint({ [a]: mine }, { [a]: mine });
         const other = standpoint({ [b]: theirs }, { [b]: theirs });
-        const image = (of: typeof one) => [...of.arrived.entries()];
-        const oneAdopts = mayAdopt(planAdoption(one, image(other)), one.arrived, image(other));
-        const otherAdopts = mayAdopt(planAdoption(other, image(one)), other.arrived, image(one));
+        const snapshot = (of: typeof one) => [...of.arrived.entries()];
+        const oneAdopts = mayAdopt(planAdoption(one, snapshot(other)), one.arrived, snapshot(other));
+        const otherAdopts = mayAdopt(planAdoption(other, snapshot(one)), other.arrived, snapshot(one));
         expect(oneAdopts).not.toBe(otherAdopts);
         if (mine !== theirs) expect(oneAdopts).toBe(mine < theirs);
       }),

@@ -9,11 +9,11 @@ import type { UpdateFeed } from '../../../protocols/updates/update-feed.ts';
 import type { OriginKey, PeerName } from '../../../src/sum/origin.ts';
 import type { Clock } from '../../../src/support/clock.ts';
 import { frameLayout, frameOf } from '../../support/frames.ts';
-import { imageBytes, imageVector, serveReplica } from '../../support/replica-transfers.ts';
+import { serveReplica, snapshotBytes, snapshotVector } from '../../support/replica-transfers.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 import { UpdateNode } from '../../support/update-node.ts';
 
-const [lacking] = imageVector[0];
+const [lacking] = snapshotVector[0];
 const known = ['known/0000000000000001', 3] as const;
 
 /** One that fetches; nothing here adopts what it fetched. */
@@ -36,8 +36,8 @@ function catchUpOf(world: SimulatedWorld, node: UpdateNode, clock: Clock = world
 
 const serving = (world: SimulatedWorld, name: PeerName) =>
   UpdateNode.start(world, name, (_node, network) => {
-    const image = async () => ({ bytes: imageBytes(100), vector: [...imageVector, known] });
-    serveReplica(network, world.clock, imageBytes(100), { image });
+    const snapshot = async () => ({ bytes: snapshotBytes(100), vector: [...snapshotVector, known] });
+    serveReplica(network, world.clock, snapshotBytes(100), { snapshot });
   });
 
 describe('a peer that is too far behind', () => {
@@ -52,7 +52,7 @@ describe('a peer that is too far behind', () => {
       catchUp.tooFarBehind(lacking, 'a', 2);
       await world.until(() => catchUp.ready);
       await catchUp.stop();
-      expect(mentioned).toEqual([...imageVector, known]);
+      expect(mentioned).toEqual([...snapshotVector, known]);
     });
   });
 

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { whileLive } from '../../../peer/membership/failure-detector.ts';
 import { Members } from '../../../peer/membership/members.ts';
 import { LogGaps, STALE_PATIENCE_MS } from '../../../peer/sync/log-gaps.ts';
-import { SHARE_IMAGE_MS } from '../../../protocols/snapshot/constants.ts';
+import { SHARE_SNAPSHOT_MS } from '../../../protocols/snapshot/constants.ts';
 import { MAX_FEED_ORIGINS } from '../../../protocols/updates/constants.ts';
 import { VersionVector } from '../../../src/sum/version-vector.ts';
 import { sleep } from '../../../src/support/clock.ts';
@@ -70,7 +70,7 @@ test('what is asked of a peer ends when that falls silent', async () => {
   expect(stop.signal.aborted).toBe(false);
 });
 
-test('an image that stands below what its source has said is older than that word', () => {
+test('a snapshot that stands below what its source has said is older than that word', () => {
   const logGaps = new LogGaps(new VirtualClock());
   logGaps.add('b', 'a/0000000000000001', 9);
   const at = (sequence: number) => new VersionVector([['a/0000000000000001', sequence]]);
@@ -83,7 +83,7 @@ test('a word that comes again counts from when it came last', async () => {
   const logGaps = new LogGaps(clock);
   const behind = new VersionVector([['a/0000000000000001', 8]]);
   logGaps.add('b', 'a/0000000000000001', 9);
-  await clock.run(sleep(clock, 2 * SHARE_IMAGE_MS));
+  await clock.run(sleep(clock, 2 * SHARE_SNAPSHOT_MS));
   expect(logGaps.isOlder('b', behind)).toBe(false);
   logGaps.add('b', 'a/0000000000000001', 9);
   expect(logGaps.isOlder('b', behind)).toBe(true);

@@ -7,8 +7,8 @@ const compression = { enabled: true, density: 0.1, levels: 8 };
 
 test.each([
   ['pruner', '"layer-adaptive", "even"'],
-  ['quantiser', '"k-means"'],
-  ['regulariser', '"l1", "hoyer-square", "group-lasso"'],
+  ['quantizer', '"k-means"'],
+  ['regularizer', '"l1", "hoyer-square", "group-lasso"'],
   ['coder', '"rice", "huffman", "context"'],
 ])('a %s that nobody knows is refused with the names of those that are there, for any peer', (part, known) => {
   const manifest = testManifest();
@@ -30,15 +30,15 @@ test('a way of pruning that needs batch norms is refused for a network without, 
 
 test('clustered kernels are refused for a network without convolutions', () => {
   const model = topologyOf('lenet-300-100');
-  const clustered = { ...compression, quantiser: 'clustered-kernels' };
+  const clustered = { ...compression, quantizer: 'clustered-kernels' };
   expect(() => requirePrunable({ peers: 2, model, compression: clustered })).toThrow(
-    /^compression.quantiser: clustered-kernels needs a convolution of 256 windows or more, which lenet-300-100 has not; choose another quantiser/,
+    /^compression.quantizer: clustered-kernels needs a convolution of 256 windows or more, which lenet-300-100 has not; choose another quantizer/,
   );
 });
 
 test('values for replicas that are not pruned are refused where one is to be', () => {
   const { peers, model, compression } = testManifest({
-    compression: { enabled: true, quantiser: '16-bit', density: 1 },
+    compression: { enabled: true, quantizer: '16-bit', density: 1 },
   });
   const check = (changed: object) => () =>
     requirePrunable({ peers, model, compression: { ...compression, ...changed } });
@@ -47,5 +47,5 @@ test('values for replicas that are not pruned are refused where one is to be', (
     /16-bit is for replicas that are not pruned; set compression.density to 1/,
   );
   expect(check({ goal: '10 kB' })).toThrow(/not pruned/);
-  expect(check({ density: [1, 0.05], quantiser: ['16-bit', 'k-means'] })).not.toThrow();
+  expect(check({ density: [1, 0.05], quantizer: ['16-bit', 'k-means'] })).not.toThrow();
 });

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { tensorflowFolder } from '../../../peer/machine/tensorflow-home.ts';
 import type { ExchangeSetting } from '../../../peer/replica/publisher.ts';
 import type { RoundRunner } from '../../../peer/replica/round-runner.ts';
-import { decodeTrainerState } from '../../../peer/replica/runner-state.ts';
+import { decodeRunnerState } from '../../../peer/replica/runner-state.ts';
 import { createTrainerRunner } from '../../../peer/trainer/trainer.ts';
 import { type BackendName, isGpu } from '../../../src/compute/compute.ts';
 import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
@@ -76,12 +76,12 @@ const round = (trainer: RoundRunner, setting: Partial<ExchangeSetting>) =>
     setting: { localSteps: 2, partitions: exchange.partitions, density: 0.9, ...setting },
   });
 
-/** S and all that is pending, as one vector: what a peer trains on where it looks ahead by all that is its own. */
+/** S and all that is residual, as one vector: what a peer trains on where it looks ahead by all that is its own. */
 async function latentOf(trainer: RoundRunner, start: Int32Array, statePerParameter: number): Promise<Float32Array> {
   await trainer.settle();
-  const optimiserSize = statePerParameter === 1 ? start.length : statePerParameter * start.length + 1;
-  const { replica } = decodeTrainerState(trainer.checkpoint(), { start, hashSeed: 5, optimiserSize });
-  return replica.pending.map((value, i) => value + replica.sum.values[i]! * 2 ** -24);
+  const optimizerSize = statePerParameter === 1 ? start.length : statePerParameter * start.length + 1;
+  const { replica } = decodeRunnerState(trainer.checkpoint(), { start, hashSeed: 5, optimizerSize });
+  return replica.residual.map((value, i) => value + replica.sum.values[i]! * 2 ** -24);
 }
 
 const farthest = (values: Float32Array, others: Float32Array | Int32Array, unit = 1) =>
@@ -89,24 +89,37 @@ const farthest = (values: Float32Array, others: Float32Array | Int32Array, unit 
 
 const { training, exchange } = testManifest();
 /** Muon makes all singular values alike, the smallest too, of which rounding is a larger part. */
-const forTransformers = { ...training, batch: 1, optimiser: 'muon', momentum: 0.9, decay: 0.1, rate: 0.01 };
+const forTransformers = {
+  ...training,
+  batchSize: 1,
+  optimizer: 'muon',
+  momentum: 0.9,
+  weightDecay: 0.1,
+  learningRate: 0.01,
+};
 
 describe.each(backends)('a trainer whose vectors lie on %s', (backend) => {
   test.each([
-    ['a convolutional network', pictures, { ...training, batch: 4, clipNorm: 0.5, l1: 1e-4 }, 1, 1e-5],
-    ['a transformer', isGpu(backend) ? characters : fewerCharacters, { ...training, batch: 1, clipNorm: 1 }, 1, 1e-5],
+    ['a convolutional network', pictures, { ...training, batchSize: 4, clipNorm: 0.5, l1: 1e-4 }, 1, 1e-5],
+    [
+      'a transformer',
+      isGpu(backend) ? characters : fewerCharacters,
+      { ...training, batchSize: 1, clipNorm: 1 },
+      1,
+      1e-5,
+    ],
     ['a small one with Muon', fewerCharacters, forTransformers, 2, 1e-2],
   ])('takes the steps of one on cpu: %s', async (_name, model, training, statePerParameter, tolerance) => {
     const sections = { training, exchange: { ...exchange, lookahead: 1 as const } };
     const device = await trainerOn(backend, true, model, sections);
     const oracle = await trainerOn('cpu', false, model, sections);
-    const start = oracle.snapshot().values;
+    const start = oracle.sumState().values;
     // The first round brings vectors over, and the next one finds them there. A driver without a GPU takes seconds a step.
     const [rounds, localSteps] = model === pictures ? [2, 2] : [1, 1];
     for (let n = 0; n < rounds; n++) {
       const [ours, theirs] = [await round(device, { localSteps }), await round(oracle, { localSteps })];
       expect(ours.loss).toBeCloseTo(theirs.loss, 4);
-      expect(ours.pendingShare).toBeCloseTo(theirs.pendingShare, 2);
+      expect(ours.residualShare).toBeCloseTo(theirs.residualShare, 2);
       const expected = await latentOf(oracle, start, statePerParameter);
       const way = farthest(expected, start, 2 ** -24);
       const apart = farthest(await latentOf(device, start, statePerParameter), expected);

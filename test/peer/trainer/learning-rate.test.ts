@@ -12,7 +12,7 @@ describe('the learning rate', () => {
     ['cosine', [1, 0.5, 0.146447, 0.095492, 0.01, 0.01]],
     ['warmup-stable-decay', [0.01, 1, 0.691342, 0.5, 0.01, 0.01]],
   ] as const)('%s follows the samples of the swarm, never below its floor', (schedule, shares) => {
-    const manifest = testManifest({ training: { rate: 0.2, schedule }, limits: { samples: 1000 } });
+    const manifest = testManifest({ training: { learningRate: 0.2, schedule }, limits: { samples: 1000 } });
     const rates = [0, 500, 750, 800, 1000, 2000].map((samples) => new Schedule(manifest).rate(samples));
     rates.forEach((rate, i) => {
       expect(rate).toBeCloseTo(0.2 * shares[i]!, 5);
@@ -22,7 +22,7 @@ describe('the learning rate', () => {
 
 test('the rate warms up before it follows its schedule', () => {
   const manifest = testManifest({
-    training: { schedule: 'linear', rate: 0.2, warmup: 0.1 },
+    training: { schedule: 'linear', learningRate: 0.2, warmup: 0.1 },
     limits: { samples: 1000 },
   });
   const rates = [0, 50, 100, 500].map((samples) => new Schedule(manifest).rate(samples) / 0.2);

@@ -12,17 +12,17 @@ import { seededRandom } from '../../../src/support/random.ts';
 import { testManifest } from '../../support/manifest.ts';
 import { clock, compute, dataset, input, originOf, train, trainerOf } from './trainers.ts';
 
-test('what is pruned is not learnt; what is scored is what is shipped, within its budget', async () => {
+test('what is pruned is not learned; what is scored is what is shipped, within its budget', async () => {
   const manifest = testManifest({
     exchange: { density: 1 },
     compression: { enabled: true, density: 0.1, levels: 4 },
     target: { replicaBytes: 10_000 },
   });
   const trainer = trainerOf(0, {}, manifest);
-  const start = trainer.snapshot().values;
+  const start = trainer.sumState().values;
   const late = 0.9 * manifest.limits.samples;
   for (let round = 0; round < 8; round++) await trainer.round(input({ swarmSamples: late }));
-  const changed = trainer.snapshot().values.filter((value, i) => value !== start[i]);
+  const changed = trainer.sumState().values.filter((value, i) => value !== start[i]);
   expect(changed.length).toBeGreaterThan(0.02 * start.length);
   expect(changed.length).toBeLessThan(0.15 * start.length);
   const { accuracy, replicaBytes } = await trainer.evaluate('whole', late);

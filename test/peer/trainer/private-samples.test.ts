@@ -44,7 +44,7 @@ test('no part of a sample is in what a peer sends or ships', async () => {
     const input = { arrived: [], members: 1, swarmSamples: 0, ownSamples: 0, delayRounds: 1, setting };
     sent.push((await trainer.round(input)).frame!.bytes);
   }
-  sent.push(trainer.image().bytes, await trainer.ship());
+  sent.push(trainer.snapshot().bytes, await trainer.ship());
   const inputs = new Float32Array(COUNT * SIDE ** 2);
   for (let index = 0; index < COUNT; index++) split.read(index, inputs, index * SIDE ** 2);
   const runs = new Set<string>();

@@ -43,9 +43,9 @@ async function rehearse(host: ReplicaHost) {
   const losses: number[] = [];
   for (let round = 0; round < 5; round++) losses.push((await host.round(input)).loss);
   const { accuracy, latentAccuracy } = await host.evaluate('final', 0);
-  const snapshot = await host.snapshot();
+  const sumState = await host.sumState();
   await host.stop();
-  return { info, losses, accuracy, latentAccuracy, snapshot };
+  return { info, losses, accuracy, latentAccuracy, sumState };
 }
 
 test('inline, a round takes the time of its steps, an evaluation its own, on virtual time', async () => {
@@ -153,7 +153,7 @@ describe.skipIf(!existsSync(built))('in a thread (built by npm run build)', () =
     const starting = host.start(null);
     await thread.stop();
     await expect(starting).rejects.toThrow(/ended/);
-    await expect(host.snapshot()).rejects.toThrow(/ended/);
+    await expect(host.sumState()).rejects.toThrow(/ended/);
   });
 });
 

@@ -71,11 +71,11 @@ async function shippedBy(trainer: RoundRunner) {
 
 /** All tensors of a network with a trainer's sum; statistics are left as they begin. */
 function parametersIn(trainer: RoundRunner, { layout }: Compute): Float32Array {
-  const learnt = Float32Array.from(trainer.snapshot().values, (value) => value * fixedPointUnit(24));
+  const learned = Float32Array.from(trainer.sumState().values, (value) => value * fixedPointUnit(24));
   const parameters = new Float32Array(layout.size);
   let from = 0;
   for (const slot of layout.tensors.filter(learns)) {
-    parameters.set(learnt.subarray(from, from + slot.size), slot.offset);
+    parameters.set(learned.subarray(from, from + slot.size), slot.offset);
     from += slot.size;
   }
   return parameters;
@@ -122,7 +122,7 @@ describe('a network with adapters', () => {
     const frames = await train(one, 20);
     for (const { bytes } of frames) expect(bytes.length).toBeLessThan(4 * size + 100);
     other.absorb(frames);
-    expect(other.snapshot()).toEqual(one.snapshot());
+    expect(other.sumState()).toEqual(one.sumState());
     const start = initialParameters(compute.layout, seededRandom(manifest.seed).fork('start'));
     const tuned = parametersOf(await shippedBy(other));
     for (const { offset, size, frozen } of compute.layout.tensors) {

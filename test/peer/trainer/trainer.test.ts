@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { ArrivedFrame } from '../../../peer/replica/replica-host.ts';
-import { decodeTrainerState } from '../../../peer/replica/runner-state.ts';
+import { decodeRunnerState } from '../../../peer/replica/runner-state.ts';
 import { decodeFrame, encodeFrame } from '../../../protocols/updates/frame.ts';
 import { failureOf } from '../../support/failures.ts';
 import { clock, compute, input, originOf, train, trainerOf } from './trainers.ts';
@@ -55,8 +55,8 @@ describe.each(['partial', 'dense', 'none'] as const)('a trainer with the strateg
 
 test('peers start from the same bits, on shards that do not overlap', async () => {
   const [a, b] = [trainerOf(0), trainerOf(1)];
-  expect(a.snapshot().values).toEqual(b.snapshot().values);
-  expect(a.snapshot().values.some((value) => value !== 0)).toBe(true);
+  expect(a.sumState().values).toEqual(b.sumState().values);
+  expect(a.sumState().values.some((value) => value !== 0)).toBe(true);
   expect(a.info()).toMatchObject({ backend: 'wasm', shardSamples: 300 });
   const [first] = await train(a, 0, 1);
   const [second] = await train(b, 1, 1);
@@ -80,9 +80,9 @@ test.each(['partial', 'dense'] as const)(
       ofA.push({ origin: originOf(0), bytes: outputs[0]!.frame!.bytes });
       ofB.push({ origin: originOf(1), bytes: outputs[1]!.frame!.bytes });
     }
-    expect(a.snapshot().fingerprint).not.toBe(b.snapshot().fingerprint);
+    expect(a.sumState().fingerprint).not.toBe(b.sumState().fingerprint);
     expect([a.absorb(ofB), b.absorb(ofA)]).toEqual([[], []]);
-    const [left, right] = [a.snapshot(), b.snapshot()];
+    const [left, right] = [a.sumState(), b.sumState()];
     expect(left.values).toEqual(right.values);
     expect(left.fingerprint).toBe(right.fingerprint);
     expect([left.fingerprintHolds, right.fingerprintHolds]).toEqual([true, true]);
@@ -123,7 +123,7 @@ describe('drift', () => {
     const { drifts } = await trainer.round(input({ arrived: tampered }));
     expect(drifts).toEqual([{ origin: originOf(0), sequence: 16 }]);
     // What was applied is what was added: the peer's own sum is sound.
-    expect(trainer.snapshot().fingerprintHolds).toBe(true);
+    expect(trainer.sumState().fingerprintHolds).toBe(true);
   });
 
   test.each([
@@ -149,35 +149,35 @@ test('an evaluation changes nothing', async () => {
   expect(trainer.checkpoint()).toEqual(before);
 });
 
-test('an image that stands elsewhere than its head told is refused before anything is touched', async () => {
+test('a snapshot that stands elsewhere than its head told is refused before anything is touched', async () => {
   const [source, trainer] = [trainerOf(0), trainerOf(1)];
   await train(source, 0, 3);
   await train(trainer, 1, 2);
-  const { bytes, vector } = source.image();
-  const own = trainer.snapshot();
-  const adoption = { image: bytes, replay: [], givenUp: null };
+  const { bytes, vector } = source.snapshot();
+  const own = trainer.sumState();
+  const adoption = { snapshot: bytes, replay: [], givenUp: null };
   for (const told of [[], [[originOf(0), 2]], [...vector, [originOf(1), 2]]] as [string, number][][]) {
     const { failure } = await failureOf(() => trainer.adopt({ ...adoption, vector: told }), 'MESSAGE_INVALID');
     expect(failure).toMatchObject({ field: 'vector' });
-    expect(trainer.snapshot()).toEqual(own);
+    expect(trainer.sumState()).toEqual(own);
   }
   trainer.adopt({ ...adoption, vector });
-  expect(trainer.snapshot()).toEqual(source.snapshot());
+  expect(trainer.sumState()).toEqual(source.sumState());
 });
 
-test('who drops what is pending forgets its momentum, too', async () => {
+test('who drops what is residual forgets its momentum, too', async () => {
   const source = trainerOf(0);
   await source.round(input());
   const former = { checkpoint: source.checkpoint(), origin: 'peer-0/00000000000000ff' };
   const restored = trainerOf(0, {}, undefined, former);
   const velocity = () => {
-    const context = { start: trainerOf(0).snapshot().values, hashSeed: 5, optimiserSize: compute.layout.size };
-    return decodeTrainerState(restored.checkpoint(), context).optimiser;
+    const context = { start: trainerOf(0).sumState().values, hashSeed: 5, optimizerSize: compute.layout.size };
+    return decodeRunnerState(restored.checkpoint(), context).optimizer;
   };
   expect(velocity().some((value) => value !== 0)).toBe(true);
-  // Published after the checkpoint: what it carries may be pending still.
+  // Published after the checkpoint: what it carries may be residual still.
   await source.round(input());
-  const { bytes, vector } = source.image();
-  restored.adopt({ image: bytes, vector, replay: [], givenUp: null });
+  const { bytes, vector } = source.snapshot();
+  restored.adopt({ snapshot: bytes, vector, replay: [], givenUp: null });
   expect(velocity().every((value) => value === 0)).toBe(true);
 });

@@ -58,7 +58,7 @@ describe('a hello', () => {
   });
 
   test('names the sections in which manifests differ', async () => {
-    const other = testManifest({ seed: 9, training: { rate: 0.3 }, limits: { seconds: 5 } });
+    const other = testManifest({ seed: 9, training: { learningRate: 0.3 }, limits: { seconds: 5 } });
     const { failure } = await failureOf(greet(running(other)), 'MANIFEST_MISMATCH');
     expect(failure).toMatchObject({ peer: 'other', sections: ['seed', 'training', 'limits'] });
   });

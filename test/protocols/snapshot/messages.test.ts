@@ -2,9 +2,9 @@ import { expect, test } from 'vitest';
 import { packTuple } from '../../../protocols/flat-tuple.ts';
 import {
   MAX_HEAD_BYTES,
-  MAX_IMAGE_ORIGINS,
   MAX_REQUEST_BYTES,
   MAX_SAMPLES_PEERS,
+  MAX_SNAPSHOT_ORIGINS,
   PIECE_BYTES,
 } from '../../../protocols/snapshot/constants.ts';
 import {
@@ -17,13 +17,13 @@ import {
 } from '../../../protocols/snapshot/messages.ts';
 import { MAX_COUNT } from '../../../protocols/tuples.ts';
 
-const imageHash = '0123456789abcdef'.repeat(4);
+const snapshotHash = '0123456789abcdef'.repeat(4);
 const longest = 'p'.repeat(128);
 const hex = (n: number) => n.toString(16).padStart(16, '0');
 
 test.each<ReceiverMessage>([
-  { kind: 'ask', imageHash: null },
-  { kind: 'ask', imageHash },
+  { kind: 'ask', snapshotHash: null },
+  { kind: 'ask', snapshotHash },
   { kind: 'send', offset: 0 },
   { kind: 'send', offset: MAX_COUNT },
 ])('a receiver that says %j is understood', (message) => {
@@ -33,16 +33,16 @@ test.each<ReceiverMessage>([
 });
 
 test.each<[string, SourceMessage]>([
-  ['nothing', { kind: 'head', head: { vector: [], samples: [], imageBytes: 1, imageHash } }],
+  ['nothing', { kind: 'head', head: { vector: [], samples: [], snapshotBytes: 1, snapshotHash } }],
   [
     'the most that it can',
     {
       kind: 'head',
       head: {
-        vector: Array.from({ length: MAX_IMAGE_ORIGINS }, (_, n) => [`${longest}/${hex(n)}`, MAX_COUNT] as const),
+        vector: Array.from({ length: MAX_SNAPSHOT_ORIGINS }, (_, n) => [`${longest}/${hex(n)}`, MAX_COUNT] as const),
         samples: Array.from({ length: MAX_SAMPLES_PEERS }, () => [longest, MAX_COUNT] as const),
-        imageBytes: MAX_COUNT,
-        imageHash,
+        snapshotBytes: MAX_COUNT,
+        snapshotHash,
       },
     },
   ],

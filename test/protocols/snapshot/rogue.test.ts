@@ -7,7 +7,7 @@ import {
   MAX_REQUEST_BYTES,
   MAX_TRANSFERS,
   MAX_TRIES,
-  maxImageBytes,
+  maxSnapshotBytes,
   PIECE_BYTES,
   REPLICA_PROTOCOL,
   STALL_TIMEOUT_MS,
@@ -18,11 +18,11 @@ import {
   type SourceMessage,
 } from '../../../protocols/snapshot/messages.ts';
 import { failureOf } from '../../support/failures.ts';
-import { fetchFrom, imageBytes, imageVector, serveReplica } from '../../support/replica-transfers.ts';
+import { fetchFrom, serveReplica, snapshotBytes, snapshotVector } from '../../support/replica-transfers.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 
-const bytes = imageBytes(PIECE_BYTES + 100);
-const imageHash = createHash('sha256').update(bytes).digest('hex');
+const bytes = snapshotBytes(PIECE_BYTES + 100);
+const snapshotHash = createHash('sha256').update(bytes).digest('hex');
 
 describe('a receiver', () => {
   /** Fetches from a source that does as `serve` says; tells how often it was asked, and how long that took. */
@@ -41,7 +41,7 @@ describe('a receiver', () => {
       const error = await fetchFrom(
         's',
         { network: receiver, clock: world.clock },
-        maxBytes === undefined ? {} : { maxImageBytes: maxBytes },
+        maxBytes === undefined ? {} : { maxSnapshotBytes: maxBytes },
       ).then(
         () => null,
         (reason: unknown) => reason,
@@ -52,7 +52,7 @@ describe('a receiver', () => {
 
   const head = (replaced: object = {}): SourceMessage => ({
     kind: 'head',
-    head: { vector: imageVector, samples: [], imageBytes: bytes.length, imageHash, ...replaced },
+    head: { vector: snapshotVector, samples: [], snapshotBytes: bytes.length, snapshotHash, ...replaced },
   });
   const piece = (from: number, to = from + PIECE_BYTES): SourceMessage => ({
     kind: 'piece',
@@ -72,7 +72,7 @@ describe('a receiver', () => {
   });
 
   test.each<[string, (SourceMessage | Uint8Array)[]]>([
-    ['an image of another hash', [head({ imageHash: 'ab'.repeat(32) }), piece(0), piece(PIECE_BYTES)]],
+    ['a snapshot of another hash', [head({ snapshotHash: 'ab'.repeat(32) }), piece(0), piece(PIECE_BYTES)]],
     ['a piece first', [piece(0)]],
     ['two heads', [head(), head()]],
     ['an empty piece', [head(), piece(0, 0)]],
@@ -80,7 +80,7 @@ describe('a receiver', () => {
     ['a piece beyond the end', [head(), piece(0), { kind: 'piece', bytes: new Uint8Array(101) }]],
     ['a piece that is too long', [head(), { kind: 'piece', bytes: new Uint8Array(PIECE_BYTES + 1) }]],
     ['that it is busy, in the midst', [head(), { kind: 'busy' }]],
-    ['an image of no length', [head({ imageBytes: 0 })]],
+    ['a snapshot of no length', [head({ snapshotBytes: 0 })]],
     ['a hash that is too short', [packTuple([2, [], [], 10, new Uint8Array(31)])]],
     ['a vector of no origins', [packTuple([2, [['a', 1]], [], 10, new Uint8Array(32)])]],
     ['garbage', [Uint8Array.of(1, 2, 3)]],
@@ -92,9 +92,9 @@ describe('a receiver', () => {
     expect(asked).toBe(1);
   });
 
-  test('refuses an image that is longer than any of its model, before any of it comes', async () => {
-    const limit = maxImageBytes(1000);
-    const { error } = await fetchOf(saying(head({ imageBytes: limit + 1 })), limit);
+  test('refuses a snapshot that is longer than any of its model, before any of it comes', async () => {
+    const limit = maxSnapshotBytes(1000);
+    const { error } = await fetchOf(saying(head({ snapshotBytes: limit + 1 })), limit);
     expect(error).toMatchObject({ code: 'MESSAGE_INVALID', failure: { field: 'length' } });
   });
 
@@ -129,18 +129,18 @@ describe('a receiver', () => {
 });
 
 describe('a source', () => {
-  const long = imageBytes(4 * 2 ** 20);
+  const long = snapshotBytes(4 * 2 ** 20);
 
   /** A source of `long`, and a receiver's channel to it that the test speaks on. */
   async function channelTo(world: SimulatedWorld) {
     let served!: ReturnType<typeof serveReplica>;
     let made = 0;
-    const image = async () => {
+    const snapshot = async () => {
       made++;
-      return { bytes: long, vector: imageVector };
+      return { bytes: long, vector: snapshotVector };
     };
     const source = await world.start('s', (network) => {
-      served = serveReplica(network, world.clock, long, { image });
+      served = serveReplica(network, world.clock, long, { snapshot });
     });
     const open = async (name: string): Promise<{ channel: Channel; network: Network }> => {
       const network = await world.start(name);
@@ -150,7 +150,7 @@ describe('a source', () => {
     return { ...served, network: source, open, made: () => made };
   }
 
-  const ask = encodeReceiverMessage({ kind: 'ask', imageHash: null });
+  const ask = encodeReceiverMessage({ kind: 'ask', snapshotHash: null });
   const send = encodeReceiverMessage({ kind: 'send', offset: 0 });
 
   test.each<[string, Uint8Array[]]>([

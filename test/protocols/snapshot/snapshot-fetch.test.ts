@@ -1,22 +1,22 @@
 import { describe, expect, test } from 'vitest';
 import type { Channel } from '../../../protocols/network.ts';
 import { PIECE_BYTES } from '../../../protocols/snapshot/constants.ts';
-import { decodeReplicaImage, encodeReplicaImage } from '../../../protocols/snapshot/snapshot.ts';
+import { decodeSnapshot, encodeSnapshot } from '../../../protocols/snapshot/snapshot.ts';
 import type { ReplicaHead } from '../../../protocols/snapshot/snapshot-fetch.ts';
 import type { ReplicaSourceInit } from '../../../protocols/snapshot/snapshot-source.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { failureOf } from '../../support/failures.ts';
-import { cutAfter, largeImage, largeImageHash, meetReplica } from '../../support/replica-meeting.ts';
+import { cutAfter, largeSnapshot, largeSnapshotHash, meetReplica } from '../../support/replica-meeting.ts';
 import {
   fetchFrom,
-  imageBytes,
-  imageSamples,
-  imageVector,
   serveReplica,
+  snapshotBytes,
+  snapshotSamples,
+  snapshotVector,
   watched,
 } from '../../support/replica-transfers.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
-import { imageHashSeed, randomReplica } from '../../support/snapshots.ts';
+import { randomReplica, snapshotHashSeed } from '../../support/snapshots.ts';
 
 /** What a transfer says beside its pieces. */
 const MAX_TALK_BYTES = 2_000;
@@ -30,21 +30,21 @@ describe('a replica', () => {
       const progress: number[] = [];
       const replica = await fetch({
         wants: (head) => heads.push(head) > 0,
-        onProgress: (received, total) => progress.push(received) && expect(total).toBe(largeImage.length),
+        onProgress: (received, total) => progress.push(received) && expect(total).toBe(largeSnapshot.length),
       });
       const head = {
-        vector: imageVector,
-        samples: imageSamples,
-        imageBytes: largeImage.length,
-        imageHash: largeImageHash,
+        vector: snapshotVector,
+        samples: snapshotSamples,
+        snapshotBytes: largeSnapshot.length,
+        snapshotHash: largeSnapshotHash,
       };
       expect(heads).toEqual([head]);
       expect(replica).toMatchObject(head);
-      expect(Buffer.compare(replica!.bytes, largeImage)).toBe(0);
+      expect(Buffer.compare(replica!.bytes, largeSnapshot)).toBe(0);
       expect(progress).toEqual([...progress].sort((a, b) => a - b));
-      expect(progress).toHaveLength(Math.ceil(largeImage.length / PIECE_BYTES));
-      expect(progress.at(-1)).toBe(largeImage.length);
-      const overhead = network.traffic().bytesSent - largeImage.length;
+      expect(progress).toHaveLength(Math.ceil(largeSnapshot.length / PIECE_BYTES));
+      expect(progress.at(-1)).toBe(largeSnapshot.length);
+      const overhead = network.traffic().bytesSent - largeSnapshot.length;
       expect(overhead).toBeLessThan(MAX_TALK_BYTES);
       expect(invalid).toEqual([]);
     });
@@ -53,12 +53,14 @@ describe('a replica', () => {
   test('of a real model is what it was at its source', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
-      const { start, image } = randomReplica(seededRandom(3), { size: 40_000, origins: 3, updates: 10 });
-      const encoded = encodeReplicaImage(image, start);
-      const { fetch } = await meetReplica(world, { image: async () => ({ bytes: encoded, vector: image.vector }) });
+      const { start, snapshot } = randomReplica(seededRandom(3), { size: 40_000, origins: 3, updates: 10 });
+      const encoded = encodeSnapshot(snapshot, start);
+      const { fetch } = await meetReplica(world, {
+        snapshot: async () => ({ bytes: encoded, vector: snapshot.vector }),
+      });
       const replica = await fetch();
-      expect(decodeReplicaImage(replica!.bytes, { start, hashSeed: imageHashSeed })).toEqual(image);
-      expect(replica!.vector).toEqual(image.vector);
+      expect(decodeSnapshot(replica!.bytes, { start, hashSeed: snapshotHashSeed })).toEqual(snapshot);
+      expect(replica!.vector).toEqual(snapshot.vector);
     });
   });
 
@@ -84,13 +86,13 @@ describe('a replica', () => {
         before = network.traffic().bytesSent;
       });
       let wanted = 0;
-      const half = largeImage.length / 2;
+      const half = largeSnapshot.length / 2;
       const replica = await fetchFrom(
         's',
         { network: seen, clock: world.clock },
         { wants: () => ++wanted > 0, onProgress: cutAfter(half, channels) },
       );
-      expect(Buffer.compare(replica!.bytes, largeImage)).toBe(0);
+      expect(Buffer.compare(replica!.bytes, largeSnapshot)).toBe(0);
       expect([channels.length, wanted]).toEqual([2, 1]);
       const second = network.traffic().bytesSent - before;
       expect(second).toBeLessThan(half + MAX_TALK_BYTES);
@@ -98,22 +100,25 @@ describe('a replica', () => {
     });
   });
 
-  test('of which the source has a newer image by then is still fetched to its end', () => {
+  test('of which the source has a newer snapshot by then is still fetched to its end', () => {
     const world = new SimulatedWorld({ latencyMs: 10, bytesPerSecond: 2 ** 18 });
     return world.run(async () => {
       let made = 0;
-      const image = async () => ({ bytes: made++ === 0 ? largeImage : imageBytes(100), vector: imageVector });
-      const { fetch, fetchAs, channels } = await meetReplica(world, { image });
+      const snapshot = async () => ({
+        bytes: made++ === 0 ? largeSnapshot : snapshotBytes(100),
+        vector: snapshotVector,
+      });
+      const { fetch, fetchAs, channels } = await meetReplica(world, { snapshot });
       const onProgress = cutAfter(2 ** 21, channels, () => void fetchAs('late'));
       const replica = await fetch({ onProgress });
-      expect(Buffer.compare(replica!.bytes, largeImage)).toBe(0);
+      expect(Buffer.compare(replica!.bytes, largeSnapshot)).toBe(0);
       expect(made).toBe(2);
     });
   });
 
   test.each([true, false])('that the source no longer has starts over where the other one is wanted: %s', (wanted) => {
     const world = new SimulatedWorld();
-    const others = imageBytes(2 ** 20, 'others');
+    const others = snapshotBytes(2 ** 20, 'others');
     return world.run(async () => {
       const { fetch, channels, receiver } = await meetReplica(world);
       const restart = async () => {
@@ -124,10 +129,10 @@ describe('a replica', () => {
       };
       const heads: number[] = [];
       const replica = await fetch({
-        wants: (head) => heads.push(head.imageBytes) === 1 || wanted,
+        wants: (head) => heads.push(head.snapshotBytes) === 1 || wanted,
         onProgress: cutAfter(2 ** 20, channels, () => void restart()),
       });
-      expect(heads).toEqual([largeImage.length, others.length]);
+      expect(heads).toEqual([largeSnapshot.length, others.length]);
       if (wanted) expect(Buffer.compare(replica!.bytes, others)).toBe(0);
       else expect(replica).toBe(null);
     });
@@ -135,7 +140,7 @@ describe('a replica', () => {
 
   test.each<[string, Partial<ReplicaSourceInit>]>([
     ['between pieces', {}],
-    ['while the source thinks', { image: () => new Promise(() => {}) }],
+    ['while the source thinks', { snapshot: () => new Promise(() => {}) }],
     ['between tries', { admits: () => false }],
   ])('is given up when the signal aborts %s, at once', (_when, init) => {
     const world = new SimulatedWorld({ latencyMs: 10, bytesPerSecond: 1e6 });

@@ -2,23 +2,23 @@ import { describe, expect, test } from 'vitest';
 import { MAX_TRANSFERS, MAX_TRIES, STALL_TIMEOUT_MS } from '../../../protocols/snapshot/constants.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 import { failureOf } from '../../support/failures.ts';
-import { largeImage, largeImageHash, meetReplica } from '../../support/replica-meeting.ts';
-import { imageVector } from '../../support/replica-transfers.ts';
+import { largeSnapshot, largeSnapshotHash, meetReplica } from '../../support/replica-meeting.ts';
+import { snapshotVector } from '../../support/replica-transfers.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 
 describe('a source', () => {
-  test('makes one image for receivers that come together, and a newer one later', () => {
+  test('makes one snapshot for receivers that come together, and a newer one later', () => {
     const world = new SimulatedWorld({ latencyMs: 10, bytesPerSecond: 1e8 });
     let made = 0;
     return world.run(async () => {
-      const image = async () => {
+      const snapshot = async () => {
         made++;
         await world.pass(300);
-        return { bytes: largeImage, vector: imageVector };
+        return { bytes: largeSnapshot, vector: snapshotVector };
       };
-      const { fetch, fetchAs } = await meetReplica(world, { image });
+      const { fetch, fetchAs } = await meetReplica(world, { snapshot });
       const replicas = await Promise.all([fetch(), fetchAs('a'), fetchAs('b'), fetchAs('c')]);
-      for (const replica of replicas) expect(Buffer.compare(replica!.bytes, largeImage)).toBe(0);
+      for (const replica of replicas) expect(Buffer.compare(replica!.bytes, largeSnapshot)).toBe(0);
       expect(made).toBe(1);
       await world.pass(10_000);
       await fetchAs('d');
@@ -42,7 +42,8 @@ describe('a source', () => {
         return replica;
       };
       const names = Array.from({ length: MAX_TRANSFERS + 2 }, (_, n) => `r${n}`);
-      for (const replica of await Promise.all(names.map(counted))) expect(replica!.imageHash).toBe(largeImageHash);
+      for (const replica of await Promise.all(names.map(counted)))
+        expect(replica!.snapshotHash).toBe(largeSnapshotHash);
       expect(most).toBe(MAX_TRANSFERS);
     });
   });
@@ -50,7 +51,7 @@ describe('a source', () => {
   test('that stays busy is left after MAX_TRIES', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
-      const { fetch, fetchAs, channels } = await meetReplica(world, { image: () => new Promise(() => {}) });
+      const { fetch, fetchAs, channels } = await meetReplica(world, { snapshot: () => new Promise(() => {}) });
       for (let n = 0; n < MAX_TRANSFERS; n++) fetchAs(`r${n}`).catch(() => {});
       await world.pass(100);
       const { failure } = await failureOf(fetch(), 'STREAM_CLOSED');
@@ -69,8 +70,8 @@ describe('a source', () => {
           second ??= fetch();
         },
       });
-      expect((await first)!.imageHash).toBe(largeImageHash);
-      expect((await second)!.imageHash).toBe(largeImageHash);
+      expect((await first)!.snapshotHash).toBe(largeSnapshotHash);
+      expect((await second)!.snapshotHash).toBe(largeSnapshotHash);
       expect(channels.length).toBeGreaterThan(2);
     });
   });
@@ -85,7 +86,7 @@ describe('a source', () => {
       world.clock.after(2_000, () => {
         admitted = true;
       });
-      expect((await fetch())!.imageHash).toBe(largeImageHash);
+      expect((await fetch())!.snapshotHash).toBe(largeSnapshotHash);
       expect(invalid).toEqual([]);
     });
   });
@@ -95,12 +96,12 @@ describe('a source', () => {
     let asked = 0;
     return world.run(async () => {
       const { fetch } = await meetReplica(world, {
-        image: async () => {
+        snapshot: async () => {
           if (++asked < 3) throw new MurmurError({ code: 'TIMED_OUT', waitedFor: 'it', timeoutMs: 1, hint: 'wait' });
-          return { bytes: largeImage, vector: imageVector };
+          return { bytes: largeSnapshot, vector: snapshotVector };
         },
       });
-      expect((await fetch())!.imageHash).toBe(largeImageHash);
+      expect((await fetch())!.snapshotHash).toBe(largeSnapshotHash);
     });
   });
 
@@ -115,14 +116,14 @@ describe('a source', () => {
       };
       await failureOf(fetch({ onProgress }), 'STREAM_CLOSED');
       expect(channels).toHaveLength(MAX_TRIES);
-      expect(most).toBeLessThan(largeImage.length / 2);
+      expect(most).toBeLessThan(largeSnapshot.length / 2);
     });
   });
 
   test('that dies while it is asked is waited for no longer than its stall takes', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
-      const { fetch, channels } = await meetReplica(world, { image: () => new Promise(() => {}) });
+      const { fetch, channels } = await meetReplica(world, { snapshot: () => new Promise(() => {}) });
       await failureOf(fetch(), 'TIMED_OUT');
       expect(channels).toHaveLength(MAX_TRIES);
       expect(world.clock.nowMs()).toBeGreaterThan(MAX_TRIES * STALL_TIMEOUT_MS);

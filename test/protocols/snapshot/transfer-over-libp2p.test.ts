@@ -3,7 +3,7 @@ import type { Channel, Network } from '../../../protocols/network.ts';
 import { PIECE_BYTES } from '../../../protocols/snapshot/constants.ts';
 import { createLibp2pNetwork } from '../../../protocols/transports/libp2p/network.ts';
 import { systemClock } from '../../../src/support/system-clock.ts';
-import { cutAfter, largeImage, largeImageHash } from '../../support/replica-meeting.ts';
+import { cutAfter, largeSnapshot, largeSnapshotHash } from '../../support/replica-meeting.ts';
 import { fetchFrom, serveReplica, watched } from '../../support/replica-transfers.ts';
 
 describe('over libp2p', () => {
@@ -19,7 +19,7 @@ describe('over libp2p', () => {
   }
 
   test('a replica comes whole, and the rest of it alone where its stream was cut', async () => {
-    const network = await start((prepared) => void serveReplica(prepared, systemClock, largeImage));
+    const network = await start((prepared) => void serveReplica(prepared, systemClock, largeSnapshot));
     const receiver = await start();
     await receiver.dial(network.addresses[0]!);
     const channels: Channel[] = [];
@@ -28,11 +28,11 @@ describe('over libp2p', () => {
       channels.push(channel);
       before = receiver.traffic().bytesReceived;
     });
-    const half = largeImage.length / 2;
+    const half = largeSnapshot.length / 2;
     const components = { network: seen, clock: systemClock };
     const replica = await fetchFrom(network.self, components, { onProgress: cutAfter(half, channels) });
-    expect(Buffer.compare(replica!.bytes, largeImage)).toBe(0);
-    expect(replica!.imageHash).toBe(largeImageHash);
+    expect(Buffer.compare(replica!.bytes, largeSnapshot)).toBe(0);
+    expect(replica!.snapshotHash).toBe(largeSnapshotHash);
     expect(channels).toHaveLength(2);
     const second = receiver.traffic().bytesReceived - before;
     expect(second).toBeLessThan(1.02 * half + PIECE_BYTES);
@@ -40,11 +40,11 @@ describe('over libp2p', () => {
   });
 
   test('one that is not wanted leaves the connection as it was', async () => {
-    const network = await start((prepared) => void serveReplica(prepared, systemClock, largeImage));
+    const network = await start((prepared) => void serveReplica(prepared, systemClock, largeSnapshot));
     const receiver = await start();
     await receiver.dial(network.addresses[0]!);
     const components = { network: receiver, clock: systemClock };
     expect(await fetchFrom(network.self, components, { wants: () => false })).toBe(null);
-    expect((await fetchFrom(network.self, components))!.imageHash).toBe(largeImageHash);
+    expect((await fetchFrom(network.self, components))!.snapshotHash).toBe(largeSnapshotHash);
   });
 });

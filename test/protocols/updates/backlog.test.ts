@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { STALL_PATIENCE_MS } from '../../../protocols/updates/constants.ts';
-import { originOf } from '../../support/labelled-frames.ts';
+import { originOf } from '../../support/labeled-frames.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 import { UpdateReader } from '../../support/update-reader.ts';
 import { UpdateServer } from '../../support/update-server.ts';

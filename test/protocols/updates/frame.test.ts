@@ -2,7 +2,12 @@ import fc from 'fast-check';
 import { Packr } from 'msgpackr';
 import { describe, expect, test } from 'vitest';
 import { MAX_COUNT } from '../../../protocols/tuples.ts';
-import { FRAME_VERSION, MAX_PENDING_MS, maxFrameBytes, SIGNATURE_BYTES } from '../../../protocols/updates/constants.ts';
+import {
+  FRAME_VERSION,
+  MAX_RESIDUAL_MS,
+  maxFrameBytes,
+  SIGNATURE_BYTES,
+} from '../../../protocols/updates/constants.ts';
 import { decodeFrame, decodeUpdate, encodeFrame, type Frame } from '../../../protocols/updates/frame.ts';
 import { signMagnitudeCode } from '../../../src/codecs/sign-magnitude.ts';
 import { updateCode, updateCodes } from '../../../src/codecs/update-codes.ts';
@@ -27,7 +32,7 @@ const typical: Frame = {
   to: 300,
   samples: 76_800,
   publishedAtMs: 1_790_000_000_000 - 1500,
-  pendingMs: 90,
+  residualMs: 90,
   partition: 2,
   partitions: 4,
   code: 1,
@@ -56,7 +61,7 @@ const frames: fc.Arbitrary<Frame> = fc
     ...frame,
     to: Math.min(frame.from + span, MAX_COUNT),
     publishedAtMs: Math.round(nowMs) - agoMs,
-    pendingMs: Math.abs(agoMs % 1000),
+    residualMs: Math.abs(agoMs % 1000),
     partition: frame.partition % frame.partitions,
   }));
 
@@ -111,10 +116,10 @@ describe('a frame', () => {
   });
 
   test('of whole parameters fits the bound', () => {
-    const pending = new Float32Array(layout.size).fill(1);
+    const residual = new Float32Array(layout.size).fill(1);
     const signature = new Uint8Array(SIGNATURE_BYTES);
     for (const code of updateCodes) {
-      const { encoded } = code.encode(pending, null, { layout, range: { low: 0, high: layout.size }, unit });
+      const { encoded } = code.encode(residual, null, { layout, range: { low: 0, high: layout.size }, unit });
       const frame: Frame = { ...typical, ...encoded, partition: 0, partitions: 1, code: code.id, signature };
       const bytes = encodeFrame({
         ...frame,
@@ -130,9 +135,9 @@ describe('a frame', () => {
 
   test('gives its delta through the partition and the code that it names', () => {
     const range = partitionRange(2, 4, layout.size);
-    const pending = new Float32Array(layout.size).map((_, i) => Math.sin(i));
+    const residual = new Float32Array(layout.size).map((_, i) => Math.sin(i));
     const positions = Uint32Array.of(range.low, range.low + 7, range.high - 1);
-    const { encoded, delta } = signMagnitudeCode.encode(pending, positions, { layout, range, unit });
+    const { encoded, delta } = signMagnitudeCode.encode(residual, positions, { layout, range, unit });
     const bytes = encodeFrame({ ...typical, ...encoded });
     expect(decodeUpdate(decodeFrame(bytes, context), layout, unit)).toEqual(delta);
   });
@@ -185,7 +190,7 @@ describe('a frame is refused', () => {
     ['span', 2, [0, -1, 301, Buffer.of(1)]],
     ['samples', 3, [-1, 0.5, MAX_COUNT + 1, Number.NaN]],
     ['publishedAtMs', 4, [-1, 2 ** 32]],
-    ['pendingMs', 5, [-1, 0.5, MAX_PENDING_MS + 1]],
+    ['residualMs', 5, [-1, 0.5, MAX_RESIDUAL_MS + 1]],
     ['partition', 6, [-1, 4, null]],
     ['partitions', 7, [0, MAX_PARTITIONS + 1]],
     ['code', 8, [-1, 256]],
@@ -229,10 +234,10 @@ test('a hundred thousand random and mutated frames give sound deltas or MESSAGE_
 
   function soundFrame(code: number, density: number): Uint8Array {
     const range = partitionRange(1, 3, layout.size);
-    const pending = new Float32Array(layout.size).map(() => random.normal());
+    const residual = new Float32Array(layout.size).map(() => random.normal());
     const all = Array.from({ length: range.high - range.low }, (_, i) => range.low + i);
     const positions = Uint32Array.from(all.filter(() => random.uniform() < density));
-    const { encoded } = updateCode(code).encode(pending, positions, { layout, range, unit });
+    const { encoded } = updateCode(code).encode(residual, positions, { layout, range, unit });
     return encodeFrame({ ...typical, ...encoded, code, partition: 1, partitions: 3, fingerprint: [1, 2] });
   }
 

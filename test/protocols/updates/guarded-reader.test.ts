@@ -15,10 +15,10 @@ const reader = new GuardedReader(new FrameReader(layout, unit), { ...signing, lo
 
 /** Four entries of this magnitude: twice as long. */
 function frame(magnitude: number, fields: Partial<Frame> = {}): Uint8Array {
-  const pending = new Float32Array(16).fill(magnitude * unit, 0, 4);
+  const residual = new Float32Array(16).fill(magnitude * unit, 0, 4);
   const range = { low: 0, high: 16 };
-  const { encoded } = signMagnitudeCode.encode(pending, Uint32Array.of(0, 1, 2, 3), { layout, range, unit });
-  const mark = { from: 4, to: 5, samples: 1, publishedAtMs: nowMs, pendingMs: 0, partition: 0, partitions: 1 };
+  const { encoded } = signMagnitudeCode.encode(residual, Uint32Array.of(0, 1, 2, 3), { layout, range, unit });
+  const mark = { from: 4, to: 5, samples: 1, publishedAtMs: nowMs, residualMs: 0, partition: 0, partitions: 1 };
   const rest = { code: signMagnitudeCode.id, fingerprint: null, signature: null, ...fields };
   return encodeFrame({ ...mark, ...encoded, ...rest });
 }

@@ -31,12 +31,12 @@ function entryOf(
   const partitions = 4;
   const partition = to % partitions;
   const range = partitionRange(partition, partitions, layout.size);
-  const pending = new Float32Array(layout.size).map(() => 0.01 * random.normal());
+  const residual = new Float32Array(layout.size).map(() => 0.01 * random.normal());
   const inside = Array.from({ length: range.high - range.low }, (_, i) => range.low + i);
   const chosen = Uint32Array.from(inside.filter(() => random.uniform() < density));
-  const { encoded } = signMagnitudeCode.encode(pending, chosen, { layout, range, unit });
+  const { encoded } = signMagnitudeCode.encode(residual, chosen, { layout, range, unit });
   const frame: Frame = {
-    ...{ from: to - 1, to, samples: 100 * to, publishedAtMs: 100 * to, pendingMs: 50, partition, partitions },
+    ...{ from: to - 1, to, samples: 100 * to, publishedAtMs: 100 * to, residualMs: 50, partition, partitions },
     ...{ code: signMagnitudeCode.id, fingerprint: [to, 7], signature: null, ...encoded, ...replaced },
   };
   return { origin, from: frame.from, to: frame.to, bytes: encodeFrame(frame) };
@@ -92,7 +92,7 @@ describe('a merged update', () => {
       to: 3,
       samples: 300,
       publishedAtMs: 300,
-      pendingMs: 150,
+      residualMs: 150,
       fingerprint: [3, 7],
     });
   });

@@ -211,15 +211,15 @@ describe('bounds', () => {
   test('MAX_HEADER_BYTES, MAX_MAGNITUDE_BYTES and MAX_ENTRY_BYTES make up the longest frame', () => {
     const layout = layoutOf(Array.from({ length: 40 }, (_, i) => ({ name: `t${i}`, shape: [1000] })));
     const range = { low: 0, high: layout.size };
-    const pending = new Float32Array(layout.size).fill(1);
-    const { encoded } = denseFp32Code.encode(pending, null, { layout, range, unit: 2 ** -24 });
+    const residual = new Float32Array(layout.size).fill(1);
+    const { encoded } = denseFp32Code.encode(residual, null, { layout, range, unit: 2 ** -24 });
     expect(encoded.payload.length).toBe(MAX_ENTRY_BYTES * layout.size);
     const frame = {
       from: 0,
       to: MAX_COUNT,
       samples: MAX_COUNT,
       publishedAtMs: 2 ** 32 - 1,
-      pendingMs: 1e15,
+      residualMs: 1e15,
       partition: MAX_PARTITIONS - 1,
       partitions: MAX_PARTITIONS,
       code: 255,

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { ENTRY_OVERHEAD_BYTES } from '../../../src/sum/update-log.ts';
 import { VersionVector } from '../../../src/sum/version-vector.ts';
-import { labels, originOf } from '../../support/labelled-frames.ts';
+import { labels, originOf } from '../../support/labeled-frames.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 import { UpdateReader } from '../../support/update-reader.ts';
 import { UpdateServer } from '../../support/update-server.ts';

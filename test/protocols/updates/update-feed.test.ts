@@ -6,7 +6,7 @@ import type { OriginKey } from '../../../src/sum/origin.ts';
 import { VersionVector } from '../../../src/sum/version-vector.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { failureOf } from '../../support/failures.ts';
-import { labelledFrame, labelOf, labels, originOf } from '../../support/labelled-frames.ts';
+import { labeledFrame, labelOf, labels, originOf } from '../../support/labeled-frames.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 import { UpdateReader } from '../../support/update-reader.ts';
 import { UpdateServer } from '../../support/update-server.ts';
@@ -167,7 +167,7 @@ describe('a feed', () => {
         network.handle(UPDATES_PROTOCOL, { maxMessageBytes: MAX_SUBSCRIPTION_BYTES }, async (channel) => {
           await channel.send(...encodeSourceMessage({ kind: 'origins', origins: [originOf('rogue')] }));
           for (let n = 0; n < 100; n++) {
-            const frame = labelledFrame(originOf('rogue'), n + 1);
+            const frame = labeledFrame(originOf('rogue'), n + 1);
             await channel.send(...encodeSourceMessage({ kind: 'updates', updates: [{ origin: 0, frame }] }));
           }
         }),

@@ -13,7 +13,7 @@ import {
 } from '../../../protocols/updates/messages.ts';
 import { aliasOf } from '../../../protocols/updates/short-vector.ts';
 import { failureOf } from '../../support/failures.ts';
-import { originOf } from '../../support/labelled-frames.ts';
+import { originOf } from '../../support/labeled-frames.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 import { UpdateReader } from '../../support/update-reader.ts';
 import { UpdateServer } from '../../support/update-server.ts';

@@ -6,20 +6,20 @@ const lenet = (...set: string[]) => scenarioOf('pruned-lenet-300-100', { set: ['
 
 test("methods of different kinds go together, in the place of the scenario's own", async () => {
   const { compression, structure } = withMethod(await lenet(), 'global + ternary+hashed');
-  expect(compression).toEqual({ enabled: true, density: 0.06, levels: 8, pruner: 'global', quantiser: 'ternary' });
+  expect(compression).toEqual({ enabled: true, density: 0.06, levels: 8, pruner: 'global', quantizer: 'ternary' });
   expect(structure).toBe('hashed');
 });
 
 test('methods are compared at a size with the parts that they name, and not at a loss', async () => {
   const { compression } = withMethod(await lenet('compression.goal=10kB'), 'rice');
-  expect(compression).toMatchObject({ goal: '10kB', pruner: 'layer-adaptive', quantiser: 'k-means', coder: 'rice' });
+  expect(compression).toMatchObject({ goal: '10kB', pruner: 'layer-adaptive', quantizer: 'k-means', coder: 'rice' });
   await expect(suitedMethods(await lenet('compression.goal=1 point'), '.')).rejects.toThrow(/compare at a size/);
 });
 
 test('a student takes half the steps of its peer, and thin kernels a quarter of the rate', async () => {
   const scenario = await lenet('limits.samples=25600');
   expect(withMethod(scenario, 'distillation').compression.distillation).toBe(50);
-  expect(withMethod(scenario, 'low-rank').training.rate).toBe(0.075);
+  expect(withMethod(scenario, 'low-rank').training.learningRate).toBe(0.075);
 });
 
 test.each([

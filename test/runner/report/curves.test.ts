@@ -6,7 +6,7 @@ import { bytes, runTime } from '../../../runner/report/quantity.ts';
 
 const curve = (label: string, ends: number, length = 10): Curve => ({
   label,
-  colour: '#123456',
+  color: '#123456',
   dash: 'dashed',
   strong: false,
   points: Array.from({ length }, (_, x) => ({ x, y: (ends * x) / (length - 1) })),

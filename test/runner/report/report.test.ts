@@ -1,6 +1,6 @@
 import { parseHTML } from 'linkedom';
 import { describe, expect, test } from 'vitest';
-import { peerColours } from '../../../runner/report/colours.ts';
+import { peerColors } from '../../../runner/report/colors.ts';
 import { renderReport } from '../../../runner/report/report.ts';
 import { sampleRun } from './sample-run.ts';
 
@@ -122,7 +122,7 @@ describe('the report', () => {
   });
 
   test('tells any number of peers apart', async () => {
-    expect(new Set(peerColours(40)).size).toBe(40);
+    expect(new Set(peerColors(40)).size).toBe(40);
     const legends = parsed(renderReport(await sampleRun(12))).querySelectorAll('figure .legend');
     expect(legends[0]!.querySelectorAll('li')).toHaveLength(12 + 1);
   });

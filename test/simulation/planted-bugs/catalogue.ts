@@ -50,9 +50,9 @@ export const plantedBugs: readonly PlantedBug[] = [
     ],
   },
   {
-    name: 'pending values that are lost on restart',
+    name: 'residual values that are lost on restart',
     foundBy: 'ledger',
-    changes: [{ path: 'peer/replica/replica.ts', sound: 'this.pending.set(pending);', broken: '' }],
+    changes: [{ path: 'peer/replica/replica.ts', sound: 'this.residual.set(residual);', broken: '' }],
   },
   {
     name: 'an adoption that does not bring in what only this peer holds',
@@ -100,13 +100,13 @@ export const plantedBugs: readonly PlantedBug[] = [
     ],
   },
   {
-    name: 'a publication that takes more from what is pending than it sends',
+    name: 'a publication that takes more from what is residual than it sends',
     foundBy: 'ledger',
     changes: [
       {
         path: 'peer/replica/replica.ts',
-        sound: 'addInUnits(this.pending, delta, -this.unit);',
-        broken: 'for (const k of delta.values.keys()) this.pending[delta.positions?.[k] ?? delta.offset + k] = 0;',
+        sound: 'addInUnits(this.residual, delta, -this.unit);',
+        broken: 'for (const k of delta.values.keys()) this.residual[delta.positions?.[k] ?? delta.offset + k] = 0;',
       },
     ],
   },
@@ -116,15 +116,15 @@ export const plantedBugs: readonly PlantedBug[] = [
     changes: [
       {
         path: 'peer/replica/replica.ts',
-        sound: 'for (const delta of deltas) addInUnits(this.pending, delta, this.unit);',
-        broken: 'for (const delta of deltas) addInUnits(this.pending, delta, 2 * this.unit);',
+        sound: 'for (const delta of deltas) addInUnits(this.residual, delta, this.unit);',
+        broken: 'for (const delta of deltas) addInUnits(this.residual, delta, 2 * this.unit);',
       },
     ],
   },
   {
     name: 'updates of a former process that come back and act as if they were new',
     foundBy: 'ledger',
-    changes: [{ path: 'peer/replica/returned-updates.ts', sound: 'shrink(pending, delta, unit);', broken: '' }],
+    changes: [{ path: 'peer/replica/returned-updates.ts', sound: 'shrink(residual, delta, unit);', broken: '' }],
   },
   {
     name: 'a log that outgrows its budget',

@@ -8,7 +8,7 @@ import {
   type ReplicaHead,
   type SourceMessage as ReplicaSourceMessage,
 } from '../../../protocols/snapshot/messages.ts';
-import { encodeReplicaImage } from '../../../protocols/snapshot/snapshot.ts';
+import { encodeSnapshot } from '../../../protocols/snapshot/snapshot.ts';
 import type { SourceMessage } from '../../../protocols/updates/messages.ts';
 import { initialParameters } from '../../../src/models/initial-parameters.ts';
 import { fixedPointUnit, toFixedPoint } from '../../../src/sum/fixed-point.ts';
@@ -16,7 +16,7 @@ import type { OriginKey } from '../../../src/sum/origin.ts';
 import { ReplicatedSum } from '../../../src/sum/replicated-sum.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { type Rogue, sendSourceMessages } from '../../support/rogue.ts';
-import type { Behaviour } from './intruder.ts';
+import type { Behavior } from './intruder.ts';
 import { rogueOrigin } from './messages.ts';
 import { expectUnharmed, layout, manifest, PEERS, tellers } from './swarm.ts';
 
@@ -29,21 +29,21 @@ describe('a peer that says it holds what nobody else has, as one that trains', (
   };
   const training = { origin: rogueOrigin(), state: 'training', samples: 100 } as const;
 
-  /** Answers each transfer with this head, and an image of the start of the run. */
+  /** Answers each transfer with this head, and a snapshot of the start of the run. */
   const offering = (rogue: Rogue, head: () => Pick<ReplicaHead, 'vector' | 'samples'>) => {
     const unit = fixedPointUnit(manifest.exchange.latticeBits);
     const start = toFixedPoint(initialParameters(layout, seededRandom(manifest.seed).fork('start')), unit);
-    const image = encodeReplicaImage(new ReplicatedSum(start.slice(), manifest.seed).image(), start);
-    const imageHash = createHash('sha256').update(image).digest('hex');
+    const snapshot = encodeSnapshot(new ReplicatedSum(start.slice(), manifest.seed).snapshot(), start);
+    const snapshotHash = createHash('sha256').update(snapshot).digest('hex');
     const say = (channel: Channel, message: ReplicaSourceMessage) =>
       channel.send(...encodeReplicaSourceMessage(message));
     rogue.network.handle(REPLICA_PROTOCOL, { maxMessageBytes: 2 ** 24 }, async (channel) => {
       const requests = channel.messages()[Symbol.asyncIterator]();
       await requests.next();
-      await say(channel, { kind: 'head', head: { ...head(), imageBytes: image.length, imageHash } });
+      await say(channel, { kind: 'head', head: { ...head(), snapshotBytes: snapshot.length, snapshotHash } });
       const { done } = await requests.next();
-      for (let at = 0; !done && at < image.length; at += PIECE_BYTES) {
-        await say(channel, { kind: 'piece', bytes: image.subarray(at, at + PIECE_BYTES) });
+      for (let at = 0; !done && at < snapshot.length; at += PIECE_BYTES) {
+        await say(channel, { kind: 'piece', bytes: snapshot.subarray(at, at + PIECE_BYTES) });
       }
       await channel.close();
     });
@@ -65,8 +65,8 @@ describe('a peer that says it holds what nobody else has, as one that trains', (
     for (const { blockedSeconds } of reports) expect(blockedSeconds).toBeLessThan(STALE_PATIENCE_MS / 4_000);
   });
 
-  test('and hands over an image that stands behind its head harms nobody', async () => {
-    const act: Behaviour['act'] = async (rogue, published) => {
+  test('and hands over a snapshot that stands behind its head harms nobody', async () => {
+    const act: Behavior['act'] = async (rogue, published) => {
       const behind = [...published].map(([name, to]): [OriginKey, number] => [name, Math.max(0, to - 6)]);
       offering(rogue, () => ({ vector: [[rogueOrigin(), 10], ...behind], samples: [] }));
       await rogue.keepSaying(training);

@@ -6,7 +6,7 @@ import { Rogue, type RogueInit } from '../../support/rogue.ts';
 
 const ROGUE_STARTS_MS = 300;
 
-export interface Behaviour extends Pick<RogueInit, 'serve' | 'mute'> {
+export interface Behavior extends Pick<RogueInit, 'serve' | 'mute'> {
   /** What it does once it is connected to all; `published` counts what the honest peers have published by then. */
   readonly act?: (rogue: Rogue, published: ReadonlyMap<OriginKey, number>) => Promise<void>;
 }
@@ -14,13 +14,13 @@ export interface Behaviour extends Pick<RogueInit, 'serve' | 'mute'> {
 /** Has one that behaves as told join the peers of a run, from a moment after their start on. */
 export function intruder(
   manifest: Manifest,
-  { act, ...behaviour }: Behaviour,
+  { act, ...behavior }: Behavior,
   published: ReadonlyMap<OriginKey, number> = new Map(),
 ): NonNullable<TrainerSwarmInit['accompany']> {
   return (_peers, clock, hub) =>
     clock.after(ROGUE_STARTS_MS, async () => {
       const network = hub.network('rogue');
-      const rogue = new Rogue({ network, clock, manifest, ...behaviour });
+      const rogue = new Rogue({ network, clock, manifest, ...behavior });
       await network.start();
       for (let peer = 0; peer < manifest.peers; peer++) await network.dial(`/simulated/peer-${peer}`);
       await sleep(clock, 50);

@@ -46,7 +46,7 @@ describe('sound messages of nonsense', () => {
 
   test('updates published in another month do not set the lookahead', async () => {
     const frames = [...Array(20).keys()].map((n) =>
-      update(rogueFrame(n + 1, { publishedAtMs: -(2 ** 31), pendingMs: 2 ** 30 })),
+      update(rogueFrame(n + 1, { publishedAtMs: -(2 ** 31), residualMs: 2 ** 30 })),
     );
     const result = await expectUnharmed({ serve: serving(0, ...frames) });
     expect(result.reports[0]!.vector[rogueOrigin()]).toBe(20);

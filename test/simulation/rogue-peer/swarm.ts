@@ -4,7 +4,7 @@ import type { VirtualSwarmResult } from '../../../runner/simulator/virtual-swarm
 import { modelSpecOf } from '../../../src/models/model-spec.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
 import { digits, fourPeers, prepared, samplesOf } from '../small-swarm.ts';
-import { type Behaviour, intruder } from './intruder.ts';
+import { type Behavior, intruder } from './intruder.ts';
 
 export const PEERS = fourPeers.peers;
 export const ROUNDS = 40;
@@ -26,7 +26,7 @@ export { manifest };
 export const { layout } = modelSpecOf(manifest.model.topology);
 
 /** Four honest peers, and one that behaves as told. */
-function swarmWith(behaviour: Behaviour): Promise<VirtualSwarmResult> {
+function swarmWith(behavior: Behavior): Promise<VirtualSwarmResult> {
   const published = new Map<OriginKey, number>();
   return runVirtualSwarm(
     { compute, dataset, samples },
@@ -35,15 +35,15 @@ function swarmWith(behaviour: Behaviour): Promise<VirtualSwarmResult> {
       link: { latencyMs: 5, jitterMs: 5 },
       model: { stepMs: 10, evaluationMs: 5 },
       onPublished: ({ origin }) => published.set(origin, (published.get(origin) ?? 0) + 1),
-      accompany: intruder(manifest, behaviour, published),
+      accompany: intruder(manifest, behavior, published),
     },
   );
 }
 
 /** The honest peers train to the end, agree to the bit on what they published, and tell little of the rogue. */
-export async function expectUnharmed(behaviour: Behaviour, { leastRounds = 0.75 * ROUNDS } = {}) {
+export async function expectUnharmed(behavior: Behavior, { leastRounds = 0.75 * ROUNDS } = {}) {
   const before = process.memoryUsage();
-  const result = await swarmWith(behaviour);
+  const result = await swarmWith(behavior);
   const after = process.memoryUsage();
   const { events, reports, replicas } = result;
   expect(reports).toHaveLength(PEERS);

@@ -14,38 +14,41 @@ const context = { layout, range: { low: 0, high: layout.size }, unit: 2 ** -24 }
 function step() {
   const random = seededRandom('step');
   const units = Array.from({ length: 100 }, () => random.normal());
-  const pending = new Float32Array(layout.size);
+  const residual = new Float32Array(layout.size);
   for (let row = 100; row < 684; row++) {
     const activity = Math.max(0, random.normal());
     for (let unit = 0; unit < 100; unit++)
-      pending[100 * row + unit] = activity * (units[unit]! + 0.3 * random.normal());
+      residual[100 * row + unit] = activity * (units[unit]! + 0.3 * random.normal());
   }
-  const threshold = pending.map(Math.abs).sort()[Math.floor(0.99 * pending.length)]!;
-  return { pending, positions: Uint32Array.from([...pending.keys()].filter((i) => Math.abs(pending[i]!) > threshold)) };
+  const threshold = residual.map(Math.abs).sort()[Math.floor(0.99 * residual.length)]!;
+  return {
+    residual,
+    positions: Uint32Array.from([...residual.keys()].filter((i) => Math.abs(residual[i]!) > threshold)),
+  };
 }
 
 test('it says what sign-magnitude says, in fewer bytes', () => {
-  const { pending, positions } = step();
-  const plain = signMagnitudeCode.encode(pending, positions, context);
-  const adaptive = adaptiveSignsCode.encode(pending, positions, context);
+  const { residual, positions } = step();
+  const plain = signMagnitudeCode.encode(residual, positions, context);
+  const adaptive = adaptiveSignsCode.encode(residual, positions, context);
   expect(adaptive.delta).toEqual(plain.delta);
   expect(adaptive.encoded.magnitudes).toEqual(plain.encoded.magnitudes);
   expect(adaptive.encoded.payload.length).toBeLessThan(0.9 * plain.encoded.payload.length);
 });
 
-test('where nothing is to be learnt it takes hardly more than the entropy', () => {
+test('where nothing is to be learned it takes hardly more than the entropy', () => {
   const random = seededRandom('entropy');
-  const pending = new Float32Array(layout.size).map(() => random.normal());
-  const positions = Uint32Array.from([...pending.keys()].filter(() => random.uniform() < 0.05));
+  const residual = new Float32Array(layout.size).map(() => random.normal());
+  const positions = Uint32Array.from([...residual.keys()].filter(() => random.uniform() < 0.05));
   const density = positions.length / layout.size;
   const entropy = -(density * Math.log2(density) + (1 - density) * Math.log2(1 - density)) / density + 1;
-  const { payload } = adaptiveSignsCode.encode(pending, positions, context).encoded;
+  const { payload } = adaptiveSignsCode.encode(residual, positions, context).encoded;
   expect((8 * payload.length) / positions.length).toBeLessThan(1.03 * entropy);
 });
 
 test('what is foreseeable still takes a byte for every four entries, and fewer are refused', () => {
-  const pending = new Float32Array(layout.size).fill(1);
-  const { encoded, delta } = adaptiveSignsCode.encode(pending, null, context);
+  const residual = new Float32Array(layout.size).fill(1);
+  const { encoded, delta } = adaptiveSignsCode.encode(residual, null, context);
   expect(encoded.payload.length).toBe(layout.size / 4);
   expect(adaptiveSignsCode.decode(encoded, context)).toEqual(delta);
   const short = { ...encoded, payload: encoded.payload.subarray(0, -1) };

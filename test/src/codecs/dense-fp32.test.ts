@@ -8,8 +8,8 @@ const context = { layout, range: { low: 2, high: 5 }, unit: 2 ** -24 };
 const invalid = expect.objectContaining({ failure: expect.objectContaining({ code: 'MESSAGE_INVALID' }) });
 
 test('values travel as little-endian float32 and become the nearest fixed-point values', () => {
-  const pending = Float32Array.of(9, 9, 1, -0.25, 1e-9, 9);
-  const { encoded, delta } = denseFp32Code.encode(pending, null, context);
+  const residual = Float32Array.of(9, 9, 1, -0.25, 1e-9, 9);
+  const { encoded, delta } = denseFp32Code.encode(residual, null, context);
   expect(Buffer.from(encoded.payload).toString('hex')).toBe('0000803f000080be5f708930');
   expect([...delta.values]).toEqual([2 ** 24, -(2 ** 22), 0]);
   expect(delta.offset).toBe(2);

@@ -11,11 +11,11 @@ const context = {
   unit: 2 ** -24,
 };
 
-/** Share of the sum of squares that is no longer pending once an update has left. */
-function toldOf(pending: Float32Array, perBit: number): number {
-  const { delta } = rotatedSigns(perBit).encode(pending, null, context);
+/** Share of the sum of squares that is no longer residual once an update has left. */
+function toldOf(residual: Float32Array, perBit: number): number {
+  const { delta } = rotatedSigns(perBit).encode(residual, null, context);
   let [before, after] = [0, 0];
-  pending.forEach((value, i) => {
+  residual.forEach((value, i) => {
     before += value ** 2;
     after += (value - delta.values[i]! * context.unit) ** 2;
   });
@@ -36,21 +36,21 @@ describe('rotated signs', () => {
   });
 
   test('a few large entries are told as well as many alike', () => {
-    const pending = new Float32Array(size);
-    for (let i = 0; i < size; i += 97) pending[i] = i % 2 === 0 ? 0.01 : -0.02;
-    expect(toldOf(pending, 8)).toBeGreaterThan(0.12);
+    const residual = new Float32Array(size);
+    for (let i = 0; i < size; i += 97) residual[i] = i % 2 === 0 ? 0.01 : -0.02;
+    expect(toldOf(residual, 8)).toBeGreaterThan(0.12);
   });
 
   test('what was lost is told by the updates that follow', () => {
     const random = seededRandom('rest');
     const start = Float32Array.from({ length: size }, () => 1e-3 * random.normal());
-    const pending = start.slice();
+    const residual = start.slice();
     for (let round = 0; round < 30; round++) {
-      const { delta } = rotatedSigns(8).encode(pending, null, context);
-      for (let i = 0; i < size; i++) pending[i]! -= delta.values[i]! * context.unit;
+      const { delta } = rotatedSigns(8).encode(residual, null, context);
+      for (let i = 0; i < size; i++) residual[i]! -= delta.values[i]! * context.unit;
     }
     const power = (values: Float32Array) => values.reduce((sum, value) => sum + value ** 2, 0);
-    expect(power(pending)).toBeLessThan(0.03 * power(start));
+    expect(power(residual)).toBeLessThan(0.03 * power(start));
   });
 
   test('an update has one bit for so many entries, and a head', () => {

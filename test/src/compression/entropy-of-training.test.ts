@@ -5,7 +5,7 @@ import { signMagnitudeCode } from '../../../src/codecs/sign-magnitude.ts';
 import { Selector } from '../../../src/codecs/top-k.ts';
 import type { UpdateCode } from '../../../src/codecs/update-code.ts';
 import type { CodedTensor } from '../../../src/compression/model/coded-tensor.ts';
-import { SmallReplica } from '../../../src/compression/model/compressed-model.ts';
+import { CompressedModel } from '../../../src/compression/model/compressed-model.ts';
 import { contextCoder } from '../../../src/compression/tensor-coders/context.ts';
 import { huffmanCoder } from '../../../src/compression/tensor-coders/huffman.ts';
 import { riceCoder } from '../../../src/compression/tensor-coders/rice.ts';
@@ -38,15 +38,15 @@ async function trained() {
   const dataset = await openData('mnist', mnist);
   const indices = Uint32Array.from({ length: dataset.train.count }, (_, index) => index);
   const batches = new Minibatches(dataset, indices, BATCH, random.fork('batches'));
-  const replica = new SmallReplica(layout, BUDGET);
+  const replica = new CompressedModel(layout, BUDGET);
   const latent = initialParameters(layout, random);
-  const [weights, gradient, pending] = [latent.slice(), latent.slice(), new Float32Array(latent.length)];
+  const [weights, gradient, residual] = [latent.slice(), latent.slice(), new Float32Array(latent.length)];
   for (let step = 0; step < STEPS; step++) {
     if (step === PRUNED_AT) replica.renew(latent, 1);
     replica.compress(latent, weights);
     await compute.gradient(weights, batches.next(), gradient);
     for (const kept of replica.kept() ?? [latent.keys()]) for (const i of kept) latent[i]! -= 0.1 * gradient[i]!;
-    if (step >= STEPS - UPDATE_STEPS) for (const i of latent.keys()) pending[i]! -= 0.1 * gradient[i]!;
+    if (step >= STEPS - UPDATE_STEPS) for (const i of latent.keys()) residual[i]! -= 0.1 * gradient[i]!;
   }
   compute.dispose();
   const kernels = replica.tensors(latent).flatMap((tensor, index) => {
@@ -54,7 +54,7 @@ async function trained() {
     const { codes, codebook } = tensor as CodedTensor;
     return role === 'kernel' ? { codes, context: { shape, levels: codebook.length } } : [];
   });
-  return { layout, kernels, pending };
+  return { layout, kernels, residual };
 }
 
 /** Bytes at the least for what `write` writes by range coders: every bit at the cost that their models give it. */
@@ -96,11 +96,11 @@ describe.skipIf(!existsSync(mnist))('trained on MNIST (skipped where MURMUR_DATA
   });
 
   it('updates do, too', () => {
-    const { layout, pending } = work;
+    const { layout, residual } = work;
     const range = { low: 0, high: layout.size };
-    const positions = new Selector(layout.size).select(pending, range, 0.01 * layout.size, seededRandom(0), null);
+    const positions = new Selector(layout.size).select(residual, range, 0.01 * layout.size, seededRandom(0), null);
     const bytesOf = (code: UpdateCode) =>
-      code.encode(pending, positions, { layout, range, unit: 2 ** -24 }).encoded.payload.length;
+      code.encode(residual, positions, { layout, range, unit: 2 ** -24 }).encoded.payload.length;
     const adaptive = () => bytesOf(adaptiveSignsCode);
     expect(adaptive()).toBeLessThan(1.001 * foretold(adaptive) + 1);
     const chosen = new Uint8Array(layout.size);

@@ -25,7 +25,7 @@ const read = ({ train }: Dataset, channels: number, draw?: number) => {
 };
 
 test.each([1, 3] as const)(
-  'a picture of %i channels is moved by up to 4 pixels, and turned round only in colour',
+  'a picture of %i channels is moved by up to 4 pixels, and turned round only in color',
   (channels) => {
     const dataset = picture(channels);
     const [varied, plain] = [augmented(dataset), read(dataset, channels)];

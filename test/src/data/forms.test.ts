@@ -75,7 +75,7 @@ test('the same digits have one digest in every form', async () => {
     digests.push([form, (await openData(kind, join(folder, String(at)))).digest]);
   }
   await writePictures(join(folder, 'png'), digits);
-  digests.push(['as pictures', (await openData('pictures', join(folder, 'png'))).digest]);
+  digests.push(['as pictures', (await openData('images', join(folder, 'png'))).digest]);
   const [[, digest]] = digests as [[string, string]];
   expect(digest).toMatch(/^[0-9a-f]{16}$/);
   expect(digests).toEqual(digests.map(([form]) => [form, digest]));

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import type { Preparation } from '../../../src/data/preparation.ts';
-import { tokeniserOf } from '../../../src/data/text/tokens.ts';
+import { tokenizerOf } from '../../../src/data/text/tokens.ts';
 import type { Container } from '../../../src/formats/mur/container.ts';
-import { drawToken, spell, type WritingOptions, writeText } from '../../../src/inference/generate.ts';
+import { drawToken, generateText, spell, type WritingOptions } from '../../../src/inference/generate.ts';
 import { modelSpecOf } from '../../../src/models/model-spec.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { failureOf } from '../../support/failures.ts';
@@ -32,7 +32,7 @@ const text: Preparation = {
 async function write(from: Container, options: Partial<WritingOptions>): Promise<string[]> {
   const pieces: string[] = [];
   const all = { prompt: 'a', length: 6, seed: 1, temperature: 0, ...options };
-  for await (const piece of writeText(from, all, '/nowhere')) pieces.push(piece);
+  for await (const piece of generateText(from, all, '/nowhere')) pieces.push(piece);
   return pieces;
 }
 
@@ -61,11 +61,11 @@ test('a network that is no language model is refused', async () => {
 });
 
 test('a character of several tokens comes whole, and one that never ends does not hold up the rest', async () => {
-  const tokeniser = tokeniserOf({ kind: 'tokenizer', json: smallTokenizer() });
-  const tokens = [...Array.from(tokeniser.encode('the 漢!')), 0xe6, 0xe6, 0xe6, 0xe6, 0x21];
+  const tokenizer = tokenizerOf({ kind: 'tokenizer', json: smallTokenizer() });
+  const tokens = [...Array.from(tokenizer.encode('the 漢!')), 0xe6, 0xe6, 0xe6, 0xe6, 0x21];
   const pieces: string[] = [];
   const next = tokens.values();
-  for await (const piece of spell(tokeniser, [0], tokens.length, async () => next.next().value!)) pieces.push(piece);
+  for await (const piece of spell(tokenizer, [0], tokens.length, async () => next.next().value!)) pieces.push(piece);
   expect(pieces.slice(0, 4)).toEqual(['the', ' ', '漢', '!']);
   expect(pieces.join('')).toMatch(/^the 漢!\u{FFFD}+!$/u);
 });

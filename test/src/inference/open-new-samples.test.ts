@@ -93,7 +93,7 @@ describe('digits are to a network what they were in training, to the bit,', () =
 describe('rows of a table', () => {
   const rows = Array.from({ length: 40 }, (_, at) => [(at * 7) % 11, ['red', 'green'][at % 2], at % 3, 12.5 * at]);
   const csv = (columns: readonly number[], all = rows) =>
-    [['weight', 'colour', 'kind', 'price'], ...all].map((row) => columns.map((at) => row[at]).join(',')).join('\n');
+    [['weight', 'color', 'kind', 'price'], ...all].map((row) => columns.map((at) => row[at]).join(',')).join('\n');
 
   test.each([
     ['classes', [0, 1, 3, 2]],
@@ -106,7 +106,7 @@ describe('rows of a table', () => {
     expect(allOf(without, sampleSize(dataset))).toEqual(judgedBy(dataset).map(({ row }) => ({ row, right: null })));
   });
 
-  test('without a value, or with a class that nobody has learnt, are told', async () => {
+  test('without a value, or with a class that nobody has learned, are told', async () => {
     const usage = usageIn(await learn('table', { 'train.csv': csv([0, 1, 3, 2]) }));
     const samples = await ask(usage, 'new.csv', `${csv([0, 1, 3, 2])}\nNA,NA,NA,1\n3,red,5,seven`);
     expect([samples.read(40, new Float32Array(9), 0), samples.read(41, new Float32Array(9), 0)]).toEqual([false, true]);
@@ -130,9 +130,9 @@ describe('rows of a table', () => {
   test('that lack a column, or are something else, are refused with what to give', async () => {
     const usage = usageIn(await learn('table', { 'train.csv': csv([0, 1, 3, 2]) }));
     const lacking = await failureOf(ask(usage, 'new.csv', csv([0, 3])), 'DATA_CORRUPT');
-    expect(lacking.message).toMatch(/^\/data\/new.csv: columns: there is no colour among weight, price; give [^\n]+$/);
+    expect(lacking.message).toMatch(/^\/data\/new.csv: columns: there is no color among weight, price; give [^\n]+$/);
     const picture = await failureOf(ask(usage, 'a.png', Uint8Array.of(0x89, 0x50, 0x4e, 0x47, 0)), 'DATA_CORRUPT');
-    expect(picture.message).toMatch(/is a picture; give a table .* with the columns weight, colour, price$/);
+    expect(picture.message).toMatch(/is a picture; give a table .* with the columns weight, color, price$/);
     await failureOf(openNewSamples(usage, '/nowhere', memoryDisk({})), 'DATA_MISSING');
   });
 });

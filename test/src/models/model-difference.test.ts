@@ -16,7 +16,7 @@ describe('two models are the same', () => {
     ['with a softmax at the end or without', dense(3, { activation: 'softmax' }), dense(3)],
     ['with an activation in a layer or behind it', dense(3, { activation: 'relu' }), [dense(3), layer('ReLU')]],
     ['with a slope in 32 bits', layer('LeakyReLU', { alpha: Math.fround(0.1) }), layer('LeakyReLU', { alpha: 0.1 })],
-    ['whatever their regularisers were called', dense(3, { name: 'one' }), dense(3, { name: 'other' })],
+    ['whatever their regularizers were called', dense(3, { name: 'one' }), dense(3, { name: 'other' })],
   ])('%s', (_name, one, other) => {
     const last = _name.includes('softmax') ? [] : [dense(2)];
     expect(between(chain([4], ...[one].flat(), ...last), chain([4], ...[other].flat(), ...last))).toBeNull();

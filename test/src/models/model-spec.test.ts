@@ -56,7 +56,7 @@ describe('untrusted topologies', () => {
     'no units': chain(inputOf(4), { class_name: 'Dense', config: {} }),
     'half a unit': chain(inputOf(4), dense(2.5)),
     'softmax in the middle': chain(inputOf(4), dense(3, { activation: 'softmax' }), dense(3)),
-    'a regulariser': chain(inputOf(4), dense(3, { kernel_regularizer: { class_name: 'L1L2', config: {} } })),
+    'a regularizer': chain(inputOf(4), dense(3, { kernel_regularizer: { class_name: 'L1L2', config: {} } })),
     'a constraint': chain(inputOf(4), dense(3, { bias_constraint: { class_name: 'NonNeg', config: {} } })),
     'nothing but frozen layers': chain(inputOf(4), dense(3, { trainable: false })),
     'an ELU that TensorFlow.js lacks': chain(inputOf(4), { class_name: 'ELU', config: { alpha: 0.5 } }, dense(3)),

@@ -35,7 +35,7 @@ describe('a network of fewer parameters', () => {
     const { layout } = modelSpecOf(restructured(topologyOf('lenet-300-100').topology, 'hashed'));
     expect(layout.tensors.map(({ shape }) => shape.join('x'))).toEqual(['58800', '300', '7500', '100', '100x10', '10']);
     const [first] = layout.tensors;
-    expect(first!.initialiser.deviation * Math.sqrt(1 / 4)).toBeCloseTo(Math.sqrt(2 / 784), 6);
+    expect(first!.initializer.deviation * Math.sqrt(1 / 4)).toBeCloseTo(Math.sqrt(2 / 784), 6);
   });
 
   test('learns the length of the weights of each output apart', () => {

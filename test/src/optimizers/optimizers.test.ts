@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import { clipFactor } from '../../../peer/trainer/local-steps.ts';
 import { chooseBackend } from '../../../src/compute/backends.ts';
-import { optimiserOf } from '../../../src/optimizers/optimizers.ts';
+import { optimizerOf } from '../../../src/optimizers/optimizers.ts';
 import { layoutOf } from '../../support/layouts.ts';
 
 const layout = layoutOf([
@@ -18,11 +18,11 @@ test.each([
   ['nesterov', [0.696, -1.582, -0.64], [0.496176, -1.373742, -1.05], [0.530171, -1.554447, -1.55]],
   ['adamw', [0.89, -1.88, 0.4], [0.800628, -1.794042, 0.337956], [0.775628, -1.784688, 0.284733]],
 ])('%s steps as it does in PyTorch', (name, ...expected) => {
-  const optimiser = optimiserOf({ optimiser: name }).create(layout, { momentum: 0.9, beta2: 0.99, decay: 0.1 });
+  const optimizer = optimizerOf({ optimizer: name }).create(layout, { momentum: 0.9, beta2: 0.99, weightDecay: 0.1 });
   const weights = Float32Array.of(1, -2, 0.5);
   const gradients = [Float32Array.of(3, -4, 12), Float32Array.of(0.3, 0, -0.4), Float32Array.of(-1, 2, 0.5)];
   for (const [step, gradient] of gradients.entries()) {
-    optimiser.step({ gradient, clip: clipFactor(gradient, null, 6.5), weights, rate: 0.1 }, weights, null);
+    optimizer.step({ gradient, clip: clipFactor(gradient, null, 6.5), weights, rate: 0.1 }, weights, null);
     for (const [i, weight] of weights.entries()) expect(weight).toBeCloseTo(expected[step]![i]!, 5);
   }
 });
@@ -32,7 +32,7 @@ describe('Muon', () => {
 
   test('steps as it does in PyTorch, at the length of AdamW', () => {
     const matrix = layoutOf([{ name: 'kernel', shape: [3, 2] }]);
-    const muon = optimiserOf({ optimiser: 'muon' }).create(matrix, { momentum: 0.9, decay: 0.1 });
+    const muon = optimizerOf({ optimizer: 'muon' }).create(matrix, { momentum: 0.9, weightDecay: 0.1 });
     const weights = Float32Array.of(1, -2, 0.5, 0.3, -1, 0.2);
     const steps = [
       [Float32Array.of(3, -4, 1, 0.5, 0, 2), [0.9706, -1.9632, 0.4749, 0.2847, -1.0048, 0.1785]],
@@ -47,10 +47,10 @@ describe('Muon', () => {
 
   test('all that does not multiply goes as in AdamW', () => {
     const vectors = layoutOf([{ name: 'bias', shape: [3] }]);
-    const [moved, expected] = ['muon', 'adamw'].map((optimiser) => {
+    const [moved, expected] = ['muon', 'adamw'].map((optimizer) => {
       const weights = new Float32Array(3);
       const step = { gradient: Float32Array.of(3, -4, 1), clip: 1, weights, rate: 0.1 };
-      optimiserOf({ optimiser }).create(vectors, { momentum: 0.9 }).step(step, weights, null);
+      optimizerOf({ optimizer }).create(vectors, { momentum: 0.9 }).step(step, weights, null);
       return weights;
     });
     expect(moved).toEqual(expected);

@@ -24,9 +24,9 @@ test('what is pruned rests: it neither learns nor goes on by itself', () => {
   expect([...sgd.latest]).toEqual([1.5, 0, 1.5, 0]);
 });
 
-test.each([Sgd, Nesterov])('momentum of what was sent is masked, and of nothing else: %o', (Optimiser) => {
-  const optimiser = new Optimiser(vectorLayout(4), { momentum: 0.5 });
-  optimiser.step(stepInput(Float32Array.of(1, 2, 3, 4), 1), new Float32Array(4), null);
-  optimiser.published({ positions: Uint32Array.of(1, 3), offset: 0, values: Int32Array.of(7, 0) });
-  expect([...optimiser.state[0]!]).toEqual([1, 0, 3, 0]);
+test.each([Sgd, Nesterov])('momentum of what was sent is masked, and of nothing else: %o', (Optimizer) => {
+  const optimizer = new Optimizer(vectorLayout(4), { momentum: 0.5 });
+  optimizer.step(stepInput(Float32Array.of(1, 2, 3, 4), 1), new Float32Array(4), null);
+  optimizer.published({ positions: Uint32Array.of(1, 3), offset: 0, values: Int32Array.of(7, 0) });
+  expect([...optimizer.state[0]!]).toEqual([1, 0, 3, 0]);
 });

@@ -76,7 +76,7 @@ test('DivShare: a peer has the mean of its model and of the latest fragments tha
   expect(meeting.of('a')).toEqual(tens(20));
 });
 
-test('ConSGD: the server adds what each has learnt, and each goes on from there', async () => {
+test('ConSGD: the server adds what each has learned, and each goes on from there', async () => {
   const create = (components: MixerComponents) => new AsynchronousServer(components, () => 1);
   const meeting = new Meeting({ server: [100], worker1: [100], worker2: [100] }, create);
   for (const name of ['worker1', 'worker2']) await meeting.trained(name);

@@ -16,7 +16,7 @@ const TOPIC = 't';
 const PROTOCOL = '/test/1';
 const OPTIONS = { maxMessageBytes: 1000 };
 
-describe('neighbours over libp2p', () => {
+describe('neighbors over libp2p', () => {
   const ending: (() => unknown)[] = [];
 
   afterEach(async () => void (await Promise.all(ending.splice(0).map((end) => end()))));

@@ -108,13 +108,13 @@ describe('libp2p network', () => {
     other.publish('t', new Uint8Array(150));
     await sleep(systemClock, 500);
 
-    // A socket belongs to who listens on its port, or else to who dialled.
+    // A socket belongs to who listens on its port, or else to who dialed.
     const ports = networks.map((network) => Number(network.addresses[0]!.split('/')[4]));
     const owner = (socket: Socket) => {
       const listening = ports.indexOf(socket.localPort!);
       if (listening >= 0) return listening;
       const twin = sockets.find(({ remotePort }) => remotePort === socket.localPort)!;
-      // Later peers dial earlier ones: each earlier one is dialled by the later ones in turn.
+      // Later peers dial earlier ones: each earlier one is dialed by the later ones in turn.
       const callers = sockets.filter((end) => end.localPort === twin.localPort);
       return ports.indexOf(twin.localPort!) + 1 + callers.indexOf(twin);
     };
@@ -170,7 +170,7 @@ describe('libp2p network', () => {
       for (const network of networks) network.publish('topic', Uint8Array.of(1));
       await sleep(systemClock, 250);
     }
-    // Sent on to others by the first one, each peer has some neighbours and none has all.
+    // Sent on to others by the first one, each peer has some neighbors and none has all.
     expect(Math.max(...networks.slice(1).map(({ connected }) => connected.size))).toBeLessThan(peers - 1);
   });
 
@@ -239,8 +239,8 @@ describe('libp2p network', () => {
     const listening = await failureOf(createLibp2pNetwork({ listen: [address] }), 'CONFIG_INVALID');
     expect(listening.failure).toMatchObject({ field: '--listen' });
     const network = await start();
-    const dialling = await failureOf(network.dial(address), 'CONFIG_INVALID');
-    expect(dialling.failure).toMatchObject({ field: '--join' });
+    const dialing = await failureOf(network.dial(address), 'CONFIG_INVALID');
+    expect(dialing.failure).toMatchObject({ field: '--join' });
   });
 
   it('fails to dial nobody, another than it asked for, and when given up', async () => {

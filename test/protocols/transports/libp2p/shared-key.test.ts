@@ -64,8 +64,8 @@ describe('a network with a key', () => {
     ['one, where this side has none', null, key],
   ])('does not come together with who has %s', async (_, own, theirs) => {
     const [one, two] = [await start(own), await start(theirs)];
-    const dialling = two.dial(one.addresses, AbortSignal.timeout(1_000));
-    expect((await failureOf(dialling, 'JOIN_FAILED')).message).toContain('--key');
+    const dialing = two.dial(one.addresses, AbortSignal.timeout(1_000));
+    expect((await failureOf(dialing, 'JOIN_FAILED')).message).toContain('--key');
     expect([one.connected.size, two.connected.size]).toEqual([0, 0]);
   });
 

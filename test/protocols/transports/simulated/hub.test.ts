@@ -103,18 +103,18 @@ describe('simulated hub', () => {
     );
   });
 
-  it('fails a dial whose answer is lost, and forgets a dialler that is cut', async () => {
+  it('fails a dial whose answer is lost, and forgets a dialer that is cut', async () => {
     const { clock, hub } = world({ latencyMs: 50 });
     await clock.run(
       (async () => {
         const [a, b] = [hub.network('a'), hub.network('b')];
         await a.start();
         await b.start();
-        const dialling = codeOf(a.dial('/simulated/b'));
+        const dialing = codeOf(a.dial('/simulated/b'));
         await sleep(clock, 75);
         expect([...b.connected]).toEqual(['a']);
         hub.cut('b');
-        expect(await dialling).toBe('JOIN_FAILED');
+        expect(await dialing).toBe('JOIN_FAILED');
 
         const again = hub.network('b');
         await again.start();

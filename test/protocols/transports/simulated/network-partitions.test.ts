@@ -63,13 +63,13 @@ describe('what is blocked one way', () => {
     }),
   );
 
-  test.each(['a', 'b'])('lets no connection be made, from %s either', (dialler) =>
+  test.each(['a', 'b'])('lets no connection be made, from %s either', (dialer) =>
     run(async (hub, clock) => {
       const [a, b] = [hub.network('a'), hub.network('b')];
       await a.start();
       await b.start();
       hub.block(['a'], ['b']);
-      const [from, to] = dialler === 'a' ? [a, b] : [b, a];
+      const [from, to] = dialer === 'a' ? [a, b] : [b, a];
       await failureOf(from.dial(to.addresses[0]!), 'JOIN_FAILED');
       expect(clock.nowMs()).toBe(DIAL_TIMEOUT_MS);
       expect([a.connected.size, b.connected.size]).toEqual([0, 0]);

@@ -35,9 +35,9 @@ test('a size takes the method that measured best on such a network, but for the 
   expect(budgetFor('lenet-5', { goal })).toMatchObject({
     bytes: 10_000,
     pruner: 'optimal-brain-damage',
-    quantiser: 'clip-q',
+    quantizer: 'clip-q',
   });
-  expect(budgetFor('lenet-5', { goal, pruner: 'even' })).toMatchObject({ pruner: 'even', quantiser: 'clip-q' });
+  expect(budgetFor('lenet-5', { goal, pruner: 'even' })).toMatchObject({ pruner: 'even', quantizer: 'clip-q' });
   expect(budgetFor('cifar10-cnn', { goal })).toEqual({ bytes: 10_000, density: 0.1, levels: 8 });
 });
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { type CodedTensor, restoreTensors } from '../../../../src/compression/model/coded-tensor.ts';
-import { QUANTISE_FROM, SmallReplica } from '../../../../src/compression/model/compressed-model.ts';
+import { CompressedModel, QUANTIZE_FROM } from '../../../../src/compression/model/compressed-model.ts';
 import { fileBytes } from '../../../../src/compression/model/file-size.ts';
 import { modelSpecOf } from '../../../../src/models/model-spec.ts';
 import { network } from '../../../../src/models/network.ts';
@@ -19,20 +19,20 @@ const isKernel = (index: number) =>
   layout.tensors.some(({ role, offset, size }) => role === 'kernel' && index >= offset && index < offset + size);
 
 /** One byte an entry, 0 where it is pruned. */
-function maskOf(replica: SmallReplica): Uint8Array {
+function maskOf(replica: CompressedModel): Uint8Array {
   const kept = new Uint8Array(layout.size);
   for (const place of replica.kept()?.flatMap((places) => [...places]) ?? kept.keys()) kept[place] = 1;
   return kept;
 }
 
-function keptShare(replica: SmallReplica): number {
+function keptShare(replica: CompressedModel): number {
   const kernels = maskOf(replica).filter((_, index) => isKernel(index));
   return kernels.reduce((sum, kept) => sum + kept, 0) / kernels.length;
 }
 
 describe('a small replica', () => {
   test('is whole for the first quarter of a run, then has fewer and fewer entries, never fewer biases', () => {
-    const replica = new SmallReplica(layout, { density: 0.1, levels: 4 });
+    const replica = new CompressedModel(layout, { density: 0.1, levels: 4 });
     expect(replica.isDue(0.24)).toBe(false);
     expect(keptShare(replica)).toBe(1);
     const shares = [0.3, 0.4, 0.5, 0.6, 0.9].map((progress) => {
@@ -49,7 +49,7 @@ describe('a small replica', () => {
 
   test('keeps as much as a file of so many bytes has room for', () => {
     const sizes = [700, 1200, 2400].map((bytes) => {
-      const replica = new SmallReplica(layout, { bytes, density: 1, levels: 8 });
+      const replica = new CompressedModel(layout, { bytes, density: 1, levels: 8 });
       for (let progress = 0.25; progress < 1; progress += 1 / 150) replica.renew(shared, progress);
       return fileBytes(replica.tensors(shared), layout);
     });
@@ -62,7 +62,7 @@ describe('a small replica', () => {
   });
 
   test('trims a file that grows when the run is nearly over', () => {
-    const replica = new SmallReplica(layout, { bytes: 1200, density: 1, levels: 8, pruner: 'global' });
+    const replica = new CompressedModel(layout, { bytes: 1200, density: 1, levels: 8, pruner: 'global' });
     for (let progress = 0.25; progress < 0.97; progress += 1 / 150) replica.renew(shared, progress);
     // Entries come back, while those that they overtake stay a little below the threshold.
     const mask = maskOf(replica);
@@ -74,8 +74,8 @@ describe('a small replica', () => {
   test('has values that learn by the gradients taken with them', () => {
     const large = layoutOf([{ name: 'large/kernel', shape: [80, 60] }]);
     const values = shared.subarray(0, large.size);
-    const replica = new SmallReplica(large, { density: 1, levels: 5, quantiser: 'learnt-steps' });
-    replica.renew(values, QUANTISE_FROM);
+    const replica = new CompressedModel(large, { density: 1, levels: 5, quantizer: 'learned-steps' });
+    replica.renew(values, QUANTIZE_FROM);
     const weights = new Float32Array(large.size);
     const spread = () => {
       replica.compress(values, weights);
@@ -94,7 +94,7 @@ describe('a small replica', () => {
   });
 
   test('takes an entry back that has grown, and none that only trembles', () => {
-    const replica = new SmallReplica(layout, { density: 0.1, levels: null });
+    const replica = new CompressedModel(layout, { density: 0.1, levels: null });
     replica.renew(shared, 0.7);
     const before = maskOf(replica).slice();
     const trembling = shared.map((value) => value * (1 + 0.04 * Math.sign(random.normal())));
@@ -106,12 +106,12 @@ describe('a small replica', () => {
   });
 
   test('is trained with the values that it ships, once it has few', () => {
-    const replica = new SmallReplica(layout, { density: 0.2, levels: 4 });
+    const replica = new CompressedModel(layout, { density: 0.2, levels: 4 });
     const [trained, shipped] = [new Float32Array(layout.size), new Float32Array(layout.size)];
     replica.renew(shared, 0.65);
     replica.compress(shared, trained);
     expect(new Set(trained.subarray(0, 4_000)).size).toBeGreaterThan(100);
-    replica.renew(shared, QUANTISE_FROM);
+    replica.renew(shared, QUANTIZE_FROM);
     replica.compress(shared, trained);
     expect(new Set(trained.subarray(0, 4_000)).size).toBe(5);
     restoreTensors(replica.tensors(shared), layout, shipped);
@@ -119,14 +119,14 @@ describe('a small replica', () => {
   });
 
   test('can be shipped small at any time', () => {
-    const replica = new SmallReplica(layout, { density: 0.2, levels: 4 });
+    const replica = new CompressedModel(layout, { density: 0.2, levels: 4 });
     const [wide, bias] = replica.tensors(shared) as readonly CodedTensor[];
     expect([wide!.codebook.length, bias!.codebook.length]).toEqual([4, 16]);
     expect(wide!.codes.every((code) => code >= 1 && code <= 4)).toBe(true);
   });
 
   test('keeps its values as they are where its budget says so', () => {
-    const replica = new SmallReplica(layout, { density: 0.2, levels: null });
+    const replica = new CompressedModel(layout, { density: 0.2, levels: null });
     replica.renew(shared, 0.9);
     const [wide] = replica.tensors(shared) as readonly Float32Array[];
     expect(wide).toEqual(
@@ -136,7 +136,7 @@ describe('a small replica', () => {
 
   test('has only what is kept learn where that is little, and everything where it is much', () => {
     for (const density of [0.1, 0.3]) {
-      const replica = new SmallReplica(layout, { density, levels: null });
+      const replica = new CompressedModel(layout, { density, levels: null });
       expect([replica.learning(), replica.learningMask()]).toEqual([null, null]);
       replica.renew(shared, 0.9);
       expect(replica.learning()).toBe(density > 0.2 ? null : replica.kept());
@@ -151,7 +151,7 @@ describe('a small replica', () => {
     ]);
     const values = Float32Array.from({ length: picture.size }, () => random.normal());
     const keptAt = (density: number) => {
-      const replica = new SmallReplica(picture, { density, levels: null });
+      const replica = new CompressedModel(picture, { density, levels: null });
       replica.renew(values, 0.9);
       return replica.kept()!.map(({ length }) => length);
     };
@@ -172,7 +172,7 @@ describe('a small replica', () => {
     );
     const values = Float32Array.from({ length: layout.size }, () => random.normal());
     // The convolution of single pixels is more than a third of what is left, and pruned with the dense layer.
-    const replica = new SmallReplica(layout, { density: 0.03, levels: 4 });
+    const replica = new CompressedModel(layout, { density: 0.03, levels: 4 });
     replica.renew(values, 0.9);
     const [kept, tensors] = [replica.kept()!, replica.tensors(values) as readonly CodedTensor[]];
     for (const [index, { name, size }] of layout.tensors.entries()) {
@@ -189,7 +189,7 @@ describe('a small replica', () => {
         { name: 'dense/kernel', shape: [100, 200] },
       ]);
       const values = Float32Array.from({ length: text.size }, () => random.normal());
-      const replica = new SmallReplica(text, { density: 1, levels: 8 });
+      const replica = new CompressedModel(text, { density: 1, levels: 8 });
       return (replica.tensors(values) as readonly CodedTensor[]).map(({ codebook }) => codebook.length);
     };
     expect(valuesOf(100)).toEqual([96, 8]);
@@ -203,7 +203,7 @@ describe('a small replica', () => {
     ]);
     const values = Float32Array.from({ length: picture.size }, () => random.normal());
     const valuesAt = (density: number) => {
-      const replica = new SmallReplica(picture, { density, levels: 8 });
+      const replica = new CompressedModel(picture, { density, levels: 8 });
       replica.renew(values, 0.9);
       return (replica.tensors(values) as readonly CodedTensor[]).map(({ codebook }) => codebook.length);
     };

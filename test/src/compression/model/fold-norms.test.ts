@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
 import { restoreTensors, type ShippedTensor } from '../../../../src/compression/model/coded-tensor.ts';
-import { SmallReplica } from '../../../../src/compression/model/compressed-model.ts';
+import { CompressedModel } from '../../../../src/compression/model/compressed-model.ts';
 import { foldNorms, type StoredNetwork } from '../../../../src/compression/model/fold-norms.ts';
 import { createCompute } from '../../../../src/compute/tensorflow-compute.ts';
 import { encodeContainer } from '../../../../src/formats/mur/encode-container.ts';
@@ -65,10 +65,10 @@ function stored(shape: readonly number[], build: Build, tensorsOf = wholeTensors
   const { layout } = modelSpecOf(topology);
   const random = seededRandom('norms');
   const parameters = new Float32Array(layout.size);
-  for (const { offset, size, role, initialiser } of layout.tensors) {
+  for (const { offset, size, role, initializer } of layout.tensors) {
     for (let i = offset; i < offset + size; i++) {
       // Variances are above zero.
-      const value = initialiser.mean + (initialiser.deviation || 0.3) * random.normal();
+      const value = initializer.mean + (initializer.deviation || 0.3) * random.normal();
       parameters[i] = role === 'statistic' ? Math.abs(value) + 0.1 : value;
     }
   }
@@ -87,7 +87,7 @@ function codedTensors(
   parameters: Float32Array,
   layout: ReturnType<typeof modelSpecOf>['layout'],
 ): readonly ShippedTensor[] {
-  const coded = new SmallReplica(layout, { density: 1, levels: 4 }).tensors(parameters);
+  const coded = new CompressedModel(layout, { density: 1, levels: 4 }).tensors(parameters);
   return wholeTensors(parameters, layout).map((whole, i) =>
     layout.tensors[i]!.role === 'statistic' ? whole : coded[i]!,
   );

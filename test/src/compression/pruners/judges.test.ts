@@ -51,11 +51,11 @@ describe('what a weight is worth', () => {
   });
 });
 
-describe('learnt thresholds', () => {
+describe('learned thresholds', () => {
   /** Of both kernels, after many gradients that would have the first one's weights be smaller, or larger. */
-  const learnt = (direction: number) => {
+  const learned = (direction: number) => {
     const weights = Float32Array.of(1, 1, 1, 1, 1, 1, 1, 1, 1, 1);
-    const judge = pruners.get('learnt-thresholds')!.createJudge!(layout);
+    const judge = pruners.get('learned-thresholds')!.createJudge!(layout);
     const gradient = Float32Array.of(direction, direction, direction, direction, 0, 0, 0, 0, 0, 0);
     for (let i = 0; i < 320; i++) judge.learn(weights, gradient);
     const into = new Float32Array(layout.size);
@@ -64,8 +64,8 @@ describe('learnt thresholds', () => {
   };
 
   test('rise where weights that they take would rather be gone, and fall where they are missed', () => {
-    const [gone, other] = learnt(1);
-    const [missed] = learnt(-1);
+    const [gone, other] = learned(1);
+    const [missed] = learned(-1);
     expect(gone!).toBeLessThan(0.9 * other!);
     expect(missed!).toBeGreaterThan(1.1 * other!);
   });

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import { nearest } from '../../../../src/compression/quantizers/quantizer.ts';
-import { quantisers } from '../../../../src/compression/quantizers/quantizers.ts';
+import { quantizers } from '../../../../src/compression/quantizers/quantizers.ts';
 
 const weights = Float32Array.from({ length: 200 }, (_, i) => Math.sin(i) + 0.1);
 const places = new Uint32Array(weights.length).map((_, i) => i);
-const steps = quantisers.get('learnt-steps')!;
+const steps = quantizers.get('learned-steps')!;
 
 test('even steps become as long as serves the loss', () => {
-  const values = steps.createLearnt!(weights, 5);
+  const values = steps.createLearned!(weights, 5);
   const errors = () => {
     const { codebook } = values;
     return weights.map((weight) => codebook[nearest(codebook, weight)]! - 1.3 * weight);
@@ -19,7 +19,7 @@ test('even steps become as long as serves the loss', () => {
 });
 
 test.each([2, 3, 8, 255])('are ascending and different, %i at the most', (levels) => {
-  const { codebook } = steps.createLearnt!(weights, levels);
+  const { codebook } = steps.createLearned!(weights, levels);
   expect(codebook.length).toBeLessThanOrEqual(levels);
   expect(new Set(codebook).size).toBe(codebook.length);
   expect([...codebook]).toEqual([...codebook].sort((one, other) => one - other));

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { SmallReplica } from '../../../../src/compression/model/compressed-model.ts';
+import { CompressedModel } from '../../../../src/compression/model/compressed-model.ts';
 import { SharedWindows } from '../../../../src/compression/quantizers/shared-windows.ts';
 import { shortestCode } from '../../../../src/compression/tensor-coders/tensor-coders.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
@@ -47,7 +47,7 @@ test('they follow the weights between renewals', () => {
 });
 
 test('a file names each of them once', () => {
-  const replica = new SmallReplica(layout, { density: 0.1, levels: 4, quantiser: 'clustered-kernels' });
+  const replica = new CompressedModel(layout, { density: 0.1, levels: 4, quantizer: 'clustered-kernels' });
   for (const progress of [0.6, 0.9]) replica.renew(kernel, progress);
   const [tensor] = replica.tensors(kernel);
   if (tensor === undefined || tensor instanceof Float32Array) throw new Error('has all values');

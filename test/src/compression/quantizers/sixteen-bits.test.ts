@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { quantisers } from '../../../../src/compression/quantizers/quantizers.ts';
+import { quantizers } from '../../../../src/compression/quantizers/quantizers.ts';
 import { inSixteenBits } from '../../../../src/formats/mur/sixteen-bits.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 
-const round = quantisers.get('16-bit')!.round!;
+const round = quantizers.get('16-bit')!.round!;
 const random = seededRandom(7);
 const weights = Float32Array.from({ length: 50_000 }, () => 0.1 * random.normal());
 /** The largest magnitude lies between 0.25 and 0.5, which 32,767 steps reach. */

@@ -17,7 +17,7 @@ test('where units differ in how large their weights are, entries take less than 
   expect(bytes.length).toBeLessThan(0.95 * entropyBytes(codes));
 });
 
-test('where nothing is to be learnt, they take hardly more', () => {
+test('where nothing is to be learned, they take hardly more', () => {
   for (const density of [0.05, 0.5, 1]) {
     const { codes, context } = independentTensor(seededRandom('plain'), SHAPE, LEVELS, density);
     expect(scalesCoder.encode(codes, context).length).toBeLessThan(1.01 * entropyBytes(codes) + 16);

@@ -16,7 +16,7 @@ describe.runIf(presentBackends.includes('webgpu'))('on a WebGPU device', () => {
   it('refuses a tensor above the limits, and goes on with smaller ones', async () => {
     const side = Math.ceil(Math.sqrt(device().limits.maxStorageBufferBindingSize / 4)) + 1;
     const product = onBackend('webgpu', () => tidy(() => matMul(zeros([side, 1]), zeros([1, side]))));
-    await expect(product).rejects.toThrow(new RegExp(`${side}, ${side}\\] needs .* bytes.*lower training.batch`));
+    await expect(product).rejects.toThrow(new RegExp(`${side}, ${side}\\] needs .* bytes.*lower training.batchSize`));
     expect([...(await sum())]).toEqual([4, 6]);
   });
 

@@ -35,7 +35,7 @@ describe('arrays of pictures', () => {
     expect(floats.digest).toBe(bytes.digest);
   });
 
-  it('may have one colour behind the other', async () => {
+  it('may have one color behind the other', async () => {
     const shape = [COUNT / 5, 2, 5, 3];
     const planar = new Uint8Array(pixels.length);
     for (let at = 0; at < pixels.length; at++)

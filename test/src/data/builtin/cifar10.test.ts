@@ -50,7 +50,7 @@ describe('CIFAR-10', () => {
     expect([...dataset.test.labels!]).toEqual([7, 8, 9]);
   });
 
-  it('brings the channels of a pixel together and normalises each, at the offset', async () => {
+  it('brings the channels of a pixel together and normalizes each, at the offset', async () => {
     await writeAll();
     const { train } = await openData('cifar10', folder, all);
     const row = new Float32Array(3074).fill(-100);

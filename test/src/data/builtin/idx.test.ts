@@ -95,7 +95,7 @@ describe('parseIdx', () => {
     );
   });
 
-  it('reads coloured pictures, their channels last', () => {
+  it('reads colored pictures, their channels last', () => {
     const elements = Uint8Array.from({ length: 18 }, (_, at) => at);
     expect(parseIdx('f', idxBytes([2, 1, 3, 3], elements), 3).shape).toEqual([2, 1, 3, 3]);
     expect(corruptField(idxBytes([1, 3, 3, 2], elements), 3)).toBe('shape[3]');

@@ -124,7 +124,7 @@ describe('where there are several data sets', () => {
 
 describe('what is not read is named with its hint', () => {
   it.each([
-    ['png/train/0/00001.png', 'pictures in a folder for each class', 'data.kind=pictures'],
+    ['png/train/0/00001.png', 'pictures in a folder for each class', 'data.kind=images'],
     ['00001.png', 'a file for each picture', 'a folder for each class'],
     ['train-images-idx3-ubyte.xz', 'packed files', 'unpack them'],
     ['cifar-10-batches-py/data_batch_1', "CIFAR-10's Python version", 'cifar-10-binary.tar.gz'],

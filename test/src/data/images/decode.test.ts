@@ -19,7 +19,7 @@ describe('PNG', () => {
   test.each([
     ['grey', { width: 3, height: 1, depth: 8, type: 0 }, [[0, 7, 255]], {}, 1, [0, 7, 255]],
     ['in 16 bits', { width: 2, height: 1, depth: 16, type: 0 }, [[7, 7, 255, 255]], {}, 1, [7, 255]],
-    ['in colour', { ...one, depth: 8, type: 2 }, [[1, 2, 3]], {}, 3, [1, 2, 3]],
+    ['in color', { ...one, depth: 8, type: 2 }, [[1, 2, 3]], {}, 3, [1, 2, 3]],
     [
       'black and white',
       { width: 3, height: 1, depth: 1, type: 0 },
@@ -40,7 +40,7 @@ describe('PNG', () => {
     ['grey and clear', { width: 2, height: 1, depth: 8, type: 4 }, [[0, 0, 9, 255]], {}, 1, [255, 9]],
     ['with one clear shade', { width: 2, height: 1, depth: 8, type: 0 }, [[5, 6]], { tRNS: [0, 5] }, 1, [255, 6]],
     [
-      'with clear colours of its palette',
+      'with clear colors of its palette',
       { width: 2, height: 1, depth: 8, type: 3 },
       [[0, 1]],
       { PLTE: [1, 2, 3, 4, 5, 6], tRNS: [0] },
@@ -69,8 +69,8 @@ describe('PNG', () => {
 });
 
 describe('JPEG', () => {
-  const near = (pixels: Uint8Array, ...colour: number[]) =>
-    colour.forEach((value, channel) => {
+  const near = (pixels: Uint8Array, ...color: number[]) =>
+    color.forEach((value, channel) => {
       expect(Math.abs(pixels[channel]! - value)).toBeLessThan(5);
     });
 

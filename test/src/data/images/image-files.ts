@@ -33,7 +33,7 @@ export async function folderWith(files: Readonly<Record<string, string | Uint8Ar
 }
 
 export function openImages(path: string, fields: object = {}): Promise<Dataset> {
-  const data = { kind: 'pictures', path, train: null, test: null, ...fields };
+  const data = { kind: 'images', path, train: null, test: null, ...fields };
   return loadDataset(data, 1, { disk: nodeDisk, cacheFolder: '' });
 }
 

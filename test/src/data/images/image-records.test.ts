@@ -51,7 +51,7 @@ describe('Parquet', () => {
   test('shards are joined, classes keep their names and numbers, and an unlabeled test split yields to validation', async () => {
     const folder = await repository();
     const dataset = await openImages(folder);
-    expect((await kindsAt(folder, nodeDisk, 'path'))[0]).toBe('pictures');
+    expect((await kindsAt(folder, nodeDisk, 'path'))[0]).toBe('images');
     expect(dataset.preparation!.outputs).toEqual(['zebra', 'ant', 'moth']);
     expect(samplesOf(dataset)).toEqual([
       ['moth', 100],

@@ -26,7 +26,7 @@ async function write(files: Readonly<Record<string, string | Uint8Array>>): Prom
 }
 
 const open = (fields: object = {}) =>
-  loadDataset({ kind: 'pictures', path: folder, train: null, test: null, ...fields }, 1, {
+  loadDataset({ kind: 'images', path: folder, train: null, test: null, ...fields }, 1, {
     disk: nodeDisk,
     cacheFolder: '',
   });
@@ -139,15 +139,15 @@ describe('the form of all', () => {
     expect((await open()).sampleShape).toEqual([64, 64]);
   });
 
-  test('is grey where grey pictures were saved in colour, and colour where one has any', async () => {
-    const coloured = (...pixel: number[]) => pngBytes({ width: 1, height: 1, depth: 8, type: 2 }, [pixel]);
-    await classes(coloured(100, 100, 100), grey(200, 1, 1));
+  test('is grey where grey pictures were saved in color, and color where one has any', async () => {
+    const colored = (...pixel: number[]) => pngBytes({ width: 1, height: 1, depth: 8, type: 2 }, [pixel]);
+    await classes(colored(100, 100, 100), grey(200, 1, 1));
     const dataset = await open();
     expect([dataset.sampleShape, levels(dataset)]).toEqual([
       [1, 1],
       [100, 200],
     ]);
-    await classes(coloured(100, 100, 100), coloured(255, 0, 0));
+    await classes(colored(100, 100, 100), colored(255, 0, 0));
     const { sampleShape, preparation, train } = await open();
     expect(sampleShape).toEqual([1, 1, 3]);
     const row = new Float32Array(3);

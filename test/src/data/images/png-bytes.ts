@@ -6,7 +6,7 @@ interface Layout {
   readonly height: number;
   /** Bits of a channel. */
   readonly depth: number;
-  /** 0 grey, 2 colour, 3 with a palette, 4 grey and 6 colour with alpha. */
+  /** 0 grey, 2 color, 3 with a palette, 4 grey and 6 color with alpha. */
   readonly type: number;
 }
 

@@ -69,7 +69,7 @@ describe('Parquet', () => {
     const file = await openRecordsAt(memoryDisk(files), '/data/t.parquet');
     const bytes = Uint8Array.of(0x89, 0x50, 0x4e, 0x47, 0xff);
     expect(await firstRecords(file, ['image'], 1)).toEqual([[{ bytes, path: 'a.png' }]]);
-    await expect(openFiles(files, { kind: 'table' })).rejects.toThrow('set data.kind=pictures');
+    await expect(openFiles(files, { kind: 'table' })).rejects.toThrow('set data.kind=images');
   });
 });
 

@@ -5,7 +5,7 @@ import { openTable, samplesOf } from './open-table.ts';
 
 /** Ten rows of two kinds of fruit. */
 const rows = [
-  ['weight', 'colour', 'price', 'kind'],
+  ['weight', 'color', 'price', 'kind'],
   ...Array.from({ length: 10 }, (_, at) => [
     `${100 + at * 10}.5`,
     at % 3 === 0 ? 'red' : 'green',
@@ -139,7 +139,7 @@ describe('the column to learn', () => {
     const { failure } = await failureOf(openTable(written(), { target: 'taste' }), 'CONFIG_INVALID');
     expect(failure).toMatchObject({
       field: 'data.target',
-      hint: expect.stringContaining('weight, colour, price, kind'),
+      hint: expect.stringContaining('weight, color, price, kind'),
     });
     await failureOf(openTable('a,y\n1,5\n2,5\n3,5\n4,5\n5,5\n6,5\n'), 'CONFIG_INVALID');
   });
@@ -253,7 +253,7 @@ describe('two files', () => {
   });
 
   it('of a competition: the one for testing does not say what is right, and others are held out', async () => {
-    const dataset = await openTable({ 'train.csv': written(), 'test.csv': 'weight,colour,price\n1.5,red,1\n' });
+    const dataset = await openTable({ 'train.csv': written(), 'test.csv': 'weight,color,price\n1.5,red,1\n' });
     expect(dataset.digest).toBe(clean.digest);
     expect(dataset.notes).toContainEqual(expect.stringContaining('/data/test.csv does not say kind'));
   });

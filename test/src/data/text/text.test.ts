@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { DataOptions } from '../../../../src/data/data-source.ts';
 import type { Dataset, Split } from '../../../../src/data/dataset.ts';
 import { fetchDataset, loadDataset } from '../../../../src/data/load.ts';
-import { tokeniserOf } from '../../../../src/data/text/tokens.ts';
+import { tokenizerOf } from '../../../../src/data/text/tokens.ts';
 import { nodeDisk } from '../../../../src/support/disk.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { VirtualClock } from '../../../../src/support/virtual-clock.ts';
@@ -39,7 +39,7 @@ const load = (path: string, { train, test, ...options }: Options = {}) =>
 /** The text of a sample, and that of what is right of it. */
 function textsOf({ preparation, sampleShape }: Dataset, split: Split, index: number, draw?: number): [string, string] {
   if (preparation?.input.kind !== 'text') return expect.fail('is no text');
-  const { decode } = tokeniserOf(preparation.input.tokens);
+  const { decode } = tokenizerOf(preparation.input.tokens);
   const [inputs, targets] = [new Float32Array(sampleShape[0]!), new Float32Array(sampleShape[0]!)];
   split.read(index, inputs, 0, draw);
   split.readTargets!(index, targets, 0, draw);

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { jsonTokeniser } from '../../../../src/data/text/tokenizer-json.ts';
+import { jsonTokenizer } from '../../../../src/data/text/tokenizer-json.ts';
 
 const defaults = { added_tokens: [], normalizer: null, pre_tokenizer: null, post_processor: null, decoder: null };
-const tokenizerOf = (config: object) => jsonTokeniser(JSON.stringify({ ...defaults, ...config }));
+const tokenizerOf = (config: object) => jsonTokenizer(JSON.stringify({ ...defaults, ...config }));
 
 // The expected ids are those of tokenizers 0.22 for Python.
 test.each<[string, object, string, number[]]>([

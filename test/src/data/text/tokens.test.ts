@@ -1,19 +1,19 @@
 import { expect, test } from 'vitest';
 import { charactersOf } from '../../../../src/data/text/characters.ts';
-import { tokeniserOf, tokensSchema } from '../../../../src/data/text/tokens.ts';
+import { tokenizerOf, tokensSchema } from '../../../../src/data/text/tokens.ts';
 import { failureOf } from '../../../support/failures.ts';
 import { smallTokenizer } from '../../../support/small-tokenizer.ts';
 
 const TEXT = 'the cat and the dog, then é 漢 😀!\n\nthe end<|endoftext|>and';
 
-test('every tokeniser gives text back as it was, from what is kept of it', () => {
+test('every tokenizer gives text back as it was, from what is kept of it', () => {
   const all = [
     { kind: 'characters', characters: charactersOf([TEXT], true, 100) },
     { kind: 'bytes' },
     { kind: 'tokenizer', json: smallTokenizer() },
   ];
   for (const tokens of all) {
-    const { vocabulary, encode, decode } = tokeniserOf(tokensSchema.parse(JSON.parse(JSON.stringify(tokens))));
+    const { vocabulary, encode, decode } = tokenizerOf(tokensSchema.parse(JSON.parse(JSON.stringify(tokens))));
     const encoded = Array.from(encode(TEXT));
     expect(Math.max(...encoded)).toBeLessThan(vocabulary);
     expect(decode(encoded)).toBe(TEXT);
@@ -24,7 +24,7 @@ test('every tokeniser gives text back as it was, from what is kept of it', () =>
 test('characters are numbered by their code points', () => {
   const characters = charactersOf(['b😀', 'aab\n'], true, 100);
   expect(characters).toBe('\nab😀');
-  const { vocabulary, encode, decode } = tokeniserOf({ kind: 'characters', characters });
+  const { vocabulary, encode, decode } = tokenizerOf({ kind: 'characters', characters });
   expect(vocabulary).toBe(4);
   expect([...(encode('😀 ab') as Uint16Array)]).toEqual([3, 1, 2]);
   expect(decode([3, 0])).toBe('😀\n');
@@ -32,12 +32,12 @@ test('characters are numbered by their code points', () => {
 
 test('one character stands for those that are rare or have not been seen', () => {
   expect(charactersOf(['aaabbc'], true, 2)).toBe('a\u{FFFD}');
-  const { encode } = tokeniserOf({ kind: 'characters', characters: charactersOf(['ba'], false, 100) });
+  const { encode } = tokenizerOf({ kind: 'characters', characters: charactersOf(['ba'], false, 100) });
   expect([...(encode('abc') as Uint16Array)]).toEqual([0, 1, 2]);
 });
 
 test("a tokenizer.json cuts as Hugging Face's own library does", () => {
-  const { encode } = tokeniserOf({ kind: 'tokenizer', json: smallTokenizer() });
+  const { encode } = tokenizerOf({ kind: 'tokenizer', json: smallTokenizer() });
   // Of tokenizers 0.22 for Python, from the same file.
   const expected = [257, 32, 99, 97, 116, 261, 258, 32, 100, 111, 103, 44, 258, 110, 32, 195, 169];
   expect(Array.from(encode('the cat and the dog, then é'))).toEqual(expected);
@@ -45,7 +45,7 @@ test("a tokenizer.json cuts as Hugging Face's own library does", () => {
 
 test('what is no tokenizer.json is refused by the name of the field', async () => {
   for (const json of ['{}', '{"model":{"type":"BPE"}}', '[]', 'null']) {
-    const { failure } = await failureOf(() => tokeniserOf({ kind: 'tokenizer', json }), 'CONFIG_INVALID');
+    const { failure } = await failureOf(() => tokenizerOf({ kind: 'tokenizer', json }), 'CONFIG_INVALID');
     expect(failure).toMatchObject({ field: 'data.tokens' });
   }
 });

@@ -183,7 +183,7 @@ describe('of Keras are read', () => {
     expect(flat((await convert(chain(input(2), ...two), behindOthers, encode)).tensors)).toEqual(expected);
   });
 
-  test('without initialisers, and what only training knows is told', async () => {
+  test('without initializers, and what only training knows is told', async () => {
     const kernel_initializer = { class_name: 'LecunNormal', config: { seed: null } };
     const kernel_regularizer = { class_name: 'L2', config: { l2: 0.01 } };
     const [first, last] = two as [Layer, Layer];
@@ -194,7 +194,7 @@ describe('of Keras are read', () => {
     );
     expect(flat(tensors)).toEqual(expected);
     expect(topology.config.layers.map(({ class_name }) => class_name)).toEqual(['InputLayer', 'Dense', 'Dense']);
-    expect(remarks).toEqual(['was trained with regularisers and noise, and goes on without']);
+    expect(remarks).toEqual(['was trained with regularizers and noise, and goes on without']);
   });
 
   test.each([

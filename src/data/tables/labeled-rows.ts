@@ -11,11 +11,11 @@ import { readColumns } from './read-columns.ts';
 import { splitsOf } from './table-files.ts';
 import type { TableRows } from './table-rows.ts';
 import { columnNamed } from './table-samples.ts';
-import { type LabelledRows, targetColumn } from './table-target.ts';
+import { type LabeledRows, targetColumn } from './table-target.ts';
 
 export interface TrainAndTest {
-  readonly train: LabelledRows;
-  readonly test: LabelledRows;
+  readonly train: LabeledRows;
+  readonly test: LabeledRows;
   readonly notes: readonly string[];
 }
 
@@ -34,7 +34,7 @@ export async function readTrainAndTest(fields: DataFields, around: Surroundings)
   const { index, note } = targetOf(rows, fields);
   const name = rows.names[index]!;
   const notes = [...note];
-  let test: LabelledRows | null = null;
+  let test: LabeledRows | null = null;
   for (const shards of [splits.test, splits.validation].filter(({ length }) => length > 0)) {
     if (test !== null) {
       notes.push(`not used: ${shards[0]}, because there is a test split`);
@@ -71,7 +71,7 @@ export async function readTrainAndTest(fields: DataFields, around: Surroundings)
 function requireNoImages(path: string, { names, imageColumns = [] }: TableRows, target: string | undefined): void {
   if (imageColumns.length === 0 || (target !== undefined && names.length > 1)) return;
   const problem = `is table, but the column ${imageColumns[0]} of ${path} holds images`;
-  const hint = 'set data.kind=pictures, or set data.target to learn from the other columns alone';
+  const hint = 'set data.kind=images, or set data.target to learn from the other columns alone';
   throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.kind', problem, hint });
 }
 
@@ -88,7 +88,7 @@ async function readTest(
   shards: readonly string[],
   name: string,
   count: number | null,
-): Promise<LabelledRows | null> {
+): Promise<LabeledRows | null> {
   const path = shards[0]!;
   const rows = await openShards(disk, shards);
   const target = columnNamed(

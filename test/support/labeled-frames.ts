@@ -5,13 +5,13 @@ export const originOf = (peer: PeerName, incarnation = 1): OriginKey =>
   `${peer}/${String(incarnation).padStart(16, '0')}`;
 
 /** Bytes that stand for an update and tell which one it is, as `origin#sequence`: neither a source nor a feed reads a frame. */
-export function labelledFrame(origin: OriginKey, sequence: number, bytes = 100): Uint8Array {
+export function labeledFrame(origin: OriginKey, sequence: number, bytes = 100): Uint8Array {
   const frame = new Uint8Array(bytes);
   frame.set(Buffer.from(`${origin}#${sequence}`));
   return frame;
 }
 
-/** What a labelled frame says it is, which must be of this origin. */
+/** What a labeled frame says it is, which must be of this origin. */
 export function labelOf(origin: OriginKey, frame: Uint8Array): string {
   const text = Buffer.from(frame).toString().replaceAll('\0', '');
   expect(text.startsWith(`${origin}#`)).toBe(true);
