@@ -5,47 +5,47 @@ import { backendNames } from './compute/compute.ts';
 import { columnTypesSchema } from './data/tables/column-types.ts';
 import { evaluationSchema, exchangeSchema, limitsSchema, MAX_PEERS, targetSchema } from './swarm-config.ts';
 
-/** A student takes its steps at one go, while the other peers wait for its verdict. */
+/** Distillation runs without interruption while the other peers wait for the result, so its length is limited. */
 export const MAX_DISTILLATION_STEPS = 100_000;
 
-const share = z.number().gt(0).lte(1);
+const fraction = z.number().gt(0).lte(1);
 const levels = z.number().int().min(2).max(MAX_LEVELS).nullable();
 const steps = z.number().int().min(0).max(MAX_DISTILLATION_STEPS);
 const count = z.number().int().positive().max(1e12);
-/** Of something in a registry, which says what it knows. */
+/** The name of a registry entry. The registry itself validates the name. */
 const registeredName = z.string().min(1).max(64);
-/** See `fileGoal`. */
+/** A compression goal, in the syntax that `fileGoal` parses. */
 const goalText = z.string().max(40);
-const dealtName = z.union([registeredName, z.array(registeredName).min(1).max(MAX_PEERS)]);
+const namePerShard = z.union([registeredName, z.array(registeredName).min(1).max(MAX_PEERS)]);
 
-/** Another one with every change of the fields below: peers of two versions would not agree on them. */
+/** Increment this whenever the fields below change incompatibly. Peers with different versions cannot share a run. */
 export const MANIFEST_VERSION = 2;
 
-/** What only some kinds of data know of (see `DataSource.options`); each is left out where it does not matter. */
+/** Optional fields that only some kinds of data support. See `DataSource.options`. */
 const dataOptions = {
-  /** The column of a table that is to be learned. */
+  /** The table column to predict. */
   target: z.string().min(1).max(200).optional(),
-  /** Types of a table's columns, by name, in place of the inferred ones. */
+  /** Column types by column name. These override the inferred types. */
   columns: columnTypesSchema.optional(),
-  /** Tokens of a text that a network sees at a time. */
+  /** Context length of a text model, in tokens. */
   context: z.int().min(1).max(4096).optional(),
   /** `characters`, `bytes`, or the path of a `tokenizer.json`. */
   tokens: z.string().min(1).optional(),
-  /** Height and width that pictures are brought to. */
+  /** Height and width that images are resized to. */
   size: z.int().min(1).max(1024).optional(),
-  /** Varies pictures in training: they are turned round and moved. */
+  /** Whether to randomly flip and shift training images. */
   augment: z.boolean().optional(),
-  /** `own`: every peer has training samples that nobody else has, at its own path; else all have the same, dealt out among them. */
+  /** `split` (default) divides one data set among the peers. With `own`, each peer trains on its own private data. */
   shards: z.enum(['split', 'own']).optional(),
-  /** Where the samples lie that all are scored by, if each trains on its own. Not compared. */
+  /** Path of the common test set if `shards` is `own`. May differ between peers. */
   testPath: z.string().min(1).optional(),
-  /** Names of all classes, if a peer may have only some of them. */
+  /** Names of all classes. Needed if a peer's own data may lack some of them. */
   classes: z.array(z.string().max(200)).min(1).max(65_536).optional(),
 };
 
-/** Everything that all peers of a run agree on; docs/scenarios.md tells each field, and what it is where left out. */
+/** The configuration that all peers of a run share. */
 export const manifestSchema = z.strictObject({
-  /** Version of this format. */
+  /** Version of the manifest format. */
   murmuration: z.literal(MANIFEST_VERSION),
   name: z.string().regex(/^[a-z0-9][a-z0-9-]{0,63}$/, 'use lower-case letters, digits and dashes'),
   seed: z
@@ -53,41 +53,41 @@ export const manifestSchema = z.strictObject({
     .int()
     .min(0)
     .max(2 ** 32 - 1),
-  /** Peers that the run is planned for; rounds start when they have all met. */
+  /** Number of peers that the run is planned for. Training starts once they have all connected. */
   peers: z.number().int().min(1).max(MAX_PEERS),
   model: z.strictObject({
     name: z.string().min(1).max(64),
-    /** The `tf.LayersModel` without weights, as its `toJSON` gives it. */
+    /** The `tf.LayersModel` topology as returned by `toJSON`, without weights. */
     topology: z.record(z.string(), z.unknown()),
   }),
-  /** The weights to begin with; null draws them from the seed. */
+  /** The initial weights. If null, they are initialized randomly from the seed. */
   start: z
     .strictObject({
-      /** A `.mur` file, beside the manifest or wherever the path leads from there. Not compared. */
+      /** Path of a `.mur` file, relative to the manifest. May differ between peers. */
       path: z.string().min(1),
-      /** Of the file, so that all begin with the same bits. */
+      /** Checksum of the file, which ensures that all peers start from identical weights. */
       sha256: z.string().regex(/^[0-9a-f]{64}$/, 'must be 64 hexadecimal digits'),
     })
     .nullable(),
-  /** What the network is trained for; left out for plain classification. */
+  /** The training objective. Defaults to classification. */
   task: z
     .strictObject({
       name: registeredName,
-      /** Share of each target that is spread over all classes. */
+      /** Fraction of each target's probability that is spread evenly over all classes. */
       labelSmoothing: z.number().min(0).lt(1).optional(),
-      /** How much a sample of each class counts; `balanced` has all classes count alike. */
+      /** Loss weight of each class. `balanced` gives every class the same total weight. */
       classWeights: z.union([z.literal('balanced'), z.array(z.number().min(0).max(1e6)).min(1).max(65_536)]).optional(),
     })
     .optional(),
   data: z.strictObject({
-    /** The name of a data source: `digits` is generated from the seed, `mnist` and `cifar10` are read from files. */
+    /** The name of a data source. `digits` is generated from the seed; `mnist` and `cifar10` are read from files. */
     kind: registeredName,
-    /** A folder with the files; null takes the user's cache, filled from the data set's own home. Not compared. */
+    /** Location of the data. If null, the data set is downloaded to the user's cache. May differ between peers. */
     path: z.string().nullable(),
-    /** Samples to use, all where null. */
+    /** Number of samples to use, or null for all. */
     train: count.nullable(),
     test: count.nullable(),
-    /** Different labels in a peer's shard; null deals the samples evenly. */
+    /** Number of distinct labels in each peer's shard. If null, the samples are split evenly. */
     labelsPerPeer: z.number().int().min(1).max(256).nullable(),
     ...dataOptions,
   }),
@@ -95,50 +95,59 @@ export const manifestSchema = z.strictObject({
     batchSize: z.number().int().min(1).max(65_536),
     learningRate: z.number().gt(0).max(100),
     momentum: z.number().min(0).lt(1),
-    /** How the rate goes with the swarm's samples, from 0 to `limits.samples`; the last one decays once replicas are pruned. */
+    /**
+     * Learning rate schedule over the swarm's samples, from 0 to `limits.samples`. `warmup-stable-decay` starts to
+     * decay once pruning is complete.
+     */
     schedule: z.enum(['constant', 'step', 'linear', 'cosine', 'warmup-stable-decay']),
-    /** Greatest norm of a minibatch's gradient; a longer one is cut to it. Null leaves all as they are. */
+    /** Maximum gradient norm of a minibatch. Null disables gradient clipping. */
     clipNorm: z.number().gt(0).max(1e6).nullable(),
-    /** L1 penalty on kernels, until replicas are pruned: what is to go is small by then. */
+    /** L1 penalty on weight matrices. It applies until pruning is complete, and shrinks the weights to be pruned. */
     l1: z.number().min(0).max(1),
-    /** What turns gradients into steps; left out for `sgd`. */
+    /** The optimizer. Defaults to `sgd`. */
     optimizer: registeredName.optional(),
-    /** Pulls kernels and embeddings to zero, this share of the rate at each step; left out where nothing does. */
+    /** Weight decay on weight matrices and embeddings, multiplied by the learning rate. Defaults to none. */
     weightDecay: z.number().min(0).max(1).optional(),
-    /** How much AdamW remembers of the squares of gradients; left out for its usual 0.99. */
+    /** AdamW's decay rate for the second moment. Defaults to 0.99. */
     beta2: z.number().min(0).lt(1).optional(),
-    /** Share of the run in which the rate rises to what the schedule says; left out where it begins there. */
+    /** Fraction of the run over which the learning rate warms up. Defaults to no warm-up. */
     warmup: z.number().min(0).lt(1).optional(),
   }),
   exchange: exchangeSchema,
-  /** How small each peer keeps its own replica. Not compared: it is the peer's own affair. */
+  /**
+   * How each peer compresses its own model. May differ between peers. Most fields accept a list, whose values are
+   * assigned to the shards round-robin.
+   */
   compression: z.strictObject({
     enabled: z.boolean(),
-    /** What a peer's file may take, or lose for being small; the fields below then follow. A list is dealt out as those are. */
+    /** A size limit for the model file, or an acceptable loss in score. The fields below are then derived from it. */
     goal: z.union([goalText, z.array(goalText).min(1).max(MAX_PEERS)]).optional(),
-    /** Share of all kernels' entries that is left in the end. A list is dealt out to the shards by turns. */
-    density: z.union([share, z.array(share).min(1).max(MAX_PEERS)]),
-    /** Different values in a kernel; null leaves all as they are. A list likewise. */
+    /** Fraction of the weight matrix entries that remain after pruning. */
+    density: z.union([fraction, z.array(fraction).min(1).max(MAX_PEERS)]),
+    /** Number of quantization levels per weight matrix. Null disables quantization. */
     levels: z.union([levels, z.array(levels).min(1).max(MAX_PEERS)]),
-    /** How it chooses what to keep, and which values; left out for the usual ways. Lists likewise. */
-    pruner: dealtName.optional(),
-    quantizer: dealtName.optional(),
-    /** What pulls weights to zero, by `training.l1`, and what writes the codes of its file; left out likewise, and lists, too. */
-    regularizer: dealtName.optional(),
-    coder: dealtName.optional(),
-    /** Steps in which a peer's small replica learns from the whole one, in the end; 0 for none, and left out only a loss as the goal has some. A list likewise. */
+    /** The pruning and quantization methods. Both are optional. */
+    pruner: namePerShard.optional(),
+    quantizer: namePerShard.optional(),
+    /** The regularizer that `training.l1` scales, and the entropy coder of the model file. Both are optional. */
+    regularizer: namePerShard.optional(),
+    coder: namePerShard.optional(),
+    /**
+     * Number of steps to distill the full model into the compressed one after training. Defaults to 0, unless the goal
+     * is an acceptable loss in score.
+     */
     distillation: z.union([steps, z.array(steps).min(1).max(MAX_PEERS)]).optional(),
   }),
   evaluation: evaluationSchema,
   target: targetSchema,
   limits: limitsSchema,
-  /** A backend to insist on; null takes the best present. Not compared: peers may differ. */
+  /** The compute backend. Null selects the best available one. May differ between peers. */
   backend: z.enum(backendNames).nullable(),
 });
 
 export type Manifest = z.infer<typeof manifestSchema>;
 
-/** The manifest with the path of its start as it is on this machine: it counts from the folder that the manifest lies in. */
+/** Returns the manifest with `start.path` resolved against `folder`, the directory of the manifest file. */
 export function manifestIn(folder: string, manifest: Manifest): Manifest {
   const { start } = manifest;
   return start === null ? manifest : { ...manifest, start: { ...start, path: resolve(folder, start.path) } };

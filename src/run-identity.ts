@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { withStoredNames } from './former-names.ts';
 
-/** Sections that peers must agree on, each with its own digest, so that a mismatch can be named. */
+/** The manifest sections that peers must agree on. Each is hashed separately, so an error can name the mismatch. */
 export const manifestSections = [
   'murmuration',
   'name',
@@ -18,7 +18,7 @@ export const manifestSections = [
 ] as const;
 export type ManifestSection = (typeof manifestSections)[number];
 
-/** A manifest as the swarm sees it: sections of plain JSON, which it hashes and compares but does not interpret. */
+/** A manifest as plain JSON sections, which the swarm hashes and compares but does not interpret. */
 export interface RunDescription extends Readonly<Record<ManifestSection, unknown>> {
   readonly data: object | null;
   readonly training: object | null;
@@ -26,18 +26,18 @@ export interface RunDescription extends Readonly<Record<ManifestSection, unknown
   readonly task?: unknown;
 }
 
-/** SHA-256 of each compared section in canonical JSON; what is local to a machine (paths, backend) is left out. */
+/** Returns the SHA-256 of each section's canonical JSON. Machine-specific fields (paths, backend) are excluded. */
 export function manifestDigests(manifest: RunDescription): Record<ManifestSection, string> {
-  let digests = digestsOf.get(manifest);
+  let digests = digestCache.get(manifest);
   if (digests === undefined) {
     digests = digestSections(manifest);
-    digestsOf.set(manifest, digests);
+    digestCache.set(manifest, digests);
   }
   return digests;
 }
 
-/** Kept: a simulation starts hundreds of peers on one manifest. */
-const digestsOf = new WeakMap<RunDescription, Record<ManifestSection, string>>();
+/** A cache, because a simulation starts hundreds of peers with the same manifest. */
+const digestCache = new WeakMap<RunDescription, Record<ManifestSection, string>>();
 
 function digestSections(manifest: RunDescription): Record<ManifestSection, string> {
   const stored = withStoredNames(manifest);
@@ -50,23 +50,23 @@ function digestSections(manifest: RunDescription): Record<ManifestSection, strin
   return digests as Record<ManifestSection, string>;
 }
 
-/** A section without the paths of this machine. */
+/** Returns a section without its machine-specific paths. */
 function comparedPart(manifest: RunDescription, section: ManifestSection): unknown {
   if (section === 'data') return { ...manifest.data, path: null, testPath: undefined };
   if (section === 'start') return manifest.start?.sha256 ?? null;
-  // A section of its own would be one that former manifests lack.
+  // The task is hashed with `training`, because a new section would change the digest of existing manifests.
   if (section === 'training' && manifest.task) return { ...manifest.training, task: manifest.task };
   return manifest[section];
 }
 
-/** One digest of all compared sections: the identity of a run, in hexadecimal. */
+/** Returns the run's identity: one hexadecimal digest of all compared sections. */
 export function manifestDigest(manifest: RunDescription): string {
   return createHash('sha256')
     .update(canonicalJson(manifestDigests(manifest)))
     .digest('hex');
 }
 
-/** JSON with sorted keys: equal values give equal text. */
+/** Serializes a value as JSON with sorted keys, so that equal values give equal text. */
 export function canonicalJson(value: unknown): string {
   return JSON.stringify(value, (_key, part) =>
     part !== null && typeof part === 'object' && !Array.isArray(part)

@@ -4,64 +4,67 @@ import type { TensorLayout } from './sum/tensor-layout.ts';
 import { type Random, seededRandom } from './support/random.ts';
 import { metricNames } from './tasks/metrics.ts';
 
-/** The most peers a run may expect; the direct topology is meant for about 16, gossip for hundreds and more. */
+/** Maximum number of peers in a run. The direct topology suits about 16 peers, and gossip suits hundreds or more. */
 export const MAX_PEERS = 4096;
-/** `topology: auto` is direct for so many planned peers: more would each hold a connection and a feed to every other one. */
+/** `topology: auto` switches to gossip above this many peers, because direct needs a connection to every peer. */
 const MAX_DIRECT_PEERS = 16;
-/** Feeds of a peer in gossip: with eight, everybody is within a dozen hops in a swarm of a thousand. */
+/** Maximum feeds per peer in gossip. With eight, a swarm of 1,000 peers has a diameter of at most 12 hops. */
 export const MAX_FEEDS = 8;
-/** The most slices of the parameter vector: beyond it a partition of the smallest model would be empty. */
+/** Maximum number of partitions. With more, the smallest model would have empty partitions. */
 export const MAX_PARTITIONS = 65_536;
-/** Statuses and words of what was taken go out whatever is published: no smaller budget can be kept. */
+/** Minimum bandwidth budget. Status messages and acknowledgments need this much even if nothing is published. */
 export const MIN_BUDGET_BYTES_PER_SECOND = 100;
 
-const share = z.number().gt(0).lte(1);
+const fraction = z.number().gt(0).lte(1);
 const count = z.number().int().positive().max(1e12);
 
 export const exchangeSchema = z.strictObject({
-  /** How peers exchange what they learn. */
+  /** Name of the strategy that peers use to exchange updates. */
   strategy: z.string().min(1).max(64),
-  /** `auto` starts from the setting below and follows what is measured; there is no warm-up then. */
+  /** `auto` starts from the settings below and adapts them to measurements. It skips the density warm-up. */
   control: z.enum(['fixed', 'auto']),
-  /** What each peer may send on average, all protocols together, where `control` is `auto`; null: what its link carries. */
+  /** Average upload limit per peer across all protocols if `control` is `auto`. Null means the link's capacity. */
   budgetBytesPerSecond: z.number().min(MIN_BUDGET_BYTES_PER_SECOND).max(1e12).nullable(),
-  /** H: minibatches between two publications. */
+  /** H: number of minibatches per round. */
   localSteps: z.number().int().min(1).max(10_000),
-  /** p: slices of the parameter vector, of which each round publishes one. */
+  /** p: number of slices of the parameter vector. Each round publishes one slice. */
   partitions: z.number().int().min(1).max(MAX_PARTITIONS),
-  /** d: share of a partition's entries that a publication carries. */
-  density: share,
-  /** Densities of the first sweeps over all partitions, one after the other. */
-  warmup: z.array(share).max(16),
-  /** `auto`, `recent`, or the factor c on what is pending. */
+  /** d: fraction of a partition's entries that an update contains. */
+  density: fraction,
+  /** Densities to use for the first passes over all partitions, one value per pass. */
+  warmup: z.array(fraction).max(16),
+  /** `auto`, `recent`, or a factor c: gradients are computed at the shared weights plus c times the residual. */
   lookahead: z.union([z.enum(['auto', 'recent']), z.number().min(0).max(MAX_PEERS)]),
-  /** `mean` multiplies steps by 1/n of the contributing peers, `sum` does not. */
+  /** `mean` divides each step by the number of contributing peers. `sum` leaves steps unscaled. */
   contribution: z.enum(['mean', 'sum']),
-  /** A peer computes no further while a live subscriber has this many of its updates still to apply. */
+  /** A peer pauses training while a live subscriber is this many of its updates behind. */
   staleness: z.number().int().min(1).max(1_000_000),
-  /** Who takes updates from whom: all from all, or each from a few that pass everybody's on; see protocols/updates. */
+  /** With `direct`, every peer subscribes to every other. With `gossip`, a few neighbors relay all updates. */
   topology: z.enum(['auto', 'direct', 'gossip']),
-  /** Neighbors that a peer takes updates from in gossip, at a time. */
+  /** Number of neighbors that a peer subscribes to at a time in gossip. */
   feeds: z.number().int().min(2).max(MAX_FEEDS),
-  /** The unit of fixed point is 2^-latticeBits. */
+  /** The fixed-point unit is 2^-latticeBits. */
   latticeBits: z.number().int().min(8).max(28),
-  /** Whether peers may be hostile: then each update is bounded and signed, and who does harm is expelled. Left out, all are trusted. */
+  /** If true, updates are signed and norm-bounded, and peers that harm the model are expelled. Defaults to false. */
   untrusted: z.boolean().optional(),
 });
 
 export const evaluationSchema = z.strictObject({
-  /** Swarm samples between two evaluations of a peer. */
+  /** Number of samples that the swarm trains on between two evaluations by a peer. */
   everySamples: count,
-  /** Held-out samples that stand in for the test set while running; the whole set confirms. */
+  /** Size of the evaluation subset used during training. The final result is confirmed on the whole test set. */
   samples: count,
 });
 
 export const targetSchema = z
   .strictObject({
     metric: z.enum(metricNames),
-    /** An accuracy from above, a loss or an error from below; 1 and 0 have a run go on to its limits. */
+    /**
+     * Minimum accuracy, or maximum loss or error. With an accuracy of 1 or a loss of 0, the run continues to its
+     * limits.
+     */
     value: z.number().min(0).max(1e12),
-    /** What a peer's replica may take in its file at that moment; null where its size does not matter. */
+    /** Maximum size of a peer's model file for the target to count as reached. Null means any size. */
     replicaBytes: count.nullable(),
   })
   .refine(({ metric, value }) => metric !== 'accuracy' || (value > 0 && value <= 1), {
@@ -70,9 +73,9 @@ export const targetSchema = z
   });
 
 export const limitsSchema = z.strictObject({
-  /** Samples of the whole swarm after which the run ends; also the horizon of the schedules. */
+  /** The run stops after the swarm has trained on this many samples. Schedules also end at this point. */
   samples: count,
-  /** Seconds after which it ends in any case. */
+  /** The run stops after this many seconds. */
   seconds: z
     .number()
     .gt(0)
@@ -97,35 +100,35 @@ export const defaultExchange = {
   latticeBits: 24,
 } satisfies ExchangeConfig;
 
-/** Everything a swarm peer knows about its run. Models, data and optimizers are the learner's business. */
+/** The configuration of a swarm peer. Models, data and optimizers belong to the learner and are not part of it. */
 export interface SwarmConfig {
   readonly seed: number;
   /** Number of peers that the run is planned for. */
   readonly peers: number;
   /** The tensors that are trained and exchanged. */
   readonly layout: TensorLayout;
-  /** Size of the whole model, including frozen tensors. Only reported. */
+  /** Number of parameters in the whole model, including frozen tensors. Used only for reporting. */
   readonly totalParameters: number;
-  /** Samples in one local step. */
+  /** Number of samples in one local step. */
   readonly batchSize: number;
   readonly exchange: ExchangeConfig;
   readonly evaluation: z.infer<typeof evaluationSchema>;
   readonly target: z.infer<typeof targetSchema>;
-  /** Peers stop only this far beyond the target, to allow for what compressing the model loses afterward. */
+  /** Peers must beat the target by this margin before they stop, because compression lowers the score afterward. */
   readonly targetMargin: number;
   readonly limits: z.infer<typeof limitsSchema>;
-  /** Bound on an update's norm, in fixed-point units. Null if peers trust each other. */
+  /** Maximum norm of an update, in fixed-point units. Null if peers trust each other. */
   readonly maxUpdateNorm: number | null;
   /** Compared with other peers in the handshake, and stored in checkpoints. */
   readonly manifest: RunDescription;
 }
 
-/** Whether a run's peers take updates from a few neighbors each, rather than from everybody. */
+/** Returns whether the run uses the gossip topology rather than direct connections between all peers. */
 export function isGossip({ peers, exchange }: Pick<SwarmConfig, 'peers' | 'exchange'>): boolean {
   return exchange.topology === 'auto' ? peers > MAX_DIRECT_PEERS : exchange.topology === 'gossip';
 }
 
-/** The root of one peer's random streams. Callers fork it. */
+/** Returns the root random generator of one peer. Callers fork it for each purpose. */
 export function peerRandom(seed: number, shard: number): Random {
   return seededRandom(seed).fork('peer').fork(shard);
 }

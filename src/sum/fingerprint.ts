@@ -1,41 +1,46 @@
 import { nativeLoop } from '../compute/native-loop.ts';
 import type { Delta } from './delta.ts';
 
-/** Two 32-bit lanes: an accident that cancels in both has a chance of 2^-64. It finds accidents, not attackers. */
+/**
+ * A hash made of two 32-bit lanes. It misses accidental corruption with probability 2^-64, but is not secure against
+ * attackers.
+ */
 export type Fingerprint = readonly [number, number];
 
 export const zeroFingerprint: Fingerprint = [0, 0];
 
-/** Added to the index of a parameter in the second lane, so that the lanes weigh it independently. */
+/** Added to the parameter index in the second lane, so that the two lanes use independent coefficients. */
 const LANE_OFFSET = 0x9e3779b9;
 
-/** Entries whose weights are kept, in 8 MiB: read in their order they come four times as fast as they are made. */
-const MOST_KEPT = 2 ** 20;
+/**
+ * Number of entries whose hash coefficients are cached (8 MiB). Reading them is four times as fast as computing them.
+ */
+const MAX_CACHED = 2 ** 20;
 
-/** Both lanes' weights of the first entries, for the seed that was last asked for: all replicas of a process have one. */
-let kept = { seed: 0, first: new Int32Array(0), second: new Int32Array(0) };
+/** Cached coefficients of both lanes for the most recent seed. All replicas in a process use the same seed. */
+let cache = { seed: 0, first: new Int32Array(0), second: new Int32Array(0) };
 
-/** Of dense deltas, which nobody changes. */
+/** Cached hashes of dense deltas, which are immutable. */
 const hashes = new WeakMap<Delta, { readonly seed: number; readonly fingerprint: Fingerprint }>();
 
 /**
- * A linear hash of an integer vector: per lane, the sum of `x[i] * weight(i)` modulo 2^32, every weight odd. Linear
- * means `hash(a + b) = hash(a) + hash(b)`, so k changed entries cost O(k).
+ * A linear hash of an integer vector. Each lane is the sum of `x[i] * weight(i)` modulo 2^32, with odd coefficients.
+ * Because `hash(a + b) = hash(a) + hash(b)`, updating the hash for k changed entries costs O(k).
  */
 export class LinearHash {
   readonly #seed: number;
 
-  /** @param seed equal at all peers of a run */
+  /** @param seed Must be the same on all peers of a run. */
   constructor(seed: number) {
     this.#seed = seed | 0;
   }
 
-  /** Hash of a whole vector. */
+  /** Returns the hash of a whole vector. */
   ofVector(values: Int32Array): Fingerprint {
     return this.#hash({ positions: null, offset: 0, values });
   }
 
-  /** Hash of what a delta adds. A dense one is hashed once, for all replicas of the process that apply it. */
+  /** Returns the hash of a delta. A dense delta is hashed only once for all replicas in the process. */
   ofDelta(delta: Delta): Fingerprint {
     if (delta.positions !== null) return this.#hash(delta);
     const known = hashes.get(delta);
@@ -46,9 +51,11 @@ export class LinearHash {
   }
 
   #hash({ positions, offset, values }: Delta): Fingerprint {
-    let [first, second, read] = [0, 0, 0];
+    let first = 0;
+    let second = 0;
+    let read = 0;
     if (positions === null) {
-      const weights = keptWeights(this.#seed, offset + values.length);
+      const weights = cachedWeights(this.#seed, offset + values.length);
       read = Math.max(0, Math.min(values.length, weights.first.length - offset));
       first = weightedSum(values.subarray(0, read), weights.first.subarray(offset));
       second = weightedSum(values.subarray(0, read), weights.second.subarray(offset));
@@ -62,25 +69,26 @@ export class LinearHash {
   }
 }
 
-/** Modulo 2^32. */
+/** Returns the dot product of two integer vectors modulo 2^32. */
 const weightedSum = nativeLoop('weightedSum', (values: Int32Array, weights: Int32Array): number => {
   let sum = 0;
   for (let i = 0; i < values.length; i++) sum = (sum + Math.imul(values[i]!, weights[i]!)) | 0;
   return sum;
 });
 
-/** Of so many entries from the first one on, or of as many as are kept. */
-function keptWeights(seed: number, entries: number): typeof kept {
-  const count = Math.min(entries, MOST_KEPT);
-  if (kept.seed !== seed || kept.first.length < count) {
-    const [first, second] = [new Int32Array(count), new Int32Array(count)];
+/** Returns the cached coefficients, extending the cache to cover `entries` entries up to its size limit. */
+function cachedWeights(seed: number, entries: number): typeof cache {
+  const count = Math.min(entries, MAX_CACHED);
+  if (cache.seed !== seed || cache.first.length < count) {
+    const first = new Int32Array(count);
+    const second = new Int32Array(count);
     for (let index = 0; index < count; index++) {
       first[index] = firstWeight(index, seed);
       second[index] = secondWeight(index, seed);
     }
-    kept = { seed, first, second };
+    cache = { seed, first, second };
   }
-  return kept;
+  return cache;
 }
 
 function firstWeight(index: number, seed: number): number {
@@ -91,7 +99,7 @@ function secondWeight(index: number, seed: number): number {
   return oddWeight((index + LANE_OFFSET) ^ seed);
 }
 
-/** MurmurHash3's 32-bit finaliser (Appleby 2011), made odd so that no bit of a value is lost. */
+/** MurmurHash3's 32-bit finalizer (Appleby 2011). The result is odd, so multiplying by it loses no bits. */
 function oddWeight(key: number): number {
   let h = key | 0;
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);
@@ -107,7 +115,7 @@ export function sameFingerprint(a: Fingerprint, b: Fingerprint): boolean {
   return a[0] === b[0] && a[1] === b[1];
 }
 
-/** Sixteen hexadecimal digits. */
+/** Formats a fingerprint as 16 hexadecimal digits. */
 export function formatFingerprint(fingerprint: Fingerprint): string {
   return fingerprint.map((lane) => lane.toString(16).padStart(8, '0')).join('');
 }

@@ -1,29 +1,32 @@
 import { nativeLoop } from '../compute/native-loop.ts';
 import { MurmurError } from '../support/errors.ts';
 
-/** S wraps at 2^31, which keeps replicas equal and ruins the model: half of that is never learned, only diverged to. */
+/**
+ * A weight beyond this value means that training has diverged. The shared sum overflows at 2^31, which would keep the
+ * replicas equal but ruin the model.
+ */
 export const MAX_FIXED_POINT_VALUE = 2 ** 30;
 
-/** Each value as the nearest number of units: `round(value / unit)`. */
+/** Converts floats to fixed point: `round(value / unit)`. */
 export function toFixedPoint(values: Float32Array, unit: number): Int32Array {
   const integers = new Int32Array(values.length);
   for (let i = 0; i < values.length; i++) integers[i] = Math.round(values[i]! / unit);
   return integers;
 }
 
-/** Size of one fixed-point step, from `exchange.latticeBits`. */
+/** Returns the value of one fixed-point unit for the given `exchange.latticeBits`. */
 export function fixedPointUnit(bits: number): number {
   return 2 ** -bits;
 }
 
 /**
- * Largest step that one update may make at one parameter, in units of the fixed point: an eighth of what Int32 spans to either
- * side (16.0 with units of 2^-24), so that no single update brings the sum near wrap-around. Larger values are
- * published up to here and leave their rest residual.
+ * The largest change that one update may make to one parameter, in fixed-point units. It is an eighth of the positive
+ * Int32 range (16.0 with a unit of 2^-24), so a single update cannot bring the sum close to overflow. Larger values are
+ * clamped, and the excess stays in the residual.
  */
 export const MAX_MAGNITUDE = 2 ** 28;
 
-/** Whether no value is larger than `bound` either way. */
+/** Returns whether every value lies in `[-bound, bound]`. */
 export function isWithin(values: Int32Array, bound = MAX_MAGNITUDE): boolean {
   return largestMagnitude(values) <= bound;
 }
@@ -36,14 +39,14 @@ const largestMagnitude = nativeLoop('largestMagnitude', (values: Int32Array): nu
 });
 
 /**
- * The fixed-point value of a finite number: rounded to the nearest unit and bounded. Both ends of a code call this one.
- * (Not with `Math.round`, which costs four times as much.)
+ * Converts a finite number to fixed point, rounding to the nearest unit and clamping to `MAX_MAGNITUDE`. Encoders and
+ * decoders must both use this function. It avoids `Math.round`, which is four times as slow.
  */
 export function fixedPointValue(value: number, unit: number): number {
   return Math.max(-MAX_MAGNITUDE, Math.min(MAX_MAGNITUDE, Math.floor(value / unit + 0.5)));
 }
 
-/** `fixedPointValue` of each entry. */
+/** Applies `fixedPointValue` to every entry. */
 export function fixedPointValues(entries: Float32Array, unit: number): Int32Array {
   const values = new Int32Array(entries.length);
   writeFixedPoint(values, entries, unit);
@@ -54,12 +57,12 @@ const writeFixedPoint = nativeLoop('writeFixedPoint', (into: Int32Array, entries
   for (let i = 0; i < into.length; i++) into[i] = fixedPointValue(entries[i]!, unit);
 });
 
-/** The way back. */
+/** Converts fixed-point values back to floats. */
 export const writeFloats = nativeLoop('writeFloats', (into: Float32Array, values: Int32Array, unit: number): void => {
   for (let i = 0; i < into.length; i++) into[i] = values[i]! * unit;
 });
 
-/** Whether all are finite numbers. */
+/** Returns whether no entry is NaN or infinite. */
 export function areFinite(entries: Float32Array): boolean {
   return countFinite(entries) === entries.length;
 }
@@ -70,19 +73,21 @@ const countFinite = nativeLoop('countFinite', (entries: Float32Array): number =>
   return count;
 });
 
-/** Whether `value` may stand for a magnitude on the wire. */
+/** Returns whether `value` is a valid magnitude in an encoded update. */
 export function isMagnitude(value: number): boolean {
   return Number.isInteger(value) && value >= 1 && value <= MAX_MAGNITUDE;
 }
 
-/** Residual updates hold finite numbers while training is sound. Throws TRAINING_DIVERGED. */
+/** Throws TRAINING_DIVERGED if a value from the residual is NaN or infinite. */
 export function requireFinite(value: number): void {
-  if (!Number.isFinite(value)) throw diverged(`a residual update is ${value}`);
+  if (!Number.isFinite(value)) throw diverged(`training diverged (the residual contains ${value})`);
 }
 
-/** Throws TRAINING_DIVERGED where a weight may soon wrap. */
+/** Throws TRAINING_DIVERGED if a weight is close to overflowing the fixed-point range. */
 export function requireRange(sum: Int32Array): void {
-  if (!isWithin(sum, MAX_FIXED_POINT_VALUE)) throw diverged('a weight leaves the range of fixed point');
+  if (!isWithin(sum, MAX_FIXED_POINT_VALUE)) {
+    throw diverged('training diverged (a weight exceeds the fixed-point range)');
+  }
 }
 
 export function diverged(problem: string): MurmurError {

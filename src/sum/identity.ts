@@ -1,17 +1,17 @@
 import { isOf, type OriginKey, originKey, type PeerName } from './origin.ts';
 
 /**
- * The origin under which a peer publishes: its name and an incarnation. It changes within a process where the peer
- * gives up updates that it has published (docs/algorithm.md, Adoption): no sequence number is used twice.
+ * Tracks the origin (peer name and incarnation) under which a peer publishes. A peer switches to a new origin when it
+ * discards updates that it has already published, so that no sequence number is used twice. See docs/algorithm.md.
  */
 export class Identity {
   readonly peer: PeerName;
   readonly #drawIncarnation: () => bigint;
   #origin: OriginKey;
-  /** All that this process has published under. */
+  /** Every origin that this process has used. */
   readonly #used = new Set<OriginKey>();
 
-  /** @param drawIncarnation 64 random bits */
+  /** @param drawIncarnation Returns 64 random bits. */
   constructor(peer: PeerName, drawIncarnation: () => bigint) {
     this.peer = peer;
     this.#drawIncarnation = drawIncarnation;
@@ -23,7 +23,7 @@ export class Identity {
     return this.#origin;
   }
 
-  /** Another origin of this peer, for `become`. */
+  /** Returns a new random origin for this peer, which can be passed to `become`. */
   drawOrigin(): OriginKey {
     return originKey({ peer: this.peer, incarnation: this.#drawIncarnation() });
   }
@@ -33,12 +33,12 @@ export class Identity {
     this.#used.add(origin);
   }
 
-  /** Whether it is an origin of this peer under which it no longer publishes. */
+  /** Returns whether `origin` belongs to this peer but is not its current origin. */
   isFormer(origin: OriginKey): boolean {
     return origin !== this.#origin && isOf(origin, this.peer);
   }
 
-  /** Whether another process has published under it: an earlier one of this peer, or one with a copy of its key. */
+  /** Returns whether `origin` has this peer's name but comes from an earlier process or one with a copy of its key. */
   isOfAnotherProcess(origin: OriginKey): boolean {
     return isOf(origin, this.peer) && !this.#used.has(origin);
   }

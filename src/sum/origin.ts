@@ -2,28 +2,28 @@
 export type PeerName = string;
 
 /**
- * Who published an update: a peer, and a random 64-bit number, drawn anew by every process before its first publication
- * and whenever the peer gives up updates that it has published (`Identity`). A sequence number is therefore never used
- * twice, not by a restored checkpoint and not by a cloned container.
+ * The publisher of an update: a peer name and a random 64-bit incarnation. A peer draws a new incarnation in each
+ * process, and whenever it discards updates that it has published (see `Identity`). A sequence number is therefore
+ * never reused, even by a restored checkpoint or a cloned container.
  */
 export interface Origin {
   readonly peer: PeerName;
   readonly incarnation: bigint;
 }
 
-/** The origin as a key of maps: `peer/incarnation`, the number in 16 hexadecimal digits. */
+/** An origin as a map key: `peer/incarnation`, with the incarnation as 16 hexadecimal digits. */
 export type OriginKey = string & { readonly brand?: 'OriginKey' };
 
 export function originKey(origin: Origin): OriginKey {
   return interned(`${origin.peer}/${origin.incarnation.toString(16).padStart(16, '0')}`);
 }
 
-/** The peer alone, without reading the number. */
+/** Returns the peer name in an origin key without parsing the incarnation. */
 export function peerOf(key: OriginKey): PeerName {
   return key.slice(0, key.lastIndexOf('/'));
 }
 
-/** Whether `peerOf(key)` is `peer`; it is asked with every update, and makes no text. */
+/** Equivalent to `peerOf(key) === peer`, but allocates no string, because it is called for every update. */
 export function isOf(key: OriginKey, peer: PeerName): boolean {
   return key.lastIndexOf('/') === peer.length && key.startsWith(peer);
 }
@@ -34,8 +34,8 @@ export function parseOriginKey(key: OriginKey): Origin {
 }
 
 /**
- * The one copy of a text that all equal ones share, for names that come again with every message and are keys of many
- * maps: they are then told apart without being read. Engines keep one copy of a key, as long as anybody uses it.
+ * Returns the interned copy of a string. Names arrive with every message and are used as map keys, and interned strings
+ * compare by pointer. This works because V8 interns property keys for as long as they are in use.
  */
 export function interned(text: string): string {
   return Object.keys({ [text]: true })[0]!;

@@ -3,46 +3,46 @@ import { addFingerprints, type Fingerprint, LinearHash, sameFingerprint, zeroFin
 import type { OriginKey } from './origin.ts';
 import { type Standing, VersionVector } from './version-vector.ts';
 
-/** Updates `(from, to]` of one origin, as integers to add. */
+/** The updates of one origin with sequence numbers in `(from, to]`, as a delta to add to the shared sum. */
 export interface Update {
   readonly origin: OriginKey;
-  /** Exclusive. */
+  /** Sequence number just before the first update. */
   readonly from: number;
-  /** Inclusive; `from + 1` unless several were merged. */
+  /** Sequence number of the last update. Equals `from + 1` unless several updates were merged. */
   readonly to: number;
   readonly delta: Delta;
 }
 
-/** S and what is known of it, at one instant; the entries of both lists are of the same origins. */
+/** The state of the shared sum at one instant. `vector` and `fingerprints` list the same origins. */
 export interface SumSnapshot {
-  /** S, one fixed-point integer per parameter. */
+  /** The shared weights, one fixed-point integer per parameter. */
   readonly values: Int32Array;
-  /** What is applied, per origin. */
+  /** The version vector: the highest applied sequence number of each origin. */
   readonly vector: readonly (readonly [OriginKey, number])[];
-  /** F_o: the hash of all that each had published up to where the vector stands. */
+  /** For each origin, the hash of the sum of its applied updates. */
   readonly fingerprints: readonly (readonly [OriginKey, Fingerprint])[];
 }
 
 /**
- * The model that all peers share: a start vector plus every published update exactly once, in any order. Integers,
- * so that two peers with the same set of updates hold the same bits (docs/algorithm.md, The shared sum).
+ * The shared sum: the initial weights plus every published update exactly once, in any order. It uses integer
+ * arithmetic, so two peers that have applied the same updates hold identical bits. See docs/algorithm.md.
  */
 export class ReplicatedSum {
-  /** S, one fixed-point integer per parameter. Changed only here. */
+  /** The shared weights, one fixed-point integer per parameter. Only this class may modify them. */
   readonly values: Int32Array;
   readonly vector = new VersionVector();
   readonly #hash: LinearHash;
   readonly #start: Fingerprint;
   readonly #origins = new Map<OriginKey, Fingerprint>();
 
-  /** Takes over `start`. `hashSeed` is equal at all peers of a run. */
+  /** Takes ownership of `start`, the initial weights. `hashSeed` must be the same on all peers of a run. */
   constructor(start: Int32Array, hashSeed: number) {
     this.values = start;
     this.#hash = new LinearHash(hashSeed);
     this.#start = this.#hash.ofVector(start);
   }
 
-  /** Adds an update that is next in its origin's order; any other leaves everything as it was. Tells which it was. */
+  /** Applies the update if it is the next one from its origin, and ignores it otherwise. Returns which case applied. */
   apply(update: Update): Standing {
     const standing = this.vector.standing(update.origin, update.from, update.to);
     if (standing !== 'next') return standing;
@@ -55,7 +55,7 @@ export class ReplicatedSum {
     return standing;
   }
 
-  /** Puts another peer's sum in the place of this one; both have the same start. */
+  /** Replaces this sum with another peer's snapshot. Both must have the same initial weights. */
   adopt({ values, vector, fingerprints }: SumSnapshot): void {
     this.values.set(values);
     this.vector.replace(vector);
@@ -63,22 +63,22 @@ export class ReplicatedSum {
     for (const [origin, fingerprint] of fingerprints) this.#origins.set(origin, fingerprint);
   }
 
-  /** For another peer to adopt. The values are not copied. */
+  /** Returns a snapshot for another peer to adopt. The values are not copied. */
   snapshot(): SumSnapshot {
     return { values: this.values, vector: [...this.vector.entries()], fingerprints: [...this.#origins] };
   }
 
-  /** F_o: hash of all that one origin published, up to where the vector stands. */
+  /** Returns the hash of the sum of all applied updates from one origin. */
   originFingerprint(origin: OriginKey): Fingerprint {
     return this.#origins.get(origin) ?? zeroFingerprint;
   }
 
-  /** F(S), from S itself: O(parameters). */
+  /** Computes the fingerprint of the shared weights, in O(parameters) time. */
   fingerprint(): Fingerprint {
     return this.#hash.ofVector(this.values);
   }
 
-  /** The fingerprint equation: F(S) = F(start) + sum over origins of F_o. */
+  /** Checks that the fingerprint equals the hash of the initial weights plus the fingerprints of all origins. */
   holds(fingerprint = this.fingerprint()): boolean {
     let expected = this.#start;
     for (const part of this.#origins.values()) expected = addFingerprints(expected, part);

@@ -6,7 +6,7 @@ export interface TensorSpec {
 
 /** A tensor's position in the flat parameter vector. */
 export type Placed<Spec extends TensorSpec = TensorSpec> = Spec & {
-  /** Index of its first element in the flat vector. */
+  /** Index of the tensor's first element in the flat vector. */
   readonly offset: number;
   readonly size: number;
 };

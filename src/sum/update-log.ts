@@ -1,48 +1,48 @@
 import type { OriginKey } from './origin.ts';
 
-/** One published update as it came over the wire; the bytes are never changed. */
+/** A published update in its wire encoding. The bytes are immutable. */
 export interface LogEntry {
   readonly origin: OriginKey;
-  /** Covers `(from, to]`. */
+  /** The entry covers the sequence numbers in `(from, to]`. */
   readonly from: number;
   readonly to: number;
   readonly bytes: Uint8Array;
 }
 
-/** What an entry takes in memory beside its bytes, the objects and the buffer that hold them: 717 measured with 770-byte frames. */
+/** Estimated memory per entry in addition to its payload. The measured value is 717 bytes with 770-byte frames. */
 export const ENTRY_OVERHEAD_BYTES = 768;
 
 interface OriginLog {
-  /** In order, without a gap. */
+  /** Consecutive entries in sequence order. */
   entries: LogEntry[];
-  /** Sequence up to which entries were evicted: whoever stands below it cannot be served. */
+  /** Highest evicted sequence number. The log cannot serve a peer that is further behind than this. */
   floor: number;
-  /** Where the last entry ends, or the floor. */
+  /** Sequence number of the last entry, or `floor` if there are no entries. */
   end: number;
 }
 
-/** What a log holds for who has all up to some sequence of an origin. */
+/** The result of looking up one origin's updates after a given sequence number. */
 export interface Supply {
-  /** Where the log begins for them: beyond where they stand, it cannot serve them. */
+  /** The log cannot serve a request that starts below this sequence number. */
   readonly floor: number;
-  /** Entries one after the other, the first of which starts where they stand; none where they have all. */
+  /** Consecutive entries starting at the requested sequence number. Empty if the log has none to send. */
   readonly entries: readonly LogEntry[];
 }
 
 const NOTHING: Supply = { floor: 0, entries: [] };
 
 /**
- * The newest updates of all origins, bounded in bytes of memory: what a peer can serve to others, its own and those of origins
- * that have fallen silent. The oldest to arrive goes first.
+ * The most recent updates from all origins, kept so that they can be served to other peers even after their publisher
+ * has left. Memory use is bounded, and entries are evicted in order of arrival.
  */
 export class UpdateLog {
   readonly #maxBytes: number;
   readonly #origins = new Map<OriginKey, OriginLog>();
-  /** In order of arrival, one item an entry: the next to evict from is at `#oldest`. */
+  /** The eviction queue, with one item per entry in order of arrival. Its head is at index `#oldest`. */
   #arrivals: OriginLog[] = [];
   #oldest = 0;
   #bytes = 0;
-  /** Origins of which there are entries; of the others it is only known where their logs end. */
+  /** Number of origins that have at least one entry. */
   #held = 0;
 
   constructor(maxBytes: number) {
@@ -53,7 +53,7 @@ export class UpdateLog {
     return this.#bytes;
   }
 
-  /** Origins of which it holds any updates. */
+  /** Number of origins that have at least one entry in the log. */
   get heldOrigins(): number {
     return this.#held;
   }
@@ -63,8 +63,8 @@ export class UpdateLog {
   }
 
   /**
-   * Appends an update, next in its origin's order as the caller's vector has it. It starts where the origin's log ends;
-   * where it does not, for that vector came with another peer's replica, the log starts anew at its `from`.
+   * Appends an update that is next in its origin's sequence according to the caller's version vector. If it does not
+   * follow the last entry, because the caller has adopted a snapshot, that origin's log restarts at `entry.from`.
    */
   append(entry: LogEntry): void {
     let log = this.#origins.get(entry.origin);
@@ -81,8 +81,8 @@ export class UpdateLog {
   }
 
   /**
-   * Drops what is held of an origin beyond a sequence: its log then ends there or, where an entry that reached beyond was
-   * merged, before. For a peer whose vector has gone back to that sequence with the replica that it adopted.
+   * Drops an origin's entries after the sequence number `above`, including a merged entry that spans it. Call this when
+   * adopting a snapshot has moved the version vector backward.
    */
   forget(origin: OriginKey, above: number): void {
     const log = this.#origins.get(origin);
@@ -94,8 +94,8 @@ export class UpdateLog {
   }
 
   /**
-   * Starts an origin's log anew at a sequence, where it does not end there: for a peer whose vector came to it by another
-   * way than update by update. Whoever stands below is told that the log does not reach.
+   * Restarts an origin's log at sequence number `at`, unless it already ends there. Call this when the version vector
+   * has jumped, as it does after a snapshot. Requests for earlier updates can no longer be served.
    */
   restart(origin: OriginKey, at: number): void {
     const log = this.#origins.get(origin) ?? { entries: [], floor: at, end: at };
@@ -103,12 +103,12 @@ export class UpdateLog {
     if (log.end !== at) this.#startAt(log, at);
   }
 
-  /** Highest sequence that is no longer held of an origin; 0 when nothing is missing. */
+  /** Returns the highest sequence number of an origin that is no longer in the log, or 0 if none is missing. */
   floor(origin: OriginKey): number {
     return this.#origins.get(origin)?.floor ?? 0;
   }
 
-  /** The entry that starts at `from`, or null where there is none (yet, or any more). */
+  /** Returns the entry that starts at `from`, or null if it has not arrived or has been evicted. */
   entryFrom(origin: OriginKey, from: number): LogEntry | null {
     const entries = this.#origins.get(origin)?.entries;
     if (entries === undefined) return null;
@@ -116,19 +116,21 @@ export class UpdateLog {
     return entry?.from === from ? entry : null;
   }
 
-  /** What there is beyond `from`, up to `most` entries. A merged one that began before `from` cannot be taken apart. */
-  beyond(origin: OriginKey, from: number, most: number): Supply {
+  /**
+   * Returns up to `limit` entries after `from`. A merged entry that spans `from` cannot be split, so it is not served.
+   */
+  beyond(origin: OriginKey, from: number, limit: number): Supply {
     const log = this.#origins.get(origin);
     if (log === undefined) return NOTHING;
     const { entries, floor, end } = log;
     if (end <= from || entries.length === 0) return { floor, entries: [] };
-    // Mostly one has come.
+    // Fast path: usually exactly one new entry has arrived.
     const last = entries.at(-1)!;
     if (last.from === from) return { floor, entries: [last] };
     const first = firstIndex(entries, ({ to }) => to > from);
     const entry = entries[first]!;
     if (entry.from < from) return { floor: entry.to, entries: [] };
-    return { floor, entries: entry.from === from ? entries.slice(first, first + most) : [] };
+    return { floor, entries: entry.from === from ? entries.slice(first, first + limit) : [] };
   }
 
   #startAt(log: OriginLog, at: number): void {
@@ -137,7 +139,7 @@ export class UpdateLog {
     log.end = at;
   }
 
-  /** Removes an origin's entries from the one at `first` on, and their items among the arrivals. */
+  /** Removes an origin's entries from index `first` on, along with their items in the eviction queue. */
   #remove(log: OriginLog, first: number): void {
     const removed = log.entries.splice(first);
     if (first === 0 && removed.length > 0) this.#held--;
@@ -160,7 +162,7 @@ export class UpdateLog {
   }
 }
 
-/** The first of the entries for which `isBeyond` holds, as it does for all after it. */
+/** Binary search for the index of the first entry that satisfies `isBeyond`, which must be monotonic. */
 function firstIndex(entries: readonly LogEntry[], isBeyond: (entry: LogEntry) => boolean): number {
   let low = 0;
   let high = entries.length;

@@ -1,24 +1,24 @@
 import { createHash } from 'node:crypto';
 import { type OriginKey, type PeerName, peerOf } from './origin.ts';
 
-/** How an update `(from, to]` of one origin stands to what a vector covers of that origin. */
+/** How an update `(from, to]` relates to the updates that a version vector already covers. */
 export type Standing =
-  /** Starts exactly where the vector stands. */
+  /** The update directly follows the last applied one. */
   | 'next'
-  /** Wholly covered. */
+  /** The update has already been applied. */
   | 'covered'
-  /** Starts beyond: something is missing in between. */
+  /** One or more earlier updates are missing. */
   | 'gap'
-  /** Partly covered; its parts cannot be separated. */
+  /** The update is a merged one that is partly applied, and it cannot be split. */
   | 'straddles';
 
 /**
- * No count is told beyond this, whatever a hostile origin's sequence adds to it: at a thousand updates a second good for 8,900
- * years, and exact in a double with room to add.
+ * Cap on the reported number of updates, in case a hostile origin uses huge sequence numbers. It lasts 8,900 years at
+ * 1,000 updates per second, and sums of such counts are still exact in a double.
  */
 export const MAX_TOTAL = 2 ** 48;
 
-/** What a peer knows: per origin, the highest sequence applied with no gap below it. */
+/** Maps each origin to the highest sequence number that has been applied without gaps. */
 export class VersionVector {
   readonly #highest: Map<OriginKey, number>;
   #total = 0;
@@ -29,7 +29,7 @@ export class VersionVector {
     for (const sequence of this.#highest.values()) this.#total += sequence;
   }
 
-  /** Zero for an origin never heard of. */
+  /** Returns the highest applied sequence number of an origin, or 0 if the origin is unknown. */
   get(origin: OriginKey): number {
     return this.#highest.get(origin) ?? 0;
   }
@@ -41,14 +41,14 @@ export class VersionVector {
     return from > highest ? 'gap' : 'straddles';
   }
 
-  /** Moves one origin forward. The caller has asked for the standing. */
+  /** Advances an origin to sequence number `to`. The caller must have checked that the update is next in order. */
   advance(origin: OriginKey, to: number): void {
     this.#total += to - this.get(origin);
     this.#highest.set(origin, to);
     this.#digest = null;
   }
 
-  /** Puts other entries in the place of all. */
+  /** Replaces all entries. */
   replace(entries: Iterable<readonly [OriginKey, number]>): void {
     this.#digest = null;
     this.#total = 0;
@@ -56,12 +56,12 @@ export class VersionVector {
     for (const [origin, sequence] of entries) this.advance(origin, sequence);
   }
 
-  /** Updates of all origins, up to `MAX_TOTAL`. */
+  /** Returns the number of updates from all origins, capped at `MAX_TOTAL`. */
   total(): number {
     return Math.min(MAX_TOTAL, this.#total);
   }
 
-  /** Whether this vector has everything that `other` has. */
+  /** Returns whether this vector includes every update that `other` includes. */
   covers(other: VersionVector): boolean {
     for (const [origin, sequence] of other.#highest) if (this.get(origin) < sequence) return false;
     return true;
@@ -71,7 +71,7 @@ export class VersionVector {
     return this.covers(other) && other.covers(this);
   }
 
-  /** 128 bits of SHA-256 in hexadecimal: equal vectors, and no others, have equal ones. Kept until the vector changes. */
+  /** Returns the first 128 bits of the vector's SHA-256, in hexadecimal. Cached until the vector changes. */
   digest(): string {
     if (this.#digest === null) {
       const sorted = [...this.#highest].filter(([, sequence]) => sequence > 0).sort(([a], [b]) => (a < b ? -1 : 1));
@@ -89,9 +89,9 @@ export class VersionVector {
   }
 }
 
-/** The origins of a vector as one number each, by peer: sums over a peer's incarnations. */
+/** Returns the number of updates per peer, summed over the peer's incarnations. */
 export function sequencesByPeer(entries: Iterable<readonly [OriginKey, number]>): Record<PeerName, number> {
-  // Without a prototype, where peers of any name would be found.
+  // A null prototype keeps peer names such as "constructor" from matching inherited properties.
   const sums: Record<PeerName, number> = Object.create(null);
   for (const [origin, sequence] of entries) {
     const peer = peerOf(origin);

@@ -1,12 +1,12 @@
-/** Time comes from outside: the system's in a real peer, a virtual one in a simulation. */
+/** An injected time source: the system clock in a real peer, a virtual clock in a simulation. */
 export interface Clock {
-  /** Milliseconds since the Unix epoch, with fractions; never goes back within a process. */
+  /** Fractional milliseconds since the Unix epoch. Monotonic within a process. */
   nowMs(): number;
-  /** Calls `action` once after `delayMs`; the returned function cancels it. */
+  /** Calls `action` once after `delayMs`. Returns a function that cancels the timer. */
   after(delayMs: number, action: () => void): () => void;
 }
 
-/** Resolves after `delayMs`, or at once when `signal` aborts. Never rejects: who cares looks at the signal. */
+/** Resolves after `delayMs`, or as soon as `signal` aborts. Never rejects, so check the signal afterward. */
 export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted) return resolve();

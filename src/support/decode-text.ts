@@ -1,11 +1,11 @@
-/** Bytes that `encodingOf` needs to see. */
+/** Number of leading bytes that `detectEncoding` needs. */
 export const ENCODING_HEAD_BYTES = 4;
 
 export type TextEncoding = 'utf-8' | 'utf-16le' | 'utf-16be';
 
 /**
- * How text is encoded that begins so. Windows' tools save UTF-16, nearly always with a byte-order mark; without one the zero
- * beside the first character shows it, which is ASCII in JSON.
+ * Detects the encoding of a text file from its first bytes. Windows tools save UTF-16, usually with a byte-order mark.
+ * Without a mark, UTF-16 is recognized by the zero byte in the first character, which is always ASCII in JSON.
  */
 export function encodingOf(head: Uint8Array): TextEncoding {
   const [first, second] = head;
@@ -16,7 +16,7 @@ export function encodingOf(head: Uint8Array): TextEncoding {
   return first === 0 && second !== 0 ? 'utf-16be' : 'utf-8';
 }
 
-/** A text file's text, without a byte-order mark; null where it is in none of these encodings. */
+/** Decodes a text file and strips its byte-order mark. Returns null if it is not valid UTF-8 or UTF-16. */
 export function decodeText(bytes: Uint8Array): string | null {
   try {
     return new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes);

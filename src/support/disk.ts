@@ -3,43 +3,43 @@ import { mkdir, mkdtemp, open, opendir, rename, rm, stat, writeFile } from 'node
 import { basename, dirname, join } from 'node:path';
 import { MurmurError } from './errors.ts';
 
-/** Files as data sets need them. Failures are DATA_MISSING, or DATA_CORRUPT where a file is too large. */
+/** The file operations that data sets need. Methods throw DATA_MISSING, or DATA_CORRUPT if a file is too large. */
 export interface Disk {
-  /** The whole file, or null where there is none. Refuses one of more than `maxBytes`. */
+  /** Reads a whole file. Returns null if it does not exist, and throws if it is larger than `maxBytes`. */
   read(path: string, maxBytes: number): Promise<Uint8Array | null>;
-  /** The same at once, for samples in files of their own: these are read one by one, by whoever waits for them. */
+  /** Synchronous version of `read`, for data sets that store one sample per file and load samples on demand. */
   readNow(path: string, maxBytes: number): Uint8Array | null;
-  /** A file of any size, to be read in parts; null where there is none. */
+  /** Opens a file of any size for random access. Returns null if it does not exist. */
   open(path: string): Promise<LargeFile | null>;
-  /** What a folder holds, but no more than `most` entries, in any order; null where there is no folder. */
-  list(folder: string, most: number): Promise<FolderEntry[] | null>;
+  /** Lists up to `maxEntries` entries of a folder, in any order. Returns null if the folder does not exist. */
+  list(folder: string, maxEntries: number): Promise<FolderEntry[] | null>;
   /**
-   * Puts a file in its place whole or not at all, and makes its folder: readers and other writers see no half file.
+   * Writes a file atomically, creating its folder if needed. Other processes never see a partly written file.
    *
-   * @param mode who may read and write it, less what the process's umask takes away
+   * @param mode Permission bits, before the umask is applied.
    */
   replace(path: string, content: Uint8Array, mode?: number): Promise<void>;
 }
 
-/** Needs no closing: a data set has no end, and may have thousands of files. */
+/** A file that is read in parts. It keeps no descriptor open, because a data set may have thousands of files. */
 export interface LargeFile {
   readonly path: string;
-  /** In bytes, when it was opened. */
+  /** Size in bytes at the time the file was opened. */
   readonly size: number;
-  /** The `length` bytes from byte `from` on, all of which must be in the file. Throws DATA_CORRUPT where it is shorter by now. */
+  /** Reads `length` bytes at offset `from`. Throws DATA_CORRUPT if the file has been truncated since it was opened. */
   read(from: number, length: number): Uint8Array;
 }
 
 export interface FolderEntry {
   readonly name: string;
-  /** A link to a folder is neither folder nor file: who follows it may walk in a circle, or far away. */
+  /** A symlink to a folder is `other`, because following it could loop or lead outside the data set. */
   readonly kind: 'file' | 'folder' | 'other';
 }
 
-/** Folders of drafts that a process which was killed left behind have names that begin so. */
+/** Name prefix of the temporary folders that `Disk.replace` creates. A killed process may leave one behind. */
 export const DRAFT_PREFIX = '.draft-';
 
-/** The disk of this machine. */
+/** The local file system. */
 export const nodeDisk: Disk = { read, readNow, open: openLarge, list, replace };
 
 async function read(path: string, maxBytes: number): Promise<Uint8Array | null> {
@@ -82,7 +82,7 @@ async function openLarge(path: string): Promise<LargeFile | null> {
   try {
     const found = await stat(path);
     if (!found.isFile()) return null;
-    // Told now, not at the first sample.
+    // Open the file once, so that a permission error is reported now and not when the first sample is read.
     closeSync(openSync(path, 'r'));
     return { path, size: found.size, read: (from, length) => readPart(path, from, length) };
   } catch (error) {
@@ -99,7 +99,7 @@ function readPart(path: string, from: number, length: number): Uint8Array {
     try {
       for (let at = 0; at < length; ) {
         const read = readSync(file, bytes, at, length - at, from + at);
-        if (read === 0) throw shortened(path, from + at);
+        if (read === 0) throw truncated(path, from + at);
         at += read;
       }
     } finally {
@@ -112,12 +112,12 @@ function readPart(path: string, from: number, length: number): Uint8Array {
   return bytes;
 }
 
-async function list(path: string, most: number): Promise<FolderEntry[] | null> {
+async function list(path: string, maxEntries: number): Promise<FolderEntry[] | null> {
   try {
     const entries: FolderEntry[] = [];
-    // Leaving the loop closes the folder.
+    // Exiting the loop closes the directory handle.
     for await (const entry of await opendir(path)) {
-      if (entries.length === most) break;
+      if (entries.length === maxEntries) break;
       const kind = entry.isDirectory() ? 'folder' : entry.isFile() ? 'file' : await kindOfLink(join(path, entry.name));
       entries.push({ name: entry.name, kind });
     }
@@ -129,7 +129,7 @@ async function list(path: string, most: number): Promise<FolderEntry[] | null> {
   }
 }
 
-/** Links to files count as files, as caches of data sets have them. */
+/** A symlink to a file counts as a file, because data set caches often consist of symlinks. */
 async function kindOfLink(path: string): Promise<FolderEntry['kind']> {
   const target = await stat(path).catch(() => null);
   return target?.isFile() ? 'file' : 'other';
@@ -140,15 +140,15 @@ async function replace(path: string, content: Uint8Array, mode = 0o666): Promise
   let draftFolder: string | undefined;
   try {
     await mkdir(folder, { recursive: true });
-    // A folder of its own inside the target's: the system picks a free name, and renaming stays on one file system.
+    // A temporary folder next to the target gets a unique name and keeps the rename on one file system.
     draftFolder = await mkdtemp(join(folder, DRAFT_PREFIX));
     const draft = join(draftFolder, basename(path));
-    // On the disk before it takes the name: a machine that loses power must not be left with an empty file.
+    // Flush before renaming, so that a power failure cannot leave an empty file.
     await writeFile(draft, content, { flush: true, mode });
     await rename(draft, path);
   } catch (error) {
     const code = systemCode(error);
-    throw code === undefined ? error : unusable(path, `make ${folder} writable, with room to spare (${code})`);
+    throw code === undefined ? error : unwritable(path, `make sure ${folder} is writable and has free space (${code})`);
   } finally {
     if (draftFolder !== undefined) await rm(draftFolder, { recursive: true, force: true });
   }
@@ -163,7 +163,7 @@ function unreadable(path: string, hint: string): MurmurError {
   return new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, problem: 'cannot be read', hint });
 }
 
-function unusable(path: string, hint: string): MurmurError {
+function unwritable(path: string, hint: string): MurmurError {
   return new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint });
 }
 
@@ -172,17 +172,17 @@ function tooLarge(file: string, size: number, maxBytes: number): MurmurError {
     code: 'DATA_CORRUPT',
     file,
     field: 'size',
-    problem: `is ${size} bytes where ${maxBytes} are the most`,
-    hint: 'fetch the file again from its source',
+    problem: `is ${size} bytes, which exceeds the limit of ${maxBytes}`,
+    hint: 'download the file again from its source',
   });
 }
 
-function shortened(file: string, size: number): MurmurError {
+function truncated(file: string, size: number): MurmurError {
   return new MurmurError({
     code: 'DATA_CORRUPT',
     file,
     field: 'size',
-    problem: `is ${size} bytes, fewer than when it was opened`,
-    hint: 'leave data alone while a run reads them',
+    problem: `shrank to ${size} bytes after the file was opened`,
+    hint: 'do not modify data files while a run is reading them',
   });
 }

@@ -1,14 +1,14 @@
 import type { Clock } from './clock.ts';
 import { MurmurError } from './errors.ts';
 
-/** A source that sends nothing for this long is given up: people wait at a terminal, and the next one may answer. */
+/** A download that receives no data for this long is abandoned, so that the next mirror can be tried. */
 export const SILENCE_TIMEOUT_MS = 20_000;
 
-/** A file as its publisher describes it: its size is also the most that is taken from anybody. */
+/** The published name, size and checksum of a file. A download is never allowed to exceed this size. */
 export interface PublishedFile {
   readonly name: string;
   readonly bytes: number;
-  /** Hexadecimal. */
+  /** SHA-256 checksum in hexadecimal. */
   readonly sha256: string;
 }
 
@@ -18,29 +18,29 @@ export interface FetchComponents {
 }
 
 export interface FetchOptions {
-  /** Called as a file grows: `bytes` of `total` are here. */
+  /** Called after each chunk with the number of bytes received so far and the total size. */
   readonly onProgress?: ((file: string, bytes: number, total: number) => void) | undefined;
-  /** Ends the download early. */
+  /** Cancels the download. */
   readonly signal?: AbortSignal | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
-  /** What to do where the bytes are not those published. */
+  /** The hint in the error that is thrown if the size or checksum does not match. */
   readonly hint: string;
 }
 
-/** Where a download's bytes go. One that was interrupted is continued where it stands. */
+/** The destination of a download. An interrupted download resumes after the bytes it already holds. */
 export interface Draft {
-  /** Bytes that are there already. */
+  /** Number of bytes written so far. */
   readonly received: number;
   write(chunk: Uint8Array): Promise<void>;
   clear(): Promise<void>;
-  /** Of all that is there, hexadecimal. */
+  /** Returns the SHA-256 of all bytes written so far, in hexadecimal. */
   sha256(): Promise<string>;
 }
 
 /**
- * Brings `draft` to the bytes of `file` as published, and clears it where `url` gives others.
+ * Downloads `file` from `url` into `draft`, resuming if possible. Clears the draft if verification fails.
  *
- * @throws DATA_CORRUPT where size or sum differ; any error of `fetch` and of the draft
+ * @throws DATA_CORRUPT if the size or checksum does not match. Errors from `fetch` and the draft are passed on.
  */
 export async function fetchFile(
   { fetch, clock }: FetchComponents,
@@ -51,48 +51,48 @@ export async function fetchFile(
 ): Promise<void> {
   const controller = new AbortController();
   const signal = options.signal ? AbortSignal.any([controller.signal, options.signal]) : controller.signal;
-  const giveUp = () => controller.abort(new Error(`silent for ${SILENCE_TIMEOUT_MS} ms`));
-  let cancel = clock.after(SILENCE_TIMEOUT_MS, giveUp);
-  const wrong = async (field: string, problem: string) => {
+  const onTimeout = () => controller.abort(new Error(`no data received for ${SILENCE_TIMEOUT_MS} ms`));
+  let cancel = clock.after(SILENCE_TIMEOUT_MS, onTimeout);
+  const mismatch = async (field: string, problem: string) => {
     await draft.clear();
     return new MurmurError({ code: 'DATA_CORRUPT', file: url, field, problem, hint: options.hint });
   };
   try {
     if (draft.received < file.bytes) {
-      // Asked for as it is: a server that unpacks .gz files on the way would break their sums.
+      // Disable content encoding: transparently decompressing a .gz file would change its checksum.
       const headers: Record<string, string> = { ...options.headers, 'accept-encoding': 'identity' };
       if (draft.received > 0) headers['range'] = `bytes=${draft.received}-`;
       const response = await fetch(url, { signal, headers });
       if (!response.ok || response.body === null) throw new Error(`HTTP status ${response.status}`);
-      if (!continues(response, draft.received)) await draft.clear();
+      if (!resumesAt(response, draft.received)) await draft.clear();
       for await (const chunk of response.body as AsyncIterable<Uint8Array>) {
         cancel();
-        cancel = clock.after(SILENCE_TIMEOUT_MS, giveUp);
+        cancel = clock.after(SILENCE_TIMEOUT_MS, onTimeout);
         if (draft.received + chunk.length > file.bytes) {
-          throw await wrong('size', `is over the ${file.bytes} bytes published`);
+          throw await mismatch('size', `exceeds the expected ${file.bytes} bytes`);
         }
         await draft.write(chunk);
         options.onProgress?.(file.name, draft.received, file.bytes);
       }
     }
     if (draft.received !== file.bytes) {
-      throw await wrong('size', `is ${draft.received} bytes where ${file.bytes} were published`);
+      throw await mismatch('size', `expected ${file.bytes} bytes, got ${draft.received}`);
     }
     const sum = await draft.sha256();
-    if (sum !== file.sha256) throw await wrong('sha256', `is ${sum}, not ${file.sha256}`);
+    if (sum !== file.sha256) throw await mismatch('sha256', `expected ${file.sha256}, got ${sum}`);
   } finally {
     cancel();
     controller.abort();
   }
 }
 
-/** Whether an answer goes on after the first `received` bytes; servers may ignore the range and send all. */
-function continues(response: Response, received: number): boolean {
+/** Returns whether the response starts at byte `received`. A server may ignore the range and send the whole file. */
+function resumesAt(response: Response, received: number): boolean {
   return response.status === 206 && response.headers.get('content-range')?.startsWith(`bytes ${received}-`) === true;
 }
 
-/** What OpenSSL says of a certificate that nobody known here has signed. */
-const UNKNOWN_SIGNERS = new Set([
+/** OpenSSL error codes for a certificate from an untrusted issuer. */
+const UNTRUSTED_ISSUER_CODES = new Set([
   'DEPTH_ZERO_SELF_SIGNED_CERT',
   'SELF_SIGNED_CERT_IN_CHAIN',
   'UNABLE_TO_GET_ISSUER_CERT',
@@ -100,13 +100,13 @@ const UNKNOWN_SIGNERS = new Set([
   'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
 ]);
 
-/** `fetch` hides why it failed (refused, unknown host, aborted) in the cause. */
+/** Returns the reason that `fetch` failed (refused, unknown host, aborted), which it stores in `error.cause`. */
 export function rootMessage(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const root = error.cause instanceof Error ? error.cause : error;
-  // One for each address of a host, with no message of its own.
+  // An AggregateError has no message, only one error for each address of the host.
   if (root instanceof AggregateError) return [...new Set(root.errors.map(rootMessage))].join(', ');
   const { code } = root as NodeJS.ErrnoException;
-  if (code === undefined || !UNKNOWN_SIGNERS.has(code)) return root.message;
-  return `${root.message} (where a proxy reads along, name the file of its certificate with NODE_EXTRA_CA_CERTS)`;
+  if (code === undefined || !UNTRUSTED_ISSUER_CODES.has(code)) return root.message;
+  return `${root.message} (if a proxy intercepts TLS, set NODE_EXTRA_CA_CERTS to its certificate file)`;
 }

@@ -1,45 +1,46 @@
 import { printable } from './printable.ts';
 
 /**
- * Everything that can go wrong in a way that its reader can act on: one union, told apart by `code`.
- * Tests match the code and the fields, never the text. The fields survive a worker boundary as plain data.
+ * Every error that a user can act on, as a union discriminated by `code`. Match on the code and the fields, because the
+ * message text may change. The fields are plain data, so they can be sent between worker threads.
  */
 export type Failure =
-  /** A flag, scenario, manifest or `--set` value is not usable. */
+  /** A flag, a scenario or manifest field, or a `--set` value is invalid. */
   | { code: 'CONFIG_INVALID'; field: string; problem: string; hint: string }
-  /** A data set is not where it should be and could not be fetched. */
+  /** A data set was not found and could not be downloaded. */
   | { code: 'DATA_MISSING'; field: string; path: string; problem?: string; hint: string }
-  /** A data file was found, but it is not what its name says. */
+  /** A data file exists, but its content is invalid. */
   | { code: 'DATA_CORRUPT'; file: string; field: string; problem: string; hint: string }
-  /** A replica's file is not what its name says. */
+  /** A model file is damaged or has the wrong format. */
   | { code: 'FILE_INVALID'; file: string; field: string; problem: string; hint: string }
-  /** What a peer keeps between its processes (lock, key, checkpoint) cannot be used. */
+  /** A file in a peer's state directory (lock, key or checkpoint) cannot be used. */
   | { code: 'STATE_UNUSABLE'; path: string; problem: string; hint: string }
-  /** The chosen compute backend cannot run here. */
+  /** The selected compute backend cannot run on this machine. */
   | { code: 'BACKEND_UNAVAILABLE'; backend: string; problem: string; hint: string }
   /** A GPU reported an error during a step, so its results cannot be trusted. */
   | { code: 'DEVICE_FAILED'; backend: string; problem: string; hint: string }
   /** A listening address cannot be bound. */
   | { code: 'ADDRESS_UNAVAILABLE'; address: string; problem: string; hint: string }
-  /** No given address led to a peer. */
+  /** No peer could be reached at any of the given addresses. */
   | { code: 'JOIN_FAILED'; address: string; problem: string; hint: string }
-  /** A remote peer runs another manifest. */
+  /** A remote peer is running a different manifest. */
   | { code: 'MANIFEST_MISMATCH'; peer: string; sections: string[]; hint: string }
-  /** Bytes from the network or a file break their format: counted and dropped, never applied. */
+  /** Bytes from the network or a file are malformed. Such a message is counted and dropped, never applied. */
   | { code: 'MESSAGE_INVALID'; message: string; field: string; problem: string }
-  /** A stream ended before its time. */
+  /** A stream closed unexpectedly. */
   | { code: 'STREAM_CLOSED'; peer: string; problem: string }
-  /** Something did not happen in time. */
+  /** An operation timed out. */
   | { code: 'TIMED_OUT'; waitedFor: string; timeoutMs: number; hint: string }
-  /** A peer process ended before the run did. */
+  /** A peer process exited before the run finished. */
   | { code: 'PEER_FAILED'; peer: string; problem: string; hint: string }
-  /** The loss or a gradient is no longer a number. */
+  /** The loss, a gradient or a weight is NaN, infinite or out of range. */
   | { code: 'TRAINING_DIVERGED'; field: string; problem: string; hint: string }
-  /** The replicated sum no longer equals its updates: a bug or corrupted memory. */
+  /** The shared sum does not match the updates applied to it, which indicates a bug or corrupted memory. */
   | { code: 'REPLICA_DRIFTED'; origin: string; sequence: number; problem: string };
 
 export type FailureCode = Failure['code'];
 
+/** An error with a stable `code`. `failure` holds the details as plain data. */
 export class MurmurError extends Error {
   readonly failure: Failure;
 
@@ -54,7 +55,7 @@ export class MurmurError extends Error {
   }
 }
 
-/** One line: what is wrong, where, and how to mend it. */
+/** Formats a failure as one line with its location, its cause and a suggested fix. */
 export function describeFailure(failure: Failure): string {
   switch (failure.code) {
     case 'CONFIG_INVALID':
@@ -62,7 +63,7 @@ export function describeFailure(failure: Failure): string {
       return `${failure.field}: ${failure.problem}; ${failure.hint}`;
     case 'DATA_MISSING':
       return failure.problem === undefined
-        ? `${failure.field}: no data set at ${failure.path}; ${failure.hint}`
+        ? `${failure.field}: no data set found at ${failure.path}; ${failure.hint}`
         : `${failure.field}: ${failure.path} ${failure.problem}; ${failure.hint}`;
     case 'DATA_CORRUPT':
     case 'FILE_INVALID':
@@ -73,16 +74,19 @@ export function describeFailure(failure: Failure): string {
     case 'DEVICE_FAILED':
       return `backend ${failure.backend}: ${failure.problem}; ${failure.hint}`;
     case 'ADDRESS_UNAVAILABLE':
+      return `--listen ${failure.address}: ${failure.problem}; ${failure.hint}`;
     case 'JOIN_FAILED':
-      return `${failure.code === 'JOIN_FAILED' ? '--join' : '--listen'} ${failure.address}: ${failure.problem}; ${failure.hint}`;
-    case 'MANIFEST_MISMATCH':
-      return `manifest: peer ${failure.peer} runs another manifest, different in ${failure.sections.join(', ')}; ${failure.hint}`;
+      return `--join ${failure.address}: ${failure.problem}; ${failure.hint}`;
+    case 'MANIFEST_MISMATCH': {
+      const problem = `peer ${failure.peer} runs a manifest that differs in ${failure.sections.join(', ')}`;
+      return `manifest: ${problem}; ${failure.hint}`;
+    }
     case 'MESSAGE_INVALID':
       return `${failure.message}: ${failure.field}: ${failure.problem}`;
     case 'STREAM_CLOSED':
       return `peer ${failure.peer}: ${failure.problem}`;
     case 'TIMED_OUT':
-      return `waited ${failure.timeoutMs} ms for ${failure.waitedFor}; ${failure.hint}`;
+      return `timed out after ${failure.timeoutMs} ms waiting for ${failure.waitedFor}; ${failure.hint}`;
     case 'PEER_FAILED':
       return `peer ${failure.peer}: ${failure.problem}; ${failure.hint}`;
     case 'REPLICA_DRIFTED':
@@ -90,7 +94,7 @@ export function describeFailure(failure: Failure): string {
   }
 }
 
-/** Whether `error` is one of ours, optionally of one code. */
+/** Returns whether `error` is a `MurmurError` and, if `code` is given, whether it has that code. */
 export function isFailure(error: unknown, code?: FailureCode): error is MurmurError {
   return error instanceof MurmurError && (code === undefined || error.code === code);
 }

@@ -1,16 +1,16 @@
-/** One for all: Node makes a new one, with its stack, for every abort that names none, and here nobody looks at it. */
-const ENDED = new DOMException('it is over', 'AbortError');
+/** A shared abort reason. Without one, Node creates an exception and a stack trace for every abort. */
+const ABORT_REASON = new DOMException('the operation was aborted', 'AbortError');
 
 class LinkedAbort extends AbortController {
   override abort(): void {
-    super.abort(ENDED);
+    super.abort(ABORT_REASON);
   }
 }
 
 /**
- * A controller that aborts with `signal`, and must be aborted when it is not needed any more: it then leaves nothing
- * behind at `signal`. For what begins and ends over and over: Node's `AbortSignal.any` leaves a weak reference at a
- * long-lived signal every time.
+ * Returns a controller that aborts when `signal` does. The caller must abort it when done, which removes its listener
+ * from `signal`. Use this for frequent short operations, because Node's `AbortSignal.any` leaks one weak reference on a
+ * long-lived signal per call.
  */
 export function linkedAbort(signal: AbortSignal): AbortController {
   const linked = new LinkedAbort();
@@ -23,7 +23,7 @@ export function linkedAbort(signal: AbortSignal): AbortController {
   return linked;
 }
 
-/** Rejects with the reason once `signal` aborts. */
+/** Returns a promise that rejects with the abort reason when `signal` aborts. */
 export function rejectedBy(signal: AbortSignal | undefined): Promise<never> {
   return new Promise((_resolve, reject) => {
     if (signal?.aborted) reject(signal.reason);

@@ -1,6 +1,6 @@
 import type { Clock } from './clock.ts';
 
-/** Lets one part wait for what another part does: `notify` wakes everyone who waits at that moment. */
+/** An async condition variable: `notify` wakes every caller that is currently waiting. */
 export class Notifier {
   #waiting = new Set<() => void>();
 
@@ -16,14 +16,14 @@ export class Notifier {
     return firstNotified([this], signal);
   }
 
-  /** Calls `wake` at the next `notify`; the returned function takes that back. */
+  /** Calls `wake` once at the next `notify`. Returns a function that removes the listener. */
   onNext(wake: () => void): () => void {
     this.#waiting.add(wake);
     return () => this.#waiting.delete(wake);
   }
 }
 
-/** Resolves when any of them notifies, or when `signal` aborts; leaves nothing behind at the others. */
+/** Resolves when any of the notifiers fires or `signal` aborts, and then removes all its listeners. */
 export function firstNotified(notifiers: readonly Notifier[], signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted) return resolve();
@@ -37,9 +37,9 @@ export function firstNotified(notifiers: readonly Notifier[], signal?: AbortSign
   });
 }
 
-/** Notifies once, after some time: for whoever waits for other notifiers, but no longer than that. Cancel it when nobody does any more. */
+/** A notifier that fires once after a delay, to put a time limit on `firstNotified`. Cancel it after use. */
 export class Timeout extends Notifier {
-  /** Whether that time has passed. */
+  /** Whether the delay has elapsed. */
   isOver = false;
   readonly cancel: () => void;
 

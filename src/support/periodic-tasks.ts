@@ -1,6 +1,6 @@
 import type { Clock } from './clock.ts';
 
-/** What a peer does later, or at intervals, beside its rounds, until its life ends. */
+/** A group of one-shot and repeating timers that `stop` cancels together. */
 export class PeriodicTasks {
   readonly #clock: Clock;
   readonly #cancels = new Set<() => void>();
@@ -10,14 +10,14 @@ export class PeriodicTasks {
     this.#clock = clock;
   }
 
-  /** Does it at once, and then again and again. */
+  /** Runs `task` immediately and then every `intervalMs`. */
   every(intervalMs: number, task: () => void): void {
     if (this.stopped) return;
     task();
     this.after(intervalMs, () => this.every(intervalMs, task));
   }
 
-  /** Does it once, after a while. Returns what takes it back. */
+  /** Runs `task` once after `delayMs`. Returns a function that cancels it. */
   after(delayMs: number, task: () => void): () => void {
     if (this.stopped) return () => {};
     const cancel = this.#clock.after(delayMs, () => {

@@ -1,4 +1,4 @@
-// libp2p 3 calls Promise.withResolvers, which Node 20 lacks. The first import of every entry point.
+// libp2p 3 calls Promise.withResolvers, which Node 20 lacks. Every entry point must import this file first.
 if (!('withResolvers' in Promise)) {
   Object.defineProperty(Promise, 'withResolvers', {
     configurable: true,

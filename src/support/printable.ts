@@ -1,4 +1,4 @@
-/** C0, DEL and C1, the Unicode line and paragraph separators, and the bidirectional embeddings, overrides and isolates. */
+/** Matches C0, DEL and C1 controls, Unicode line and paragraph separators, and bidirectional controls. */
 const CONTROLS = /[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu;
 const SHORT_ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' };
 
@@ -9,15 +9,15 @@ interface Output {
 /** The original `write` of each guarded stream. */
 const rawWriters = new WeakMap<Output, Output['write']>();
 
-/** Returns `text` as one line that is safe to print. Control characters become JSON escapes, such as `\n` and `\u001b`. */
+/** Returns `text` as one line that is safe to print. Control characters become JSON escapes such as `\u001b`. */
 export function printable(text: string): string {
   return text.replace(CONTROLS, escapeControl);
 }
 
 /**
- * Makes `stream` escape every control character other than line feeds and tabs. JSON stays valid and keeps its value.
+ * Makes `stream` escape all control characters except line feeds and tabs. JSON stays valid and keeps its value.
  *
- * The guard cannot tell a line feed in a name from the end of a line, so lines that contain names also go through `printable`.
+ * A line feed inside a name looks the same as the end of a line, so pass untrusted names through `printable` too.
  */
 export function guardOutput(stream: NodeJS.WritableStream): void {
   const write = stream.write.bind(stream) as (chunk: unknown, ...rest: unknown[]) => boolean;
@@ -28,7 +28,7 @@ export function guardOutput(stream: NodeJS.WritableStream): void {
     write(typeof chunk === 'string' ? chunk.replace(CONTROLS, escapeUnlessLayout) : chunk, ...rest);
 }
 
-/** Writes the program's own colors and cursor movements past the guard. Names in `text` must already be `printable`. */
+/** Writes text with ANSI styling, bypassing `guardOutput`. Names in `text` must already be `printable`. */
 export function writeStyled(output: Output, text: string): void {
   const write = rawWriters.get(output);
   if (write === undefined) output.write(text);

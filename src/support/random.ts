@@ -3,21 +3,21 @@ import { uniformInt } from 'pure-rand/distribution/uniformInt';
 import { xoroshiro128plusFromState } from 'pure-rand/generator/xoroshiro128plus';
 
 /**
- * A seeded stream of randomness. Streams are named, not shared: `fork('shard')` depends only on the seed and the
- * name, never on what was drawn before, so that a new consumer of randomness changes nothing for the others.
+ * A seeded random number generator. `fork('shard')` depends only on the seed and the name, not on earlier draws, so
+ * adding a new consumer of randomness does not affect the existing ones.
  */
 export interface Random {
-  /** A stream of its own for one purpose. */
+  /** Returns an independent generator derived from this one's seed and `name`. */
   fork(name: string | number): Random;
-  /** Uniform in [0, 1). */
+  /** Returns a uniform number in [0, 1). */
   uniform(): number;
-  /** Uniform integer in [0, bound). */
+  /** Returns a uniform integer in [0, bound). */
   below(bound: number): number;
-  /** Standard normal. */
+  /** Returns a sample from the standard normal distribution. */
   normal(): number;
-  /** 64 random bits. */
+  /** Returns 64 random bits. */
   bits64(): bigint;
-  /** Puts `items` into random order, in place. */
+  /** Shuffles `items` in place. */
   shuffle<T extends { length: number; [index: number]: number | unknown }>(items: T): T;
 }
 
@@ -44,7 +44,7 @@ class SeededRandom implements Random {
   }
 
   normal(): number {
-    // Box and Muller's transform; 1 - uniform() keeps the logarithm finite.
+    // Box-Muller transform. Using 1 - uniform() keeps the logarithm finite.
     return Math.sqrt(-2 * Math.log(1 - this.uniform())) * Math.cos(2 * Math.PI * this.uniform());
   }
 
@@ -64,12 +64,12 @@ class SeededRandom implements Random {
   }
 }
 
-/** The root stream of a seed: equal seeds give equal bits on every platform and Node version. */
+/** Returns the root generator for a seed. Its output is the same on every platform and Node version. */
 export function seededRandom(seed: number | bigint | string): Random {
   return new SeededRandom(`murmuration/${seed}`);
 }
 
-/** 32 bits that follow from two whole numbers and look like chance: cheaper than a stream of their own (the end of MurmurHash3). */
+/** Hashes two integers to 32 pseudorandom bits with MurmurHash3's finalizer. Cheaper than forking a generator. */
 export function mixedBits(seed: number, index: number): number {
   let bits = Math.imul(seed ^ Math.imul(index + 1, 0x9e3779b1), 0x85ebca6b);
   bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2ae35);

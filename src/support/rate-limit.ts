@@ -1,23 +1,23 @@
-/** So often in the long run, and so many at once after a silence. */
+/** The parameters of a token bucket: the sustained rate and the maximum burst size. */
 export interface Rate {
   readonly perSecond: number;
   readonly burst: number;
 }
 
-/** Names remembered: as many as a run has peers. Who is forgotten starts afresh, with a whole burst. */
+/** Maximum number of buckets, equal to the maximum number of peers. An evicted name restarts with a full bucket. */
 export const MAX_REMEMBERED = 4096;
 
-/** In whole milliseconds where the rate allows it: engines keep small whole numbers in the object, and others elsewhere. */
+/** A token bucket, measured in whole milliseconds if possible, because V8 stores small integers without boxing. */
 interface Bucket {
-  /** Time saved up; each use takes as much as lies between two in the long run. */
+  /** Accumulated credit. Each request costs `1000 / perSecond` milliseconds. */
   savedMs: number;
-  /** Since the first use of all. */
+  /** Time of the last request, relative to the limiter's first request. */
   atMs: number;
-  /** The number of its last use. */
+  /** Sequence number of the last request, for LRU eviction. */
   used: number;
 }
 
-/** Holds everybody to a rate, each by name (a token bucket for each): one who overdoes it takes nothing from the others. */
+/** A rate limiter with one token bucket per name, so that one abusive sender cannot starve the others. */
 export class RateLimit {
   readonly #rate: Rate;
   readonly #buckets = new Map<string, Bucket>();
@@ -28,14 +28,14 @@ export class RateLimit {
     this.#rate = rate;
   }
 
-  /** Counts one more by `name`, and tells whether it is within the rate. */
+  /** Records a request by `name` and returns whether it is within the rate limit. */
   allows(name: string, nowMs: number): boolean {
     const intervalMs = 1000 / this.#rate.perSecond;
-    const mostMs = this.#rate.burst * intervalMs;
+    const capacityMs = this.#rate.burst * intervalMs;
     this.#startMs ??= nowMs;
     const atMs = Math.round(nowMs - this.#startMs);
-    const bucket = this.#buckets.get(name) ?? this.#add(name, { savedMs: mostMs, atMs, used: 0 });
-    bucket.savedMs = Math.min(mostMs, bucket.savedMs + Math.max(0, atMs - bucket.atMs));
+    const bucket = this.#buckets.get(name) ?? this.#add(name, { savedMs: capacityMs, atMs, used: 0 });
+    bucket.savedMs = Math.min(capacityMs, bucket.savedMs + Math.max(0, atMs - bucket.atMs));
     bucket.atMs = atMs;
     bucket.used = ++this.#uses;
     if (bucket.savedMs < intervalMs) return false;
@@ -43,7 +43,7 @@ export class RateLimit {
     return true;
   }
 
-  /** In the place of the one unused for longest, where there is no room: a search, for that is rare and every use is not. */
+  /** Adds a bucket, evicting the least recently used one if needed. Eviction is rare, so a linear scan is fine. */
   #add(name: string, bucket: Bucket): Bucket {
     if (this.#buckets.size === MAX_REMEMBERED) {
       let oldest: readonly [string, Bucket] | undefined;

@@ -1,12 +1,12 @@
 import { performance } from 'node:perf_hooks';
 import type { Clock } from './clock.ts';
 
-/** `setTimeout` fires at once where the delay does not fit 31 bits, about 25 days: longer ones are cut into legs. */
+/** `setTimeout` fires immediately if the delay exceeds 31 bits (about 25 days), so longer delays are chained. */
 export const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 
 /**
- * The machine's time: monotonic within a process, so that a corrected wall clock never turns it back.
- * Timers keep the process alive, for somebody awaits them; who stops waiting cancels.
+ * The real clock. It is monotonic within a process, even if the wall clock is adjusted. Its timers keep the process
+ * alive, so cancel those that are no longer needed.
  */
 export const systemClock: Clock = {
   nowMs: () => performance.timeOrigin + performance.now(),

@@ -3,37 +3,37 @@ import { MurmurError } from './errors.ts';
 
 interface Event {
   readonly atMs: number;
-  /** Events of one instant run in the order in which they were scheduled. */
+  /** Tie-breaker: events with the same time run in the order they were scheduled. */
   readonly order: number;
-  /** Null once cancelled: it stays in the heap until its time comes, for most that are cancelled are due soon. */
+  /** Null if canceled. A canceled event stays in the heap, because most are due soon anyway. */
   action: (() => void) | null;
 }
 
-/** So many events pass before the process is let look at signals and sockets: that takes as long as ten of them. */
+/** Yield to Node's event loop (signals, sockets) after this many events. One yield costs as much as ten events. */
 const EVENTS_PER_TURN = 1024;
-/** Or so much time on the wall: where a large network trains, those events take many minutes. */
-const LONGEST_TURN_MS = 100;
-/** Cancelled events are cleared away once there are this many, and more than there are others. */
-const MIN_CANCELLED = 1024;
+/** Also yield after this much real time, because with a large model that many events can take minutes. */
+const MAX_TURN_MS = 100;
+/** Canceled events are purged once there are more than this many and they make up over half of the heap. */
+const MIN_CANCELED = 1024;
 
 const DONE = Promise.resolve();
 
 /**
- * Time of a simulation: it stands still while anything computes and jumps to the next event when nothing does.
- * A program whose every wait goes through this clock replays identically; waiting for real I/O or another thread
- * breaks that, for the clock cannot see it, unless this thread stands still meanwhile.
+ * The clock of a discrete-event simulation. Time stands still during computation and jumps to the next event when the
+ * program is idle. A program replays identically if it waits only on this clock. Awaiting real I/O or another thread
+ * breaks determinism, unless this thread blocks while it waits.
  */
 export class VirtualClock implements Clock {
   #nowMs: number;
   #scheduled = 0;
-  /** A binary heap, the next event at its top. */
+  /** A binary min-heap ordered by time. */
   #events: Event[] = [];
-  /** Their times once more, in the same order, close together: in a swarm of a thousand each event looked at is far away in memory. */
+  /** A parallel array of the events' times, which avoids cache misses in simulations of a thousand peers. */
   #times: number[] = [];
-  #cancelled = 0;
+  #canceled = 0;
   readonly #wall: Pick<Clock, 'nowMs'>;
 
-  /** @param wall changes nothing that is simulated */
+  /** @param wall The real clock. Used only to decide when to yield, so it does not affect the simulation. */
   constructor(startMs = 0, wall: Pick<Clock, 'nowMs'> = { nowMs: () => 0 }) {
     this.#wall = wall;
     this.#nowMs = startMs;
@@ -45,18 +45,18 @@ export class VirtualClock implements Clock {
 
   after(delayMs: number, action: () => void): () => void {
     const event: Event = { atMs: this.#nowMs + Math.max(0, delayMs), order: this.#scheduled++, action };
-    this.#rise(event);
+    this.#siftUp(event);
     return () => {
       if (event.action === null) return;
       event.action = null;
-      this.#cancelled++;
-      if (this.#cancelled > MIN_CANCELLED && 2 * this.#cancelled > this.#events.length) this.#clearCancelled();
+      this.#canceled++;
+      if (this.#canceled > MIN_CANCELED && 2 * this.#canceled > this.#events.length) this.#purgeCanceled();
     };
   }
 
   /**
-   * Runs events until `until` settles, and settles as it did. Throws TIMED_OUT where that cannot happen any more
-   * because nothing is scheduled, or where it would take more than `limitMs` of virtual time.
+   * Runs events until the promise `until` settles, and returns its result. Throws TIMED_OUT if no events are left (a
+   * deadlock) or if more than `limitMs` of virtual time would pass.
    */
   run<T>(until: Promise<T>, limitMs = Number.POSITIVE_INFINITY): Promise<T> {
     const endMs = this.#nowMs + limitMs;
@@ -66,13 +66,15 @@ export class VirtualClock implements Clock {
     };
     until.then(settle, settle);
     return new Promise<T>((resolve, reject) => {
-      let [events, turnEndMs] = [0, 0];
+      let events = 0;
+      let turnEndMs = 0;
       const beginTurn = () => {
-        [events, turnEndMs] = [0, this.#wall.nowMs() + LONGEST_TURN_MS];
+        events = 0;
+        turnEndMs = this.#wall.nowMs() + MAX_TURN_MS;
         step();
       };
-      // Ticks run when every promise that can settle has settled, those included that settle meanwhile.
-      const goOn = () => process.nextTick(step);
+      // A tick queued from a microtask runs only after the whole microtask queue has drained.
+      const scheduleStep = () => process.nextTick(step);
       const step = () => {
         if (settled) return resolve(until);
         try {
@@ -80,9 +82,9 @@ export class VirtualClock implements Clock {
         } catch (error) {
           return reject(error);
         }
-        // Immediates do so, too, and sockets, timers and signals have their turn before.
+        // setImmediate also drains the microtasks, and lets sockets, timers and signals run first.
         if (++events === EVENTS_PER_TURN || this.#wall.nowMs() >= turnEndMs) setImmediate(beginTurn);
-        else void DONE.then(goOn);
+        else void DONE.then(scheduleStep);
       };
       setImmediate(beginTurn);
     });
@@ -90,21 +92,23 @@ export class VirtualClock implements Clock {
 
   #runNext(endMs: number, limitMs: number): void {
     const next = this.#next();
-    if (next === undefined) throw timedOut('an event, with none scheduled', limitMs, 'look for a wait in a circle');
+    if (next === undefined) {
+      throw timedOut('the next simulated event', limitMs, 'no event is scheduled, so look for a deadlock');
+    }
     if (next.atMs > endMs) throw timedOut('the end of the simulation', limitMs, 'raise the limit on virtual time');
     this.#removeTop();
     this.#nowMs = next.atMs;
     const { action } = next;
-    // Whoever cancels it from now on is too late.
+    // Canceling the event has no effect from here on.
     next.action = null;
     action!();
   }
 
-  /** The next event that was not cancelled, left at the top. */
+  /** Returns the earliest event that is not canceled, without removing it from the heap. */
   #next(): Event | undefined {
     while (this.#events[0]?.action === null) {
       this.#removeTop();
-      this.#cancelled--;
+      this.#canceled--;
     }
     return this.#events[0];
   }
@@ -112,24 +116,25 @@ export class VirtualClock implements Clock {
   #removeTop(): void {
     const last = this.#events.pop()!;
     this.#times.pop();
-    if (this.#events.length > 0) this.#sink(last);
+    if (this.#events.length > 0) this.#siftDown(last);
   }
 
-  /** In order of time, a list is a heap. */
-  #clearCancelled(): void {
+  /** Removes canceled events. A sorted array is a valid heap. */
+  #purgeCanceled(): void {
     this.#events = this.#events.filter(({ action }) => action !== null).sort((a, b) => (isBefore(a, b) ? -1 : 1));
     this.#times = this.#events.map(({ atMs }) => atMs);
-    this.#cancelled = 0;
+    this.#canceled = 0;
   }
 
-  /** Puts an event behind all others, and then where it belongs. */
-  #rise(event: Event): void {
-    const [events, times] = [this.#events, this.#times];
+  /** Appends an event to the heap and sifts it up. */
+  #siftUp(event: Event): void {
+    const events = this.#events;
+    const times = this.#times;
     const { atMs } = event;
     let place = events.length;
     while (place > 0) {
       const parent = (place - 1) >>> 1;
-      // Of one instant it is the last to be scheduled.
+      // The new event was scheduled last, so it loses ties.
       if (atMs >= times[parent]!) break;
       events[place] = events[parent]!;
       times[place] = times[parent]!;
@@ -139,9 +144,10 @@ export class VirtualClock implements Clock {
     times[place] = atMs;
   }
 
-  /** Puts an event in the place of the first, and then where it belongs. */
-  #sink(event: Event): void {
-    const [events, times] = [this.#events, this.#times];
+  /** Replaces the root of the heap with an event and sifts it down. */
+  #siftDown(event: Event): void {
+    const events = this.#events;
+    const times = this.#times;
     const { length } = events;
     const { atMs } = event;
     let place = 0;
@@ -157,7 +163,8 @@ export class VirtualClock implements Clock {
   }
 
   #isBefore(place: number, other: number): boolean {
-    const [atMs, otherMs] = [this.#times[place]!, this.#times[other]!];
+    const atMs = this.#times[place]!;
+    const otherMs = this.#times[other]!;
     return atMs < otherMs || (atMs === otherMs && isBefore(this.#events[place]!, this.#events[other]!));
   }
 }
