@@ -8,11 +8,11 @@ export interface Point {
 }
 
 export interface Curve {
-  /** Stands beside its last point; null leaves it to the legend. */
+  /** The text next to the curve's last point. If null, the curve is only named in the legend. */
   readonly label: string | null;
   readonly color: string;
   readonly dash: Dash;
-  /** Drawn over the others, and heavier. */
+  /** Whether the curve is drawn bold and on top of the others. */
   readonly strong: boolean;
   readonly points: readonly Point[];
 }
@@ -24,25 +24,25 @@ export interface CurvesInit {
   readonly x: Quantity;
   readonly y: Quantity;
   readonly curves: readonly Curve[];
-  /** See `Figure`. What lies at 0 is left out. */
+  /** Whether the x-axis is logarithmic. If so, points at x = 0 are dropped. */
   readonly isLogarithmic?: boolean;
-  /** The least value of y that is shown; null begins where the curves do. */
+  /** The bottom of the y-axis. If null, it is the smallest value in the curves. */
   readonly yFrom: number | null;
-  /** The greatest value of y that is shown; left out, all are. */
+  /** The top of the y-axis. Defaults to the largest value in the curves. */
   readonly yTo?: number;
-  /** A level to reach, drawn across, and what is written there. */
+  /** The target score, drawn as a labeled horizontal line. */
   readonly target?: { readonly level: number; readonly label: string } | null;
-  /** Where on x the swarm had reached it. */
+  /** The x value at which the swarm reached the target. */
   readonly reachedAt?: number | null;
 }
 
-/** More points than this on a line are more than a screen has pixels for it. */
+/** Longer curves are subsampled to about this many points. */
 const MAX_POINTS = 400;
-/** More labels than this beside the curves cannot be told apart. */
+/** With more labeled curves than this, the labels would overlap, so none are drawn. */
 const MAX_LABELS = 8;
 const LABEL_HEIGHT = 13;
 
-/** Lines over a common x. */
+/** Builds a line chart of curves that share an x-axis. */
 export function curvesFigure(init: CurvesInit): Figure {
   const { curves, target = null, reachedAt = null } = init;
   const least = init.isLogarithmic ? Number.MIN_VALUE : 0;
@@ -78,7 +78,7 @@ function line({ x, y }: Frame, { points, color, dash, strong }: Curve): Plot.Mar
   );
 }
 
-/** The target across, and the moment when it was reached down. */
+/** A horizontal line at the target, and a vertical line where the target was reached. */
 function guides({ x, y }: Frame, target: CurvesInit['target'], reachedAt: number | null): Plot.Markish[] {
   const marks: Plot.Markish[] = [];
   if (reachedAt !== null) {
@@ -93,13 +93,13 @@ function guides({ x, y }: Frame, target: CurvesInit['target'], reachedAt: number
   return marks;
 }
 
-/** Each curve's name beside its last point, pushed down as far as keeps it clear of the one above. */
+/** Places each curve's label next to its last point, shifted down as needed to avoid overlaps. */
 function endLabels({ y, top }: Frame, curves: readonly Curve[]): Plot.Markish[] {
   const ends = curves.map((curve) => ({ curve, end: curve.points.at(-1)! }));
   ends.sort((a, b) => top(a.end.y) - top(b.end.y));
   const block = (ends.length - 1) * LABEL_HEIGHT;
   let free = Number.NEGATIVE_INFINITY;
-  // A heap of names is centered on its curves rather than hung below the first.
+  // Center a cluster of labels on its curves instead of stacking it below the first one.
   const lift =
     ends.length > 1 ? Math.min(block, Math.max(0, block - (top(ends.at(-1)!.end.y) - top(ends[0]!.end.y)))) / 2 : 0;
   return ends.map(({ curve, end }) => {
@@ -118,7 +118,7 @@ function endLabels({ y, top }: Frame, curves: readonly Curve[]): Plot.Markish[] 
   });
 }
 
-/** Every so-manieth point, and the last. */
+/** Subsamples a curve evenly, always keeping its last point. */
 function thin({ points }: Curve): readonly Point[] {
   const stride = Math.ceil(points.length / MAX_POINTS);
   return points.filter((_, index) => index % stride === 0 || index === points.length - 1);

@@ -3,32 +3,32 @@ import { parseHTML } from 'linkedom';
 import { axisLabel, type Quantity, unitFor } from './quantity.ts';
 
 export type Dash = 'solid' | 'dashed' | 'dotted';
-/** Lengths of strokes and gaps in pixels. */
+/** SVG dash patterns, in pixels. */
 export const dashes: Readonly<Record<Dash, string>> = { solid: '', dashed: '6 3', dotted: '1.5 3' };
 
 export interface LegendItem {
   readonly label: string;
   readonly color: string;
-  /** A stroke of this kind; left out, an area. */
+  /** The line style. If omitted, the item is drawn as a filled square. */
   readonly dash?: Dash;
 }
 
-/** Everything that tells one plot from another. Values are in the base units of their quantities. */
+/** The definition of one plot. Values are in the base units of their quantities. */
 export interface Figure {
   readonly title: string;
-  /** Said to who cannot see it. */
+  /** The description for screen readers. */
   readonly description: string;
   readonly legend: readonly LegendItem[];
   readonly x: Quantity;
   readonly xDomain: readonly [number, number];
-  /** Whether each tenfold of x takes as much room: where one curve ends long before another. */
+  /** Whether the x-axis is logarithmic, which helps if one curve ends much earlier than another. */
   readonly isLogarithmic?: boolean;
-  /** Null where the rows have names: one name a row. */
+  /** Null for a bar chart, whose `yDomain` lists the row names. */
   readonly y: Quantity | null;
   readonly yDomain: readonly [number, number] | readonly string[];
-  /** Room at the right for labels beside the last values. */
+  /** Whether to leave room on the right for labels next to the last values. */
   readonly labeled: boolean;
-  /** What is drawn, by the frame that it is drawn in. Empty: nothing was measured. */
+  /** Returns the marks to draw, or an empty list if nothing was measured. */
   readonly marks: (frame: Frame) => Plot.Markish[];
 }
 
@@ -37,30 +37,30 @@ export interface Size {
   readonly height: number;
 }
 
-/** The two in which a page carries every figure: for a screen or paper, and for a phone. */
+/** Every figure is rendered at two sizes: wide for desktops and print, narrow for phones. */
 export const wide: Size = { width: 880, height: 340 };
 export const narrow: Size = { width: 360, height: 300 };
 
-/** Where things stand in one drawing. */
+/** Converts raw values to the coordinates of one rendered plot. */
 export interface Frame {
-  /** A value in units of its axis. */
+  /** Converts a value to the unit of its axis. */
   readonly x: (value: number) => number;
   readonly y: (value: number) => number;
-  /** Pixels from the top. */
+  /** Converts a y value to pixels from the top. */
   readonly top: (value: number) => number;
 }
 
-/** Of a bar and the gap beside it. */
+/** The height of one bar plus the gap below it, in pixels. */
 const ROW_HEIGHT = 44;
 
 const MARGIN = { top: 26, bottom: 40, left: 58 };
-/** Free on the right: room for a label, or for half of the last number on the axis. */
+/** The right margin: room for a label, or else for half of the last tick label. */
 const LABEL_ROOM = 72;
 const END_ROOM = 22;
-/** Pixels that a number on the axis wants for itself. */
+/** The space for each tick label, in pixels. */
 const TICK_SPACING = { x: 74, y: 44 };
 
-/** A figure as SVG text; null where nothing was measured. */
+/** Renders a figure as SVG, or returns null if nothing was measured. */
 export function renderFigure(figure: Figure, size: Size): string | null {
   const rows = figure.y === null;
   const { width } = size;

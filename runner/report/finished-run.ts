@@ -7,32 +7,37 @@ import type { Curve, Point } from './curves.ts';
 import type { Dash, LegendItem } from './figure.ts';
 import { overPeers } from './over-peers.ts';
 
-/** What a report is made of. */
+/** The input of a report. */
 export interface FinishedRun {
   readonly manifest: Manifest;
   readonly metrics: RunMetrics;
   readonly summary: Summary;
   readonly control: Summary | null;
   readonly startedAtMs: number;
-  /** What was not as it should be in what the run is told from. */
+  /** The folder that holds the model files, if they were moved after the peers saved them. */
+  readonly modelFolder?: string | undefined;
+  /** Problems found in the logs that the report was built from. */
   readonly remarks?: readonly string[];
 }
 
-/** More peers than this cannot be told apart on a page. */
+/** The most peers that are shown individually. */
 export const MAX_SHOWN_PEERS = 16;
-/** What stands for them. */
+/** The statistics shown instead of individual peers in a larger swarm. */
 export const ends = ['median', 'min', 'max'] as const;
 
 export function peerLabel(index: number): string {
   return `peer ${index + 1}`;
 }
 
-/** A time of an event in seconds since the run's start. */
+/** Converts an event's timestamp to seconds since the start of the run. */
 export function secondsInto({ startedAtMs }: FinishedRun, atMs: number): number {
   return (atMs - startedAtMs) / 1000;
 }
 
-/** One curve a peer or, of many, their median and ends. `label` is then asked for the first peer. */
+/**
+ * One curve per peer, or the median, minimum and maximum for a large swarm. In that case the curves are labeled unless
+ * `label(0)` is null.
+ */
 export function peerCurves(
   { metrics }: FinishedRun,
   dash: Dash,
@@ -63,15 +68,15 @@ export function swarmCurve(label: string | null, dash: Dash, points: readonly Po
   return { label, color: swarmColor, dash, strong: true, points };
 }
 
-/** The colors of the peers, or of their median and ends, and what else the plot shows. */
+/** The legend for `peerCurves`, followed by any extra items. */
 export function peerLegend({ metrics }: FinishedRun, ...more: readonly LegendItem[]): LegendItem[] {
   const many = metrics.peers.length > MAX_SHOWN_PEERS;
-  const labels = many ? ends.map((end) => `${end} of the peers`) : metrics.peers.map(({ index }) => peerLabel(index));
+  const labels = many ? ends.map((end) => `${end} across peers`) : metrics.peers.map(({ index }) => peerLabel(index));
   const colors = peerColors(labels.length);
   return [...labels.map((label, index) => ({ label, color: colors[index]! })), ...more];
 }
 
-/** In the page's ink: what a kind of stroke stands for. */
+/** A legend item that explains a line style. */
 export function stroke(dash: Dash, label: string): LegendItem {
   return { label, color: swarmColor, dash };
 }

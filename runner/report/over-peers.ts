@@ -1,11 +1,12 @@
 import type { Point } from './curves.ts';
 
-/** More places than a screen has pixels for are left out. */
+/** Longer curves are subsampled to about this many points. */
 const MAX_PLACES = 400;
 
 /**
- * A curve of the swarm made from one a peer: at every x at which any peer's has a point, `combine` of all values there,
- * read between a curve's points and held after its last. Where at most half of the curves have begun there is none.
+ * Combines one curve per peer into a curve for the swarm. At each x where any curve has a point, `combine` receives
+ * every curve's value, interpolated linearly or held after the curve's last point. The result starts once more than
+ * half of the curves have started.
  */
 export function overPeers(
   curves: readonly (readonly Point[])[],

@@ -1,7 +1,7 @@
 import { dashes, type Figure, type LegendItem, narrow, renderFigure, wide } from './figure.ts';
 import { style } from './style.ts';
 
-/** A page that needs nothing but itself: no script, no address. `body` is HTML. */
+/** Wraps `body`, which must be HTML, in a self-contained page. */
 export function page(title: string, body: string): string {
   return `<!doctype html>
 <html lang="en">
@@ -18,20 +18,20 @@ ${body}
 `;
 }
 
-/** Text as HTML shows it, in elements and in quoted attributes. */
+/** Escapes text for use in HTML elements and quoted attributes. */
 export function escapeHtml(text: string): string {
   const entities: Record<string, string> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;', "'": '&#39;' };
   return text.replace(/[&<>"']/g, (character) => entities[character]!);
 }
 
-/** Of texts. */
+/** Renders an HTML table from plain-text cells. */
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const heads = head.map((title) => `<th>${escapeHtml(title)}</th>`);
   const body = rows.map((cells) => `<tr>${cells.map((text) => `<td>${escapeHtml(text)}</td>`).join('')}</tr>`);
   return `<div class="wide"><table><thead><tr>${heads.join('')}</tr></thead><tbody>${body.join('')}</tbody></table></div>`;
 }
 
-/** A figure in both sizes, of which the page shows one, under its title. */
+/** Renders a titled figure at both widths. The style sheet shows the one that fits the screen. */
 export function figureSection(figure: Figure): string {
   const drawings = [wide, narrow].map((size) => renderFigure(figure, size));
   const body = drawings.includes(null)

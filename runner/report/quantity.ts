@@ -1,20 +1,20 @@
 import type { MetricName } from '../../src/tasks/metrics.ts';
 
-/** Something that is measured, with the units that its axis may count in, the finest first. */
+/** A measured quantity and the units that its axis can use. */
 export interface Quantity {
   readonly name: string;
-  /** What one of it is, in the unit in which values are given, and what stands behind the number. */
+  /** Each unit's size, relative to the unit of the raw values, and its symbol. Smallest first. */
   readonly units: readonly (readonly [size: number, symbol: string])[];
 }
 
-/** The coarsest unit of which the largest value has at least this many: an axis reads 1.5 to 900 of something. */
+/** An axis uses the largest unit in which its maximum is at least this value. */
 const LEAST = 1.5;
 
 export function unitFor({ units }: Quantity, largest: number): readonly [size: number, symbol: string] {
   return units.findLast(([size]) => largest >= LEAST * size) ?? units[0]!;
 }
 
-/** `time since the start of the run (min)` */
+/** Returns a label such as `elapsed time (min)`. */
 export function axisLabel(quantity: Quantity, largest: number): string {
   const [, symbol] = unitFor(quantity, largest);
   return symbol === '' ? quantity.name : `${quantity.name} (${symbol})`;
@@ -30,28 +30,28 @@ const byteUnits = [
 
 /** Values in seconds. */
 export const runTime: Quantity = {
-  name: 'time since the start of the run',
+  name: 'elapsed time',
   units: [
     [1, 's'],
     [60, 'min'],
     [3600, 'h'],
   ],
 };
-/** As `formatScore` writes it. */
+/** A score, in the same unit that `formatScore` uses. */
 export function scoreIn(metric: MetricName): Quantity {
   return { name: metric, units: [metric === 'accuracy' ? [0.01, '%'] : [1, '']] };
 }
 export const bytes = (name: string): Quantity => ({ name, units: byteUnits });
 /** Values in seconds. */
 export const age: Quantity = {
-  name: 'age',
+  name: 'staleness',
   units: [
     [0.001, 'ms'],
     [1, 's'],
   ],
 };
 export const samples: Quantity = {
-  name: 'samples that the swarm has trained on',
+  name: 'training samples of all peers',
   units: [
     [1, ''],
     [1e3, 'thousands'],
@@ -59,8 +59,8 @@ export const samples: Quantity = {
   ],
 };
 /** Values in [0, 1]. */
-export const shareTold: Quantity = {
-  name: 'entries told a step',
+export const sentFraction: Quantity = {
+  name: 'weights sent per step',
   units: [
     [1e-6, 'per million'],
     [1e-3, 'per thousand'],

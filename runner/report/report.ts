@@ -1,7 +1,7 @@
 import type { Manifest } from '../../src/manifest.ts';
 import { formatBytes, formatCount, formatScore, formatSeconds, formatShare } from '../../src/support/format.ts';
 import type { MetricName } from '../../src/tasks/metrics.ts';
-import { finalLines } from '../summary/final-lines.ts';
+import { detailLines, resultLines, type SummaryLine } from '../summary/final-lines.ts';
 import { type PeerSummary, type Summary, spread } from '../summary/summary.ts';
 import type { Figure } from './figure.ts';
 import { ends, type FinishedRun, MAX_SHOWN_PEERS, peerLabel } from './finished-run.ts';
@@ -13,20 +13,18 @@ import { settingsFigures } from './plots/settings.ts';
 import { throughputFigure } from './plots/throughput.ts';
 import { trafficFigures } from './plots/traffic.ts';
 
-/** A run as one HTML page that needs nothing but itself: plots as inline SVG, no script, no address. */
+/** Renders a run as one self-contained HTML page, with inline SVG plots and no scripts or external resources. */
 export function renderReport(run: FinishedRun): string {
-  const { manifest, summary, control, remarks = [] } = run;
-  const notes = remarks.map((remark): [string, string] => ['note', remark]);
-  const facts = [...finalLines(summary, control), ...notes].map(
-    ([label, text]) => `<dt>${escapeHtml(label)}</dt><dd>${escapeHtml(text)}</dd>`,
-  );
+  const { manifest, summary, control, modelFolder, remarks = [] } = run;
+  const notes = remarks.map((remark): SummaryLine => ['note', remark]);
   const { topology: _, ...model } = manifest.model;
   const settings = JSON.stringify({ ...manifest, model }, null, 2);
   return page(
-    `${manifest.name}: run of a swarm`,
+    `${manifest.name}: training report`,
     `<h1>${escapeHtml(manifest.name)} <span class="${summary.converged ? 'good' : 'bad'}">${verdict(summary)}</span></h1>
 <p>${escapeHtml(lead(manifest, summary))}</p>
-<dl class="facts">${facts.join('')}</dl>
+${definitionList('facts results', resultLines(summary, { modelFolder }))}
+${definitionList('facts', [...detailLines(summary, control), ...notes])}
 ${runFigures(run).map(figureSection).join('\n')}
 <h2>Peers</h2>
 ${peerTable(summary)}
@@ -35,7 +33,12 @@ ${peerTable(summary)}
   );
 }
 
-/** All that has a course over time or bytes. */
+function definitionList(className: string, lines: readonly SummaryLine[]): string {
+  const items = lines.map(([label, text]) => `<dt>${escapeHtml(label)}</dt><dd>${escapeHtml(text)}</dd>`);
+  return `<dl class="${className}">${items.join('')}</dl>`;
+}
+
+/** All plots of a run, in the order in which they are shown. */
 export function runFigures(run: FinishedRun): Figure[] {
   return [
     ...scoreFigures(run),
@@ -53,12 +56,12 @@ function verdict(summary: Summary): string {
     : 'missed its target';
 }
 
-/** Model, data and settings in a line. */
+/** One line that describes the run: swarm size, model, data, strategy, seed and backend. */
 export function lead({ peers, model, data, seed, exchange }: Manifest, { backend, samplesPerSecond }: Summary): string {
-  const shards = data.labelsPerPeer === null ? '' : `, ${data.labelsPerPeer} labels a peer`;
+  const shards = data.labelsPerPeer === null ? '' : `, ${data.labelsPerPeer} labels per peer`;
   const speed = samplesPerSecond === null ? '' : `, ${formatCount(samplesPerSecond)} samples/s`;
   const parts = [
-    `${peers} peers`,
+    `${peers} ${peers === 1 ? 'peer' : 'peers'}`,
     model.name,
     `${data.kind}${shards}`,
     `strategy ${exchange.strategy}`,
@@ -78,22 +81,22 @@ const columnsOf = (metric: MetricName): readonly Column[] => [
   { title: 'samples', of: ({ samples }) => samples, format: formatCount },
   { title: metric, of: (peer) => peer[metric], format: (score) => formatScore(score, metric) },
   ...(metric === 'accuracy'
-    ? [{ title: 'latent', of: ({ latentAccuracy }: PeerSummary) => latentAccuracy, format: formatShare }]
+    ? [{ title: 'local accuracy', of: ({ latentAccuracy }: PeerSummary) => latentAccuracy, format: formatShare }]
     : []),
   { title: 'sent', of: ({ bytesSent }) => bytesSent, format: formatBytes },
   { title: 'received', of: ({ bytesReceived }) => bytesReceived, format: formatBytes },
-  { title: 'computing', of: ({ computeSeconds }) => computeSeconds, format: formatSeconds },
-  { title: 'coding', of: ({ codecSeconds }) => codecSeconds, format: formatSeconds },
-  { title: 'blocked', of: ({ blockedSeconds }) => blockedSeconds, format: formatSeconds },
-  { title: 'applied', of: ({ appliedShare }) => appliedShare, format: formatShare },
-  { title: 'age p50', of: ({ updateAgeSeconds }) => updateAgeSeconds?.p50 ?? null, format: formatSeconds },
-  { title: 'age p99', of: ({ updateAgeSeconds }) => updateAgeSeconds?.p99 ?? null, format: formatSeconds },
+  { title: 'compute time', of: ({ computeSeconds }) => computeSeconds, format: formatSeconds },
+  { title: 'codec time', of: ({ codecSeconds }) => codecSeconds, format: formatSeconds },
+  { title: 'blocked time', of: ({ blockedSeconds }) => blockedSeconds, format: formatSeconds },
+  { title: 'updates applied', of: ({ appliedShare }) => appliedShare, format: formatShare },
+  { title: 'staleness p50', of: ({ updateAgeSeconds }) => updateAgeSeconds?.p50 ?? null, format: formatSeconds },
+  { title: 'staleness p99', of: ({ updateAgeSeconds }) => updateAgeSeconds?.p99 ?? null, format: formatSeconds },
   { title: 'feeds', of: ({ feeds }) => feeds, format: formatCount },
   { title: 'links', of: ({ connections }) => connections, format: formatCount },
   { title: 'peak memory', of: ({ peakRssBytes }) => peakRssBytes, format: formatBytes },
 ];
 
-/** A row a peer or, of many, the median and the ends of each column by itself; `summary.json` has them all. */
+/** A table with one row per peer. A large swarm gets the median, minimum and maximum of each column instead. */
 function peerTable({ peers, target }: Summary): string {
   const columns = columnsOf(target.metric);
   const rows =
@@ -111,10 +114,10 @@ function peerTable({ peers, target }: Summary): string {
   return table(['peer', ...columns.map(({ title }) => title), 'name'], rows);
 }
 
-/** Letters of a name that tell it from others in a table. */
+/** The number of characters of a peer's name shown in the table. */
 const SHORT_NAME = 6;
 
-/** Names begin alike and end differently; `summary.json` has them whole. */
+/** Keeps the end of a peer's name, because all peer IDs share a prefix. `summary.json` has the full names. */
 function shortName(name: string | null): string {
   if (name === null) return '–';
   return name.length > SHORT_NAME ? `…${name.slice(-SHORT_NAME)}` : name;

@@ -1,4 +1,4 @@
-/** The report's whole look: one column, the reader's own light or dark, nothing fetched. */
+/** The style sheet of all reports: a single column that follows the system's light or dark mode. */
 export const style = `
 :root { color-scheme: light dark; --ink: #1c2330; --soft: #5c6675; --line: #dfe3ea; --ground: #fbfcfd; --card: #fff;
   --good: #1a7f4b; --bad: #b3261e; }
@@ -14,7 +14,10 @@ h2 { font-size: 1.05rem; margin: 2.25rem 0 0.6rem; }
 p { margin: 0 0 1rem; color: var(--soft); }
 .good { color: var(--good); } .bad { color: var(--bad); }
 .facts { display: grid; grid-template-columns: max-content 1fr; gap: 0.3rem 1.25rem; margin: 1.25rem 0 0; }
-.facts dt { color: var(--soft); } .facts dd { margin: 0; }
+.facts dt { color: var(--soft); } .facts dd { margin: 0; overflow-wrap: anywhere; }
+.results { padding: 1rem; background: var(--card); border: 1px solid var(--line); border-radius: 8px; }
+.results dd { font-weight: 600; } .results + .facts { padding: 0 calc(1rem + 1px); }
+.facts dt { min-width: 9.5rem; }
 figure { margin: 0; padding: 1rem 1rem 0.5rem; background: var(--card); border: 1px solid var(--line);
   border-radius: 8px; overflow-x: auto; }
 svg.chart { display: block; width: 100%; height: auto; background: none; font: 12px system-ui, 'DejaVu Sans', sans-serif;

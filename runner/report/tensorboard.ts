@@ -3,7 +3,7 @@ import type { EvaluationPoint, RunMetrics } from '../sinks/run-metrics.ts';
 import { spread } from '../summary/summary.ts';
 import { overPeers } from './over-peers.ts';
 
-/** Castagnoli's polynomial, its bits reversed. */
+/** The CRC32C (Castagnoli) polynomial, bit-reversed. */
 const POLYNOMIAL = 0x82f63b78;
 const VERSION = 'brain.Event:2';
 
@@ -19,8 +19,8 @@ export interface TensorBoardFile {
 }
 
 /**
- * A run's course as TensorBoard reads it, over the samples of the swarm: the median peer's score, and the bytes of all. Null where
- * nothing was evaluated.
+ * Builds a TensorBoard event file with the median score and the total bytes sent. The step is the number of samples
+ * that the swarm has trained on. Returns null if there were no evaluations.
  */
 export function tensorBoardFile(
   { target }: Manifest,
@@ -33,11 +33,9 @@ export function tensorBoardFile(
       courses.map((points) => points.map((point) => ({ x: point.atMs, y: of(point) }))),
       (values) => spread(values)!.median,
     );
-  const [steps, scores, bytes] = [
-    median(({ swarmSamples }) => swarmSamples),
-    median(({ score }) => score),
-    median(({ swarmBytesSent }) => swarmBytesSent),
-  ];
+  const steps = median(({ swarmSamples }) => swarmSamples);
+  const scores = median(({ score }) => score);
+  const bytes = median(({ swarmBytesSent }) => swarmBytesSent);
   if (steps.length === 0) return null;
   const records = steps.map(({ x, y: step }, index) =>
     event(
@@ -52,7 +50,7 @@ export function tensorBoardFile(
   return { name, content: Buffer.concat([head, ...records].map(record)) };
 }
 
-/** TensorFlow's `Event`: when it was, and what else is told. */
+/** Encodes a TensorFlow `Event` message from a wall time and already encoded fields. */
 function event(seconds: number, ...fields: readonly Buffer[]): Buffer {
   const time = Buffer.alloc(9);
   time[0] = (1 << 3) | 1;
@@ -60,7 +58,7 @@ function event(seconds: number, ...fields: readonly Buffer[]): Buffer {
   return Buffer.concat([time, ...fields]);
 }
 
-/** A `Summary` with one number. */
+/** Encodes a TensorFlow `Summary` message with one scalar. */
 function value(tag: string, number: number): Buffer {
   const simple = Buffer.alloc(5);
   simple[0] = (2 << 3) | 5;
@@ -76,21 +74,21 @@ function varint(field: number, number: number): Buffer {
   return Buffer.concat([Buffer.from([field << 3]), digits(number)]);
 }
 
-/** Seven bits a byte, the lowest first. */
+/** Encodes a protobuf varint: seven bits per byte, least significant first. */
 function digits(number: number): Buffer {
   const found: number[] = [];
   for (let rest = number; rest >= 128; rest = Math.floor(rest / 128)) found.push((rest % 128) | 128);
   return Buffer.from([...found, Math.floor(number / 128 ** found.length)]);
 }
 
-/** A record of a file of TensorFlow: its length, the length's sum, the content, the content's sum. */
+/** Encodes a TFRecord: length, length checksum, content, content checksum. */
 function record(content: Buffer): Buffer {
   const length = Buffer.alloc(8);
   length.writeUInt32LE(content.length);
   return Buffer.concat([length, checksum(length), content, checksum(content)]);
 }
 
-/** CRC32C, rotated and shifted, as TensorFlow masks it. */
+/** Computes the masked CRC32C that TFRecord files use. */
 function checksum(bytes: Buffer): Buffer {
   let remainder = 0xffffffff;
   for (const byte of bytes) remainder = (remainder >>> 8) ^ table[(remainder ^ byte) & 255]!;

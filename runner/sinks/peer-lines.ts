@@ -5,12 +5,12 @@ import { printable } from '../../src/support/printable.ts';
 import type { MetricName } from '../../src/tasks/metrics.ts';
 import { type EventSink, isOfRunner, type RunEvent } from './event-sink.ts';
 
-/** A line for each event of a peer, for people. */
+/** Prints each event of a peer as one human-readable line. */
 export class PeerLines implements EventSink {
   readonly #print: (line: string) => void;
   readonly #metric: MetricName;
 
-  /** @param metric the target's */
+  /** @param metric the metric of the run's target */
   constructor(print: (line: string) => void, metric: MetricName) {
     this.#print = print;
     this.#metric = metric;
@@ -23,9 +23,16 @@ export class PeerLines implements EventSink {
   end(): void {}
 }
 
-const memberChange = { joined: 'has joined', silent: 'has fallen silent', back: 'is back', left: 'has left' } as const;
+const memberChange = { joined: 'joined', silent: 'stopped responding', back: 'is back', left: 'left' } as const;
 
-/** With the time of day. */
+const stopReasons = {
+  target: 'the target appears to be reached',
+  samples: 'the sample limit was reached',
+  seconds: 'the time limit was reached',
+  asked: 'a stop was requested',
+} as const;
+
+/** Formats an event as a log line that starts with the time of day in UTC. */
 export function eventLine(event: PeerEvent, metric: MetricName): string {
   return `${new Date(event.atMs).toISOString().slice(11, 19)}  ${printable(textOf(event, metric))}`;
 }
@@ -34,45 +41,57 @@ function textOf(event: PeerEvent, metric: MetricName): string {
   const scoreText = (score: number | null = null) => `${metric} ${formatScore(score, metric)}`;
   switch (event.type) {
     case 'listening':
-      return `${event.peer} listens on ${event.addresses.join(', ')}`;
-    case 'ready':
-      return `ready with shard ${event.shard}: ${formatCount(event.parameters)} parameters on ${event.backend}, ${formatCount(event.shardSamples)} samples`;
+      return `${event.peer} listening on ${event.addresses.join(', ')}`;
+    case 'ready': {
+      const model = `${formatCount(event.parameters)} parameters on ${event.backend}`;
+      return `ready with shard ${event.shard}: ${model}, ${formatCount(event.shardSamples)} samples`;
+    }
     case 'member':
       return `${describePeer(event)} ${memberChange[event.state]}`;
     case 'waiting': {
       const { members, planned, shards, waitedSeconds, patienceSeconds, problem } = event;
-      const whom = shards.length === 0 ? '' : `, none yet with shard ${shards.join(', ')}`;
-      const since = `${formatSeconds(waitedSeconds)} of at most ${formatSeconds(patienceSeconds)}`;
-      return `waiting for peers: ${members} of ${planned} are here${whom} (${since})${problem === undefined ? '' : `; ${problem}`}`;
+      const missing = shards.length === 0 ? '' : `, missing shard ${shards.join(', ')}`;
+      const waited = `waited ${formatSeconds(waitedSeconds)} of ${formatSeconds(patienceSeconds)}`;
+      const cause = problem === undefined ? '' : `; ${problem}`;
+      return `waiting for peers: ${members} of ${planned} joined${missing} (${waited})${cause}`;
     }
     case 'started':
-      return `training starts with ${event.members} members`;
+      return `training started with ${event.members} members`;
     case 'progress': {
       const { round, samplesPerSecond, loss, score, bytesSent, updateAgeSeconds } = event.progress;
-      const age = formatSeconds(updateAgeSeconds?.p50 ?? null);
-      return `round ${formatCount(round)}, ${formatCount(samplesPerSecond)} samples/s, train loss ${formatScore(loss, 'loss')}, ${scoreText(score)}, sent ${formatBytes(bytesSent)}, age ${age}`;
+      return [
+        `round ${formatCount(round)}`,
+        `${formatCount(samplesPerSecond)} samples/s`,
+        `train loss ${formatScore(loss, 'loss')}`,
+        scoreText(score),
+        `sent ${formatBytes(bytesSent)}`,
+        `staleness ${formatSeconds(updateAgeSeconds?.p50 ?? null)}`,
+      ].join(', ');
     }
     case 'evaluation': {
-      const set = event.whole ? 'the whole test set' : 'held-out samples';
-      return `${scoreText(event[metric])} on ${set} after ${formatCount(event.swarmSamples)} samples of the swarm`;
+      const set = event.whole ? 'the whole test set' : 'the evaluation subset';
+      return `${scoreText(event[metric])} on ${set} after the swarm trained on ${formatCount(event.swarmSamples)} samples`;
     }
     case 'restored':
-      return `goes on from round ${formatCount(event.rounds)}, after ${formatCount(event.samples)} samples of its own`;
+      return `resumed from the checkpoint of round ${formatCount(event.rounds)} (${formatCount(event.samples)} local samples)`;
     case 'checkpointed':
-      return `checkpoint of round ${formatCount(event.rounds)} written: ${formatBytes(event.bytes)}`;
+      return `saved a checkpoint at round ${formatCount(event.rounds)}: ${formatBytes(event.bytes)}`;
     case 'transferring':
-      return `fetches the replica of ${event.source}: ${formatBytes(event.bytes)}`;
-    case 'adopted':
-      return `has taken over the replica of ${event.source} in ${formatSeconds(event.seconds)}; ${formatCount(event.putBack)} own updates put back, ${formatCount(event.lost)} lost`;
+      return `downloading a snapshot from ${event.source}: ${formatBytes(event.bytes)}`;
+    case 'adopted': {
+      const own = `${formatCount(event.putBack)} local updates reapplied, ${formatCount(event.lost)} lost`;
+      return `loaded a snapshot from ${event.source} in ${formatSeconds(event.seconds)}; ${own}`;
+    }
     case 'tuned': {
       const { localSteps, partitions, density, allowedBytesPerSecond } = event;
-      const allowed = `${formatBytes(allowedBytesPerSecond)}/s`;
-      return `${localSteps} local steps, ${partitions} partitions, density ${formatShare(density)}: ${event.reason === 'queue' ? 'a queue drains' : 'up to'} ${allowed}`;
+      const setting = `${localSteps} local steps, ${partitions} partitions, density ${formatShare(density)}`;
+      const cause = event.reason === 'queue' ? ' while the send queue drains' : '';
+      return `${setting}: sending up to ${formatBytes(allowedBytesPerSecond)}/s${cause}`;
     }
     case 'converged':
-      return `the swarm has reached its target after ${formatCount(event.swarmSamples)} samples`;
+      return `the swarm reached its target after ${formatCount(event.swarmSamples)} samples`;
     case 'finishing':
-      return `finishing: ${{ target: 'the target seems reached', samples: 'samples used up', seconds: 'time is up', asked: 'asked to stop' }[event.reason]}`;
+      return `finishing: ${stopReasons[event.reason]}`;
     case 'warning':
       return `warning: ${event.message}`;
     case 'finished':

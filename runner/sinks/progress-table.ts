@@ -5,10 +5,10 @@ import { spread } from '../summary/summary.ts';
 import { type PeerMetrics, type RunMetrics, trainingLoss } from './run-metrics.ts';
 
 const TRAINING = 'training';
-/** More lines than this are no table to watch: beyond it the peers' median and ends stand for them. */
+/** With more peers than this, the table shows their median, minimum and maximum instead of one row each. */
 const MAX_PEER_LINES = 16;
 
-/** A heading, and one row a peer or, of many, their median and ends. The last column tells in words what they do. */
+/** The cells of the live table: a header row, then one row per peer (or three summary rows for a large swarm). */
 export function progressTable(
   { target: { metric } }: Manifest,
   { peers }: RunMetrics,
@@ -20,27 +20,28 @@ export function progressTable(
 }
 
 function peerRow(peer: PeerMetrics, figures: readonly PeerFigure[]): string[] {
-  const [state, members] = [peerState(peer), peer.progress?.members];
-  const told = state === TRAINING && members !== undefined ? `${state}, ${formatCount(members)} members` : state;
-  return [String(peer.index + 1), ...figures.map(({ of, format }) => format(of(peer))), told];
+  const state = peerState(peer);
+  const members = peer.progress?.members;
+  const stateText = state === TRAINING && members !== undefined ? `${state}, ${formatCount(members)} members` : state;
+  return [String(peer.index + 1), ...figures.map(({ of, format }) => format(of(peer))), stateText];
 }
 
-/** Each figure by itself: a line is not one peer's. How many are in which state is told beside them. */
+/** The median, minimum and maximum of each column, computed separately. The last column counts peers by state. */
 function spreadRows(peers: readonly PeerMetrics[], figures: readonly PeerFigure[]): string[][] {
   const spreads = figures.map(({ of }) => spread(peers.flatMap((peer) => of(peer) ?? [])));
   const states = new Map<string, number>();
   for (const state of peers.map(peerState)) states.set(state, (states.get(state) ?? 0) + 1);
-  const told = [...states].sort(([, a], [, b]) => b - a).map(([state, count]) => `${formatCount(count)} ${state}`);
+  const counts = [...states].sort(([, a], [, b]) => b - a).map(([state, count]) => `${formatCount(count)} ${state}`);
   return (['median', 'min', 'max'] as const).map((which, line) => [
     which,
     ...figures.map(({ format }, column) => format(spreads[column]?.[which] ?? null)),
-    told[line] ?? '',
+    counts[line] ?? '',
   ]);
 }
 
 interface PeerFigure {
   readonly title: string;
-  /** The figure is omitted in terminals narrower than this. */
+  /** The column is hidden in terminals narrower than this. */
   readonly minColumns?: number;
   readonly of: (peer: PeerMetrics) => number | null;
   readonly format: (value: number | null) => string;
@@ -54,13 +55,13 @@ const figuresOf = (metric: MetricName): readonly PeerFigure[] => [
   { title: metric, of: (peer) => peer[metric], format: (score) => formatScore(score, metric) },
   { title: 'sent', of: ({ bytesSent }) => bytesSent, format: formatBytes },
   {
-    title: 'age p50',
+    title: 'staleness',
     of: ({ report, progress }) => (report ?? progress)?.updateAgeSeconds?.p50 ?? null,
     format: formatSeconds,
   },
 ];
 
-/** Of late while it trains; over all its training when that is over, however short it was. */
+/** The recent throughput while the peer trains, and its average throughput once it has finished. */
 function samplesPerSecond({ progress, report, trainingFromMs, trainingToMs }: PeerMetrics): number | null {
   if (!report || trainingFromMs === null || trainingToMs === null) return progress?.samplesPerSecond ?? null;
   return (1000 * report.samples) / Math.max(1, trainingToMs - trainingFromMs);
@@ -72,6 +73,6 @@ function peerState({ report, exit, converged, trainingToMs, progress, backend, n
   if (converged) return 'at target';
   if (trainingToMs !== null) return 'finishing';
   if (progress) return TRAINING;
-  if (backend) return 'waiting for the others';
+  if (backend) return 'waiting for peers';
   return name === null ? 'starting' : 'loading';
 }

@@ -2,12 +2,12 @@ import type { PeerReport } from '../../peer/events/events.ts';
 import type { PeerMetrics } from '../sinks/run-metrics.ts';
 
 /**
- * How a peer's part in the run was over: it `finished` with the others, it `left` in order while others trained on, or it was
- * `lost`, gone without a final report.
+ * How a peer's run ended: it `finished` with the other peers, `left` cleanly while they kept training, or was `lost`,
+ * which means that it disappeared without a final report.
  */
 export type PeerEnding = 'finished' | 'left' | 'lost';
 
-/** Null while it runs, and where nothing is known of its end. */
+/** Returns how a peer's run ended, or null if it is still running or its outcome is unknown. */
 export function endingOf({ report, outlived, exit }: PeerMetrics): PeerEnding | null {
   if (report !== null) return outlived ? 'left' : 'finished';
   return exit === null ? null : 'lost';
@@ -19,8 +19,8 @@ export interface Agreement {
 }
 
 /**
- * Compares replicas as far as they should be equal. Whoever left early lacks what came later, which is no fault; one that then
- * has updates that the others lack is compared like them.
+ * Checks whether the peers ended with the same updates and the same shared weights. A peer that left early is expected
+ * to lack later updates, so its version vector only counts if it has updates that the other peers lack.
  */
 export function agreement(peers: readonly PeerMetrics[]): Agreement {
   const ended = peers.flatMap(({ report, outlived }) => (report === null ? [] : { report, outlived }));
@@ -30,20 +30,22 @@ export function agreement(peers: readonly PeerMetrics[]): Agreement {
   const compared = ended.filter(({ report, outlived }) => !outlived || !isWithin(report, fullest));
   return {
     vectorsEqual: compared.every(({ report }) => updatesIn(report) === updatesIn(fullest) && isWithin(report, fullest)),
-    fingerprintsEqual: reports.every(({ fingerprintHolds }) => fingerprintHolds) && areAlikeWhereVectorsAre(reports),
+    fingerprintsEqual:
+      reports.every(({ fingerprintHolds }) => fingerprintHolds) && equalVectorsHaveEqualFingerprints(reports),
   };
 }
 
-/** Updates of all origins that were applied. */
+/** The number of updates that a peer applied, over all origins. */
 export function updatesIn({ vector }: PeerReport): number {
   return Object.values(vector).reduce((total, sequence) => total + sequence, 0);
 }
 
+/** Whether `other` applied every update that the first peer applied. */
 function isWithin({ vector }: PeerReport, other: PeerReport): boolean {
   return Object.entries(vector).every(([origin, sequence]) => sequence <= (other.vector[origin] ?? 0));
 }
 
-function areAlikeWhereVectorsAre(reports: readonly PeerReport[]): boolean {
+function equalVectorsHaveEqualFingerprints(reports: readonly PeerReport[]): boolean {
   const fingerprints = new Map<string, string>();
   return reports.every(({ vector, fingerprint }) => {
     const key = JSON.stringify(Object.entries(vector).sort(([one], [other]) => (one < other ? -1 : 1)));

@@ -1,77 +1,130 @@
+import { basename, join } from 'node:path';
 import { formatBytes, formatCount, formatScore, formatSeconds, listed, peerText } from '../../src/support/format.ts';
+import type { MetricName } from '../../src/tasks/metrics.ts';
 import type { ProcessEnd } from '../sinks/run-metrics.ts';
 import type { PeerEnding } from './endings.ts';
 import type { PeerSummary, Spread, Summary } from './summary.ts';
 
-/** How a run ended, a line each, as label and text. */
-export function finalLines(summary: Summary, control: Summary | null): [string, string][] {
-  const { target, bytes } = summary;
-  const { metric } = target;
-  const value = formatScore(target.value, metric);
-  const goal = metric === 'accuracy' ? `${value} accuracy` : `${metric} ${value}`;
-  const spreadText = (spread: Spread | null) => {
-    if (spread === null) return 'not known';
-    const [median, min, max] = [spread.median, spread.min, spread.max].map((score) => formatScore(score, metric));
-    return `${median} (median; ${min} to ${max})`;
-  };
-  const seconds = summary.mode === 'simulated' ? 'of virtual time ' : '';
-  const lines: [string, string][] = [
-    summary.converged
-      ? ['time to convergence', `${formatSeconds(summary.timeToTargetSeconds)} ${seconds}to ${goal}`]
-      : ['target', `${goal} not reached`],
-    [`final ${metric}`, spreadText(summary.finalScore)],
-  ];
+export type SummaryLine = [label: string, text: string];
+
+/** Where the output files of a run are. */
+export interface OutputPaths {
+  /** The folder that holds the peers' model files. By default, the path that the peer reported is shown. */
+  readonly modelFolder?: string | undefined;
+  readonly reportFile?: string | undefined;
+}
+
+/** The summary that is printed after a run: first the main results, then the details. */
+export function finalLines(summary: Summary, control: Summary | null, paths: OutputPaths = {}): SummaryLine[] {
+  return [...resultLines(summary, paths), ...detailLines(summary, control)];
+}
+
+/** The main results of a run: score, time, bytes and output files. */
+export function resultLines(summary: Summary, { modelFolder, reportFile }: OutputPaths): SummaryLine[] {
+  const { metric } = summary.target;
+  const lines: SummaryLine[] = [[`final ${metric}`, scoreText(summary.finalScore, metric)]];
   if (summary.finalMeanAbsoluteError !== null) {
     const error = formatScore(summary.finalMeanAbsoluteError.median, 'error');
     lines.push(['mean absolute error', `${error} in the units of the target column`]);
   }
-  if (summary.converged) lines.push(['samples to target', formatCount(summary.samplesToTarget)]);
-  if (control !== null) {
-    lines.push([
-      'each peer alone',
-      `${spreadText(control.finalScore)} on its own share of data and training, without exchange`,
-    ]);
-  }
-  lines.push(['bytes sent', bytesText(bytes)]);
-  const { peers, vectorsEqual, fingerprintsEqual } = summary;
-  const lost = naming(peers, 'lost', ({ exit }) => exitText(exit));
-  if (lost !== null) lines.push(['lost', lost]);
-  const most = Math.max(...peers.map(({ updates }) => updates ?? 0));
-  const updatesText = (updates: number | null) => `with ${formatCount(updates)} of ${formatCount(most)} updates`;
-  const left = naming(peers, 'left', ({ updates }) => (vectorsEqual === null ? null : updatesText(updates)));
-  if (left !== null) lines.push(['left early', left]);
-  if (vectorsEqual !== null) {
-    const stayed = peers.filter(({ ending }) => ending === 'finished').length;
-    const equal = stayed === peers.length ? 'equal on all peers' : `equal on the ${stayed} that stayed to the end`;
-    lines.push(['version vectors', vectorsEqual ? equal : 'DIFFERENT between peers']);
-    const alike = vectorsEqual ? equal : 'equal where the vectors are';
-    lines.push(['fingerprints', fingerprintsEqual ? alike : 'DIFFERENT between peers']);
-  }
+  lines.push(targetLine(summary), ['bytes sent', bytesText(summary.bytes)]);
+  const model = modelText(summary.peers, modelFolder);
+  if (model !== null) lines.push(['model', model]);
+  if (reportFile !== undefined) lines.push(['report', reportFile]);
   return lines;
 }
 
-/** The peers that ended so, each with what there is to say of it; null where there are none. */
-function naming(
+/**
+ * Comparisons, peers that stopped early, and consistency checks.
+ *
+ * @param control the same swarm trained without any exchange, if that was run
+ */
+export function detailLines(summary: Summary, control: Summary | null): SummaryLine[] {
+  const lines: SummaryLine[] = [];
+  if (summary.converged) lines.push(['samples to target', formatCount(summary.samplesToTarget)]);
+  if (control !== null) {
+    const score = scoreText(control.finalScore, summary.target.metric);
+    lines.push(['each peer alone', `${score}, trained on its own shard without exchange`]);
+  }
+  const { denseEquivalent, wireRatio } = summary.bytes;
+  if (denseEquivalent !== null && wireRatio !== null && denseEquivalent > 0) {
+    const dense = `${formatBytes(denseEquivalent)} to send every gradient to every peer`;
+    lines.push(['uncompressed', `${dense} (${formatCount(wireRatio)} times as much)`]);
+  }
+  return [...lines, ...earlyExitLines(summary), ...consistencyLines(summary)];
+}
+
+function scoreText(spread: Spread | null, metric: MetricName): string {
+  if (spread === null) return 'unknown';
+  const median = formatScore(spread.median, metric);
+  const min = formatScore(spread.min, metric);
+  const max = formatScore(spread.max, metric);
+  return min === max ? median : `${median} (median; ${min} to ${max})`;
+}
+
+function targetLine({ target, converged, mode, timeToTargetSeconds }: Summary): SummaryLine {
+  const value = formatScore(target.value, target.metric);
+  const goal = target.metric === 'accuracy' ? `${value} accuracy` : `${target.metric} ${value}`;
+  if (!converged) return ['target', `${goal} not reached`];
+  const clock = mode === 'simulated' ? ' of virtual time' : '';
+  return ['time to target', `${formatSeconds(timeToTargetSeconds)}${clock} to ${goal}`];
+}
+
+function bytesText({ sentToTarget, wireSent }: Summary['bytes']): string {
+  const total = `${formatBytes(wireSent)} by all peers`;
+  return sentToTarget === null ? total : `${total} (${formatBytes(sentToTarget)} to reach the target)`;
+}
+
+/** The path and size of one model file, preferably of a peer that finished the run. Null if no peer saved one. */
+function modelText(peers: readonly PeerSummary[], folder: string | undefined): string | null {
+  const saved = peers.filter(({ file }) => file !== null);
+  const peer = saved.find(({ ending }) => ending === 'finished') ?? saved[0];
+  if (peer?.file == null) return null;
+  const path = folder === undefined ? peer.file : join(folder, basename(peer.file));
+  return peer.replicaBytes === null ? path : `${path} (${formatBytes(peer.replicaBytes)})`;
+}
+
+function earlyExitLines({ peers, vectorsEqual }: Summary): SummaryLine[] {
+  const lines: SummaryLine[] = [];
+  const lost = listPeers(peers, 'lost', ({ exit }) => exitText(exit));
+  if (lost !== null) lines.push(['lost', lost]);
+  const most = Math.max(...peers.map(({ updates }) => updates ?? 0));
+  const left = listPeers(peers, 'left', ({ updates }) =>
+    vectorsEqual === null ? null : `with ${formatCount(updates)} of ${formatCount(most)} updates`,
+  );
+  if (left !== null) lines.push(['left early', left]);
+  return lines;
+}
+
+/** Whether the peers applied the same updates (version vectors) and computed the same weights (fingerprints). */
+function consistencyLines({ peers, vectorsEqual, fingerprintsEqual }: Summary): SummaryLine[] {
+  if (vectorsEqual === null) return [];
+  const finished = peers.filter(({ ending }) => ending === 'finished').length;
+  const equal = finished === peers.length ? 'equal on all peers' : `equal on the ${finished} that stayed to the end`;
+  const different = 'DIFFERENT between peers';
+  const equalWeights = vectorsEqual ? equal : 'equal on peers that applied the same updates';
+  return [
+    ['applied updates', vectorsEqual ? equal : different],
+    ['shared weights', fingerprintsEqual ? equalWeights : different],
+  ];
+}
+
+/** Lists the peers with the given ending, each followed by its description. Null if there are none. */
+function listPeers(
   peers: readonly PeerSummary[],
-  wanted: PeerEnding,
-  tell: (peer: PeerSummary) => string | null,
+  ending: PeerEnding,
+  describe: (peer: PeerSummary) => string | null,
 ): string | null {
-  const named = peers.flatMap((peer, index) => {
-    if (peer.ending !== wanted) return [];
-    const told = tell(peer);
-    return [told === null ? peerText(index, peer.shard) : `${peerText(index, peer.shard)} ${told}`];
+  const texts = peers.flatMap((peer, index) => {
+    if (peer.ending !== ending) return [];
+    const name = peerText(index, peer.shard);
+    const description = describe(peer);
+    return [description === null ? name : `${name} ${description}`];
   });
-  return named.length === 0 ? null : listed(named);
+  return texts.length === 0 ? null : listed(texts);
 }
 
 function exitText(exit: ProcessEnd | null): string {
-  if (exit?.signal) return `ended by ${exit.signal}`;
+  if (exit?.signal) return `killed by ${exit.signal}`;
   return exit?.code == null ? 'without a final report' : `exited with status ${exit.code}`;
-}
-
-function bytesText({ sentToTarget, wireSent, denseEquivalent, wireRatio }: Summary['bytes']): string {
-  const toTarget = sentToTarget === null ? '' : ` (${formatBytes(sentToTarget)} until the target)`;
-  if (denseEquivalent === null || wireRatio === null) return formatBytes(wireSent) + toTarget;
-  const dense = `${formatBytes(denseEquivalent)}, ${formatCount(wireRatio)} times as much`;
-  return `${formatBytes(wireSent)}${toTarget}; every gradient whole to every peer: ${dense}`;
 }

@@ -10,7 +10,7 @@ import { appliedShare, type PeerMetrics, type ProcessEnd, type RunMetrics } from
 import { agreement, endingOf, type PeerEnding, updatesIn } from './endings.ts';
 import { addWireBytes, type WireBytes, wireBytes } from './wire-bytes.ts';
 
-/** Middle and ends over the peers. */
+/** The median and range of a value across peers. */
 export interface Spread {
   readonly median: number;
   readonly min: number;
@@ -18,29 +18,33 @@ export interface Spread {
 }
 
 /**
- * One peer's row. Totals since its start, the times of its latest process alone; null is what it did not report.
+ * One peer's results. Counts cover all of its restarts; times cover only its latest process. A value is null if the
+ * peer did not report it.
  */
 export interface PeerSummary {
   readonly peer: PeerName | null;
   readonly shard: number | null;
-  /** How often its process was started. */
+  /** How many times the peer's process was started. */
   readonly starts: number;
-  /** Null where nothing is known of its end. */
+  /** Null if the outcome is unknown. */
   readonly ending: PeerEnding | null;
-  /** How its process ended, as far as the runner saw it. */
+  /** The exit code or signal of the process, if the runner observed it. */
   readonly exit: ProcessEnd | null;
-  /** Of all origins, applied in its last state. */
+  /** The number of updates applied by the end of the run, over all origins. */
   readonly updates: number | null;
   readonly rounds: number | null;
   readonly samples: number | null;
-  /** Of its last evaluation. */
+  /** Scores of the last evaluation. */
   readonly accuracy: number | null;
   readonly loss: number | null;
   readonly error: number | null;
+  /** The accuracy of the local weights: the shared weights plus this peer's residual. */
   readonly latentAccuracy: number | null;
-  /** Of its replica in a `.mur` file: where that lies (in a simulated run, in the run's folder), and its size. */
+  /** The path of the saved `.mur` model file. */
   readonly file: string | null;
+  /** The size of the model file. */
   readonly replicaBytes: number | null;
+  /** The size of the same weights in float32. */
   readonly denseBytes: number | null;
   readonly computeSeconds: number | null;
   readonly codecSeconds: number | null;
@@ -48,73 +52,79 @@ export interface PeerSummary {
   readonly bytesSent: number;
   readonly bytesReceived: number | null;
   readonly sentByKind: WireBytes | null;
-  /** At the end, and the most that was resident at any time it told of. */
+  /** Memory use at the end of the run. */
   readonly memory: MemoryUse | null;
+  /** The largest resident set size that the peer reported. */
   readonly peakRssBytes: number | null;
-  /** The most peers connected, and the most feeds open, at any time it told of. */
+  /** The largest number of simultaneous connections that the peer reported. */
   readonly connections: number | null;
+  /** The largest number of simultaneously open feeds that the peer reported. */
   readonly feeds: number | null;
-  /** Share of all other peers' published updates applied at the end; null where none was published. */
+  /** The fraction of the other peers' updates that this peer had applied by the end. Null if they published none. */
   readonly appliedShare: number | null;
-  /** From a gradient's computation elsewhere to its application here. */
+  /** The delay between another peer computing a gradient and this peer applying it. */
   readonly updateAgeSeconds: Quantiles | null;
 }
 
-/** A run in numbers: `summary.json`, and the last line of `murmur run --json`. What is not known is null. */
+/** The results of a run, as written to `summary.json` and printed by `murmur run --json`. Unknown values are null. */
 export interface Summary {
   readonly scenario: string;
   readonly seed: number;
-  /** In a simulated run every time is virtual. */
+  /** In a simulated run, all times are virtual. */
   readonly mode: Scenario['mode'];
   readonly strategy: Manifest['exchange']['strategy'];
-  /** Digest of the run's manifest. */
+  /** The digest of the run's manifest. */
   readonly manifest: string;
   readonly backend: string | null;
   readonly target: Manifest['target'];
   readonly converged: boolean;
-  /** From the run's start, before any process, to the moment when more than half of the peers had seen the target. */
+  /**
+   * The time from the start of the run, including process startup, until more than half of the peers reached the
+   * target.
+   */
   readonly timeToTargetSeconds: number | null;
-  /** Of the whole swarm, at that moment. */
+  /** The number of samples that all peers together had trained on when the target was reached. */
   readonly samplesToTarget: number | null;
-  /** Samples of all peers a second, from the first round to the last; loading and lingering left out. */
+  /** The throughput of all peers together, from the first round to the last. Loading and shutdown are excluded. */
   readonly samplesPerSecond: number | null;
-  /** Of the shared replica S on the whole test set, over the peers that stayed to the end: in the target's metric. */
+  /** The score of the shared weights on the whole test set, in the target's metric, across the peers that finished. */
   readonly finalScore: Spread | null;
-  /** The same where the task has an accuracy. */
+  /** Like `finalScore`, but always the accuracy. Null if the task has no accuracy. */
   readonly finalAccuracy: Spread | null;
   /** For regression, the mean absolute error in the units of the target column; null for other tasks. */
   readonly finalMeanAbsoluteError: Spread | null;
+  /** The accuracy of the peers' local weights. */
   readonly latentAccuracy: Spread | null;
   readonly bytes: {
-    /** What all peers together handed to their sockets until each saw the target, everything included. */
+    /** The bytes that all peers wrote to their sockets before each reached the target, including protocol overhead. */
     readonly sentToTarget: number | null;
-    /** The same over the whole run. */
+    /** The bytes that all peers wrote to their sockets during the whole run. */
     readonly wireSent: number;
-    /** About what interfaces count for `wireSent`: with the heads of packets, and with those that say that others came. */
+    /** An estimate of what network interfaces would count: `wireSent` plus packet headers and acknowledgments. */
     readonly atInterfaces: number | null;
-    /** What float32 all-to-all exchange after each of the run's local steps would have taken, without any framing. */
+    /** The bytes needed to send every local step's float32 gradient to every other peer, without framing. */
     readonly denseEquivalent: number | null;
     /** `denseEquivalent / wireSent`, both over the whole run. */
     readonly wireRatio: number | null;
-    /** `wireSent` by what it was for. */
+    /** `wireSent`, broken down by purpose. */
     readonly byKind: WireBytes | null;
   };
   /**
-   * Peers that ended with the same updates applied have an S of the same fingerprint, and each S is what its updates add up to.
-   * Null where fewer than two peers of a swarm told their end, or nothing is exchanged.
+   * Whether peers that applied the same updates have bit-identical shared weights, and each peer's shared weights equal
+   * the sum of its updates. Null if fewer than two peers of a swarm sent a final report, or if nothing is exchanged.
    */
   readonly fingerprintsEqual: boolean | null;
   /**
-   * All peers that stayed to the end have the same updates applied. Who was lost is not counted, nor who left before and lacks
-   * what came later: `ending` tells them. Null as above.
+   * Whether all peers that finished applied the same updates. Lost peers are not counted, nor are peers that left early
+   * and only lack later updates (see `ending`). Null in the same cases as `fingerprintsEqual`.
    */
   readonly vectorsEqual: boolean | null;
-  /** The least `appliedShare` of any peer at any time after the first 5 % of `limits.samples`. */
+  /** The lowest `appliedShare` of any peer at any time after the first 5% of `limits.samples`. */
   readonly appliedShareWhileRunning: number | null;
   readonly peers: readonly PeerSummary[];
 }
 
-/** Where a run stands, or stood when it ended. `startedAtMs` is the run's start in milliseconds since the epoch. */
+/** Summarizes a run, finished or not. `startedAtMs` is its start time in milliseconds since the epoch. */
 export function summarize(
   manifest: Manifest,
   metrics: RunMetrics,
@@ -153,22 +163,22 @@ export function summarize(
 function bytes(manifest: Manifest, metrics: RunMetrics): Summary['bytes'] {
   const { peers, converged } = metrics;
   const wireSent = sum(peers.map((peer) => peer.bytesSent));
-  // How many steps a process took that was followed by another one is told only where it ended in order.
-  // Whoever sends everything does not send what is frozen, either.
+  // A dense exchange would not send frozen weights either.
   const { layout } = modelSpecOf(manifest.model.topology);
-  const resting = layout.size - learningPart(layout).size;
+  const frozen = layout.size - learningPart(layout).size;
+  // The step count of a restarted peer is unknown, because a process only reports it on a clean exit.
   const dense = peers.map(({ report, parameters, starts }) =>
     report && parameters !== null && starts <= 1
-      ? report.localSteps * (parameters - resting) * 4 * (manifest.peers - 1)
+      ? report.localSteps * (parameters - frozen) * 4 * (manifest.peers - 1)
       : null,
   );
   const kinds = peers.map((peer) => sentByKind(peer));
-  const heads = peers.map(({ report, progress }) => (report ?? progress)?.footprint?.headBytes);
+  const headers = peers.map(({ report, progress }) => (report ?? progress)?.footprint?.headBytes);
   const denseEquivalent = dense.every((each) => each !== null) ? sum(dense) : null;
   return {
     sentToTarget: converged && sum(peers.map((peer) => peer.converged?.bytesSent ?? peer.bytesSent)),
     wireSent,
-    atInterfaces: heads.every((each) => each !== undefined) ? wireSent + sum(heads) : null,
+    atInterfaces: headers.every((each) => each !== undefined) ? wireSent + sum(headers) : null,
     denseEquivalent,
     wireRatio: denseEquivalent !== null && wireSent > 0 ? denseEquivalent / wireSent : null,
     byKind: kinds.every((each) => each !== null) ? addWireBytes(kinds) : null,
@@ -201,9 +211,9 @@ function peerSummary(peer: PeerMetrics, metrics: RunMetrics): PeerSummary {
     bytesReceived: report?.bytesReceived ?? progress?.bytesReceived ?? null,
     sentByKind: sentByKind(peer),
     memory: (report ?? progress)?.footprint?.memory ?? null,
-    peakRssBytes: most(peer, ({ memory }) => memory?.rssBytes),
-    connections: most(peer, ({ connections }) => connections),
-    feeds: most(peer, ({ feeds }) => feeds),
+    peakRssBytes: peak(peer, ({ memory }) => memory?.rssBytes),
+    connections: peak(peer, ({ connections }) => connections),
+    feeds: peak(peer, ({ feeds }) => feeds),
     appliedShare: report && appliedShare(peer.name, report.applied, published),
     updateAgeSeconds: report?.updateAgeSeconds ?? progress?.updateAgeSeconds ?? null,
   };
@@ -214,10 +224,10 @@ function sentByKind({ report, progress }: PeerMetrics): WireBytes | null {
   return footprint ? wireBytes(footprint) : null;
 }
 
-/** The largest that a figure of the peer's footprint ever was; null where it was never told. */
-function most({ course }: PeerMetrics, figure: (footprint: Footprint) => number | undefined): number | null {
-  const told = course.points.flatMap(({ footprint }) => (footprint && figure(footprint)) ?? []);
-  return told.length === 0 ? null : told.reduce((most, value) => Math.max(most, value));
+/** The maximum of one footprint value over the run, or null if the peer never reported it. */
+function peak({ course }: PeerMetrics, select: (footprint: Footprint) => number | undefined): number | null {
+  const values = course.points.flatMap(({ footprint }) => (footprint && select(footprint)) ?? []);
+  return values.length === 0 ? null : values.reduce((max, value) => Math.max(max, value));
 }
 
 function samplesPerSecond({ peers, trainingFromMs, trainingToMs }: RunMetrics): number | null {
@@ -230,7 +240,7 @@ function sum(values: readonly number[]): number {
   return values.reduce((total, value) => total + value, 0);
 }
 
-/** Median (the mean of the middle two where there are two) and ends; null of nothing. */
+/** Returns the median, minimum and maximum, or null for an empty list. */
 export function spread(values: readonly number[]): Spread | null {
   if (values.length === 0) return null;
   const sorted = [...values].sort((a, b) => a - b);

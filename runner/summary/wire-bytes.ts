@@ -1,24 +1,23 @@
 import type { Footprint } from '../../peer/events/events.ts';
 
 /**
- * What was sent, as a reader of a run asks it, with what each is called. The coded entries (positions and signs, or
- * numbers where nothing is compressed) and all around them within `updates` are told apart by their shares in the
- * frames that the peer itself published, each of which goes to every subscriber.
+ * The categories of traffic, with their labels in the report. Update traffic is divided into payload and headers using
+ * the ratio in the peer's own published frames, because every subscriber receives each of those frames.
  */
 export const wireKinds = {
-  entries: 'entries: positions and signs',
-  heads: "updates' heads",
-  replica: 'replica transfer',
-  credit: 'subscriptions and credit',
+  entries: 'update payloads',
+  heads: 'update headers',
+  replica: 'snapshots',
+  credit: 'subscriptions and flow control',
   status: 'status gossip',
-  hello: 'hello',
+  hello: 'handshakes',
   upkeep: 'identify and ping',
-  transport: 'Noise and yamux',
+  transport: 'encryption and multiplexing',
 } as const;
 export type WireKind = keyof typeof wireKinds;
 export type WireBytes = Readonly<Record<WireKind, number>>;
 
-/** Bytes that a peer has sent, by kind. */
+/** The bytes that a peer has sent, by category. */
 export function wireBytes({ sentByKind, publishedBytes, publishedPayloadBytes }: Footprint): WireBytes {
   const { updates, ...others } = sentByKind;
   const entries = publishedBytes > 0 ? Math.round((updates * publishedPayloadBytes) / publishedBytes) : 0;

@@ -6,7 +6,7 @@ import { type FinishedRun, peerCurves, peerLegend, secondsInto, stroke, swarmCur
 import { overPeers } from '../over-peers.ts';
 import { age, runTime } from '../quantity.ts';
 
-/** How old updates were when they acted: the price of not waiting. */
+/** Plots how stale updates were when they were applied, which is the cost of training asynchronously. */
 export function ageFigure(run: FinishedRun): Figure {
   const { peers } = run.metrics;
   const quantile = (which: keyof Quantiles) => (peer: (typeof peers)[number]) =>
@@ -16,12 +16,12 @@ export function ageFigure(run: FinishedRun): Figure {
   const median = overPeers(peers.map(quantile('p50')), (values) => spread(values)!.median);
   const worst = overPeers(peers.map(quantile('p99')), (values) => Math.max(...values));
   return curvesFigure({
-    title: 'Age of updates when applied, by time',
-    description: 'Median and 99th percentile of the latest 4,096 updates that each peer applied, from gradient to use',
+    title: 'Update staleness over time',
+    description: 'Delay from computing a gradient to applying it: median and 99th percentile of the last 4,096 updates',
     legend: peerLegend(
       run,
-      stroke('solid', 'p50 (heavy: median of the peers)'),
-      stroke('dashed', 'p99 (heavy: the worst peer)'),
+      stroke('solid', 'p50 (bold: median across peers)'),
+      stroke('dashed', 'p99 (bold: worst peer)'),
     ),
     x: runTime,
     y: age,

@@ -5,10 +5,10 @@ import type { Figure } from '../figure.ts';
 import { type FinishedRun, peerCurves, peerLegend, secondsInto, stroke } from '../finished-run.ts';
 import { bytes, runTime } from '../quantity.ts';
 
-/** One figure of a footprint; undefined where the peer did not tell it. */
+/** Selects one value of a footprint. Returns undefined if the peer did not report it. */
 export type FootprintValue = (footprint: Footprint) => number | undefined;
 
-/** How it went for one peer, by seconds since the run's start. */
+/** The time series of one footprint value for one peer, in seconds since the start of the run. */
 export function footprintCourse(run: FinishedRun, { course }: PeerMetrics, value: FootprintValue): Point[] {
   return course.points.flatMap(({ atMs, footprint }) => {
     const y = footprint === null ? undefined : value(footprint);
@@ -16,7 +16,7 @@ export function footprintCourse(run: FinishedRun, { course }: PeerMetrics, value
   });
 }
 
-/** What is resident, and what of it the network thread and its log account for. */
+/** Plots each process's resident memory, and the part used by the network thread and the update log. */
 export function memoryFigures(run: FinishedRun): Figure[] {
   const course = (value: FootprintValue) => (peer: PeerMetrics) => footprintCourse(run, peer, value);
   const heap = course(({ memory }) => memory?.heapUsedBytes);
@@ -26,8 +26,8 @@ export function memoryFigures(run: FinishedRun): Figure[] {
   return [
     curvesFigure({
       ...common,
-      title: 'Resident memory of each process, by time',
-      description: 'Resident set size of each process, all its threads included, as its first peer tells it',
+      title: 'Resident memory over time',
+      description: 'Resident set size of each process, including all threads, as reported by its first peer',
       legend: peerLegend(run),
       curves: peerCurves(
         run,
@@ -37,9 +37,9 @@ export function memoryFigures(run: FinishedRun): Figure[] {
     }),
     curvesFigure({
       ...common,
-      title: 'Memory of each network thread, by time',
-      description: 'Heap in use and buffers outside of it, of each process, and the log of updates of each peer in it',
-      legend: peerLegend(run, stroke('solid', 'heap'), stroke('dashed', 'buffers'), stroke('dotted', 'log of updates')),
+      title: 'Network thread memory over time',
+      description: 'Used heap and off-heap buffers of each process, and the update log of each peer',
+      legend: peerLegend(run, stroke('solid', 'heap'), stroke('dashed', 'buffers'), stroke('dotted', 'update log')),
       curves: [
         ...peerCurves(run, 'solid', heap, () => null),
         ...peerCurves(run, 'dashed', buffers, () => null),

@@ -8,16 +8,16 @@ import { type FinishedRun, peerCurves, peerLegend, secondsInto, stroke, swarmCur
 import { overPeers } from '../over-peers.ts';
 import { bytes, type Quantity, runTime, samples, scoreIn } from '../quantity.ts';
 
-/** Far from the target nothing is decided: of an accuracy so much below it is shown, of a loss or error so many times as much. */
+/** The y-axis zooms in on the target: it extends this far below an accuracy, or to this multiple of a loss or error. */
 const SHOWN_BELOW = 0.25;
 const SHOWN_TIMES = 2;
 
-/** In the target's metric against time, bytes and samples: hardware, network and statistical efficiency in turn. */
+/** Plots the target's metric against time, bytes and samples, to show hardware, network and statistical efficiency. */
 export function scoreFigures(run: FinishedRun): Figure[] {
   const { converged } = run.metrics;
   return [
     figure(run, 'time', runTime, (point) => secondsInto(run, point.atMs), run.summary.timeToTargetSeconds),
-    figure(run, 'bytes sent by the swarm', bytes('bytes sent by all peers'), (point) => point.swarmBytesSent, null),
+    figure(run, 'bytes sent', bytes('bytes sent by all peers'), (point) => point.swarmBytesSent, null),
     figure(run, 'samples', samples, (point) => point.swarmSamples, converged?.swarmSamples ?? null),
   ];
 }
@@ -34,9 +34,9 @@ function figure(
   const points = scoresOf(metrics, xOf);
   const name = `${metric[0]!.toUpperCase()}${metric.slice(1)}`;
   return curvesFigure({
-    title: `${name} of the shared replica, by ${by}`,
-    description: `${name} on held-out samples as each peer saw it, and the median over the peers, by ${by}`,
-    legend: peerLegend(run, stroke('solid', 'median of the peers')),
+    title: `${name} vs. ${by}`,
+    description: `${name} of each peer's shared weights on held-out samples, and the median across peers, against ${by}`,
+    legend: peerLegend(run, stroke('solid', 'median across peers')),
     x,
     y: scoreIn(metric),
     curves: [
@@ -49,17 +49,17 @@ function figure(
   });
 }
 
-/** What each peer scored, against something that was known at each evaluation. */
+/** Each peer's evaluation scores, with `xOf` giving the x value of each evaluation. */
 function scoresOf({ peers }: RunMetrics, xOf: (point: EvaluationPoint) => number): Point[][] {
   return peers.map(({ evaluations }) => evaluations.points.map((point) => ({ x: xOf(point), y: point.score })));
 }
 
-/** The median over the peers. */
+/** The curve of the median score across peers. */
 export function medianScores(metrics: RunMetrics, xOf: (point: EvaluationPoint) => number): Point[] {
   return overPeers(scoresOf(metrics, xOf), (values) => spread(values)!.median);
 }
 
-/** The part of the axis in which the run is decided. */
+/** The range of the y-axis around the target, where the differences between curves matter. */
 export function decisivePart({ metric, value }: Goal, points: readonly Point[]): Pick<CurvesInit, 'yFrom' | 'yTo'> {
   const scores = points.map(({ y }) => y);
   const lowest = scores.reduce((least, score) => Math.min(least, score), value);
@@ -67,7 +67,7 @@ export function decisivePart({ metric, value }: Goal, points: readonly Point[]):
     const best = scores.reduce((most, score) => Math.max(most, score), 0);
     return { yFrom: Math.max(0, lowest - 0.01, Math.min(value, best) - SHOWN_BELOW) };
   }
-  // The curves begin high and come down to the target, or to what was reached.
+  // A loss or error starts high and falls toward the target.
   const best = scores.reduce((least, score) => Math.min(least, score), Number.POSITIVE_INFINITY);
   return { yFrom: lowest, yTo: SHOWN_TIMES * Math.max(value, best) };
 }

@@ -1,17 +1,17 @@
 import { curvesFigure } from '../curves.ts';
 import type { Figure } from '../figure.ts';
 import { type FinishedRun, peerCurves, peerLegend, secondsInto } from '../finished-run.ts';
-import { runTime, shareTold } from '../quantity.ts';
+import { runTime, sentFraction } from '../quantity.ts';
 
-/** What the controllers decided; none where the setting was fixed. */
+/** Plots the settings chosen by each peer's bandwidth controller. Returns no figure if the settings were fixed. */
 export function settingsFigures(run: FinishedRun): Figure[] {
   if (run.manifest.exchange.control === 'fixed') return [];
   const figure = curvesFigure({
-    title: 'What the controllers chose, by time',
-    description: 'Density over local steps and partitions: the share of all entries that a local step tells the others',
+    title: 'Adaptive compression over time',
+    description: 'Fraction of all weights sent per local step: density divided by local steps and partitions',
     legend: peerLegend(run),
     x: runTime,
-    y: shareTold,
+    y: sentFraction,
     curves: peerCurves(run, 'solid', ({ settings }) =>
       settings.points.map(({ atMs, localSteps, partitions, density }) => ({
         x: secondsInto(run, atMs),

@@ -4,17 +4,17 @@ import { type FinishedRun, peerCurves, peerLegend, secondsInto, stroke, swarmCur
 import { overPeers, sum } from '../over-peers.ts';
 import { rate, runTime } from '../quantity.ts';
 
-/** Samples come in whole rounds: shorter spans would show these rather than speed. */
+/** The averaging window. Samples are counted once per round, so a shorter window would be noisy. */
 const SPAN_SECONDS = 5;
 
-/** Samples a second, loading, evaluating and waiting counted as they fall. */
+/** Plots samples per second of wall-clock time, including time spent loading, evaluating and waiting. */
 export function throughputFigure(run: FinishedRun): Figure {
   const samples = run.metrics.peers.map(({ course }) =>
     course.points.map((point) => ({ x: secondsInto(run, point.atMs), y: point.samples })),
   );
   return curvesFigure({
-    title: 'Samples a second, by time',
-    description: 'Samples that each peer, and all together, trained on a second, over the five seconds before',
+    title: 'Throughput over time',
+    description: 'Training samples per second for each peer and for the swarm, averaged over five seconds',
     legend: peerLegend(run, stroke('solid', 'all peers')),
     x: runTime,
     y: rate,
@@ -26,7 +26,7 @@ export function throughputFigure(run: FinishedRun): Figure {
   });
 }
 
-/** Over the shortest span of at least `SPAN_SECONDS` before each point, or all that there is. */
+/** Converts running totals to rates over a trailing window of at least `SPAN_SECONDS` (shorter at the start). */
 function rates(totals: readonly Point[]): Point[] {
   let from = 0;
   return totals.flatMap(({ x, y }, index) => {

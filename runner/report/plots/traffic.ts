@@ -22,7 +22,7 @@ const kinds = Object.keys(wireKinds) as WireKind[];
 const none = addWireBytes([]);
 const total = (sent: WireBytes) => sum(kinds.map((kind) => sent[kind]));
 
-/** How much was sent, by whom, when, and for what. */
+/** Plots the bytes sent by peer, over time and by category. */
 export function trafficFigures(run: FinishedRun): Figure[] {
   return [sentByPeer(run), swarmByKind(run), peersByKind(run)];
 }
@@ -33,8 +33,8 @@ function sentByPeer(run: FinishedRun): Figure {
     course.points.map(({ atMs, bytesSent }) => ({ x: secondsInto(run, atMs), y: bytesSent })),
   );
   return curvesFigure({
-    title: 'Bytes sent, by time',
-    description: 'Bytes that each peer, and all together, had handed to their sockets by then',
+    title: 'Bytes sent over time',
+    description: 'Cumulative bytes written to sockets by each peer and by the swarm',
     legend: peerLegend(run, stroke('solid', 'all peers')),
     x: runTime,
     y: bytes('bytes sent'),
@@ -47,7 +47,7 @@ function sentByPeer(run: FinishedRun): Figure {
   });
 }
 
-/** One kind's bytes at one place of the other axis. */
+/** The bytes of one category at one time or for one peer. */
 interface Part {
   readonly at: number | string;
   readonly kind: WireKind;
@@ -66,8 +66,8 @@ function swarmByKind(run: FinishedRun): Figure {
   });
   const last = addWireBytes(courses.map((course) => course.at(-1)?.sent ?? none));
   return {
-    title: 'Bytes sent by the swarm, by kind and time',
-    description: 'Bytes that all peers together had sent by then, stacked by what they were for',
+    title: 'Traffic by category over time',
+    description: 'Cumulative bytes sent by all peers, stacked by category',
     legend: kindLegend(last),
     x: runTime,
     xDomain: [0, (parts.at(-1)?.at as number) ?? 1],
@@ -86,8 +86,8 @@ function peersByKind({ summary }: FinishedRun): Figure {
   const parts: Part[] = peers.flatMap(({ at, sent }) => kinds.map((kind) => ({ at, kind, bytes: sent[kind] })));
   const most = Math.max(...peers.map(({ sent }) => total(sent)));
   return {
-    title: 'Bytes sent by each peer, by kind',
-    description: 'Bytes that each peer had sent in the end, stacked by what they were for',
+    title: 'Traffic by category and peer',
+    description: 'Total bytes sent by each peer, stacked by category',
     legend: kindLegend(addWireBytes(summary.peers.map(({ sentByKind }) => sentByKind ?? none))),
     x: bytes('bytes sent'),
     xDomain: [0, most],
@@ -110,7 +110,7 @@ function peersByKind({ summary }: FinishedRun): Figure {
   };
 }
 
-/** All of them or, of many, those who sent the least, the middle and the most. */
+/** All peers, or for a large swarm the peers with the lowest, median and highest traffic. */
 function shownPeers({ peers }: Summary): { at: string; sent: WireBytes }[] {
   const all = peers.map(({ sentByKind }, index) => ({ at: peerLabel(index), sent: sentByKind ?? none }));
   if (all.length <= MAX_SHOWN_PEERS) return all;
@@ -118,7 +118,7 @@ function shownPeers({ peers }: Summary): { at: string; sent: WireBytes }[] {
   return [sorted[0]!, sorted[sorted.length >> 1]!, sorted.at(-1)!];
 }
 
-/** Parts heaped up in one order, with a hair of the page between them. */
+/** Plot options that stack the categories in a fixed order, separated by thin lines. */
 const stack = {
   z: 'kind',
   order: kinds,
@@ -127,7 +127,7 @@ const stack = {
   strokeWidth: 0.5,
 };
 
-/** Says what each kind came to. */
+/** A legend with each category's total and percentage. */
 function kindLegend(sent: WireBytes): LegendItem[] {
   return kinds
     .filter((kind) => sent[kind] > 0)

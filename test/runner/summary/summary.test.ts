@@ -186,8 +186,8 @@ describe('the summary', () => {
     ]);
     const lines = Object.fromEntries(finalLines(summary(), null));
     expect(lines).toMatchObject({
-      lost: 'peer 2 (shard 1) ended by SIGKILL',
-      'version vectors': 'equal on the 2 that stayed to the end',
+      lost: 'peer 2 (shard 1) killed by SIGKILL',
+      'applied updates': 'equal on the 2 that stayed to the end',
     });
   });
 
@@ -209,8 +209,8 @@ describe('the summary', () => {
     expect(summary()).toMatchObject({ vectorsEqual: true, fingerprintsEqual: true, finalAccuracy: { min: 0.9 } });
     expect(Object.fromEntries(finalLines(summary(), null))).toMatchObject({
       'left early': 'peer 1 (shard 0) with 5 of 16 updates',
-      'version vectors': 'equal on the 2 that stayed to the end',
-      fingerprints: 'equal on the 2 that stayed to the end',
+      'applied updates': 'equal on the 2 that stayed to the end',
+      'shared weights': 'equal on the 2 that stayed to the end',
     });
     // What it alone has is missing from the others.
     finish(0, { vector: { 'a/1': 9 }, fingerprint: 'f1' });
@@ -226,8 +226,8 @@ describe('the summary', () => {
     finish(2);
     expect(summary().vectorsEqual).toBe(false);
     expect(Object.fromEntries(finalLines(summary(), null))).toMatchObject({
-      'version vectors': 'DIFFERENT between peers',
-      fingerprints: 'equal where the vectors are',
+      'applied updates': 'DIFFERENT between peers',
+      'shared weights': 'equal on peers that applied the same updates',
     });
   });
 
@@ -268,8 +268,8 @@ describe('the summary', () => {
     });
     expect(summary().peers[2]).toMatchObject({ accuracy: null, loss: 0.5, error: 30 });
     expect(finalLines(summary(), null).slice(0, 2)).toEqual([
-      ['target', 'error 20.0 not reached'],
       ['final error', '20.0 (median; 10.0 to 30.0)'],
+      ['target', 'error 20.0 not reached'],
     ]);
     const classifiers = await swarm();
     classifiers.finish(0);
