@@ -4,13 +4,29 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-/** Each layer imports itself and those before it, and nothing behind it. */
-const layers = ['src', 'protocols', 'peer', 'scenarios', 'bin'];
+/** Each layer imports only itself and the layers before it. */
+const layers = ['src', 'protocols', 'peer', 'scenarios', 'runner', 'api', 'bin'];
+/** The same rule inside `peer/`. `.` stands for the files directly in it. */
+const peerLayers = [
+  'events',
+  'membership',
+  'replica',
+  'progress',
+  'feeds',
+  'sync',
+  'exchange',
+  'controller',
+  'checkpoint',
+  'strategies',
+  'baselines',
+  '.',
+  'machine',
+  'trainer',
+];
 
-/** What starts on its own: the command, the package's entry, the campaign, the benchmarks, and the scenarios and studies that are run by name. */
+/** Files that nothing imports: the command, the package's entry points, and the scenarios that are run by name. */
 const entries = (path: string) =>
-  ['bin/murmur.ts', 'api/index.ts', 'test/benchmarks/main.ts', 'test/campaign/main.ts'].includes(path) ||
-  /^scenarios\/(scripts|studies)\//.test(path);
+  ['bin/murmur.ts', 'api/index.ts', 'api/swarm.ts'].includes(path) || path.startsWith('scenarios/scripts/');
 
 interface Source {
   readonly path: string;
@@ -63,7 +79,7 @@ describe('layers', () => {
     expect(lost).toEqual([]);
   });
 
-  test('import only what is below them: src <- protocols <- peer <- scenarios <- bin', () => {
+  test('import only what is below them: src <- protocols <- peer <- scenarios <- runner <- api <- bin', () => {
     const upward = sources.flatMap(({ path, imports }) =>
       imports
         .filter((name) => name.endsWith('.ts') && (layerOf(name) < 0 || layerOf(name) > layerOf(path)))
@@ -72,16 +88,44 @@ describe('layers', () => {
     expect(upward).toEqual([]);
   });
 
-  test('leave benchmarks, campaigns and studies to a checkout: they are not packed, and nothing that is imports them', () => {
-    const { files } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { files: string[] };
-    const unpacked = files.filter((name) => name.startsWith('!dist/')).map((name) => `${name.slice('!dist/'.length)}/`);
-    expect(unpacked).toEqual(['test/benchmarks/', 'test/campaign/', 'test/studies/']);
-    const isPacked = (path: string) => !unpacked.some((folder) => path.startsWith(folder));
-    const importers = sources.filter(({ path, imports }) => isPacked(path) && !imports.every(isPacked));
-    expect(importers.map(({ path }) => path)).toEqual([]);
+  test('inside peer/ import one way', () => {
+    const rank = (path: string) => {
+      const [, folder, file] = path.split('/');
+      return peerLayers.indexOf(file === undefined ? '.' : folder!);
+    };
+    const inPeer = sources.filter(({ path }) => path.startsWith('peer/'));
+    expect(inPeer.filter(({ path }) => rank(path) < 0).map(({ path }) => path)).toEqual([]);
+    const upward = inPeer.flatMap(({ path, imports }) =>
+      imports
+        .filter((name) => name.startsWith('peer/') && rank(name) > rank(path))
+        .map((name) => `${path} imports ${name}`),
+    );
+    expect(upward).toEqual([]);
   });
 
-  test('have no circles', () => {
+  test('keep models, data, optimizers and TensorFlow.js out of the swarm core, even as types', () => {
+    const byPath = new Map(sources.map((source) => [source.path, source]));
+    const reached = new Set(['api/swarm.ts']);
+    for (const path of reached) for (const name of byPath.get(path)?.imports ?? []) reached.add(name);
+    expect(reached).toContain('peer/peer.ts');
+    const foreign = /^(@tensorflow|peer\/trainer|src\/(manifest|models|data|optimizers|compression|formats|inference))/;
+    expect([...reached].filter((name) => foreign.test(name))).toEqual([]);
+  });
+
+  test('let only the strategy registry import a baseline', () => {
+    const importers = sources.filter(
+      ({ path, imports }) =>
+        !path.startsWith('peer/baselines/') && imports.some((name) => name.startsWith('peer/baselines/')),
+    );
+    expect(importers.map(({ path }) => path)).toEqual(['peer/strategies.ts']);
+  });
+
+  test('leave benchmarks, campaigns and studies out of the package', () => {
+    const { files } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { files: string[] };
+    expect(files).toContain('!dist/test');
+  });
+
+  test('have no import cycles', () => {
     const byPath = new Map(sources.map((source) => [source.path, source]));
     const circles: string[] = [];
     const state = new Map<string, 'open' | 'done'>();

@@ -1,0 +1,13 @@
+/**
+ * `murmuration/swarm`: the exchange without the built-in trainer. Bring a `Learner`, and run it in the simulator or as a real peer.
+ * This entry point loads neither TensorFlow.js nor a data reader.
+ */
+import '../src/support/polyfill.ts';
+
+export type { PeerEvent, PeerReport } from '../peer/events/events.ts';
+export type { CreateLearner, Learner, LearnerScores, LocalRound } from '../peer/replica/learner.ts';
+export type { LocalWeights } from '../peer/replica/local-weights.ts';
+export { MurmurError } from '../src/support/errors.ts';
+export type { PeerResult, SwarmDefinition } from './swarm/definition.ts';
+export { type RunPeerOptions, runPeer } from './swarm/run-peer.ts';
+export { type SimulateOptions, simulate } from './swarm/simulate.ts';

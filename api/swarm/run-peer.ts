@@ -1,0 +1,63 @@
+import { randomBytes } from 'node:crypto';
+import type { PeerEvent } from '../../peer/events/events.ts';
+import { OwnShard } from '../../peer/membership/shard-assignment.ts';
+import { Peer } from '../../peer/peer.ts';
+import { InlineHost } from '../../peer/replica/inline-host.ts';
+import { RoundRunner } from '../../peer/replica/round-runner.ts';
+import { Identity } from '../../src/sum/identity.ts';
+import { MurmurError } from '../../src/support/errors.ts';
+import { systemClock } from '../../src/support/system-clock.ts';
+import { type PeerResult, resolveSwarm, type SwarmDefinition, tensorsOf } from './definition.ts';
+
+const KEY_BYTES = 32;
+
+export interface RunPeerOptions {
+  /** Multiaddrs to listen on, such as `/ip4/0.0.0.0/tcp/4001`. */
+  readonly listen: readonly string[];
+  /** Multiaddrs of other peers. The first peer needs none. */
+  readonly join?: readonly string[];
+  /** This peer's shard, counted from 0. By default the peers agree on one each. */
+  readonly shard?: number;
+  /** A pre-shared key of 32 bytes. Without one, anyone who can reach the port can join. */
+  readonly key?: Uint8Array;
+  readonly onEvent?: (event: PeerEvent) => void;
+  /** Makes the peer leave early. It still returns its weights. */
+  readonly signal?: AbortSignal;
+}
+
+/**
+ * Runs one peer of a swarm over TCP until the run ends. The learner runs on this thread, so a round should not block it for more
+ * than a few seconds. Throws CONFIG_INVALID, ADDRESS_UNAVAILABLE, JOIN_FAILED, MANIFEST_MISMATCH, TRAINING_DIVERGED.
+ */
+export async function runPeer(definition: SwarmDefinition, options: RunPeerOptions): Promise<PeerResult> {
+  const { listen, join = [], key = null, onEvent = () => {}, signal = new AbortController().signal } = options;
+  const swarm = resolveSwarm(definition);
+  checkOptions(options, swarm.config.peers);
+  // Simulations do not need libp2p, which takes a while to load.
+  const { createLibp2pNetwork } = await import('../../protocols/transports/libp2p/network.ts');
+  const network = await createLibp2pNetwork({ listen, announce: [], sharedKey: key, allowed: null });
+  const identity = new Identity(network.self, () => randomBytes(8).readBigUInt64BE());
+  const shard = new OwnShard(options.shard ?? null);
+  const replica = new InlineHost(
+    (checkpoint) =>
+      new RoundRunner({ ...swarm, clock: systemClock }, { shard: shard.number, origin: identity.origin, checkpoint }),
+  );
+  const peer = new Peer(
+    { network, clock: systemClock, replica },
+    { config: swarm.config, shard, identity, join, emit: onEvent, signal },
+  );
+  const report = await peer.run();
+  const { values } = await replica.sumState();
+  return { report, tensors: tensorsOf(values, swarm.config) };
+}
+
+function checkOptions({ shard = 0, key }: RunPeerOptions, peers: number): void {
+  if (!Number.isInteger(shard) || shard < 0 || shard >= peers) {
+    const hint = `use an integer from 0 to ${peers - 1}`;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'shard', problem: `${shard} is out of range`, hint });
+  }
+  if (key !== undefined && key.length !== KEY_BYTES) {
+    const hint = `use ${KEY_BYTES} random bytes, the same on every peer`;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'key', problem: `is ${key.length} bytes long`, hint });
+  }
+}

@@ -1,0 +1,38 @@
+import type { PeerEvent } from '../../peer/events/events.ts';
+import { RoundRunner } from '../../peer/replica/round-runner.ts';
+import { runVirtualPeers } from '../../runner/simulator/virtual-swarm.ts';
+import { type PeerResult, resolveSwarm, type SwarmDefinition, tensorsOf } from './definition.ts';
+
+const BYTES_PER_MBIT = 125_000;
+
+export interface SimulateOptions {
+  /** Virtual time of one optimizer step. Defaults to 5 ms. */
+  readonly stepMs?: number;
+  /** Upload bandwidth of each peer. Defaults to 1000 Mbit/s. */
+  readonly uplinkMbits?: number;
+  /** One-way latency between peers. Defaults to 0.5 ms. */
+  readonly latencyMs?: number;
+  readonly onEvent?: (event: PeerEvent) => void;
+  /** Aborts the simulation, which then rejects with the signal's reason. */
+  readonly signal?: AbortSignal;
+}
+
+/**
+ * Runs all peers of a swarm in this process, on virtual time and a simulated network. Deterministic learners give the same
+ * bits for the same seed. Returns the result of each peer that finished. Throws CONFIG_INVALID, TRAINING_DIVERGED.
+ */
+export async function simulate(definition: SwarmDefinition, options: SimulateOptions = {}): Promise<PeerResult[]> {
+  const { stepMs = 5, uplinkMbits = 1000, latencyMs = 0.5, ...observers } = options;
+  const swarm = resolveSwarm(definition);
+  const { reports, replicas } = await runVirtualPeers(
+    (init, environment) => new RoundRunner({ ...swarm, ...environment }, init),
+    {
+      ...observers,
+      config: swarm.config,
+      link: { latencyMs, bytesPerSecond: BYTES_PER_MBIT * uplinkMbits },
+      model: { stepMs, evaluationMs: stepMs },
+      keepsEvents: false,
+    },
+  );
+  return reports.map((report, index) => ({ report, tensors: tensorsOf(replicas[index]!, swarm.config) }));
+}

@@ -1,0 +1,93 @@
+import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { expect, test } from 'vitest';
+import { type Learner, type LocalWeights, runPeer, type SwarmDefinition, simulate } from '../../api/swarm.ts';
+
+const checkout = fileURLToPath(new URL('../..', import.meta.url));
+const node = (...args: string[]) => promisify(execFile)(process.execPath, args, { cwd: checkout });
+
+/** Minimizes the squared distance to 1, 2, 3. */
+function createLearner(weights: LocalWeights): Learner {
+  const w = new Float32Array(3);
+  const loss = () => w.reduce((sum, value, i) => sum + (value - i - 1) ** 2, 0);
+  return {
+    train({ steps, contribution }) {
+      for (let step = 0; step < steps; step++) {
+        weights.readLocal(w);
+        weights.applyStep(w.map((value, i) => 0.02 * contribution * (value - i - 1)));
+      }
+      return loss();
+    },
+    evaluate() {
+      weights.readShared(w);
+      return { loss: loss() };
+    },
+  };
+}
+
+const definition: SwarmDefinition = {
+  tensors: { a: new Float32Array(2), b: Float32Array.of(9) },
+  createLearner,
+  peers: 2,
+  batchSize: 1,
+  exchange: { partitions: 1, density: 1, staleness: 2 },
+  limits: { samples: 2000 },
+};
+const optimum = { a: [expect.closeTo(1, 1), expect.closeTo(2, 1)], b: [expect.closeTo(3, 1)] };
+const plain = ({ a, b }: Record<string, Float32Array>) => ({ a: [...a!], b: [...b!] });
+
+test('the built entry point loads no TensorFlow.js and no data reader', async () => {
+  const program = `
+    import { readFileSync } from 'node:fs';
+    import { createRequire } from 'node:module';
+    await import('murmuration/swarm');
+    const loaded = Object.keys(createRequire(import.meta.url).cache);
+    const markers = /@tensorflow|data\\.labelsPerPeer|cifar|parquet/i;
+    console.log(JSON.stringify({ count: loaded.length, foreign: loaded.filter((file) =>
+      markers.test(file) || (file.includes('/dist/shared/') && markers.test(readFileSync(file, 'utf8')))) }));`;
+  const { count, foreign } = JSON.parse((await node('--input-type=module', '-e', program)).stdout);
+  expect(count).toBeGreaterThan(0);
+  expect(foreign).toEqual([]);
+});
+
+test('the linear regression example finds the true weights on every peer', async () => {
+  const { stdout } = await node('--import', 'tsx', 'examples/custom-learner.ts');
+  expect(stdout).toBe('2 -3 0.5 1 -1 4 0 1.5\n'.repeat(4));
+});
+
+test.each(['partial', 'all-reduce'])(
+  'a custom learner trains with %s, to the same bits each time',
+  async (strategy) => {
+    const run = () => simulate({ ...definition, exchange: { ...definition.exchange, strategy } });
+    const [first, second] = await run();
+    expect(plain(first!.tensors)).toEqual(optimum);
+    expect(second!.tensors).toEqual(first!.tensors);
+    expect((await run())[0]).toEqual(first);
+  },
+);
+
+test('two real peers train a custom learner over TCP', async () => {
+  const common = { listen: ['/ip4/127.0.0.1/tcp/0'], key: new Uint8Array(32).fill(7) };
+  let listening!: (addresses: readonly string[]) => void;
+  const addresses = new Promise<readonly string[]>((resolve) => (listening = resolve));
+  const first = runPeer(definition, {
+    ...common,
+    onEvent: (event) => event.type === 'listening' && listening(event.addresses),
+  });
+  const second = await runPeer(definition, { ...common, join: await addresses });
+  expect(plain(second.tensors)).toEqual(optimum);
+  expect((await first).tensors).toEqual(second.tensors);
+});
+
+test.each([
+  [{ tensors: {} }, 'tensors'],
+  [{ tensors: { a: Float32Array.of(Number.NaN) } }, 'tensors'],
+  [{ peers: 0 }, 'peers'],
+  [{ exchange: { density: 2 } }, 'exchange.density'],
+  [{ exchange: { strategy: 'other' } }, 'exchange.strategy'],
+])('an invalid definition %j is refused by field', async (change, field) => {
+  await expect(simulate({ ...definition, ...change })).rejects.toMatchObject({
+    failure: { code: 'CONFIG_INVALID', field },
+  });
+});
