@@ -1,10 +1,13 @@
 import * as z from 'zod';
 import { MurmurError } from '../src/support/errors.ts';
 
-/** The part of JSON Schema that our schemas use; it tells the expected value in words and the known keys. */
+/** The subset of JSON Schema that our schemas produce. Error messages and the reference are generated from it. */
 export interface SchemaNode {
   readonly type?: string | readonly string[];
+  /** What the field expects, for error messages. */
   readonly description?: string;
+  /** What the field means, for the reference. */
+  readonly doc?: string;
   readonly enum?: readonly unknown[];
   readonly const?: unknown;
   readonly anyOf?: readonly SchemaNode[];
@@ -20,25 +23,25 @@ export interface SchemaNode {
   readonly exclusiveMaximum?: number;
 }
 
-/** What a schema accepts, as plain data. */
+/** Converts a schema to JSON Schema. */
 export function schemaNode(schema: z.ZodType): SchemaNode {
   return z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' }) as SchemaNode;
 }
 
-/** How much of a wrong value an error shows. */
+/** Error messages truncate a wrong value to this length. */
 const MAX_SHOWN_LENGTH = 60;
 
-/** What errors say about the checked value as a whole. */
+/** How error messages refer to the value that is being checked. */
 export interface Checked {
-  /** "the scenario", or a file. */
+  /** For example "the scenario", or a file name. */
   readonly name: string;
-  /** How a wrong field is put right. */
+  /** Returns the advice for a wrong field. */
   readonly hint: (field: string) => string;
 }
 
 /**
- * The value as the schema gives it, or `CONFIG_INVALID` for its first fault: the field's path, what is expected
- * there, what was found. An unknown key goes before all else, since it often is the reason of a missing one.
+ * Parses a value. Throws CONFIG_INVALID for its first problem, with the field's path and the expected and actual
+ * values. An unknown key is reported first, because a typo often explains a missing one.
  */
 export function check<S extends z.ZodType>(schema: S, value: unknown, { name, hint }: Checked): z.output<S> {
   const parsed = schema.safeParse(value);
@@ -55,7 +58,7 @@ export function check<S extends z.ZodType>(schema: S, value: unknown, { name, hi
   const found = issue.path.reduce<unknown>((part, key) => (part as Record<PropertyKey, unknown>)?.[key], value);
   const path = found === undefined ? [...issue.path, ...firstRequired(node)] : issue.path;
   const expected = path === issue.path ? node : nodeAt(root, path);
-  // What a schema has no word for says itself what it expects.
+  // A custom rule without a description supplies its own message.
   const isOwnRule = issue.code === 'custom' && expected?.description === undefined;
   throw new MurmurError({
     code: 'CONFIG_INVALID',
@@ -65,20 +68,20 @@ export function check<S extends z.ZodType>(schema: S, value: unknown, { name, hi
   });
 }
 
-/** The way within a section that is missing to what has to be given of it. */
+/** The path from a missing section to its first required field. */
 function firstRequired(node: SchemaNode | null): string[] {
   const key = node?.required?.[0];
   return key === undefined ? [] : [key, ...firstRequired(node?.properties?.[key] ?? null)];
 }
 
-/** The error for a name that is not among the known ones. */
+/** The error for an unknown name, with a suggestion if a known one is similar. */
 export function unknownField(field: string, problem: string, typed: string, known: readonly string[]): MurmurError {
   const near = nearest(typed, known);
   return new MurmurError({
     code: 'CONFIG_INVALID',
     field,
     problem,
-    hint: near === null ? `known are ${known.join(', ')}` : `did you mean ${near}?`,
+    hint: near === null ? `use one of ${known.join(', ')}` : `did you mean ${near}?`,
   });
 }
 
@@ -94,12 +97,12 @@ function nodeAt(root: SchemaNode, path: readonly PropertyKey[]): SchemaNode | nu
   return node ?? null;
 }
 
-/** What a node takes, form by form. */
+/** The alternatives of a union, or the node itself. */
 export function formsOf(node: SchemaNode): readonly SchemaNode[] {
   return (node.anyOf ?? node.oneOf)?.flatMap(formsOf) ?? [node];
 }
 
-/** In words: "an integer of at least 1 and at most 10000". */
+/** Describes the expected value, for example "an integer of at least 1 and at most 10000". */
 function expectation(node: SchemaNode): string {
   if (node.description !== undefined) return node.description;
   const forms = node.anyOf ?? node.oneOf;
@@ -111,7 +114,7 @@ function expectation(node: SchemaNode): string {
     .join(' or ');
 }
 
-/** The JSON types that a field takes. */
+/** The JSON types that a field accepts. */
 export function typesOf(node: SchemaNode): readonly string[] {
   return formsOf(node).flatMap((each) => each.type ?? []);
 }
@@ -125,7 +128,7 @@ function typeInWords(type: string, node: SchemaNode): string {
     case 'array':
       return node.items ? `a list, each ${expectation(node.items)}` : 'a list';
     case 'string':
-      return 'a text';
+      return 'a string';
     case 'object':
       return node.properties ? `a section with ${Object.keys(node.properties).join(', ')}` : 'a section';
     default:
@@ -142,7 +145,7 @@ function bounds(node: SchemaNode): string {
   return parts.length > 0 ? ` ${parts.join(' and ')}` : '';
 }
 
-/** Scripts may give what JSON has no form for: circles, and integers of any length. */
+/** Returns undefined for values that JSON cannot represent, such as cycles and BigInts. */
 function jsonOf(value: unknown): string | undefined {
   try {
     return JSON.stringify(value);
@@ -157,7 +160,7 @@ function shown(value: unknown): string {
   return text.length > MAX_SHOWN_LENGTH ? `${text.slice(0, MAX_SHOWN_LENGTH)}...` : text;
 }
 
-/** Single-character edits, swaps of neighbors included, that turn `a` into `b` (optimal string alignment). */
+/** The number of single-character edits and adjacent swaps that turn `a` into `b` (optimal string alignment). */
 function editDistance(a: string, b: string): number {
   let beforeLast: number[] = [];
   let last = Array.from({ length: b.length + 1 }, (_, index) => index);
@@ -174,10 +177,10 @@ function editDistance(a: string, b: string): number {
   return last[b.length]!;
 }
 
-/** The longest input compared: the distance costs the product of both lengths, and nobody mistypes more than this. */
+/** Longer input is truncated, because the edit distance takes quadratic time. */
 const MAX_COMPARED_LENGTH = 64;
 
-/** The known name that a mistyped one most likely meant, or null where none is near. Upper and lower case are alike. */
+/** The known name closest to a mistyped one, ignoring case. Null if none is close. */
 export function nearest(typed: string, known: readonly string[]): string | null {
   const wanted = typed.slice(0, MAX_COMPARED_LENGTH).toLowerCase();
   let best: string | null = null;

@@ -13,9 +13,9 @@ import { isFailure, MurmurError } from '../src/support/errors.ts';
 import { check } from './check.ts';
 
 /**
- * The shared weights in a peer's checkpoint, as a model to start from. Throws CONFIG_INVALID.
+ * Reads the shared weights of a peer's checkpoint as the initial weights of a new run. Throws CONFIG_INVALID.
  *
- * @param assumed the new run's settings, which stand in where the checkpoint does not store its manifest
+ * @param assumed the new run's settings, used if the checkpoint does not store its manifest
  */
 export async function readCheckpointAsStart(path: string, assumed: InitialWeights): Promise<Container> {
   const naming = { name: 'its manifest', hint: () => 'it was not written by the built-in trainer' };

@@ -13,16 +13,16 @@ import { MAX_PEERS } from '../src/swarm-config.ts';
 import type { Scenario } from './define-scenario.ts';
 
 /**
- * A scenario's data as its manifest has them: a relative path counts from `workingFolder`. Throws CONFIG_INVALID for a path beside
- * generated data, DATA_MISSING where there is nothing at the path.
+ * The manifest's `data` section, with relative paths resolved against `workingFolder`. Throws CONFIG_INVALID if
+ * generated data is given a path, and DATA_MISSING if the path does not exist.
  */
 export async function placedData(scenario: Scenario, workingFolder: string): Promise<Manifest['data']> {
   const { data, processes, mode } = scenario;
   if (data.shards === 'own' && (processes !== null || mode === 'simulated')) {
-    const [field, problem] =
-      processes === null ? ['mode', 'simulated peers share'] : ['processes', 'peers of a process share'];
-    const hint = 'leave it out where data.shards is own';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem: `${problem} one data set`, hint });
+    const field = processes === null ? 'mode' : 'processes';
+    const peers = processes === null ? 'simulated peers' : 'peers in one process';
+    const problem = `${peers} share one data set, so they cannot use data.shards=own`;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: `remove ${field}` });
   }
   const { files } = dataSourceOf(data.kind);
   const withShared = async (found: Manifest['data']) => {
@@ -35,30 +35,30 @@ export async function placedData(scenario: Scenario, workingFolder: string): Pro
     throw new MurmurError({
       code: 'CONFIG_INVALID',
       field: 'data.path',
-      problem: `${data.kind} are generated and have no path`,
-      hint: 'leave it out, or set data.kind=mnist to read files',
+      problem: `the ${data.kind} data set is generated, so it takes no path`,
+      hint: 'remove data.path, or set data.kind to the kind of your files',
     });
   }
   const path = resolve(workingFolder, data.path);
   try {
     await access(path);
   } catch {
-    const hint = 'give the folder that holds its files, or null to download them';
+    const hint = 'check the path, or set it to null to download a built-in data set';
     throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint });
   }
   return withShared({ ...data, path });
 }
 
 /**
- * Of a run on this machine whose peers each have data of their own: the folder of each, in the order of their names. Null where all
- * have the same. Throws DATA_MISSING where there are fewer folders than peers.
+ * The folder of each local peer's private data, sorted by name. Null if all peers share one data set. Throws
+ * DATA_MISSING if there are fewer folders than peers.
  */
 export async function ownFolders({ data, peers }: { data: PlacedData; peers: number }): Promise<string[] | null> {
   if (data.shards !== 'own') return null;
   const { path, testPath } = data;
   if (path === null) {
-    const problem = 'is null, and each peer is to have data of its own';
-    const hint = 'name a folder that holds a folder for each peer';
+    const problem = 'is required when data.shards is own';
+    const hint = 'set it to a folder with one subfolder per peer';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.path', problem, hint });
   }
   const entries = (await nodeDisk.list(path, MAX_PEERS + 1)) ?? [];
@@ -67,26 +67,26 @@ export async function ownFolders({ data, peers }: { data: PlacedData; peers: num
     .map(({ name }) => join(path, name))
     .sort();
   if (folders.length >= peers) return folders.slice(0, peers);
-  const hint = `make a folder for each of the ${peers} peers there, with the data that only it has; found ${folders.length}`;
+  const hint = `create one subfolder of private data for each of the ${peers} peers (found ${folders.length})`;
   throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint });
 }
 
-/** The data set at its path on this machine, or from this user's cache. */
+/** Opens the data set from its path, or from the user's cache. */
 export function openAt(data: PlacedData, seed: number): Promise<Dataset> {
   return loadDataset(data, seed, { disk: nodeDisk, cacheFolder: dataCacheFolder() });
 }
 
-/** The data set of a run; of peers that each have their own, that of the first. */
+/** Opens a run's data set. With private data, opens the first peer's. */
 export async function openData(data: PlacedData, seed: number): Promise<Dataset> {
   const places = await ownPlaces({ data, peers: 1 });
-  // Whoever has neither is told what to name.
+  // Without any path, this throws the error that explains what to set.
   if (places?.length === 0) await ownFolders({ data, peers: 1 });
   return openAt(places === null ? data : { ...data, path: places[0]! }, seed);
 }
 
 /**
- * Where samples lie that can be looked at before a run, if each peer has data of its own: their folders and that of the shared test set.
- * Peers on other machines have theirs there. Null where all have the same data.
+ * The local paths of a run with private data: each peer's folder, then the shared test set. Null if all peers share one
+ * data set.
  */
 export async function ownPlaces({ data, peers }: { data: PlacedData; peers: number }): Promise<string[] | null> {
   if (data.shards !== 'own') return null;
@@ -94,12 +94,12 @@ export async function ownPlaces({ data, peers }: { data: PlacedData; peers: numb
   return data.testPath === undefined ? folders : [...folders, data.testPath];
 }
 
-/** Names of the classes that any peer has, where each has data of its own and a class is known by its name; else those given. */
+/** The union of all peers' class names, for private data that does not list `data.classes`. */
 async function classesOfAll(
   data: Manifest['data'],
   { peers, seed }: Pick<Manifest, 'peers' | 'seed'>,
 ): Promise<Pick<Manifest['data'], 'classes'>> {
-  // Of tables and arrays, the samples that all have tell the classes.
+  // Tables and arrays take their classes from the shared test set instead.
   const isAsked = data.classes === undefined && dataSourceOf(data.kind).options?.includes('classes');
   const places = isAsked ? await ownPlaces({ data, peers }) : null;
   const names = new Set<string>();
@@ -110,7 +110,7 @@ async function classesOfAll(
   return names.size === 0 ? {} : { classes: [...names].sort() };
 }
 
-/** Shapes of samples and of what a network is to give. Data whose source knows need not be here for it. */
+/** The model's input and output shapes. Built-in data sets provide them without being downloaded. */
 export async function shapesOfData(data: PlacedData, seed: number): Promise<DataShapes> {
   return dataSourceOf(data.kind).shapes?.(data, isDownloaded(data)) ?? openData(data, seed);
 }

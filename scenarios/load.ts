@@ -8,12 +8,12 @@ import type { ScenarioDefinition } from './define-scenario.ts';
 import { scriptProblem } from './script-errors.ts';
 import { withPathsBesideScript } from './script-paths.ts';
 
-/** `.js` in the built package, `.ts` when run from its sources. */
+/** `.js` in the built package, and `.ts` when running from source. */
 const ownExtension = extname(import.meta.url);
 const scriptsFolder = new URL('./scripts/', import.meta.url);
 const scriptExtensions = ['.ts', '.mts', '.js', '.mjs'];
 
-/** Names of the scenarios that come with the package. */
+/** The names of the built-in scenarios. */
 export async function builtInNames(): Promise<string[]> {
   const files = await readdir(scriptsFolder);
   return files
@@ -23,8 +23,8 @@ export async function builtInNames(): Promise<string[]> {
 }
 
 /**
- * The definition behind a built-in's name or a script's path, with the paths resolved that exist only beside the script.
- * Throws `CONFIG_INVALID` where there is none, where the script fails, or where it exports no scenario.
+ * Loads a built-in scenario by name, or a script by path. Throws CONFIG_INVALID if neither exists, or if the script
+ * fails or exports no scenario.
  */
 export async function loadScenario(nameOrFile: string): Promise<ScenarioDefinition> {
   const names = await builtInNames();
@@ -42,21 +42,21 @@ export async function loadScenario(nameOrFile: string): Promise<ScenarioDefiniti
 }
 
 async function importUserScript(given: string, file: string): Promise<ScenarioDefinition> {
-  // The later one is asked first: tsx must hear from ours that what it reads are ES modules.
+  // Loader hooks run in reverse order of registration, and tsx relies on ours to mark scripts as ES modules.
   resolveOwnName();
   if (file.endsWith('ts')) await readTypeScript();
   try {
     return await importScenario(new URL('?scenario', pathToFileURL(file)));
   } catch (error) {
     if (isFailure(error)) throw error;
-    throw unusable(given, `does not load: ${scriptProblem(error, file)}`, 'correct the script');
+    throw unusable(given, `failed to load: ${scriptProblem(error, file)}`, 'fix the script');
   }
 }
 
 async function importScenario(url: URL): Promise<ScenarioDefinition> {
   const module = (await import(url.href)) as { default?: unknown };
   if (module.default === null || typeof module.default !== 'object') {
-    throw unusable(fileURLToPath(url), 'exports no scenario', 'end it with: export default defineScenario({ ... })');
+    throw unusable(fileURLToPath(url), 'has no default export', 'add: export default defineScenario({ ... })');
   }
   return module.default as ScenarioDefinition;
 }
@@ -71,9 +71,8 @@ async function readTypeScript(): Promise<void> {
 }
 
 /**
- * Makes `import ... from 'murmuration'` mean this very package in scripts anywhere on disk, installed beside them or
- * not, and takes scripts for ES modules even where no package.json says so. One copy of each module, whatever the
- * script's folder: tsx's `tsImport` would load second ones.
+ * Resolves `murmuration` to this package for scripts anywhere on disk, and treats scripts as ES modules even without a
+ * package.json. Unlike tsx's `tsImport`, this does not load second copies of our modules.
  */
 function resolveOwnName(): void {
   if (resolvesOwnName) return;
@@ -89,7 +88,7 @@ function resolveOwnName(): void {
 
 function notFound(given: string, names: readonly string[]): MurmurError {
   const near = nearest(given, names);
-  const known = `built-in are ${names.join(', ')}`;
+  const known = `the built-in scenarios are ${names.join(', ')}`;
   return unusable(
     given,
     'is neither a built-in scenario nor a file',

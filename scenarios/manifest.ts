@@ -10,27 +10,29 @@ import { DEFAULT_OPTIMIZER } from '../src/optimizers/optimizers.ts';
 import { check } from './check.ts';
 import { openAt, ownPlaces, placedData } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
+import { withEpochsAsSamples } from './epochs.ts';
 import { modelOf } from './model.ts';
 import { easyTargetWarning } from './target-warning.ts';
 import { targetOfRun, taskOfRun } from './task.ts';
 
-/** The start lies beside the manifest, in the run's folder. */
+/** The file with the initial weights, next to the manifest. */
 export const START_FILE = 'start.mur';
 
-/** Evaluations of a run where the scenario does not say when: enough for a curve, cheap beside the training. */
+/** The default number of evaluations: enough for a curve, and cheap compared with training. */
 const EVALUATIONS_PER_RUN = 25;
 
 /**
- * The manifest that all peers of a scenario's run share. A relative `data.path` counts from `workingFolder`.
- * Throws `CONFIG_INVALID` for a path beside generated data, `DATA_MISSING` where there is nothing at the path.
+ * Builds the manifest that all peers of a run share. Relative paths are resolved against `workingFolder`. Throws
+ * CONFIG_INVALID, DATA_MISSING.
  *
- * @param startFile what `startFileOf` gives for the scenario
+ * @param startFile the result of `startFileOf` for this scenario
  */
 export async function manifestOf(
-  scenario: Scenario,
+  given: Scenario,
   workingFolder: string,
   startFile: Uint8Array | null = null,
 ): Promise<Manifest> {
+  const scenario = await withEpochsAsSamples(given, workingFolder);
   const { name, seed, peers, compression, evaluation, limits, backend } = scenario;
   const counted = peersCounted(scenario);
   const placed = await placedData(scenario, workingFolder);
@@ -62,15 +64,15 @@ export async function manifestOf(
   return result;
 }
 
-/** For how many peers each sample stands that a scenario counts: its manifest counts those of all together. */
+/** The factor that converts a scenario's sample counts to the manifest's, which are totals over all peers. */
 export function peersCounted({ limits, peers }: Scenario): number {
   return limits.per === 'peer' ? peers : 1;
 }
 
-/** What a manifest need not say is left out where it is the usual, so that the manifest is the same as ever. */
+/** Omits optional fields that have their default, which keeps manifest digests stable. */
 function trainingOf({
   optimizer,
-  weightDecay: decay,
+  weightDecay,
   beta2,
   warmup,
   ...training
@@ -78,7 +80,7 @@ function trainingOf({
   return {
     ...training,
     ...(optimizer !== DEFAULT_OPTIMIZER && { optimizer }),
-    ...(decay !== 0 && { weightDecay: decay }),
+    ...(weightDecay !== 0 && { weightDecay }),
     ...(beta2 !== DEFAULT_BETA2 && { beta2 }),
     ...(warmup !== 0 && { warmup }),
   };
@@ -89,9 +91,8 @@ function exchangeOf({ untrusted, ...exchange }: Scenario['exchange']): Manifest[
 }
 
 /**
- * Reads a run's data as its peers will, so that what they would all refuse is refused before any starts: each would tell it only
- * once it is ready. Returns what was left out of them and why, and a warning if the target is too easy.
- * Throws DATA_MISSING, DATA_CORRUPT, CONFIG_INVALID.
+ * Opens a run's data as its peers will, so that errors are reported before any peer starts. Returns notes and warnings
+ * about the data and the target. Throws DATA_MISSING, DATA_CORRUPT, CONFIG_INVALID.
  */
 export async function requireData({ data, seed, model, peers, task, target }: Manifest): Promise<readonly string[]> {
   const notes = new Set<string>();
@@ -101,7 +102,7 @@ export async function requireData({ data, seed, model, peers, task, target }: Ma
     const dataset = await openAt({ ...dataFieldsOf({ data, task }), path }, seed);
     const trainedTask = taskForData({ task }, dataset);
     requireFit(model.topology, dataset, modelAtFault);
-    // Dealt evenly they do for all, where there are as many as peers: no need to find out how.
+    // An even split cannot fail if there are at least as many samples as peers.
     if (shards === 'own' || labelsPerPeer !== null || dataset.train.count < peers) {
       peerShard(dataset, { seed, peers, data }, 0);
     }

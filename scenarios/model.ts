@@ -11,7 +11,10 @@ import type { BuiltModel, ModelSource, Scenario } from './define-scenario.ts';
 import { scriptProblem } from './script-errors.ts';
 import { requireLogitsFit, textTopologyOf } from './text-model.ts';
 
-/** Name and topology as a manifest has them. A relative path counts from `workingFolder`. Throws CONFIG_INVALID, FILE_INVALID. */
+/**
+ * The manifest's `model` section. Relative paths are resolved against `workingFolder`. Throws CONFIG_INVALID,
+ * FILE_INVALID.
+ */
 export async function modelOf(scenario: Scenario, workingFolder: string): Promise<Manifest['model']> {
   const { name, topology } = await givenModelOf(scenario, workingFolder);
   const { structure } = scenario;
@@ -37,7 +40,7 @@ async function givenModelOf(scenario: Scenario, workingFolder: string): Promise<
   const file = await modelFile(source, workingFolder);
   if (file === null) return topologyOf(source);
   await refuseHuggingFaceModel(nodeDisk, file, 'model');
-  // It can decode weights, with TensorFlow.js, which takes a moment to load.
+  // Imported lazily, because it loads TensorFlow.js.
   const { readTopology } = await import('../src/formats/interchange/read-layers-model.ts');
   return { name: 'model', topology: await readTopology(nodeDisk, file) };
 }
@@ -47,7 +50,7 @@ function isText({ outputShape }: DataShapes): boolean {
   return outputShape.length === 2;
 }
 
-/** The path that a scenario's `model` means; null where it is none, but a name. */
+/** The file that a scenario's `model` refers to, or null if it is the name of a built-in model. */
 export async function modelFile(source: string, workingFolder: string): Promise<string | null> {
   const path = resolve(workingFolder, source);
   const isThere = await access(path).then(
@@ -56,22 +59,22 @@ export async function modelFile(source: string, workingFolder: string): Promise<
   );
   if (isThere) return path;
   if (!/[/\\]|\.json$/i.test(source)) return null;
-  const hint = `give the model.json that TensorFlow.js or its converter wrote, what model.to_json() of Keras gives, or one of ${zooNames.join(', ')}`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem: `there is no file ${path}`, hint });
+  const hint = `use a TensorFlow.js model.json, the output of Keras's model.to_json(), or one of ${zooNames.join(', ')}`;
+  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem: `${path} does not exist`, hint });
 }
 
-/** The model that a script gives or makes. Throws `CONFIG_INVALID`. */
+/** Returns the script's model, calling its factory function if it has one. Throws CONFIG_INVALID. */
 export async function buildModel(
   source: Exclude<ModelSource, string>,
   shapes: () => Promise<DataShapes>,
 ): Promise<BuiltModel> {
   if (typeof source !== 'function') return source;
-  // Data are opened for those only that want to know of them.
+  // Open the data only if the function takes the shapes as an argument.
   const given = source.length === 0 ? [] : [await shapes()];
   try {
     return (source as (...given: DataShapes[]) => BuiltModel)(...given);
   } catch (error) {
-    const problem = `the function throws ${scriptProblem(error, null)}`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem, hint: 'correct it in the scenario' });
+    const problem = `the model function threw ${scriptProblem(error, null)}`;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem, hint: 'fix it in the scenario' });
   }
 }

@@ -1,7 +1,7 @@
 import { randomNormal, type Tensor, tensor } from '@tensorflow/tfjs-core';
 import { initializers } from '@tensorflow/tfjs-layers';
 
-/** An initializer of TensorFlow.js, as far as it matters here. */
+/** The members of TensorFlow.js's orthogonal initializer that are used here. */
 interface Orthogonal {
   readonly gain: number;
   readonly seed?: number;
@@ -9,16 +9,17 @@ interface Orthogonal {
 }
 
 /**
- * Has TensorFlow.js' initializer `orthogonal` take as long as its result is worth. Its own way, whole reflections one after the other, takes
- * minutes for a layer of 784 by 300.
+ * Replaces TensorFlow.js's `orthogonal` initializer with a fast one. The original multiplies full Householder matrices,
+ * which takes minutes for a 784 x 300 layer.
  */
 export function hastenOrthogonal(): void {
   const { prototype } = initializers.orthogonal({}).constructor as unknown as { prototype: Orthogonal };
   prototype.apply = function (shape) {
-    if (shape.length < 2) throw new Error('an orthogonal initializer is for kernels, which have two sides or more');
+    if (shape.length < 2) throw new Error('the orthogonal initializer needs a tensor with at least two dimensions');
     const columns = shape.at(-1)!;
     const rows = shape.reduce((product, side) => product * side, 1) / columns;
-    const [count, length] = [Math.min(rows, columns), Math.max(rows, columns)];
+    const count = Math.min(rows, columns);
+    const length = Math.max(rows, columns);
     const random = randomNormal([count, length], 0, 1, 'float32', this.seed);
     const vectors = orthonormal(random.dataSync() as Float32Array, count, length);
     random.dispose();
@@ -33,7 +34,7 @@ export function hastenOrthogonal(): void {
   };
 }
 
-/** Vectors of length 1 at right angles to each other, made of `count` random ones (modified Gram-Schmidt). */
+/** Orthonormalizes `count` random vectors by modified Gram-Schmidt. */
 function orthonormal(random: Float32Array, count: number, length: number): Float64Array[] {
   const vectors = Array.from({ length: count }, (_, i) =>
     Float64Array.from(random.subarray(i * length, (i + 1) * length)),

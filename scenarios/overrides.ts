@@ -3,13 +3,19 @@ import { MurmurError } from '../src/support/errors.ts';
 import { formsOf, type SchemaNode, schemaNode, typesOf, unknownField } from './check.ts';
 import { type ScenarioDefinition, scenarioSchema, writtenOut } from './define-scenario.ts';
 
-/** One `--set path=value`, its value typed as the field is. */
+/** Fields that exclude each other: overriding one removes the other. */
+const REPLACES: Readonly<Record<string, readonly string[]>> = {
+  'limits.epochs': ['limits', 'samples'],
+  'limits.samples': ['limits', 'epochs'],
+};
+
+/** One `--set path=value`, with the value converted to the field's type. */
 export interface Override {
   readonly path: readonly string[];
   readonly value: unknown;
 }
 
-/** Parses `exchange.localSteps=1`. Whether the value is in range is checked with the whole scenario. */
+/** Parses text such as `exchange.localSteps=1`. Ranges are checked later, with the whole scenario. */
 export function parseOverride(text: string): Override {
   const equals = text.indexOf('=');
   if (equals < 1) {
@@ -17,7 +23,7 @@ export function parseOverride(text: string): Override {
       code: 'CONFIG_INVALID',
       field: '--set',
       problem: `expected path=value, got ${JSON.stringify(text)}`,
-      hint: 'write for example --set exchange.localSteps=1',
+      hint: 'for example, --set exchange.localSteps=1',
     });
   }
   const path = text.slice(0, equals).trim();
@@ -27,7 +33,7 @@ export function parseOverride(text: string): Override {
   const node = fields.get(currentPath(path.split('.')).join('.'));
   if (node?.additionalProperties) {
     const hint = `set its entries one by one, for example --set ${path}.NAME=...`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: path, problem: 'has an entry for each name', hint });
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: path, problem: 'is a map, not a single value', hint });
   }
   if (node) return { path: path.split('.'), value: typed(node, text.slice(equals + 1).trim()) };
   // The key of a record is everything after the field, because a column's name may contain dots.
@@ -39,7 +45,7 @@ export function parseOverride(text: string): Override {
     return { path: [...field.split('.'), path.slice(field.length + 1)], value: text.slice(equals + 1).trim() };
   }
   const inside = [...fields.keys()].find((field) => field.startsWith(`${path}.`));
-  if (inside === undefined) throw unknownField(path, 'unknown', path, [...fields.keys()]);
+  if (inside === undefined) throw unknownField(path, 'unknown field', path, [...fields.keys()]);
   throw new MurmurError({
     code: 'CONFIG_INVALID',
     field: path,
@@ -48,14 +54,17 @@ export function parseOverride(text: string): Override {
   });
 }
 
-/** The definition with the overrides in place, later ones over earlier ones; the given one is left as it is. */
+/** Returns a copy of the definition with the overrides applied in order. */
 export function applyOverrides(definition: ScenarioDefinition, overrides: readonly Override[]): ScenarioDefinition {
-  // One field under two names is refused here, as it is in a script.
+  // Throws if one field is set under both its former and its current name.
   withCurrentNames(overrides.reduce((given, { path, value }) => assign(given, path, value), {}));
-  return overrides.reduce(
-    (changed, { path, value }) => assign(changed, currentPath(path), value),
-    writtenOut(definition),
-  );
+  let changed = writtenOut(definition);
+  for (const { path, value } of overrides) {
+    changed = assign(changed, currentPath(path), value);
+    const replaced = REPLACES[path.join('.')];
+    if (replaced !== undefined) changed = assign(changed, replaced, undefined);
+  }
+  return changed;
 }
 
 function assign<T>(target: T, [key, ...rest]: readonly string[], value: unknown): T {
@@ -73,14 +82,14 @@ function leaves(node: SchemaNode, prefix: string): Map<string, SchemaNode> {
   return found;
 }
 
-/** `null`, a truth value, a number or a list where the field takes one and the text is one; else the text itself. */
+/** Converts the text to null, a boolean, a number or a list if the field accepts that type. */
 function typed(node: SchemaNode, text: string): unknown {
   const kinds = new Set(typesOf(node));
   if (kinds.has('null') && text === 'null') return null;
   if (kinds.has('boolean') && ['true', 'false'].includes(text)) return text === 'true';
   if ((kinds.has('number') || kinds.has('integer')) && text !== '' && Number.isFinite(Number(text)))
     return Number(text);
-  // Of one value where a field takes that, too.
+  // If a field accepts both a single value and a list, only a bracket or a comma makes it a list.
   if (kinds.has('array') && (kinds.size === 1 || /[[,]/.test(text))) {
     const inner = text.replace(/^\[(.*)\]$/, '$1').trim();
     const items = formsOf(node).find((form) => form.items)?.items ?? {};

@@ -6,21 +6,21 @@ import { fileURLToPath } from 'node:url';
 interface Place {
   readonly file: string;
   readonly line: number;
-  /** From 1 on. */
+  /** One-based. */
   readonly column: number;
 }
 
-/** The package's own code, where a script's mistake is noticed and not made. */
+/** Stack frames in this package are skipped, because the mistake is in the user's script. */
 const own = fileURLToPath(new URL('..', import.meta.url));
 
 /**
- * What is wrong in a script, in one line, and where: the file, its line and column.
+ * Describes an error in a script in one line, with its file, line and column.
  *
- * @param script the file that was to be loaded; null where it has been, and its code fails later
+ * @param script the file that failed to load, or null if its code failed after loading
  */
 export function scriptProblem(error: unknown, script: string | null): string {
   if (!(error instanceof Error)) return String(error).split('\n')[0]!;
-  // esbuild, which reads TypeScript, counts columns from 0.
+  // esbuild's columns are zero-based.
   const syntax = /^(.+):(\d+):(\d+): ERROR: (.+)$/m.exec(error.message);
   if (syntax) return at(syntax[4]!, { file: syntax[1]!, line: Number(syntax[2]), column: Number(syntax[3]) + 1 });
   const kind = error.name === 'Error' ? '' : `${error.name}: `;
@@ -35,7 +35,7 @@ function at(problem: string, place: Place | null): string {
   return `${problem} (${near.startsWith('..') ? place.file : near}:${place.line}:${place.column})`;
 }
 
-/** Of an import that leads nowhere: Node names the file alone. */
+/** Finds the line of a failed import. Node reports only the file. */
 function placeOfImport({ message }: Error): Place | null {
   const [, name, file] = /^Cannot find \w+ '(.+?)' imported from (.+)$/m.exec(message) ?? [];
   if (name === undefined || file === undefined || !existsSync(file)) return null;
@@ -45,7 +45,7 @@ function placeOfImport({ message }: Error): Place | null {
 }
 
 function placeInStack({ stack = '' }: Error): Place | null {
-  // Where modules do not fit together Node shows the line with a mark below, before all else.
+  // For linking errors, Node starts the stack with the source line and a caret.
   const shown = /^(.+):(\d+)\n.*\n( *)\^/.exec(stack);
   if (shown) return { file: pathOf(shown[1]!), line: Number(shown[2]), column: shown[3]!.length + 1 };
   for (const [, where, line, column] of stack.matchAll(/^ +at (?:.*\()?(.+):(\d+):(\d+)\)?$/gm)) {
@@ -60,7 +60,7 @@ function pathOf(where: string): string {
   return where.startsWith('file:') ? fileURLToPath(where.replace(/\?.*$/, '')) : where;
 }
 
-/** Of JavaScript that cannot be read: Node does not tell it, esbuild does, which comes with what reads TypeScript. */
+/** Finds a JavaScript syntax error with esbuild, because Node does not report its position. */
 function placeOfSyntax(error: Error, file: string): Place | null {
   if (!(error instanceof SyntaxError)) return null;
   try {

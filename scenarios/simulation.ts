@@ -1,12 +1,12 @@
 import * as z from 'zod';
 import { MAX_PEERS } from '../src/swarm-config.ts';
 
-/** The most faults of one simulation: beyond it a script has a loop that does not end. */
+/** More faults than this suggest an endless loop in the script. */
 const MAX_FAULTS = 10_000;
-/** The longest that one thing takes: a day of virtual time, beyond which a unit is mistaken. */
+/** One day. A longer duration suggests a wrong unit. */
 const MAX_MS = 86_400_000;
 
-/** Rows and columns of a table of latencies: more than there are regions of any cloud. */
+/** The size limit of a latency matrix, which is more than any cloud has regions. */
 const MAX_PLACES = 64;
 
 const ms = z.number().min(0).max(MAX_MS);
@@ -18,35 +18,54 @@ const peer = z
   .min(0)
   .max(MAX_PEERS - 1);
 const peers = z.array(peer).max(MAX_PEERS);
-/** One for all peers, or a list that is dealt to them in turn. */
+/** One value for all peers, or a list that is assigned to them round-robin. */
 const dealt = <T extends z.ZodType>(value: T) => z.union([value, z.array(value).min(1).max(MAX_PEERS)]);
 
-/** What lies between the peers. */
 const linksSchema = z.strictObject({
-  /** Of each peer's own line, in megabits a second, shared by all that it sends; null is unlimited. */
-  uplinkMbits: dealt(mbits).nullable().default(1000),
-  /** The same for all that it receives. */
-  downlinkMbits: dealt(mbits).nullable().default(null),
-  /** One way; or a table of places, to which the peers are dealt in turn: from the row's place to the column's. */
-  latencyMs: z.union([ms, z.array(z.array(ms).min(1).max(MAX_PLACES)).min(1).max(MAX_PLACES)]).default(0.5),
-  /** Added to the latency of each message, uniform between none and this much. */
-  jitterMs: ms.default(0),
-  /** How long a message may be overtaken by those of other channels of its connection; 0 keeps all in one order. */
-  overtakingMs: ms.default(0),
-  /** Mean life of a connection; null never loses one by itself. */
-  connectionSeconds: z.number().gt(0).max(MAX_MS).nullable().default(null),
-  /** Of a message to arrive with one byte flipped. */
-  corruption: chance.default(0),
+  uplinkMbits: dealt(mbits)
+    .nullable()
+    .default(1000)
+    .meta({
+      doc: "Each peer's upload bandwidth in Mbit/s. Null is unlimited. A list is assigned to the peers round-robin.",
+    }),
+  downlinkMbits: dealt(mbits)
+    .nullable()
+    .default(null)
+    .meta({ doc: "Each peer's download bandwidth, given like `uplinkMbits`." }),
+  latencyMs: z
+    .union([ms, z.array(z.array(ms).min(1).max(MAX_PLACES)).min(1).max(MAX_PLACES)])
+    .default(0.5)
+    .meta({
+      doc: 'One-way latency, or a matrix of latencies from row to column between sites, which are assigned to the peers round-robin.',
+    }),
+  jitterMs: ms.default(0).meta({ doc: 'Maximum of a uniform random delay that is added to each message.' }),
+  overtakingMs: ms
+    .default(0)
+    .meta({ doc: 'How far messages on different streams of one connection may be reordered.' }),
+  connectionSeconds: z
+    .number()
+    .gt(0)
+    .max(MAX_MS)
+    .nullable()
+    .default(null)
+    .meta({ doc: 'Mean lifetime of a connection. With null, connections never drop.' }),
+  corruption: chance.default(0).meta({ doc: 'Probability that a message arrives with one corrupted byte.' }),
 });
 
-/** How long the machines take; the mathematics is real. */
 const stepSchema = z.strictObject({
-  /** Mean time of a gradient step, or `measured` to take this machine's. */
-  ms: z.union([ms, z.literal('measured')]).default(5),
-  /** Standard deviation of a step's time, as a share of its mean (log-normal). */
-  spread: z.number().min(0).max(10).default(0),
-  /** What each peer's steps and evaluations take of that: 5 is five times slower. */
-  slowness: dealt(z.number().gt(0).max(1e6)).default(1),
+  ms: z
+    .union([ms, z.literal('measured')])
+    .default(5)
+    .meta({ doc: 'Mean virtual time of one optimizer step. `measured` times a step on this machine.' }),
+  spread: z
+    .number()
+    .min(0)
+    .max(10)
+    .default(0)
+    .meta({ doc: 'Standard deviation of the step time (log-normal), as a fraction of its mean.' }),
+  slowness: dealt(z.number().gt(0).max(1e6))
+    .default(1)
+    .meta({ doc: 'Factor on the time of steps and evaluations. A list is assigned to the peers round-robin.' }),
 });
 
 const fault = <K extends string, S extends z.ZodRawShape>(kind: K, shape: S) =>
@@ -61,28 +80,34 @@ const faultSchema = z.discriminatedUnion('kind', [
   fault('block', { from: peers, to: peers }),
   fault('disconnect', { peer, other: peer }),
   fault('slow', { peer, slowness: z.number().gt(0).max(1e6) }),
-  /** Other links from then on; what is left out goes back to its default. */
+  /** Replaces all links. Omitted fields return to their defaults. */
   fault('relink', { links: linksSchema.prefault({}) }),
 ]);
 
-/** A scenario's section `simulation`: what `--mode simulated` puts in the place of machines and network. */
+/** The machines, links and faults of `--mode simulated`. Training itself is real. */
 export const simulationSchema = z.strictObject({
   links: linksSchema.prefault({}),
   step: stepSchema.prefault({}),
-  /** Virtual time of one evaluation. */
-  evaluationMs: ms.default(50),
-  /** Leaves `trace.txt`, a line for each event, connection and message. */
-  trace: z.boolean().default(false),
-  /** Times count from the start. Peers beyond the planned ones share the shards of the first. */
-  faults: z.array(faultSchema).max(MAX_FAULTS).default([]),
+  evaluationMs: ms.default(50).meta({ doc: 'Virtual time of one evaluation.' }),
+  trace: z
+    .boolean()
+    .default(false)
+    .meta({ doc: 'Write `trace.txt`, with one line for each event, connection and message.' }),
+  faults: z
+    .array(faultSchema)
+    .max(MAX_FAULTS)
+    .default([])
+    .meta({
+      doc: "Faults to inject, such as `{ kind: 'crash', atMs: 5000, peer: 2 }`. The kinds are `crash`, `start`, `freeze-disk`, `part`, `block`, `disconnect`, `slow` and `relink`.",
+    }),
 });
 
 export type Simulation = z.output<typeof simulationSchema>;
 
-/** Midnight of a past day: virtual time starts here, so that traces can be told from real ones. */
+/** Virtual time starts at a fixed date in the past, so that simulated logs are easy to recognize. */
 export const START_MS = Date.UTC(2020, 0, 1);
 
-/** How many machines there are: the planned peers', and those of whoever comes later. */
+/** The number of simulated machines, including late joiners. */
 export function machinesOf({ faults }: Simulation, plannedPeers: number): number {
   const named = faults.flatMap((each) => ('peer' in each ? [each.peer + 1] : []));
   return named.reduce((most, count) => Math.max(most, count), plannedPeers);

@@ -20,10 +20,10 @@ import type { Scenario } from './define-scenario.ts';
 import { buildModel, modelFile, modelOf } from './model.ts';
 
 /**
- * What all peers of a scenario's run begin with, as the `.mur` file that lies beside their manifest; null for random weights.
- * A relative path counts from `workingFolder`. Throws CONFIG_INVALID, FILE_INVALID.
+ * Encodes a run's initial weights as a `.mur` file, or returns null for random initialization. Relative paths are
+ * resolved against `workingFolder`. Throws CONFIG_INVALID, FILE_INVALID.
  *
- * @param remark told what is not as the file has it, a line each
+ * @param remark receives one line for each change that was made to the imported model
  */
 export async function startFileOf(
   scenario: Scenario,
@@ -38,13 +38,13 @@ export async function startFileOf(
       ? await ownWeights(scenario, workingFolder, model)
       : await containerIn(start, workingFolder, { ...scenario, model });
   const { remarks = [], ...container } = given;
-  // The peers would refuse it too, but each for itself and late.
+  // Fail here rather than later on every peer.
   startParameters(container, { model, exchange });
   for (const each of remarks) remark(`start: ${start} ${each}`);
   return encodeContainer(container);
 }
 
-/** What a start is made of, and what its reader should know. */
+/** Initial weights, with notes for the user. */
 type Start = Container & { readonly remarks?: readonly string[] };
 
 async function containerIn(start: string, workingFolder: string, run: Omit<InitialWeights, 'start'>): Promise<Start> {
@@ -62,16 +62,16 @@ async function containerIn(start: string, workingFolder: string, run: Omit<Initi
 }
 
 async function readJson(path: string): Promise<ForeignModel> {
-  // It decodes with TensorFlow.js, which takes a moment to load.
+  // Imported lazily, because it loads TensorFlow.js.
   const { readLayersModel } = await import('../src/formats/interchange/read-layers-model.ts');
   return readLayersModel(nodeDisk, path);
 }
 
-/** The file that `start` names; in a folder, the `model.json` that converters put there, or a peer's checkpoint. */
+/** Resolves `start` to a file. A folder may contain a converted model or a peer's checkpoint. */
 async function fileAt(start: string, workingFolder: string): Promise<string> {
   const path = resolve(workingFolder, start);
   const found = await stat(path).catch(() => null);
-  if (found === null) throw unusable(`there is no ${path}`, KNOWN_HINT);
+  if (found === null) throw unusable(`${path} does not exist`, KNOWN_HINT);
   if (!found.isDirectory()) return path;
   const has = (name: string) =>
     stat(join(path, name)).then(
@@ -85,7 +85,7 @@ async function fileAt(start: string, workingFolder: string): Promise<string> {
   throw unusable(`${start} is a folder without a model.json`, KNOWN_HINT);
 }
 
-const KNOWN_HINT = 'give a .mur file, a checkpoint, the model.json of TensorFlow.js, or a .safetensors file';
+const KNOWN_HINT = 'use a .mur file, a checkpoint, a TensorFlow.js model.json, or a .safetensors file';
 
 async function headOf(path: string): Promise<Uint8Array> {
   const file = await open(path).catch((error: NodeJS.ErrnoException) => {
@@ -99,12 +99,12 @@ async function headOf(path: string): Promise<Uint8Array> {
   }
 }
 
-/** In float32: what was trained elsewhere is not pruned on the way in. */
+/** Imported weights stay in float32, without pruning or quantization. */
 function containerOf(name: string, { topology, tensors }: Pick<ForeignModel, 'topology' | 'tensors'>): Container {
   return { model: { name, topology }, fingerprint: formatFingerprint(zeroFingerprint), tensors };
 }
 
-/** Those that the model comes with. */
+/** The weights of the scenario's own `model`, for `start: 'weights'`. */
 async function ownWeights(scenario: Scenario, workingFolder: string, model: Manifest['model']): Promise<Start> {
   const { model: source, seed } = scenario;
   const file = typeof source === 'string' ? await modelFile(source, workingFolder) : null;
@@ -113,8 +113,8 @@ async function ownWeights(scenario: Scenario, workingFolder: string, model: Mani
   const built = typeof source === 'string' ? null : await buildModel(source, shapes);
   if (built === null || !('getWeights' in built)) {
     const name = typeof source === 'string' ? source : model.name;
-    const hint = 'give a tf.LayersModel as model, or a file as start';
-    throw unusable(`the model is named ${name}, and has no weights of its own`, hint);
+    const hint = 'set model to a tf.LayersModel, or set start to a file';
+    throw unusable(`the model ${name} has no weights to start from`, hint);
   }
   const tensors = built.getWeights().map((weight) => Float32Array.from(weight.dataSync()));
   return containerOf(model.name, { topology: modelSpecOf(model.topology).topology, tensors });

@@ -9,15 +9,16 @@ import {
   type ScenarioDefinition,
   writtenOut,
 } from './define-scenario.ts';
+import { withEpochsAsSamples } from './epochs.ts';
 import { modelOf } from './model.ts';
 
 const TABULAR_KINDS: readonly string[] = ['table', 'arrays'];
 const TABULAR_MODEL = 'linear-mlp-64';
 
 /**
- * Nearly every gradient is longer than `clipNorm`, which makes this normalized SGD. No outlier can make it diverge, and the weight
- * decay, which is not clipped, regularizes in proportion to the noise in the targets. Nothing here depends on `limits`, because a run
- * can be resumed with other limits.
+ * Nearly every gradient's norm exceeds `clipNorm`, which makes this normalized SGD. No outlier can make it diverge, and
+ * the weight decay, which is not clipped, regularizes in proportion to the noise in the targets. These defaults do not
+ * depend on `limits`, because a run can be resumed with other limits.
  */
 const TRAINING = { learningRate: 2, momentum: 0.5, clipNorm: 0.1 };
 
@@ -35,10 +36,14 @@ const MAX_SMALL_MODEL_PARAMETERS = 100_000;
 const MAX_VARIANCE_VALUES = 1_000_000;
 
 /**
- * Resolves a scenario like `resolveScenario`, with the defaults for tables and numeric arrays where they apply (docs/tables.md). These
- * depend on the data, so it throws whatever opening the data throws.
+ * Like `resolveScenario`, but also resolves what depends on the data: `limits.epochs`, and the defaults for tables and
+ * numeric arrays. Throws any error from opening the data.
  */
 export async function resolveWithTabularDefaults(given: ScenarioDefinition, workingFolder: string): Promise<Scenario> {
+  return withEpochsAsSamples(await withTabularDefaults(given, workingFolder), workingFolder);
+}
+
+async function withTabularDefaults(given: ScenarioDefinition, workingFolder: string): Promise<Scenario> {
   const general = resolveScenario(given);
   const definition = writtenOut(given);
   const { data, task } = general;

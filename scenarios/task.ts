@@ -6,8 +6,8 @@ import { openData } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
 
 /**
- * The manifest's `task`: none for plain classification of what is always for that, so that such a manifest is the same as ever.
- * Throws what opening the data throws.
+ * The manifest's `task` section. It is omitted for plain classification on a classification-only data set, which keeps
+ * manifest digests stable. Throws any error from opening the data.
  */
 export async function taskOfRun({ task, seed }: Scenario, data: Manifest['data']): Promise<Pick<Manifest, 'task'>> {
   const { name, labelSmoothing, classWeights } = task;
@@ -21,7 +21,7 @@ export async function taskOfRun({ task, seed }: Scenario, data: Manifest['data']
   return isPlain && usual === 'classification' ? {} : { task: section };
 }
 
-/** The manifest's `target`, in a metric that the task has. Throws CONFIG_INVALID. */
+/** The manifest's `target` section. Throws CONFIG_INVALID if the task does not have its metric. */
 export function targetOfRun({ target }: Scenario, { task }: Pick<Manifest, 'task'>): Manifest['target'] {
   const { name, metrics } = taskOf({ name: task?.name });
   const metric = target.metric ?? metrics[0];
@@ -29,7 +29,7 @@ export function targetOfRun({ target }: Scenario, { task }: Pick<Manifest, 'task
   throw new MurmurError({
     code: 'CONFIG_INVALID',
     field: 'target.metric',
-    problem: `a network for ${name} has no ${metric}`,
+    problem: `the ${name} task has no ${metric} metric`,
     hint: `set target.metric to ${metrics.join(' or ')}`,
   });
 }

@@ -1,15 +1,15 @@
-/** TensorFlow.js as its pages describe it, for scenario scripts: the `tf` that they import from `murmuration`. */
-// Building a model makes its first weights, for which TensorFlow.js needs some backend; peers choose their own.
+/** The `tf` namespace that scenario scripts import from `murmuration`. */
+// Building a model initializes its weights, which needs some backend. Peers choose their own for training.
 import '@tensorflow/tfjs-backend-cpu';
 import * as core from '@tensorflow/tfjs-core';
 import { hastenOrthogonal } from './orthogonal.ts';
 
 export * from '@tensorflow/tfjs-core';
-// The types of the methods that tensors get below.
+// Type declarations for the chained methods that are added below.
 export type * from '@tensorflow/tfjs-core/dist/public/chained_ops/register_all_chained_ops.js';
 export * from '@tensorflow/tfjs-layers';
 
-/** Operations that a tensor has as methods, itself their first argument. */
+/** Operations that are also tensor methods, with the tensor as their first argument. */
 const operations =
   `abs acos acosh add all any argMax argMin asin asinh atan atan2 atanh avgPool batchNorm batchToSpaceND broadcastTo cast
   ceil clipByValue conv1d conv2d conv2dTranspose cos cosh cumprod cumsum depthToSpace depthwiseConv2d dilation2d div divNoNan dot elu equal
@@ -23,7 +23,7 @@ const operations =
 
 type Operation = (...given: unknown[]) => unknown;
 
-/** Those that are called otherwise, or have another name there. */
+/** Tensor methods whose name or arguments differ from the operation's. */
 const others: Readonly<Record<string, (this: core.Tensor, ...given: never[]) => unknown>> = {
   as1D: flatten,
   flatten,
@@ -75,8 +75,8 @@ function shaped(this: core.Tensor, ...shape: number[]) {
 }
 
 /**
- * Gives tensors the methods that TensorFlow.js' pages describe, such as `a.add(b)`. The package `@tensorflow/tfjs` does it, which brings
- * every browser backend along; its parts do not, and some initializers of theirs fail without.
+ * Adds chained methods such as `a.add(b)` to tensors. `@tensorflow/tfjs` would do this, but it includes every browser
+ * backend. Some initializers fail without these methods.
  */
 function addTensorMethods(): void {
   const methods = core.Tensor.prototype as unknown as Record<string, unknown>;
@@ -89,7 +89,7 @@ function addTensorMethods(): void {
   for (const [name, method] of Object.entries(others)) methods[name] ??= method;
 }
 
-// Silences the advice that this backend prints at its first use.
+// Suppresses the banner that the CPU backend prints on first use.
 core.enableProdMode();
 addTensorMethods();
 hastenOrthogonal();

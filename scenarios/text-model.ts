@@ -18,7 +18,7 @@ export function textTopologyOf(name: string, shapes: DataShapes): ReturnType<typ
   const longest = largestThatFits(context, (length) => build(length, vocabulary) !== null);
   if (longest > 0) throw contextTooLong(context, vocabulary, longest);
   const mostTokens = largestThatFits(vocabulary, (tokens) => build(1, tokens) !== null);
-  // The size of the text is not the cause: let the model say what is.
+  // The text is not the cause, so rethrow the model's own error.
   if (mostTokens === 0) return topologyOf(name, shapes);
   throw new MurmurError({
     code: 'CONFIG_INVALID',

@@ -2,10 +2,10 @@ import { dataSources } from '../src/data/data-sources.ts';
 import { zooTraining } from '../src/models/zoo.ts';
 import { DEFAULT_OPTIMIZER, optimizers } from '../src/optimizers/optimizers.ts';
 
-/** Of data, where a scenario says none. */
+/** The default `data.kind`. */
 export const DEFAULT_KIND = 'digits';
 
-/** The definition with the model that fits its data, where it names none. */
+/** Fills in the default model for the kind of data, unless the definition names one. */
 export function withUsualModel<T>(definition: T): T {
   if (!isSection(definition) || definition['model'] != null) return definition;
   const { data = {} } = definition;
@@ -15,8 +15,8 @@ export function withUsualModel<T>(definition: T): T {
 }
 
 /**
- * A definition that also says what its model and its optimizer are usually trained with, where it does not say so itself.
- * What a model is trained with belongs to one optimizer: it does not count where the definition names another.
+ * Fills in the training defaults of the optimizer and of the built-in model. A model's defaults are tuned for one
+ * optimizer, so they are ignored if the definition names another.
  */
 export function withTrainingDefaults<T>(definition: T): T {
   if (!isSection(definition)) return definition;
@@ -30,7 +30,7 @@ export function withTrainingDefaults<T>(definition: T): T {
   return { ...definition, training: { ...defaults, ...given } };
 }
 
-/** Whatever is none is refused when the fields are checked. */
+/** Any other value is left for the schema to reject. */
 function isSection(value: unknown): value is Record<string, unknown> {
   return value !== null && typeof value === 'object' && !Array.isArray(value);
 }

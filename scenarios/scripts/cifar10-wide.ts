@@ -2,14 +2,14 @@ import { defineScenario } from '../define-scenario.ts';
 
 export default defineScenario({
   name: 'cifar10-wide',
-  describe: 'A shallow, wide residual network on CIFAR-10, four peers, varied pictures: an hour on two cores',
+  describe: 'A shallow, wide ResNet on augmented CIFAR-10 with four peers; takes an hour on two cores',
   peers: 4,
   model: 'resnet-8-wide',
   data: { kind: 'cifar10', augment: true },
   task: { labelSmoothing: 0.1 },
   training: { schedule: 'cosine' },
   exchange: { localSteps: 4, partitions: 1, density: 0.2, warmup: [], staleness: 4 },
-  // To score 1,000 pictures takes seconds.
+  // Evaluating 1,000 images takes seconds.
   evaluation: { everySamples: 40_000, samples: 1_000 },
   target: { value: 0.9 },
   limits: { samples: 450_000, seconds: 7_200 },

@@ -2,17 +2,17 @@ import { defineScenario } from '../define-scenario.ts';
 
 export default defineScenario({
   name: 'gossip-64',
-  describe: 'Sixty-four peers in four processes learn generated digits by gossip, each from at most eight neighbors',
+  describe: '64 peers in four processes train on generated digits by gossip, with at most eight neighbors each',
   peers: 64,
   processes: 4,
   model: 'mlp-100',
   data: { kind: 'digits', train: 40_000, test: 4_000 },
   training: { batchSize: 16 },
-  // A feed or two more at times: for those whom no chain of neighbors reaches, and until one that is closed is gone. Long
-  // rounds: every update goes to everybody.
-  // No dense first sweep, for that reason; and nobody runs ahead of those who relay, on processors that all share.
+  // Peers sometimes open one or two extra feeds, to reach isolated peers or while closing an old feed. Rounds are long
+  // and there is no dense warm-up, because every update goes to every peer. The staleness bound keeps peers from
+  // running ahead of the relays that share their cores.
   exchange: { topology: 'gossip', feeds: 6, localSteps: 8, partitions: 1, warmup: [], staleness: 4 },
-  // All evaluate, on the processors that they share.
+  // All peers evaluate on the same few cores.
   evaluation: { everySamples: 60_000, samples: 512 },
   target: { value: 0.95 },
   limits: { samples: 800_000, seconds: 1_200 },

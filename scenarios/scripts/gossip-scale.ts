@@ -2,21 +2,21 @@ import { defineScenario } from '../define-scenario.ts';
 
 const batch = 8;
 const localSteps = 4;
-/** Of each peer, whatever `--peers` says: 200 rounds of the first setting. */
+/** Per peer, for any `--peers`: 200 rounds at the initial setting. */
 const samples = 200 * batch * localSteps;
 
 export default defineScenario({
   name: 'gossip-scale',
-  describe: '256 peers learn generated digits by gossip, each within 30 kB/s: meant to be simulated',
+  describe: '256 peers train on generated digits by gossip, within 30 kB/s each; meant for the simulator',
   peers: 256,
   model: 'pooled-mlp-64',
   data: { kind: 'digits', train: 16_384, test: 2_000 },
   training: { batchSize: batch },
   exchange: { control: 'auto', budgetBytesPerSecond: 30_000, localSteps, partitions: 1, density: 0.02, warmup: [] },
   evaluation: { samples: 500, everySamples: samples / 5 },
-  // Out of reach: the run is for its length.
+  // Unreachable, so that the run uses all its samples.
   target: { value: 1 },
   limits: { samples, per: 'peer' },
-  // Small machines far from each other.
+  // Slow machines with high latency.
   simulation: { links: { latencyMs: 20, jitterMs: 20 }, step: { ms: 250 } },
 });

@@ -2,7 +2,7 @@ import { defineScenario } from '../define-scenario.ts';
 
 export default defineScenario({
   name: 'mixed-links',
-  describe: 'Six peers behind lines of 40, 20 and 10 Mbit/s learn generated digits; simulated',
+  describe: 'Six simulated peers train on generated digits over links of 40, 20 and 10 Mbit/s',
   mode: 'simulated',
   peers: 6,
   model: 'mlp-100',

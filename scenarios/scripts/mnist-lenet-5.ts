@@ -2,7 +2,7 @@ import { defineScenario } from '../define-scenario.ts';
 
 export default defineScenario({
   name: 'mnist-lenet-5',
-  describe: 'LeNet-5 on MNIST, four peers: the convolutional network of the Deep Compression paper, to 98.9 %',
+  describe: 'LeNet-5 on MNIST with four peers, to 98.9 % accuracy',
   peers: 4,
   model: 'lenet-5',
   data: { kind: 'mnist' },

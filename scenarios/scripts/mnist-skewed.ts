@@ -2,18 +2,18 @@ import { defineScenario } from '../define-scenario.ts';
 
 export default defineScenario({
   name: 'mnist-skewed',
-  describe: 'MNIST with two labels a peer: what no peer could learn alone, five peers learn together',
+  describe: 'Non-IID MNIST: five peers with two labels each learn all ten together',
   peers: 5,
   model: 'mlp-100',
   data: { kind: 'mnist', labelsPerPeer: 2 },
   training: { learningRate: 0.1 },
   exchange: {
-    // One slice: with unlike shards every peer has something to say about every weight in every round.
+    // One partition, because with non-IID shards every peer needs to update every layer in every round.
     partitions: 1,
-    // Close steps: whenever one peer rests the others unlearn its labels.
+    // Low staleness, because the other peers forget a peer's labels whenever it pauses.
     staleness: 2,
   },
-  // The shared model swings by points while the rate is high: the target lies where it has calmed.
+  // Accuracy fluctuates by several points while the learning rate is high. The target is reached after it settles.
   target: { value: 0.965 },
   limits: { samples: 400_000 },
 });

@@ -2,8 +2,7 @@ import { defineScenario } from '../define-scenario.ts';
 
 export default defineScenario({
   name: 'pruned-gpt-char',
-  describe:
-    "nanoGPT's small transformer on the characters of Tiny Shakespeare: each ends with a file a twelfth its size",
+  describe: "nanoGPT's small transformer on Tiny Shakespeare with four peers, compressed for export",
   peers: 4,
   model: 'gpt-char',
   data: { kind: 'text' },
@@ -11,7 +10,7 @@ export default defineScenario({
   exchange: { strategy: 'trellis', localSteps: 16, partitions: 1, density: 0.0125, warmup: [] },
   compression: { enabled: true, density: 1, levels: 17, quantizer: 'uniform' },
   evaluation: { samples: 256 },
-  // Out of reach: a small replica takes the whole of its schedule.
+  // Unreachable, because compression needs the whole schedule.
   target: { metric: 'loss', value: 0 },
   limits: { samples: 96_000, seconds: 14_400 },
 });

@@ -2,14 +2,14 @@ import { defineScenario } from '../define-scenario.ts';
 
 export default defineScenario({
   name: 'pruned-lenet-300-100',
-  describe: 'LeNet-300-100 on MNIST, four peers: each ends with a file a hundredth the size of its network',
+  describe: 'LeNet-300-100 on MNIST with four peers, compressed 100 times during training',
   peers: 4,
   model: 'lenet-300-100',
   data: { kind: 'mnist' },
   training: { batchSize: 64, learningRate: 0.3, schedule: 'cosine', l1: 3e-5 },
   exchange: { warmup: [0.06, 0.015] },
   compression: { enabled: true, density: 0.06, levels: 8, regularizer: 'group-lasso' },
-  // Out of reach: a small replica takes the whole of its schedule.
+  // Unreachable, because pruning needs the whole schedule.
   target: { value: 1 },
   limits: { samples: 1_536_000 },
 });

@@ -2,7 +2,7 @@ import { defineScenario } from '../define-scenario.ts';
 
 export default defineScenario({
   name: 'pruned-lenet-5',
-  describe: 'LeNet-5 on MNIST, four peers: each ends with a file a two hundredth the size of its network',
+  describe: 'LeNet-5 on MNIST with four peers, compressed 200 times during training',
   peers: 4,
   model: 'lenet-5',
   data: { kind: 'mnist' },
@@ -16,7 +16,7 @@ export default defineScenario({
     quantizer: 'clip-q',
     regularizer: 'group-lasso',
   },
-  // Out of reach: a small replica takes the whole of its schedule.
+  // Unreachable, because pruning needs the whole schedule.
   target: { value: 1 },
   limits: { samples: 768_000 },
 });

@@ -2,7 +2,8 @@ import { defineScenario } from '../define-scenario.ts';
 
 export default defineScenario({
   name: 'quickstart',
-  describe: 'Four peers learn generated digits, then each alone for comparison; under a minute on two cores',
+  describe:
+    'Four peers train on generated digits together, then separately for comparison; under a minute on two cores',
   peers: 4,
   processes: 1,
   model: 'mlp-100',

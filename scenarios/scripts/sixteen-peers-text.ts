@@ -3,11 +3,10 @@ import { defineScenario } from '../define-scenario.ts';
 
 export default defineScenario({
   name: 'sixteen-peers-text',
-  describe:
-    'a small transformer on characters by sixteen peers in step, to a loss of 2.3; simulated, to compare ways to exchange',
+  describe: 'A tiny transformer on Tiny Shakespeare with 16 simulated peers, for comparing exchange strategies',
   mode: 'simulated',
   peers: 16,
-  // 105,000 parameters: an eighth of those of gpt-char.
+  // 105,000 parameters, an eighth of gpt-char.
   model: ({ sampleShape: [context], outputShape }) =>
     transformer({ vocabulary: outputShape.at(-1)!, context: context!, width: 64, heads: 4, blocks: 2 }),
   data: { kind: 'text', context: 32, test: 1024 },

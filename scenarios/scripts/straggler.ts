@@ -2,7 +2,7 @@ import { defineScenario } from '../define-scenario.ts';
 
 export default defineScenario({
   name: 'straggler',
-  describe: 'Eight peers learn generated digits, one of them five times slower; simulated',
+  describe: 'Eight simulated peers train on generated digits, and one of them is five times slower',
   mode: 'simulated',
   peers: 8,
   model: 'mlp-100',

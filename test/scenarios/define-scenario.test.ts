@@ -152,10 +152,10 @@ describe('a scenario', () => {
       /got nothing/,
     ],
     ['a bad item of a list', { exchange: { warmup: [0.5, 2] } }, 'exchange.warmup.1', /above 0 and at most 1, got 2/],
-    ['a bad name', { name: 'No Spaces' }, 'name', /lower-case letters, digits and dashes/],
+    ['a bad name', { name: 'No Spaces' }, 'name', /lowercase letters, digits and dashes/],
     ['a missing section', { target: undefined }, 'target.value', /a number .*, got nothing/],
     ['a missing value', { limits: {} }, 'limits.samples', /got nothing/],
-    ['no model', { model: 5 }, 'model', /a model's name such as/],
+    ['no model', { model: 5 }, 'model', /a model name such as/],
   ])('with %s names the field', (_, fault, field, message) => {
     const define = () => defineScenario({ ...least, ...fault } as never);
     expect(define).toThrow(message);
@@ -168,7 +168,7 @@ describe('a scenario', () => {
     [{ exchange: { localStep: 4 } }, 'exchange.localStep: unknown in the scenario; did you mean localSteps?'],
     [{ exchnage: {} }, 'exchnage: unknown in the scenario; did you mean exchange?'],
     [{ limits: { sample: 5 } }, 'limits.sample: unknown in the scenario; did you mean samples?'],
-    [{ training: { zzzzzz: 5 } }, 'zzzzzz: unknown in the scenario; known are batch, rate, momentum, schedule'],
+    [{ training: { zzzzzz: 5 } }, 'zzzzzz: unknown in the scenario; use one of batch, rate, momentum, schedule'],
   ])('with an unknown key names the nearest: %o', (fault, message) => {
     expect(() => defineScenario({ ...least, ...fault } as never)).toThrow(message);
   });

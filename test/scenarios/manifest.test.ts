@@ -91,7 +91,7 @@ describe('the manifest of a scenario', () => {
     };
     const field = 'model';
     await expect(manifest({ model })).rejects.toMatchObject({
-      failure: { code: 'CONFIG_INVALID', field, problem: 'the function throws no such layer' },
+      failure: { code: 'CONFIG_INVALID', field, problem: 'the model function threw no such layer' },
     });
     await expect(manifest({ model: 'lenet-5000' })).rejects.toMatchObject({
       failure: { code: 'CONFIG_INVALID', field },

@@ -56,7 +56,7 @@ describe('a target', () => {
 
   test('in a metric that the task lacks is refused', async () => {
     await expect(manifest({ task: 'regression', target: { metric: 'accuracy', value: 0.9 } })).rejects.toThrow(
-      /^target.metric: a network for regression has no accuracy.*loss or error/,
+      /^target.metric: the regression task has no accuracy metric.*loss or error/,
     );
   });
 });
