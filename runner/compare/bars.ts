@@ -6,13 +6,13 @@ import type { Estimate } from './estimate.ts';
 export interface Bar {
   readonly name: string;
   readonly color: string;
-  /** Null draws none. */
+  /** If null, the row has text but no bar. */
   readonly value: (Pick<Estimate, 'mean'> & Partial<Estimate>) | null;
-  /** Stands beside it. */
+  /** The text shown next to the bar. */
   readonly text: string;
 }
 
-/** A bar a row, with its interval where it has one. */
+/** Builds a horizontal bar chart, with an error bar for each value that has a confidence interval. */
 export function barsFigure(title: string, x: Quantity, bars: readonly Bar[]): Figure {
   const ends = bars.flatMap(({ value }) => (value === null ? [] : [value.high ?? value.mean]));
   const drawn = bars.map(({ value, ...bar }) => {

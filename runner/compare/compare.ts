@@ -15,39 +15,43 @@ import { machinesWith, type StepTime } from './step-times.ts';
 import type { Comparison, System } from './systems.ts';
 import { formatRate, TUNING_RUNS, tunedRate } from './tune.ts';
 
-/** What compares: simulated peers, processes on this host, or each on a host of its own. */
+/** How peers run: simulated, as local processes (`real`), or each in its own network namespace (`hosts`). */
 export type ComparisonMode = Scenario['mode'] | 'hosts';
 
 export interface ComparisonInit {
-  /** In the mode `hosts` these are real. */
+  /** The scenarios to compare on. In `hosts` mode, they must have `mode: 'real'`. */
   readonly scenarios: readonly Scenario[];
   readonly strategies: readonly StrategyName[];
   readonly externals: readonly ExternalName[];
   readonly mode: ComparisonMode;
-  /** Runs of each system; the seeds follow that of the scenario. */
+  /** The number of runs per system, with consecutive seeds starting at the scenario's seed. */
   readonly seeds: number;
-  /** Lines to put between peers, one after the other; none leaves those of the scenario. */
+  /** The link speeds to compare at. If empty, the scenario's links are used. */
   readonly links: readonly Link[];
-  /** What simulated machines take for a step, tried in turn behind each line; none leaves that of the scenario. */
+  /** The simulated step times to compare at, for each link speed. If empty, the scenario's step time is used. */
   readonly steps: readonly StepTime[];
-  /** For the folders of all runs. */
+  /** The folder that holds all runs. */
   readonly folder: string;
-  /** Whether each system first has runs to find its learning rate. */
+  /** Whether to tune each system's learning rate first. */
   readonly tunes: boolean;
-  /** What a relative `data.path` counts from. */
+  /** The base folder for a relative `data.path`. */
   readonly working: string;
 }
 
 /**
- * Runs every system on the same seeds: a comparison for each scenario, line and step, or null where it was interrupted. Runs that the folder
- * has are not run again, so that it goes on where it stood. Throws what `runScenario` throws, and what a run failed of.
+ * Runs every system on the same seeds, and returns one comparison per scenario, link speed and step time. Returns null
+ * if interrupted. Runs already in the folder are reused, so an interrupted comparison resumes. Errors from
+ * `runScenario` and from failed runs propagate.
  */
 export async function compare(components: ScenarioComponents, init: ComparisonInit): Promise<Comparison[] | null> {
   const { scenarios, mode, seeds, folder, working, tunes } = init;
   const contestants = [...init.strategies.map(strategyContestant), ...init.externals.map(externalContestant)];
-  const [links, steps] = [orOwn(init.links), orOwn(init.steps)];
+  const links = orDefault(init.links);
+  const steps = orDefault(init.steps);
   const settings = scenarios.flatMap((scenario) =>
-    links.flatMap((link) => steps.map((step) => ({ scenario: shaped(scenario, { link, step, mode }), link, step }))),
+    links.flatMap((link) =>
+      steps.map((step) => ({ scenario: withSetting(scenario, { link, step, mode }), link, step })),
+    ),
   );
   const runsOfEach = seeds + (tunes ? TUNING_RUNS : 0);
   const progress = new Progress(components, settings.length * contestants.length * runsOfEach);
@@ -61,7 +65,7 @@ export async function compare(components: ScenarioComponents, init: ComparisonIn
     try {
       const surroundings = { components, progress, learning, place, working, hosts };
       const { target } = await manifestFor(scenario, working);
-      const systems = await measured(surroundings, contestants, scenario, { seeds, tunes, target });
+      const systems = await measureSystems(surroundings, contestants, scenario, { seeds, tunes, target });
       if (systems === null) return null;
       comparisons.push({ scenario: name, mode, link: link?.name ?? null, step: step?.name ?? null, target, systems });
     } finally {
@@ -71,8 +75,8 @@ export async function compare(components: ScenarioComponents, init: ComparisonIn
   return comparisons;
 }
 
-/** All runs of one setting; null where one was interrupted. */
-async function measured(
+/** Runs all systems under one setting. Returns null if interrupted. */
+async function measureSystems(
   surroundings: Surroundings,
   contestants: readonly Contestant[],
   scenario: Scenario,
@@ -83,21 +87,21 @@ async function measured(
     const cell = { ...scenario, seed, training: { ...scenario.training, learningRate: rate } };
     return keptRun(surroundings, contestant, cell, `${contestant.name}, ${label}`, pacer);
   };
-  // Of no run that is compared.
+  // Tune on a seed that none of the compared runs uses.
   const tuningSeed = (scenario.seed + 2 ** 31) % 2 ** 32;
   for (const contestant of contestants) {
     const { learningRate: given } = scenario.training;
-    const runWith = (tried: number) => run(contestant, tried, tuningSeed, `rate ${formatRate(tried)}`);
+    const runWith = (tried: number) => run(contestant, tried, tuningSeed, `learning rate ${formatRate(tried)}`);
     const rate = tunes ? await tunedRate(given, target.metric, runWith) : given;
     if (rate === null) return null;
     systems.push({ contestant, rate, runs: [] });
   }
-  // All on one seed, then on the next: what slows the machine for a while slows all of them.
+  // Interleave the systems, so that a temporary slowdown of the machine affects all of them.
   for (let turn = 0; turn < seeds; turn++) {
     for (const { contestant, rate, runs } of systems) {
       const times = runs.map(({ seconds }) => seconds ?? Infinity);
       if (isSettled(times, seeds)) {
-        surroundings.progress.leaveOut();
+        surroundings.progress.skip();
         continue;
       }
       const seed = scenario.seed + turn;
@@ -109,25 +113,25 @@ async function measured(
   return systems.map(({ contestant, rate, runs }) => ({ name: contestant.name, rate: tunes ? rate : null, runs }));
 }
 
-/** Those that were asked for; else null once, which leaves what the scenario has. */
-function orOwn<T>(asked: readonly T[]): readonly (T | null)[] {
-  return asked.length > 0 ? asked : [null];
+/** Returns the requested values, or `[null]` if there are none. Null selects the scenario's own setting. */
+function orDefault<T>(requested: readonly T[]): readonly (T | null)[] {
+  return requested.length > 0 ? requested : [null];
 }
 
-/** Without a control, and with lines of one rate and machines of one speed where these are given. */
-function shaped(
+/** Applies a link speed and a step time to a scenario, and disables its control run. */
+function withSetting(
   scenario: Scenario,
   { link, step, mode }: { link: Link | null; step: StepTime | null; mode: ComparisonMode },
 ): Scenario {
   const { simulation, processes } = scenario;
-  const lines = link && { uplinkMbits: link.mbits, downlinkMbits: link.mbits };
+  const speeds = link && { uplinkMbits: link.mbits, downlinkMbits: link.mbits };
   return {
     ...scenario,
     control: null,
     processes: mode === 'hosts' ? null : processes,
     simulation: {
       ...simulation,
-      links: { ...simulation.links, ...lines },
+      links: { ...simulation.links, ...speeds },
       ...(step && machinesWith(step, simulation)),
     },
   };

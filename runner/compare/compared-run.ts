@@ -9,36 +9,36 @@ const measured = z.number().nullable();
 const curve = z.array(z.strictObject({ x: z.number(), y: z.number() }));
 
 const schema = z.strictObject({
-  /** What stands for all that the run follows from. */
+  /** A hash of all settings that determine the run. */
   setting: z.string(),
   seed: z.number(),
-  /** To the target; null where it was missed. */
+  /** The time to reach the target, or null if it was missed. */
   seconds: measured,
-  /** Of these, before the first step; runs of former versions do not tell. */
+  /** The part of `seconds` before the first step. Missing in older files. */
   loadingSeconds: measured.default(null),
   bytes: measured,
   samples: measured,
-  /** Median of the peers, in the target's metric. */
+  /** The median score across peers, in the target's metric. */
   finalScore: measured,
   samplesPerSecond: measured,
-  /** How the median of the peers scored. */
+  /** The curves of the median score. */
   byTime: curve,
   byBytes: curve,
 });
 
-/** What a comparison keeps of one run. */
+/** The results of one run in a comparison. */
 export type ComparedRun = z.output<typeof schema> & {
-  /** It was not made, but follows from others. */
+  /** Set if the results were extrapolated from other runs instead of measured. */
   readonly follows?: true;
 };
 
-/** What was measured, whatever was run. */
+/** The measurements of a run, without its identity. */
 export type Measures = Omit<ComparedRun, 'setting' | 'seed' | 'follows'>;
 
-/** In the folder of the run: with it a comparison that was stopped goes on where it stood. */
+/** The results file in a run's folder. It lets an interrupted comparison resume. */
 export const COMPARED_FILE = 'compared.json';
 
-/** @param sentBy counts at the interfaces; null leaves it to what peers say that they sent */
+/** @param sentBy the byte counter of the network interfaces, or null to use the peers' own counts */
 export function measuresOf({ summary, metrics, startedAtMs }: ScenarioOutcome, sentBy: SentBy | null): Measures {
   const { timeToTargetSeconds: seconds } = summary;
   return {
@@ -53,7 +53,7 @@ export function measuresOf({ summary, metrics, startedAtMs }: ScenarioOutcome, s
   };
 }
 
-/** The run of this setting that is in one of a folder's own folders; null where there is none. */
+/** Looks in the subfolders of `folder` for a finished run with this setting. Returns null if there is none. */
 export async function findRun(folder: string, setting: string): Promise<ComparedRun | null> {
   for (const name of await readdir(folder).catch(() => [])) {
     const text = await readFile(join(folder, name, COMPARED_FILE), 'utf8').catch(() => null);
@@ -63,7 +63,7 @@ export async function findRun(folder: string, setting: string): Promise<Compared
   return null;
 }
 
-/** What another version or hand has written is run anew. */
+/** Returns null for an invalid or incompatible file, so that the run is repeated. */
 function parsed(text: string): ComparedRun | null {
   try {
     return schema.parse(JSON.parse(text));

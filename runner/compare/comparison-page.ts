@@ -15,23 +15,23 @@ import { formatRate, TUNING_RUNS } from './tune.ts';
 
 const MISSED = 'missed';
 
-/** The titles of `comparisonRows`. */
+/** The column titles for `comparisonRows`. */
 export function comparisonTitles({ target, mode, systems }: Comparison): string[] {
   return [
     'system',
-    ...(isTuned(systems) ? ['rate'] : []),
+    ...(isTuned(systems) ? ['learning rate'] : []),
     'runs',
     'missed',
     'time to target',
     '95 % interval',
-    ...(mode === 'simulated' ? [] : ['of it loading']),
+    ...(mode === 'simulated' ? [] : ['startup time']),
     'bytes',
     'samples',
     `final ${target.metric}`,
   ];
 }
 
-/** A row a system, as people read it. */
+/** One formatted table row per system. */
 export function comparisonRows({ target, mode, systems }: Comparison): string[][] {
   return systems
     .map(resultOf)
@@ -53,14 +53,15 @@ function isTuned(systems: Comparison['systems']): boolean {
   return systems.some(({ rate }) => rate !== null);
 }
 
-/** What a reader is to know of how the systems were chosen. */
+/** A note on how the learning rates were chosen, and on which results were extrapolated. */
 export function comparisonNote({ systems }: Comparison): string {
   const rates = isTuned(systems)
-    ? `Each system had ${TUNING_RUNS} runs on another seed to find its learning rate.`
-    : 'All systems have the learning rate of the scenario.';
+    ? `Each system's learning rate was tuned in ${TUNING_RUNS} runs on a separate seed.`
+    : "All systems use the scenario's learning rate.";
   const following = systems.filter(({ runs }) => runs.some(({ follows }) => follows)).map(({ name }) => name);
   if (following.length === 0) return rates;
-  return `${rates} Most times of ${following.join(' and ')} follow from runs elsewhere: lines and machines change how long their rounds take, and not what they bring.`;
+  const reason = 'link speed and step time change how long a synchronous round takes, but not its result';
+  return `${rates} Most times for ${following.join(' and ')} are extrapolated from other runs, because ${reason}.`;
 }
 
 function intervalText(time: SystemResult['timeToTargetSeconds']): string {
@@ -68,13 +69,13 @@ function intervalText(time: SystemResult['timeToTargetSeconds']): string {
   return `${formatSeconds(time.low)} to ${formatSeconds(time.high)}`;
 }
 
-/** What a comparison is called beside others. */
+/** The heading of a comparison: its scenario, link speed, step time and mode. */
 export function comparisonTitle({ scenario, mode, link, step }: Comparison): string {
-  const shape = [...(link === null ? [] : [`lines of ${link}`]), ...(step === null ? [] : [`steps of ${step}`])];
+  const shape = [...(link === null ? [] : [`${link} links`]), ...(step === null ? [] : [`${step} per step`])];
   return [scenario, ...shape, mode].join(', ');
 }
 
-/** All comparisons as one HTML page that needs nothing but itself. */
+/** Renders all comparisons as one self-contained HTML page. */
 export function comparisonPage(comparisons: readonly Comparison[]): string {
   const sections = comparisons.map(
     (comparison) => `<h1>${escapeHtml(comparisonTitle(comparison))}</h1>
@@ -108,18 +109,18 @@ function figures(comparison: Comparison): Figure[] {
     bars('Time to target', runTime, ({ timeToTargetSeconds }) => timeToTargetSeconds, formatSeconds),
     bars('Bytes sent to target', bytes('bytes sent by all peers'), ({ bytesToTarget }) => bytesToTarget, formatBytes),
     bars('Statistical efficiency: samples to target', samples, ({ samplesToTarget }) => samplesToTarget, formatCount),
-    bars('Hardware efficiency: samples a second', rate, (_, index) => speeds[index]!, formatCount),
+    bars('Hardware efficiency: samples per second', rate, (_, index) => speeds[index]!, formatCount),
     scores(comparison, 'time', runTime, ({ byTime }) => byTime),
-    scores(comparison, 'bytes sent by the swarm', bytes('bytes sent by all peers'), ({ byBytes }) => byBytes),
+    scores(comparison, 'bytes sent', bytes('bytes sent by all peers'), ({ byBytes }) => byBytes),
   ];
 }
 
-/** Of each system the median of its runs. */
+/** Plots each system's median score across its runs. */
 function scores({ target, systems }: Comparison, by: string, x: Quantity, of: (run: ComparedRun) => Point[]): Figure {
   const { metric, value } = target;
   const colors = peerColors(systems.length);
   const curves = systems.map(({ runs }, index) => ({
-    // They end far from the edge, where names stand.
+    // Use the legend, because most curves end far from the right edge where labels go.
     label: null,
     color: colors[index]!,
     dash: 'solid' as const,
@@ -128,8 +129,8 @@ function scores({ target, systems }: Comparison, by: string, x: Quantity, of: (r
   }));
   const name = `${metric[0]!.toUpperCase()}${metric.slice(1)}`;
   return curvesFigure({
-    title: `${name} by ${by}`,
-    description: `${name} on held-out samples, the median over the runs of each system, by ${by}`,
+    title: `${name} vs. ${by}`,
+    description: `Median ${metric} on held-out samples across the runs of each system, against ${by}`,
     legend: systems.map(({ name }, index) => ({ label: name, color: colors[index]! })),
     x,
     y: scoreIn(metric),

@@ -14,23 +14,26 @@ import { DEFAULT_OPTIMIZER } from '../../src/optimizers/optimizers.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { registered } from '../../src/support/registered.ts';
 
-/** A way to keep replicas small. Those of different kinds go together. */
+/** A model compression method. Methods of different kinds can be combined. */
 interface CompressionMethod {
   readonly kind: 'pruner' | 'quantizer' | 'regularizer' | 'coder' | 'distillation' | 'structure';
   apply(scenario: Scenario): Scenario;
 }
 
-/** Of the steps that a peer trains for. */
-const STUDENTS_SHARE = 1 / 2;
-/** The gradient of one thin kernel grows with the other: SGD diverges at the rate of a whole one. */
-const THIN_RATE = 1 / 4;
-/** The first row of a table has them, under the name of its pruner. */
-const USUAL = [DEFAULT_QUANTIZER, DEFAULT_REGULARIZER];
+/** The fraction of a peer's training steps used for distillation. */
+const DISTILLATION_SHARE = 1 / 2;
+/**
+ * The learning rate multiplier for low-rank layers. Each factor's gradient grows with the other factor, so SGD diverges
+ * at the full rate.
+ */
+const LOW_RANK_RATE_FACTOR = 1 / 4;
+/** These defaults get no row of their own, because the default pruner's row already uses them. */
+const DEFAULT_PARTS = [DEFAULT_QUANTIZER, DEFAULT_REGULARIZER];
 
 const methods = new Map<string, CompressionMethod>([
   ...[...pruners.keys()].map((name) => named('pruner', name)),
   ...[...quantizers.keys()].map((name) => named('quantizer', name)),
-  // Fewer bits for each weight of a network that is not pruned, as inference has them.
+  // Plain quantization without pruning, as is common for inference.
   named('quantizer', '8-bit', { quantizer: 'uniform', density: 1, levels: MAX_LEVELS }),
   named('quantizer', '16-bit', { density: 1 }),
   ...[...regularizers.keys()].map((name) => named('regularizer', name)),
@@ -55,32 +58,39 @@ function withStudent(scenario: Scenario): Scenario {
   const steps = (peersCounted(scenario) * limits.samples) / (peers * training.batchSize);
   return {
     ...scenario,
-    compression: { ...compression, distillation: Math.min(MAX_DISTILLATION_STEPS, Math.ceil(STUDENTS_SHARE * steps)) },
+    compression: {
+      ...compression,
+      distillation: Math.min(MAX_DISTILLATION_STEPS, Math.ceil(DISTILLATION_SHARE * steps)),
+    },
   };
 }
 
 function structure(name: string): [string, CompressionMethod] {
   const apply = ({ training, ...scenario }: Scenario): Scenario => {
-    const share = name === 'low-rank' && training.optimizer === DEFAULT_OPTIMIZER ? THIN_RATE : 1;
+    const share = name === 'low-rank' && training.optimizer === DEFAULT_OPTIMIZER ? LOW_RANK_RATE_FACTOR : 1;
     return { ...scenario, structure: name, training: { ...training, learningRate: share * training.learningRate } };
   };
   return [name, { kind: 'structure', apply }];
 }
 
-/** A scenario with a method in the place of its own, or with several, such as `global+ternary`. Throws CONFIG_INVALID. */
+/**
+ * Replaces a scenario's compression with a method, or a combination such as `global+ternary`. Throws CONFIG_INVALID.
+ */
 export function withMethod(scenario: Scenario, name: string): Scenario {
   const parts = name.split('+').map((part) => registered(methods, part.trim(), '--methods'));
   const second = parts.find(({ kind }, at) => parts.findIndex((part) => part.kind === kind) < at);
   if (second !== undefined) {
-    const [problem, hint] = [`${name} has more than one ${second.kind}`, 'put a comma between them, for a row each'];
+    const problem = `${name} has more than one ${second.kind}`;
+    const hint = 'separate them with a comma to compare them';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: '--methods', problem, hint });
   }
   const { density, levels, goal } = scenario.compression;
   if ([goal ?? []].flat().some((each) => 'loss' in fileGoal(each))) {
-    const [problem, hint] = ['is a loss, for which peers try several methods', "compare at a size, such as '10 kB'"];
+    const problem = 'cannot be a tolerated loss here, because peers would then choose the method themselves';
+    const hint = "use a file size, such as '10 kB'";
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'compression.goal', problem, hint });
   }
-  // A goal would choose parts of its own.
+  // Fix the quantizer, or the goal would select its own.
   const sized = goal === undefined ? {} : { goal, quantizer: DEFAULT_QUANTIZER };
   const usual: Scenario = {
     ...scenario,
@@ -89,17 +99,17 @@ export function withMethod(scenario: Scenario, name: string): Scenario {
   return parts.reduce((changed, { apply }) => apply(changed), usual);
 }
 
-/** Throws CONFIG_INVALID where a method is unknown, or needs what the scenario's network has not. */
+/** Throws CONFIG_INVALID if a method is unknown or does not apply to the scenario's model. */
 export async function requireSuited(scenario: Scenario, name: string, working: string): Promise<void> {
   const changed = withMethod(scenario, name);
   requirePrunable({ ...changed, model: await modelOf(changed, working) });
 }
 
-/** Names of all methods that make a difference to a scenario, the usual one first. Throws CONFIG_INVALID where that one is refused. */
+/** The methods that apply to a scenario, default first. Throws CONFIG_INVALID if the default does not apply. */
 export async function suitedMethods(scenario: Scenario, working: string): Promise<string[]> {
   const suited: string[] = [];
   for (const [name, { kind }] of methods) {
-    if (USUAL.includes(name) || (kind === 'regularizer' && scenario.training.l1 === 0)) continue;
+    if (DEFAULT_PARTS.includes(name) || (kind === 'regularizer' && scenario.training.l1 === 0)) continue;
     try {
       await requireSuited(scenario, name, working);
       suited.push(name);

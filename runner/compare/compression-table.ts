@@ -1,10 +1,10 @@
 import { formatBytes, formatCount, formatSeconds, formatShare } from '../../src/support/format.ts';
 import type { CompressionComparison } from './compression.ts';
 
-/** A comparison in words, for a terminal or a page. */
+/** A compression comparison as formatted text, for a terminal or a page. */
 export interface CompressionTable {
   readonly caption: string;
-  /** The first has the titles. */
+  /** The first row is the header. */
   readonly rows: readonly (readonly string[])[];
   readonly notes: readonly string[];
 }
@@ -29,7 +29,7 @@ export function compressionTable({
     published === null ? '' : `${published.ratio}, ${formatShare(published.accuracy)}`,
   ]);
   return {
-    caption: `Whole replicas have ${formatShare(unpruned)} and a loss of ${unprunedLoss?.toFixed(3)}.`,
+    caption: `The uncompressed model has an accuracy of ${formatShare(unpruned)} and a loss of ${unprunedLoss?.toFixed(3)}.`,
     rows: [['method', 'file', 'ratio', 'accuracy', 'loss', 'multiply-adds', 'time', 'published'], ...rows],
     notes: [
       ...diverged.map((name) => `Training diverged with ${name}: try a lower training.learningRate.`),

@@ -7,7 +7,7 @@ import type { ScenarioComponents } from '../run-scenario.ts';
 import { withMethod } from './compression-methods.ts';
 import { type TrainedNetwork, trainedNetwork } from './trained-network.ts';
 
-/** What authors say of their own method on a network. */
+/** The result that a method's authors published for a model. */
 export interface Published {
   readonly ratio: number;
   readonly accuracy: number;
@@ -15,9 +15,9 @@ export interface Published {
 }
 
 const deepCompression = 'Han et al., Deep Compression, ICLR 2016, table 1';
-const surgery = 'Guo et al., Dynamic Network Surgery, NIPS 2016, in weights and not bytes';
+const surgery = 'Guo et al., Dynamic Network Surgery, NIPS 2016 (ratio of weight counts, not bytes)';
 const sparseDropout =
-  'Molchanov et al., Variational Dropout Sparsifies Deep Neural Networks, ICML 2017, in weights and not bytes';
+  'Molchanov et al., Variational Dropout Sparsifies Deep Neural Networks, ICML 2017 (ratio of weight counts, not bytes)';
 const published: Readonly<Record<string, Readonly<Record<string, Published>>>> = {
   'by-deviation': {
     'lenet-300-100': { ratio: 40, accuracy: 0.9842, source: deepCompression },
@@ -33,16 +33,17 @@ const published: Readonly<Record<string, Readonly<Record<string, Published>>>> =
   },
 };
 
-/** What a method has made of a network. */
+/** The result of one compression method. */
 export interface CompressedNetwork {
   readonly name: string;
-  /** Of a peer's file, the median; and how many times smaller that is than float32. */
+  /** The median size of the peers' model files. */
   readonly bytes: number;
+  /** The float32 size of the uncompressed model divided by `bytes`. */
   readonly ratio: number;
-  /** Of what the file holds, on the whole test set; null where the task has none. */
+  /** The accuracy of the saved model on the whole test set, or null if the task has no accuracy. */
   readonly accuracy: number | null;
   readonly loss: number | null;
-  /** With weights that are not 0, for one sample. */
+  /** The multiply-adds per sample, counting only nonzero weights. */
   readonly multiplyAdds: number;
   readonly seconds: number;
   readonly published: Published | null;
@@ -50,39 +51,40 @@ export interface CompressedNetwork {
 
 export interface CompressionComparison {
   readonly network: string;
-  /** Accuracy of the same run with whole replicas. */
+  /** The accuracy of the same run without compression. */
   readonly unpruned: number | null;
   readonly unprunedLoss: number | null;
   readonly methods: readonly CompressedNetwork[];
-  /** Names of the methods that left no network. */
+  /** The methods with which training diverged. */
   readonly diverged: readonly string[];
 }
 
 export interface CompressionInit {
   readonly network: string;
-  /** Trains the network, and keeps replicas small. */
+  /** The scenario that trains and compresses the model. */
   readonly scenario: Scenario;
   readonly methods: readonly string[];
-  /** For the folders of all runs. */
+  /** The folder that holds all runs. */
   readonly folder: string;
   readonly working: string;
 }
 
 /**
- * Trains a network once as it is, and once with each method, where the folder has none of that setting. Those that differ in their coder
- * alone write the same one. Null where it was interrupted; throws what a run failed of, unless a method has diverged.
+ * Trains a model once without compression and once per method, reusing any runs already in the folder. Methods that
+ * differ only in their entropy coder share one run. Returns null if interrupted. Errors from failed runs propagate,
+ * except that a diverged method is listed in the result.
  */
 export async function compareCompression(
   components: ScenarioComponents,
   { network, scenario, methods, folder, working }: CompressionInit,
 ): Promise<CompressionComparison | null> {
-  /** By all that training depends on. */
+  /** Trained models, keyed by every setting that affects training. */
   const trained = new Map<string, TrainedNetwork>();
-  /** Of the first network, the one as it is: a structure has fewer parameters before anything is pruned. */
+  /** The float32 size of the uncompressed model. It is the baseline even for structures with fewer parameters. */
   let wholeBytes: number | undefined;
   const resultOf = async (name: string, changed: Scenario): Promise<CompressedNetwork | null> => {
     const { coder, ...learning } = changed.compression;
-    // Only the last score is shown.
+    // Evaluate only at the end, because only the final score is shown.
     const everySamples = changed.evaluation.everySamples ?? changed.limits.samples;
     const prepared = {
       ...changed,

@@ -10,21 +10,22 @@ import { type Measures, measuresOf } from './compared-run.ts';
 import { type ExternalName, externalRun } from './external/external-run.ts';
 import type { PeerHosts, SentBy } from './peer-hosts.ts';
 
-/** One run to make. */
+/** The specification of one run. */
 export interface Cell {
   readonly scenario: Scenario;
   readonly manifest: Manifest;
-  /** Where the run is to have its folder. */
+  /** The folder in which the run's folder is created. */
   readonly out: string;
   readonly working: string;
   readonly hosts: PeerHosts | null;
 }
 
-/** Something to compare. Its runs give their folder and what was measured, or null where they were interrupted. */
+/** A system to compare: one of the exchange strategies, or an external trainer such as PyTorch DDP. */
 export interface Contestant {
   readonly name: string;
-  /** What it trains of a scenario. */
+  /** Adapts a scenario to this system. */
   prepare(scenario: Scenario): Scenario;
+  /** Trains once. Returns the run's folder and measurements, or null if interrupted. */
   run(
     components: ScenarioComponents,
     cell: Cell,
@@ -41,7 +42,7 @@ export function strategyContestant(strategy: StrategyName): Contestant {
       const outcome = await runScenario({ ...components, ...places }, scenario, { out, working });
       const { ending } = outcome;
       if (ending.kind === 'interrupted') return null;
-      // Who has a rate that is too high misses the target.
+      // A diverged run counts as a miss, not as an error.
       if (ending.kind === 'failed' && !isFailure(ending.error, 'TRAINING_DIVERGED')) throw ending.error;
       return { folder: outcome.folder, measures: measuresOf(outcome, sentBy) };
     },

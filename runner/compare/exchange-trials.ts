@@ -5,17 +5,17 @@ import type { MetricName } from '../../src/tasks/metrics.ts';
 import type { ComparedRun } from './compared-run.ts';
 import { isFaster } from './tune.ts';
 
-/** What is tried: each with each. */
+/** The search space: every combination of these values. */
 const choices = {
   localSteps: [1, 2, 4, 8, 16, 32],
   partitions: [1, 2, 4, 8],
   density: [0.002, 0.005, 0.01, 0.02, 0.05, 0.1],
 } as const satisfies Record<keyof ExchangeSetting, readonly number[]>;
 const names = Object.keys(choices) as (keyof ExchangeSetting)[];
-/** How many settings there are to try beside the given one. */
+/** The number of combinations besides the scenario's own. */
 export const MOST_TRIALS = names.reduce((product, name) => product * choices[name].length, 1) - 1;
 
-/** A run with a setting of the exchange. */
+/** One exchange setting and the run that used it. */
 export interface ExchangeTrial {
   readonly setting: ExchangeSetting;
   readonly run: ComparedRun;
@@ -23,14 +23,14 @@ export interface ExchangeTrial {
 
 export interface ExchangeSearch {
   readonly metric: MetricName;
-  /** Settings to try beside the given one; at most `MOST_TRIALS`. */
+  /** How many settings to try besides the given one, at most `MAX_TRIALS`. */
   readonly trials: number;
   readonly seed: number;
 }
 
 /**
- * Searches the setting with which peers are the fastest to the target, as a genetic search does: it crosses and changes those that were fast.
- * The given one is tried first. All trials in their order, or null where one was interrupted.
+ * Runs a genetic search for the exchange setting that reaches the target fastest, starting with the given setting.
+ * Returns all trials in order, or null if interrupted.
  */
 export async function exchangeTrials(
   given: ExchangeSetting,
@@ -64,13 +64,13 @@ function settingAt(places: readonly number[]): ExchangeSetting {
   return { localSteps: localSteps!, partitions: partitions!, density: density! };
 }
 
-/** The place of the value that is the fewest times larger or smaller. */
+/** The index of the closest value on a logarithmic scale. */
 function nearest(values: readonly number[], value: number): number {
   const distances = values.map((each) => Math.abs(Math.log(each / value)));
   return distances.indexOf(Math.min(...distances));
 }
 
-/** The first of those that nobody beats. */
+/** The fastest trial, or the earliest of them if several tie. */
 export function fastest(trials: readonly ExchangeTrial[], metric: MetricName): ExchangeTrial {
   return trials.reduce((best, trial) => (isFaster(trial.run, best.run, metric) ? trial : best));
 }

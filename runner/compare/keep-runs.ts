@@ -15,24 +15,26 @@ import type { PeerHosts } from './peer-hosts.ts';
 import type { Progress } from './progress.ts';
 import type { SameLearning } from './same-learning.ts';
 
-/** Where runs are made and kept. */
+/** The context shared by all runs of one setting. */
 export interface Surroundings {
   readonly components: ScenarioComponents;
   readonly progress: Progress;
   readonly learning: SameLearning;
-  /** Has a folder for each system. */
+  /** The folder that holds one subfolder per system. */
   readonly place: string;
-  /** What a relative `data.path` counts from. */
+  /** The base folder for a relative `data.path`. */
   readonly working: string;
   readonly hosts: PeerHosts | null;
 }
 
-/** Of many runs each has a line when it is over, and none while it goes on. */
+/** A comparison prints one line per finished run instead of each run's live table. */
 const silent: ProgressOutput = { write: () => {} };
 
 /**
- * One run, from its folder, from what others tell, or made now; null where it was interrupted.
- * @param pacer one of another seed, made in this place
+ * Returns one run's results: loaded from its folder, extrapolated from other runs, or else measured now. Returns null
+ * if interrupted.
+ *
+ * @param pacer a run of the same system and setting with another seed, used for extrapolation
  */
 export async function keptRun(
   { components, progress, learning, place, working, hosts }: Surroundings,
@@ -50,12 +52,12 @@ export async function keptRun(
   const kept = (await findRun(out, setting)) ?? (pacer ? learning.follow(cell, pacer) : null);
   if (kept !== null) {
     if (!kept.follows) learning.add(cell, kept);
-    progress.tell(label, kept, null);
+    progress.report(label, kept, null);
     return kept;
   }
   const { clock } = components;
   const fromMs = clock.nowMs();
-  // One of its own: what a run has hung on it goes with the run.
+  // Give the run its own signal, so that its listeners are released when it finishes.
   const interrupt = linkedAbort(components.interrupt);
   const surroundings = { ...components, progress: silent, interrupt: interrupt.signal };
   const count = (await hosts?.count(clock)) ?? null;
@@ -67,7 +69,7 @@ export async function keptRun(
   const run = { setting, seed, ...result.measures };
   await nodeDisk.replace(join(result.folder, COMPARED_FILE), Buffer.from(JSON.stringify(run)));
   learning.add(cell, run);
-  progress.tell(label, run, clock.nowMs() - fromMs);
+  progress.report(label, run, clock.nowMs() - fromMs);
   return run;
 }
 
@@ -75,7 +77,7 @@ export async function manifestFor(scenario: Scenario, working: string): Promise<
   return manifestOf(scenario, working, await startFileOf(scenario, working, () => {}));
 }
 
-/** Two runs of one setting are one run: of simulated peers their machines and lines belong to it. */
+/** Hashes everything that determines a run, including the machines and links of a simulation. */
 export function settingOf(manifest: Manifest, { mode, simulation, processes }: Scenario, system: string): string {
   const surroundings = mode === 'simulated' ? simulation : { processes };
   return createHash('sha256')

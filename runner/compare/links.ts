@@ -1,13 +1,13 @@
 import { MurmurError } from '../../src/support/errors.ts';
 
-/** The line of every peer, alike in both directions. */
+/** The speed of every peer's link, in both directions. */
 export interface Link {
-  /** As it was asked for: `10mbit`. */
+  /** The speed as the user wrote it, such as `10mbit`. */
   readonly name: string;
   readonly mbits: number;
 }
 
-/** As `tc` has them. */
+/** The units that `tc` uses, in Mbit/s. */
 const units = { kbit: 1e-3, mbit: 1, gbit: 1e3 } as const;
 
 /** Parses `10mbit,1gbit`. Throws CONFIG_INVALID. */
@@ -18,7 +18,7 @@ export function parseLinks(text: string): Link[] {
     const mbits = Number(rate) * units[unit as keyof typeof units];
     if (mbits > 0) return { name, mbits };
     const problem = `expected rates such as 10mbit, got ${JSON.stringify(part)}`;
-    const hint = 'write for example --links 10mbit,100mbit; the units are kbit, mbit and gbit';
+    const hint = 'use a list such as --links 10mbit,100mbit, with the units kbit, mbit or gbit';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: '--links', problem, hint });
   });
 }

@@ -3,13 +3,13 @@ import { Hosts } from '../local/hosts.ts';
 import type { PeerPlace } from '../local/swarm.ts';
 import type { Link } from './links.ts';
 
-/** How often what was sent is looked up. */
+/** How often the interface counters are sampled. */
 const COUNT_EVERY_MS = 50;
 
-/** What was sent by a moment, in bytes. */
+/** Returns the total bytes sent up to a given time. */
 export type SentBy = (atMs: number) => number;
 
-/** A host for every peer, each behind a line of its own. */
+/** One virtual host (a network namespace) per peer, each with its own rate-limited link. */
 export class PeerHosts {
   readonly #hosts: Hosts;
   readonly places: readonly PeerPlace[];
@@ -20,8 +20,9 @@ export class PeerHosts {
   }
 
   /**
-   * @param link null sets no limit
-   * @throws CONFIG_INVALID where this machine has no hosts to give
+   * Throws CONFIG_INVALID if this machine cannot create network namespaces.
+   *
+   * @param link the link speed, or null for no limit
    */
   static async start(peers: number, link: Link | null): Promise<PeerHosts> {
     const names = Array.from({ length: peers }, (_, peer) => `peer${peer}`);
@@ -34,25 +35,25 @@ export class PeerHosts {
     );
   }
 
-  /** Counts what all send from now on, until it is called off. */
+  /** Samples the total bytes sent by all hosts, until `end` is called. */
   async count(clock: Clock): Promise<{ sentBy: SentBy; end(): Promise<void> }> {
     const first = await this.#hosts.sentBytes();
     const counts: { atMs: number; bytes: number }[] = [];
     const over = new AbortController();
-    const look = async () => counts.push({ bytes: (await this.#hosts.sentBytes()) - first, atMs: clock.nowMs() });
-    const goOn = async () => {
+    const sample = async () => counts.push({ bytes: (await this.#hosts.sentBytes()) - first, atMs: clock.nowMs() });
+    const poll = async () => {
       while (!over.signal.aborted) {
-        await look();
+        await sample();
         await sleep(clock, COUNT_EVERY_MS, over.signal);
       }
     };
-    const counting = goOn();
+    const counting = poll();
     return {
       sentBy: (atMs) => (counts.find((count) => count.atMs >= atMs) ?? counts.at(-1))?.bytes ?? 0,
       end: async () => {
         over.abort();
         await counting;
-        await look();
+        await sample();
       },
     };
   }

@@ -2,7 +2,7 @@ import { formatBytes, formatSeconds } from '../../src/support/format.ts';
 import type { ProgressOutput } from '../sinks/live-view.ts';
 import type { ComparedRun } from './compared-run.ts';
 
-/** A line for every run that is over, and how long the others will take. */
+/** Prints one line per finished run, with an estimate of the remaining time. */
 export class Progress {
   readonly #output: ProgressOutput;
   #all: number;
@@ -15,13 +15,13 @@ export class Progress {
     this.#all = all;
   }
 
-  /** Of a run that could change nothing. */
-  leaveOut(): void {
+  /** Removes from the total a run that could not change the result. */
+  skip(): void {
     this.#all--;
   }
 
-  /** @param tookMs null of a run that was not made now */
-  tell(label: string, { seconds, bytes, follows }: ComparedRun, tookMs: number | null): void {
+  /** @param tookMs the run's duration, or null if it was reused or extrapolated */
+  report(label: string, { seconds, bytes, follows }: ComparedRun, tookMs: number | null): void {
     this.#over++;
     if (tookMs !== null) {
       this.#made++;
@@ -31,7 +31,8 @@ export class Progress {
     const left = this.#all - this.#over;
     const rest =
       left > 0 && this.#made > 0 ? `, about ${formatSeconds((left * this.#madeMs) / this.#made / 1000)} left` : '';
-    const kept = tookMs !== null ? '' : follows ? ', as it follows from others' : ', from before';
+    const source = follows ? ', extrapolated' : ', reused from an earlier run';
+    const kept = tookMs === null ? source : '';
     this.#output.write(`${label}: ${result}${kept} (${this.#over} of ${this.#all}${rest})\n`);
   }
 }

@@ -3,18 +3,19 @@ import { manifestDigest } from '../../src/run-identity.ts';
 import type { ComparedRun } from './compared-run.ts';
 import type { Cell } from './contestants.ts';
 
-/** The folder stands for the system, its lines and machines. */
+/** Identifies a run. The folder `out` is unique to a system, link speed and step time. */
 type Place = Pick<Cell, 'scenario' | 'manifest' | 'out'>;
 
 /**
- * Where all peers add up their updates after every round, lines and machines say when a round is over, and not what it brings. So one seed
- * tells how much longer rounds take in one place than in another, and what was learned on the other seeds is not learned again.
+ * Extrapolates simulated runs of synchronous strategies. Link speed and step time change how long a synchronous round
+ * takes, but not its result. One seed per setting is therefore enough to measure the slowdown, and the other seeds'
+ * learning curves are rescaled instead of trained again.
  */
 export class SameLearning {
-  /** By what is learned: where it was learned first. */
+  /** The first measured run for each learning trajectory (see `learningOf`). */
   readonly #made = new Map<string, { readonly out: string; readonly run: ComparedRun }>();
 
-  /** Keeps a run that was made, unless it ended because time was up: elsewhere it may go on. */
+  /** Records a measured run, unless it hit the time limit: in a faster setting it would have trained for longer. */
   add(place: Place, run: ComparedRun): void {
     if (run.seconds === null && (run.byTime.at(-1)?.x ?? 0) >= place.manifest.limits.seconds) return;
     const learning = learningOf(place);
@@ -22,8 +23,9 @@ export class SameLearning {
   }
 
   /**
-   * A run as it follows from one elsewhere; null where it does not.
-   * @param pacer the run of another seed, made in this place
+   * Extrapolates a run from the same seed in another setting, or returns null if that is not possible.
+   *
+   * @param pacer a measured run of this setting with another seed
    */
   follow(place: Place, pacer: ComparedRun): ComparedRun | null {
     const { manifest } = place;
@@ -32,9 +34,11 @@ export class SameLearning {
       return learning === null ? undefined : this.#made.get(learning);
     });
     if (wanted === undefined || paced?.out !== wanted.out) return null;
-    const [there, here] = [costOf(paced.run), costOf(pacer)];
+    const there = costOf(paced.run);
+    const here = costOf(pacer);
     if (there === null || here === null) return null;
-    const [slower, heavier] = [here.seconds / there.seconds, here.bytes / there.bytes];
+    const slower = here.seconds / there.seconds;
+    const heavier = here.bytes / there.bytes;
     const { run } = wanted;
     const byTime = run.byTime.map(({ x, y }) => ({ x: slower * x, y })).filter(({ x }) => x <= manifest.limits.seconds);
     const isWhole = byTime.length === run.byTime.length;
@@ -51,14 +55,14 @@ export class SameLearning {
   }
 }
 
-/** Stands for all that decides what is learned; null where time does, too. */
+/** A hash of everything that determines the learning trajectory, or null if the trajectory depends on timing. */
 function learningOf({ manifest, scenario: { mode, simulation } }: Place): string | null {
   const { learnsAs } = strategies.get(manifest.exchange.strategy)!;
   if (learnsAs === undefined || mode !== 'simulated' || simulation.faults.length > 0) return null;
   return manifestDigest({ ...manifest, exchange: { ...manifest.exchange, strategy: learnsAs } });
 }
 
-/** Of a sample, over the whole run, which a limit may have ended before the target; null where nothing was learned. */
+/** The mean time and bytes per sample of a run, whether or not it reached the target. Null if it never trained. */
 function costOf(run: ComparedRun): { seconds: number; bytes: number } | null {
   const { samplesPerSecond, samples, byTime, byBytes } = run;
   const [time, sent] = [byTime.at(-1)?.x, byBytes.at(-1)?.x];

@@ -1,9 +1,9 @@
 import type { Simulation } from '../../scenarios/simulation.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 
-/** What every machine takes for a gradient step. */
+/** The time that every simulated machine takes for one gradient step. */
 export interface StepTime {
-  /** As it was asked for: `50ms`. */
+  /** The time as the user wrote it, such as `50ms`. */
   readonly name: string;
   readonly ms: number;
 }
@@ -18,12 +18,12 @@ export function parseSteps(text: string): StepTime[] {
     const ms = Number(count) * units[unit as keyof typeof units];
     if (ms > 0) return { name, ms };
     const problem = `expected times such as 50ms, got ${JSON.stringify(part)}`;
-    const hint = 'write for example --steps 5ms,50ms; the units are ms and s';
+    const hint = 'use a list such as --steps 5ms,50ms, with the units ms or s';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: '--steps', problem, hint });
   });
 }
 
-/** Of a simulation, what its machines take: a faster one evaluates faster, too. */
+/** Sets a simulation's step time, and scales its evaluation time by the same factor. */
 export function machinesWith(
   { ms }: StepTime,
   { step, evaluationMs }: Simulation,

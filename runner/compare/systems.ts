@@ -3,21 +3,21 @@ import type { Summary } from '../summary/summary.ts';
 import type { ComparedRun } from './compared-run.ts';
 import { type Estimate, trimmedMean } from './estimate.ts';
 
-/** A way to train, and its runs: one a seed, in the order of the seeds. */
+/** A training system and its runs, one per seed, in seed order. */
 export interface System {
   readonly name: string;
-  /** The learning rate that was found for it; null where it has the scenario's. */
+  /** The tuned learning rate, or null if the scenario's was used. */
   readonly rate: number | null;
   readonly runs: readonly ComparedRun[];
 }
 
-/** Several systems under one setting. */
+/** The results of several systems under one setting. */
 export interface Comparison {
   readonly scenario: string;
   readonly mode: Summary['mode'] | 'hosts';
-  /** Rate of each peer's line as it was asked for; null where the scenario says it. */
+  /** The requested link speed, or null if the scenario's was used. */
   readonly link: string | null;
-  /** The same of what a simulated machine takes for a step. */
+  /** The requested step time, or null if the scenario's was used. */
   readonly step: string | null;
   readonly target: Summary['target'];
   readonly systems: readonly System[];
@@ -27,17 +27,18 @@ interface Mean {
   readonly mean: number;
 }
 
-/** One system's row of `compare.json`; null is what too many of its runs did not reach. */
+/** One system's results, as written to `compare.json`. A mean is null if too many runs missed the target. */
 export interface SystemResult {
   readonly name: string;
-  /** Left out where the scenario says it. */
+  /** The tuned learning rate. Omitted if the scenario's was used. */
   readonly tunedRate?: number;
   readonly runs: number;
+  /** The number of runs that missed the target. */
   readonly missed: number;
-  /** Runs that were not made, but follow from others; left out where there are none. */
+  /** The number of runs that were extrapolated instead of measured. Omitted if there are none. */
   readonly followed?: number;
   readonly timeToTargetSeconds: Estimate | null;
-  /** Of this time, before the first step. */
+  /** The part of the time to target that was spent before the first step. */
   readonly loadingSeconds: Mean | null;
   readonly bytesToTarget: Mean | null;
   readonly samplesToTarget: Mean | null;
@@ -62,22 +63,22 @@ export function resultOf({ name, rate, runs }: System): SystemResult {
   };
 }
 
-/** Two runs far apart have an interval that reaches below it, where no time is. */
+/** Clamps the lower bound to 0. A few runs that are far apart can otherwise give a negative time. */
 function notBelowZero(estimate: Estimate | null): Estimate | null {
   return estimate?.low == null ? estimate : { ...estimate, low: Math.max(0, estimate.low) };
 }
 
-/** Who misses twice of many gets no more runs. */
+/** The number of seeds. A system that missed the target twice may have fewer runs. */
 function seedsOf(systems: readonly System[]): number {
   return Math.max(...systems.map(({ runs }) => runs.length));
 }
 
-/** What `compare.json` and the last line of `murmur compare --json` say. */
+/** The content of `compare.json`, which `murmur compare --json` also prints. */
 export function comparisonJson({ scenario, mode, link, step, systems }: Comparison) {
   return { scenario, mode, link, step, seeds: seedsOf(systems), systems: systems.map(resultOf) };
 }
 
-/** Says which system won, by how much, and whether the interval allows saying so. */
+/** One sentence on which system was fastest, by how much, and whether the difference is significant. */
 export function verdict({ target, systems }: Comparison): string {
   const { metric, value } = target;
   const goal = `${metric} ${formatScore(value, metric)}`;
@@ -88,26 +89,27 @@ export function verdict({ target, systems }: Comparison): string {
     })
     .sort((one, other) => one.seconds - other.seconds);
   const [first, second] = placed;
-  if (first === undefined) return `No system reached ${goal} often enough for a time.`;
+  if (first === undefined) return `No system reached ${goal} in enough runs to be timed.`;
   if (second === undefined) {
     return systems.length === 1
-      ? `${first.system.name} reached ${goal}, and there was no other to compare it with.`
-      : `Only ${first.system.name} reached ${goal} often enough for a time.`;
+      ? `${first.system.name} reached ${goal}. No other system was compared.`
+      : `Only ${first.system.name} reached ${goal} in enough runs to be timed.`;
   }
   const names = [first.system.name, second.system.name] as const;
   const speed = speedOver(first.system, second.system);
-  if (speed === null) return `${names[0]} reached ${goal} before ${names[1]}, but too few seeds reached it with both.`;
+  if (speed === null)
+    return `${names[0]} reached ${goal} before ${names[1]}, but there are too few seeds on which both reached it.`;
   const times = `${speed.mean.toFixed(2)} times as fast as ${names[1]}`;
   if (speed.low === null || speed.high === null) {
-    return `${names[0]} reached ${goal} ${times}, in too few runs for an interval: this may be chance.`;
+    return `${names[0]} reached ${goal} ${times}, but with so few runs this may be chance.`;
   }
   const interval = `95 % interval ${speed.low.toFixed(2)} to ${speed.high.toFixed(2)}`;
   return speed.low > 1
     ? `${names[0]} won: it reached ${goal} ${times} (${interval}).`
-    : `${names[0]} reached ${goal} ${times}, but the ${interval} does not allow saying that it is faster.`;
+    : `${names[0]} reached ${goal} ${times}, but the difference is not significant (${interval}).`;
 }
 
-/** How many times as fast one system is as another on the same seeds, by the geometric mean; null where either missed too often. */
+/** The geometric mean speedup of one system over another on the same seeds. Null if either missed too often. */
 function speedOver(one: System, other: System): Estimate | null {
   const ratios = one.runs.flatMap(({ seed, seconds }) => {
     const theirs = other.runs.find((run) => run.seed === seed)?.seconds ?? Infinity;

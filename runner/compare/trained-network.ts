@@ -11,35 +11,38 @@ import { runScenario, type ScenarioComponents, type ScenarioPaths } from '../run
 import { manifestFor, settingOf } from './keep-runs.ts';
 
 const schema = z.strictObject({
-  /** What stands for all that the training follows from. */
+  /** A hash of all settings that determine the training. */
   setting: z.string(),
-  /** The median peer's, within the run's folder. */
+  /** The model file of median size, relative to the run's folder. */
   file: z.string(),
-  /** Of what the file holds, on the whole test set; null where the task has none. */
+  /** The accuracy of the saved model on the whole test set, or null if the task has no accuracy. */
   accuracy: z.number().nullable(),
   loss: z.number().nullable(),
-  /** With weights that are not 0, for one sample. */
+  /** The multiply-adds per sample, counting only nonzero weights. */
   multiplyAdds: z.number(),
   seconds: z.number(),
-  /** Of the network in float32. */
+  /** The size of the model in float32. */
   denseBytes: z.number(),
 });
 
-/** In the folder of a run: with it a comparison that was stopped goes on where it stood. */
+/** The results file in a run's folder. It lets an interrupted comparison resume. */
 const KEPT_FILE = 'trained.json';
 
 export interface TrainedNetwork extends Omit<z.output<typeof schema>, 'setting' | 'file'> {
   readonly container: Container;
 }
 
-/** A network as a scenario's peers ship it, from the folder or trained now; null where that was interrupted. Throws what the run failed of. */
+/**
+ * Returns a scenario's saved model, reusing an earlier run in the folder or else training it now. Returns null if
+ * interrupted. The error of a failed run propagates.
+ */
 export async function trainedNetwork(
   components: ScenarioComponents,
   scenario: Scenario,
   paths: ScenarioPaths,
 ): Promise<TrainedNetwork | null> {
   const setting = settingOf(await manifestFor(scenario, paths.working), scenario, 'network');
-  const kept = await findNetwork(paths.out, setting);
+  const kept = await findModel(paths.out, setting);
   if (kept !== null) return kept;
   const { clock } = components;
   const fromMs = clock.nowMs();
@@ -60,12 +63,12 @@ export async function trainedNetwork(
     seconds: (clock.nowMs() - fromMs) / 1000,
     denseBytes: denseBytes!,
   };
-  const told = { setting, file: relative(folder, file!), ...measures };
-  await nodeDisk.replace(join(folder, KEPT_FILE), Buffer.from(JSON.stringify(told)));
+  const record = { setting, file: relative(folder, file!), ...measures };
+  await nodeDisk.replace(join(folder, KEPT_FILE), Buffer.from(JSON.stringify(record)));
   return { container, ...measures };
 }
 
-async function findNetwork(out: string, setting: string): Promise<TrainedNetwork | null> {
+async function findModel(out: string, setting: string): Promise<TrainedNetwork | null> {
   for (const name of await readdir(out).catch(() => [])) {
     const text = await readFile(join(out, name, KEPT_FILE), 'utf8').catch(() => null);
     const kept = text === null ? null : parsed(text);
@@ -76,7 +79,7 @@ async function findNetwork(out: string, setting: string): Promise<TrainedNetwork
   return null;
 }
 
-/** What another version or hand has written is trained anew. */
+/** Returns null for an invalid or incompatible file, so that the model is trained again. */
 function parsed(text: string): z.output<typeof schema> | null {
   try {
     return schema.parse(JSON.parse(text));
@@ -85,7 +88,7 @@ function parsed(text: string): z.output<typeof schema> | null {
   }
 }
 
-/** Each weight acts at every place of its layer's output. */
+/** Counts multiply-adds per sample. Each nonzero weight is used once per position of its layer's output. */
 function multiplyAddsOf(container: Container): number {
   const { topology, parameters } = plainKernels(container.model.topology, parametersOf(container));
   const { nodes, layout } = modelSpecOf(topology);

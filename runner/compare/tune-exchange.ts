@@ -10,15 +10,15 @@ import { SameLearning } from './same-learning.ts';
 export interface TuneExchangeInit {
   readonly scenario: Scenario;
   readonly trials: number;
-  /** For the folders of all runs. */
+  /** The folder that holds all runs. */
   readonly folder: string;
-  /** What a relative `data.path` counts from. */
+  /** The base folder for a relative `data.path`. */
   readonly working: string;
 }
 
 /**
- * Simulates a scenario with one setting of its exchange after the other. Null where it was interrupted; runs that the folder has are not run
- * again. Throws what `runScenario` throws, and what a run failed of.
+ * Simulates a scenario with different exchange settings to find the fastest. Returns null if interrupted. Runs already
+ * in the folder are reused. Errors from `runScenario` and from failed runs propagate.
  */
 export async function tuneExchange(
   components: ScenarioComponents,

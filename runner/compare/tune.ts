@@ -1,12 +1,12 @@
 import { type MetricName, merit } from '../../src/tasks/metrics.ts';
 import type { ComparedRun } from './compared-run.ts';
 
-/** A learning rate as people read it. */
+/** Formats a learning rate with two significant digits. */
 export function formatRate(rate: number): string {
   return `${Number(rate.toPrecision(2))}`;
 }
 
-/** Runs that each system has to find its rate: the same number for all. */
+/** The number of runs for tuning the learning rate. Every system gets the same budget. */
 export const TUNING_RUNS = 5;
 
 interface Trial {
@@ -15,11 +15,11 @@ interface Trial {
 }
 
 /**
- * The learning rate with which a system is the fastest to the target or, where none gets there, the best at the end. The given rate comes
- * first, then half and twice that; further steps of two go on while the best lies at an end, and of the root of two once it lies
- * between two others.
+ * Finds the learning rate that reaches the target fastest, or that has the best final score if none reaches it. The
+ * search starts at the given rate and halves or doubles it until the best rate is bracketed, then bisects on a
+ * logarithmic scale.
  *
- * @returns null where a run was interrupted
+ * @returns null if interrupted
  */
 export async function tunedRate(
   given: number,
@@ -49,7 +49,7 @@ function bestOf(trials: readonly Trial[], metric: MetricName): Trial {
   return trials.reduce((best, trial) => (isFaster(trial.run, best.run, metric) ? trial : best));
 }
 
-/** Whether a run got to the target sooner or, where none did, was better at the end. */
+/** Whether `one` reached the target sooner than `other` or, if neither reached it, had the better final score. */
 export function isFaster(one: ComparedRun, other: ComparedRun, metric: MetricName): boolean {
   if (one.seconds !== null || other.seconds !== null) return (one.seconds ?? Infinity) < (other.seconds ?? Infinity);
   if (one.finalScore === null || other.finalScore === null) return one.finalScore !== null;

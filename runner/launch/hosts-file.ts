@@ -3,7 +3,7 @@ import { MurmurError } from '../../src/support/errors.ts';
 
 interface HostLine {
   readonly name: string;
-  /** How many peers it takes; null where that is not said. */
+  /** The number of peers that the host can run, or null if the line gives none. */
   readonly slots: number | null;
 }
 
@@ -16,7 +16,7 @@ const MAX_SLOTS = 9_999;
 /** In `host:N`, a number up to the first limit counts slots, and a number from the second one on is a port. */
 const MAX_PLAIN_SLOTS = 256;
 const MIN_PLAIN_PORT = 1_024;
-/** The settings that Open MPI and MPICH accept after a host, by their meaning here. */
+/** Maps the host settings that Open MPI and MPICH accept to their names here. */
 const SETTINGS = new Map([
   ['slots', 'slots'],
   ['cpu', 'slots'],
@@ -32,15 +32,15 @@ const SETTINGS = new Map([
  */
 export function hostsOfPeers(text: string, file: string, peers: number): string[] {
   const lines = text.split(/\r\n|\r|\n/).flatMap((line, index) => readLine(line, `line ${index + 1} of ${file}`));
-  if (lines.length === 0) throw unusable(`${file} names no host`, 'write a host a line');
+  if (lines.length === 0) throw unusable(`${file} lists no hosts`, 'write one host per line');
   const names = [...new Set(lines.map(({ name }) => name))];
-  const isSaid = names.length < lines.length || lines.some(({ slots }) => slots !== null);
+  const hasSlotCounts = names.length < lines.length || lines.some(({ slots }) => slots !== null);
   const roomOf = (name: string) =>
     lines.filter((line) => line.name === name).reduce((sum, { slots }) => sum + (slots ?? 1), 0);
   const evenly = (index: number) => Math.max(0, Math.ceil((peers - index) / names.length));
-  const places = names.flatMap((name, index) => Array<string>(isSaid ? roomOf(name) : evenly(index)).fill(name));
+  const places = names.flatMap((name, index) => Array<string>(hasSlotCounts ? roomOf(name) : evenly(index)).fill(name));
   if (places.length >= peers) return places.slice(0, peers);
-  throw unusable(`${file} has room for ${places.length} peers, and the run has ${peers}`, 'add hosts or slots');
+  throw unusable(`${file} has slots for ${places.length} peers, but the run needs ${peers}`, 'add hosts or slots');
 }
 
 function readLine(line: string, where: string): HostLine[] {
@@ -55,7 +55,7 @@ function readLine(line: string, where: string): HostLine[] {
   const address = bracketed ?? bareAddress;
   const host = address !== undefined && isIPv6(address) ? address : hostName;
   if (host === undefined || !words.slice(1).every((word) => word.includes('='))) {
-    throw refuse('is no host', 'write for example node1 or me@node1 slots=4');
+    throw refuse('is not a valid host', 'use a form such as node1 or me@node1 slots=4');
   }
 
   const settings = new Map<string, string>(login === undefined ? [] : [['user', login]]);
@@ -83,7 +83,7 @@ function readLine(line: string, where: string): HostLine[] {
     throw refuse(`has an invalid value for ${name}`, `give a number from ${min} to ${max}`);
   };
   const user = settings.get('user');
-  if (user !== undefined && !USER.test(user)) throw refuse('has an invalid user name', 'write for example me@node1');
+  if (user !== undefined && !USER.test(user)) throw refuse('has an invalid user name', 'use a form such as me@node1');
   const port = numberOf('port', 1, MAX_PORT);
   const endpoint = port === null ? host : `${host === address ? `[${host}]` : host}:${port}`;
   return [{ name: user === undefined ? endpoint : `${user}@${endpoint}`, slots: numberOf('slots', 0, MAX_SLOTS) }];
@@ -98,7 +98,7 @@ function meaningOfSuffix(number: number, settings: ReadonlyMap<string, string>):
   return number === SSH_PORT && settings.has('user') ? 'port' : null;
 }
 
-/** Splits a host from `hostsOfPeers` into what ssh takes. */
+/** Splits a host from `hostsOfPeers` into an ssh destination and a port. */
 export function splitPort(name: string): { destination: string; port: number | null } {
   const [, user = '', address, hostName, port] = /^(.*@)?(?:\[(.+)\]|([^:@]+)):(\d+)$/.exec(name) ?? [];
   if (port === undefined) return { destination: name, port: null };

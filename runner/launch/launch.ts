@@ -23,30 +23,31 @@ export interface LaunchComponents {
   readonly progress: ProgressOutput;
   /** Aborts when the user wants the run to stop. */
   readonly interrupt: AbortSignal;
-  /** Reports where models are that the run's folder lacks. It is called even if the launch then fails. */
+  /** Reports problems, such as a model that is still on its host. Called even if the launch then fails. */
   readonly warn: (message: string) => void;
 }
 
 export interface LaunchInit {
   readonly manifest: Manifest;
-  /** What each host gets beside the manifest: by name, among them the key. */
+  /** The files to upload to each host besides the manifest, by name. They include the swarm key. */
   readonly files: ReadonlyMap<string, Uint8Array>;
   /** The host of each peer. */
   readonly hosts: readonly string[];
-  /** The command that reaches a host, and the one that is murmur there. */
+  /** The ssh command. */
   readonly ssh: string;
+  /** The command that runs murmur on the hosts. */
   readonly murmur: string;
-  /** Further arguments of each peer. */
+  /** Extra arguments for every peer. */
   readonly args: readonly string[];
   /** The data set's folder on each host, or null for the manifest's. A relative path starts at the user's home folder. */
   readonly data: string | null;
-  /** The folder of each host in which its peers keep their checkpoints; from the home of the user, where it is no whole path. */
+  /** The checkpoint folder on each host, or null for none. A relative path starts at the user's home folder. */
   readonly state: string | null;
-  /** The first port of each host. */
+  /** The port of the first peer on each host. Further peers use the following ports. */
   readonly port: number;
   /** How long a host may be silent before it counts as lost. */
   readonly timeoutSeconds: number;
-  /** Where the run's folder is made. */
+  /** The folder in which the run's folder is created. */
   readonly out: string;
 }
 
@@ -56,14 +57,15 @@ export interface LaunchedRun extends ReportedRun {
 }
 
 export const KEY_FILE = 'swarm.key';
-/** In timeouts: how long a peer may print no event once the run is ending, and how long all peers may print none. */
+/** Once the run is stopping, a peer counts as hung after this many timeouts without an event. */
 const HUNG_PEER_TIMEOUTS = 2;
+/** The run is abandoned after this many timeouts without an event from any peer. */
 const OUTAGE_TIMEOUTS = 3;
 
 /**
- * Starts a peer of a manifest on each of these hosts, shows how they get on, and leaves the folder that `runScenario` would have left.
- * Each model is fetched as soon as its peer ends, however it ends, and stays on its host until the copy is verified.
- * Throws PEER_FAILED where a host cannot be used or a peer ends before anybody trains, and what `reportRun` throws.
+ * Starts the peers on their hosts over ssh, shows their progress, and writes the same run folder as `runScenario`. Each
+ * model is fetched as soon as its peer exits, for any reason, and stays on its host until the copy is verified. Throws
+ * PEER_FAILED if a host is unusable or a peer exits before training starts. Errors from `reportRun` propagate.
  */
 export async function launch(components: LaunchComponents, init: LaunchInit): Promise<LaunchedRun> {
   const staging = await createStagingFolder(init.out);
@@ -87,7 +89,9 @@ export async function launch(components: LaunchComponents, init: LaunchInit): Pr
   }
 }
 
-/** Holds the logs and models until the run's folder exists. Creating it first finds an unusable `--out` before training. */
+/**
+ * Creates a folder for logs and models until the run's folder exists. This also detects a bad `--out` before training.
+ */
 async function createStagingFolder(out: string): Promise<string> {
   try {
     await mkdir(out, { recursive: true });
@@ -95,13 +99,13 @@ async function createStagingFolder(out: string): Promise<string> {
     await mkdir(join(staging, REPLICAS));
     return staging;
   } catch (error) {
-    const problem = `cannot make a folder in ${out} (${(error as NodeJS.ErrnoException).code})`;
+    const problem = `cannot create a folder in ${out} (${(error as NodeJS.ErrnoException).code})`;
     throw new MurmurError({ code: 'CONFIG_INVALID', field: '--out', problem, hint: 'give a writable folder' });
   }
 }
 
 function nothingStarted({ hosts }: LaunchInit, interrupt: AbortSignal): MurmurError {
-  const problem = interrupt.aborted ? 'was interrupted before it started' : 'ended without printing an event';
+  const problem = interrupt.aborted ? 'was interrupted before it started' : 'exited without printing an event';
   const hint = interrupt.aborted ? 'nothing was trained' : 'check that --murmur names the murmur command';
   return new MurmurError({ code: 'PEER_FAILED', peer: `on ${hosts[0]}`, problem, hint });
 }
@@ -128,11 +132,11 @@ class Launch {
   readonly #metrics: RunMetrics;
   readonly #view: LiveView;
   readonly #warnings: string[] = [];
-  /** The peers that stopped training for the target or a limit, not on request. */
+  /** The peers that stopped because they reached the target or a limit, rather than on request. */
   readonly #endingShards = new Set<number>();
   #trains = false;
   #isStopping = false;
-  /** Whether a peer has reached the target or a limit, so that the others are about to end too. */
+  /** Whether a peer has reached the target or a limit, which means that the others will stop soon. */
   #hasRunEnded = false;
   #failure: Error | null = null;
 
@@ -151,7 +155,7 @@ class Launch {
     });
   }
 
-  /** Gives every host its folder with all files. */
+  /** Creates a working folder on every host and uploads the files. */
   async prepare(): Promise<void> {
     const { manifest, hosts, ssh, timeoutSeconds } = this.#init;
     const files = new Map([
@@ -160,7 +164,7 @@ class Launch {
     ]);
     const uploads = [...new Set(hosts)].map(async (name, index) => {
       const host = new RemoteHost(name, ssh, timeoutSeconds);
-      // Several names may be of one machine.
+      // The index keeps folders apart if several host names refer to one machine.
       this.#folders.set(name, await RemoteFolder.create(host, `${this.#folderName}-${index}`, files));
     });
     const results = await Promise.allSettled(uploads);
@@ -169,7 +173,7 @@ class Launch {
     if (first !== undefined) throw first;
   }
 
-  /** Returns when every peer has ended or is lost, and the models within reach are fetched. */
+  /** Resolves once every peer has exited or is lost, and all reachable models have been fetched. */
   async run(): Promise<void> {
     const { interrupt, warn } = this.#components;
     const onInterrupt = () => {
@@ -181,7 +185,7 @@ class Launch {
     const watchdog = setInterval(() => this.#checkPeers(), 1_000);
     this.#view.start();
     try {
-      // The others are told where it listens: names of hosts may mean nothing to each other.
+      // The other peers join by the first peer's IP addresses, because hosts may not resolve each other's names.
       const [first, addresses] = await this.#startFirst();
       const join = addresses.flatMap((address) => ['--join', address]);
       const others = this.#init.hosts.slice(1).map((_, index) => this.#runPeer(index + 1, join, () => {}));
@@ -206,7 +210,7 @@ class Launch {
     for (const { remote } of this.#running) remote.endInput();
   }
 
-  /** Runs every second. While others train, a silent host keeps its connection, because the outage may pass. */
+  /** Checks for timeouts once per second. While other peers train, an unresponsive host is kept, as it may recover. */
   #checkPeers(): void {
     const { timeoutSeconds } = this.#init;
     const isEnding = this.#isStopping || this.#hasRunEnded;
@@ -223,7 +227,8 @@ class Launch {
         remote.abandon(`the peer has printed nothing for ${peer.secondsSinceEvent} s (--timeout)`);
       } else if (isSilent !== peer.isReportedSilent) {
         peer.isReportedSilent = isSilent;
-        this.#view.say(`${host.name} ${isSilent ? `has not answered for ${timeoutSeconds} s` : 'answers again'}`);
+        const state = isSilent ? `has not answered for ${timeoutSeconds} s` : 'is responding again';
+        this.#view.say(`${host.name} ${state}`);
       }
     }
   }
@@ -236,7 +241,7 @@ class Launch {
     });
   }
 
-  /** Runs one peer to its end and fetches its model. */
+  /** Runs one peer until it exits, then fetches its model. */
   async #runPeer(
     shard: number,
     joinArgs: readonly string[],
@@ -246,7 +251,7 @@ class Launch {
     const folder = this.#folders.get(this.#init.hosts[shard]!)!;
     const { host } = folder;
     const log = new LineFile(logOf(this.#staging, shard), () => {});
-    // Logged last, since it names the model's file only if that has arrived.
+    // This event is logged last, because it may only name the model file once that file has been fetched.
     let finished = null as Extract<PeerEvent, { type: 'finished' }> | null;
     const remote = folder.startPeer(shard, peerCommand(this.#init, shard, joinArgs), (line) => {
       const event = eventIn(line);
@@ -254,7 +259,7 @@ class Launch {
       peer.secondsSinceEvent = 0;
       if (event.type === 'finished') finished = event;
       else log.append(JSON.stringify(event));
-      this.#tell(shard, event);
+      this.#record(shard, event);
       if (event.type === 'listening') onListening(event.addresses);
       this.#trains ||= event.type === 'started';
     });
@@ -278,14 +283,14 @@ class Launch {
       log.append(JSON.stringify({ ...finished, report: { ...finished.report, file: isFetched ? file : null } }));
     }
     const trouble = await log.close();
-    if (trouble !== null) this.#view.say(`what peer ${shard + 1} said is not whole: ${trouble.message}`);
+    if (trouble !== null) this.#view.say(`the log of peer ${shard + 1} is incomplete: ${trouble.message}`);
   }
 
-  /** A peer that is lost later the others go on without. */
+  /** A peer that fails before training starts aborts the launch. After that, the other peers continue without it. */
   #noteEnd(host: RemoteHost, end: RemoteEnd): void {
-    const isInOrder = end.status === 0 || end.status === 3;
-    this.hasFinishedPeer ||= isInOrder;
-    if (isInOrder || this.#isStopping) return;
+    const isCleanExit = end.status === 0 || end.status === 3;
+    this.hasFinishedPeer ||= isCleanExit;
+    if (isCleanExit || this.#isStopping) return;
     if (this.#trains) {
       this.#view.say(host.failure(end).message);
       return;
@@ -294,7 +299,7 @@ class Launch {
     this.#stop();
   }
 
-  #tell(shard: number, event: PeerEvent): void {
+  #record(shard: number, event: PeerEvent): void {
     if (event.type === 'finishing' && event.reason !== 'asked') this.#endingShards.add(shard);
     this.#hasRunEnded ||= event.type === 'finished' && this.#endingShards.has(shard);
     this.#metrics.event({ index: shard, ...event });
@@ -310,13 +315,13 @@ function peerCommand(init: LaunchInit, shard: number, joinArgs: readonly string[
   const localSize = hosts.filter(isLocal).length;
   const files = ['--run', 'manifest.json', '--key', KEY_FILE, '--replicas', REPLICAS];
   const where = ['--shard', `${shard}`, '--listen', `/ip4/0.0.0.0/tcp/${port + localRank}`, ...joinArgs];
-  // A host that is named by an IPv6 address may have no other.
+  // A host given by IPv6 address may have no IPv4 address.
   const address = splitPort(hosts[shard]!).destination.split('@').at(-1)!;
   if (isIPv6(address)) where.push('--listen', `/ip6/::/tcp/${port + localRank}`);
   const words = ['peer', '--json', ...files, ...where, ...args].map(quoted);
   if (data !== null) words.push('--data', remotePath(data));
   if (state !== null) words.push('--state', remotePath(`${state}/${shard}`));
-  // As torchrun sets them: the peers of a host divide its processors and GPUs.
+  // The same variables that torchrun sets. Peers on one host use them to divide its CPUs and GPUs.
   const place = `RANK=${shard} WORLD_SIZE=${hosts.length} LOCAL_RANK=${localRank} LOCAL_WORLD_SIZE=${localSize}`;
   return `export ${place}; ${findNodeBeside(murmur)} ${murmur} ${words.join(' ')}`;
 }

@@ -8,7 +8,7 @@ import { quoted } from './shell-words.ts';
 
 /** The folder for the models, on the hosts and in the run's folder. */
 export const REPLICAS = 'replicas';
-/** Twice the largest model that peers train. */
+/** The download limit: twice the size of the largest supported model. */
 const MAX_MODEL_BYTES = 2 ** 28;
 const FETCH_ATTEMPTS = 3;
 const RETRY_MS = 1_000;
@@ -28,7 +28,7 @@ export interface FetchResult {
 export class RemoteFolder {
   readonly host: RemoteHost;
   readonly #path: string;
-  /** Shards whose peer was started and whose model may exist only here. */
+  /** The shards whose peer was started and whose model may exist only on this host. */
   readonly #unsaved = new Set<number>();
   readonly #fetched: number[] = [];
   #lastFetch: Promise<unknown> = Promise.resolve();
@@ -69,7 +69,7 @@ export class RemoteFolder {
       if (kind === 'folder') path = payload;
     };
     await host.run(script, onFrame, Buffer.concat([...files.values()]));
-    // This path is deleted in the end.
+    // Validate the path, because it is later deleted recursively.
     if (path.startsWith('/') && path.endsWith(`/${name}`)) return new RemoteFolder(host, path);
     throw host.failure({ status: null, said: 'did not report its working folder' });
   }
@@ -80,8 +80,8 @@ export class RemoteFolder {
   }
 
   /**
-   * Runs a peer here, with a heartbeat. It gets SIGTERM when the connection's input ends, or when `fetch` finds it running.
-   * It never gets a second one, which would end it before it saves its model.
+   * Runs a peer in this folder, with a heartbeat. The peer gets SIGTERM when the connection's input closes or when
+   * `fetch` finds it still running. It never gets a second SIGTERM, which would kill it before it saves its model.
    */
   startPeer(shard: number, command: string, onLine: (line: string) => void): RemoteProcess {
     const script = `cd ${quoted(this.#path)} || exit;
@@ -123,7 +123,7 @@ export class RemoteFolder {
     return result;
   }
 
-  /** Deletes the folder unless it may hold a model without a copy. Returns a remark if a needless folder remains. */
+  /** Deletes the folder unless it may hold the only copy of a model. Returns a warning if the deletion fails. */
   async remove(): Promise<string | null> {
     if (this.#unsaved.size > 0) return null;
     const script = `cd ${quoted(this.#path)} || exit 0;
@@ -183,7 +183,9 @@ export class RemoteFolder {
   }
 }
 
-/** A file that takes its name only when it is complete, verified and on the disk. Synchronous writes slow the sender down. */
+/**
+ * A download that gets its final name only once it is verified and flushed. Synchronous writes provide backpressure.
+ */
 class Download {
   readonly #target: string;
   readonly #draft: string;
@@ -204,12 +206,14 @@ class Download {
     const [length, digest = ''] = header.split(' ');
     this.#expectedBytes = Number(length) || 0;
     this.#expectedDigest = digest;
-    if (this.#expectedBytes > MAX_MODEL_BYTES) throw new Error(`it is larger than ${MAX_MODEL_BYTES / 2 ** 20} MiB`);
+    if (this.#expectedBytes > MAX_MODEL_BYTES)
+      throw new Error(`the file is larger than ${MAX_MODEL_BYTES / 2 ** 20} MiB`);
   }
 
   append(bytes: Buffer): void {
     this.#bytes += bytes.length;
-    if (this.#bytes > this.#expectedBytes) throw new Error(`more than its ${this.#expectedBytes} bytes arrived`);
+    if (this.#bytes > this.#expectedBytes)
+      throw new Error(`received more than the expected ${this.#expectedBytes} bytes`);
     this.#hash.update(bytes);
     writeFileSync(this.#descriptor, bytes);
   }

@@ -7,7 +7,7 @@ import { quoted } from './shell-words.ts';
 
 /** How long a host may be silent before it counts as lost. */
 export const DEFAULT_TIMEOUT_SECONDS = 30;
-/** How much of what a host says is kept to tell what went wrong. */
+/** How much of a host's standard error is kept for error messages. */
 const KEPT_STDERR_BYTES = 4096;
 /** The most that a login shell may print before the script begins. */
 const MAX_GREETING_BYTES = 2 ** 28;
@@ -26,7 +26,9 @@ export class RemoteProcess {
   readonly ended: Promise<RemoteEnd>;
   /** Whether the login shell has started the script. */
   hasBegun = false;
-  /** Seconds since the last sign of progress. They are counted in ticks, so a suspended launcher blames no host. */
+  /**
+   * Seconds since the last sign of progress. Counted in timer ticks, so that suspending the launcher causes no timeout.
+   */
   silentSeconds = 0;
   readonly #child: ChildProcessWithoutNullStreams;
   readonly #tag: string;
@@ -55,7 +57,7 @@ export class RemoteProcess {
     child.stderr.on('data', (chunk: Buffer) => {
       this.#sshErrors = Buffer.concat([this.#sshErrors, chunk]).subarray(-KEPT_STDERR_BYTES);
     });
-    // It has ended before it has read all.
+    // Ignore EPIPE: ssh may exit before it has read all of its input.
     child.stdin.on('error', () => {});
     child.once('error', ({ message }) => this.abandon(message));
     child.once('exit', () => this.#closeSoon());
@@ -105,7 +107,7 @@ export class RemoteProcess {
 
   #tick(): void {
     this.silentSeconds++;
-    // A startup file that reads a line gets an empty one, never data.
+    // Send an empty line in case a shell startup file is blocked reading its input.
     if (!this.hasBegun && this.#child.stdin.writable) this.#child.stdin.write('\n');
   }
 
@@ -120,7 +122,7 @@ export class RemoteProcess {
   }
 }
 
-/** A host that is reached by ssh. */
+/** Runs scripts on one host over ssh. */
 export class RemoteHost {
   readonly name: string;
   readonly timeoutSeconds: number;
@@ -129,8 +131,8 @@ export class RemoteHost {
   readonly #ssh: string;
 
   /**
-   * @param name as `hostsOfPeers` returns it
-   * @param ssh a command with its options, as a shell reads it
+   * @param name a host as returned by `hostsOfPeers`
+   * @param ssh the ssh command and its options, in shell syntax
    */
   constructor(name: string, ssh: string, timeoutSeconds = DEFAULT_TIMEOUT_SECONDS) {
     this.name = name;
@@ -138,19 +140,19 @@ export class RemoteHost {
     this.#ssh = ssh;
   }
 
-  /** Starts an sh script there, whichever login shell the user has. See `framedScript` for what it can call. */
+  /** Starts an sh script on the host, under any login shell. See `framedScript` for the functions it can call. */
   start(script: string, onFrame: (frame: Frame) => void): RemoteProcess {
     const tag = randomBytes(12).toString('hex');
     const { destination, port } = splitPort(this.name);
-    // Always two words before the destination, which wrappers given as --ssh may count on.
+    // Always pass two arguments before the destination, because wrappers given with --ssh may rely on that.
     const options = port === null ? ['-o', 'BatchMode=yes'] : ['-oBatchMode=yes', `-p${port}`];
     const args = [...options, destination, `exec /bin/sh -c ${quoted(framedScript(tag, script))}`];
-    // In a group of its own: a terminal's Ctrl-C is not for it, as the peers are to end in order.
+    // A separate process group keeps Ctrl-C from killing ssh, so that the peers can shut down cleanly.
     const child = spawn('sh', ['-c', `exec ${this.#ssh} "$@"`, 'sh', ...args], { detached: true });
     return new RemoteProcess(child, tag, onFrame);
   }
 
-  /** Runs a script to its end. Throws PEER_FAILED if it fails or stalls, and whatever `onFrame` throws. */
+  /** Runs a script to completion. Throws PEER_FAILED if it fails or stalls, and rethrows errors from `onFrame`. */
   async run(script: string, onFrame: (frame: Frame) => void = () => {}, input?: Uint8Array): Promise<void> {
     let rejection: unknown = null;
     const remote = this.start(script, (frame) => {
@@ -177,8 +179,8 @@ export class RemoteHost {
   failure({ status, said }: RemoteEnd): MurmurError {
     const { destination, port } = splitPort(this.name);
     const login = port === null ? destination : `-p ${port} ${destination}`;
-    const hint = `see what \`ssh ${login} murmur --version\` says; it must not ask for anything`;
-    const problem = said === '' ? `ended with status ${status}` : said;
+    const hint = `check that \`ssh ${login} murmur --version\` works without prompting`;
+    const problem = said === '' ? `exited with status ${status}` : said;
     return new MurmurError({ code: 'PEER_FAILED', peer: `on ${this.name}`, problem, hint });
   }
 }

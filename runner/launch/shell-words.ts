@@ -6,7 +6,7 @@ export function quoted(text: string): string {
   return `'${text.replaceAll(/['!\\]/g, "'\\$&'")}'`;
 }
 
-/** A path on a host as one word of sh. A relative path starts at the user's home folder. */
+/** Quotes a remote path as one sh word. A relative path starts at the user's home folder. */
 export function remotePath(path: string): string {
   return path.startsWith('/') ? quoted(path) : `"$HOME"/${quoted(path.replace(/^~(\/|$)/, ''))}`;
 }

@@ -2,36 +2,39 @@ import type { PeerEvent, Quantiles } from '../../peer/events/events.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { PeerProcessLog } from './peer-process-log.ts';
 
-/** By how much one clock is ahead of another, and how far off that may be. In milliseconds. */
+/** How far one clock is ahead of another, and the uncertainty of that estimate. */
 interface Lead {
   readonly leadMs: number;
   readonly errorMs: number;
 }
 
-/** Clocks that agree so well are one clock to whoever reads a report. */
-const ALIKE_MS = 1_000;
+/** Clocks within this tolerance count as agreeing. */
+const TOLERANCE_MS = 1_000;
 
 /**
- * Finds by how much each peer's clock is ahead of the one that most agree with. Two peers' figures for each other tell it, as in
- * NTP: half of their difference, give or take half of their sum, which is the way. Older peers told none; of them only the moments are known at
- * which two met, which both tell. A lead that may be none is 0; peers that no figures link to the others are left out.
+ * Estimates how far each peer's clock is ahead of the clock that most peers agree with.
  *
- * @param meetingErrorMs how far apart two peers may tell that they met
+ * As in NTP, the offset between two peers is half the difference of their one-way measurements, and its uncertainty is
+ * half their sum. Older logs lack these measurements, so the times at which two peers logged each other's arrival are
+ * used instead. An offset smaller than its uncertainty is returned as 0. Peers with no measurements that link them to
+ * the others are omitted.
+ *
+ * @param meetingErrorMs how far apart in time two peers may log the same meeting
  */
 export function clockLeads(logs: readonly PeerProcessLog[], meetingErrorMs: number): Map<PeerName, number> {
-  const told = new Map<PeerName, ToldOfOthers>();
+  const observations = new Map<PeerName, ClockObservations>();
   for (const { peer, events } of logs) {
-    const of = told.get(peer) ?? { leads: new Map(), meetings: new Map() };
-    told.set(peer, of);
+    const of = observations.get(peer) ?? { leads: new Map(), meetings: new Map() };
+    observations.set(peer, of);
     for (const event of events) note(of, event);
   }
-  const names = [...told.keys()];
+  const names = [...observations.keys()];
   const between = (one: PeerName, other: PeerName) =>
-    leadOver(told.get(one)!, told.get(other)!, one, other, meetingErrorMs);
+    leadOver(observations.get(one)!, observations.get(other)!, one, other, meetingErrorMs);
   const first = leadsFrom(names[0]!, names, between);
   const agreeing = (name: PeerName) => {
     const { leadMs } = first.get(name)!;
-    return [...first.values()].filter((other) => Math.abs(other.leadMs - leadMs) <= ALIKE_MS).length;
+    return [...first.values()].filter((other) => Math.abs(other.leadMs - leadMs) <= TOLERANCE_MS).length;
   };
   const reference = [...first.keys()].reduce((best, name) => (agreeing(name) > agreeing(best) ? name : best));
   return new Map(
@@ -42,13 +45,13 @@ export function clockLeads(logs: readonly PeerProcessLog[], meetingErrorMs: numb
   );
 }
 
-interface ToldOfOthers {
-  /** Of each other peer the least that this one's clock was ahead when something came. */
+interface ClockObservations {
+  /** For each other peer, the smallest observed difference between local receive time and remote send time. */
   readonly leads: Map<PeerName, number>;
   readonly meetings: Map<PeerName, number[]>;
 }
 
-function note({ leads, meetings }: ToldOfOthers, event: PeerEvent): void {
+function note({ leads, meetings }: ClockObservations, event: PeerEvent): void {
   if (event.type === 'progress') {
     for (const [name, leadMs] of Object.entries(event.progress.clockLeadsMs ?? {})) {
       leads.set(name, Math.min(leadMs, leads.get(name) ?? leadMs));
@@ -61,17 +64,18 @@ function note({ leads, meetings }: ToldOfOthers, event: PeerEvent): void {
 }
 
 function leadOver(
-  one: ToldOfOthers,
-  other: ToldOfOthers,
+  one: ClockObservations,
+  other: ClockObservations,
   oneName: PeerName,
   otherName: PeerName,
   meetingErrorMs: number,
 ): Lead | null {
-  const [ahead, behind] = [one.leads.get(otherName), other.leads.get(oneName)];
+  const ahead = one.leads.get(otherName);
+  const behind = other.leads.get(oneName);
   if (ahead !== undefined && behind !== undefined) {
     return { leadMs: (ahead - behind) / 2, errorMs: Math.max(0, (ahead + behind) / 2) };
   }
-  // Which of their meetings is which is not told: the least difference claims the least.
+  // The logs do not show which meetings correspond, so assume the smallest offset.
   const differences = (one.meetings.get(otherName) ?? []).flatMap((here) =>
     (other.meetings.get(oneName) ?? []).map((there) => here - there),
   );
@@ -80,7 +84,7 @@ function leadOver(
   return { leadMs, errorMs: meetingErrorMs };
 }
 
-/** Each peer's lead over `from`, along the chain of peers that tells it best. */
+/** Each peer's offset from `from`, along the path with the smallest total uncertainty (Dijkstra's algorithm). */
 function leadsFrom(
   from: PeerName,
   names: readonly PeerName[],
@@ -106,10 +110,11 @@ function leadsFrom(
   return found;
 }
 
-/** Tells all events by one clock. `leads` are by how much each peer's own is ahead of it; of whom none is known, times stay. */
+/** Shifts all event times to one clock by subtracting each peer's lead. Peers without a known lead are unchanged. */
 export function setClocks(logs: readonly PeerProcessLog[], leads: ReadonlyMap<PeerName, number>): PeerProcessLog[] {
   const all = [...leads.values()];
-  const [least, most] = [Math.min(...all), Math.max(...all)];
+  const least = Math.min(...all);
+  const most = Math.max(...all);
   if (least === most) return [...logs];
   return logs.map((log) => {
     const leadMs = leads.get(log.peer) ?? 0;
@@ -122,15 +127,15 @@ export function setClocks(logs: readonly PeerProcessLog[], leads: ReadonlyMap<Pe
 }
 
 /**
- * A peer found out the ages of others' updates by comparing clocks, and tells them all together: they cannot be corrected. Where a clock is
- * off by a good part of what they tell, they tell nothing.
+ * Removes update ages if the clock offset exceeds half their median. Ages are measured across clocks and reported only
+ * as quantiles over all origins, so they cannot be corrected afterward.
  */
 function withoutAges(event: PeerEvent, clockOffMs: number): PeerEvent {
-  const isTrue = (ages: Quantiles | null) => ages !== null && 2 * clockOffMs <= 1000 * ages.p50;
-  if (event.type === 'progress' && !isTrue(event.progress.updateAgeSeconds)) {
+  const isReliable = (ages: Quantiles | null) => ages !== null && 2 * clockOffMs <= 1000 * ages.p50;
+  if (event.type === 'progress' && !isReliable(event.progress.updateAgeSeconds)) {
     return { ...event, progress: { ...event.progress, updateAgeSeconds: null } };
   }
-  if (event.type === 'finished' && !isTrue(event.report.updateAgeSeconds)) {
+  if (event.type === 'finished' && !isReliable(event.report.updateAgeSeconds)) {
     return { ...event, report: { ...event.report, updateAgeSeconds: null } };
   }
   return event;

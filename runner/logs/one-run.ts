@@ -5,16 +5,16 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import { formatCount } from '../../src/support/format.ts';
 import type { PeerProcessLog } from './peer-process-log.ts';
 
-/** Peers that were left out, and why. */
+/** A peer's log that was excluded from the report, with the reason. */
 export interface LeftOut {
   readonly log: PeerProcessLog;
   readonly reason: string;
 }
 
 /**
- * Takes the peers of one run out of logs in which those of others may be. Peers of one run meet, and tell that they did: the
- * largest company is the run, of equal ones the latest. Who met none of it belongs to it all the same where its place was free
- * at that time: a swarm may have failed to meet.
+ * Selects the peers of one run from logs that may mix several runs. Peers are grouped by whether they met, and the
+ * largest group is the run (the latest, if tied). Another group is included if it ran at the same time on different
+ * shards, because the peers of one run may have failed to connect.
  */
 export function peersOfOneRun(
   manifest: Manifest,
@@ -22,48 +22,48 @@ export function peersOfOneRun(
 ): { readonly kept: PeerProcessLog[]; readonly leftOut: LeftOut[] } {
   const leftOut: LeftOut[] = [];
   const possible = logs.filter((log) => {
-    const reason = contradiction(manifest, log);
+    const reason = manifestMismatch(manifest, log);
     if (reason !== null) leftOut.push({ log, reason });
     return reason === null;
   });
-  const [run = [], ...others] = companies(possible).sort(
+  const [run = [], ...others] = connectedGroups(possible).sort(
     (one, other) => peersIn(other) - peersIn(one) || startMs(other) - startMs(one),
   );
   const kept = [...run];
-  for (const company of others) {
-    const reason = strangeness(kept, company);
-    if (reason === null) kept.push(...company);
-    else leftOut.push(...company.map((log) => ({ log, reason })));
+  for (const group of others) {
+    const reason = exclusionReason(kept, group);
+    if (reason === null) kept.push(...group);
+    else leftOut.push(...group.map((log) => ({ log, reason })));
   }
   return { kept, leftOut };
 }
 
-/** Why a peer cannot have run with this manifest; null where it may have. */
-function contradiction(manifest: Manifest, { shard, events }: PeerProcessLog): string | null {
+/** Explains why a peer cannot have used this manifest, or returns null if it may have. */
+function manifestMismatch(manifest: Manifest, { shard, events }: PeerProcessLog): string | null {
   for (const event of events) {
     if (event.type === 'listening' && event.manifest !== null && event.manifest !== manifestDigest(manifest)) {
-      return 'ran with another manifest';
+      return 'ran with a different manifest';
     }
     if (event.type === 'ready') {
       const { size } = modelSpecOf(manifest.model.topology).layout;
       const sizes = `${formatCount(event.parameters)} parameters, not ${formatCount(size)}`;
-      if (event.parameters !== size) return `ran with another manifest: its model has ${sizes}`;
+      if (event.parameters !== size) return `ran with a different manifest (the model has ${sizes})`;
     }
   }
   if (shard === null || shard < manifest.peers) return null;
-  return `ran with another manifest: it has shard ${shard}, and here are ${manifest.peers}`;
+  return `ran with a different manifest (shard ${shard}, but this run has only ${manifest.peers} shards)`;
 }
 
-/** Why those who met none of the run are no part of it; null where they may be. */
-function strangeness(run: readonly PeerProcessLog[], company: readonly PeerProcessLog[]): string | null {
-  const theirs = 'met none of the other peers';
-  if (startMs(run) > endMs(company) || startMs(company) > endMs(run)) return `${theirs}, and ran at another time`;
+/** Explains why a group that never met the run's peers is not part of the run, or returns null if it may be. */
+function exclusionReason(run: readonly PeerProcessLog[], group: readonly PeerProcessLog[]): string | null {
+  const isolated = 'never connected to the other peers';
+  if (startMs(run) > endMs(group) || startMs(group) > endMs(run)) return `${isolated} and ran at a different time`;
   const taken = new Set(run.map(({ shard }) => shard));
-  return company.some(({ shard }) => taken.has(shard)) ? `${theirs}, and one of them has its shard` : null;
+  return group.some(({ shard }) => taken.has(shard)) ? `${isolated} and used the same shard as one of them` : null;
 }
 
-/** Groups those who met, whether themselves or through others, and all processes of a peer. */
-function companies(logs: readonly PeerProcessLog[]): PeerProcessLog[][] {
+/** Groups peers that met, directly or through others (union-find). All processes of a peer are in one group. */
+function connectedGroups(logs: readonly PeerProcessLog[]): PeerProcessLog[][] {
   const leaders = new Map<PeerName, PeerName>();
   const leaderOf = (name: PeerName): PeerName => {
     let leader = name;
@@ -86,14 +86,14 @@ function companies(logs: readonly PeerProcessLog[]): PeerProcessLog[][] {
   return [...groups.values()];
 }
 
-function peersIn(company: readonly PeerProcessLog[]): number {
-  return new Set(company.map(({ peer }) => peer)).size;
+function peersIn(group: readonly PeerProcessLog[]): number {
+  return new Set(group.map(({ peer }) => peer)).size;
 }
 
-function startMs(company: readonly PeerProcessLog[]): number {
-  return company.reduce((least, { events }) => Math.min(least, events[0]!.atMs), Number.POSITIVE_INFINITY);
+function startMs(group: readonly PeerProcessLog[]): number {
+  return group.reduce((least, { events }) => Math.min(least, events[0]!.atMs), Number.POSITIVE_INFINITY);
 }
 
-function endMs(company: readonly PeerProcessLog[]): number {
-  return company.reduce((most, { events }) => Math.max(most, events.at(-1)!.atMs), Number.NEGATIVE_INFINITY);
+function endMs(group: readonly PeerProcessLog[]): number {
+  return group.reduce((most, { events }) => Math.max(most, events.at(-1)!.atMs), Number.NEGATIVE_INFINITY);
 }

@@ -3,14 +3,14 @@ import type { PeerEvent } from '../../peer/events/events.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Log } from './read-log.ts';
 
-/** What one process of one peer told, in order, from however many files. */
+/** The events of one process of one peer, in time order, merged from any number of files. */
 export interface PeerProcessLog {
   readonly peer: PeerName;
-  /** Those that tell something of it that none before them does. */
+  /** The files that contributed at least one event not found in an earlier file. */
   readonly files: ReadonlySet<string>;
-  /** Null where its beginning is missing. */
+  /** Null if the start of the log is missing. */
   readonly shard: number | null;
-  /** Its place in the run, told in a run's folder only. */
+  /** The peer's position in the run. Only a run's `events.jsonl` records it. */
   readonly index: number | null;
   readonly events: readonly PeerEvent[];
 }
@@ -21,7 +21,7 @@ interface Line {
   readonly file: string;
 }
 
-/** Separates the peers and processes in the logs. A peer that was started again listens again; what is told twice counts once. */
+/** Splits logs by peer and process, dropping duplicate events. Each `listening` event starts a new process. */
 export function peerProcessLogs(logs: readonly Log[]): PeerProcessLog[] {
   const byPeer = new Map<PeerName, Line[]>();
   const known = new Map<string, PeerEvent[]>();
@@ -64,7 +64,7 @@ function processLog(peer: PeerName, lines: readonly Line[]): PeerProcessLog {
   };
 }
 
-/** Told as it began to listen or, where it agreed on one with the others, when it was ready. */
+/** The shard is in the `listening` event, or in the `ready` event if the peer negotiated it with the swarm. */
 function shardIn(lines: readonly Line[]): number | null {
   for (const { event } of lines) {
     if ((event.type === 'listening' || event.type === 'ready') && event.shard !== null) return event.shard;

@@ -1,8 +1,9 @@
 import type { PeerProcessLog } from './peer-process-log.ts';
 
 /**
- * Which row of the run each process is told in, in the order in which they started. A peer that comes back has its former one, and whoever
- * takes up its shard after its end has it, too; of two that had one shard at a time the later one gets a row that is free.
+ * Assigns each process to a row of the report. `logs` must be sorted by start time. A restarted peer keeps its row, and
+ * a peer that takes over a stopped peer's shard inherits that row. If two peers use one shard at the same time, the
+ * later one gets a free row.
  */
 export function rowsOf(logs: readonly PeerProcessLog[], planned: number): number[] {
   const byName = new Map<string, number>();
@@ -10,7 +11,7 @@ export function rowsOf(logs: readonly PeerProcessLog[], planned: number): number
   const shards = new Set(logs.map(({ shard }) => shard));
   const freeRow = () => {
     let row = 0;
-    // A row that another peer's shard names is taken only where there is no other.
+    // Avoid rows that match another peer's shard.
     while (endsMs.has(row) || (row < planned && shards.has(row))) row++;
     if (row < planned) return row;
     row = 0;

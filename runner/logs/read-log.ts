@@ -6,7 +6,7 @@ import { LineSplitter } from '../local/line-splitter.ts';
 import { MAX_LINE_BYTES } from '../local/peer-process.ts';
 import { textChunks } from './text-chunks.ts';
 
-/** How every event of a peer begins. */
+/** The prefix of every event that a peer prints. */
 const EVENT_HEAD = '{"atMs":';
 const EVENT_BEGINS = /(?=\{"atMs":)/;
 
@@ -26,17 +26,17 @@ const runnerLineSchema = z.discriminatedUnion('type', [
 const otherRunnerLineSchema = z.object({ peer: z.literal('runner'), type: z.string() });
 const indexedSchema = z.object({ index });
 
-/** What the runner says in the `events.jsonl` of a run's folder. */
+/** An event that the runner wrote to a run's `events.jsonl`. */
 export type RunnerLine = z.infer<typeof runnerLineSchema>;
 
-/** Null where a line is something else. */
+/** Parses a runner event, or returns null for any other line. */
 export function runnerLineIn(line: string): RunnerLine | null {
   return runnerLineSchema.safeParse(jsonIn(line)).data ?? null;
 }
 
 export interface LoggedEvent {
   readonly event: PeerEvent;
-  /** The peer's place in the run, told in a run's folder only. */
+  /** The peer's position in the run. Only a run's `events.jsonl` records it. */
   readonly index: number | null;
 }
 
@@ -44,13 +44,13 @@ export interface Log {
   readonly file: string;
   readonly events: readonly LoggedEvent[];
   readonly runnerLines: readonly RunnerLine[];
-  /** Lines that nobody of a run wrote. */
+  /** The number of lines that are not events. */
   readonly foreignLines: number;
-  /** Whether an event in it is cut short: whoever wrote it was killed, or the disk was full. */
+  /** Whether the log has a truncated event, as happens if the writer is killed or the disk fills up. */
   readonly isCut: boolean;
 }
 
-/** Reads what a peer printed with `--json`, or a run's `events.jsonl`. Throws what the file system or gzip does. */
+/** Reads the output of `murmur peer --json`, or a run's `events.jsonl`. File system and gzip errors propagate. */
 export async function readLog(file: string): Promise<Log> {
   const events: LoggedEvent[] = [];
   const runnerLines: RunnerLine[] = [];
@@ -65,12 +65,15 @@ export async function readLog(file: string): Promise<Log> {
       return;
     }
     const value = jsonIn(line);
-    const told = runnerLineSchema.safeParse(value).data;
-    if (told !== undefined) runnerLines.push(told);
+    const parsedLine = runnerLineSchema.safeParse(value).data;
+    if (parsedLine !== undefined) runnerLines.push(parsedLine);
     else if (otherRunnerLineSchema.safeParse(value).success) return;
     else if (value !== null || !takeParts(line)) foreignLines++;
   };
-  /** Events on a line with what its keeper put before it, or with others: who was killed has ended no line. */
+  /**
+   * Recovers events from a line that has a logger's prefix, or that holds several events because a killed peer never
+   * finished its last line.
+   */
   const takeParts = (line: string) => {
     const parts = line.slice(Math.max(0, line.indexOf(EVENT_HEAD))).split(EVENT_BEGINS);
     const parsed = parts.map(parseEvent);
@@ -89,7 +92,7 @@ export async function readLog(file: string): Promise<Log> {
   return { file, events, runnerLines, foreignLines, isCut };
 }
 
-/** The peer's place in the run, as a run's folder tells it. */
+/** Returns the peer index in a line of `events.jsonl`, or null if it has none. */
 export function indexIn(line: string): number | null {
   return indexedSchema.safeParse(jsonIn(line)).data?.index ?? null;
 }

@@ -3,7 +3,7 @@ import { pipeline, Readable } from 'node:stream';
 import { constants, createGunzip } from 'node:zlib';
 import { ENCODING_HEAD_BYTES, encodingOf } from '../../src/support/decode-text.ts';
 
-/** A file's text as UTF-8, in pieces, however it was saved: UTF-16, with a byte-order mark, compressed by gzip. */
+/** Yields a text file as UTF-8 chunks. The file may be gzipped, be in UTF-16 or have a byte-order mark. */
 export async function* textChunks(file: string): AsyncGenerator<Buffer> {
   const saved = await peek(createReadStream(file));
   const plain = isGzip(saved.head) ? await peek(unzip(saved.all)) : saved;
@@ -16,14 +16,14 @@ function isGzip([first, second]: Uint8Array): boolean {
   return first === 0x1f && second === 0x8b;
 }
 
-/** What there is of a file that ends too early is taken. */
+/** Decompresses a gzip stream. A truncated stream yields as much as can be decoded. */
 function unzip(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   const gunzip = createGunzip({ finishFlush: constants.Z_SYNC_FLUSH });
-  // An error comes out of what is read.
+  // The callback can ignore errors, because reading the returned stream throws them.
   return pipeline(Readable.from(chunks), gunzip, () => {});
 }
 
-/** Looks at the first bytes of a stream, which may be a pipe and can be read only once. */
+/** Returns the first bytes of a stream without consuming them, because a pipe can be read only once. */
 async function peek(
   chunks: AsyncIterable<Uint8Array>,
 ): Promise<{ readonly head: Uint8Array; readonly all: AsyncIterable<Uint8Array> }> {

@@ -9,12 +9,12 @@ import {
   received,
 } from './call-channel.ts';
 
-/** By the methods' names. */
+/** The handler of each method, by name. */
 type Answers = Readonly<Record<string, (argument: never) => unknown>>;
 
 /**
- * The life of a thread that answers `BlockingCalls`: one after the other, always the one that is due first, and sleep
- * where there is none.
+ * The main loop of a thread that serves `BlockingCalls`. It handles one call at a time, earliest deadline first, and
+ * sleeps while there are none.
  */
 export async function answerCalls({ calls, counters }: CallChannel, answers: Answers): Promise<never> {
   const waiting: Numbered<BlockingCall>[] = [];
@@ -33,7 +33,7 @@ export async function answerCalls({ calls, counters }: CallChannel, answers: Ans
   }
 }
 
-/** With what leaves the thread with it. */
+/** Runs one call. Returns its outcome and the buffers to transfer with it. */
 async function outcomeOf(
   { method, argument }: BlockingCall,
   answers: Answers,

@@ -5,10 +5,10 @@ import { systemClock } from '../../src/support/system-clock.ts';
 import { ANSWERED, ASKED, type BlockingCall, count, createCounters, type Numbered, received } from './call-channel.ts';
 import type { GuardInit } from './guard-thread.ts';
 
-/** Between two looks for an answer that this thread does not stand still for. */
-const LOOK_MS = 20;
+/** How often `eventualAnswerTo` polls for an answer. */
+const POLL_INTERVAL_MS = 20;
 
-/** Calls to another thread whose answers this one can stand still for: nothing else happens here meanwhile. */
+/** Calls to another thread that this thread can wait for synchronously, so that no other event runs in between. */
 export class BlockingCalls {
   readonly #guard: Worker;
   readonly #port: MessagePort;
@@ -18,19 +18,22 @@ export class BlockingCalls {
   #asked = 0;
   #ended: Error | null = null;
 
-  /** @param body the file of a thread that lives in `answerCalls` */
+  /** @param body the module of a worker thread that runs `answerCalls` */
   constructor(body: URL) {
-    const [calls, end] = [new MessageChannel(), new MessageChannel()];
+    const calls = new MessageChannel();
+    const end = new MessageChannel();
     this.#port = calls.port1;
     this.#end = end.port1;
     const init: GuardInit = { calls: calls.port2, counters: this.#counters, body: body.href, end: end.port2 };
     this.#guard = new Worker(new URL('./guard-thread.js', import.meta.url), {
       workerData: init,
       transferList: [init.calls, init.end],
+      // A worker would inherit --input-type, which Node rejects for a module loaded from a file.
+      ...(process.execArgv.some((flag) => flag.startsWith('--input-type')) && { execArgv: [] }),
     });
   }
 
-  /** Gives the number by which to take the answer, once. */
+  /** Sends a call and returns its ID, with which the answer can be retrieved once. */
   ask(call: BlockingCall): number {
     const id = this.#asked++;
     this.#port.postMessage({ ...call, id } satisfies Numbered<BlockingCall>);
@@ -38,7 +41,7 @@ export class BlockingCalls {
     return id;
   }
 
-  /** Stands still until the answer is there. Throws what the other side threw, or that its thread has ended. */
+  /** Blocks until the answer arrives. Rethrows the handler's error, and throws if the other thread has exited. */
   answerTo(id: number): unknown {
     while (true) {
       const answered = Atomics.load(this.#counters, ANSWERED);
@@ -47,9 +50,9 @@ export class BlockingCalls {
     }
   }
 
-  /** The same, while this thread goes on. */
+  /** Like `answerTo`, but without blocking this thread. */
   async eventualAnswerTo(id: number): Promise<unknown> {
-    while (!this.#hasAnswer(id)) await sleep(systemClock, LOOK_MS);
+    while (!this.#hasAnswer(id)) await sleep(systemClock, POLL_INTERVAL_MS);
     return this.#take(id);
   }
 
@@ -62,7 +65,8 @@ export class BlockingCalls {
       this.#outcomes.set(answered, outcome as Outcome);
     }
     if (this.#outcomes.has(id)) return true;
-    for (const problem of received<string>(this.#end)) this.#ended ??= new Error(`the thread has ended: ${problem}`);
+    for (const problem of received<string>(this.#end))
+      this.#ended ??= new Error(`the worker thread exited: ${problem}`);
     if (this.#ended !== null) throw this.#ended;
     return false;
   }

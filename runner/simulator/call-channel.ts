@@ -3,20 +3,20 @@ import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 export interface BlockingCall {
   readonly method: string;
   readonly argument: unknown;
-  /** When the answer is needed, in virtual time: what is needed sooner is answered sooner. */
+  /** The virtual time at which the answer is needed. Calls with earlier deadlines are handled first. */
   readonly dueMs: number;
 }
 
-/** A call or its outcome, on its way between the threads. */
+/** A call or its outcome, with the ID that matches the two. */
 export type Numbered<T> = T & { readonly id: number };
 
-/** What the answering thread is started with. */
+/** The `workerData` of the thread that handles calls. */
 export interface CallChannel {
   readonly calls: MessagePort;
   readonly counters: CallCounters;
 }
 
-/** Two counters that both threads see, and sleep by: of what was asked, and of what was answered. */
+/** The number of calls and the number of answers, in shared memory. Both threads wait on them with `Atomics.wait`. */
 export type CallCounters = Int32Array;
 export const ASKED = 0;
 export const ANSWERED = 1;
@@ -30,7 +30,7 @@ export function count(counters: CallCounters, which: typeof ASKED | typeof ANSWE
   Atomics.notify(counters, which);
 }
 
-/** All that has come by now. */
+/** Yields all messages that have already arrived on a port. */
 export function* received<T>(port: MessagePort): Iterable<T> {
   for (let next = receiveMessageOnPort(port); next !== undefined; next = receiveMessageOnPort(port)) yield next.message;
 }

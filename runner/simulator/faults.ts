@@ -5,38 +5,38 @@ import { MurmurError } from '../../src/support/errors.ts';
 import { virtualLinks } from './virtual-links.ts';
 import { peerName, type VirtualPeer } from './virtual-peer.ts';
 
-/** Something that goes wrong in a simulated swarm, or is put right again; `atMs` counts from the start. */
+/** A failure or recovery injected into a simulated swarm, `atMs` milliseconds after the start. */
 export type Fault = { readonly atMs: number } & FaultKind;
 
-/** Peers beyond the planned ones share the shards of the first. */
+/** A peer whose index exceeds the planned count reuses the shard of a planned peer. */
 type FaultKind =
   /** The peer loses power. */
   | { readonly kind: 'crash'; readonly peer: number }
-  /** Starts again, from its latest checkpoint; or for the first time, where it is beyond the planned ones. */
+  /** The peer restarts from its latest checkpoint. An unplanned peer starts for the first time. */
   | { readonly kind: 'start'; readonly peer: number }
-  /** Nothing passes between these and the others any more, until the next of its kind; with none, all are joined. */
+  /** A network partition between these peers and the rest, until the next `part` fault. An empty list heals it. */
   | { readonly kind: 'part'; readonly peers: readonly number[] }
-  /** A peer's disk keeps the checkpoint that it has, whatever is written. */
+  /** The peer's disk keeps its current checkpoint and ignores further writes. */
   | { readonly kind: 'freeze-disk'; readonly peer: number }
-  /** Nothing passes from the ones to the others, the way back is open, until the next of its kind; see `SimulatedHub.block`. */
+  /** Blocks traffic in one direction only, until the next `block` fault. See `SimulatedHub.block`. */
   | { readonly kind: 'block'; readonly from: readonly number[]; readonly to: readonly number[] }
   /** The connection between two peers is lost. */
   | { readonly kind: 'disconnect'; readonly peer: number; readonly other: number }
-  /** From then on its steps and evaluations take so many times the usual. */
+  /** The peer's steps and evaluations now take `slowness` times as long as normal. */
   | { readonly kind: 'slow'; readonly peer: number; readonly slowness: number }
-  /** Other links from then on. */
+  /** Replaces the settings of all links. */
   | { readonly kind: 'relink'; readonly link: LinkSettings | Links };
 
-/** A scenario's faults as the simulated swarm takes them. Throws CONFIG_INVALID for one that is impossible. */
-export function faultsOf(told: Simulation['faults'], plannedPeers: number): Fault[] {
-  assertPossible(told, plannedPeers);
-  return told.map((each) => {
+/** Converts a scenario's faults for the simulator. Throws CONFIG_INVALID if a fault is impossible. */
+export function faultsOf(faults: Simulation['faults'], plannedPeers: number): Fault[] {
+  assertPossible(faults, plannedPeers);
+  return faults.map((each) => {
     if (each.kind !== 'relink') return each;
     return { kind: 'relink', atMs: each.atMs, link: virtualLinks(each.links) };
   });
 }
 
-/** Does to the swarm what the fault says. */
+/** Applies a fault to the swarm. */
 export function inject(fault: Fault, peers: readonly VirtualPeer[], hub: SimulatedHub): void {
   switch (fault.kind) {
     case 'crash':
@@ -65,17 +65,18 @@ export function inject(fault: Fault, peers: readonly VirtualPeer[], hub: Simulat
   }
 }
 
-/** Only who runs can crash, and only who does not can start. */
-function assertPossible(told: Simulation['faults'], plannedPeers: number): void {
+/** Checks that only running peers crash and only stopped peers start. */
+function assertPossible(faults: Simulation['faults'], plannedPeers: number): void {
   const running = new Set(Array.from({ length: plannedPeers }, (_, index) => index));
-  const inTime = [...told.entries()].sort(([, a], [, b]) => a.atMs - b.atMs);
+  const inTime = [...faults.entries()].sort(([, a], [, b]) => a.atMs - b.atMs);
   for (const [index, each] of inTime) {
     if (each.kind !== 'crash' && each.kind !== 'start') continue;
     const runs = running.has(each.peer);
     if (runs === (each.kind === 'start')) {
-      const problem = `peer ${each.peer} cannot ${each.kind} at ${each.atMs} ms: it ${runs ? 'runs' : 'does not run'}`;
+      const state = runs ? 'already running' : 'not running';
+      const problem = `peer ${each.peer} cannot ${each.kind} at ${each.atMs} ms because it is ${state}`;
       const field = `simulation.faults.${index}`;
-      throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: 'correct its peer, its kind or its time' });
+      throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: "check the fault's peer, kind and atMs" });
     }
     if (runs) running.delete(each.peer);
     else running.add(each.peer);

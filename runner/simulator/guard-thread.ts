@@ -2,24 +2,22 @@ import { type MessagePort, Worker, workerData } from 'node:worker_threads';
 import { ANSWERED, type CallChannel, count } from './call-channel.ts';
 
 export interface GuardInit extends CallChannel {
-  /** The answering thread's file. */
+  /** The module URL of the thread that handles calls. */
   readonly body: string;
-  /** Takes why that thread has ended. */
+  /** The port that receives the reason if that thread exits. */
   readonly end: MessagePort;
 }
 
-/**
- * Starts the thread that answers, and watches over it: whoever stands still until an answer comes would never hear that the
- * thread has ended.
- */
+// This thread starts the worker and reports its exit. The calling thread cannot do that itself, because it receives
+// no events while it is blocked on an answer.
 const { calls, counters, body, end } = workerData as GuardInit;
 const thread = new Worker(new URL(body), {
   workerData: { calls, counters } satisfies CallChannel,
   transferList: [calls],
 });
-const tell = (problem: string) => {
+const reportExit = (problem: string) => {
   end.postMessage(problem);
   count(counters, ANSWERED);
 };
-thread.on('error', (error) => tell(error instanceof Error ? error.message : String(error)));
-thread.on('exit', (code) => tell(`status ${code}`));
+thread.on('error', (error) => reportExit(error instanceof Error ? error.message : String(error)));
+thread.on('exit', (code) => reportExit(`status ${code}`));

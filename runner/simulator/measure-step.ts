@@ -4,10 +4,10 @@ import { Minibatches } from '../../src/data/minibatches.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { seededRandom } from '../../src/support/random.ts';
 
-/** The first steps are slower, until all is compiled. */
+/** The first steps are not measured, because they include compilation. */
 const WARM_UP_STEPS = 10;
 const MEASURED_STEPS = 30;
-/** Of a large network three steps after this time are enough. */
+/** For a slow model, measuring stops after this time, once at least `FEWEST_STEPS` steps were timed. */
 const LONG_MS = 2000;
 const FEWEST_STEPS = 3;
 

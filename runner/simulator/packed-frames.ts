@@ -1,22 +1,22 @@
 import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
 import { interned, type OriginKey } from '../../src/sum/origin.ts';
 
-/** Frames as one piece of memory, for a swarm of hundreds hands its replicas tens of thousands a second. */
+/** Frames packed into one buffer. A large swarm passes tens of thousands of frames per second between threads. */
 export interface PackedFrames {
-  /** Origins that no earlier frame was of; they are numbered in the order in which they are told. */
+  /** The origins that appear for the first time. Origins are numbered in order of first appearance. */
   readonly origins: readonly OriginKey[];
-  /** Of each frame the number of its origin and its length. */
+  /** The origin number and the length of each frame. */
   readonly heads: Uint32Array;
-  /** All bytes of the small ones. */
+  /** The small frames, concatenated. */
   readonly bytes: Uint8Array;
-  /** The large ones, each in memory that threads share. */
+  /** The large frames, each in its own shared memory. */
   readonly large: readonly Uint8Array[];
 }
 
-/** Bytes from which on a frame is large. */
+/** The size in bytes from which a frame counts as large. */
 const LARGE = 2 ** 16;
 
-/** Of a large frame that goes to many replicas. */
+/** Caches the shared copy of a large frame, because the same frame goes to many replicas. */
 const sharedCopies = new WeakMap<Uint8Array, Uint8Array>();
 
 export class FramePacker {
@@ -28,7 +28,8 @@ export class FramePacker {
     const small = frames.filter((frame) => frame.bytes.length < LARGE);
     const bytes = new Uint8Array(small.reduce((total, frame) => total + frame.bytes.length, 0));
     const large: Uint8Array[] = [];
-    let [head, at] = [0, 0];
+    let head = 0;
+    let at = 0;
     for (const frame of frames) {
       heads[head++] = this.#numberOf(frame.origin, origins);
       heads[head++] = frame.bytes.length;
@@ -41,10 +42,10 @@ export class FramePacker {
     return { origins, heads, bytes, large };
   }
 
-  #numberOf(origin: OriginKey, told: OriginKey[]): number {
+  #numberOf(origin: OriginKey, newOrigins: OriginKey[]): number {
     const known = this.#numbers.get(origin);
     if (known !== undefined) return known;
-    told.push(origin);
+    newOrigins.push(origin);
     this.#numbers.set(origin, this.#numbers.size);
     return this.#numbers.size - 1;
   }
@@ -59,15 +60,16 @@ function sharedCopyOf(bytes: Uint8Array): Uint8Array {
   return copy;
 }
 
-/** Unpacks all that one packer packs, in its order. */
+/** Unpacks the output of one `FramePacker`, which must arrive complete and in order. */
 export class FrameUnpacker {
   readonly #origins: OriginKey[] = [];
 
-  /** The frames' bytes are views. */
+  /** The returned frames are views of the packed memory, not copies. */
   unpack({ origins, heads, bytes, large }: PackedFrames): readonly ArrivedFrame[] {
     this.#origins.push(...origins.map(interned));
     const frames: ArrivedFrame[] = [];
-    let [at, nextLarge] = [0, 0];
+    let at = 0;
+    let nextLarge = 0;
     for (let head = 0; head < heads.length; head += 2) {
       const origin = this.#origins[heads[head]!]!;
       const length = heads[head + 1]!;

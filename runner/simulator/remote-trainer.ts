@@ -21,19 +21,22 @@ export interface RemoteTrainerComponents {
   readonly clock: Clock;
 }
 
-/** A trainer in another thread, which computes rounds and scores while virtual time goes on, and answers all else at once. */
+/**
+ * A proxy for a trainer in another thread. Rounds and evaluations run in parallel with the simulation; all other calls
+ * block until they are answered.
+ */
 export class RemoteTrainer implements VirtualTrainer {
   readonly #calls: BlockingCalls;
   readonly #clock: Clock;
   readonly #number: number;
   readonly #packer = new FramePacker();
   readonly #info: ReplicaInfo;
-  /** Frames to apply before anything else is done there. */
+  /** Buffered frames, which the trainer must apply before it handles the next call. */
   #held: ArrivedFrame[] = [];
-  /** What was wrong with frames, and is still to be told. */
+  /** Fingerprint mismatches that have not been returned to the caller yet. */
   #drifts: readonly Drift[] = [];
 
-  /** Throws what the constructor of `Trainer` throws. */
+  /** Rethrows any error from creating the trainer in its thread. */
   constructor({ calls, clock }: RemoteTrainerComponents, number: number, start: TrainerStart) {
     this.#calls = calls;
     this.#clock = clock;
@@ -56,8 +59,8 @@ export class RemoteTrainer implements VirtualTrainer {
   }
 
   /**
-   * They go with the next call: a peer that waits for others takes each of their updates as it comes, and a call for each would take
-   * longer than the round. What is wrong with them is told later, too.
+   * Buffers frames until the next call. A waiting peer absorbs updates one by one, and a cross-thread call for each
+   * would cost more than the round itself. Any drift that they cause is therefore returned by a later call.
    */
   absorb(arrived: readonly ArrivedFrame[]): readonly Drift[] {
     this.#held.push(...arrived);

@@ -6,18 +6,18 @@ import { RemoteTrainer } from './remote-trainer.ts';
 import type { TrainersLoad } from './trainers-thread.ts';
 import type { CreateTrainer } from './virtual-peer.ts';
 
-/** Each thread has the samples once more. */
-const MOST_THREADS = 8;
+/** The number of threads is limited because each holds its own copy of the data set. */
+const MAX_THREADS = 8;
 
-/** A thread, and those of its trainers that nobody asks any more: peers that crash leave them behind. */
+/** A worker thread, and the IDs of its trainers that can be freed because their peers crashed. */
 interface Host {
   readonly calls: BlockingCalls;
   readonly forgotten: number[];
 }
 
 /**
- * The replicas of a simulation, dealt out to threads of their own, as a real peer's is beside its network. Nobody can look
- * into them; all that they answer is what they would here, however many threads there are.
+ * Runs the trainers of a simulation on a pool of worker threads. Results do not depend on the number of threads, but
+ * the replicas cannot be inspected from this thread.
  */
 export class RemoteTrainers {
   #hosts: readonly Host[] = [];
@@ -26,12 +26,12 @@ export class RemoteTrainers {
   );
   #created = 0;
 
-  /** Before any is created: data, compute and start. Throws what `ReplicaHost.start` throws. */
+  /** Loads the data, backend and initial weights in every thread. Must be called before `create`. */
   async load(manifest: Manifest): Promise<void> {
     const isOnGpu = manifest.backend !== null && isGpu(manifest.backend);
     const processors = availableParallelism();
-    const threads = isOnGpu ? 1 : Math.min(processors, manifest.peers, MOST_THREADS);
-    // Native kernels would else take all processors from each thread.
+    const threads = isOnGpu ? 1 : Math.min(processors, manifest.peers, MAX_THREADS);
+    // Divide the CPUs, or the native kernels of every thread would use all of them.
     const argument: TrainersLoad = { manifest, kernelThreads: Math.floor(processors / threads) };
     const body = new URL('./trainers-thread.js', import.meta.url);
     this.#hosts = Array.from({ length: threads }, () => ({ calls: new BlockingCalls(body), forgotten: [] }));
@@ -55,7 +55,7 @@ export class RemoteTrainers {
     return trainer;
   };
 
-  /** In any case: the process ends no sooner. */
+  /** Terminates the threads. Must always be called, because they keep the process alive. */
   async stop(): Promise<void> {
     await Promise.all(this.#hosts.map(({ calls }) => calls.stop()));
   }

@@ -3,8 +3,8 @@ import type { Minibatch } from '../../src/data/dataset.ts';
 import { sameBits } from '../../src/support/bytes.ts';
 import type { Scores } from '../../src/tasks/metrics.ts';
 
-/** Evaluations remembered of each set of samples: the swarm's one model, and the latent ones of some peers between. */
-const REMEMBERED = 4;
+/** The evaluations cached per sample set: enough for the shared weights and a few peers' local weights. */
+const CACHE_SIZE = 4;
 
 interface Evaluated {
   readonly parameters: Float32Array;
@@ -13,21 +13,21 @@ interface Evaluated {
 }
 
 /**
- * The compute of a simulation, whose peers end in one model: parameters that were just evaluated on the same samples
- * are not evaluated again. What it answers is what the compute behind it would.
+ * Wraps a `Compute` with a cache of recent evaluations. Simulated peers converge to identical weights, so most
+ * evaluations are repeats. Results are unchanged.
  */
 export function shareEvaluations(compute: Compute): Compute {
-  const late = new WeakMap<Minibatch, Evaluated[]>();
+  const cache = new WeakMap<Minibatch, Evaluated[]>();
   return {
     backend: compute.backend,
     layout: compute.layout,
     gradient: (parameters, batch, into) => compute.gradient(parameters, batch, into),
     loss: (parameters, batch) => compute.loss(parameters, batch),
     evaluate: async (parameters, samples, into) => {
-      const known = late.get(samples) ?? [];
+      const known = cache.get(samples) ?? [];
       const same = known.find((each) => sameBits(each.parameters, parameters));
       const found = same ?? evaluated(compute, parameters, samples);
-      late.set(samples, [found, ...known.filter((each) => each !== same)].slice(0, REMEMBERED));
+      cache.set(samples, [found, ...known.filter((each) => each !== same)].slice(0, CACHE_SIZE));
       const scores = await found.evaluation;
       into?.set(found.losses);
       return scores;

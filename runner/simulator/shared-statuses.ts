@@ -2,8 +2,8 @@ import { decodeStatus, type Status } from '../../protocols/status/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 
 /**
- * Reads statuses for all peers of a simulation: bytes that many get of one author are read once, and what is wrong with
- * them is found by each. What it answers is what `decodeStatus` would, so that no peer can tell.
+ * Returns a caching `decodeStatus` for all peers of a simulation, so that a broadcast status message is decoded once.
+ * Errors are not cached: every peer detects an invalid message itself.
  */
 export function sharedStatuses(): typeof decodeStatus {
   const read = new WeakMap<Uint8Array, { readonly author: PeerName; readonly status: Status }>();

@@ -14,18 +14,18 @@ import { peerIndex } from './virtual-peer.ts';
 import { runVirtualPeers } from './virtual-swarm.ts';
 
 export interface SimulatedSwarmComponents {
-  /** Hears all events, as they come. */
+  /** Called with every event. */
   readonly emit: (event: RunEvent) => void;
-  /** The swarm's time. */
+  /** The swarm's virtual clock. */
   readonly time: VirtualClock;
-  /** Where the settings in force and every replica are left. */
+  /** Receives the effective simulation settings and each peer's model. */
   readonly folder: RunFolder;
   readonly interrupt: AbortSignal;
-  /** Tells the user a line. */
+  /** Prints a line for the user. */
   say(line: string): void;
 }
 
-/** Runs all peers of a manifest in this process, on virtual time; they tell the same events as real ones. */
+/** Runs all peers of a manifest in this process, on virtual time. They emit the same events as real peers. */
 export async function simulateSwarm(
   components: SimulatedSwarmComponents,
   manifest: Manifest,
@@ -51,18 +51,20 @@ async function simulate(
 ): Promise<void> {
   const faults = faultsOf(simulation.faults, manifest.peers);
   const trainers = new RemoteTrainers();
-  const shipped = new Map<string, Uint8Array>();
+  const modelFiles = new Map<string, Uint8Array>();
   try {
     await trainers.load(manifest);
     const { ms, spread, slowness } = simulation.step;
     const stepMs = ms === 'measured' ? await trainers.measureStepMs() : ms;
-    if (ms === 'measured')
-      say(`a gradient step takes ${stepMs} ms here; simulation.step.ms=${stepMs} repeats this run`);
-    // Readers of this file know the faults by their former name, as those of events.jsonl do.
+    if (ms === 'measured') {
+      say(`measured ${stepMs} ms per gradient step; set simulation.step.ms=${stepMs} to reproduce this run`);
+    }
+    // `simulation.json` stores the faults under the key `happenings`, as `events.jsonl` does.
     const { faults: happenings, ...rest } = simulation;
     const settings = { ...rest, step: { ...simulation.step, ms: stepMs }, happenings };
     await folder.write('simulation.json', `${JSON.stringify(settings, null, 2)}\n`);
-    const [lastMs, startMs] = [Math.max(0, ...faults.map(({ atMs }) => atMs)), time.nowMs()];
+    const lastMs = Math.max(0, ...faults.map(({ atMs }) => atMs));
+    const startMs = time.nowMs();
     const { survivors, replicas } = await runVirtualPeers(trainers.create, {
       config: swarmConfigOf(manifest),
       faults,
@@ -77,10 +79,10 @@ async function simulate(
       limitMs: lastMs + 1000 * manifest.limits.seconds + GRACE_MS,
       signal: interrupt,
       keepsEvents: false,
-      // In the run's folder, and named from there: equal seeds leave equal bytes.
+      // The path is relative to the run's folder, so that runs with the same seed write identical files.
       keepShipped: (peer, file) => {
         const name = `replicas/${peer}.mur`;
-        shipped.set(name, file);
+        modelFiles.set(name, file);
         return name;
       },
       onEvent: (event) => emit({ index: peerIndex(event.peer), ...event }),
@@ -96,7 +98,7 @@ async function simulate(
       await folder.keep(`replicas/${survivors[k]}.int32`, new Uint8Array(values.buffer));
     }
   } finally {
-    for (const [name, file] of shipped) await folder.keep(name, file);
+    for (const [name, file] of modelFiles) await folder.keep(name, file);
     await trainers.stop();
   }
 }

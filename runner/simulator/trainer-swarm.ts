@@ -7,7 +7,7 @@ import type { Manifest } from '../../src/manifest.ts';
 import { shareEvaluations } from './shared-evaluation.ts';
 import { runVirtualPeers, type VirtualSwarmInit, type VirtualSwarmResult } from './virtual-swarm.ts';
 
-/** What the replicas of one simulation share: none of it keeps anything of a peer. */
+/** The components that all trainers of a simulation share. They hold no per-peer state. */
 export interface VirtualSwarmComponents {
   readonly compute: Compute;
   readonly dataset: Dataset;

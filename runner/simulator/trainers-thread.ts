@@ -28,11 +28,11 @@ import { shareEvaluations } from './shared-evaluation.ts';
 
 export interface TrainersLoad {
   readonly manifest: Manifest;
-  /** That native kernels may take. */
+  /** The number of threads that native kernels may use. */
   readonly kernelThreads: number;
 }
 
-/** What is asked of one of the thread's trainers, by its number. */
+/** A call to one of this thread's trainers, identified by its number. */
 export interface TrainerCall<T> {
   readonly trainer: number;
   /** The virtual time. */
@@ -41,7 +41,7 @@ export interface TrainerCall<T> {
 }
 
 export interface TrainerStart extends Omit<TrainerInit, 'manifest'> {
-  /** Trainers of whom nothing is asked any more. */
+  /** The trainers that are no longer used and can be freed. */
   readonly forgotten: readonly number[];
 }
 
@@ -56,23 +56,23 @@ export interface EvaluationCall {
   readonly swarmSamples: number;
 }
 
-/** The one that computes the same bits everywhere: in one thread, by the same WebAssembly. */
+/** The default backend. Single-threaded WebAssembly gives bit-identical results on every machine. */
 const REPRODUCIBLE_BACKEND = 'wasm';
 
-/** The thread of all replicas of a simulation: a trainer for each, and who unpacks what its own packer has packed. */
+/** This thread's trainers by number, each with the unpacker for its frames. */
 const hosted = new Map<number, readonly [RoundRunner, FrameUnpacker]>();
 let manifest: Manifest;
 let compute: Compute;
 let components: TrainerComponents;
 let nowMs = 0;
 
-/** What all trainers share: none of it keeps anything of one. */
+/** Loads the components that all trainers in this thread share. They hold no per-peer state. */
 async function load({ manifest: given, kernelThreads }: TrainersLoad): Promise<void> {
   manifest = given;
   useKernelThreads(kernelThreads);
   const { seed, model, evaluation } = manifest;
   const loaded = await loadDataset(dataFieldsOf(manifest), seed, { disk: nodeDisk, cacheFolder: dataCacheFolder() });
-  // All replicas have this one: there is nothing to compare.
+  // All simulated peers use the same data, so there is no need to compare digests.
   const dataset = { ...loaded, digest: null };
   requireFit(model.topology, dataset, modelAtFault);
   const task = taskForData(manifest, dataset);
@@ -93,7 +93,7 @@ async function load({ manifest: given, kernelThreads }: TrainersLoad): Promise<v
   };
 }
 
-/** An answer to what is asked of a trainer. */
+/** Wraps a handler so that it receives the addressed trainer, with the clock set to the time of the call. */
 function of<T>(answer: (trainer: RoundRunner, argument: T, unpacker: FrameUnpacker) => unknown) {
   return (call: TrainerCall<T>) => {
     const [trainer, unpacker] = hosted.get(call.trainer)!;

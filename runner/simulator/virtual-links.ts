@@ -6,9 +6,10 @@ import { peerIndex } from './virtual-peer.ts';
 const BYTES_PER_MBIT = 125_000;
 const UNLIMITED: LineSettings = {};
 
-/** The links that a scenario's section tells; its lists and tables are dealt to the peers in turn. */
+/** Builds the simulator's links from a scenario's settings. Lists and tables are assigned to peers round-robin. */
 export function virtualLinks(links: Simulation['links']): Links {
-  const [uplinks, downlinks] = [listOf(links.uplinkMbits), listOf(links.downlinkMbits)];
+  const uplinks = listOf(links.uplinkMbits);
+  const downlinks = listOf(links.downlinkMbits);
   const table = typeof links.latencyMs === 'number' ? [[links.latencyMs]] : links.latencyMs;
   const { jitterMs, overtakingMs, connectionSeconds, corruption } = links;
   const common = {
@@ -27,8 +28,8 @@ export function virtualLinks(links: Simulation['links']): Links {
     lines.set(peer, line);
     return line;
   };
-  const pathOf = (from: PeerName, to: PeerName) => dealt(dealt(paths, peerIndex(from)), peerIndex(to));
-  // Mostly all are alike, and they are asked for with every message.
+  const pathOf = (from: PeerName, to: PeerName) => roundRobin(roundRobin(paths, peerIndex(from)), peerIndex(to));
+  // Fast path for uniform links, because these functions are called for every message.
   const [path] = paths.flat();
   return {
     lineOf: uplinks === null && downlinks === null ? () => UNLIMITED : lineOf,
@@ -40,10 +41,10 @@ function listOf(value: number | readonly number[] | null): readonly number[] | n
   return typeof value === 'number' ? [value] : value;
 }
 
-function dealt<T>(list: readonly T[], index: number): T {
+function roundRobin<T>(list: readonly T[], index: number): T {
   return list[index % list.length]!;
 }
 
 function rate(name: keyof LineSettings, mbits: readonly number[] | null, index: number): LineSettings {
-  return mbits === null ? {} : { [name]: BYTES_PER_MBIT * dealt(mbits, index) };
+  return mbits === null ? {} : { [name]: BYTES_PER_MBIT * roundRobin(mbits, index) };
 }

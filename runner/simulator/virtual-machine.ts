@@ -1,24 +1,24 @@
 import type { Random } from '../../src/support/random.ts';
 import type { Machine } from './virtual-replica.ts';
 
-/** How long simulated machines take. */
+/** The timing model of simulated machines. */
 export interface ComputeModel {
   /** Mean time of a gradient step. */
   readonly stepMs: number;
   readonly evaluationMs: number;
-  /** Standard deviation of a step's time, as a share of its mean; log-normal. None where left out. */
+  /** The standard deviation of the log-normal step time, as a fraction of its mean. Defaults to 0. */
   readonly spread?: number;
-  /** What each peer takes of these times, dealt to the peers in turn; 1 where left out. */
+  /** Each peer's multiplier for these times, assigned round-robin. Defaults to 1. */
   readonly slowness?: readonly number[];
 }
 
-/** What one peer computes on. */
+/** The simulated machine of one peer. It draws the duration of each step and evaluation. */
 export class VirtualMachine implements Machine {
-  /** May change as it runs. */
+  /** The multiplier for all times. A fault can change it during the run. */
   slowness: number;
   readonly #model: ComputeModel;
   readonly #random: Random;
-  /** Of the logarithm of a step's time. */
+  /** The standard deviation of the logarithm of the step time. */
   readonly #deviation: number;
 
   constructor(model: ComputeModel, peer: number, random: Random) {
@@ -41,7 +41,7 @@ export class VirtualMachine implements Machine {
     return this.slowness * this.#model.evaluationMs;
   }
 
-  /** Of the mean, with a mean of one. */
+  /** Draws a log-normal factor with mean 1. */
   #share(): number {
     return Math.exp(this.#deviation * this.#random.normal() - this.#deviation ** 2 / 2);
   }

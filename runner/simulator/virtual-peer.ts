@@ -19,8 +19,8 @@ import type { VirtualMachine } from './virtual-machine.ts';
 import { VirtualReplica, type VirtualTrainer } from './virtual-replica.ts';
 
 /**
- * Makes what a simulated process learns with. One in another thread has a reader and a replica of its own, into which nobody
- * looks.
+ * Creates the trainer of a simulated process. A trainer in another thread ignores the environment's reader and replica
+ * factory, so its replica cannot be inspected.
  */
 export type CreateTrainer = (
   init: RoundRunnerInit,
@@ -32,7 +32,7 @@ export interface VirtualPeerComponents {
   readonly clock: Clock;
   readonly hub: SimulatedHub;
   readonly machine: VirtualMachine;
-  /** These are shared by all peers. */
+  /** The update and status decoders, which all peers share. */
   readonly reader: UpdateReader;
   readonly readStatus: typeof decodeStatus;
 }
@@ -42,17 +42,17 @@ export interface VirtualPeerInit {
   readonly config: SwarmConfig;
   readonly logBytes?: number;
   readonly checkpointSeconds?: number;
-  /** Nobody comes back to them where nothing befalls a swarm. */
+  /** Whether to write checkpoints. They are only needed if the run injects faults. */
   readonly keepsCheckpoints: boolean;
   readonly drawIncarnation: () => bigint;
   readonly emit: (event: PeerEvent) => void;
   readonly onPublished?: (update: ArrivedFrame) => void;
   readonly watch?: PeerWatch;
-  /** Takes the replica that a peer ships, and tells where it will be; left out, nobody does. */
+  /** Stores a peer's model file and returns its path. If omitted, the model is not saved. */
   readonly keepShipped?: (peer: PeerName, file: Uint8Array) => string;
 }
 
-/** Sees what passes through the parts of every process that is started. */
+/** Hooks that let tests observe the replica and the network of every started process. */
 export interface PeerWatch {
   readonly replica?: (peer: PeerName, start: Int32Array, init: ReplicaInit) => Replica;
   readonly network: (network: Network) => void;
@@ -66,18 +66,18 @@ export function peerIndex(name: PeerName): number {
   return Number(name.slice('peer-'.length));
 }
 
-/** So many join one planned peer, so that none of hundreds is dialed by all. */
+/** The most peers that bootstrap from one peer, so that no peer of a large swarm is dialed by all others. */
 const JOINERS = 16;
 
-/** A simulated machine with a disk, on which one peer process runs after the other. */
+/** A simulated machine with a disk. It runs one peer process at a time, and can crash and restart. */
 export class VirtualPeer {
   readonly index: number;
   readonly name: string;
   readonly #components: VirtualPeerComponents;
   readonly #init: VirtualPeerInit;
-  /** Of the process that runs; null while none does. */
+  /** The result of the running process, or null if none is running. */
   life: Promise<PeerReport> | null = null;
-  /** Of the process that runs, from when it has loaded it; null where it is in another thread. */
+  /** The replica of the running process. Null until it is loaded, or if it is in another thread. */
   replica: Replica | null = null;
   #trainer: VirtualTrainer | null = null;
   #peer: Peer | null = null;
@@ -93,12 +93,12 @@ export class VirtualPeer {
     this.#init = init;
   }
 
-  /** What the replica of the process that runs has taken. */
+  /** The updates that the running process has passed to its replica. */
   get taken(): VersionVector {
     return this.#peer?.metrics.inbox.taken ?? new VersionVector();
   }
 
-  /** S of the process that runs; a copy. */
+  /** Returns a copy of the running process's shared sum. */
   values(): Int32Array {
     return this.#trainer!.sumState().values;
   }
@@ -126,7 +126,7 @@ export class VirtualPeer {
       clock,
       machine,
       onPublished: (bytes) => signal.aborted || onPublished?.({ origin: identity.origin, bytes }),
-      // Who has crashed leaves nothing.
+      // A crashed process saves no model.
       keepShipped: (file) => (signal.aborted ? null : (keepShipped?.(this.name, file) ?? null)),
     });
     const network = hub.network(this.name);
@@ -147,7 +147,7 @@ export class VirtualPeer {
     this.#isFirstStart = false;
     this.#peer = peer;
     this.life = peer.run();
-    // Whoever waits for it hears of its failure, if it has not crashed by then.
+    // Avoid an unhandled rejection: nothing awaits a process that has crashed.
     this.life.catch(() => {});
   }
 
@@ -164,12 +164,12 @@ export class VirtualPeer {
     this.#diskFrozen = true;
   }
 
-  /** Changes what it takes of the usual times. */
+  /** Sets the multiplier for this machine's step and evaluation times. */
   slow(slowness: number): void {
     this.#components.machine.slowness = slowness;
   }
 
-  /** The first peer starts the run, each planned one joins one before it; whoever comes later asks all of them. */
+  /** The addresses to join. At the start, peers join in a tree rooted at peer 0. Later they try every planned peer. */
   #others(): string[] {
     const { config } = this.#init;
     if (this.#isFirstStart && this.index < config.peers) {

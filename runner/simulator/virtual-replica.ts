@@ -2,34 +2,34 @@ import { type HostedRunner, type KeepModel, QueuedHost } from '../../peer/replic
 import type { EvaluationScope, ReplicaScores, RoundInput, RoundOutput } from '../../peer/replica/replica-host.ts';
 import { type Clock, sleep } from '../../src/support/clock.ts';
 
-/** Time that a simulated machine takes; the mathematics is real. */
+/** The virtual time that computations take. The computations themselves are real. */
 export interface Machine {
-  /** Of the next gradient steps, together. */
+  /** The total time of the next `count` gradient steps. */
   stepsMs(count: number): number;
   evaluationMs(): number;
 }
 
-/** What a simulated peer learns with: a `Trainer`, or one in another thread. */
+/** The trainer of a simulated peer, in this thread or another one. */
 export interface VirtualTrainer extends HostedRunner {
   /**
-   * A round whose steps take until `endMs`. What arrived is applied as of now; what is given back trains and publishes, and
-   * is called at the end.
+   * Starts a round that lasts until `endMs`, and applies the received updates. Call the returned function at `endMs` to
+   * train and produce the round's update.
    */
   begin(input: RoundInput, endMs: number): () => Promise<RoundOutput>;
-  /** The scores are not needed before `over`. */
+  /** Evaluates the model. The scores are not needed until `over` resolves. */
   evaluate(scope: EvaluationScope, swarmSamples: number, over: Promise<void>): Promise<ReplicaScores>;
 }
 
 export interface VirtualReplicaInit {
   readonly clock: Clock;
   readonly machine: Machine;
-  /** Sees every frame as it is published. */
+  /** Called with every frame that the peer publishes. */
   readonly onPublished?: (frame: Uint8Array) => void;
-  /** Takes the file that the peer ships, and tells where it will be; left out, nobody wants it. */
+  /** Stores the peer's model file and returns its path. If omitted, the model is not saved. */
   readonly keepShipped?: KeepModel;
 }
 
-/** The replica side of a simulated peer, on virtual time: what it takes is the machine's to say, wherever it is computed. */
+/** The replica host of a simulated peer. Each operation takes as much virtual time as the `Machine` specifies. */
 export class VirtualReplica extends QueuedHost<VirtualTrainer> {
   readonly #clock: Clock;
   readonly #machine: Machine;
@@ -57,7 +57,7 @@ export class VirtualReplica extends QueuedHost<VirtualTrainer> {
   evaluate(scope: EvaluationScope, swarmSamples: number): Promise<ReplicaScores> {
     return this.enqueue(async (trainer) => {
       const tookMs = this.#machine.evaluationMs();
-      // Counted from before: its place among the events of one instant must not depend on how it is computed.
+      // Start the timer first, so that the order of simultaneous events does not depend on where the trainer runs.
       const over = sleep(this.#clock, tookMs);
       const scores = await trainer.evaluate(scope, swarmSamples, over);
       await over;

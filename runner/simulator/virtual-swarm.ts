@@ -25,28 +25,28 @@ export interface VirtualSwarmInit {
   /** See `PeerInit`. */
   readonly logBytes?: number;
   readonly checkpointSeconds?: number;
-  /** Hears every event as it happens. */
+  /** Called with every event. */
   readonly onEvent?: (event: PeerEvent) => void;
-  /** Whether the result has the events, which are as many as the square of the peers; it has where left out. */
+  /** Whether the result includes all events, whose number is quadratic in the number of peers. Defaults to true. */
   readonly keepsEvents?: boolean;
-  /** Hears the number of each fault as it is injected. */
+  /** Called with the index of each fault when it is injected. */
   readonly onFault?: (index: number) => void;
-  /** Hears of every event, connection and message, in words. */
+  /** Called with a text description of every event, connection and message. */
   readonly trace?: Trace | undefined;
-  /** Left out, a new one that starts at `START_MS`. */
+  /** Defaults to a new clock that starts at `START_MS`. */
   readonly clock?: VirtualClock;
-  /** Virtual time after which the simulation throws TIMED_OUT; none where left out. */
+  /** The virtual time after which the simulation throws TIMED_OUT. Unlimited by default. */
   readonly limitMs?: number;
-  /** Gives the simulation up, which then throws its reason. */
+  /** Aborts the simulation, which then throws the signal's reason. */
   readonly signal?: AbortSignal;
   /** See `VirtualPeerInit`. */
   readonly keepShipped?: (peer: PeerName, file: Uint8Array) => string;
 
-  // The rest is for campaigns, studies and tests: no run of a user looks into its peers.
+  // The remaining options are for tests and studies.
 
-  /** Called before the peers start: to look at them while they run, or to join them on their network. */
+  /** Called before the peers start, for example to schedule checks or to add a peer to the network. */
   readonly accompany?: (peers: readonly VirtualPeer[], clock: Clock, hub: SimulatedHub) => void;
-  /** Sees every update as it is published. */
+  /** Called with every published update. */
   readonly onPublished?: (update: ArrivedFrame) => void;
   readonly watch?: PeerWatch;
 }
@@ -54,15 +54,15 @@ export interface VirtualSwarmInit {
 export interface VirtualSwarmResult {
   /** All peers' events in the order in which they happened. */
   readonly events: readonly PeerEvent[];
-  /** Of the peers that live to the end, in their order. */
+  /** The final reports of the peers that finished, in peer order. */
   readonly reports: readonly PeerReport[];
-  /** Who they are. */
+  /** The names of those peers. */
   readonly survivors: readonly PeerName[];
-  /** Their S at the end. */
+  /** The final shared sums of those peers. */
   readonly replicas: readonly Int32Array[];
 }
 
-/** A whole swarm in one process: peer and protocol code as in a real run, on virtual time and a simulated network. */
+/** Runs a whole swarm in one process, with the real peer and protocol code, on virtual time and a simulated network. */
 export async function runVirtualPeers(
   createTrainer: CreateTrainer,
   init: VirtualSwarmInit,
@@ -97,7 +97,7 @@ export async function runVirtualPeers(
       inject(fault, peers, hub);
     });
   }
-  // Who is to come is waited for, too.
+  // Wait for the last fault first, because it may start another peer.
   const last = Math.max(0, ...faults.map(({ atMs }) => atMs));
   const injected = new Promise<void>((resolve) => clock.after(last, resolve));
   const ended = injected.then(() => finishersOf(peers.filter(({ life }) => life !== null)));
@@ -127,7 +127,7 @@ async function finishersOf(peers: readonly VirtualPeer[]): Promise<{ peer: Virtu
   return finishers;
 }
 
-/** Without what is longer than a line. */
+/** Formats an event for the trace, omitting the long payloads of progress and final reports. */
 function textOf({ atMs: _, peer: __, type, ...rest }: PeerEvent): string {
   return type === 'progress' || type === 'finished' ? type : `${type} ${JSON.stringify(rest)}`;
 }

@@ -1,18 +1,18 @@
 import type { Footprint, PeerEvent } from '../../peer/events/events.ts';
 import { type TrafficKind, trafficKinds } from '../../protocols/traffic.ts';
 
-/** What a peer counted in its earlier processes and does not count on. */
+/** The counters of a peer's earlier processes. A restarted process counts from zero again. */
 export interface Totals {
   readonly rounds: number;
   readonly samples: number;
   readonly bytesSent: number;
   readonly bytesReceived: number;
-  /** Null where none was told. */
+  /** Null if no footprint was reported. */
   readonly footprint: Footprint | null;
 }
 
-/** An event as it would be had the peer been one process all the time. */
-export function countedOn(event: PeerEvent, earlier: Totals): PeerEvent {
+/** Adds the earlier processes' counters to an event, as if the peer had never restarted. */
+export function withEarlierTotals(event: PeerEvent, earlier: Totals): PeerEvent {
   switch (event.type) {
     case 'progress': {
       const { progress } = event;
@@ -33,28 +33,31 @@ export function countedOn(event: PeerEvent, earlier: Totals): PeerEvent {
   }
 }
 
-function sums(told: Omit<Totals, 'rounds'>, earlier: Totals): Omit<Totals, 'rounds'> {
+function sums(current: Omit<Totals, 'rounds'>, earlier: Totals): Omit<Totals, 'rounds'> {
   return {
-    samples: told.samples + earlier.samples,
-    bytesSent: told.bytesSent + earlier.bytesSent,
-    bytesReceived: told.bytesReceived + earlier.bytesReceived,
-    footprint: told.footprint && earlier.footprint ? addFootprint(told.footprint, earlier.footprint) : told.footprint,
+    samples: current.samples + earlier.samples,
+    bytesSent: current.bytesSent + earlier.bytesSent,
+    bytesReceived: current.bytesReceived + earlier.bytesReceived,
+    footprint:
+      current.footprint && earlier.footprint ? addFootprint(current.footprint, earlier.footprint) : current.footprint,
   };
 }
 
-/** What is there at a moment stays as it is told. */
-function addFootprint(told: Footprint, earlier: Footprint): Footprint {
+/** Adds up the cumulative counters. Gauges, such as memory use, keep their current values. */
+function addFootprint(current: Footprint, earlier: Footprint): Footprint {
   const kinds = trafficKinds.map((kind): [TrafficKind, number] => [
     kind,
-    told.sentByKind[kind] + earlier.sentByKind[kind],
+    current.sentByKind[kind] + earlier.sentByKind[kind],
   ]);
   return {
-    ...told,
+    ...current,
     sentByKind: Object.fromEntries(kinds) as Footprint['sentByKind'],
-    // Not known in all where one of them did not tell.
+    // The total is unknown if either process did not report it.
     headBytes:
-      told.headBytes === undefined || earlier.headBytes === undefined ? undefined : told.headBytes + earlier.headBytes,
-    publishedBytes: told.publishedBytes + earlier.publishedBytes,
-    publishedPayloadBytes: told.publishedPayloadBytes + earlier.publishedPayloadBytes,
+      current.headBytes === undefined || earlier.headBytes === undefined
+        ? undefined
+        : current.headBytes + earlier.headBytes,
+    publishedBytes: current.publishedBytes + earlier.publishedBytes,
+    publishedPayloadBytes: current.publishedPayloadBytes + earlier.publishedPayloadBytes,
   };
 }

@@ -2,13 +2,15 @@ import type { ServerResponse } from 'node:http';
 import type { Manifest } from '../../src/manifest.ts';
 import type { EventSink, RunEvent } from './event-sink.ts';
 
-/** Of the first events, which tell who a peer is, and of the latest ones: an hour or more. */
-const [FIRST_EVENTS, LATEST_EVENTS] = [64, 4_096];
+/** The first events are always kept, because they identify the peer. */
+const FIRST_EVENTS = 64;
+/** The number of recent events that are kept, which covers an hour or more. */
+const LATEST_EVENTS = 4_096;
 
-/** What waits for a listener that does not read: beyond it the connection ends, or it would fill the peer's memory. */
-const MOST_WAITING_BYTES = 2 ** 25;
+/** A client with more unread data than this is disconnected, so that it cannot exhaust the peer's memory. */
+const MAX_BUFFERED_BYTES = 2 ** 25;
 
-/** Tells the events of a peer to whoever asks over HTTP: the manifest, those of late, then each as it comes. */
+/** Streams a peer's events to HTTP clients: first the manifest, then recent events, then each new event. */
 export class EventFeed implements EventSink {
   readonly #manifest: Manifest;
   #events: RunEvent[] = [];
@@ -24,7 +26,7 @@ export class EventFeed implements EventSink {
       this.#events = [...this.#events.slice(0, FIRST_EVENTS), ...this.#events.slice(-LATEST_EVENTS)];
     }
     for (const listener of this.#listeners) {
-      if (listener.writableLength > MOST_WAITING_BYTES) listener.destroy();
+      if (listener.writableLength > MAX_BUFFERED_BYTES) listener.destroy();
       else listener.write(lineOf(event));
     }
   }

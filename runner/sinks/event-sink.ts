@@ -1,6 +1,6 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
 
-/** What the runner itself tells of a run. */
+/** An event from the runner itself, such as the start of the run or the exit of a peer's process. */
 export type RunnerEvent = { readonly atMs: number; readonly peer: 'runner' } & (
   | { readonly type: 'run-started'; readonly manifest: string }
   | { readonly type: 'peer-started'; readonly index: number; readonly pid: number | null }
@@ -16,17 +16,17 @@ export type RunnerEvent = { readonly atMs: number; readonly peer: 'runner' } & (
   | { readonly type: 'run-ended'; readonly ending: 'finished' | 'overdue' | 'interrupted' | 'failed' }
 );
 
-/** An event of a peer, with the peer's place in the run where a runner knows it; or one of the runner. */
+/** An event from a peer or from the runner. `index` is the peer's position in the run, if a runner started it. */
 export type RunEvent = ({ readonly index?: number } & PeerEvent) | RunnerEvent;
 
 export function isOfRunner(event: RunEvent): event is RunnerEvent {
   return event.peer === 'runner';
 }
 
-/** Somewhere that events go. `sinks.ts` lists all of them. */
+/** A consumer of run events. `sinks.ts` assembles the sinks of each command. */
 export interface EventSink {
-  /** Takes an event at once, and throws nothing: what goes wrong is the sink's own affair. */
+  /** Handles an event synchronously. Must not throw. */
   event(event: RunEvent): void;
-  /** No event comes any more. Resolves when all is where it belongs. */
+  /** Called after the last event. Resolves once all output is flushed. */
   end(): void | Promise<void>;
 }

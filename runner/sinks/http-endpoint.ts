@@ -6,13 +6,13 @@ import { EventFeed } from './event-feed.ts';
 import type { EventSink, RunEvent } from './event-sink.ts';
 import { PrometheusMetrics } from './prometheus.ts';
 
-/** Where `murmur watch` finds a peer's events. */
+/** The path from which `murmur watch` reads a peer's events. */
 export const EVENTS_PATH = '/events';
 
-/** Who asks for metrics or watches, all together. */
-const MOST_CONNECTIONS = 64;
+/** The limit on simultaneous clients, for metrics and events together. */
+const MAX_CONNECTIONS = 64;
 
-/** What a peer tells over HTTP: metrics for Prometheus, and its events for a live page. */
+/** A peer's HTTP server. It serves Prometheus metrics and the event stream for `murmur watch`. */
 export class HttpEndpoint implements EventSink {
   readonly #metrics = new PrometheusMetrics();
   readonly #feed: EventFeed;
@@ -27,17 +27,17 @@ export class HttpEndpoint implements EventSink {
       } else if (path === EVENTS_PATH) this.#feed.serve(response);
       else response.writeHead(404).end(`see /metrics and ${EVENTS_PATH}\n`);
     });
-    this.#server.maxConnections = MOST_CONNECTIONS;
+    this.#server.maxConnections = MAX_CONNECTIONS;
   }
 
-  /** Throws CONFIG_INVALID where the port is not to be had. */
+  /** Throws CONFIG_INVALID if the port is unavailable. */
   static async start(manifest: Manifest, port: number): Promise<HttpEndpoint> {
     const endpoint = new HttpEndpoint(manifest);
     try {
       await once(endpoint.#server.listen(port), 'listening');
     } catch (error) {
-      const problem = `port ${port} is not to be had (${(error as NodeJS.ErrnoException).code})`;
-      throw new MurmurError({ code: 'CONFIG_INVALID', field: '--metrics', problem, hint: 'choose another one' });
+      const problem = `cannot listen on port ${port} (${(error as NodeJS.ErrnoException).code})`;
+      throw new MurmurError({ code: 'CONFIG_INVALID', field: '--metrics', problem, hint: 'choose another port' });
     }
     return endpoint;
   }

@@ -10,30 +10,30 @@ import type { EventSink, RunEvent } from './event-sink.ts';
 import { progressTable } from './progress-table.ts';
 import type { RunMetrics } from './run-metrics.ts';
 
-/** Where progress is shown; a terminal is drawn over in place. */
+/** The stream that shows progress. On a terminal, the table is redrawn in place. */
 export interface ProgressOutput {
   readonly isTTY?: boolean;
   readonly columns?: number;
   write(text: string): unknown;
 }
 
-/** Often enough to feel alive, and seldom enough to cost nothing. */
+/** The refresh interval on a terminal. */
 const REDRAW_EVERY_MS = 250;
-/** In a log file, lines that come every few seconds can still be read. */
+/** The interval for a pipe or a file, long enough to keep the log readable. */
 const PRINT_EVERY_MS = 5_000;
 const DEFAULT_COLUMNS = 100;
-/** Between two columns. */
+/** The space between columns. */
 const GAP = '  ';
 
 export interface ShownRun {
   readonly manifest: Manifest;
   readonly metrics: RunMetrics;
   readonly startedAtMs: number;
-  /** The run's clock, which in a simulation goes at another pace than that by which the view is drawn. */
+  /** The run's clock. In a simulation it is virtual, and differs from the clock that schedules redraws. */
   readonly time: Clock;
 }
 
-/** Shows how far a run is: one line a peer and one for the swarm. Its figures are those of the metrics. */
+/** Displays the progress of a run: one line per peer and one for the swarm. */
 export class LiveView implements EventSink {
   readonly #output: ProgressOutput;
   readonly #clock: Clock;
@@ -54,8 +54,8 @@ export class LiveView implements EventSink {
   start(): void {
     const { manifest, metrics, startedAtMs, time } = this.#run;
     const { name, peers, exchange, seed } = manifest;
-    const many = `${peers} ${peers === 1 ? 'peer' : 'peers'}`;
-    const settings = `${many}, ${exchange.strategy}, ${manifest.model.name}, seed ${seed}`;
+    const size = `${peers} ${peers === 1 ? 'peer' : 'peers'}`;
+    const settings = `${size}, ${exchange.strategy}, ${manifest.model.name}, seed ${seed}`;
     writeStyled(this.#output, `${this.#output.isTTY ? pc.bold(name) : name}: ${printable(settings)}\n`);
     this.#drawnLines = 0;
     const draw = () => this.#draw(manifest, metrics, time.nowMs() - startedAtMs);
@@ -71,13 +71,13 @@ export class LiveView implements EventSink {
     };
   }
 
-  /** Says something for good, above what is drawn. */
+  /** Prints a permanent line above the table. */
   say(line: string): void {
     writeStyled(this.#output, `${this.#toTop()}${this.#output.isTTY ? '\x1b[2K' : ''}${printable(line)}\n`);
     this.#drawnLines = 0;
   }
 
-  /** Draws the last state and leaves it standing. */
+  /** Draws the final state and stops refreshing. */
   end(): void {
     this.#end();
     this.#end = () => {};
@@ -91,11 +91,11 @@ export class LiveView implements EventSink {
       this.#output.write(`${lines.map(stripVTControlCharacters).join('\n')}\n`);
       return;
     }
-    // Some terminals do not know their width, and say 0.
+    // Some terminals report a width of 0.
     const columns = this.#output.columns || DEFAULT_COLUMNS;
     const lines = progressLines(manifest, metrics, elapsedMs / 1000, columns);
     const fitted = lines.map((line) => (stripVTControlCharacters(line).length < columns ? line : cut(line, columns)));
-    // The frame before may have had more lines.
+    // Clear to the end of the screen, because the previous table may have been taller.
     writeStyled(this.#output, `${this.#toTop()}${fitted.map((line) => `\x1b[2K${line}`).join('\n')}\n\x1b[J`);
     this.#drawnLines = lines.length;
   }
@@ -109,10 +109,7 @@ function cut(line: string, columns: number): string {
   return stripVTControlCharacters(line).slice(0, columns - 1);
 }
 
-/**
- * The table: a heading, one line a peer or, of many, their median and ends, and one line for the swarm, or more where that is
- * as wide as `columns`.
- */
+/** Formats the progress table, followed by a status line for the swarm that wraps at `columns`. */
 export function progressLines(
   manifest: Manifest,
   metrics: RunMetrics,
@@ -128,7 +125,7 @@ export function progressLines(
   const swarm = [
     `${formatSeconds(elapsedSeconds)}`,
     `${formatCount(samples)} of ${formatCount(manifest.limits.samples)} samples`,
-    // A run without a target, as a control is, asks for all.
+    // A run without a target, such as a control run, has a perfect score as its target value.
     ...(value === perfect[metric]
       ? [`median ${formatScore(score, metric)}`]
       : [
@@ -140,7 +137,7 @@ export function progressLines(
   return [pc.dim(heading!), ...rows, ...wrapped('swarm', swarm, columns)];
 }
 
-/** Every column as wide as its widest cell; all but the last end alike, as numbers do. */
+/** Pads each column to its widest cell. All columns but the last are right-aligned. */
 function aligned(rows: readonly (readonly string[])[]): string[] {
   const widths = rows[0]!.map((_, column) => Math.max(...rows.map((cells) => cells[column]!.length)));
   return rows.map((cells) =>
@@ -148,7 +145,7 @@ function aligned(rows: readonly (readonly string[])[]): string[] {
   );
 }
 
-/** Parts that belong to a label, on as many lines as they need. */
+/** Joins a label and its parts, wrapping between parts. */
 function wrapped(label: string, parts: readonly string[], columns: number): string[] {
   const lines = [[pc.bold(label)]];
   for (const part of parts) {

@@ -1,6 +1,6 @@
 import { type EventSink, isOfRunner, type RunEvent } from './event-sink.ts';
 
-/** Warnings that the user of `murmur run` must see. The others are routine in a swarm, or the runner reports them itself. */
+/** The warnings that `murmur run` prints. Other warnings are routine in a swarm, or are reported by the runner. */
 const PRINTED_CODES: readonly string[] = [
   'BACKEND_FALLBACK',
   'UPDATE_DISCARDED',
@@ -8,7 +8,7 @@ const PRINTED_CODES: readonly string[] = [
   'LAST_GOOD_MODEL',
 ];
 
-/** Prints the peers' warnings: each code once for each peer, and the same message from several peers once. */
+/** Prints peer warnings, at most once per code and peer. A message that several peers report is printed once. */
 export class PeerWarnings implements EventSink {
   readonly #print: (line: string) => void;
   readonly #seen = new Set<string>();

@@ -3,30 +3,39 @@ import type { Progress } from '../../peer/events/events.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { EventSink, RunEvent } from './event-sink.ts';
 
-/** Totals since a peer's start, then what is so at the moment; null where it is not known yet. */
-const totals: Readonly<Record<string, readonly [help: string, of: (progress: Progress) => number]>> = {
-  murmuration_samples_total: ['Samples that the peer has trained on.', ({ samples }) => samples],
-  murmuration_swarm_samples_total: ['Samples of all peers, as far as this one knows.', (told) => told.swarmSamples],
-  murmuration_rounds_total: ['Rounds of the exchange.', ({ round }) => round],
-  murmuration_published_updates_total: ['Updates that the peer has published.', ({ published }) => published],
-  murmuration_sent_bytes_total: ['Bytes handed to sockets.', ({ bytesSent }) => bytesSent],
-  murmuration_received_bytes_total: ['Bytes taken from sockets.', ({ bytesReceived }) => bytesReceived],
-};
-const states: Readonly<Record<string, readonly [help: string, of: (progress: Progress) => number | null | undefined]>> =
-  {
-    murmuration_training_loss: ['Loss on the minibatches of the last round.', ({ loss }) => loss],
-    murmuration_accuracy_ratio: ['Accuracy of the shared model on held-out samples.', ({ accuracy }) => accuracy],
-    murmuration_score: ["The shared model's latest score in the metric of the target.", ({ score }) => score],
-    murmuration_members: ['Peers that contribute, this one included.', ({ members }) => members],
-    murmuration_connections: ['Peers that are connected.', ({ footprint }) => footprint?.connections],
-    murmuration_log_bytes: ['Updates kept for others that may need them.', ({ footprint }) => footprint?.logBytes],
-    murmuration_update_age_median_seconds: ['Age of updates when applied.', (told) => told.updateAgeSeconds?.p50],
-  };
+type Metrics<Value> = Readonly<Record<string, readonly [help: string, of: (progress: Progress) => Value]>>;
 
-/** How far the peers of this process are, as Prometheus reads it. */
+/** Totals since the peer started. */
+const counters: Metrics<number> = {
+  murmuration_samples_total: ['Samples that this peer has trained on.', ({ samples }) => samples],
+  murmuration_swarm_samples_total: [
+    'Samples that all peers have trained on, as seen by this peer.',
+    ({ swarmSamples }) => swarmSamples,
+  ],
+  murmuration_rounds_total: ['Training rounds completed.', ({ round }) => round],
+  murmuration_published_updates_total: ['Updates that this peer has published.', ({ published }) => published],
+  murmuration_sent_bytes_total: ['Bytes written to sockets.', ({ bytesSent }) => bytesSent],
+  murmuration_received_bytes_total: ['Bytes read from sockets.', ({ bytesReceived }) => bytesReceived],
+};
+
+/** Current values. A value that is not known yet is exported as NaN. */
+const gauges: Metrics<number | null | undefined> = {
+  murmuration_training_loss: ['Mean training loss of the last round.', ({ loss }) => loss],
+  murmuration_accuracy_ratio: ['Accuracy of the shared model on held-out samples.', ({ accuracy }) => accuracy],
+  murmuration_score: ["Latest score of the shared model, in the target's metric.", ({ score }) => score],
+  murmuration_members: ['Active peers in the swarm, including this one.', ({ members }) => members],
+  murmuration_connections: ['Open connections to other peers.', ({ footprint }) => footprint?.connections],
+  murmuration_log_bytes: ['Size of the log of updates kept for other peers.', ({ footprint }) => footprint?.logBytes],
+  murmuration_update_age_median_seconds: [
+    'Median age of updates when they are applied.',
+    ({ updateAgeSeconds }) => updateAgeSeconds?.p50,
+  ],
+};
+
+/** Exposes the progress of this process's peers as Prometheus metrics. */
 export class PrometheusMetrics implements EventSink {
   readonly #registry = new Registry();
-  /** By shard; null before a peer has told how far it is. */
+  /** The latest progress of each shard, or null before its first progress event. */
   readonly #progress = new Map<string, Progress | null>();
   readonly #shards = new Map<PeerName, string>();
 
@@ -34,26 +43,27 @@ export class PrometheusMetrics implements EventSink {
     const registry = this.#registry;
     collectDefaultMetrics({ register: registry });
     const common = { labelNames: ['shard'], registers: [registry] };
-    const told = this.#progress;
-    for (const [name, [help, of]] of Object.entries(totals)) {
+    const progressByShard = this.#progress;
+    for (const [name, [help, of]] of Object.entries(counters)) {
       new Counter({
         ...common,
         name,
         help,
         collect() {
           this.reset();
-          for (const [shard, progress] of told) this.inc({ shard }, progress === null ? 0 : of(progress));
+          for (const [shard, progress] of progressByShard) this.inc({ shard }, progress === null ? 0 : of(progress));
         },
       });
     }
-    for (const [name, [help, of]] of Object.entries(states)) {
+    for (const [name, [help, of]] of Object.entries(gauges)) {
       new Gauge({
         ...common,
         name,
         help,
         collect() {
           this.reset();
-          for (const [shard, progress] of told) this.set({ shard }, (progress && of(progress)) ?? Number.NaN);
+          for (const [shard, progress] of progressByShard)
+            this.set({ shard }, (progress && of(progress)) ?? Number.NaN);
         },
       });
     }

@@ -3,22 +3,22 @@ import type { ExchangeSetting } from '../../peer/replica/publisher.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { MetricName } from '../../src/tasks/metrics.ts';
-import { countedOn, type Totals } from './earlier-processes.ts';
+import { type Totals, withEarlierTotals } from './earlier-processes.ts';
 import { type EventSink, isOfRunner, type RunEvent } from './event-sink.ts';
 
-/** From this share of `limits.samples` on, `appliedShareWhileRunning` is watched: before it, peers still meet. */
+/** `appliedShareWhileRunning` ignores this first fraction of `limits.samples`, while peers are still connecting. */
 const WATCHED_FROM = 0.05;
 
 export interface EvaluationPoint {
   readonly atMs: number;
-  /** In the target's metric. */
+  /** The score in the target's metric. */
   readonly score: number;
-  /** Of the whole swarm at that moment; bytes as last told by each peer, up to a second before. */
+  /** Totals for the whole swarm. Each peer's byte count can be up to a second old. */
   readonly swarmSamples: number;
   readonly swarmBytesSent: number;
 }
 
-/** What a peer told of itself about once a second, and last with its report. */
+/** One point of a peer's progress. Peers report about once per second, and once more when they finish. */
 export interface ProgressPoint {
   readonly atMs: number;
   readonly samples: number;
@@ -27,68 +27,68 @@ export interface ProgressPoint {
   readonly footprint: Footprint | null;
 }
 
-/** A moment at which a peer, or the swarm, had reached the target. */
+/** The moment when a peer or the swarm reached the target. */
 export interface Convergence {
   readonly atMs: number;
   readonly swarmSamples: number;
   readonly bytesSent: number;
 }
 
-/** How a process ended: with a status or by a signal. Both are null where nobody saw it. */
+/** The exit code of a process, or the signal that killed it. Both are null if the exit was not observed. */
 export interface ProcessEnd {
   readonly code: number | null;
   readonly signal: string | null;
 }
 
-/** What is known of one peer, from its events. */
+/** The state of one peer, accumulated from its events. */
 export interface PeerMetrics {
   readonly index: number;
-  /** Of its latest process. */
+  /** The name used by the peer's latest process. */
   name: PeerName | null;
-  /** Null before it has told. */
+  /** Null until the peer reports its shard. */
   shard: number | null;
-  /** How often it was started, as far as it told. */
+  /** How many times the peer has started, counted from its events. */
   starts: number;
-  /** Null before it was started again. */
+  /** The counters of earlier processes, or null if the peer has never restarted. */
   earlier: Totals | null;
   backend: string | null;
   parameters: number | null;
   progress: Progress | null;
-  /** Of the latest evaluation; null where none was told, or the task has no such metric. */
+  /** Scores of the latest evaluation. Null before the first one, or if the task lacks the metric. */
   accuracy: number | null;
   loss: number | null;
   error: number | null;
   bytesSent: number;
   converged: Convergence | null;
   report: PeerReport | null;
-  /** How its process ended; null while it runs, or where nobody told. */
+  /** Null while the process runs, or if its exit was not reported. */
   exit: ProcessEnd | null;
-  /** Somebody who trained on heard that it left. */
+  /** Whether this peer left while another peer was still training. */
   outlived: boolean;
-  /** Its first round's begin and the end of its training, in milliseconds since the epoch. */
+  /** When this peer started and stopped training, in milliseconds since the epoch. */
   trainingFromMs: number | null;
   trainingToMs: number | null;
   readonly evaluations: Series<EvaluationPoint>;
   readonly course: Series<ProgressPoint>;
-  /** Where `exchange.control` is `auto`. */
+  /** The settings chosen by the bandwidth controller. Empty unless `exchange.control` is `auto`. */
   readonly settings: Series<ExchangeSetting & { readonly atMs: number }>;
 }
 
-/** Takes in all peers' events and keeps what the live view, the summary and the report are made of. */
+/** Accumulates the events of all peers for the live view, the summary and the report. */
 export class RunMetrics implements EventSink {
   readonly peers: readonly PeerMetrics[];
-  /** When more than half of the peers had seen the swarm's median reach the target. */
+  /** The moment when more than half of the peers had seen the swarm's median score reach the target. */
   converged: Convergence | null = null;
-  /** First round's begin and last sign of training, in milliseconds since the epoch. */
+  /** When the first peer started training and when training was last observed, in milliseconds since the epoch. */
   trainingFromMs: number | null = null;
   trainingToMs: number | null = null;
   #finishing = false;
-  /** The least share of the others' published updates that a peer had applied; see `Summary`. */
+  /** The lowest fraction of other peers' updates that any peer had applied during the run. */
   appliedShareWhileRunning: number | null = null;
   readonly #watchedFromSamples: number;
   readonly #metric: MetricName;
 
-  /** @param peers how many there may be, those that come late to a simulated run included */
+  /** @param peers the maximum number of peers, including any that join a simulated run late */
   constructor(manifest: Manifest, peers = manifest.peers) {
     this.#watchedFromSamples = manifest.limits.samples * WATCHED_FROM;
     this.#metric = manifest.target.metric;
@@ -124,14 +124,14 @@ export class RunMetrics implements EventSink {
 
   end(): void {}
 
-  add(index: number, told: PeerEvent): void {
+  add(index: number, reported: PeerEvent): void {
     const peer = this.peers[index]!;
-    if (told.type === 'listening') startAgain(peer, told.shard);
-    const event = peer.earlier === null ? told : countedOn(told, peer.earlier);
+    if (reported.type === 'listening') noteStart(peer, reported.shard);
+    const event = peer.earlier === null ? reported : withEarlierTotals(reported, peer.earlier);
     peer.name = event.peer;
     switch (event.type) {
       case 'restored':
-        // These go on from the checkpoint.
+        // The checkpoint restores these two counters, so they must not be added again.
         if (peer.earlier !== null) peer.earlier = { ...peer.earlier, rounds: 0, samples: 0 };
         break;
       case 'member':
@@ -167,18 +167,18 @@ export class RunMetrics implements EventSink {
         peer.trainingToMs = event.atMs;
         break;
       case 'warning':
-        // The peer has stopped for good. A simulated one has no process whose exit would show that.
+        // The peer has stopped permanently. A simulated peer has no process exit that would show this.
         if (event.code === 'TRAINING_DIVERGED') this.exited(index, { code: null, signal: null });
         break;
       case 'finished':
         peer.report = event.report;
-        takeScores(peer, event.report);
+        setScores(peer, event.report);
         addPoint(peer, event.atMs, event.report);
         break;
     }
   }
 
-  /** A peer's process has ended. Without a final report before it, the peer is lost. */
+  /** Records that a peer's process exited. The peer counts as lost unless it sent a final report. */
   exited(index: number, { code, signal }: ProcessEnd): void {
     this.peers[index]!.exit = { code, signal };
     this.#settleConvergence();
@@ -200,7 +200,7 @@ export class RunMetrics implements EventSink {
   }
 
   #addScores(peer: PeerMetrics, event: Extract<PeerEvent, { type: 'evaluation' }>): void {
-    takeScores(peer, event);
+    setScores(peer, event);
     const score = peer[this.#metric];
     if (score === null) return;
     const { atMs, swarmSamples } = event;
@@ -213,7 +213,7 @@ export class RunMetrics implements EventSink {
     this.#settleConvergence();
   }
 
-  /** Who is lost has no vote: the others are the swarm. Events may come in any order. */
+  /** Finds when a majority of the peers, excluding lost ones, reached the target. Events may arrive in any order. */
   #settleConvergence(): void {
     const present = this.peers.filter(({ exit, report }) => exit === null || report !== null);
     const reached = present.flatMap(({ converged }) => converged ?? []).sort((one, other) => one.atMs - other.atMs);
@@ -226,8 +226,8 @@ export function trainingLoss({ report, progress }: PeerMetrics): number | null {
   return report?.trainingLoss ?? (progress !== null && progress.round > 0 ? progress.loss : null);
 }
 
-/** A new process takes the place of the one before. */
-function startAgain(peer: PeerMetrics, shard: number | null): void {
+/** Records the start of a peer's process. After a restart, the previous process's counters are carried over. */
+function noteStart(peer: PeerMetrics, shard: number | null): void {
   const last = peer.report ?? peer.progress;
   if (peer.starts > 0) {
     peer.earlier = {
@@ -246,21 +246,21 @@ function startAgain(peer: PeerMetrics, shard: number | null): void {
   peer.trainingToMs = null;
 }
 
-function takeScores(peer: PeerMetrics, { accuracy, loss, error }: ToldScores): void {
+function setScores(peer: PeerMetrics, { accuracy, loss, error }: ToldScores): void {
   peer.accuracy = accuracy;
   peer.loss = loss ?? null;
   peer.error = error ?? null;
 }
 
-function addPoint(peer: PeerMetrics, atMs: number, told: Progress | PeerReport): void {
-  const { samples, bytesSent, updateAgeSeconds, footprint } = told;
+function addPoint(peer: PeerMetrics, atMs: number, reported: Progress | PeerReport): void {
+  const { samples, bytesSent, updateAgeSeconds, footprint } = reported;
   peer.bytesSent = bytesSent;
   peer.course.add({ atMs, samples, bytesSent, updateAgeSeconds, footprint });
 }
 
 /**
- * The share of all other peers' published updates that `name` has applied, in [0, 1]; null where none is published.
- * An origin's applied updates count up to what it had said it published, since that may be a second old.
+ * The fraction of all other peers' published updates that `name` has applied, or null if none were published. Each
+ * origin's applied count is capped at its published count, which can be a second out of date.
  */
 export function appliedShare(
   name: PeerName | null,
@@ -277,10 +277,10 @@ export function appliedShare(
   return all === 0 ? null : taken / all;
 }
 
-/** The most points kept of a curve: more than a chart can show, and a bound on a month-long run. */
+/** The most points kept per series. This is more than a chart can show, and bounds memory in a month-long run. */
 export const MAX_POINTS = 4096;
 
-/** A growing curve in bounded memory: when full, every second point goes, and from then on every second comes. */
+/** A time series in bounded memory. Whenever it fills up, it drops every other point and halves its sampling rate. */
 export class Series<T> {
   readonly points: T[] = [];
   #stride = 1;

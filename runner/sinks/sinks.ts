@@ -10,16 +10,16 @@ import type { RunMetrics } from './run-metrics.ts';
 
 export interface PeerSinksInit {
   readonly json: boolean;
-  /** Null where nobody is to ask for metrics. */
+  /** The port of the HTTP endpoint, or null to disable it. */
   readonly metricsPort: number | null;
 }
 
-/** Where the events of `murmur peer` go. Throws what the sinks throw that need something of the machine. */
+/** Creates the event sinks of `murmur peer`. Throws CONFIG_INVALID if the metrics port is unavailable. */
 export async function peerSinks(manifest: Manifest, { json, metricsPort }: PeerSinksInit): Promise<EventSink> {
   const print = (line: string) => void process.stdout.write(`${line}\n`);
   const lines = json ? new JsonLines(print) : new PeerLines(print, manifest.target.metric);
   if (metricsPort === null) return lines;
-  // Its library takes a while to load.
+  // Imported on demand, because the Prometheus client is slow to load.
   const { HttpEndpoint } = await import('./http-endpoint.ts');
   return all([lines, await HttpEndpoint.start(manifest, metricsPort)]);
 }
@@ -27,17 +27,17 @@ export async function peerSinks(manifest: Manifest, { json, metricsPort }: PeerS
 export interface RunSinksInit {
   readonly folder: RunFolder;
   readonly metrics: RunMetrics;
-  /** Null where the run is over, and read from its logs. */
+  /** The terminal display, or null for none. */
   readonly view: LiveView | null;
 }
 
-/** Where the events of `murmur run` go, and those that `murmur report` reads. */
+/** Creates the event sinks of `murmur run` and `murmur report`. */
 export function runSinks({ folder, metrics, view }: RunSinksInit): EventSink {
   const terminal = view === null ? [] : [view, new PeerWarnings((line) => view.say(line))];
   return all([new EventsFile(folder), metrics, ...terminal]);
 }
 
-/** One sink for several: they hear each event in order, and end in reverse order. */
+/** Combines sinks. They receive each event in order and are closed in reverse order. */
 function all(sinks: readonly EventSink[]): EventSink {
   return {
     event: (event) => {

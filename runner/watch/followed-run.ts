@@ -7,16 +7,16 @@ import { MAX_LINE_BYTES } from '../local/peer-process.ts';
 import { indexIn, runnerLineIn } from '../logs/read-log.ts';
 import { RunMetrics } from '../sinks/run-metrics.ts';
 
-/** Of a peer that has no shard yet: it has one before it trains. */
-const MOST_EARLY = 1_000;
+/** The most events buffered for a peer that has no shard yet. A peer gets its shard before it starts training. */
+const MAX_BUFFERED_EVENTS = 1_000;
 
-/** A run of which more and more is known, from what its peers print or its `events.jsonl`. */
+/** The state of a run in progress, built from a peer's event stream or from `events.jsonl`. */
 export class FollowedRun {
   readonly manifest: Manifest;
   readonly metrics: RunMetrics;
-  /** Null before anything was told. */
+  /** Null until the first event. */
   startedAtMs: number | null = null;
-  /** Whoever ran it has said that it is over. */
+  /** Whether the runner has reported the end of the run. */
   isOver = false;
   readonly #lines = new LineSplitter(
     MAX_LINE_BYTES,
@@ -24,7 +24,7 @@ export class FollowedRun {
     () => {},
   );
   readonly #places = new Map<PeerName, number>();
-  /** What a peer has told before it had a shard. */
+  /** Events that each peer sent before it had a shard. */
   readonly #early = new Map<PeerName, PeerEvent[]>();
 
   constructor(manifest: Manifest) {
@@ -38,20 +38,20 @@ export class FollowedRun {
 
   #take(line: string): void {
     const event = parseEvent(line);
-    const told = event ?? runnerLineIn(line);
-    if (told === null) return;
-    this.startedAtMs ??= told.atMs;
+    const parsedLine = event ?? runnerLineIn(line);
+    if (parsedLine === null) return;
+    this.startedAtMs ??= parsedLine.atMs;
     if (event !== null) this.#add(event, indexIn(line) ?? this.#placeOf(event));
-    else if (told.type === 'run-ended') this.isOver = true;
-    else if (told.type === 'peer-exited' && told.index < this.metrics.peers.length) {
-      this.metrics.exited(told.index, told);
+    else if (parsedLine.type === 'run-ended') this.isOver = true;
+    else if (parsedLine.type === 'peer-exited' && parsedLine.index < this.metrics.peers.length) {
+      this.metrics.exited(parsedLine.index, parsedLine);
     }
   }
 
   #add(event: PeerEvent, place: number | null): void {
     const early = this.#early.get(event.peer) ?? [];
     if (place === null) {
-      if (early.length < MOST_EARLY) early.push(event);
+      if (early.length < MAX_BUFFERED_EVENTS) early.push(event);
       this.#early.set(event.peer, early);
     } else if (place < this.metrics.peers.length) {
       this.#early.delete(event.peer);
@@ -59,7 +59,7 @@ export class FollowedRun {
     }
   }
 
-  /** What a peer itself prints has none: it is that of its shard, which it tells by the time that it is ready. */
+  /** A peer's own output has no index, so its shard is used instead. The shard is known by the `ready` event. */
   #placeOf(event: PeerEvent): number | null {
     if ((event.type === 'listening' || event.type === 'ready') && event.shard !== null) {
       this.#places.set(event.peer, event.shard);

@@ -6,17 +6,21 @@ import { MurmurError } from '../../src/support/errors.ts';
 import type { FollowedRun } from './followed-run.ts';
 import { CONTENT_PATH, liveContent, liveFigures, livePage } from './live-page.ts';
 
-/** For this machine alone: a run is nobody else's business. */
+/** Loopback only, because the page has no authentication. */
 const HOST = '127.0.0.1';
 
-/** Plots are drawn anew no sooner: watching is to cost next to nothing. */
-const FIGURES_LAST_MS = 10_000;
+/** How long rendered plots are cached, so that watching takes little CPU time from training. */
+const FIGURE_CACHE_MS = 10_000;
 
-/** Serves the live page of a run, and returns where. Throws CONFIG_INVALID where the port is not to be had. */
+/** Serves the live page of a run and returns its URL. Throws CONFIG_INVALID if the port is unavailable. */
 export async function servePage(run: FollowedRun, clock: Clock, port: number): Promise<string> {
-  let [figures, drawnAtMs] = ['', Number.NEGATIVE_INFINITY];
+  let figures = '';
+  let drawnAtMs = Number.NEGATIVE_INFINITY;
   const content = () => {
-    if (clock.nowMs() - drawnAtMs >= FIGURES_LAST_MS) [figures, drawnAtMs] = [liveFigures(run), clock.nowMs()];
+    if (clock.nowMs() - drawnAtMs >= FIGURE_CACHE_MS) {
+      figures = liveFigures(run);
+      drawnAtMs = clock.nowMs();
+    }
     return liveContent(run, figures);
   };
   const server = createServer(({ url }, response) => {
@@ -31,8 +35,8 @@ export async function servePage(run: FollowedRun, clock: Clock, port: number): P
   try {
     await once(server.listen(port, HOST), 'listening');
   } catch (error) {
-    const problem = `port ${port} is not to be had (${(error as NodeJS.ErrnoException).code})`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--port', problem, hint: 'choose another one' });
+    const problem = `cannot listen on port ${port} (${(error as NodeJS.ErrnoException).code})`;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--port', problem, hint: 'choose another port' });
   }
   return `http://${HOST}:${(server.address() as AddressInfo).port}`;
 }

@@ -6,12 +6,12 @@ import { nodeDisk } from '../../src/support/disk.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { EVENTS_PATH } from '../sinks/http-endpoint.ts';
 
-/** Between two looks for more in a file. */
-const LOOK_EVERY_MS = 500;
-/** Read at a time of a file that was there before. */
+/** How often a followed file is checked for new data. */
+const POLL_INTERVAL_MS = 500;
+/** The most bytes read from a file at once. */
 const CHUNK_BYTES = 2 ** 24;
 
-/** The newest run of a folder that `murmur run` puts its own into. Throws CONFIG_INVALID. */
+/** Returns the most recently started run in an output folder. Throws CONFIG_INVALID if there is none. */
 export async function newestRun(folder: string): Promise<string> {
   const names = await readdir(folder).catch(() => []);
   const begun = await Promise.all(
@@ -23,11 +23,11 @@ export async function newestRun(folder: string): Promise<string> {
   );
   const newest = begun.flat().sort((one, other) => other.atMs - one.atMs)[0];
   if (newest !== undefined) return newest.path;
-  const hint = 'name the folder of a run, or a peer that was started with --metrics PORT as HOST:PORT';
+  const hint = "give a run's folder, or the HOST:PORT of a peer started with --metrics PORT";
   throw new MurmurError({ code: 'CONFIG_INVALID', field: 'run', problem: `there is no run in ${folder}`, hint });
 }
 
-/** What a file has and gets, until `signal` aborts. */
+/** Yields a file's content and anything appended later, like `tail -f`, until `signal` aborts. */
 export async function* growing(file: string, clock: Clock, signal: AbortSignal): AsyncIterable<Buffer> {
   for (let from = 0; !signal.aborted; ) {
     const found = await nodeDisk.open(file);
@@ -36,11 +36,11 @@ export async function* growing(file: string, clock: Clock, signal: AbortSignal):
       from += chunk.length;
       yield Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);
     }
-    await sleep(clock, LOOK_EVERY_MS, signal);
+    await sleep(clock, POLL_INTERVAL_MS, signal);
   }
 }
 
-/** What a peer tells at `host:port`, its manifest first. Throws CONFIG_INVALID where nobody answers. */
+/** Yields the event stream of the peer at `host:port`, manifest first. Throws CONFIG_INVALID if it is unreachable. */
 export async function* toldAt(address: string, signal: AbortSignal): AsyncIterable<Buffer> {
   let answer: Response;
   try {
@@ -49,14 +49,14 @@ export async function* toldAt(address: string, signal: AbortSignal): AsyncIterab
   } catch (error) {
     if (signal.aborted) return;
     const { cause, message } = error as Error & { cause?: Error };
-    const problem = `no peer tells its events at ${address} (${cause?.message ?? message})`;
-    const hint = 'start one with --metrics PORT, and see that the port can be reached';
+    const problem = `cannot read events from ${address} (${cause?.message ?? message})`;
+    const hint = 'start the peer with --metrics PORT and check that the port is reachable';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'address', problem, hint });
   }
   try {
     for await (const chunk of answer.body!) yield Buffer.from(chunk);
   } catch (error) {
-    // The peer is gone: what it has told stays.
+    // `fetch` throws a TypeError if the peer disconnects. The events received so far remain valid.
     if (!signal.aborted && (error as Error).name !== 'TypeError') throw error;
   }
 }

@@ -12,7 +12,7 @@ import type { SentBy } from '../peer-hosts.ts';
 import { writeJob } from './job.ts';
 import { requirePackages, startTraining } from './python.ts';
 
-/** Systems of others that train in the place of peers, and the Python packages that each needs. */
+/** The external training systems that can be compared, and the Python packages that each needs. */
 export const externals = {
   ddp: ['torch'],
   'ddp-fp16': ['torch'],
@@ -21,7 +21,7 @@ export const externals = {
 } as const;
 export type ExternalName = keyof typeof externals;
 
-/** Throws CONFIG_INVALID where Python lacks what one of them needs. */
+/** Throws CONFIG_INVALID if a required Python package is missing. */
 export function requireExternals(names: readonly ExternalName[]): void {
   if (names.length > 0) requirePackages([...new Set(names.flatMap((name) => externals[name]))]);
 }
@@ -32,23 +32,23 @@ const line = z.discriminatedUnion('type', [
 ]);
 type Score = Extract<z.output<typeof line>, { type: 'score' }>;
 
-/** How long its processes may take to load and meet: PyTorch alone takes some ten seconds on a busy machine. */
-const MEET_MS = 300_000;
+/** How long the processes may take to start and connect. Importing PyTorch alone can take ten seconds. */
+const STARTUP_TIMEOUT_MS = 300_000;
 
 export interface ExternalInit {
   readonly system: ExternalName;
   readonly manifest: Manifest;
-  /** For what the processes read; nothing stays there. */
+  /** The folder for temporary input files, which are deleted afterward. */
   readonly folder: string;
-  /** Where each runs; null: all on this host. */
+  /** The host of each process, or null to run all of them locally. */
   readonly places: readonly PeerPlace[] | null;
-  /** Null where nobody counts. */
+  /** The byte counter of the network interfaces, or null if bytes are not measured. */
   readonly sentBy: SentBy | null;
 }
 
 /**
- * Trains what peers would, until the target or the run's limits. The time begins before any process, as that of peers does. Null where it
- * was interrupted. Throws CONFIG_INVALID, PEER_FAILED.
+ * Trains a manifest's model with an external system, until the target or a limit is reached. As for peers, the time
+ * includes process startup. Returns null if interrupted. Throws CONFIG_INVALID or PEER_FAILED.
  */
 export async function externalRun(
   { clock, interrupt }: { readonly clock: Clock; readonly interrupt: AbortSignal },
@@ -57,16 +57,16 @@ export async function externalRun(
   const { peers, target, limits } = manifest;
   const job = await mkdtemp(join(folder, 'job-'));
   const addresses = Array.from({ length: peers }, (_, peer) => places?.[peer]?.address ?? '127.0.0.1');
-  /** When all processes had loaded and met. */
+  /** When all processes had started and connected. */
   let begunMs = Number.POSITIVE_INFINITY;
   let startedMs = begunMs;
-  const late = () => over.abort(failed(system, `its processes had not met after ${MEET_MS / 1000} s`));
-  let cancelDeadline = clock.after(MEET_MS, late);
+  const late = () => over.abort(failed(system, `the processes did not connect within ${STARTUP_TIMEOUT_MS / 1000} s`));
+  let cancelDeadline = clock.after(STARTUP_TIMEOUT_MS, late);
   const scores: Score[] = [];
-  /** With the reason where it failed. */
+  /** Aborted with null on success, or with the error on failure. */
   const over = new AbortController();
   const end = () => over.abort(null);
-  const hear = (text: string) => {
+  const onLine = (text: string) => {
     const { data } = line.safeParse(jsonOf(text));
     if (data?.type === 'begun') {
       begunMs = data.atMs;
@@ -82,11 +82,11 @@ export async function externalRun(
     await writeJob(job, manifest, { system, addresses, port: await freePort() });
     startedMs = clock.nowMs();
     for (let rank = 0; rank < peers; rank++) {
-      const training = startTraining([job, `${rank}`], places?.[rank] ?? null, hear);
+      const training = startTraining([job, `${rank}`], places?.[rank] ?? null, onLine);
       started.push(training);
       training.ended.then((problem) => {
         if (problem !== null) over.abort(failed(system, problem));
-        // The first one tells the scores.
+        // Rank 0 reports the scores, so the run is over when it exits.
         else if (rank === 0) end();
       });
     }
@@ -103,7 +103,7 @@ export async function externalRun(
   const secondsAt = ({ atMs }: Score) => (atMs - startedMs) / 1000;
   const reached = scores.find(({ score }) => score >= target.value);
   const last = scores.at(-1);
-  if (last === undefined) throw failed(system, `it told no score in ${limits.seconds} s`);
+  if (last === undefined) throw failed(system, `no score was reported within ${limits.seconds} s`);
   return {
     seconds: reached ? secondsAt(reached) : null,
     loadingSeconds: (begunMs - startedMs) / 1000,
@@ -117,7 +117,12 @@ export async function externalRun(
 }
 
 function failed(system: string, problem: string): MurmurError {
-  return new MurmurError({ code: 'PEER_FAILED', peer: system, problem, hint: 'the message is that of Python' });
+  return new MurmurError({
+    code: 'PEER_FAILED',
+    peer: system,
+    problem,
+    hint: 'this failure is in the Python baseline',
+  });
 }
 
 function jsonOf(text: string): unknown {

@@ -11,7 +11,7 @@ import { modelSpecOf } from '../../../src/models/model-spec.ts';
 import { fixedPointUnit } from '../../../src/sum/fixed-point.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 
-/** What `train.py` knows. */
+/** The layers and activations that `train.py` implements. */
 const LAYERS = ['InputLayer', 'Dense', 'Conv2D', 'MaxPooling2D', 'AveragePooling2D', 'Flatten', 'Activation'];
 const ACTIVATIONS = ['linear', 'relu', 'tanh', 'sigmoid', 'gelu', 'silu'];
 
@@ -22,15 +22,15 @@ interface Layer {
 
 export interface JobInit {
   readonly system: string;
-  /** Where each process runs: an address of its host. */
+  /** The host address of each process. */
   readonly addresses: readonly string[];
-  /** Where they meet, at the first address. */
+  /** The rendezvous port at the first address. */
   readonly port: number;
 }
 
 /**
- * Writes what `train.py` reads: the run's network and its start, the samples, and for each process the order that the peer in its place
- * would draw them in. Throws CONFIG_INVALID for a run that it cannot make.
+ * Writes the input of `train.py`: the model, its initial weights, the data, and for each process the same sample order
+ * that the corresponding peer would use. Throws CONFIG_INVALID if `train.py` cannot train the manifest.
  */
 export async function writeJob(
   folder: string,
@@ -81,7 +81,7 @@ export async function writeJob(
   await writeFile(join(folder, 'job.json'), JSON.stringify(job));
 }
 
-/** The indices of all samples that a peer would draw, one minibatch after the other. */
+/** The indices of the samples that a peer would draw in `steps` minibatches, in order. */
 export function orderOf(
   { train, outputShape }: Pick<Dataset, 'train' | 'outputShape'>,
   manifest: Manifest,
@@ -107,21 +107,25 @@ function inputsOf(split: Split, size: number): Float32Array {
 
 function layersOf({ model, task, data, training, target }: Manifest): readonly Layer[] {
   const { config, class_name: kind } = model.topology as { class_name: string; config: { layers: readonly Layer[] } };
-  const refuse = (field: string, problem: string) => {
-    const hint = 'leave --external out, or compare on such a scenario as mnist-lenet-5';
-    return new MurmurError({ code: 'CONFIG_INVALID', field, problem: `${problem} here`, hint });
+  const unsupported = (field: string, problem: string) => {
+    const hint = 'omit --external, or compare on a scenario such as mnist-lenet-5';
+    return new MurmurError({ code: 'CONFIG_INVALID', field, problem: `the PyTorch baseline ${problem}`, hint });
   };
-  if (kind !== 'Sequential') throw refuse('model', 'PyTorch trains only layers in a row');
+  if (kind !== 'Sequential') throw unsupported('model', 'supports only sequential models');
   for (const { class_name: name, config: settings } of config.layers) {
-    if (!LAYERS.includes(name)) throw refuse('model', `PyTorch knows no layer ${name}`);
+    if (!LAYERS.includes(name)) throw unsupported('model', `does not support the layer ${name}`);
     const { activation = 'linear', padding = 'valid' } = settings;
-    if (!ACTIVATIONS.includes(activation)) throw refuse('model', `PyTorch knows no activation ${activation}`);
-    if (padding !== 'valid') throw refuse('model', 'PyTorch pads no convolutions');
+    if (!ACTIVATIONS.includes(activation)) throw unsupported('model', `does not support the activation ${activation}`);
+    if (padding !== 'valid') throw unsupported('model', 'does not support padding');
   }
-  if (task !== undefined || target.metric !== 'accuracy') throw refuse('task', 'PyTorch trains only plain classifiers');
-  if (data.augment || data.shards === 'own') throw refuse('data', 'PyTorch takes samples only as they are, dealt out');
+  if (task !== undefined || target.metric !== 'accuracy') {
+    throw unsupported('task', 'supports only classification with an accuracy target');
+  }
+  if (data.augment || data.shards === 'own') {
+    throw unsupported('data', "does not support augmentation or shards: 'own'");
+  }
   if (training.optimizer !== undefined || training.l1 > 0 || training.weightDecay) {
-    throw refuse('training', 'PyTorch trains only with sgd, without l1 and decay');
+    throw unsupported('training', 'supports only SGD without L1 or weight decay');
   }
   return config.layers;
 }

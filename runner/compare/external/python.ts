@@ -5,26 +5,26 @@ import { MurmurError } from '../../../src/support/errors.ts';
 import { KEPT_STDERR_BYTES } from '../../local/peer-process.ts';
 import type { PeerPlace } from '../../local/swarm.ts';
 
-/** Another one than `python3` where `MURMUR_PYTHON` names it. */
+/** The Python interpreter: `MURMUR_PYTHON` if it is set, otherwise `python3`. */
 const python = () => process.env['MURMUR_PYTHON'] ?? 'python3';
 
-/** Throws CONFIG_INVALID where Python cannot load all of these packages. */
+/** Throws CONFIG_INVALID unless Python can import all of these packages. */
 export function requirePackages(names: readonly string[]): void {
   const { error, status, stderr } = spawnSync(python(), ['-c', `import ${names.join(', ')}`], { encoding: 'utf8' });
   if (error === undefined && status === 0) return;
-  const problem = `${python()} cannot load ${names.join(' and ')} (${error?.message ?? lastLine(stderr)})`;
-  const hint = `run ${python()} -m pip install ${names.join(' ')}, or have MURMUR_PYTHON name a Python that has them`;
+  const problem = `${python()} cannot import ${names.join(' and ')} (${error?.message ?? lastLine(stderr)})`;
+  const hint = `run ${python()} -m pip install ${names.join(' ')}, or set MURMUR_PYTHON to another interpreter`;
   throw new MurmurError({ code: 'CONFIG_INVALID', field: '--external', problem, hint });
 }
 
 export interface PythonProcess {
-  /** Resolves when it has ended, with what it said last where it failed. */
+  /** Resolves on exit: with null on success, otherwise with the last line of standard error. */
   readonly ended: Promise<string | null>;
-  /** Ends it with all that it has started. */
+  /** Kills the process and all of its children. */
   kill(): void;
 }
 
-/** Runs `train.py`; it ends with this process, too. */
+/** Starts `train.py`, which also exits if this process does. */
 export function startTraining(
   args: readonly string[],
   place: PeerPlace | null,
@@ -32,29 +32,29 @@ export function startTraining(
 ): PythonProcess {
   const program = fileURLToPath(new URL('./train.py', import.meta.url));
   const [command, ...others] = [...(place?.before ?? []), python(), program, ...args];
-  const ownLine = process.platform === 'darwin' ? 'lo0' : 'lo';
-  const env = { ...process.env, GLOO_SOCKET_IFNAME: place === null ? ownLine : 'eth0', OMP_NUM_THREADS: '1' };
-  // A group of its own: hivemind starts others.
+  const loopback = process.platform === 'darwin' ? 'lo0' : 'lo';
+  const env = { ...process.env, GLOO_SOCKET_IFNAME: place === null ? loopback : 'eth0', OMP_NUM_THREADS: '1' };
+  // Use a separate process group, so that `kill` also reaches the subprocesses that hivemind starts.
   const child = spawn(command!, others, { env, detached: true, stdio: ['pipe', 'pipe', 'pipe'] });
   createInterface({ input: child.stdout }).on('line', onLine);
-  let told = '';
+  let stderrTail = '';
   child.stderr.on('data', (chunk) => {
-    told = `${told}${chunk}`.slice(-KEPT_STDERR_BYTES);
+    stderrTail = `${stderrTail}${chunk}`.slice(-KEPT_STDERR_BYTES);
   });
   const ended = new Promise<string | null>((resolve) => {
     child.once('error', ({ message }) => resolve(message));
-    child.once('close', (code) => resolve(code === 0 ? null : lastLine(told)));
+    child.once('close', (code) => resolve(code === 0 ? null : lastLine(stderrTail)));
   });
   const kill = () => {
     try {
       if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
     } catch {
-      // All of them have gone.
+      // The process group has already exited.
     }
   };
   return { ended, kill };
 }
 
 function lastLine(text: string): string {
-  return text.trim().split('\n').at(-1) || 'it said nothing';
+  return text.trim().split('\n').at(-1) || 'no error message';
 }

@@ -1,9 +1,9 @@
-"""One process of a run that PyTorch makes in the place of peers (docs/comparison.md).
+"""One process of a PyTorch or hivemind baseline for `murmur compare --external`.
 
-python train.py FOLDER RANK
+Usage: python train.py FOLDER RANK
 
-`job.json` in the folder tells what to train, and how; beside it lie start, samples and their order, as peers have them. Progress is told
-as lines of JSON.
+FOLDER holds `job.json`, the initial weights, the data and the sample order, all identical to what the peers use.
+Progress is printed as JSON lines.
 """
 
 import json
@@ -25,10 +25,11 @@ from torch.distributed.algorithms.ddp_comm_hooks import default_hooks, powerSGD_
 from torch.nn.parallel import DistributedDataParallel
 from torch.optim.lr_scheduler import LambdaLR
 
+# Within this distance of the target, the accuracy is confirmed on the whole test set.
 NEAR = 0.01
-# Samples of all peers between two averages of hivemind: it takes some seconds to find out who is there.
-AVERAGED = 40_000
-# Megabytes that no model here has.
+# Samples of all peers between two hivemind averaging rounds. Matchmaking for each round takes several seconds.
+SAMPLES_PER_AVERAGE = 40_000
+# A DDP bucket size in megabytes that is larger than any supported model.
 ONE_BUCKET = 1024
 ACTIVATIONS: dict[str, Callable[[Tensor], Tensor]] = {
     "linear": lambda x: x,
@@ -40,12 +41,12 @@ ACTIVATIONS: dict[str, Callable[[Tensor], Tensor]] = {
 }
 
 
-def tell(kind: str, **fields: Any) -> None:
+def report(kind: str, **fields: Any) -> None:
     print(json.dumps({"type": kind, "atMs": 1000 * time.time(), **fields}), flush=True)
 
 
 class Chain(nn.Module):
-    """The run's network: pictures are [height, width, channels] between its layers, as Keras has them."""
+    """The run's sequential model. Images pass between layers as [height, width, channels], as in Keras."""
 
     def __init__(self, folder: Path, job: dict[str, Any]):
         super().__init__()
@@ -91,23 +92,23 @@ def floats(path: Path, size: int) -> Tensor:
     return torch.from_file(str(path), size=size, dtype=torch.float32)
 
 
-def whole(path: Path, size: int) -> Tensor:
+def integers(path: Path, size: int) -> Tensor:
     return torch.from_file(str(path), size=size, dtype=torch.int32)
 
 
 def split(folder: Path, name: str, count: int, shape: list[int]) -> tuple[Tensor, Tensor]:
     inputs = floats(folder / f"{name}-inputs.f32", count * torch.Size(shape).numel()).view(count, *shape)
-    return inputs, whole(folder / f"{name}-labels.i32", count).long()
+    return inputs, integers(folder / f"{name}-labels.i32", count).long()
 
 
 def distributed(model: nn.Module, system: str) -> nn.Module:
-    """Gradients are added up after every step: whole, in half precision, or as PowerSGD has them."""
+    """Wraps the model in DDP, which all-reduces gradients after every step: in float32, float16 or with PowerSGD."""
     if system != "powersgd":
         shared = DistributedDataParallel(model)
         if system == "ddp-fp16":
             shared.register_comm_hook(None, default_hooks.fp16_compress_hook)
     else:
-        # Of several buckets each adds up in steps of its own, and gloo mixes them up.
+        # With several buckets, their PowerSGD all-reduces interleave and gloo mismatches them.
         shared = DistributedDataParallel(model, bucket_cap_mb=ONE_BUCKET)
         state = powerSGD_hook.PowerSGDState(None, matrix_approximation_rank=1, start_powerSGD_iter=10)
         shared.register_comm_hook(state, powerSGD_hook.powerSGD_hook)
@@ -117,7 +118,7 @@ def distributed(model: nn.Module, system: str) -> nn.Module:
 def hivemind_optimizer(
     folder: Path, job: dict[str, Any], rank: int, optimizer: torch.optim.Optimizer, rates: list[float]
 ) -> Any:
-    """Each trains alone, and all take the mean of their models, as in hivemind's quickstart."""
+    """Trains locally and periodically averages the weights, as in hivemind's quickstart."""
     import hivemind
 
     place, others = folder / "first-peer.json", []
@@ -136,25 +137,25 @@ def hivemind_optimizer(
         dht=table,
         run_id="murmuration",
         batch_size_per_step=job["batch"],
-        target_batch_size=AVERAGED,
+        target_batch_size=SAMPLES_PER_AVERAGE,
         optimizer=optimizer,
-        scheduler=lambda own: LambdaLR(own, lambda turn: rates[min(turn * AVERAGED // per_step, len(rates) - 1)]),
+        scheduler=lambda own: LambdaLR(own, lambda turn: rates[min(turn * SAMPLES_PER_AVERAGE // per_step, len(rates) - 1)]),
         use_local_updates=True,
         matchmaking_time=5.0,
         averaging_timeout=10.0,
     )
 
 
-def meet(folder: Path, rank: int, peers: int) -> None:
-    """Waits until all are here."""
+def barrier(folder: Path, rank: int, peers: int) -> None:
+    """A file-based barrier: waits until all processes have started."""
     (folder / f"here-{rank}").touch()
     while not all((folder / f"here-{other}").exists() for other in range(peers)):
         time.sleep(0.01)
 
 
 def end_with_parent() -> None:
-    """Whoever started this holds its standard input open. What hivemind has started ends, too."""
-    # Not by `sys.stdin`: a process that is forked meanwhile would wait for it for ever.
+    """Kills this process group, including hivemind's subprocesses, when the parent closes standard input."""
+    # Avoid `sys.stdin`: a process forked during the read would deadlock on its lock.
     while os.read(0, 1024):
         pass
     os.killpg(0, signal.SIGKILL)
@@ -174,12 +175,12 @@ def main(folder: Path, rank: int) -> None:
         trained, stepper = model, hivemind_optimizer(folder, job, rank, optimizer, rates)
     else:
         trained, stepper = distributed(model, system), optimizer
-    meet(folder, rank, peers)
+    barrier(folder, rank, peers)
     if rank == 0:
-        tell("begun")
+        report("begun")
     inputs, labels = split(folder, "train", job["train"], job["sampleShape"])
-    tried, wanted = split(folder, "test", job["test"], job["sampleShape"])
-    order = whole(folder / f"order-{rank}.i32", job["steps"] * job["batch"]).long().view(-1, job["batch"])
+    test_inputs, test_labels = split(folder, "test", job["test"], job["sampleShape"])
+    order = integers(folder / f"order-{rank}.i32", job["steps"] * job["batch"]).long().view(-1, job["batch"])
     for step, (batch, rate) in enumerate(zip(order, rates), 1):
         for group in optimizer.param_groups if system != "hivemind" else ():
             group["lr"] = rate
@@ -189,13 +190,13 @@ def main(folder: Path, rank: int) -> None:
             nn.utils.clip_grad_norm_(model.parameters(), job["clipNorm"])
         stepper.step()
         if rank == 0 and (step % job["every"] == 0 or step == job["steps"]):
-            # Few samples tell that it is not there yet, and all that it is: so do peers.
-            score = accuracy(model, tried[: job["samples"]], wanted[: job["samples"]])
+            # Like the peers, evaluate on a subset first and on the whole test set only near the target.
+            score = accuracy(model, test_inputs[: job["samples"]], test_labels[: job["samples"]])
             if score >= job["target"] - NEAR:
-                score = accuracy(model, tried, wanted)
-            tell("score", samples=step * job["batch"] * peers, score=score)
+                score = accuracy(model, test_inputs, test_labels)
+            report("score", samples=step * job["batch"] * peers, score=score)
     if system != "hivemind":
-        # At once: where PyTorch's threads still run, an orderly end may fail. What hivemind has started needs one.
+        # Skip cleanup, which can crash while PyTorch's threads still run. hivemind needs it for its subprocesses.
         os._exit(0)
 
 
