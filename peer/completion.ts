@@ -23,34 +23,35 @@ export interface CompletionComponents {
 }
 
 export interface CompletionInit {
-  /** Peers of the run, this one included. */
+  /** The planned number of peers, including this one. */
   readonly planned: number;
-  /** Asks to finish early. */
+  /** Aborts when the user requests an early stop. */
   readonly signal: AbortSignal;
   readonly scoreboard: Scoreboard;
-  /** Tells everyone another state. */
+  /** Changes the peer's state and announces it to the swarm. */
   readonly enter: (state: PeerState) => void;
-  /** Tells everyone the same one again. */
+  /** Announces the current state again. */
   readonly announce: () => void;
   readonly onScores: (scores: ReplicaScores, swarmSamples: number) => void;
-  /** Leaves the swarm for good, and puts down what is to outlive the peer. */
+  /** Leaves the swarm, and writes the final checkpoint and the model file. */
   readonly leave: () => Promise<Shipped>;
 }
 
-/** What a peer ships, and how good that is. */
+/** A peer's saved model and its final scores. */
 export interface Outcome {
   readonly scores: ReplicaScores;
   readonly shipped: Shipped;
 }
 
 /**
- * How a run ends: its peers stop, linger until all have the same, and judge what they would ship. That a target is reached is
- * a promise about the file: where the last updates took it away again all go on.
+ * Brings a run to its end. The peers stop training, drain until they all have the same updates, evaluate the final
+ * model, and vote. The target applies to the saved model, so all peers resume training if the last updates made the
+ * model miss it.
  */
 export class Completion {
   readonly #components: CompletionComponents;
   readonly #init: CompletionInit;
-  /** Whether this peer trains no more, unless the swarm goes on. */
+  /** Whether this peer has stopped training. It may still resume after the vote. */
   isStopped = false;
 
   constructor(components: CompletionComponents, init: CompletionInit) {
@@ -58,7 +59,7 @@ export class Completion {
     this.#init = init;
   }
 
-  /** Trains until the run is over, and leaves. */
+  /** Trains until the run is over, then leaves the swarm. */
   async reach(): Promise<Outcome> {
     const { clock, exchange, loop, plan, swarm, reporter } = this.#components;
     const { scoreboard, enter, leave } = this.#init;
@@ -67,7 +68,7 @@ export class Completion {
       const stopped = scoreboard.milestone(clock.nowMs());
       await this.#linger(reason);
       if (reason === 'asked') {
-        // Whoever asked may end the process soon, and the others train on: the files first.
+        // Save before evaluating, because the process may be killed soon after a stop request.
         const shipped = await leave();
         return { shipped, scores: await this.#judge() };
       }
@@ -76,8 +77,8 @@ export class Completion {
       const isReached = await this.#agree(holds, reason === 'target');
       if (isReached) scoreboard.converged(stopped);
       if (isReached || reason !== 'target') return { scores, shipped: await leave() };
-      reporter.warn('TARGET_LOST', 'the last updates took the model off its target again: training on');
-      // Whoever found that it holds has said that it leaves.
+      reporter.warn('TARGET_LOST', 'the model no longer meets the target after the final updates; resuming training');
+      // A peer that voted yes has announced the `left` state, so it needs a new origin to resume.
       if (holds) await loop.renew();
       this.isStopped = false;
       exchange.catchUp?.hurry(false);
@@ -86,7 +87,7 @@ export class Completion {
     }
   }
 
-  /** Leaves after a failure: hands the last sound updates to the others, and saves the last good model. */
+  /** Leaves after a failure: delivers the remaining valid updates to the other peers, and saves the last good model. */
   async abandon(): Promise<Shipped> {
     const { replica } = this.#components;
     // The failure may have broken the compute backend. The weights can still be saved as they are.
@@ -95,7 +96,7 @@ export class Completion {
     return replica.ship();
   }
 
-  /** The quiet end: nobody goes before everyone has everything, or patience ends. */
+  /** Waits until all live peers have the same updates, or until the drain times out. */
   async #linger(reason: FinishReason | 'failed'): Promise<void> {
     const { clock, members, exchange, loop, reporter } = this.#components;
     const { planned, enter, announce } = this.#init;
@@ -111,17 +112,21 @@ export class Completion {
         planned,
         published: () => exchange.published,
         alone: reason === 'asked' || reason === 'failed',
-        // Also to those that this peer has no connection to.
+        // Updates are also relayed in the direct topology if this peer has no connection to some live peer.
         relayed: exchange.fingerTable !== null || !members.everyLive(({ met }) => met),
         waiting: () => loop.waiting,
         absorb: () => loop.absorb(),
         announce,
       },
     );
-    if (!covered) reporter.warn('NOT_COVERED', 'left before every live peer had all updates');
+    if (!covered)
+      reporter.warn(
+        'NOT_COVERED',
+        'timed out waiting for all live peers to receive all updates; their final models may differ',
+      );
   }
 
-  /** How good the replica is that this peer would ship. */
+  /** Evaluates the model in the form in which it would be saved. */
   async #judge(): Promise<ReplicaScores> {
     const { replica, swarm } = this.#components;
     const swarmSamples = swarm.samples();
@@ -130,7 +135,7 @@ export class Completion {
     return scores;
   }
 
-  /** Tells what this peer found of what it would ship, and gives what the median peer did. */
+  /** Announces this peer's vote on the target, and returns the majority's result. */
   async #agree(holds: boolean, mayGoOn: boolean): Promise<boolean> {
     const { clock, members, exchange, loop, plan, swarm } = this.#components;
     const { planned, signal, enter, announce } = this.#init;

@@ -7,8 +7,8 @@ import type { Member } from './membership/member.ts';
 import type { Members } from './membership/members.ts';
 
 /**
- * A peer lingers no longer than this, and so much more for each planned peer: a healthy swarm is done in well under a second,
- * a broken one never. Of 64 on one machine, which all evaluate then, some lacked updates after 20 s.
+ * The drain timeout is a base time plus a time per planned peer. A healthy swarm drains in well under a second, and a
+ * broken one never does. With 64 peers evaluating on one machine, some still lacked updates after 20 s.
  */
 const LINGER_MS = 15_000;
 const LINGER_MS_PER_PEER = 500;
@@ -17,12 +17,12 @@ export function lingerMs(plannedPeers: number): number {
   return LINGER_MS + LINGER_MS_PER_PEER * plannedPeers;
 }
 
-/** One that is asked to leave is often ended by force soon: Slurm and Kubernetes give 30 s for all that it has to do. */
+/** The drain timeout of a peer that leaves alone. Slurm and Kubernetes kill a process 30 s after signaling it. */
 const MAX_LINGER_ALONE_MS = 10_000;
 
 /**
- * Gossip may lose a word, and others wait for it: a peer that lingers repeats what it has at such intervals, and so much longer
- * ones for each planned peer, since everybody hears everybody.
+ * A draining peer repeats its status message at this interval, because gossip can lose messages. The interval grows
+ * with the swarm, since every peer receives every status message.
  */
 const RETELL_MS = 2_000;
 const RETELL_MS_PER_PEER = 20;
@@ -31,7 +31,10 @@ export function retellMs(plannedPeers: number): number {
   return RETELL_MS + RETELL_MS_PER_PEER * plannedPeers;
 }
 
-/** Who stops many peers stops them within this: they wait for one another's word, and end with the same updates. */
+/**
+ * A peer that is stopped early waits this long in case others are being stopped too. Peers that are stopped together
+ * then finish with the same updates.
+ */
 export const TOGETHER_MS = 1_000;
 
 export interface GracefulShutdownComponents {
@@ -42,27 +45,28 @@ export interface GracefulShutdownComponents {
 }
 
 export interface GracefulShutdownInit {
-  /** Peers of the run, this one included. */
+  /** The planned number of peers, including this one. */
   readonly planned: number;
-  /** Updates published by this peer under its present origin. */
+  /** Returns the number of updates that this peer has published under its current origin. */
   readonly published: () => number;
-  /** Whether the others train on without this peer, rather than finish as well. */
+  /** Whether this peer is leaving while the others keep training. */
   readonly alone: boolean;
-  /** Whether others pass this peer's updates on, so that they are safe with those who take them here. */
+  /** Whether other peers relay this peer's updates, so that delivering them to its subscribers is enough. */
   readonly relayed: boolean;
-  /** Whether anything has arrived that is not applied. */
+  /** Returns whether any received update has not been applied yet. */
   readonly waiting: () => boolean;
-  /** Applies what has arrived. */
+  /** Applies the received updates. */
   readonly absorb: () => Promise<void>;
-  /** Tells everyone what is applied here. */
+  /** Broadcasts a status message that lists the applied updates. */
   readonly announce: () => void;
 }
 
 /**
- * The quiet end of a run: stays until every live peer has what this one has and the other way round, or a timeout. A
- * finishing peer says what it has by its vector's digest, one that trains on by what it has taken.
+ * Drains updates before a peer leaves: waits until this peer and every live peer have the same updates. A peer that is
+ * also finishing confirms this with the digest of its version vector. A peer that keeps training confirms it with
+ * acknowledgments.
  *
- * @returns whether all was covered
+ * @returns False if the wait timed out.
  */
 export async function shutDownGracefully(
   components: GracefulShutdownComponents,
@@ -71,7 +75,7 @@ export async function shutDownGracefully(
   const { clock, members, inbox, source } = components;
   const mostMs = lingerMs(init.planned);
   const patience = new Timeout(clock, init.alone ? Math.min(MAX_LINGER_ALONE_MS, mostMs) : mostMs);
-  /** Of all that was applied here since: whoever trains on again had seen one of them. */
+  /** The digests announced during this drain. A peer that has resumed training had matched one of them. */
   const told = new Set<string>();
   const covered = (member: Member) => {
     const { name, status, past } = member;
@@ -79,15 +83,17 @@ export async function shutDownGracefully(
     const applied = status?.applied;
     const before = applied ? undefined : past[0]?.applied?.digest;
     if (before !== undefined && told.has(before)) return true;
-    // Most that differ do so in their number, which is told sooner than a digest.
+    // Compare the update counts first, because that is cheaper than computing a digest.
     if (applied?.updates === inbox.taken.total() && applied.digest === inbox.taken.digest()) return true;
-    // Who is quiet may be gone: that it surely is shows later, among many after a minute.
+    // Do not wait for a quiet peer. It may be dead, and in a large swarm the failure detector can take a minute.
     if (!init.alone) return members.isQuiet(member);
     if (applied) return false;
     if (!init.relayed || source.serves(name)) return source.hasTaken(name, init.published());
     return members.live().some((other) => source.hasTaken(other.name, init.published()));
   };
-  /** Before that nobody can use its word, and many peers would give it after every update. */
+  /**
+   * Announcing before this holds is useless, and in a large swarm it would send a status message after every update.
+   */
   const hasAll = forAllLive(
     members,
     ({ status }) => status === null || inbox.taken.get(status.origin) >= status.published,
@@ -125,8 +131,8 @@ export async function shutDownGracefully(
 }
 
 /**
- * Tells whenever it is asked whether a test holds for all live peers. The one for which it failed last is looked at first: each
- * of many words that come meanwhile would else have all of them gone through.
+ * Returns a function that checks whether `test` holds for all live peers. It first retries the peer that failed last
+ * time, to avoid scanning all peers after every status message.
  */
 function forAllLive(members: Members, test: (member: Member) => boolean): () => boolean {
   let failed: Member | undefined;

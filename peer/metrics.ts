@@ -13,49 +13,48 @@ import type { DelayMeter } from './progress/delay-meter.ts';
 import type { SwarmClock } from './progress/swarm-clock.ts';
 import type { ReplicaScores, SumState } from './replica/replica-host.ts';
 
-/** Between two progress events: a live view needs no more. */
+/** The minimum interval between progress events. */
 const PROGRESS_MS = 1_000;
-/** Or so much a planned peer, where that is longer: all together tell a hundred times a second. */
+/** The interval grows with the swarm, so that all peers together emit at most 100 progress events per second. */
 const PROGRESS_MS_PER_PEER = 10;
-/** Among more peers than these no progress event tells of each: it would be longer than all else in it together. */
+/** In larger swarms, progress events omit the per-peer fields, which would dominate their size. */
 const MAX_TOLD_PEERS = 64;
 
-/** Where a peer's figures are kept. */
+/** The components that hold a peer's counters and progress. */
 export interface Metrics {
   readonly network: Network;
   readonly members: Members;
   readonly inbox: Inbox;
   readonly log: UpdateLog;
-  /** Null where nothing is exchanged. */
+  /** Null if the strategy shares no updates. */
   readonly feeds: Feeds | null;
   readonly swarm: SwarmClock;
   readonly delays: DelayMeter;
   readonly counters: Counters;
-  /** Asks the peer's process what memory it uses; null where another peer tells it. */
+  /** Returns the memory use of this process. Null if another peer in the same process reports it. */
   readonly memory: (() => MemoryUse) | null;
 }
 
-/** What of a peer its books do not tell. */
-export interface Standing {
-  /** Whether it has stopped, to leave unless the swarm goes on. */
+interface StatusOptions {
+  /** Whether the peer has stopped training. */
   readonly stopped: boolean;
-  /** Whether peers are few. */
-  readonly few: boolean;
+  /** Whether the swarm uses the direct topology, and so is small enough to send whole version vectors. */
+  readonly isDirect: boolean;
 }
 
-/** What the peer tells everyone: what it has applied once it has stopped, and then in full where peers are few. */
+/** Builds this peer's status message. It describes the applied updates only after the peer has stopped training. */
 export function statusOf(
   metrics: Metrics,
-  told: Omit<Status, 'sentAtMs' | 'samples' | 'addresses' | 'applied' | 'vector'>,
-  { stopped, few }: Standing,
+  fields: Omit<Status, 'sentAtMs' | 'samples' | 'addresses' | 'applied' | 'vector'>,
+  { stopped, isDirect }: StatusOptions,
 ): Omit<Status, 'sentAtMs'> {
   const { taken } = metrics.inbox;
   return {
-    ...told,
+    ...fields,
     samples: metrics.swarm.own,
     addresses: metrics.network.addresses,
     applied: stopped ? { updates: taken.total(), digest: taken.digest() } : null,
-    vector: stopped && few ? [...taken.entries()] : null,
+    vector: stopped && isDirect ? [...taken.entries()] : null,
   };
 }
 
@@ -63,12 +62,12 @@ export function progressIntervalMs(plannedPeers: number): number {
   return Math.max(PROGRESS_MS, PROGRESS_MS_PER_PEER * plannedPeers);
 }
 
-/** What of a task's scores every evaluation tells. */
+/** Returns the scores that events and reports include. */
 export function toldScores({ accuracy, loss, error }: Scores): ToldScores {
   return { accuracy: accuracy ?? null, loss, ...(error !== undefined && { error }) };
 }
 
-/** How far the peer is at this moment. */
+/** Builds the payload of a `progress` event. */
 export function progressOf(metrics: Metrics, scores: ReplicaScores | null): Progress {
   const { network, members, inbox, swarm, delays, counters } = metrics;
   const { bytesSent, bytesReceived } = network.traffic();
@@ -100,7 +99,7 @@ function clockLeads(members: Members): Record<PeerName, number> {
   );
 }
 
-/** The peer's last word: its row of the summary. */
+/** Builds the peer's final report, which becomes its row in the summary. */
 export function reportOf(
   metrics: Metrics,
   scores: ReplicaScores,
@@ -149,7 +148,7 @@ function footprintOf({ network, log, feeds, counters, memory }: Metrics): Footpr
   };
 }
 
-/** Over all its origins. */
+/** Returns the number of updates that this peer has published under all of its origins. */
 function publishedBy(self: PeerName, { taken }: Inbox): number {
   return sequencesByPeer(taken.entries())[self] ?? 0;
 }

@@ -37,19 +37,20 @@ import { Scoreboard } from './scoreboard.ts';
 import { startUp } from './startup.ts';
 import { strategyOf } from './strategies.ts';
 
-/** Between two looks at who is silent and what is untold: short beside the patience of a peer that wants to leave. */
+/** The interval for failure detection and pending acknowledgments. It must be well below the shutdown timeout. */
 const MEMBER_CHECK_MS = 1_000;
 
 export interface PeerComponents {
   readonly network: Network;
   readonly clock: Clock;
   readonly replica: ReplicaHost;
-  /** Memory of the peer's process; left out where another peer tells it. */
+  /** Returns the memory use of this process. Omit it if another peer in the same process reports it. */
   readonly memory?: () => MemoryUse;
-  /** Where the peer's checkpoints are kept; left out, none are made. */
+  /** Stores the peer's checkpoints. If omitted, no checkpoints are written. */
   readonly checkpoints?: CheckpointStore;
-  /** These read what others send; left out, a reader of its own, and `decodeStatus`. */
+  /** Decodes received updates. Peers in one process can share a reader. Defaults to a new reader. */
   readonly reader?: UpdateReader;
+  /** Decodes received status messages. Defaults to `decodeStatus`. */
   readonly readStatus?: typeof decodeStatus;
 }
 
@@ -57,20 +58,21 @@ export interface PeerInit {
   readonly config: SwarmConfig;
   readonly shard: OwnShard;
   readonly identity: Identity;
-  /** Addresses of peers that are in the run already. */
+  /** The addresses of peers that are already in the run. */
   readonly join: readonly string[];
   readonly emit: (event: PeerEvent) => void;
-  /** Asks the peer to finish early. */
+  /** Abort this signal to stop the peer early. */
   readonly signal: AbortSignal;
-  /** Memory for updates that others may still need; left out, `defaultLogBytes`. */
+  /** The memory limit of the update log. Defaults to `defaultLogBytes`. */
   readonly logBytes?: number | undefined;
-  /** Left out, `DEFAULT_CHECKPOINT_SECONDS`. */
+  /** The interval between checkpoints. Defaults to `DEFAULT_CHECKPOINT_SECONDS`. */
   readonly checkpointSeconds?: number | undefined;
 }
 
 /**
- * One peer of a run, on its network thread: composes the parts, and leads them through the peer's life. All clocks,
- * sockets and mathematics come from outside, so the same code runs on virtual time.
+ * One peer of a swarm. This class runs on the network thread, connects the peer's components, and drives its life
+ * cycle: start up, train, shut down. The clock, the network and the replica are injected, so the same code also runs in
+ * the simulator.
  */
 export class Peer {
   readonly #init: PeerInit;
@@ -87,17 +89,17 @@ export class Peer {
   readonly #loop: RoundLoop;
   readonly #board: StatusBoard;
   readonly #plan: EvaluationPlan;
-  /** What it has done, and where it stands. */
+  /** The components that hold the peer's counters and progress. */
   readonly metrics: Metrics;
   readonly #scoreboard: Scoreboard;
   readonly #overtime = new AbortController();
   readonly #tasks: PeriodicTasks;
   readonly #conflicts: PeerConflicts;
-  /** Aborts once another process is known to run as this peer. */
+  /** Aborts if another process turns out to be running with this peer's identity. */
   readonly #duplicate = new AbortController();
   #state: PeerState = 'joining';
 
-  /** Registers its protocols on the network; nothing else happens before `run`. Throws CONFIG_INVALID. */
+  /** Registers protocol handlers on the network. Nothing starts until `run` is called. Throws CONFIG_INVALID. */
   constructor({ network, clock, replica, memory, checkpoints, reader, readStatus }: PeerComponents, init: PeerInit) {
     const { config, shard, identity, emit } = init;
     const strategy = strategyOf(config.exchange);
@@ -106,9 +108,9 @@ export class Peer {
     this.#clock = clock;
     this.#tasks = new PeriodicTasks(clock);
     this.#replica = replica;
-    // What a peer says that ends for its duplicate is not its own doing.
-    const say = (event: PeerEvent) => this.#duplicate.signal.aborted || emit(event);
-    const reporter = new EventReporter(clock, { self: network.self, emit: say });
+    // Suppress events after an identity clash.
+    const emitUnlessDuplicate = (event: PeerEvent) => this.#duplicate.signal.aborted || emit(event);
+    const reporter = new EventReporter(clock, { self: network.self, emit: emitUnlessDuplicate });
     this.#reporter = reporter;
     const onInvalid = (peer: string, problem: string) => {
       reporter.invalid(peer, problem);
@@ -117,7 +119,8 @@ export class Peer {
     const gossips = isGossip(config);
     const onChange = (member: Member, state: MemberChange) => {
       reporter.member(member, state);
-      // Whoever is new, or was away, has missed the earlier ones. Among many it waits for the next: all at once are a storm.
+      // A new or returning peer has missed earlier status messages. In a gossip topology it waits for the next periodic
+      // one, because an immediate reply from every peer would flood the network.
       if (!gossips && (state === 'joined' || state === 'back')) this.#board.announce();
     };
     this.#members = new Members(clock, onChange, gossips);
@@ -130,9 +133,10 @@ export class Peer {
         lacks: (origin, sequence) => this.#exchange.lacks(origin, sequence),
         onAdmitted: (peer) => this.#exchange.feeds?.follow(peer),
         onMentioned: (origin, sequence) => this.#exchange.told(origin, sequence),
-        onRefused: (peer, error) => reporter.warn(error.code, `turned away ${peer}: ${error.message}`),
+        onRefused: (peer, error) => reporter.warn(error.code, `rejected peer ${peer}: ${error.message}`),
         onOutOfReach: (peer) => reporter.outOfReach(members.get(peer)!),
-        onBanned: (peer) => reporter.warn('PEER_SHUNNED', `${peer} breaks the protocols: banned for a while`),
+        onBanned: (peer) =>
+          reporter.warn('PEER_SHUNNED', `temporarily banned peer ${peer} for sending invalid messages`),
       },
     );
     const swarm = new SwarmClock(members, strategy.isShared ? null : config.peers, config.limits.samples);
@@ -203,8 +207,9 @@ export class Peer {
   }
 
   /**
-   * The peer's whole life. Throws ADDRESS_UNAVAILABLE, JOIN_FAILED, MANIFEST_MISMATCH, STATE_UNUSABLE, and what
-   * `ReplicaHost.start` throws; whatever happens, everything that was started is stopped.
+   * Joins the swarm, trains until the run ends, and returns the final report. All components are stopped before this
+   * method returns or throws. Throws ADDRESS_UNAVAILABLE, JOIN_FAILED, MANIFEST_MISMATCH, STATE_UNUSABLE, or any error
+   * from `ReplicaHost.start`.
    */
   async run(): Promise<PeerReport> {
     const { config } = this.#init;
@@ -213,7 +218,7 @@ export class Peer {
     try {
       return await Promise.race([life, rejectedBy(this.#duplicate.signal)]);
     } finally {
-      // Where it has lost that race, what it meets when everything stops is no news.
+      // After an identity clash, stopping the components makes the unfinished run fail. Ignore that error.
       life.catch(() => {});
       cancel();
       this.#tasks.stop();
@@ -259,9 +264,9 @@ export class Peer {
     return report;
   }
 
-  /** Saves the last good model before the error ends this peer. The other peers train on. */
+  /** Saves the last good model and rethrows the error. The other peers keep training. */
   async #fail(error: unknown): Promise<never> {
-    // A duplicate has been stopped already, and its model is not this peer's.
+    // After an identity clash, the components have already stopped and the model file belongs to the other process.
     if (this.#duplicate.signal.aborted) throw error;
     if (isFailure(error, 'TRAINING_DIVERGED')) this.#reporter.warn(error.code, `stopped training: ${error.message}`);
     // If saving fails too, the first error is the one to report.
@@ -272,9 +277,9 @@ export class Peer {
 
   #checkMembers(): void {
     this.#members.suspectSilent();
-    // Before that it looks for others itself.
+    // While the peer is joining, the bootstrap dials the join addresses.
     this.#neighbors.tend(this.#state === 'joining' ? [] : this.#init.join);
-    // A peer that wants to leave waits for this one's word.
+    // Send pending acknowledgments, because a peer that is shutting down waits for them.
     this.#exchange.inbox.tell();
     this.#conflicts.findRivals(this.#clock.nowMs());
   }
@@ -291,7 +296,7 @@ export class Peer {
   #scored(scores: ReplicaScores, swarmSamples: number): void {
     this.#scoreboard.scored(scores, swarmSamples);
     if (!scores.fingerprintHolds) this.#exchange.catchUp?.heal();
-    // Others wait for this peer's confirmation.
+    // Announce the result now, because other peers are waiting for confirmation of the target.
     if (scores.whole) this.#board.announce();
   }
 
@@ -303,10 +308,16 @@ export class Peer {
 
   #status(): Status {
     const { published, fingerTable, accused } = this.#exchange;
-    const [{ identity, shard }, { confirmedAtSamples }, { dataDigest }] = [this.#init, this.#plan, this.#conflicts];
+    const { identity, shard } = this.#init;
+    const { confirmedAtSamples } = this.#plan;
+    const { dataDigest } = this.#conflicts;
     const stopped = this.#completion.isStopped || this.#state === 'left';
-    const told = { origin: identity.origin, state: this.#state, shard: shard.known, published, confirmedAtSamples };
-    const status = statusOf(this.metrics, { ...told, dataDigest, accused }, { stopped, few: fingerTable === null });
+    const fields = { origin: identity.origin, state: this.#state, shard: shard.known, published, confirmedAtSamples };
+    const status = statusOf(
+      this.metrics,
+      { ...fields, dataDigest, accused },
+      { stopped, isDirect: fingerTable === null },
+    );
     return { ...status, sentAtMs: this.#clock.nowMs() };
   }
 }

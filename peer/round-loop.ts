@@ -18,7 +18,7 @@ import type { EvaluationPlan } from './progress/evaluation-plan.ts';
 import type { SwarmClock } from './progress/swarm-clock.ts';
 import type { ArrivedFrame, ReplicaHost, ReplicaScores, RoundOutput } from './replica/replica-host.ts';
 
-/** A peer for which a round waits so long is named. */
+/** After waiting this long for a slow peer, the loop warns about it. */
 const LATE_MS = 10_000;
 
 export type FinishReason = Extract<PeerEvent, { type: 'finishing' }>['reason'];
@@ -42,25 +42,28 @@ export interface RoundLoopInit {
   readonly config: SwarmConfig;
   readonly strategy: Strategy;
   readonly identity: Identity;
-  /** Aborts when the run ends in any case. */
+  /** Aborts when the run reaches its time limit. */
   readonly overtime: AbortSignal;
-  /** Asks to finish early. */
+  /** Aborts when the user requests an early stop. */
   readonly signal: AbortSignal;
   readonly onScores: (scores: ReplicaScores, swarmSamples: number) => void;
 }
 
-/** Round after round, the network's side of each: see ARCHITECTURE.md, "The way of a gradient". */
+/**
+ * The training loop on the network thread. It passes received updates to the replica, sends the update that each round
+ * produces, and schedules checkpoints and evaluations. See ARCHITECTURE.md.
+ */
 export class RoundLoop {
   readonly #components: RoundLoopComponents;
   readonly #init: RoundLoopInit;
   readonly #control: ExchangeControl;
-  /** Either of the two that end a run. */
+  /** Aborts at the time limit or on an early stop. */
   readonly #end: AbortSignal;
-  /** Rounds when it last stopped for the target; null before. */
+  /** The round count when training last stopped because of the target, or null if it never has. */
   #stoppedAtRound: number | null = null;
-  /** When this peer knew that all had found the target reached. */
+  /** The round count when peers in lockstep confirmed the target, or null if they have not. */
   #agreedAtRound: number | null = null;
-  /** Peers that were named as late. */
+  /** Slow peers that have already been reported. */
   readonly #late = new Set<PeerName>();
 
   constructor(components: RoundLoopComponents, init: RoundLoopInit) {
@@ -70,7 +73,10 @@ export class RoundLoop {
     this.#end = AbortSignal.any([init.overtime, init.signal]);
   }
 
-  /** Trains until the run seems over, and tells why. Called again, it goes on: for one round at least, within the limits. */
+  /**
+   * Trains until a stop condition is met, and returns the reason. If called again after reaching the target, it trains
+   * for at least one more round, unless a limit has been reached.
+   */
   async run(): Promise<FinishReason> {
     const { plan, members, swarm, exchange, checkpoints, counters } = this.#components;
     while (true) {
@@ -87,20 +93,20 @@ export class RoundLoop {
     }
   }
 
-  /** Whether anything has come that is not applied. */
+  /** Whether any received update or snapshot has not been applied yet. */
   get waiting(): boolean {
     const { inbox, exchange } = this.#components;
     return inbox.waiting > 0 || (exchange.catchUp?.ready ?? false);
   }
 
-  /** Applies what has come without training: a whole replica first, where one has. */
+  /** Applies the downloaded snapshot, if there is one, and then the received updates. Does not train. */
   async absorb(): Promise<void> {
     const { inbox, replica, exchange, checkpoints, reporter } = this.#components;
     const { catchUp } = exchange;
     const { identity } = this.#init;
     const { origin } = identity;
     if (catchUp?.ready) reporter.drifted(await catchUp.adopt());
-    // An earlier checkpoint still has in S what is published once more from here on.
+    // The previous checkpoint's shared sum contains updates that will now be published again, so replace it.
     if (identity.origin !== origin) await checkpoints.now();
     const arrived = this.#takeArrived();
     inbox.tell();
@@ -108,8 +114,8 @@ export class RoundLoop {
   }
 
   /**
-   * Takes another origin, with all that this peer has: a state that goes back in the order of states counts for the others
-   * under no earlier one.
+   * Switches to a new origin and keeps all updates. This is required before returning to an earlier `PeerState`,
+   * because other peers ignore a backward state change within one origin.
    */
   async renew(): Promise<void> {
     const { replica, inbox } = this.#components;
@@ -156,8 +162,8 @@ export class RoundLoop {
   }
 
   /**
-   * The staleness bound, both ways: while a live subscriber has too many updates still to take, or this peer is too far
-   * behind somebody, it only applies.
+   * Enforces the staleness bound. Training pauses while a live subscriber has too many unacknowledged updates, or while
+   * this peer is too far behind another. Received updates are still applied.
    */
   async #keepWithinBound(): Promise<void> {
     const { clock, inbox, members, exchange, counters } = this.#components;
@@ -169,7 +175,7 @@ export class RoundLoop {
     const published = () => inbox.taken.get(identity.origin);
     const behind = () =>
       coordinator.isBlocking || source.backlog(published(), isAwaited, clock.nowMs()) >= config.exchange.staleness;
-    // The others may be waiting for this peer's word as it waits for theirs.
+    // Acknowledge before waiting. Otherwise two peers could wait for each other's acknowledgments.
     if (behind()) inbox.tell();
     const late = new Timeout(clock, LATE_MS);
     while ((behind() || catchUp?.isStale) && this.#reasonToFinish() === null) {
@@ -181,7 +187,7 @@ export class RoundLoop {
     counters.blocked(clock.nowMs() - startMs);
   }
 
-  /** Names those for whom this round waits, once each. */
+  /** Warns once about each peer that is blocking this round. */
   #warnOfLate(published: number): void {
     const { clock, members, exchange, reporter } = this.#components;
     const { source } = exchange;
@@ -192,14 +198,15 @@ export class RoundLoop {
       this.#late.add(member.name);
       reporter.late(
         member,
-        `has ${backlog} updates of this peer still to take, which waits for it: see whether it or its line is overloaded`,
+        `has not yet applied ${backlog} updates from this peer, so training is paused; check whether that machine or its link is overloaded`,
       );
     }
   }
 
   async #evaluate(): Promise<void> {
     const { plan, swarm, replica, exchange, counters } = this.#components;
-    // All judge the same state then, and need not ask each other. Who is done sooner ends the sums.
+    // Peers in lockstep evaluate identical weights, so they need no vote. A peer that stopped early would break up the
+    // collective.
     const isLockstep = exchange.coordinator.isLockstep ?? false;
     if (isLockstep && this.waiting) await this.absorb();
     const swarmSamples = swarm.samples();

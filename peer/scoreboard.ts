@@ -3,14 +3,14 @@ import type { EventReporter } from './events/event-reporter.ts';
 import { type Metrics, progressOf, toldScores } from './metrics.ts';
 import type { ReplicaScores } from './replica/replica-host.ts';
 
-/** A moment at which the swarm had reached its target, as this peer saw it. */
+/** The time and the counters at which this peer saw the swarm reach its target. */
 export interface Milestone {
   readonly atMs: number;
   readonly swarmSamples: number;
   readonly bytesSent: number;
 }
 
-/** What this peer's replica has scored, told as it comes. */
+/** Keeps the latest evaluation, and emits the `progress`, `evaluation` and `converged` events. */
 export class Scoreboard {
   readonly #metrics: Metrics;
   readonly #reporter: EventReporter;
@@ -24,12 +24,13 @@ export class Scoreboard {
     this.#target = target;
   }
 
-  /** Tells how far this peer is. */
+  /** Emits a `progress` event. */
   progress(): void {
     const score = this.#latest?.[this.#target.metric] ?? null;
     this.#reporter.say({ type: 'progress', progress: { ...progressOf(this.#metrics, this.#latest), score } });
   }
 
+  /** Records an evaluation and emits an `evaluation` event. */
   scored(scores: ReplicaScores, swarmSamples: number): void {
     const { latentAccuracy, whole, tookMs } = scores;
     const { bytesSent } = this.#metrics.network.traffic();
@@ -46,17 +47,20 @@ export class Scoreboard {
       bytesSent,
     });
     if (!scores.fingerprintHolds) {
-      this.#reporter.warn('REPLICA_DRIFTED', 'S no longer equals the updates applied to it');
+      this.#reporter.warn(
+        'REPLICA_DRIFTED',
+        'the shared weights are corrupt: their fingerprint does not match the applied updates',
+      );
     }
   }
 
-  /** Where the swarm stands, for `converged`. */
+  /** Captures the current counters for a later call to `converged`. */
   milestone(atMs: number): Milestone {
     const { network, swarm } = this.#metrics;
     return { atMs, swarmSamples: swarm.samples(), bytesSent: network.traffic().bytesSent };
   }
 
-  /** The swarm ships what holds its target. The event tells of when it had reached it, which was a while ago. */
+  /** Emits the `converged` event after the vote. The event carries the earlier time at which training stopped. */
   converged(reached: Milestone): void {
     this.#reporter.say({ type: 'converged', ...reached });
   }

@@ -29,18 +29,18 @@ export interface StartupInit {
   readonly config: SwarmConfig;
   readonly join: readonly string[];
   readonly shard: OwnShard;
-  /** The shard is settled. */
+  /** Called once the peer's shard is known. */
   readonly onSettled: (shard: number) => void;
-  /** The peer goes from one state to the next, and tells everyone. */
+  /** Changes the peer's state and announces it to the swarm. */
   readonly enter: (state: PeerState) => void;
-  /** Applies what has arrived. */
+  /** Applies the received updates. */
   readonly absorb: () => Promise<void>;
   readonly signal: AbortSignal;
 }
 
 /**
- * Leads a peer to its first round: loads the replica while joining the others, waits until all are there, and until it is where
- * they are. Throws JOIN_FAILED, MANIFEST_MISMATCH, STATE_UNUSABLE, and what `ReplicaHost.start` throws.
+ * Prepares a peer for its first round. Loads the replica while joining the swarm, waits for the planned peers, and
+ * catches up with them. Throws JOIN_FAILED, MANIFEST_MISMATCH, STATE_UNUSABLE, or any error from `ReplicaHost.start`.
  */
 export async function startUp(components: StartupComponents, init: StartupInit): Promise<void> {
   const { network, members, exchange, reporter, checkpoints, replica } = components;
@@ -59,16 +59,16 @@ export async function startUp(components: StartupComponents, init: StartupInit):
   const [{ backend, shardSamples, testSamples }] = await Promise.all([startReplica(components, init), joined]);
   const parameters = config.totalParameters;
   reporter.say({ type: 'ready', shard: shard.number, parameters, backend, shardSamples, testSamples });
-  const ready = (level: boolean) => {
-    if (level) catchUp?.levelled();
+  const ready = (isCaughtUp: boolean) => {
+    if (isCaughtUp) catchUp?.levelled();
     enter('ready');
   };
   if (!(await bootstrap.meetAll(ready))) {
-    const came = `${members.contributing()} of ${config.peers} planned peers came`;
-    reporter.warn('PEERS_MISSING', `${came}, none with shard ${bootstrap.missingShards().join(', ')}: going on`);
+    const count = `only ${members.contributing()} of ${config.peers} planned peers joined`;
+    reporter.warn('PEERS_MISSING', `${count}; starting without shard ${bootstrap.missingShards().join(', ')}`);
   }
   if (!((await catchUp?.reachSwarm(absorb, signal)) ?? true)) {
-    reporter.warn('TOO_FAR_BEHIND', 'has not all that the others have: going on');
+    reporter.warn('TOO_FAR_BEHIND', 'timed out while catching up with the other peers; starting to train anyway');
   }
   reporter.say({ type: 'started', members: members.contributing() });
   enter('training');
@@ -79,7 +79,7 @@ async function startReplica(
   { shard, onSettled }: StartupInit,
 ): Promise<ReplicaInfo> {
   onSettled(shard.number);
-  // What begins with nothing need not wait for its data to ask the others for theirs.
+  // Without a checkpoint the version vector is empty, so the feeds can open before the data has loaded.
   const { isRestoring } = checkpoints;
   if (!isRestoring) exchange.open([]);
   const info = await checkpoints.startReplica();

@@ -5,20 +5,21 @@ import { lingerMs, retellMs } from './graceful-shutdown.ts';
 import type { Members } from './membership/members.ts';
 
 export interface VerdictInit {
-  /** Peers of the run, this one included. */
+  /** The planned number of peers, including this one. */
   readonly planned: number;
-  /** Whether the swarm ships what holds the target, as far as its peers have told; null while that is open. */
+  /** Returns whether a majority of the final models meet the target, or null if the vote is still undecided. */
   readonly verdict: () => boolean | null;
-  /** Tells everyone this peer's own judgement. */
+  /** Broadcasts this peer's vote. */
   readonly announce: () => void;
-  /** Asks to finish early. */
+  /** Aborts when the user requests an early stop. */
   readonly signal: AbortSignal;
 }
 
 /**
- * Waits until enough peers have judged what they would ship, for all go on together or none does.
+ * Waits for the peers to vote on whether their final models meet the target, so that either all of them stop or all of
+ * them resume training.
  *
- * @returns what they found; null where too few told in time
+ * @returns The result, or null if too few peers voted before the timeout.
  */
 export async function hearVotes(
   { clock, members }: { readonly clock: Clock; readonly members: Members },
@@ -29,7 +30,7 @@ export async function hearVotes(
   const tasks = new PeriodicTasks(clock);
   tasks.every(retellMs(planned), () => {
     announce();
-    // Who has fallen quiet is not waited for, and no word of it tells that.
+    // Count again, because no message signals that a peer has gone quiet and should no longer be waited for.
     again.notify();
   });
   try {

@@ -17,14 +17,15 @@ import type { Feeds } from '../feeds/feeds.ts';
 import type { Inbox } from '../feeds/inbox.ts';
 import type { Member } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';
+import { framesOfSum } from './local-frames.ts';
 
-/** Before sums that lack a peer are given up, and a last one that does not come to its end. */
+/** The timeout for all peers to join the collective, and for the last reduction to finish. */
 const PATIENCE_MS = 30_000;
 
 /** Transforms the sum of a round's updates in place, in fixed point and identically on every peer. */
 export type OuterStep = (sum: Int32Array) => void;
 
-/** A coordinator that reduces the updates of all peers after each round. */
+/** Returns a coordinator that sums the updates of all peers after each round, with the algorithm `sum`. */
 export function reducingBy(sum: SumName, createOuterStep?: (size: number) => OuterStep): CreateCoordinator {
   return ({ config, feeds: direct, admits, onInvalid, ...components }) => {
     const { layout, peers, exchange } = config;
@@ -57,25 +58,26 @@ export interface CollectiveComponents {
   readonly identity: Identity;
   readonly source: UpdateSource;
   readonly reader: UpdateReader;
-  /** Bring what is missing once there are no more sums. */
+  /** The feeds that deliver the remaining updates after the collective is dissolved. */
   readonly direct: Feeds;
 }
 
 export interface CollectiveInit {
   readonly sum: SumName;
-  /** Peers of the run. */
+  /** The planned number of peers. */
   readonly planned: number;
-  /** Parameters. */
+  /** The number of parameters. */
   readonly size: number;
-  /** What all make of a sum, to the bit; null takes it as it is. */
+  /** Applied to each sum. If null, the sum is used unchanged. */
   readonly outerStep: OuterStep | null;
   readonly admits: (peer: PeerName) => Promise<boolean>;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
 }
 
 /**
- * Synchronous training as others have it: after each round all peers add up their updates, and go on with the sum. As soon as one of them
- * goes or is done that is over for good, and direct feeds bring the rest, so that all end with the same.
+ * Conventional synchronous training: after each round, all peers sum their updates and apply the result. The collective
+ * is dissolved permanently as soon as any peer leaves or finishes. Direct feeds then deliver the remaining updates, so
+ * that all peers finish with the same weights.
  */
 export class Collective implements Feeds {
   readonly #components: CollectiveComponents;
@@ -86,16 +88,16 @@ export class Collective implements Feeds {
   #peers: readonly PeerName[] | null = null;
   #turn = 0;
   #adding: Promise<void> = Promise.resolve();
-  /** Whether a sum is under way that the next round needs. */
+  /** Whether a reduction is in progress. The next round must wait for it. */
   isAdding = false;
 
-  /** Registers its protocol: create it before the network starts. */
+  /** Registers a protocol handler, so it must be called before the network starts. */
   constructor(components: CollectiveComponents, init: CollectiveInit) {
     this.#components = components;
     this.#init = init;
     this.#channels = new PartChannels(components.network, { ...init, peers: init.planned });
     this.#releaseDirect = components.direct.hold();
-    // A server listens to it for each peer; Node warns from eleven on.
+    // A parameter server adds one listener per peer, and Node.js warns about more than ten by default.
     setMaxListeners(0, this.#end.signal);
     void this.#watch();
   }
@@ -125,19 +127,22 @@ export class Collective implements Feeds {
     return this.#components.direct.hold();
   }
 
-  /** Whether all peers hold the same after each round. */
+  /** Whether the collective is still active, so that all peers have the same weights after each round. */
   get isOfAll(): boolean {
     return !this.#end.signal.aborted;
   }
 
-  /** What this peer has just published goes into the next sum. */
+  /** Starts a reduction with the update that this peer has just published. */
   published(origin: OriginKey, bytes: Uint8Array): void {
     if (this.#end.signal.aborted) return;
     this.isAdding = true;
     this.#adding = this.#add(origin, bytes);
   }
 
-  /** No more rounds. What was published last goes into a sum where all others have theirs for it, and else to each as it is. */
+  /**
+   * Waits for the current reduction and dissolves the collective. If that reduction fails, the direct feeds deliver
+   * this peer's last update.
+   */
   async dissolve(): Promise<void> {
     const patience = new Timeout(this.#components.clock, PATIENCE_MS);
     await Promise.race([this.#adding, patience.wait()]);
@@ -167,10 +172,12 @@ export class Collective implements Feeds {
       };
       const { total, shares } = await sums[this.#init.sum](addends);
       this.#init.outerStep?.(total);
-      // The own part is there already.
+      // This peer has already applied its own update.
       subtractFrom(total, delta.values);
       requireSound(total, shares, this.#peers);
-      inbox.acceptSum(shares.slice(1), total, frame);
+      for (const [origin, sumFrame] of framesOfSum(shares.slice(1), total, frame, inbox.arrived)) {
+        inbox.acceptUnlogged(origin, sumFrame);
+      }
     } catch (error) {
       if (!isFailure(error)) throw error;
       this.#release();
@@ -180,8 +187,8 @@ export class Collective implements Feeds {
   }
 
   /**
-   * All peers of the run, in one order for all of them, once they are there: the first ones begin a little before the last. Who comes when
-   * the others have added up already ends the sums.
+   * Waits for all planned peers, since some start slightly earlier than others, and returns their sorted names.
+   * Dissolves the collective on a timeout, or if the others have already completed a reduction without this peer.
    */
   async #gather(): Promise<PeerName[]> {
     const { network, clock, members, inbox, identity } = this.#components;
@@ -197,7 +204,9 @@ export class Collective implements Feeds {
     return [network.self, ...members.live().map(({ name }) => name)].sort();
   }
 
-  /** Ends the sums once one of the peers has gone, takes updates as they are, or will have no part in the sum that is under way. */
+  /**
+   * Dissolves the collective once any peer dies, subscribes to a direct feed, or stops before the current reduction.
+   */
   async #watch(): Promise<void> {
     const { members, inbox, source, identity } = this.#components;
     const { signal } = this.#end;
@@ -220,13 +229,16 @@ export class Collective implements Feeds {
   }
 }
 
-/** Whoever passes a sum on may have changed it. What one update may not be, all together are not, either. Throws MESSAGE_INVALID. */
+/**
+ * Validates a sum, which any peer that forwarded it may have altered. The sum has the same bounds as a single update.
+ * Throws MESSAGE_INVALID.
+ */
 function requireSound(sum: Int32Array, shares: readonly Share[], peers: readonly PeerName[]): void {
   const invalid = (field: string, problem: string) =>
     new MurmurError({ code: 'MESSAGE_INVALID', message: 'sum', field, problem });
   const names = new Set(shares.map(({ origin }) => peerOf(origin)));
   if (shares.length !== peers.length || !peers.every((name) => names.has(name))) {
-    throw invalid('shares', 'are not one of each peer');
+    throw invalid('shares', 'must contain exactly one entry per peer');
   }
   if (!isWithin(sum)) throw invalid('values', 'are out of bounds');
 }

@@ -4,7 +4,7 @@ import type { Strategy } from '../exchange/strategy.ts';
 import type { PublisherComponents } from '../replica/publisher.ts';
 import { type PartCoder, PartitionPublisher } from '../strategies/partition-publisher.ts';
 
-/** The control that pays for everything: every step, whole and in float32, from every peer to every peer, all in step. */
+/** Synchronous SGD without compression: every peer sends every step to every other peer in float32. */
 export const dense: Strategy = {
   isShared: true,
   isAdjustable: false,
@@ -14,7 +14,7 @@ export const dense: Strategy = {
   createPublisher: (components) => new PartitionPublisher(components, allEntries(components)),
 };
 
-/** All entries of a partition. */
+/** Encodes every entry of a partition. */
 export function allEntries(
   { config: { layout }, replica, entries }: PublisherComponents,
   code: UpdateCode = denseFp32Code,
@@ -25,3 +25,26 @@ export function allEntries(
     return { code: code.id, ...code.encode(residual, null, { layout, range, unit }) };
   };
 }
+
+/** Ako: after every step, a peer sends one whole partition of its accumulated steps. */
+export const ako: Strategy = {
+  isShared: true,
+  isAdjustable: false,
+  fixed: { control: 'fixed', localSteps: 1, density: 1, warmup: [], lookahead: 1 },
+  settings:
+    ({ exchange }) =>
+    () => ({ localSteps: 1, partitions: exchange.partitions, density: 1 }),
+  createPublisher: (components) => new PartitionPublisher(components, allEntries(components)),
+};
+
+/** No communication: each peer applies only its own updates, and so trains its own model. */
+export const none: Strategy = {
+  isShared: false,
+  isAdjustable: false,
+  fixed: {},
+  settings:
+    ({ exchange }) =>
+    () => ({ localSteps: exchange.localSteps, partitions: 1, density: 1 }),
+  lookahead: 1,
+  createPublisher: (components) => new PartitionPublisher(components, allEntries(components)),
+};

@@ -14,17 +14,17 @@ import {
   decodeCheckpoint,
   encodeCheckpoint,
   maxCheckpointBytes,
+  unusable,
 } from './checkpoint-format.ts';
 import { parseSavedManifest, resumeConflict } from './saved-manifest.ts';
-import { unusable } from './state-failures.ts';
 
-/** Between two checkpoints: what a crash loses of a peer's learning is little beside what it has published. */
+/** The default interval between checkpoints. A crash loses little, because most of a peer's progress is published. */
 export const DEFAULT_CHECKPOINT_SECONDS = 15;
 
 export interface CheckpointsComponents {
   readonly clock: Clock;
   readonly replica: ReplicaHost;
-  /** Null where none are kept. */
+  /** Null if checkpoints are disabled. */
   readonly store: CheckpointStore | null;
   readonly swarm: SwarmClock;
   readonly counters: Counters;
@@ -34,14 +34,14 @@ export interface CheckpointsComponents {
 export interface CheckpointsInit {
   readonly manifest: RunDescription;
   readonly peer: PeerName;
-  /** Settled by the checkpoint where nothing else has. */
+  /** If the shard is not known yet, it is taken from the checkpoint. */
   readonly shard: OwnShard;
   readonly parameters: number;
-  /** Between two: as much learning is lost at the most when the process dies. */
+  /** The interval between checkpoints, which bounds how much training a crash can lose. */
   readonly everyMs: number;
 }
 
-/** A peer's checkpoints: read at its start, made between rounds, written beside them. */
+/** Loads a peer's checkpoint at startup, creates new ones between rounds, and writes them in the background. */
 export class Checkpointer {
   readonly #components: CheckpointsComponents;
   readonly #init: CheckpointsInit;
@@ -55,7 +55,7 @@ export class Checkpointer {
     this.#lastMs = components.clock.nowMs();
   }
 
-  /** Reads the latest checkpoint. Throws STATE_UNUSABLE where it is damaged, or of another run. */
+  /** Reads the latest checkpoint. Throws STATE_UNUSABLE if it is corrupt or belongs to a different run. */
   async load(): Promise<void> {
     const { store } = this.#components;
     if (store !== null) this.#found = await sound(store.place, this.#load(store));
@@ -67,8 +67,8 @@ export class Checkpointer {
   }
 
   /**
-   * Starts the replica from the checkpoint that was loaded, or anew where there is none. Throws what `ReplicaHost.start` throws,
-   * and STATE_UNUSABLE where it is none of this model, or of a peer whose updates nobody takes any more.
+   * Starts the replica from the loaded checkpoint, or from scratch if there is none. Throws STATE_UNUSABLE if the
+   * checkpoint is for a different model or the peer has restarted too often, and any error from `ReplicaHost.start`.
    */
   async startReplica(): Promise<ReplicaInfo> {
     const { replica, swarm, counters, reporter, store, clock } = this.#components;
@@ -88,22 +88,22 @@ export class Checkpointer {
     return info;
   }
 
-  /** The others drop what an incarnation too many publishes, and cannot tell it. */
+  /** Fails if the peer has used all its origins, because other peers would silently drop its updates. */
   #refuseOneTooMany(vector: ReplicaInfo['vector'], place: string): void {
     const own = vector.filter(([origin]) => peerOf(origin) === this.#init.peer);
     if (own.length < MAX_INCARNATIONS) return;
-    const hint = 'give the peer an empty --state folder: it then joins under a new name';
-    throw unusable(place, `the peer has published in ${own.length} processes, as many as its name may`, hint);
+    const hint = 'use an empty --state folder to join as a new peer';
+    throw unusable(place, `this peer has been started ${own.length} times, which is the limit for one identity`, hint);
   }
 
-  /** Between rounds: makes one where it is time, and the one before is written. */
+  /** Creates a checkpoint if one is due and the previous one has been written. Call it between rounds. */
   async keepUp(): Promise<void> {
     const { store, clock } = this.#components;
     if (store === null || this.#writing !== null) return;
     if (clock.nowMs() - this.#lastMs >= this.#init.everyMs) await this.#make(store);
   }
 
-  /** Makes one whether it is time or not, and waits until it is written. */
+  /** Creates a checkpoint immediately and waits until it is written. */
   async now(): Promise<void> {
     const { store } = this.#components;
     if (store === null) return;
@@ -112,7 +112,7 @@ export class Checkpointer {
     await this.#writing;
   }
 
-  /** Waits until the one that was made last is written. */
+  /** Waits until the latest checkpoint is written. */
   async written(): Promise<void> {
     await this.#writing;
   }
@@ -122,18 +122,22 @@ export class Checkpointer {
     const bytes = await store.load(maxCheckpointBytes(parameters));
     if (bytes === null) return null;
     const checkpoint = decodeCheckpoint(bytes, parameters);
-    const hint = 'name another --state folder, or start with the manifest and shard that it was made with';
+    const hint = 'use a different --state folder, or start the peer with its original manifest and shard';
     this.#requireSameRun(checkpoint, store.place);
     shard.known ??= checkpoint.shard;
     if (checkpoint.shard === shard.known) return checkpoint;
-    throw unusable(store.place, `shard: is ${checkpoint.shard}, not ${shard.known}`, hint);
+    throw unusable(
+      store.place,
+      `was written for shard ${checkpoint.shard}, but this peer has shard ${shard.known}`,
+      hint,
+    );
   }
 
   #requireSameRun({ manifest: digest, manifestJson }: Checkpoint, place: string): void {
     const { manifest } = this.#init;
     if (digest === manifestDigest(manifest)) return;
     if (manifestJson === null) {
-      const problem = 'was written under another manifest, and this older format does not record which field differs';
+      const problem = 'was written with a different manifest, and its older format does not record which field differs';
       const hint = 'resume once with the original manifest to upgrade it; limits and target may change after that';
       throw unusable(place, problem, hint);
     }
@@ -143,7 +147,7 @@ export class Checkpointer {
     throw unusable(place, conflict, hint);
   }
 
-  /** Returns when the replica goes on; writing takes as long as the disk does. */
+  /** Creates a checkpoint and starts writing it. Returns as soon as training can continue. */
   async #make(store: CheckpointStore): Promise<void> {
     const { clock, replica, swarm, counters, reporter } = this.#components;
     const startMs = clock.nowMs();
@@ -164,7 +168,7 @@ export class Checkpointer {
         await store.save(bytes);
         reporter.say({ type: 'checkpointed', rounds, bytes: bytes.length, heldSeconds });
       } catch (error) {
-        // The one before stands, and the next may do better.
+        // Only warn: the previous checkpoint is intact, and the next write may succeed.
         if (!isFailure(error)) throw error;
         reporter.warn(error.code, error.message);
       } finally {
@@ -175,12 +179,12 @@ export class Checkpointer {
   }
 }
 
-/** What is wrong with the checkpoint's content is told with its place. */
+/** Converts a MESSAGE_INVALID error from `action` to a STATE_UNUSABLE error that names the checkpoint file. */
 async function sound<T>(place: string, action: Promise<T>): Promise<T> {
   try {
     return await action;
   } catch (error) {
     if (!isFailure(error, 'MESSAGE_INVALID')) throw error;
-    throw unusable(place, error.message, 'give the peer an empty --state folder: it then joins anew');
+    throw unusable(place, error.message, 'use an empty --state folder to join as a new peer');
   }
 }

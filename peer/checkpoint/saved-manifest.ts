@@ -8,13 +8,13 @@ import {
 } from '../../src/run-identity.ts';
 import { invalidCheckpoint } from '../replica/runner-state.ts';
 
-/** These decide only when a run evaluates and ends, so a resumed run may change them. */
+/** These sections determine only when a run evaluates and stops, so they may change on resume. */
 const CHANGEABLE: readonly ManifestSection[] = ['limits', 'target', 'evaluation'];
 /** Paths differ between machines without changing the run. */
 const LOCAL_FIELDS = ['path', 'testPath'];
 const MAX_QUOTED_LENGTH = 40;
 
-/** The manifest that a checkpoint stores. Throws MESSAGE_INVALID. */
+/** Parses the manifest that is stored in a checkpoint. Throws MESSAGE_INVALID. */
 export function parseSavedManifest(json: string): RunDescription {
   try {
     const manifest = withCurrentNames(JSON.parse(json) as RunDescription);
@@ -26,7 +26,7 @@ export function parseSavedManifest(json: string): RunDescription {
   }
 }
 
-/** Names the first field that prevents resuming a checkpoint of `saved` under `current`, or returns null. */
+/** Describes the first difference between two manifests that prevents resuming, or returns null if there is none. */
 export function resumeConflict(saved: RunDescription, current: RunDescription): string | null {
   const savedDigests = manifestDigests(saved);
   const digests = manifestDigests(current);

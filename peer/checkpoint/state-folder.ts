@@ -3,20 +3,18 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { type Disk, DRAFT_PREFIX } from '../../src/support/disk.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
-import { checkpointFile } from './checkpoint-file.ts';
-import type { CheckpointStore } from './checkpoint-format.ts';
-import { unusable, usable } from './state-failures.ts';
+import { type CheckpointStore, unusable } from './checkpoint-format.ts';
 
-/** A private key takes some 70 bytes. */
+/** A generous limit. A private key takes about 70 bytes. */
 const MAX_KEY_BYTES = 4096;
-/** Nobody else may read it, at no moment. */
+/** The key file is readable only by its owner, from the moment it is created. */
 const KEY_MODE = 0o600;
-/** Another one after every start of the machine; Linux has it. */
+/** On Linux, this file holds an ID that changes with every boot. */
 const BOOT_ID_PATH = '/proc/sys/kernel/random/boot_id';
 
 /**
- * What a peer keeps between its processes: the key that is its name, and its latest checkpoint. One process at a time
- * holds the folder, by a file that says which; that of a process that was killed is taken over.
+ * The `--state` folder, which holds a peer's identity key and latest checkpoint across restarts. A lock file restricts
+ * the folder to one process at a time. The lock of a dead process is taken over.
  */
 export class StateFolder {
   readonly #disk: Disk;
@@ -29,7 +27,7 @@ export class StateFolder {
     this.checkpoints = checkpointFile(disk, folder);
   }
 
-  /** Makes the folder where there is none. Throws STATE_UNUSABLE where another process holds it, or it cannot be written. */
+  /** Creates the folder if needed and locks it. Throws STATE_UNUSABLE if it is locked or not writable. */
   static async open(disk: Disk, folder: string): Promise<StateFolder> {
     try {
       await mkdir(folder, { recursive: true });
@@ -41,13 +39,13 @@ export class StateFolder {
       throw unusable(
         folder,
         `cannot be used (${codeOf(error)})`,
-        'make it writable, with room to spare, or name another',
+        'make sure that the folder is writable and the disk is not full, or use a different --state folder',
       );
     }
     return new StateFolder(disk, folder);
   }
 
-  /** The key kept here, or else a new one, which is kept from now on. */
+  /** Returns the stored identity key. If there is none, generates one with `draw` and stores it. */
   async key<T>({ draw, read }: { draw: () => Promise<Uint8Array>; read: (bytes: Uint8Array) => T }): Promise<T> {
     const path = join(this.#folder, 'identity.key');
     let bytes = await usable(path, this.#disk.read(path, MAX_KEY_BYTES));
@@ -58,16 +56,34 @@ export class StateFolder {
     try {
       return read(bytes);
     } catch {
-      throw unusable(
-        path,
-        'is no private key',
-        'give the peer an empty --state folder: it then joins under a new name',
-      );
+      throw unusable(path, 'is not a valid private key', 'use an empty --state folder to join as a new peer');
     }
   }
 
   async close(): Promise<void> {
     await rm(lockIn(this.#folder), { force: true });
+  }
+}
+
+/** Creates a store that keeps a peer's latest checkpoint in its state folder. */
+function checkpointFile(disk: Disk, folder: string): CheckpointStore {
+  const place = join(folder, 'checkpoint');
+  return {
+    place,
+    load: (maxBytes) => usable(place, disk.read(place, maxBytes)),
+    save: (checkpoint) => usable(place, disk.replace(place, checkpoint)),
+  };
+}
+
+/** Converts a disk error from `action` to STATE_UNUSABLE, because the original error is worded for data sets. */
+async function usable<T>(path: string, action: Promise<T>): Promise<T> {
+  try {
+    return await action;
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    const { failure } = error;
+    const problem = failure.code === 'DATA_CORRUPT' ? failure.problem : 'cannot be read or written';
+    throw unusable(path, problem, failure.code === 'DATA_MISSING' ? failure.hint : 'use a different --state folder');
   }
 }
 
@@ -79,7 +95,7 @@ async function lock(folder: string): Promise<void> {
   for (;;) {
     if (await take(path, self)) return;
     const content = await contentOf(path);
-    // Let go meanwhile.
+    // The lock was released in the meantime.
     if (content === null) continue;
     const holder = readHolder(content);
     if (holder !== null && mayRun(holder, self)) throw inUse(path, holder);
@@ -87,15 +103,15 @@ async function lock(folder: string): Promise<void> {
   }
 }
 
-/** A process, as its lock names it. */
+/** The process that holds a lock. */
 interface Holder {
   readonly pid: number;
-  /** Since which start of its machine; `-` where the system does not tell. */
+  /** The boot ID of the machine, or `-` if the system has none. */
   readonly boot: string;
   readonly host: string;
 }
 
-/** Null where a lock holds something else: no process of this program wrote it. */
+/** Parses a lock file. Returns null if the content is not in the expected format. */
 function readHolder(content: string): Holder | null {
   const [, pid, boot, host] = /^(\d+) (\S+) (.+)\n$/.exec(content) ?? [];
   return pid === undefined ? null : { pid: Number(pid), boot: boot!, host: host! };
@@ -105,7 +121,7 @@ async function bootId(): Promise<string> {
   return (await readFile(BOOT_ID_PATH, 'utf8').catch(() => '')).trim() || '-';
 }
 
-/** The lock appears with its content, so that nobody finds it empty. */
+/** Tries to take the lock. Hard-linking a complete file ensures that no process ever reads an empty lock. */
 async function take(path: string, { pid, boot, host }: Holder): Promise<boolean> {
   const draft = `${path}.${host}.${pid}`;
   try {
@@ -120,7 +136,7 @@ async function take(path: string, { pid, boot, host }: Holder): Promise<boolean>
   }
 }
 
-/** Null where there is no lock. */
+/** Returns the content of the lock file, or null if it does not exist. */
 async function contentOf(path: string): Promise<string | null> {
   try {
     return await readFile(path, 'utf8');
@@ -131,8 +147,9 @@ async function contentOf(path: string): Promise<string | null> {
 }
 
 /**
- * Whether a holder may still run, which cannot be known of another host: containers on one volume are such. Ids are given
- * again: after a start of the machine, or in a container that restarts, where a process often gets that of the one before.
+ * Whether the holder of a lock may still be running. A holder on another host, such as a container that shares the
+ * volume, cannot be checked and is assumed to be running. Process IDs are reused after a reboot, and a restarted
+ * container often gets the same ID as before.
  */
 function mayRun({ pid, boot, host }: Holder, self: Holder): boolean {
   if (host !== self.host) return true;
@@ -145,7 +162,10 @@ function mayRun({ pid, boot, host }: Holder, self: Holder): boolean {
   }
 }
 
-/** Two processes may find the same lock stale: it is moved away first, and back where it is by then another's. */
+/**
+ * Removes a stale lock. Two processes may try this at once, so the file is first renamed, and is restored if it turns
+ * out to be the other process's new lock.
+ */
 async function removeStale(path: string, content: string): Promise<void> {
   const aside = `${path}.${hostname()}.${process.pid}.stale`;
   try {
@@ -158,8 +178,8 @@ async function removeStale(path: string, content: string): Promise<void> {
 }
 
 function inUse(path: string, { pid, host }: Holder): MurmurError {
-  const hint = `give every peer a --state folder of its own; where that process is gone, delete ${path}`;
-  return unusable(path, `process ${pid} on ${host} holds this folder`, hint);
+  const hint = `give each peer its own --state folder, or delete ${path} if that process is no longer running`;
+  return unusable(path, `the folder is in use by process ${pid} on ${host}`, hint);
 }
 
 function codeOf(error: unknown): string | undefined {

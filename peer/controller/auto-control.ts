@@ -17,17 +17,19 @@ import { RoundMeter, type RoundsSeen } from './round-meter.ts';
 import { TransitMeter } from './transit-meter.ts';
 import { bytesPerSecondOf, type Conditions, frameBytesOf, LOW_DENSITY, tune } from './tune.ts';
 
-/** Between two decisions: long enough for receivers to have told what they took, which they do once a second at least. */
+/** The interval between decisions. Receivers acknowledge at least once per second, so each decision has new data. */
 export const DECISION_MS = 1_000;
-/** A stated budget is aimed at from below: it is never exceeded by more than a twentieth. */
+/** The controller aims at this fraction of the budget, so that it never overshoots by more than 5%. */
 const BUDGET_SHARE = 0.95;
-/** A density that changes by less leaves everything as it is. */
+/** Relative density changes smaller than this are ignored. */
 const NOTICED_CHANGE = 0.04;
-/** Of what is allowed, at least so much is for updates: what peers meet with is a burst. */
+/**
+ * Updates get at least this fraction of the allowed rate, because other traffic, such as handshakes, comes in bursts.
+ */
 const LEAST_UPDATE_SHARE = 0.5;
-/** What every transit varies by, beside two rounds: the timers of both ends. */
+/** The normal variation in transit time caused by the timers at both ends. Two round times are allowed on top of it. */
 const TRANSIT_SLACK_MS = 150;
-/** What foretells the egress is out by no more: anything else is a moment's burst. */
+/** The cap on the correction of the predicted egress. A larger error is treated as a transient burst. */
 const MAX_CORRECTION = 4;
 
 export interface AutoComponents {
@@ -46,15 +48,15 @@ export interface AutoInit {
   readonly strategy: Strategy;
 }
 
-/** Who says how much the rounds of a peer take and tell. */
+/** Chooses the local steps, partitions and density of each round. */
 export interface ExchangeControl {
-  /** For the round that starts now. */
+  /** Returns the settings for the round that is starting. */
   setting(swarmSamples: number): ExchangeSetting;
-  /** A round is over. */
+  /** Called after each round. */
   ended(output: RoundOutput): void;
 }
 
-/** The control that the manifest asks for. */
+/** Creates the automatic controller if the manifest and the strategy allow it, and a fixed schedule otherwise. */
 export function createControl(components: AutoComponents, init: AutoInit): ExchangeControl {
   const { config, strategy } = init;
   if (strategy.isAdjustable && config.exchange.control === 'auto') return new AutoControl(components, init);
@@ -62,8 +64,8 @@ export function createControl(components: AutoComponents, init: AutoInit): Excha
 }
 
 /**
- * Sets local steps, partitions and density together, about once a second, so that what leaves this peer stays at its
- * budget, or at what its link carries, and tells every decision (docs/algorithm.md, The controller).
+ * Adjusts the local steps, partitions and density about once per second, to keep this peer's egress at its budget or at
+ * the capacity of its link. Each change emits a `tuned` event. See docs/algorithm.md.
  */
 class AutoControl implements ExchangeControl {
   readonly #components: AutoComponents;
@@ -74,14 +76,14 @@ class AutoControl implements ExchangeControl {
   #capacity: LinkCapacity | null = null;
   #setting: ExchangeSetting;
   #startMs: number | null = null;
-  /** Of the counters, at the last decision. */
+  /** The value of `counters.blockedMs` at the last decision. */
   #blockedMs = 0;
 
   constructor(components: AutoComponents, init: AutoInit) {
     const { localSteps, partitions, density, budgetBytesPerSecond } = init.config.exchange;
     this.#components = components;
     this.#init = init;
-    // Without a budget it begins in the middle of what is worth saying: where that is too much a queue tells it late.
+    // Without a budget, start in the middle of the useful density range, because congestion is detected late.
     this.#setting = { localSteps, partitions, density: budgetBytesPerSecond === null ? 2 * LOW_DENSITY : density };
     this.#budgetBytesPerSecond = budgetBytesPerSecond;
     this.#rounds = new RoundMeter(components, isGossip(init.config));
@@ -166,7 +168,7 @@ class AutoControl implements ExchangeControl {
 
   #capacityFrom(sentBytesPerSecond: number): LinkCapacity {
     const budget = this.#budgetBytesPerSecond;
-    // A budget is taken to be what the link carries, until a queue tells otherwise.
+    // Assume that the link can carry the budget until a queue shows otherwise.
     this.#capacity ??=
       budget === null
         ? new LinkCapacity(sentBytesPerSecond, Number.POSITIVE_INFINITY)
@@ -175,7 +177,7 @@ class AutoControl implements ExchangeControl {
   }
 }
 
-/** What publications take over what was foretold: longer or shorter ones, and more or fewer copies of them. */
+/** Returns the ratio of actual to predicted egress, from the measured frame size and number of copies sent. */
 function correctionOf({ length, copies }: RoundsSeen, receivers: number): number {
   const quotient = (length * (copies ?? receivers)) / receivers;
   return Math.min(MAX_CORRECTION, Math.max(1 / MAX_CORRECTION, quotient));

@@ -1,60 +1,60 @@
-/** Of what the link carries, so much is used: the rest lets a queue drain that chance has left. */
+/** The fraction of the link's capacity to use. The headroom lets incidental queues drain. */
 const USED_SHARE = 0.9;
-/** From this share of what is allowed on it is the link that bounds what is sent, and there is more to learn of it. */
+/** The estimate grows only while at least this fraction of the allowed rate is in use. */
 const PROBING_SHARE = 0.7;
-/** Growth a second until a queue is first seen, and after that. */
+/** The growth factor per second, before and after the first queue is observed. */
 const FIRST_GROWTH = 1.35;
 const LATER_GROWTH = 1.15;
-/** Of a longer time between two looks no more counts: a step too far fills a queue. */
+/** The most time that counts toward one growth step, because too large a step would fill a queue. */
 const MAX_GROWTH_SECONDS = 3;
-/** After a queue was seen nothing grows for this long: what was just measured holds for a while. */
+/** The estimate does not grow for this long after a queue is observed. */
 const HOLD_MS = 5_000;
 /**
- * From look to look at least this is left, first and while the queue still grows: mostly it is the own probing that filled
- * it, and words of what was taken come late where the others' links are full, too.
+ * The estimate falls by at most these factors per observation: when a queue appears, and while it keeps growing. The
+ * fall is limited because probing causes most queues, and because congested receivers acknowledge late.
  */
 const FIRST_FALL = 0.7;
 const LATER_FALL = 0.6;
-/** A queue is drained within this time, but never by less than a tenth of the link going to what is new. */
+/** The controller aims to drain a queue within this time, but keeps `LEAST_SHARE` of the rate for new updates. */
 const DRAIN_MS = 5_000;
 const LEAST_SHARE = 0.1;
 
-/** What was seen of a link since the last look, in bytes a second. */
+/** Measurements of the outgoing link since the previous observation. */
 export interface LinkObservation {
   readonly nowMs: number;
   readonly elapsedMs: number;
   readonly sentBytesPerSecond: number;
-  /** What came through, by what the receivers told that they took; null where that cannot be told. */
+  /** The delivery rate according to acknowledgments, or null if it is unknown. */
   readonly deliveredBytesPerSecond: number | null;
-  /** Time that a publication waits before it leaves, beyond what is usual; 0 where there is no queue. */
+  /** The queuing delay: how much longer than usual updates take to be delivered. It is 0 if there is no queue. */
   readonly queueMs: number;
 }
 
 /**
- * What a link carries, learned as a congestion controller does: it grows until a queue builds up, and then is what came
- * through while it did.
+ * Estimates the capacity of the outgoing link, as a congestion controller does. The estimate grows until a queue builds
+ * up, and then falls to the measured delivery rate.
  */
 export class LinkCapacity {
   readonly #mostBytesPerSecond: number;
   #bytesPerSecond: number;
   #queueMs = 0;
-  /** `#bytesPerSecond` as a queue was first seen. */
+  /** The estimate at the time the current queue was first observed. */
   #beforeQueue = 0;
   #holdUntilMs = Number.NEGATIVE_INFINITY;
   #growth = FIRST_GROWTH;
 
-  /** @param mostBytesPerSecond a stated budget, to which the link is never used beyond; infinite where there is none */
+  /** @param mostBytesPerSecond The configured budget, which is never exceeded, or infinity if there is none. */
   constructor(startBytesPerSecond: number, mostBytesPerSecond: number) {
     this.#mostBytesPerSecond = mostBytesPerSecond;
     this.#bytesPerSecond = Math.min(startBytesPerSecond, mostBytesPerSecond / USED_SHARE);
   }
 
-  /** What all may take together in the long run. */
+  /** The sustainable rate for all traffic. */
   get lastingBytesPerSecond(): number {
     return Math.min(this.#mostBytesPerSecond, USED_SHARE * this.#bytesPerSecond);
   }
 
-  /** And for now: less while a queue drains. */
+  /** The rate allowed right now. It is below the sustainable rate while a queue drains. */
   get allowedBytesPerSecond(): number {
     return this.lastingBytesPerSecond * Math.max(LEAST_SHARE, 1 - this.#queueMs / DRAIN_MS);
   }
@@ -67,7 +67,7 @@ export class LinkCapacity {
     const { nowMs, elapsedMs, sentBytesPerSecond, deliveredBytesPerSecond, queueMs } = seen;
     const isBound = sentBytesPerSecond >= PROBING_SHARE * this.allowedBytesPerSecond;
     if (queueMs > 0) {
-      // What is measured may still be from before the link changed: it is set right as long as the queue lasts.
+      // The measured rate may predate a change in the link, so keep correcting the estimate while the queue lasts.
       const isNew = this.#queueMs === 0;
       if (isNew) this.#beforeQueue = this.#bytesPerSecond;
       const fall = isNew ? FIRST_FALL : queueMs > this.#queueMs ? LATER_FALL : 1;

@@ -2,25 +2,25 @@ import type { Network, Traffic } from '../../protocols/network.ts';
 import type { Inbox } from '../feeds/inbox.ts';
 import type { RoundOutput } from '../replica/replica-host.ts';
 
-/** What was seen longer ago than this counts for little. */
+/** The time constant of the moving averages. */
 const MEMORY_MS = 3_000;
-/** In a gossip rounds are long, and new subscriptions come in waves, ten to twenty seconds apart. */
+/** Gossip needs a longer time constant. Its rounds are long, and subscriptions come in waves 10 to 20 s apart. */
 const GOSSIP_MEMORY_MS = 30_000;
-/** The first decisions of a gossip see vectors and names of all origins, told once: they foretell nothing. */
+/** With gossip, this many initial measurements are skipped, because they include one-time subscription traffic. */
 const MEETINGS = 2;
 
-/** What rounds were like since the last decision. */
+/** Statistics of the rounds since the last decision. */
 export interface RoundsSeen {
   readonly stepMs: number;
-  /** What a round takes beside its local steps, evaluations included. */
+  /** The time per round outside the local steps, including evaluations. */
   readonly restMs: number;
-  /** All told. */
+  /** The outgoing rate of all traffic. */
   readonly sentBytesPerSecond: number;
-  /** What leaves beside updates, of late. */
+  /** The recent outgoing rate of all traffic other than updates. */
   readonly otherBytesPerSecond: number;
-  /** Length of what was published of late, over what was foretold. */
+  /** The recent ratio of actual to predicted frame size. */
   readonly length: number;
-  /** Bytes of updates that left of late for each that was published; null where that cannot be told. */
+  /** The recent ratio of update bytes sent to bytes published, or null if it is unknown. */
   readonly copies: number | null;
   readonly residualShare: number;
   readonly residualMs: number;
@@ -32,9 +32,10 @@ interface Metered {
 }
 
 /**
- * Counts what this peer's rounds take and what leaves it, from decision to decision. In a gossip everybody relays alike in
- * the long run, but not at any moment. So there it is told what leaves a peer on average: that is what comes in, since all
- * that is sent is received.
+ * Measures round times and egress between the controller's decisions.
+ *
+ * With gossip, the relay load is balanced only in the long run. The meter then uses this peer's ingress as an estimate
+ * of the average egress, since every byte that is sent is also received.
  */
 export class RoundMeter {
   readonly #network: Metered['network'];
@@ -46,11 +47,11 @@ export class RoundMeter {
   #residualMs = 0;
   #publishedBytes = 0;
   #foretoldBytes = 0;
-  /** At the last decision. */
+  /** The traffic counters at the last decision. */
   #traffic: Traffic;
   #acceptedBytes: number;
   readonly #gossips: boolean;
-  /** Decisions that still see what peers meet with. */
+  /** The number of initial measurements that remain to be skipped. */
   #meetings: number;
   readonly #lengths: FadingQuotient;
   readonly #copies = new FadingQuotient(MEMORY_MS);
@@ -67,13 +68,13 @@ export class RoundMeter {
     this.#others = new FadingQuotient(gossips ? GOSSIP_MEMORY_MS : MEMORY_MS);
   }
 
-  /** From here on bytes count. */
+  /** Starts counting bytes from now. */
   begin(): void {
     this.#traffic = this.#network.traffic();
     this.#acceptedBytes = this.#inbox.acceptedBytes;
   }
 
-  /** @param foretoldBytes length that the round's publication was to have */
+  /** Records a round. `predictedBytes` is the size that its frame was predicted to have. */
   ended({ localSteps, computeMs, residualShare, residualMs, frame }: RoundOutput, foretoldBytes: number): void {
     this.rounds++;
     this.#localSteps += localSteps;
@@ -84,10 +85,10 @@ export class RoundMeter {
     this.#foretoldBytes += foretoldBytes;
   }
 
-  /** What was seen since this was last called, after at least one round. */
+  /** Returns and resets the statistics. At least one round must have ended since the last call. */
   take(elapsedMs: number, blockedMs: number): RoundsSeen {
     const sentBytes = this.#weigh(elapsedMs);
-    // Rounds take a millisecond at least, whatever the clocks say.
+    // Assume at least one millisecond per round, in case the clock is coarse.
     const activeMs = Math.max(this.rounds, elapsedMs - blockedMs);
     const seen = {
       stepMs: this.#computeMs / this.#localSteps,
@@ -110,7 +111,7 @@ export class RoundMeter {
     return seen;
   }
 
-  /** Returns the bytes that left since the last decision. */
+  /** Updates the moving averages, and returns the number of bytes sent since the last decision. */
   #weigh(elapsedMs: number): number {
     const { bytesSent, bytesReceived, sentByKind } = this.#network.traffic();
     const sentBytes = bytesSent - this.#traffic.bytesSent;
@@ -130,8 +131,8 @@ export class RoundMeter {
 }
 
 /**
- * One sum over another, in which what was added longer ago than its memory counts for little. Other than a mean of
- * quotients it is not led astray where the two come at different moments.
+ * The ratio of two exponentially decaying sums. Unlike a mean of ratios, it stays accurate if the numerator and the
+ * denominator are counted at different times.
  */
 export class FadingQuotient {
   readonly #memoryMs: number;
@@ -142,14 +143,14 @@ export class FadingQuotient {
     this.#memoryMs = memoryMs;
   }
 
-  /** @param elapsedMs since this was last called */
+  /** @param elapsedMs The time since the previous call. */
   add(dividend: number, divisor: number, elapsedMs: number): void {
     const kept = Math.exp(-elapsedMs / this.#memoryMs);
     this.#dividend = kept * this.#dividend + dividend;
     this.#divisor = kept * this.#divisor + divisor;
   }
 
-  /** Null before there is anything to divide by. */
+  /** The ratio, or null while the denominator is zero. */
   get value(): number | null {
     return this.#divisor > 0 ? this.#dividend / this.#divisor : null;
   }

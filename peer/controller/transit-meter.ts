@@ -1,8 +1,8 @@
-/** Publications of which the time is kept: more than any staleness bound leaves untaken for long. */
+/** The maximum number of unacknowledged updates to track. It is well above any practical staleness bound. */
 const REMEMBERED = 4096;
-/** Span over which the rate of what is taken is measured. */
+/** The window over which the acknowledgment rate is measured. */
 const RATE_SPAN_MS = 3_000;
-/** The shortest transit of this long at least, and twice this long at most, is what is usual. */
+/** The usual transit time is the minimum over the current and the previous window of this length. */
 const USUAL_SPAN_MS = 15_000;
 
 interface Departure {
@@ -12,31 +12,31 @@ interface Departure {
 }
 
 /**
- * How long own updates are under way, from publication to the word that they were taken, by the median subscriber: one
- * that rests or is slow does not count as a link that is full.
+ * Measures the transit time of this peer's updates, from publication to acknowledgment. It uses the median subscriber,
+ * so that one slow or paused subscriber is not mistaken for a congested link.
  */
 export class TransitMeter {
   #departures: Departure[] = [];
   #newest = 0;
   #taken = 0;
   #latestMs: number | null = null;
-  /** The shortest of the present span and of the one before it. */
+  /** The shortest transit times in the current and the previous window. */
   #shortestMs = Number.POSITIVE_INFINITY;
   #formerShortestMs = Number.POSITIVE_INFINITY;
   #spanStartMs = Number.NEGATIVE_INFINITY;
-  /** Words of what was taken, of late: bytes of publications taken until then, each counted once. */
+  /** Recent acknowledgments, each with the cumulative size of the updates acknowledged so far. */
   readonly #words: { readonly atMs: number; readonly bytes: number }[] = [];
   #takenBytes = 0;
 
   published(sequence: number, bytes: number, nowMs: number): void {
-    // A new origin counts from one again.
+    // Sequence numbers restart at 1 under a new origin.
     if (sequence <= this.#newest) this.#restart();
     this.#newest = sequence;
     this.#departures.push({ sequence, atMs: nowMs, bytes });
     if (this.#departures.length > REMEMBERED) this.#departures.shift();
   }
 
-  /** @param taken own updates that each subscriber has taken, as sequence numbers */
+  /** @param taken The highest sequence number that each subscriber has acknowledged. */
   observe(taken: readonly number[], nowMs: number): void {
     const median = [...taken].sort((a, b) => b - a)[taken.length >> 1];
     if (median === undefined || median <= this.#taken) return;
@@ -45,31 +45,33 @@ export class TransitMeter {
     this.#departures = this.#departures.slice(arrived.length);
     for (const { bytes } of arrived) this.#takenBytes += bytes;
     this.#words.push({ atMs: nowMs, bytes: this.#takenBytes });
-    // However long ago the last word but one was, between the two lies what was taken.
+    // Always keep two acknowledgments, however old, so that a rate can be computed.
     while (this.#words.length > 2 && nowMs - this.#words[1]!.atMs > RATE_SPAN_MS) this.#words.shift();
     const last = arrived.at(-1);
     if (last !== undefined) this.#transit(nowMs - last.atMs, nowMs);
   }
 
   /**
-   * Bytes of own publications that were taken a second of late, each counted once; null where that cannot be told. From
-   * word to word, for many updates share one: the time since the last would count for nothing taken.
+   * Returns the recent rate at which published bytes are acknowledged, or null if it is unknown. It is measured between
+   * acknowledgments, because they are batched and the time since the last one would lower the rate.
    */
   takenBytesPerSecond(): number | null {
-    const [first, last] = [this.#words[0], this.#words.at(-1)];
+    const first = this.#words[0];
+    const last = this.#words.at(-1);
     if (first === undefined || last === undefined || first === last) return null;
     return (1000 * (last.bytes - first.bytes)) / (last.atMs - first.atMs);
   }
 
   /**
-   * Time under way beyond what is usual, in ms.
-   * @param patienceMs a subscriber's word of what it took may come this much later than it took it
+   * Returns how much longer than usual updates are currently in transit, in milliseconds.
+   *
+   * @param ackDelayMs The longest time for which a subscriber may delay an acknowledgment.
    */
   excessMs(patienceMs: number, nowMs: number): number {
     const usualMs = Math.min(this.#shortestMs, this.#formerShortestMs);
     const oldest = this.#departures[0];
     const overdueMs = oldest === undefined ? 0 : nowMs - oldest.atMs - patienceMs;
-    // Before the first word there is nothing usual but the patience.
+    // Before the first acknowledgment, the usual transit time is unknown and counts as zero.
     return Math.max(0, Math.max(this.#latestMs ?? 0, overdueMs) - (Number.isFinite(usualMs) ? usualMs : 0));
   }
 
@@ -79,7 +81,9 @@ export class TransitMeter {
       this.#formerShortestMs = this.#shortestMs;
       this.#shortestMs = transitMs;
       this.#spanStartMs = nowMs;
-    } else this.#shortestMs = Math.min(this.#shortestMs, transitMs);
+    } else {
+      this.#shortestMs = Math.min(this.#shortestMs, transitMs);
+    }
   }
 
   #restart(): void {

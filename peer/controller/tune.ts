@@ -1,64 +1,76 @@
 import { placedSignBits } from '../../src/entropy-coding/entropy.ts';
 import type { ExchangeSetting } from '../replica/publisher.ts';
 
-/** Densities that a setting is given where there is a choice: below the lower little is gained, above the upper no more (docs/algorithm.md, The controller). */
+/**
+ * The preferred density range. Lower densities save little, and higher ones do not improve training. See
+ * docs/algorithm.md.
+ */
 export const LOW_DENSITY = 0.01;
 export const HIGH_DENSITY = 0.04;
-/** Where no budget says what may be sent. */
+/** The maximum density if no budget is configured. */
 export const MAX_DENSITY = 2 * HIGH_DENSITY;
-/** What the last rung may fall to: below 0.1 % most of the benefit is lost (docs/algorithm.md, The controller). */
+/** The minimum density on the last rung. Below 0.1%, most of the benefit of exchanging updates is lost. */
 export const MIN_DENSITY = 0.001;
-/** Where updates are as old as this many local steps when they are applied density falls to this before a rung gives way to the next. */
+/**
+ * If updates are older than this many local steps when they are applied, the density may fall to `LOW_DENSITY_WHEN_OLD`
+ * before the controller moves to the next rung.
+ */
 const OLD_STEPS = 256;
 const LOW_DENSITY_WHEN_OLD = 0.005;
-/** Where less than this share of a partition's mass is left behind there is not enough to say for more. */
+/** If an update leaves less than this fraction of the partition's residual unpublished, the density is not raised. */
 const LITTLE_LEFT = 0.25;
-/** Four local steps a round cost nothing (docs/algorithm.md, The controller); from here on they do. */
+/** Up to four local steps per round do not hurt convergence. See docs/algorithm.md. */
 const FIRST_LOCAL_STEPS = 4;
-/** At most so many: half a minute of steps of 100 ms. */
+/** With steps of 100 ms, this many make a round of about half a minute. */
 export const MAX_LOCAL_STEPS = 256;
-/** With more slices the first turn of each takes a good part of a run; fewer only a budget gives. */
+/** With more partitions, the first pass over them takes a large part of a run. Fewer are used only with a budget. */
 const FIRST_PARTITIONS = 4;
 const MIDDLE_PARTITIONS = 16;
-/** A frame's header and magnitudes. */
+/** The size of a frame's header and magnitudes. */
 const FRAME_OVERHEAD_BYTES = 36;
-/** Shorter frames are mostly that: steps then, not slices, and no lower density, for longer rounds tell twice as many entries by as many bytes. */
+/**
+ * Smaller frames are mostly overhead. At this size, the controller adds local steps instead of adding partitions or
+ * lowering the density, because longer rounds send twice as many entries for the same bytes.
+ */
 const LEAST_FRAME_BYTES = 80;
-/** Halvings of the interval of densities: what is left of it costs less than a byte a frame. */
+/** The number of bisection steps in the density search. The remaining error is under one byte per frame. */
 const BISECTIONS = 24;
 
+/** One step on the ladder of settings, which is ordered from the most traffic to the least. */
 type Rung = Pick<ExchangeSetting, 'localSteps' | 'partitions'>;
 
-/** What a setting is chosen by. */
+/** The measurements from which a setting is chosen. */
 export interface Conditions {
   readonly parameters: number;
-  /** Copies of a publication that leave this peer, on average. */
+  /** The average number of copies of each update that this peer sends. */
   readonly receivers: number;
-  /** Duration of a local step, and what a round takes beside its steps. */
+  /** The duration of one local step. */
   readonly stepMs: number;
+  /** The time per round outside the local steps. */
   readonly restMs: number;
-  /** What publications may take in the long run, and for now: less while a queue drains. */
+  /** The sustainable rate for updates. */
   readonly lastingBytesPerSecond: number;
+  /** The rate allowed for updates right now. It is lower while a queue drains. */
   readonly bytesPerSecond: number;
-  /** Whether that is a stated budget, rather than what the link is found to carry. */
+  /** Whether the rates come from a configured budget rather than from the measured link capacity. */
   readonly isBudget: boolean;
-  /** What publications took of late, over what `bytesPerSecondOf` foretold. */
+  /** The recent ratio of actual egress to the prediction of `bytesPerSecondOf`. */
   readonly correction: number;
-  /** Local steps that this peer takes while an update waits and travels. */
+  /** The age of an update when it is applied, measured in this peer's local steps. */
   readonly ageSteps: number;
   /** See `RoundOutput`. */
   readonly residualShare: number;
 }
 
-/** Length of a publication at a setting. */
+/** Predicts the size of a frame in bytes. */
 export function frameBytesOf({ partitions, density }: ExchangeSetting, parameters: number): number {
   const size = parameters / partitions;
-  // A publication has one entry at least: it would otherwise cost the more the less is asked for.
+  // An update has at least one entry. Without this floor, the predicted size could grow as the density falls.
   const share = Math.max(density, 1 / size);
   return FRAME_OVERHEAD_BYTES + (size * share * placedSignBits(share)) / 8;
 }
 
-/** Egress of publications at a setting, in bytes a second. */
+/** Predicts the egress of updates in bytes per second. */
 export function bytesPerSecondOf(setting: ExchangeSetting, conditions: Conditions): number {
   const { parameters, receivers, stepMs, restMs, correction } = conditions;
   const roundMs = setting.localSteps * stepMs + restMs;
@@ -66,8 +78,8 @@ export function bytesPerSecondOf(setting: ExchangeSetting, conditions: Condition
 }
 
 /**
- * Local steps and partitions in the order in which they are raised (docs/algorithm.md, The controller): each rung costs half of the one
- * before, or a little more. The density fills what lies between.
+ * Returns the ladder of local steps and partitions. Each rung needs about half the bandwidth of the previous one, and
+ * the density covers the range in between. See docs/algorithm.md.
  */
 export function rungsOf(parameters: number, isBudget: boolean): readonly Rung[] {
   const isWorthIt = (slices: number) =>
@@ -78,7 +90,7 @@ export function rungsOf(parameters: number, isBudget: boolean): readonly Rung[] 
   let partitions = isBudget ? 1 : Math.min(most, FIRST_PARTITIONS);
   const rungs = [{ localSteps, partitions }];
   while (localSteps < MAX_LOCAL_STEPS) {
-    // Slices up to a point, then steps, then both by turns.
+    // First add partitions, then local steps, then alternate between the two.
     const isSlicesTurn = partitions < MIDDLE_PARTITIONS || partitions < localSteps;
     if (isSlicesTurn && partitions < most) partitions *= 2;
     else localSteps *= 2;
@@ -87,7 +99,10 @@ export function rungsOf(parameters: number, isBudget: boolean): readonly Rung[] 
   return rungs;
 }
 
-/** The setting that takes what it may, and keeps to local steps and partitions as they are while a useful density does that. */
+/**
+ * Returns the setting that uses the allowed bandwidth. It keeps the current local steps and partitions as long as a
+ * density in the preferred range fits.
+ */
 export function tune(current: ExchangeSetting, conditions: Conditions): ExchangeSetting {
   const rungs = rungsOf(conditions.parameters, conditions.isBudget);
   const affords = (rung: Rung, density: number) =>
@@ -95,27 +110,28 @@ export function tune(current: ExchangeSetting, conditions: Conditions): Exchange
   const low = (rung: Rung) => lowDensity(rung, conditions);
   let at = rungs.findIndex((rung) => rung.localSteps === current.localSteps && rung.partitions === current.partitions);
   if (at === -1 || !affords(rungs[at]!, low(rungs[at]!)) || affords(rungs[at]!, HIGH_DENSITY)) {
-    // A step to another rung goes to the middle of its densities: it takes about a twofold change of density to leave it again.
+    // Enter a rung in the middle of its density range. For hysteresis, leaving it then takes about a twofold change.
     const fits = rungs.findIndex((rung) => affords(rung, 2 * low(rung)));
     at = fits === -1 ? rungs.length - 1 : fits;
   }
   const filled = fillingDensity(rungs[at]!, conditions);
-  // Where the next rung is out of reach the density fills the gap; where there is none, more than this brings little.
+  // The density may rise to fill the gap to a faster rung. The first rung has none, and a higher density gains little.
   const most = at === 0 && !conditions.isBudget ? HIGH_DENSITY : mostDensity(conditions);
   const density = Math.min(most, Math.max(MIN_DENSITY, filled));
   const enough = conditions.residualShare < LITTLE_LEFT && rungs[at]!.partitions === current.partitions;
   return { ...rungs[at]!, density: enough ? Math.min(density, current.density) : density };
 }
 
-/** Below this a rung gives way to the next. */
+/** Returns the density below which the controller moves to the next rung. */
 function lowDensity(rung: Rung, { parameters, ageSteps }: Conditions): number {
   const isWorthIt = frameBytesOf({ ...rung, density: LOW_DENSITY_WHEN_OLD }, parameters) >= LEAST_FRAME_BYTES;
   return ageSteps > OLD_STEPS && isWorthIt ? LOW_DENSITY_WHEN_OLD : LOW_DENSITY;
 }
 
-/** The density at which a rung takes what it may, within what a density can be. */
+/** Finds by bisection the highest permitted density at which a rung stays within the allowed rate. */
 function fillingDensity(rung: Rung, conditions: Conditions): number {
-  let [low, high] = [MIN_DENSITY / 2, mostDensity(conditions)];
+  let low = MIN_DENSITY / 2;
+  let high = mostDensity(conditions);
   for (let n = 0; n < BISECTIONS; n++) {
     const density = (low + high) / 2;
     if (bytesPerSecondOf({ ...rung, density }, conditions) > conditions.bytesPerSecond) high = density;
@@ -124,7 +140,7 @@ function fillingDensity(rung: Rung, conditions: Conditions): number {
   return low;
 }
 
-/** A budget is used as long as there is anything to say. */
+/** Returns the maximum density. A configured budget may be used in full, up to dense updates. */
 function mostDensity({ isBudget }: Conditions): number {
   return isBudget ? 1 : MAX_DENSITY;
 }

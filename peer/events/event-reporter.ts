@@ -12,30 +12,30 @@ type MemberChange = Extract<PeerEvent, { type: 'member' }>['state'];
 
 type EventBody<E> = E extends unknown ? Omit<E, 'atMs' | 'peer'> : never;
 
-/** Invalid messages of one peer that are told one by one; the rest is counted. A broken peer must not fill the disk. */
+/** The maximum number of warnings about invalid messages per peer, so that a broken peer cannot fill the disk. */
 const TOLD_PER_PEER = 5;
-/** Peers of which such a count is kept. */
+/** The maximum number of peers whose warnings are tracked. */
 const MAX_COUNTED_PEERS = 4096;
 
 const MAX_DISCARD_WARNINGS = 3;
 
-/** Shards that are named at a time. */
+/** The maximum number of shards that one message lists. */
 export const MAX_TOLD_SHARDS = 16;
 
-/** What an operator knows a peer by. */
+/** The fields that identify a peer to an operator. */
 type AboutPeer = Pick<Extract<PeerEvent, { type: 'member' }>, 'member' | 'shard' | 'address'>;
 
 function aboutOf({ name, status }: Member): AboutPeer {
   return { member: name, shard: status?.shard ?? null, address: status?.addresses[0] ?? null };
 }
 
-/** A peer by its shard and address, which its operator knows, before its name. */
+/** Describes a peer by its shard and address, which an operator recognizes. Uses its name if it has no address. */
 export function describePeer({ member, shard, address }: AboutPeer): string {
   const place = address ?? member;
   return shard === null ? `peer ${place}` : `shard ${shard} at ${place}`;
 }
 
-/** Tells a peer's surroundings what happens in it, and counts what it drops. */
+/** Emits a peer's events and warnings, and counts invalid messages. */
 export class EventReporter {
   readonly #clock: Clock;
   readonly #self: PeerName;
@@ -58,59 +58,62 @@ export class EventReporter {
     this.say({ type: 'warning', code, message });
   }
 
-  /** Another peer has come, fallen silent, come back or left. */
+  /** Reports that another peer has joined, gone silent, come back or left. */
   member(member: Member, state: MemberChange): void {
     this.say({ type: 'member', state, ...aboutOf(member) });
   }
 
-  /** Another peer keeps this one waiting. */
+  /** Warns that another peer is holding up this one. */
   late(member: Member, problem: string): void {
     this.warn('PEER_LATE', `${describePeer(aboutOf(member))} ${problem}`);
   }
 
-  /** Another peer learns from this one's shard, though others are nobody's. */
+  /** Warns that another peer has the same shard as this one, while the `free` shards are unassigned. */
   rival(member: Member, free: readonly number[]): void {
-    const without = `nobody learns from shard ${free.slice(0, MAX_TOLD_SHARDS).join(', ')}`;
-    const hint = 'give every peer a --shard of its own, or none';
+    const without = `no peer is training on shard ${free.slice(0, MAX_TOLD_SHARDS).join(', ')}`;
+    const hint = 'give each peer a different --shard, or omit --shard to assign shards automatically';
     this.warn(
       'SHARD_TAKEN',
-      `${describePeer(aboutOf(member))} has the same shard as this peer, and ${without}: ${hint}`,
+      `${describePeer(aboutOf(member))} has the same shard as this peer, and ${without}; ${hint}`,
     );
   }
 
-  /** Another peer has read other data than this one. */
+  /** Warns that another peer has loaded a different data set. */
   otherData(member: Member): void {
-    const hint = 'give all peers the same files with --data, or none to have them downloaded';
-    this.warn('DATA_DIFFERS', `${describePeer(aboutOf(member))} holds other data than this peer: ${hint}`);
+    const hint = 'pass the same files to every peer with --data, or omit --data to download them';
+    this.warn('DATA_DIFFERS', `${describePeer(aboutOf(member))} has different data than this peer; ${hint}`);
   }
 
-  /** Another peer is there, and this one cannot dial it. */
+  /** Warns that another peer is alive but cannot be dialed. */
   outOfReach(member: Member): void {
     this.warn(
       'PEER_UNREACHABLE',
-      `cannot reach ${describePeer(aboutOf(member))}: its updates come through others; see whether a firewall is between`,
+      `cannot reach ${describePeer(aboutOf(member))}, so other peers will relay its updates; check for a firewall between the two machines`,
     );
   }
 
-  /** A round diverged and was not published. Only the first few are reported. */
+  /** Warns that a round diverged and was not published. Only the first few such rounds are reported. */
   discarded(problem: string): void {
     if (this.#discardedRounds++ >= MAX_DISCARD_WARNINGS) return;
     this.warn('UPDATE_DISCARDED', `discarded the steps of a round instead of publishing them: ${problem}`);
   }
 
-  /** What was applied is not what its origin published. */
+  /** Warns about updates whose fingerprint differs from the one that their publisher sent. */
   drifted(drifts: readonly { origin: string; sequence: number }[]): void {
     for (const { origin, sequence } of drifts) {
-      this.warn('REPLICA_DRIFTED', `what was applied of ${origin} up to ${sequence} is not what it published`);
+      this.warn(
+        'REPLICA_DRIFTED',
+        `fingerprint mismatch: the first ${sequence} updates applied from ${origin} differ from those it published`,
+      );
     }
   }
 
-  /** A message broke its format or its protocol and was dropped. */
+  /** Counts and reports a message that was dropped because it was malformed or violated its protocol. */
   readonly invalid = (from: PeerName, problem: string): void => {
     this.invalidMessages++;
     const told = this.#told.get(from) ?? (this.#told.size < MAX_COUNTED_PEERS ? 0 : TOLD_PER_PEER);
     if (told >= TOLD_PER_PEER) return;
     this.#told.set(from, told + 1);
-    this.warn('MESSAGE_INVALID', `dropped a message of ${from}: ${problem}`);
+    this.warn('MESSAGE_INVALID', `dropped an invalid message from ${from}: ${problem}`);
   };
 }

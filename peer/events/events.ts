@@ -7,147 +7,156 @@ export interface Quantiles {
   readonly p99: number;
 }
 
-/** Of a process: resident memory of all its threads, and what V8 holds for the network thread. */
+/** The memory use of a process: the resident size of all threads, and the V8 memory of the network thread. */
 export interface MemoryUse {
   readonly rssBytes: number;
   readonly heapUsedBytes: number;
-  /** Buffers outside the heap that belong to it, the frames in the log among them. */
+  /** Buffers outside the V8 heap, including the frames in the update log. */
   readonly externalBytes: number;
 }
 
-/** What a peer costs its network and its machine. Counters are totals since its start. */
+/** A peer's use of network and memory. Counters are totals since the peer started. */
 export interface Footprint {
-  /** `bytesSent` by what it was for. */
+  /** `bytesSent`, broken down by kind of traffic. */
   readonly sentByKind: BytesByKind;
-  /** What the heads of packets take beside `bytesSent`; left out in a simulation, and by peers of a version that did not tell. */
+  /** Packet header bytes, which `bytesSent` excludes. Omitted in simulations and by older versions. */
   readonly headBytes?: number | undefined;
-  /** Frames published, each counted once however many peers take it, and the coded entries within them. */
+  /** The total size of the published frames, counting each frame once regardless of how many peers receive it. */
   readonly publishedBytes: number;
+  /** The part of `publishedBytes` that encodes the values. */
   readonly publishedPayloadBytes: number;
-  /** Updates of all origins held to serve others, bookkeeping included, at this moment. */
+  /** The current size of the update log, including its overhead. */
   readonly logBytes: number;
-  /** Peers connected, and feeds that bring updates, at this moment. */
+  /** The current number of connected peers. */
   readonly connections: number;
+  /** The current number of incoming feeds. */
   readonly feeds: number;
-  /** Of the peer's process, told by the first peer in it; null from the others, and in a simulation. */
+  /** The memory use of the process. Only its first peer reports it. Null for the other peers and in simulations. */
   readonly memory: MemoryUse | null;
 }
 
-/** How good a network was. `accuracy` is null where its task has none; the others are left out there. */
+/** The scores of an evaluation. `loss` and `error` are omitted if the task does not have them. */
 export interface ToldScores {
-  /** In [0, 1]. */
+  /** The accuracy in [0, 1], or null if the task has none. */
   readonly accuracy: number | null;
   readonly loss?: number | undefined;
   readonly error?: number | undefined;
 }
 
-/** How far a peer is; sent about once a second. Counters are totals since the peer's start. */
+/** A peer's progress, emitted about once per second. Counters are totals since the peer started. */
 export interface Progress {
   readonly round: number;
-  /** Own samples, and the whole swarm's as far as this peer knows. */
+  /** The number of samples that this peer has trained on. */
   readonly samples: number;
+  /** This peer's estimate of the number of samples that all peers together have trained on. */
   readonly swarmSamples: number;
   readonly samplesPerSecond: number;
-  /** Training loss of the last round's minibatches. */
+  /** The mean training loss of the last round. */
   readonly loss: number;
-  /** Latest evaluation of the shared replica and of the latent one, in [0, 1]; null before the first. */
+  /** The latest accuracy of the shared weights in [0, 1], or null before the first evaluation. */
   readonly accuracy: number | null;
+  /** The latest accuracy of the local weights, or null if they have not been evaluated. */
   readonly latentAccuracy: number | null;
-  /** The latest evaluation in the target's metric. */
+  /** The latest value of the target's metric. */
   readonly score?: number | null | undefined;
   readonly bytesSent: number;
   readonly bytesReceived: number;
   readonly updateAgeSeconds: Quantiles | null;
-  /** Updates published by this peer, and per other peer how many of theirs it has applied; null where these are many. */
+  /** The number of updates that this peer has published. */
   readonly published: number;
+  /** The number of updates applied from each other peer. Null in large swarms. */
   readonly applied: Readonly<Record<PeerName, number>> | null;
-  /** Peers contributing, this one included, and the lookahead in force. */
+  /** The number of contributing peers, including this one. */
   readonly members: number;
+  /** The current lookahead, such as `2 x residual`. */
   readonly lookahead: string;
-  /** Null from peers of a version that did not tell. */
+  /** Null in events from older versions. */
   readonly footprint: Footprint | null;
   /**
-   * Of each other peer the least that this one's clock was ahead of its clock when a status of it arrived, the way included, in
-   * milliseconds: two peers' figures together tell how their clocks differ. Null where these are many.
+   * For each other peer, the minimum of (local receive time - remote send time) over its status messages. This is the
+   * clock offset plus the latency, so the values from both directions give the offset. Null in large swarms.
    */
   readonly clockLeadsMs: Readonly<Record<PeerName, number>> | null;
 }
 
-/** What a peer leaves behind: its row of the summary, and what the runner compares. */
+/** A peer's final report. It becomes a row of the summary, and the runner compares it with the other peers' reports. */
 export interface PeerReport extends ToldScores {
   readonly rounds: number;
   readonly samples: number;
   readonly localSteps: number;
-  /** Training loss of the last round; absent if the peer trained no round. */
+  /** The training loss of the last round. Omitted if the peer trained no rounds. */
   readonly trainingLoss?: number | undefined;
   readonly latentAccuracy: number | null;
-  /** Where the replica lies as this peer ships it; null where nobody wants it. */
+  /** The path of the saved model file, or null if none was saved. */
   readonly file: string | null;
-  /** Size of that file, and of the replica in plain float32. */
+  /** The size of the model file. */
   readonly replicaBytes: number;
+  /** The size of the model in uncompressed float32. */
   readonly denseBytes: number;
   readonly computeSeconds: number;
   readonly codecSeconds: number;
   readonly evaluationSeconds: number;
-  /** Computing nothing, for the exchange was not ready: in all, and at one stretch. */
+  /** The total time for which training was paused to wait for the exchange. */
   readonly blockedSeconds: number;
+  /** The longest single pause. */
   readonly longestBlockSeconds: number;
   readonly bytesSent: number;
   readonly bytesReceived: number;
   readonly updateAgeSeconds: Quantiles | null;
   readonly published: number;
   readonly applied: Readonly<Record<PeerName, number>>;
-  /** Hash of S computed from S itself, in hexadecimal, and whether it equals the sum of the origins' hashes. */
+  /** The fingerprint of the shared sum, in hexadecimal. */
   readonly fingerprint: string;
+  /** Whether the fingerprint matches the one derived from the applied updates. */
   readonly fingerprintHolds: boolean;
-  /** Highest sequence applied per origin key. */
+  /** The version vector: the highest sequence number applied from each origin. */
   readonly vector: Readonly<Record<string, number>>;
-  /** Frames and messages dropped because they were invalid. */
+  /** The number of frames and messages that were dropped as invalid. */
   readonly invalidMessages: number;
-  /** Null from peers of a version that did not tell. */
+  /** Null in reports from older versions. */
   readonly footprint: Footprint | null;
 }
 
-/** Everything a peer tells its surroundings, one JSON object a line with `--json`. */
+/** An event that a peer emits. With `--json`, each event is printed as one line of JSON. */
 export type PeerEvent = { readonly atMs: number; readonly peer: PeerName } & (
   | {
       readonly type: 'listening';
-      /** Digest of the run's manifest; null from peers of a version that did not tell. */
+      /** The digest of the run's manifest. Null in events from older versions. */
       readonly manifest: string | null;
-      /** Null where it is still to be agreed on. */
+      /** Null if the peer has not been assigned a shard yet. */
       readonly shard: number | null;
       readonly addresses: readonly string[];
     }
   | {
       readonly type: 'ready';
-      /** Null from peers of a version that did not tell. */
+      /** Null in events from older versions. */
       readonly shard: number | null;
       readonly backend: string;
       readonly parameters: number;
       readonly shardSamples: number;
-      /** Null from peers of a version that did not tell. */
+      /** Null in events from older versions. */
       readonly testSamples: number | null;
     }
   | {
       readonly type: 'member';
       readonly member: PeerName;
       readonly state: 'joined' | 'silent' | 'back' | 'left';
-      /** Null before it has told them. */
+      /** `shard` and `address` are null until the member has reported them. */
       readonly shard: number | null;
       readonly address: string | null;
     }
-  /** Not all planned peers are here yet. Told at intervals. */
+  /** Emitted periodically while some planned peers have not joined. */
   | {
       readonly type: 'waiting';
-      /** Peers that are here, this one included, and how many are planned. */
+      /** The number of peers that have joined, including this one. */
       readonly members: number;
       readonly planned: number;
-      /** Shards of which no peer is ready. */
+      /** The shards for which no peer is ready. */
       readonly shards: readonly number[];
       readonly waitedSeconds: number;
-      /** After so long it goes on with those that came. */
+      /** The timeout after which training starts with the peers that have joined. */
       readonly patienceSeconds: number;
-      /** Why nobody at all has been met, where the peer was given addresses. */
+      /** The reason why none of the join addresses has led to a peer, if none has. */
       readonly problem?: string | undefined;
     }
   | { readonly type: 'started'; readonly members: number }
@@ -155,48 +164,51 @@ export type PeerEvent = { readonly atMs: number; readonly peer: PeerName } & (
   | ({
       readonly type: 'evaluation';
       readonly swarmSamples: number;
-      /** Null where `whole` is false. */
+      /** The accuracy of the local weights. Null if `whole` is false. */
       readonly latentAccuracy: number | null;
       /** True when the whole test set was used. */
       readonly whole: boolean;
       readonly tookSeconds: number;
       readonly bytesSent: number;
     } & ToldScores)
-  /** This peer goes on from a checkpoint; samples over all its processes. */
+  /** The peer resumed from a checkpoint. `samples` includes all of its earlier processes. */
   | { readonly type: 'restored'; readonly rounds: number; readonly samples: number; readonly tookSeconds: number }
-  /** A checkpoint is on the disk; the replica stood still for so long. */
+  /** A checkpoint was written to disk. Creating it paused training for `heldSeconds`. */
   | { readonly type: 'checkpointed'; readonly rounds: number; readonly bytes: number; readonly heldSeconds: number }
-  /** Another peer's replica is fetched, for no log reaches back to where this one stands. */
+  /** The peer is downloading a snapshot because it is too far behind to catch up from the update logs. */
   | { readonly type: 'transferring'; readonly source: PeerName; readonly bytes: number }
-  /** It has taken the place of the own; of the updates it lacked, the log brought most back. */
+  /**
+   * The peer replaced its shared sum with a snapshot, and replayed from its log the updates that the snapshot lacked.
+   */
   | {
       readonly type: 'adopted';
       readonly source: PeerName;
       readonly bytes: number;
       readonly seconds: number;
-      /** Own updates that went back into what is not published yet. */
+      /** The number of this peer's updates that were put back into the residual. */
       readonly putBack: number;
-      /** Own updates that are gone, unless somebody else still holds them. */
+      /** The number of this peer's updates that are lost unless another peer still has them. */
       readonly lost: number;
-      /** Updates of others that are gone here; their owners put them back. */
+      /** The number of other peers' updates that were dropped. Their publishers put them back into their residuals. */
       readonly othersGivenUp: number;
     }
-  /** The controller changed how much a round takes and tells. */
+  /** The controller changed the local steps, partitions or density. */
   | {
       readonly type: 'tuned';
       readonly localSteps: number;
       readonly partitions: number;
       readonly density: number;
-      /** What is followed: egress at its bound, or a queue on the way out that must drain. */
+      /** `egress` if the change tracks the bandwidth limit, or `queue` if it drains a backlog on the outgoing link. */
       readonly reason: 'egress' | 'queue';
-      /** What may leave this peer, and what did of late, all protocols together. */
+      /** The allowed and the recently measured outgoing rate, over all protocols. */
       readonly allowedBytesPerSecond: number;
       readonly sentBytesPerSecond: number;
-      /** Of updates when they are applied, the time in `residual` included; and what publications leave behind. */
+      /** The mean age of updates when they are applied, including their time in the residual. */
       readonly ageSeconds: number;
+      /** The mean fraction of a partition's residual, by L1 norm, that an update leaves unpublished. */
       readonly residueShare: number;
     }
-  /** What the median peer ships holds the target; `atMs` is when this peer stopped for it. */
+  /** A majority of the peers' final models meet the target. `atMs` is the time at which this peer stopped training. */
   | { readonly type: 'converged'; readonly swarmSamples: number; readonly bytesSent: number }
   | { readonly type: 'finishing'; readonly reason: 'target' | 'samples' | 'seconds' | 'asked' }
   | { readonly type: 'warning'; readonly code: string; readonly message: string }

@@ -10,7 +10,7 @@ import type { Members } from '../membership/members.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
 import type { ArrivedFrame, ReplicaHost } from '../replica/replica-host.ts';
 
-/** Hooks into a peer's rounds, for a strategy that moves weights by a protocol of its own. All members are optional. */
+/** Hooks into the round loop, for a strategy that exchanges weights with its own protocol. Every hook is optional. */
 export interface Coordinator {
   /** Replaces the default feeds. */
   readonly feeds?: Feeds;

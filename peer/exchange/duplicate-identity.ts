@@ -1,14 +1,14 @@
 import { MurmurError } from '../../src/support/errors.ts';
 
-/** Clocks of one machine's processes agree, and of machines nearly: what a dead process published is older than this one. */
+/** The allowance for clock skew. An update published this long after startup cannot come from a dead predecessor. */
 const MARGIN_MS = 2_000;
-/** So many updates, each so long after the one before: what is left over from a dead process comes at once. */
+/** A clash requires this many updates, `APART_MS` apart. Leftover updates from a dead process arrive all at once. */
 const UPDATES = 3;
 const APART_MS = 1_000;
 
 /**
- * Tells whether another process runs under this one's name, as where a `--state` folder was copied: its updates go on though
- * this peer has begun.
+ * Detects another process that is running with this peer's identity, for example because a `--state` folder was copied.
+ * Such a process keeps publishing updates after this one has started.
  */
 export class DuplicateWatch {
   readonly #startMs: number;
@@ -19,7 +19,9 @@ export class DuplicateWatch {
     this.#startMs = startMs;
   }
 
-  /** An update under this peer's name has arrived that this process did not publish. Tells whether another process runs as this peer. */
+  /**
+   * Records an update under this peer's name that this process did not publish. Returns true if a clash is confirmed.
+   */
   heard(publishedAtMs: number, nowMs: number): boolean {
     if (publishedAtMs < this.#startMs + MARGIN_MS || nowMs - this.#heardMs < APART_MS) return false;
     this.#heardMs = nowMs;
@@ -27,9 +29,9 @@ export class DuplicateWatch {
   }
 }
 
-/** @param place of the peer's state; left out where it keeps none */
+/** Creates the error for an identity clash. `place` is the path of the peer's state, if it has any. */
 export function duplicateFailure(place = '--state'): MurmurError {
-  const problem = 'another process runs with a copy of the key that is kept here';
-  const hint = 'give each peer a --state folder of its own, an empty one for a new peer';
+  const problem = "another process is running with a copy of this peer's identity key";
+  const hint = 'give each peer its own --state folder, and use an empty folder for a new peer';
   return new MurmurError({ code: 'STATE_UNUSABLE', path: place, problem, hint });
 }

@@ -31,14 +31,16 @@ import { CatchUp } from '../sync/catch-up.ts';
 import type { Coordinator, CreateCoordinator } from './coordinator.ts';
 import { DuplicateWatch } from './duplicate-identity.ts';
 
-/** Who lacks more than some whole replicas' worth of updates is better served by a replica transfer. */
+/**
+ * The default log size as a multiple of the model size. A peer that is further behind is better off with a snapshot.
+ */
 const LOG_REPLICAS = 16;
-/** Some five thousand updates of a small model; in a simulation of hundreds, all logs together are most of its memory. */
+/** Holds about 5,000 updates of a small model. Logs take most of the memory when simulating hundreds of peers. */
 const MIN_LOG_BYTES = 4 * 2 ** 20;
-/** A large model's log must not be the greater part of a peer's memory. */
+/** Keeps the log of a large model from dominating a peer's memory use. */
 const MAX_LOG_BYTES = 256 * 2 ** 20;
 
-/** Memory for the updates of all origins, where nothing else is said. */
+/** Returns the default memory limit of the update log. */
 export function defaultLogBytes({ size }: TensorLayout): number {
   return Math.min(MAX_LOG_BYTES, Math.max(MIN_LOG_BYTES, LOG_REPLICAS * size * Float32Array.BYTES_PER_ELEMENT));
 }
@@ -53,45 +55,48 @@ export interface ExchangeComponents {
   readonly swarm: SwarmClock;
   readonly delays: DelayMeter;
   readonly reporter: EventReporter;
-  /** Left out, one of its own. */
+  /** Decodes received updates. Defaults to a new reader. */
   readonly reader?: UpdateReader | undefined;
 }
 
 export interface ExchangeInit {
   readonly config: SwarmConfig;
   readonly strategy: { readonly isShared: boolean; readonly createCoordinator?: CreateCoordinator };
-  /** Memory for the updates of all origins; left out, `defaultLogBytes`. */
+  /** The memory limit of the update log. Defaults to `defaultLogBytes`. */
   readonly logBytes: number | undefined;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
-  /** Another process runs under this peer's name. */
+  /** Called if another process is running with this peer's identity. */
   readonly onDuplicate: () => void;
-  /** Has everyone hear this peer's status at once. */
+  /** Broadcasts this peer's status message immediately. */
   readonly announce: () => void;
 }
 
-/** What a peer takes from others and gives them: updates by feeds and log, and the whole replica where logs do not reach. */
+/**
+ * Sends and receives updates. It owns the update log, the inbox and the feeds, and transfers snapshots when a peer is
+ * too far behind for the logs.
+ */
 export class Exchange {
   readonly log: UpdateLog;
   readonly inbox: Inbox;
   readonly source: UpdateSource;
-  /** These two are null where nothing is exchanged. */
+  /** `feeds` and `catchUp` are null if the strategy shares no updates. */
   readonly feeds: Feeds | null = null;
   readonly catchUp: CatchUp | null = null;
-  /** Empty unless the strategy has one. */
+  /** The strategy's hooks, or an empty object if it has none. */
   readonly coordinator: Coordinator;
-  /** Null where peers trust each other. */
+  /** Null if peers trust each other. */
   readonly expulsions: Expulsions | null = null;
-  /** Whom this peer takes everybody's updates from; null where it takes them from each itself. */
+  /** The neighbors to subscribe to in the gossip topology. Null in the direct topology. */
   readonly fingerTable: FingerTable | null;
   readonly #components: ExchangeComponents;
   readonly #replicaSource: ReplicaSource;
-  /** Until it is known where this peer stands. */
+  /** Lets the feeds open. They are held until this peer's version vector is known. */
   #releaseFeeds = () => {};
   #replicaRuns = false;
-  /** As others want the frames of this peer. */
+  /** Signs an outgoing frame if the run requires signatures. */
   #signed = (_origin: OriginKey, frame: Uint8Array) => frame;
 
-  /** Registers its protocols: create it before the network starts. */
+  /** Registers protocol handlers, so it must be called before the network starts. */
   constructor(components: ExchangeComponents, init: ExchangeInit) {
     const { config, strategy, logBytes, onInvalid, onDuplicate, announce } = init;
     const { network, clock, identity, members, connector, swarm, reporter } = components;
@@ -117,9 +122,9 @@ export class Exchange {
     );
     const duplicates = new DuplicateWatch(clock.nowMs());
     const onArrival = (origin: OriginKey, { samples, publishedAtMs }: Frame) => {
-      // Somebody may wait for it here: all whom this peer passes it on to, and in any topology where its own peer is gone.
+      // Wake the subscribers that this update is relayed to. Any topology relays the updates of a peer that has left.
       const peer = this.source.logGrew(origin);
-      // Whoever has just published was there: more often heard of in this way than by its statuses.
+      // An update shows that its publisher is alive, and updates are more frequent than status messages.
       if (this.fingerTable !== null) members.seen(peer);
       if (identity.isOfAnotherProcess(origin) && duplicates.heard(publishedAtMs, clock.nowMs())) onDuplicate();
       if (identity.isFormer(origin)) swarm.toldOfSelf(samples);
@@ -138,7 +143,10 @@ export class Exchange {
     this.inbox = new Inbox({ clock, log, identity, reader }, { onArrival });
     const onTooFarBehind = (origin: OriginKey, source: PeerName, floor: number) => {
       if (!this.catchUp?.tooFarBehind(origin, source, floor)) return;
-      reporter.warn('TOO_FAR_BEHIND', `${source} no longer holds all updates of ${origin} that are missing here`);
+      reporter.warn(
+        'TOO_FAR_BEHIND',
+        `this peer is too far behind to catch up from the log of ${source}, which has dropped updates from ${origin}`,
+      );
     };
     const tellEvery = Math.max(1, Math.floor(exchange.staleness / 4));
     const standard = strategy.isShared ? this.#feeds({ layout, tellEvery, onInvalid, onTooFarBehind }, admits) : null;
@@ -170,17 +178,17 @@ export class Exchange {
     );
   }
 
-  /** Peers that this one finds to do harm; nobody where all are trusted. */
+  /** The peers that this peer accuses of poisoning, or undefined if peers trust each other. */
   get accused(): readonly PeerName[] | undefined {
     return this.expulsions?.accused;
   }
 
-  /** Whether updates pass between this peer and that neighbor, in any direction. */
+  /** Whether a feed is open between this peer and `peer`, in either direction. */
   isInUse(peer: PeerName): boolean {
     return this.source.feeds(peer) || (this.feeds?.uses(peer) ?? false);
   }
 
-  /** Updates published under the present origin. */
+  /** The number of updates published under the current origin. */
   get published(): number {
     return this.inbox.taken.get(this.#components.identity.origin);
   }
@@ -199,30 +207,33 @@ export class Exchange {
     return { origin, bytes };
   }
 
-  /** Whether any of the first so many updates of an origin is missing here; what this peer publishes itself never is. */
+  /** Whether this peer lacks any update from `origin` up to `sequence`. Always false for its own current origin. */
   lacks(origin: OriginKey, sequence: number): boolean {
     return origin !== this.#components.identity.origin && sequence > this.inbox.arrived.get(origin);
   }
 
-  /** Somebody holds more updates of an origin than are here, of a peer that is gone perhaps, or of this one's former processes. */
+  /**
+   * Called when another peer has more updates from `origin` than this one. The origin may belong to a peer that has
+   * left, or to an earlier process of this peer.
+   */
   told(origin: OriginKey, sequence: number): void {
     const { identity } = this.#components;
     if (identity.isFormer(origin)) this.feeds?.follow(identity.peer);
     this.feeds?.told(origin, sequence);
   }
 
-  /** Takes in what others publish. The replica stands at `vector`, or will once it runs. */
+  /** Starts receiving updates. `vector` is the version vector that the replica starts from. */
   open(vector: readonly (readonly [OriginKey, number])[]): void {
     const { identity } = this.#components;
     this.inbox.rebase(vector);
-    // Who has subscribed already may stand below.
+    // Existing subscribers may now be behind the start of the log.
     this.source.logChanged();
-    // What an earlier process published after its last checkpoint is in others' logs.
+    // Other peers' logs hold the updates that an earlier process published after its last checkpoint.
     if (vector.some(([origin]) => identity.isFormer(origin))) this.feeds?.follow(identity.peer);
     this.#releaseFeeds();
   }
 
-  /** The replica runs: others may have it, and it another's. */
+  /** Starts serving and fetching snapshots. Call it once the replica has started. */
   begin(): void {
     this.#replicaRuns = true;
     this.catchUp?.start();
@@ -242,14 +253,18 @@ export class Exchange {
     return new GossipFeeds({ ...components, fingerTable: this.fingerTable }, { ...init, admits });
   }
 
-  /** A replica that is being stopped answers no more. */
+  /** Takes a snapshot for another peer. Throws STREAM_CLOSED if the replica is stopping. */
   async #snapshot() {
     const { replica, identity } = this.#components;
     try {
       return await replica.snapshot();
     } catch (error) {
       if (this.#replicaRuns) throw error;
-      throw new MurmurError({ code: 'STREAM_CLOSED', peer: identity.peer, problem: 'the replica is stopped' });
+      throw new MurmurError({
+        code: 'STREAM_CLOSED',
+        peer: identity.peer,
+        problem: 'cannot send a snapshot while shutting down',
+      });
     }
   }
 }

@@ -2,17 +2,17 @@ import type { ExchangeConfig, SwarmConfig } from '../../src/swarm-config.ts';
 import type { ExchangeSetting, PublishingPolicy } from '../replica/publisher.ts';
 import type { CreateCoordinator } from './coordinator.ts';
 
-/** How the peers of a run exchange what they learn. The learner and the network are the same for all strategies. */
+/** Defines what the peers of a run exchange, and when. All strategies use the same learner and network. */
 export interface Strategy extends PublishingPolicy {
   /** Whether `exchange.control: auto` may tune the rounds. */
   readonly isAdjustable: boolean;
-  /** Exchange settings that the strategy dictates. */
+  /** Exchange settings that the strategy overrides. */
   readonly fixed: Partial<ExchangeConfig>;
-  /** Strategies with the same value take identical steps for one seed, however long their rounds take. */
+  /** Strategies with the same value here produce identical steps for a given seed, regardless of timing. */
   readonly learnsAs?: string;
-  /** The settings of a round that starts after `swarmSamples`, unless the controller chooses them. */
+  /** Returns a function from the swarm's sample count to a round's settings. Unused if the controller is active. */
   settings(config: SwarmConfig): (swarmSamples: number) => ExchangeSetting;
-  /** For a strategy that moves weights by a protocol of its own. */
+  /** Set this if the strategy exchanges weights with its own protocol. */
   readonly createCoordinator?: CreateCoordinator;
 }
 

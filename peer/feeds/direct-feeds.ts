@@ -10,19 +10,19 @@ import { FeedRunner, type FeedRunnerInit } from './feed-runner.ts';
 import type { Feeds } from './feeds.ts';
 import type { Inbox } from './inbox.ts';
 
-/** Before a feed that broke off is opened again: long enough not to hammer, short beside a run. */
+/** The delay before reopening a failed feed. */
 const RETRY_MS = 500;
-/** The first time it is soon: as peers meet, one asks the other before that one knows it. */
+/** The first retry is quick, because a new peer may subscribe before the source has finished the handshake. */
 const FIRST_RETRY_MS = 60;
-/** A silent peer's updates are asked of one live peer after the other, each this long after the last was level. */
+/** The delay between requests to successive peers for the updates of a silent peer. */
 const ROTATE_MS = 1_000;
-/** Both waits double while nothing comes of it, up to this. */
+/** The cap on both delays, which double while requests return nothing. */
 const MAX_WAIT_MS = 30_000;
 
 /**
- * The direct topology: one feed from everyone, of their own updates. While a peer is silent or cannot be reached its updates
- * come from the logs of the others in turn. One task per peer runs its feeds one after the other, so no two feeds ever bring the
- * same origin.
+ * The direct topology: this peer subscribes to every other peer for that peer's own updates. If a peer is silent or
+ * unreachable, its updates are fetched from the logs of the other peers in turn. One task per peer runs its feeds
+ * sequentially, so two feeds never deliver the same origin.
  */
 export class DirectFeeds implements Feeds {
   readonly #network: Network;
@@ -31,11 +31,11 @@ export class DirectFeeds implements Feeds {
   readonly #runner: FeedRunner;
   readonly #stop = new AbortController();
   readonly #tasks = new Map<PeerName, Promise<void>>();
-  /** Peers whose own updates are being fed at the moment, up to level with their source. */
+  /** The peers whose feed has caught up since the last `hold`. */
   readonly #level = new Set<PeerName>();
-  /** The feeds that run. */
+  /** The open feeds and their sources. */
   readonly #open = new Map<AbortController, PeerName>();
-  /** How many have asked that none be open, now and ever. */
+  /** The number of active holds. `#timesHeld` also counts the released ones. */
   #holds = 0;
   #timesHeld = 0;
   readonly #released = new Notifier();
@@ -45,7 +45,7 @@ export class DirectFeeds implements Feeds {
     this.#clock = components.clock;
     this.#members = components.members;
     this.#runner = new FeedRunner(components, init);
-    // One task for each peer waits on it; Node warns from eleven on.
+    // One task per peer listens to this signal, and Node.js warns about more than ten listeners by default.
     setMaxListeners(0, this.#stop.signal);
   }
 
@@ -96,14 +96,14 @@ export class DirectFeeds implements Feeds {
         continue;
       }
       const { failed, hasBrought, held } = await this.#feed(owner, source);
-      // Whoever is to be asked now, nobody was asked in vain for it.
+      // Retry immediately if the feed was only held, or if the owner has become reachable.
       const isOther = held || (source !== owner && this.#isThere(owner));
-      // Whoever brings what a peer out of reach publishes is asked again, and somebody else where nothing comes.
+      // For a live but unreachable owner, keep the relay that delivered updates. Otherwise try the next source.
       const isRelayed = this.#members.isLive(owner) && !this.#isThere(owner);
       if (!isRelayed || !hasBrought) turn++;
       vain = hasBrought || isOther || isRelayed ? 0 : vain + 1;
       if (isOther) continue;
-      // Every live peer is asked once before the waits grow.
+      // Try every live peer once before backing off.
       const doublings = Math.max(0, vain - this.#members.live().length);
       const retryMs = hasBrought ? RETRY_MS : Math.min(RETRY_MS, FIRST_RETRY_MS * 2 ** vain);
       const isBack = await this.#pause(owner, (failed ? retryMs : ROTATE_MS) * 2 ** Math.min(doublings, 16));
@@ -112,8 +112,8 @@ export class DirectFeeds implements Feeds {
   }
 
   /**
-   * Waits before the next feed, no longer than until the owner is there again or this peer stands somewhere else, where it may
-   * lack what it had; tells whether either is so.
+   * Waits before opening the next feed. Returns true early if the owner becomes reachable, or if the feeds are held,
+   * because this peer may then lack updates that it had before.
    */
   async #pause(owner: PeerName, waitMs: number): Promise<boolean> {
     const { signal } = this.#stop;
@@ -134,7 +134,7 @@ export class DirectFeeds implements Feeds {
     return this.#members.isLive(owner) && this.#network.connected.has(owner);
   }
 
-  /** The owner itself while it is there, else the next of the others. */
+  /** Returns the owner if it is reachable, and otherwise the next connected peer in turn. */
   #sourceOf(owner: PeerName, turn: number): PeerName | null {
     const { connected } = this.#network;
     if (this.#isThere(owner)) return owner;
@@ -142,7 +142,7 @@ export class DirectFeeds implements Feeds {
     return others.length > 0 ? others[turn % others.length]!.name : null;
   }
 
-  /** Runs one feed to its end; tells whether it failed or was held, and whether it brought anything. */
+  /** Runs one feed until it closes. Returns whether it failed, delivered updates, or was closed by `hold`. */
   async #feed(owner: PeerName, source: PeerName): Promise<{ failed: boolean; hasBrought: boolean; held: boolean }> {
     let hasBrought = false;
     const end = whileLive(this.#members, source, this.#stop.signal);
@@ -166,7 +166,7 @@ export class DirectFeeds implements Feeds {
     return { failed, hasBrought, held: this.#timesHeld > holds };
   }
 
-  /** Ends a feed that stands in for the owner's own as soon as that one can be had. */
+  /** Closes a relayed feed as soon as the owner becomes reachable. */
   async #relieve(owner: PeerName, end: AbortController): Promise<void> {
     while (!end.signal.aborted && !this.#isThere(owner)) await this.#members.changes.wait(end.signal);
     end.abort();

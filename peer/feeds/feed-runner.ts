@@ -9,13 +9,13 @@ import { isFailure } from '../../src/support/errors.ts';
 import type { Members } from '../membership/members.ts';
 import type { Inbox } from './inbox.ts';
 
-/** Updates under way on one feed: enough to cover a link of 100 Mbit/s and 50 ms. */
+/** The minimum flow control window of a feed. It is enough for a 100 Mbit/s link with 50 ms of latency. */
 const WINDOW_BYTES = 2 ** 20;
-/** The window in frames of the largest kind, so that a dense one does not wait for the one before it. */
+/** The window also fits this many frames of the maximum size, so that dense frames can be pipelined. */
 const WINDOW_FRAMES = 4;
 /**
- * A feed that is to end once it is level makes room for another one where it has brought nothing for this long, and as
- * long as the longest frame takes at 10 Mbit/s: a source that says nothing would keep everybody else from being asked.
+ * A temporary feed is closed if it delivers nothing for this long, plus the transfer time of the largest frame at 10
+ * Mbit/s. Otherwise a silent source would prevent other sources from being tried.
  */
 const IDLE_MS = 5_000;
 const SLOW_BYTES_PER_MS = 1_250;
@@ -25,21 +25,22 @@ export interface FeedRunnerInit {
   /** See `UpdateFeedInit`. */
   readonly tellEvery: number;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
-  /** `source` holds updates of `origin` from `floor` on, and this peer stands below. */
+  /** Called if the log of `source` starts at `floor` for `origin`, which is beyond what this peer has received. */
   readonly onTooFarBehind: (origin: OriginKey, source: PeerName, floor: number) => void;
 }
 
 export interface FeedRun {
   readonly source: PeerName;
   readonly scope: Scope;
-  /** Whether it stays where there is nothing to bring. */
+  /** Whether the feed stays open while it is idle. */
   readonly mayRest: boolean;
+  /** Called when the feed has caught up with its source. */
   readonly onLevel: () => void;
-  /** Some have come. */
+  /** Called after updates are received. */
   readonly onUpdates: () => void;
 }
 
-/** Runs feeds into the inbox, each to its end. */
+/** Runs feeds and delivers their frames to the inbox. */
 export class FeedRunner {
   readonly #components: { readonly network: Network; readonly clock: Clock; readonly members: Members };
   readonly #inbox: Inbox;
@@ -51,7 +52,10 @@ export class FeedRunner {
     this.#init = init;
   }
 
-  /** Runs one feed until its source closes, or has acknowledged the close that an abort of `end` asks for. Tells whether it failed. */
+  /**
+   * Runs one feed until its source closes it. Aborting `end` requests a close and waits for the acknowledgment. Returns
+   * true if the feed failed.
+   */
   async run({ source, scope, mayRest, onLevel, onUpdates }: FeedRun, end: AbortController): Promise<boolean> {
     const { signal } = end;
     const { clock, members } = this.#components;

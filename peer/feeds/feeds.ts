@@ -1,20 +1,26 @@
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 
-/** How a peer takes in everybody's updates: its topology. No two feeds ever bring updates of the same peer at a time. */
+/**
+ * A peer's subscriptions to the updates of all other peers. Each topology has its own implementation. At most one feed
+ * delivers a given peer's updates at any time.
+ */
 export interface Feeds {
-  /** Keeps the updates of `owner` coming until `stop`, whether or not it is in the run any more. */
+  /** Subscribes to the updates of `owner` until `stop` is called, even if `owner` leaves the run. */
   follow(owner: PeerName): void;
-  /** Somebody holds so many updates of an origin, more than are here; its peer may be gone, or be this one. */
+  /**
+   * Called when another peer has updates from `origin` up to `sequence` that this peer lacks. The origin may belong to
+   * a peer that has left, or to an earlier process of this peer.
+   */
   told(origin: OriginKey, sequence: number): void;
-  /** Whether the feed that brings the updates of a live `owner` has been level at least once since feeds were last held. */
+  /** Whether the feed for a live `owner` has caught up at least once since the last `hold`. */
   reaches(owner: PeerName): boolean;
-  /** Feeds that are open. */
+  /** The number of open feeds. */
   readonly count: number;
-  /** Whether there is a feed from this peer. */
+  /** Whether this peer has a feed from `source`. */
   uses(source: PeerName): boolean;
   /**
-   * Ends all feeds: what they still bring is dropped from this moment on, and none opens again before the returned
-   * function is called. For a change of what has arrived.
+   * Closes all feeds and drops any frames still in flight. No feed opens until the returned function is called. Use it
+   * while changing the inbox's version vector.
    */
   hold(): () => void;
   stop(): Promise<void>;

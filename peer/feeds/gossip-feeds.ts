@@ -11,18 +11,18 @@ import { FeedRunner, type FeedRunnerInit } from './feed-runner.ts';
 import type { Feeds } from './feeds.ts';
 import { Repair, type RepairComponents } from './repair.ts';
 
-/** Between two looks at who brings what: short beside the patience with anybody, and many changes at once are one. */
+/** The minimum interval between reassignments of the feeds. It batches changes, and is well below every timeout. */
 export const ASSIGN_MS = 500;
-/** Or so much a peer, where that is longer: each look goes through all of them. */
+/** The interval grows with the swarm, because each reassignment visits every peer. */
 const ASSIGN_MS_PER_PEER = 2;
 const MAX_ASSIGN_MS = 2_000;
-/** A neighbor that broke a feed off, or turned it away, is asked again after this. */
+/** The delay before retrying a neighbor that closed or refused a feed. */
 const RETRY_MS = 2_000;
-/** A neighbor that brings nothing though there is something hands its arc over, and is asked again after this. */
+/** How long to avoid a neighbor that delivers nothing although updates exist. Another neighbor takes over its arc. */
 export const AVOID_MS = 30_000;
-/** Missing updates are asked of one neighbor after the other, each this long after the last was level. */
+/** The delay between requests to successive neighbors for missing updates. */
 const REPAIR_MS = 1_000;
-/** This doubles, once everyone has been asked in vain, up to here. */
+/** The cap on that delay, which starts doubling once every neighbor has been tried without success. */
 const MAX_REPAIR_MS = 30_000;
 
 export interface GossipFeedsComponents extends RepairComponents {
@@ -31,17 +31,17 @@ export interface GossipFeedsComponents extends RepairComponents {
 }
 
 export interface GossipFeedsInit extends FeedRunnerInit {
-  /** Whether a peer has said hello, and so answers subscriptions. */
+  /** Returns whether a peer has completed the handshake and so accepts subscriptions. */
   readonly admits: (peer: PeerName) => boolean;
 }
 
-/** One feed, until its source's close is acknowledged. */
+/** The state of one feed. It is kept until the source acknowledges the close. */
 interface Feed {
   readonly source: PeerName;
   readonly scope: Scope;
   readonly end: AbortController;
   done: Promise<void>;
-  /** From when those that owned any of its scope are closed. */
+  /** False while the feed is waiting for feeds with an overlapping scope to close. */
   isOpen: boolean;
   isLevel: boolean;
   hasBrought: boolean;
@@ -49,9 +49,9 @@ interface Feed {
 }
 
 /**
- * The gossip topology: every peer takes everybody's updates from a few neighbors, each of which owns an arc of the ring
- * that starts at itself, so that no chain of relays is a circle; and whatever does not come in this way from one
- * neighbor after the other. See protocols/updates/README.md.
+ * The gossip topology: a peer receives everyone's updates through a few neighbors. Each neighbor relays the peers on
+ * one arc of the ring, starting at its own position, so that relay chains never form a cycle. A repair feed fetches the
+ * updates that do not arrive this way, from one neighbor after another. See protocols/updates/README.md.
  */
 export class GossipFeeds implements Feeds {
   readonly #network: Network;
@@ -63,9 +63,9 @@ export class GossipFeeds implements Feeds {
   readonly #repair: Repair;
   readonly #stop = new AbortController();
   #task: Promise<unknown> | null = null;
-  /** Those that are being closed, or wait for others to be closed, included. */
+  /** All feeds, including those that are closing or waiting to open. */
   readonly #feeds = new Set<Feed>();
-  /** The one that brings missing updates. */
+  /** The feed that is fetching missing updates, if any. */
   #repairFeed: Feed | null = null;
   readonly #avoidedUntilMs = new Map<PeerName, number>();
   #reached = false;
@@ -81,13 +81,13 @@ export class GossipFeeds implements Feeds {
     this.#runner = new FeedRunner(components, {
       ...init,
       onTooFarBehind: (origin, source, floor) => {
-        // Others are asked first: a source that was behind itself holds merged what its receiver has in part.
+        // Try other neighbors before requesting a snapshot. This source may have skipped the updates by adopting one.
         const owner = peerOf(origin);
         if (source === owner || this.#repair.hasAll([owner])) init.onTooFarBehind(origin, source, floor);
         else this.#repair.starve(owner);
       },
     });
-    // Every feed listens to it; Node warns from eleven on.
+    // Every feed listens to this signal, and Node.js warns about more than ten listeners by default.
     setMaxListeners(0, this.#stop.signal);
   }
 
@@ -99,7 +99,7 @@ export class GossipFeeds implements Feeds {
     return [...this.#feeds].some((feed) => feed.source === source);
   }
 
-  /** The first call begins to take in what everybody has. */
+  /** The first call subscribes to the updates of all peers. */
   follow(owner: PeerName): void {
     if (this.#stop.signal.aborted) return;
     this.#repair.follow(owner);
@@ -110,7 +110,7 @@ export class GossipFeeds implements Feeds {
     this.#repair.told(origin, sequence);
   }
 
-  /** Everyone, once the feeds of all arcs have been level together. */
+  /** Returns true for every owner once the feeds of all arcs have been caught up at the same time. */
   reaches(): boolean {
     return this.#reached;
   }
@@ -121,7 +121,7 @@ export class GossipFeeds implements Feeds {
     for (const { end } of this.#feeds) end.abort();
     return () => {
       this.#holds--;
-      // What this peer had it may lack now: it asks for the missing updates at once.
+      // This peer may now lack updates that it had before, so start a repair immediately.
       this.#repair.more.notify();
     };
   }
@@ -141,7 +141,7 @@ export class GossipFeeds implements Feeds {
     }
   }
 
-  /** Closes the feeds whose source or scope is another one now, and opens those that are missing. */
+  /** Closes the feeds whose source or scope has changed, and opens the missing ones. */
   #assign(): void {
     const sources = this.#sources();
     if (sources.length > 0) this.#repair.look(sources, (name) => sources.length > 1 && this.#avoidIdle(name));
@@ -161,8 +161,8 @@ export class GossipFeeds implements Feeds {
   }
 
   /**
-   * The neighbors to take updates from at present, upwards from this peer: of each class of distance the first. Until that
-   * is connected whoever brings them already goes on: the next best is often one whom many are connected to.
+   * Returns the neighbors to subscribe to, in ring order from this peer: the first of each distance class. If the first
+   * is not available, the current source is preferred, because the second choice often has many connections already.
    */
   #sources(): PeerName[] {
     const serves = (name: PeerName) => this.#isNeighbor(name) && !this.#isAvoided(name);
@@ -182,7 +182,7 @@ export class GossipFeeds implements Feeds {
     return (this.#avoidedUntilMs.get(name) ?? 0) > this.#clock.nowMs();
   }
 
-  /** A starved peer's source that brings nothing at all is slow, or does not do its part. */
+  /** Avoids the source responsible for the peer `starved` if it has delivered nothing at all within the timeout. */
   #avoidIdle(starved: PeerName): void {
     const nowMs = this.#clock.nowMs();
     for (const { source, scope, lastUpdateMs } of this.#feeds) {
@@ -191,7 +191,7 @@ export class GossipFeeds implements Feeds {
     }
   }
 
-  /** Runs beside the others as soon as those that own any of its scope are closed. */
+  /** Creates a feed, which opens as soon as all feeds with an overlapping scope have closed. */
   #open(source: PeerName, scope: Scope): Feed {
     const owners = [...this.#feeds].filter((feed) => overlap(feed.scope, scope, this.#network.self));
     const end = linkedAbort(this.#stop.signal);
@@ -230,10 +230,10 @@ export class GossipFeeds implements Feeds {
     if (this.#reached && !wasReached) this.#members.changes.notify();
   }
 
-  /** Asks one neighbor after the other for the missing updates, while there are any. */
+  /** Requests missing updates from one neighbor after another. */
   async #repairInTurn(): Promise<void> {
     const { signal } = this.#stop;
-    /** Asked since anything came. */
+    /** The number of consecutive requests that returned nothing. */
     let vain = 0;
     for (let turn = placeOf(this.#network.self); !signal.aborted; turn++) {
       const scope = this.#repair.names();
@@ -250,8 +250,8 @@ export class GossipFeeds implements Feeds {
   }
 
   /**
-   * Whom to ask for missing updates: who has brought nothing of late only once all others were asked in vain. It may be out of reach itself, whose
-   * updates nobody else has.
+   * Returns the neighbors to request missing updates from. Avoided neighbors are included only after all others have
+   * been tried, since an avoided neighbor may be the only one that has its own updates.
    */
   #asked(vain: number): PeerName[] {
     const neighbors = [...this.#network.connected].filter((name) => this.#isNeighbor(name)).sort();
@@ -259,7 +259,7 @@ export class GossipFeeds implements Feeds {
     return vain < apt.length ? apt : neighbors;
   }
 
-  /** Waits, no longer than until one more peer needs repair; tells whether there is. */
+  /** Waits for `waitMs`. Returns true early if another peer needs repair. */
   async #pause(waitMs: number): Promise<boolean> {
     const timeout = new Timeout(this.#clock, waitMs);
     await firstNotified([this.#repair.more, timeout], this.#stop.signal);
@@ -269,15 +269,17 @@ export class GossipFeeds implements Feeds {
 }
 
 /**
- * Who brings what: each of the sources, which are in their order on the ring, the arc from itself up to the next, so that
- * whoever passes an update on is nearer to its origin than whom it passes it to. Missing updates are left out.
+ * Assigns each source the arc of the ring from its own position to the next source. A relay is then always closer to an
+ * update's origin than its receiver is. `sources` must be in ring order. The peers in `repaired` are excluded, because
+ * the repair feed covers them.
  */
 export function shareOut(sources: readonly PeerName[], repaired: readonly PeerName[]): Map<PeerName, Scope> {
   const shares = new Map<PeerName, Scope>();
   const places = sources.map(placeOf);
   for (const [index, source] of sources.entries()) {
-    const [from, to] = [places[index]!, places[(index + 1) % places.length]!];
-    // Of two in one place, which is rare, the other one serves both.
+    const from = places[index]!;
+    const to = places[(index + 1) % places.length]!;
+    // In the rare case that two sources have the same position, the second serves both.
     if (from === to && sources.length > 1) continue;
     const arc = { from, to };
     shares.set(source, { arc, but: repaired.filter((name) => isOnArc(arc, placeOf(name))) });

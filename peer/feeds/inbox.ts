@@ -1,16 +1,12 @@
-import type { Share } from '../../protocols/reduce/messages.ts';
 import { MAX_SNAPSHOT_ORIGINS } from '../../protocols/snapshot/constants.ts';
 import { MAX_INCARNATIONS } from '../../protocols/updates/constants.ts';
 import { encodeFrame, type Frame } from '../../protocols/updates/frame.ts';
 import type { UpdateFeed } from '../../protocols/updates/update-feed.ts';
 import type { UpdateReader } from '../../protocols/updates/update-reader.ts';
-import { denseInt32Code } from '../../src/codecs/dense-int32.ts';
-import { fixedPointValuesCode, writeValues } from '../../src/codecs/fixed-point-values.ts';
 import type { Identity } from '../../src/sum/identity.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { LogEntry, UpdateLog } from '../../src/sum/update-log.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
-import { bytesOfEntries } from '../../src/support/bytes.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { Notifier } from '../../src/support/notifier.ts';
@@ -25,32 +21,32 @@ export interface InboxComponents {
 }
 
 export interface InboxInit {
-  /** A frame was accepted; `frame` is its decoded head. */
+  /** Called for each accepted frame, with its decoded header. */
   readonly onArrival: (origin: OriginKey, frame: Frame) => void;
 }
 
-/** A frame on its way to the replica, with what the network side wants to remember of it. */
+/** A frame that is waiting for the replica. */
 interface QueuedFrame {
   readonly entry: LogEntry;
   readonly times: FrameTimes;
-  /** Null where none waits for word of it. */
+  /** The feed to acknowledge the frame on, or null if it did not come from a feed. */
   readonly feed: UpdateFeed | null;
-  /** Whether it is this peer's alone, and in no vector but its replica's. */
+  /** Whether the frame changes only this peer's model. The inbox's version vectors do not count such frames. */
   readonly isPrivate?: true;
 }
 
 /**
- * What has arrived: frames validated whole and put in order here, so that the replica meets no bad one. Holds those
- * that wait for the next round; a feed learns that its updates were taken when the replica takes them, so that a
- * replica that falls behind slows its feeds and nothing else.
+ * Validates received frames and queues them in order for the next round, so that the replica never sees a bad frame. A
+ * frame is acknowledged only when the replica takes it. A slow replica thus applies backpressure to its own feeds and
+ * nothing else.
  */
 export class Inbox {
-  /** Everything that arrived, own publications included. */
+  /** The version vector of all received and published updates. */
   readonly arrived = new VersionVector();
-  /** What of it the replica has taken. */
+  /** The version vector of the updates that the replica has taken. */
   readonly taken = new VersionVector();
   readonly arrivals = new Notifier();
-  /** Of all frames that were accepted, own ones included. */
+  /** The total size of all accepted frames, including this peer's own. */
   acceptedBytes = 0;
   readonly #clock: Clock;
   readonly #log: UpdateLog;
@@ -60,7 +56,7 @@ export class Inbox {
   #origins = 0;
   readonly #incarnations = new Map<PeerName, number>();
   #queue: QueuedFrame[] = [];
-  /** Feeds that may have something to tell their sources. */
+  /** Feeds that may have unsent acknowledgments. */
   readonly #feeds = new Set<UpdateFeed>();
 
   constructor(components: InboxComponents, init: InboxInit) {
@@ -71,13 +67,15 @@ export class Inbox {
     this.#init = init;
   }
 
+  /** The number of queued frames. */
   get waiting(): number {
     return this.#queue.length;
   }
 
   /**
-   * One frame from a feed; tells whether it is news. Throws MESSAGE_INVALID and changes nothing where it is malformed or out
-   * of order. Those of one origin too many of a peer are dropped: whoever brings them has done nothing wrong.
+   * Accepts a frame from a feed and returns whether it is new. Throws MESSAGE_INVALID and changes nothing if the frame
+   * is malformed or out of order. If its publisher has used too many origins, the frame is dropped without an error,
+   * because the relaying peer is not at fault.
    */
   accept(origin: OriginKey, message: Uint8Array, feed: UpdateFeed): boolean {
     const { frame, entry } = this.#reader.read(origin, message, this.#clock.nowMs());
@@ -86,8 +84,8 @@ export class Inbox {
       feed.taken(message.length);
       return false;
     }
-    if (standing !== 'next') throw outOfOrder(standing);
-    if (origin === this.#identity.origin) throw outOfOrder('beyond what this peer itself has published');
+    if (standing !== 'next') throw outOfOrder(`is out of order (${standing})`);
+    if (origin === this.#identity.origin) throw outOfOrder('is beyond what this peer itself has published');
     if (this.arrived.get(origin) === 0) this.#countOrigin(peerOf(origin));
     this.#keep(entry);
     this.#queue.push({ entry, times: frame, feed });
@@ -97,44 +95,34 @@ export class Inbox {
   }
 
   /**
-   * The next update of each of these peers, as their sum: nobody knows what is whose. So it stands behind the first, the others have
-   * added nothing, and the log has none of it for anybody else.
+   * Queues the next update of an origin from a frame that a coordinator built locally. The frame is not logged, so it
+   * is never relayed. The caller must notify `arrivals`.
    */
-  acceptSum(shares: readonly Share[], sum: Int32Array, { publishedAtMs, residualMs }: FrameTimes): void {
-    const size = sum.length;
-    for (const [place, { origin, samples }] of shares.entries()) {
-      const from = this.arrived.get(origin);
-      const mark = { from, to: from + 1, samples, publishedAtMs, residualMs };
-      const nothing = writeValues(new Uint32Array(0), new Int32Array(0), { low: 0, high: size });
-      const frame = place === 0 ? denseFrame(sum, mark) : wholeFrame(fixedPointValuesCode.id, nothing, mark);
-      const entry = { origin, from, to: from + 1, bytes: encodeFrame(frame) };
-      if (from === 0) this.#countOrigin(peerOf(origin));
-      this.arrived.advance(origin, entry.to);
-      this.#log.restart(origin, entry.to);
-      this.acceptedBytes += entry.bytes.length;
-      this.#queue.push({ entry, times: frame, feed: null });
-      this.#init.onArrival(origin, frame);
-    }
+  acceptUnlogged(origin: OriginKey, frame: Frame): void {
+    const entry = entryOf(origin, frame);
+    if (frame.from === 0) this.#countOrigin(peerOf(origin));
+    this.arrived.advance(origin, entry.to);
+    this.#log.restart(origin, entry.to);
+    this.acceptedBytes += entry.bytes.length;
+    this.#queue.push({ entry, times: frame, feed: null });
+    this.#init.onArrival(origin, frame);
   }
 
-  /** A change to the model that this peer alone has. Numbers of one origin follow each other from 1 on. */
-  acceptPrivate(origin: OriginKey, sequence: number, change: Int32Array): void {
-    const times = { publishedAtMs: this.#clock.nowMs(), residualMs: 0 };
-    const frame = denseFrame(change, { from: sequence - 1, to: sequence, samples: 0, ...times });
-    const entry = { origin, from: sequence - 1, to: sequence, bytes: encodeFrame(frame) };
-    this.#queue.push({ entry, times, feed: null, isPrivate: true });
+  /** Queues a frame that changes only this peer's model. Each origin's frames must be numbered consecutively from 1. */
+  acceptPrivate(origin: OriginKey, frame: Frame): void {
+    this.#queue.push({ entry: entryOf(origin, frame), times: frame, feed: null, isPrivate: true });
     this.arrivals.notify();
   }
 
-  /** A frame that this peer's own replica has published and applied. */
+  /** Logs a frame that this peer's replica has published and already applied. */
   acceptOwn(origin: OriginKey, sequence: number, bytes: Uint8Array): void {
     this.#keep({ origin, from: sequence - 1, to: sequence, bytes });
     this.taken.advance(origin, sequence);
   }
 
   /**
-   * Stands somewhere else, for the replica does: what waits is dropped, being in the log or covered, and the log goes on
-   * from there. Call while no feed is open.
+   * Resets the inbox and the log to the replica's new version vector, after a restore or an adoption. Queued frames are
+   * dropped, since `vector` accounts for them. No feed may be open.
    */
   rebase(vector: readonly (readonly [OriginKey, number])[]): void {
     const after = new VersionVector(vector);
@@ -146,7 +134,7 @@ export class Inbox {
     this.taken.replace(vector);
     this.#queue = [];
     this.#feeds.clear();
-    // However many they are: they are in the sum.
+    // The limits on origins do not apply here, because these origins are already in the shared sum.
     this.#origins = vector.length;
     this.#incarnations.clear();
     for (const [origin] of vector) {
@@ -155,7 +143,7 @@ export class Inbox {
     }
   }
 
-  /** Hands over what waits, in order. `onTaken` sees the times of each frame. */
+  /** Removes and returns the queued frames in order. Calls `onTaken` with the timestamps of each. */
   take(onTaken: (times: FrameTimes) => void): readonly ArrivedFrame[] {
     const taken = this.#queue;
     this.#queue = [];
@@ -168,7 +156,7 @@ export class Inbox {
     return taken.map(({ entry }) => entry);
   }
 
-  /** Tells every source what was taken so far: for whoever waits for it. */
+  /** Sends all pending acknowledgments immediately. */
   tell(): void {
     for (const feed of this.#feeds) feed.tell();
     this.#feeds.clear();
@@ -179,8 +167,9 @@ export class Inbox {
   }
 
   #countOrigin(peer: PeerName): void {
-    // More would fit no snapshot of the replica. No real run has as many: 4,096 peers, each restarted 15 times.
-    if (this.#origins >= MAX_SNAPSHOT_ORIGINS) throw outOfOrder('one origin too many');
+    // A snapshot cannot list more origins. The limit allows 4,096 peers that each restart 15 times.
+    if (this.#origins >= MAX_SNAPSHOT_ORIGINS)
+      throw outOfOrder('starts a new origin, but the run already has the maximum number of origins');
     this.#incarnations.set(peer, (this.#incarnations.get(peer) ?? 0) + 1);
     this.#origins++;
   }
@@ -192,15 +181,8 @@ export class Inbox {
   }
 }
 
-type FrameMark = Pick<Frame, 'from' | 'to' | 'samples' | 'publishedAtMs' | 'residualMs'>;
-
-function denseFrame(change: Int32Array, mark: FrameMark): Frame {
-  return wholeFrame(denseInt32Code.id, bytesOfEntries(change), mark);
-}
-
-/** Of the whole model, and not to be traced. */
-function wholeFrame(code: number, payload: Uint8Array, mark: FrameMark): Frame {
-  return { ...mark, partition: 0, partitions: 1, magnitudes: [], code, payload, fingerprint: null, signature: null };
+function entryOf(origin: OriginKey, frame: Frame): LogEntry {
+  return { origin, from: frame.from, to: frame.to, bytes: encodeFrame(frame) };
 }
 
 function outOfOrder(problem: string): MurmurError {

@@ -8,32 +8,35 @@ import type { Members } from '../membership/members.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import type { Inbox } from './inbox.ts';
 
-/** Where a live peer's status tells of more updates than are here, and none comes for this long, they come another way. */
+/** A live peer is starved if its status lists updates that this peer lacks, and none arrives for this long. */
 export const STARVED_MS = 5_000;
 /**
- * Or for so many times what updates take at present: where all are late nobody starves, and to ask for them again makes them
- * later still.
+ * The timeout grows to this multiple of the current update delay. If all updates are late, requesting them again would
+ * only add to the congestion.
  */
 const STARVED_DELAYS = 3;
-/** But for this long at the most: a clock may be wrong, old updates may just have come, and a peer that leaves lingers so long. */
+/**
+ * The cap on the timeout. A wrong clock or old updates can inflate the delay, and a leaving peer waits only this long.
+ */
 export const MAX_STARVED_MS = 15_000;
-/** It goes on in that other way for this long after that has come, so that it does not change hands all the time. */
+/** Repair continues this long after the missing updates arrive, so that a peer does not flap between feeds. */
 const SUPPLIED_MS = 10_000;
-/** What others are said to hold is looked for this long after they said so: they may be gone themselves, or lie. */
+/** A claim that another peer has more updates expires after this long, because the claimant may be dead or lying. */
 export const CLAIM_MS = 30_000;
-/** Of so many origins at a time: names are free to make up. */
+/** The maximum number of claims, because a malicious peer can invent origins. */
 const MAX_CLAIMS = 1024;
 
+/** Tracks a live peer that has published more updates than this peer has received. */
 interface Shortage {
-  /** Its counts are of this one: after a restart its peer begins at none. */
+  /** The origin that the counts refer to. A restarted peer has a new origin and counts from zero. */
   readonly origin: OriginKey;
-  /** Updates of it that are here. */
+  /** The number of updates received from the origin. */
   arrived: number;
-  /** Since when there are so many, though it has told of more. */
+  /** The time at which `arrived` last changed. */
   sinceMs: number;
-  /** Updates that it had told of when that had lasted too long; null before. */
+  /** The number of updates that the peer had published when it became starved, or null if it is not starved yet. */
   wanted: number | null;
-  /** Since when these are here; null while they are not. */
+  /** The time at which the `wanted` updates had all arrived, or null if they have not. */
   suppliedMs: number | null;
 }
 
@@ -44,21 +47,24 @@ export interface RepairComponents {
   readonly delays: Pick<DelayMeter, 'delayMs'>;
 }
 
-/** Others hold so many updates of an origin. */
+/** A report that another peer has an origin's updates up to `sequence`. */
 interface Claim {
   readonly sequence: number;
   readonly untilMs: number;
 }
 
 /**
- * Peers whose updates no chain of relays brings, so that they are asked of one neighbor after the other: those that are
- * gone, those between this peer and its nearest source, those of whom others know more and nothing comes, and those of
- * whose former processes others hold more.
+ * Tracks the peers whose updates must be requested explicitly because gossip does not deliver them:
+ *
+ * - peers that have left or died,
+ * - peers that lie on the ring between this peer and its nearest source,
+ * - starved peers, whose announced updates have stopped arriving,
+ * - peers with an earlier origin from which others have more updates.
  */
 export class Repair {
-  /** Rings where there is one more such peer. */
+  /** Notified when another peer needs repair. */
   readonly more = new Notifier();
-  /** Whether it is known that one of them has published more than is here. */
+  /** Whether any peer under repair is known to have published updates that this peer lacks. */
   isLacking = false;
   readonly #clock: Clock;
   readonly #members: Members;
@@ -78,17 +84,17 @@ export class Repair {
     this.#self = self;
   }
 
-  /** Who brings nothing for this long, though there is something, does not do its part. */
+  /** How long a source may deliver nothing, although updates exist, before it is considered faulty. */
   get patienceMs(): number {
     return Math.min(MAX_STARVED_MS, Math.max(STARVED_MS, STARVED_DELAYS * this.#delays.delayMs));
   }
 
-  /** Asks for its updates in this way until it is a member. */
+  /** Requests the updates of `name` through repair until that peer becomes a member. */
   follow(name: PeerName): void {
     if (this.#followed.size < MAX_PEERS) this.#followed.add(name);
   }
 
-  /** Somebody holds so many updates of an origin, more than are here. */
+  /** Records that another peer has updates from `origin` up to `sequence` that this peer lacks. */
   told(origin: OriginKey, sequence: number): void {
     const name = peerOf(origin);
     if (this.#members.get(name) === undefined) this.follow(name);
@@ -96,11 +102,11 @@ export class Repair {
     if (known === undefined && this.#claims.size >= MAX_CLAIMS) return;
     const untilMs = this.#clock.nowMs() + CLAIM_MS;
     this.#claims.set(origin, { sequence: Math.max(sequence, known?.sequence ?? 0), untilMs });
-    // Whoever has asked for it in vain asks again.
+    // Wake the repair loop, which may have backed off.
     if (known === undefined && this.#names.has(name)) this.more.notify();
   }
 
-  /** Whoever brings this live peer's updates no longer can: they are asked of others at once. */
+  /** Marks a live peer as starved immediately, because its relay can no longer deliver its updates. */
   starve(name: PeerName): void {
     const status = this.#members.get(name)?.status ?? null;
     if (status === null) return;
@@ -111,7 +117,7 @@ export class Repair {
     this.#shortages.set(name, shortage);
   }
 
-  /** Whether a feed of such a scope brings nothing but missing updates. */
+  /** Whether `scope` contains only peers that are under repair. */
   hasAll(scope: Scope): boolean {
     return !('arc' in scope) && scope.every((name) => this.#names.has(name));
   }
@@ -121,8 +127,8 @@ export class Repair {
   }
 
   /**
-   * Looks at everyone anew, the sources being these, the nearest first; calls `onStarved` for whose updates have just
-   * stopped coming. What a source itself publishes at present nobody brings better.
+   * Recomputes which peers need repair, and calls `onStarved` for each newly starved peer. `sources` lists the current
+   * sources, nearest first. A source is never repaired for its current updates, since it is their best provider.
    */
   look(sources: readonly PeerName[], onStarved: (name: PeerName) => void): void {
     const before = this.#names.size;
@@ -138,7 +144,8 @@ export class Repair {
     for (const { name, place, live, status } of this.#members.all()) {
       const arrived = status === null ? 0 : this.#inbox.arrived.get(status.origin);
       const lacks = arrived < (status?.published ?? 0) || claimed.has(name);
-      // One that has left, and of whom everything is here, needs no repair, unless it did already.
+      // A peer that left gracefully needs no repair if all its updates have arrived, unless it was already under
+      // repair.
       const isGone = !live && (this.#names.has(name) || status?.state !== 'left' || lacks);
       const starves = live && status !== null && this.#starves(name, status, arrived, onStarved);
       const isOutOfReach = (starves || distance(own, place) < steps) && !sources.includes(name);
@@ -152,7 +159,9 @@ export class Repair {
     if (this.#names.size > before) this.more.notify();
   }
 
-  /** Peers of whose origins others hold more; the present one of a live peer is left to its own word. */
+  /**
+   * Returns the peers with unmet claims. Ignores the current origin of a live peer, whose own status is authoritative.
+   */
   #claimed(): Set<PeerName> {
     const nowMs = this.#clock.nowMs();
     const names = new Set<PeerName>();
@@ -169,7 +178,7 @@ export class Repair {
     return shortage?.origin === origin ? shortage : undefined;
   }
 
-  /** Whether a live peer's updates do not come by relays. */
+  /** Updates the shortage of a live peer, and returns whether that peer is starved. */
   #starves(name: PeerName, status: Status, arrived: number, onStarved: (name: PeerName) => void): boolean {
     const { origin, published } = status;
     const nowMs = this.#clock.nowMs();

@@ -1,10 +1,10 @@
 import { payloadBytes } from '../../protocols/updates/frame.ts';
 import type { RoundOutput } from '../replica/replica-host.ts';
 
-/** Span over which the rate of samples is measured. */
+/** The window over which throughput is measured. */
 const RATE_SPAN_MS = 5_000;
 
-/** What a peer counts of itself. */
+/** A peer's running totals of rounds, bytes and time. */
 export class Counters {
   rounds = 0;
   localSteps = 0;
@@ -33,17 +33,17 @@ export class Counters {
       this.publishedPayloadBytes += payloadBytes(output.frame.bytes);
     }
     this.#marks.push({ atMs: nowMs, samples: this.#samples });
-    // Two are kept however long a round takes.
+    // Always keep two marks, so that there is a rate even if a round takes longer than the window.
     while (this.#marks.length > 2 && this.#marks[0]!.atMs < nowMs - RATE_SPAN_MS) this.#marks.shift();
   }
 
-  /** The peer computed nothing for so long, for the exchange was not ready. */
+  /** Records time during which training was paused to wait for the exchange. */
   blocked(forMs: number): void {
     this.blockedMs += forMs;
     this.longestBlockMs = Math.max(this.longestBlockMs, forMs);
   }
 
-  /** Own samples a second of late; 0 before the second round. */
+  /** Returns this peer's recent throughput, or 0 before the second round. */
   samplesPerSecond(): number {
     const first = this.#marks[0];
     const last = this.#marks.at(-1);

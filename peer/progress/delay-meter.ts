@@ -1,24 +1,24 @@
 import type { Quantiles } from '../events/events.ts';
 
-/** When a frame was published, by its origin's clock, and how long its content had waited in the residual. */
+/** When a frame was published, by the publisher's clock, and how long its values had waited in the residual. */
 export interface FrameTimes {
   readonly publishedAtMs: number;
   readonly residualMs: number;
 }
 
-/** Updates over which ages are reported: enough for a 99th percentile, small enough to sort at every report. */
+/** The number of recent ages to keep: enough for a 99th percentile, and few enough to sort for every report. */
 const REMEMBERED = 1024;
-/** Weight of the newest value in the moving averages: they follow within some 20 values. */
+/** The weight of the newest value in the moving averages. They adapt within about 20 values. */
 const NEWEST = 0.1;
-/** What the first values may be in any case, so that the average can rise from nothing. */
+/** A delay up to this long is never clamped, so that the average can rise from zero. */
 const FIRST_DELAY_MS = 100;
-/** A value counts for no more than this many times the average: a peer with a wrong clock must not set what all others see. */
+/** A delay is clamped to this multiple of the average, so that one peer with a wrong clock cannot distort it. */
 const MAX_GROWTH = 3;
 
 /**
- * Measures how late updates are applied. The delay counts from publication, the age from the gradient's computation,
- * the time in `residual` included. Both rely on the peers' clocks being set alike, as NTP sets them; an age below zero
- * counts as zero.
+ * Measures the staleness of updates when they are applied. An update's delay is the time since it was published. Its
+ * age also includes the time that its values spent in the residual. Both assume that the peers' clocks are
+ * synchronized, for example by NTP. A negative delay counts as zero.
  */
 export class DelayMeter {
   readonly #ages = new Float64Array(REMEMBERED);
@@ -32,7 +32,9 @@ export class DelayMeter {
     this.#ages[this.#applied++ % REMEMBERED] = delayMs + residualMs;
   }
 
-  /** Mean time from an update's publication elsewhere to its application here; 0 before the first. */
+  /**
+   * The mean time between another peer publishing an update and this peer applying it, or 0 before the first update.
+   */
   get delayMs(): number {
     return this.#delayMs ?? 0;
   }
@@ -42,14 +44,14 @@ export class DelayMeter {
   }
 
   /**
-   * Rounds from the one that ends with an update's publication to the one that starts with its application elsewhere:
-   * 1 where no time lies between. What this peer sees of others' updates stands for its own.
+   * Returns the mean delay in rounds. It is 1 if an update is applied in the round right after it is published. The
+   * delay of incoming updates serves as an estimate for outgoing ones.
    */
   delayRounds(): number {
     return this.#delayMs === null || !this.#roundMs ? 1 : 1 + this.#delayMs / this.#roundMs;
   }
 
-  /** Ages of the latest updates applied, in seconds. */
+  /** Returns the age quantiles of recently applied updates in seconds, or null before the first update. */
   ageSeconds(): Quantiles | null {
     const ages = this.#ages.slice(0, this.#applied).sort();
     if (ages.length === 0) return null;

@@ -4,45 +4,52 @@ import type { Member } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';
 import type { EvaluationScope, ReplicaScores } from '../replica/replica-host.ts';
 
-/** A peer that sees another reach the target looks again itself once this share of the usual interval has passed. */
+/** If another peer confirms the target, this peer evaluates early, once this fraction of the interval has passed. */
 const EAGER_SHARE = 0.25;
 
-/** The whole test set is first asked where the stand-in samples are this many standard deviations below the target. */
+/** The first full evaluation runs once the subset's score is within this many standard deviations of the target. */
 const FIRST_DEVIATIONS = 2;
-/** And later where they are, less the difference last seen: it shifts by about half a deviation as the model learns. */
+/**
+ * Later full evaluations use this margin, after correcting for the last observed gap between the subset and the whole
+ * test set. That gap drifts by about half a standard deviation during training.
+ */
 const LATER_DEVIATIONS = 1;
-/** A confirmation counts for this many intervals: the peers need not look at the same moment, but at about the same model. */
+/** A confirmation stays valid for this many intervals, so that peers confirm roughly the same model. */
 const FRESH_INTERVALS = 1;
-/** And for this many once somebody stops on the strength of it, so that all who see the same words stop together. */
+/** Confirmations stay valid longer once a peer has stopped because of them, so that the other peers stop too. */
 const STOPPING_INTERVALS = 2;
 /**
- * A peer that has stopped so often for a target that its last state did not hold trains on to a limit: each time it goes on
- * under another origin, of which others take only so many.
+ * After this many final evaluations that miss the target, a peer trains until it reaches a limit. Each miss uses up an
+ * origin, and other peers accept only a limited number of origins per peer.
  */
 const MAX_MISSES = 8;
 
 /**
- * When this peer evaluates, and when the swarm has converged. At fixed intervals of swarm samples, each peer at its
- * own place in the interval unless they are in step, on the stand-in samples; where those reach the target the whole
- * test set confirms. The swarm has converged when more than half of its peers have confirmed of late (docs/algorithm.md, The target). Then they stop, and
- * judge what they would ship: the run is over where more than half of them find that it holds the target.
+ * Decides when this peer evaluates, and when the swarm has converged.
+ *
+ * Peers evaluate a subset of the test set at fixed intervals of swarm samples, staggered unless the peers run in
+ * lockstep. If the subset comes close to the target, the whole test set is evaluated to confirm it. Training stops once
+ * a majority of peers have recently confirmed. Each peer then evaluates its final model, and the run ends if a majority
+ * of those models meet the target. See docs/algorithm.md.
  */
 export class EvaluationPlan {
   readonly #config: SwarmConfig;
-  /** The merit at which peers stop: that of the target, and what their files may lose afterwards. */
+  /** The merit at which training stops: the target plus a margin for what the saved model may lose. */
   readonly #enough: number;
   readonly #isInStep: boolean;
   #nextSamples: number;
   #lastSamples = 0;
-  /** Standard deviation of the stand-in samples' score at the target. */
+  /** The standard deviation of the subset's score when the model is at the target. */
   readonly #deviation: number;
-  /** How much better the whole test set may score. */
+  /** An optimistic estimate of how much better the whole test set scores than the subset. */
   #wholeOverStandIn: number;
-  /** Swarm samples at which the whole test set last confirmed the target; null before. */
+  /**
+   * The swarm's sample count when the whole test set last confirmed the target, or null if there is no confirmation.
+   */
   confirmedAtSamples: number | null = null;
   #misses = 0;
 
-  /** @param isInStep whether peers wait for each other after every round */
+  /** @param isInStep Whether peers wait for each other after every round. */
   constructor(config: SwarmConfig, isInStep: boolean) {
     this.#isInStep = isInStep;
     this.#config = config;
@@ -52,7 +59,7 @@ export class EvaluationPlan {
     this.#wholeOverStandIn = FIRST_DEVIATIONS * this.#deviation;
   }
 
-  /** Gives this peer its place in the interval: the same for all where they would wait for it. */
+  /** Staggers this peer's evaluations by its shard. Peers in lockstep evaluate together, to avoid waiting in turn. */
   begin(shard: number): void {
     const { evaluation, peers } = this.#config;
     if (this.#isInStep) return;
@@ -67,8 +74,8 @@ export class EvaluationPlan {
   }
 
   /**
-   * Runs one evaluation, and one on the whole set where that may reach the target. The stand-in samples are always the
-   * same, so they err to the same side: once both were seen their difference tells what to expect.
+   * Evaluates the subset, and then the whole test set if the target may have been reached. The subset is fixed, so its
+   * bias is consistent, and the last gap between the two scores predicts the next.
    */
   async evaluate(
     swarmSamples: number,
@@ -83,7 +90,7 @@ export class EvaluationPlan {
     const mayReach = meritOf(standIn) + this.#wholeOverStandIn >= this.#enough;
     if (this.#misses >= MAX_MISSES || !mayReach) return [standIn];
     const whole = await score('whole');
-    // The target is ruled out.
+    // The evaluation stopped early because it had ruled out the target.
     if (!whole.whole) return [{ ...standIn, tookMs: standIn.tookMs + whole.tookMs }];
     this.#wholeOverStandIn = meritOf(whole) - meritOf(standIn) + LATER_DEVIATIONS * this.#deviation;
     if (this.#holds(whole) && meritOf(whole) >= this.#enough) this.confirmedAtSamples = swarmSamples;
@@ -91,8 +98,8 @@ export class EvaluationPlan {
   }
 
   /**
-   * Takes in the scores of what this peer would ship, the last updates included, and tells whether they hold the target.
-   * Where not, an earlier confirmation is void.
+   * Records the scores of the final model and returns whether they meet the target. If they do not, any earlier
+   * confirmation is withdrawn.
    */
   judge(scores: ReplicaScores, swarmSamples: number): boolean {
     const holds = this.#holds(scores);
@@ -102,10 +109,11 @@ export class EvaluationPlan {
   }
 
   /**
-   * Whether the median peer has judged that what it ships holds the target; null while those who have yet to judge may
-   * decide it: whoever is finishing, or sees the same confirmations and will. Whoever has left with the same updates has
-   * judged.
-   * @param applied digest of the updates applied here
+   * Returns whether a majority of the peers' final models meet the target, or null if outstanding votes could change
+   * the result. A vote is outstanding if its peer is finishing or has recently confirmed the target. A peer that has
+   * left with the same updates as this one has voted.
+   *
+   * @param applied The digest of this peer's version vector.
    */
   verdict(members: Members, applied: string, swarmSamples: number): boolean | null {
     let holding = this.confirmedAtSamples === null ? 0 : 1;
@@ -126,7 +134,7 @@ export class EvaluationPlan {
     return holding + open <= missing ? false : null;
   }
 
-  /** Whether the median peer has confirmed the target. The word of one that has left in order still stands. */
+  /** Whether a majority of peers have recently confirmed the target. Peers that left gracefully still count. */
   converged(members: Members, swarmSamples: number): boolean {
     const isStopping = ({ status }: Member) =>
       status !== null &&
@@ -149,20 +157,20 @@ export class EvaluationPlan {
   }
 
   #confirms({ live, status }: Member, swarmSamples: number, intervals: number): boolean {
-    const speaks = live || status?.state === 'left';
-    return speaks && this.#counts(status?.confirmedAtSamples ?? null, swarmSamples, intervals);
+    const canVote = live || status?.state === 'left';
+    return canVote && this.#counts(status?.confirmedAtSamples ?? null, swarmSamples, intervals);
   }
 
   #counts(confirmedAtSamples: number | null, swarmSamples: number, intervals: number): boolean {
     if (confirmedAtSamples === null) return false;
-    // Of the future, too: a vote for good would be one that its peer never has to confirm.
+    // Also reject confirmations dated far in the future, which would otherwise never expire.
     return Math.abs(swarmSamples - confirmedAtSamples) <= intervals * this.#config.evaluation.everySamples;
   }
 }
 
 /**
- * Of the score of one sample, where their mean is at the goal. A share is the mean of yes and no. A loss, or an error in units,
- * spreads about as widely as it is large.
+ * Estimates the standard deviation of one sample's score when the mean is at the goal. Accuracy is a Bernoulli
+ * variable. The standard deviation of a loss or an error is about as large as its mean.
  */
 function deviationOfOne({ metric, value }: Goal): number {
   const ofShare = Math.sqrt(Math.max(0, value * (1 - value)));

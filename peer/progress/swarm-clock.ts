@@ -4,30 +4,32 @@ import { type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { Members } from '../membership/members.ts';
 
 /**
- * No other peer counts for more than this many times the samples of the next best: machines of one swarm are seldom
- * further apart, and one that makes up its count drives a swarm of four about five times too fast, where it could end
- * the run by a single word. It takes three to tell: of two peers either may be the liar.
+ * Another peer's sample count is capped at this multiple of the second-highest count. Honest machines rarely differ by
+ * more. Without the cap, one false count could end the run; with it, a lying peer speeds up the clock of a four-peer
+ * swarm about fivefold. The cap needs at least three peers, because with two either could be lying.
  */
 const MAX_LEAD = 16;
 
-/** The swarm's clock: samples that all peers together have trained on, as far as this one knows. */
+/** Estimates how many samples all peers together have trained on. Schedules and limits follow this count. */
 export class SwarmClock {
   readonly #members: Members;
   readonly #alonePeers: number | null;
   readonly #limitSamples: number;
-  /** What the own frames of others than members told of them. */
+  /** Sample counts from the frames of peers that are not members. */
   readonly #told = new Map<PeerName, number>();
-  /** What others told of it, and the checkpoint, which had it from them in part. */
+  /** Secondhand sample counts, from snapshot headers and from the checkpoint. */
   readonly #rumors = new Map<PeerName, number>();
   #own = 0;
-  /** What was added up last, and from what: it is asked for several times a round, and goes over everybody. */
+  /**
+   * Caches the totals and their inputs. They are read several times per round, and computing them visits every peer.
+   */
   #added = { own: -1, statuses: -1, generation: -1, standings: { count: 0, sum: 0, best: 0, next: 0 } };
   #toldSince = false;
 
   /**
-   * @param alonePeers where nothing is exchanged no frame tells how far the others are: the swarm is then taken to be
-   *   this many times as far as this peer. Null where frames do tell.
-   * @param limitSamples the run's, which no single peer can be beyond, whatever it says
+   * @param alonePeers If the strategy shares no updates, the number of peers, each of which is assumed to progress as
+   * fast as this one. Otherwise null.
+   * @param limitSamples The run's sample limit, which caps the count that any peer reports.
    */
   constructor(members: Members, alonePeers: number | null, limitSamples: number) {
     this.#members = members;
@@ -43,7 +45,7 @@ export class SwarmClock {
     this.#own += samples;
   }
 
-  /** A frame of `name` says that it has trained on so many, over all its processes. */
+  /** Records the sample count in a frame from the peer `name`. The count includes samples before any restart. */
   told(name: PeerName, samples: number): void {
     const member = this.#members.get(name);
     if (member === undefined) this.#note(this.#told, name, samples);
@@ -51,12 +53,12 @@ export class SwarmClock {
     this.#toldSince = true;
   }
 
-  /** Somebody else, or the checkpoint, says so: all that is known only in this way counts for no more than one peer may. */
+  /** Records a secondhand sample count. All secondhand counts together are capped like the count of a single peer. */
   rumored(name: PeerName, samples: number): void {
     this.#note(this.#rumors, name, samples);
   }
 
-  /** The head of a replica tells of everybody who is in it: of others that it names it knows nothing. */
+  /** Records the sample counts in a snapshot header. Ignores peers that have no updates in the snapshot. */
   toldByHead({ vector, samples }: Pick<ReplicaHead, 'vector' | 'samples'>, self: PeerName): void {
     const summed = new Set(vector.map(([origin]) => peerOf(origin)));
     for (const [name, count] of samples) {
@@ -66,7 +68,7 @@ export class SwarmClock {
     }
   }
 
-  /** The same of this peer itself: an earlier process of it may have gone on after its last checkpoint. */
+  /** Raises this peer's own count. An earlier process may have kept training after its last checkpoint. */
   toldOfSelf(samples: number): void {
     this.#own = Math.max(this.#own, Math.min(samples, this.#limitSamples));
   }
@@ -75,14 +77,14 @@ export class SwarmClock {
     if (this.#alonePeers !== null) return this.#own * this.#alonePeers;
     const { count, sum, best, next } = this.#standings();
     const most = mostOf(count, next);
-    // Of all who count, the first alone may be beyond.
+    // Only the highest count can exceed the cap.
     const beyond = best > this.#own ? Math.max(0, best - most) : 0;
     let rumored = 0;
     for (const [name, samples] of this.#rumors) rumored += Math.max(0, samples - this.#firstHandOf(name));
     return this.#own + sum - beyond + Math.min(rumored, most);
   }
 
-  /** Samples of every other peer, as far as known here. */
+  /** Returns the best known sample count of every other peer. */
   ofOthers(): Iterable<readonly [PeerName, number]> {
     const all = new Map<PeerName, number>();
     for (const { name } of this.#members.all()) all.set(name, this.#firstHandOf(name));
@@ -92,13 +94,13 @@ export class SwarmClock {
     return all;
   }
 
-  /** The most that a peer counts for. */
+  /** Returns the cap on a single peer's count. */
   #most(): number {
     const { count, next } = this.#standings();
     return mostOf(count, next);
   }
 
-  /** What the others told of themselves: how many they are, their sum, and the best two counts, the own one among them. */
+  /** Returns the number and sum of the other peers' firsthand counts, and the two highest counts including our own. */
   #standings(): { readonly count: number; readonly sum: number; readonly best: number; readonly next: number } {
     const { statuses, generation } = this.#members;
     const added = this.#added;
@@ -127,7 +129,7 @@ export class SwarmClock {
     return standings;
   }
 
-  /** What a peer told of itself, in a frame or a status; 0 where nothing. */
+  /** Returns the count that a peer itself reported in a frame or status message, or 0 if it has reported none. */
   #firstHandOf(name: PeerName, member = this.#members.get(name)): number {
     const said = Math.min(member?.samples ?? 0, this.#limitSamples);
     return Math.max(said, this.#told.get(name) ?? 0);
@@ -140,7 +142,7 @@ export class SwarmClock {
   }
 }
 
-/** @param next samples of the second best */
+/** Returns the cap on a single peer's count. `next` is the second-highest count. */
 function mostOf(others: number, next: number): number {
   return others > 1 ? MAX_LEAD * next : Number.POSITIVE_INFINITY;
 }

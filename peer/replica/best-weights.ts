@@ -1,10 +1,10 @@
 import { isWithin, MAX_FIXED_POINT_VALUE } from '../../src/sum/fixed-point.ts';
 import type { ReplicatedSum, SumSnapshot } from '../../src/sum/replicated-sum.ts';
 
-/** The shared sum at the evaluation with the lowest loss. A failed run saves it if the latest weights are worse. */
+/** Keeps the shared sum that had the lowest validation loss. A failed run saves it if the latest weights are worse. */
 export class BestWeights {
   readonly #sum: ReplicatedSum;
-  /** The swarm's progress at the latest evaluation. */
+  /** The swarm's sample count at the latest evaluation. */
   swarmSamples = 0;
   #best: SumSnapshot | null = null;
   #loss = Number.POSITIVE_INFINITY;
@@ -13,7 +13,7 @@ export class BestWeights {
     this.#sum = sum;
   }
 
-  /** Keeps the current sum if `loss`, its validation loss, is the lowest so far. */
+  /** Keeps a copy of the current shared sum if its validation loss is the lowest so far. */
   offer(loss: number, swarmSamples: number): void {
     this.swarmSamples = swarmSamples;
     if (!(loss < this.#loss)) return;
@@ -24,7 +24,7 @@ export class BestWeights {
     this.#loss = loss;
   }
 
-  /** Restores the kept sum unless the current one, whose validation loss is `loss`, is at least as good. */
+  /** Restores the best shared sum if its validation loss is lower than `loss`, or if the current sum has overflowed. */
   restoreIfBetterThan(loss: number): void {
     const isCurrentGood = loss <= this.#loss && isWithin(this.#sum.values, MAX_FIXED_POINT_VALUE);
     if (this.#best !== null && !isCurrentGood) this.#sum.adopt(this.#best);

@@ -14,13 +14,13 @@ import type {
 } from './replica-host.ts';
 import type { RoundRunner } from './round-runner.ts';
 
-/** The calls of a `RoundRunner` that every host forwards unchanged. */
+/** The `RoundRunner` methods that every host forwards unchanged. */
 export type HostedRunner = Pick<
   RoundRunner,
   'info' | 'absorb' | 'sumState' | 'ship' | 'rollBack' | 'snapshot' | 'adopt' | 'checkpoint'
 >;
 
-/** Receives a peer's model file and returns where it will be stored, or null. */
+/** Stores the contents of a model file. Returns the file's path, or null if it is not written to disk. */
 export type KeepModel = (file: Uint8Array) => string | null;
 
 /** Hosts a replica on the network thread, and runs its calls one at a time in order. */
@@ -85,11 +85,11 @@ export abstract class QueuedHost<Runner extends HostedRunner> implements Replica
   }
 }
 
-/** The host of a real peer whose learner runs on the network thread. */
+/** Hosts a learner on the network thread of a real (not simulated) peer. */
 export class InlineHost extends QueuedHost<RoundRunner> {
   round(input: RoundInput): Promise<RoundOutput> {
     return this.enqueue(async (runner) => {
-      // A learner that never awaits I/O would starve the sockets.
+      // Yield to the event loop. Otherwise a synchronous learner would block all network I/O.
       await new Promise(setImmediate);
       return runner.round(input);
     });

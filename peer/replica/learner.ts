@@ -6,77 +6,100 @@ import type { EvaluationScope, LearnerInfo } from './replica-host.ts';
 import type { HostEntries, ResidualEntries } from './residual-entries.ts';
 
 /**
- * The training side of a peer: model, data and optimizer. The swarm calls it between exchanges and sees only the steps that
- * it applies to its `LocalWeights`. Only `train` and `evaluate` are required.
+ * The training side of a peer: its model, data and optimizer. Implement this interface to train a model of your own.
+ *
+ * In each round, the peer applies the updates that it has received, calls `train`, and publishes part of the result.
+ * The peer sees only the optimizer steps that the learner passes to `LocalWeights.applyStep`. Only `train` and
+ * `evaluate` are required.
  */
 export interface Learner {
-  /** Takes `round.steps` optimizer steps and returns their mean loss. */
+  /** Takes `round.steps` optimizer steps and returns their mean training loss. */
   train(round: LocalRound): Promise<number> | number;
-  /** Scores the shared weights. */
+  /**
+   * Evaluates the shared weights (`LocalWeights.readShared`) on held-out data.
+   *
+   * @param swarmSamples The number of samples that all peers together have trained on.
+   */
   evaluate(scope: EvaluationScope, swarmSamples: number): Promise<LearnerScores> | LearnerScores;
-  /** Serializes the trained model. */
+  /** Returns the contents of the model file that the peer saves when it stops. */
   save?(): Promise<Uint8Array>;
-  /** Reported in the `ready` event. */
+  /** Describes the backend and the data for the `ready` event. */
   readonly info?: LearnerInfo;
 
-  /** Optimizer state to include in checkpoints. The arrays are overwritten in place on resume. */
+  /** The optimizer's buffers, such as momentum. Checkpoints save them, and resuming overwrites them in place. */
   readonly state?: readonly Float32Array[];
-  /** Called on resume with the number of samples that this peer has already trained on. */
+  /** Called on resume to skip the `count` samples that this peer has already trained on. */
   skipSamples?(count: number): void;
-  /** Clears the optimizer state, because the steps that it belongs to were discarded. */
+  /** Clears the optimizer state. Called after the peer discards unpublished steps, for example if they diverged. */
   reset?(): void;
 
-  /** Total variation distance between this shard's labels and the whole training set's. It affects the lookahead. */
+  /**
+   * The total variation distance, in [0, 1], between the label distributions of this peer's shard and of the whole
+   * training set. It is used to choose the lookahead. Defaults to 0.
+   */
   readonly labelSkew?: number;
-  /** Marks pruned weights with 0, so that top-k selection skips them. */
+  /** Returns a mask with 0 for each pruned weight, or null if none is pruned. Top-k selection skips pruned weights. */
   mask?(): Uint8Array | null;
-  /** Called after an update has moved from the residual to the shared sum. */
+  /**
+   * Called after this peer publishes an update.
+   *
+   * @param delta The values that moved from the residual to the shared sum.
+   * @param isSparse Whether the update contains at most half of its partition's entries.
+   */
   published?(delta: Delta, isSparse: boolean): Promise<void>;
-  /** Lets the swarm test updates before it trusts them. `exchange.untrusted` requires it. */
+  /** Measures losses so that the peer can detect harmful updates. Required if `exchange.untrusted` is set. */
   readonly probe?: LossProbe;
-  /** Present if the residual lives on an accelerator during training. */
+  /** Set this if the learner keeps the residual in GPU memory during training. */
   readonly device?: DeviceResidual | undefined;
 }
 
+/** Creates the learner of one peer. `shard` is the index of the data shard that the peer trains on. */
 export type CreateLearner = (weights: LocalWeights, shard: number) => Learner;
 
+/** The parameters of one call to `Learner.train`. */
 export interface LocalRound {
+  /** The number of optimizer steps to take. */
   readonly steps: number;
-  /** Multiply the learning rate by this. It is 1/n if n peers average their steps. */
+  /** The factor to multiply the learning rate by. It is 1/n if n peers average their steps, and 1 otherwise. */
   readonly contribution: number;
-  /** Samples that all peers together have trained on. Schedules should follow this, so that late joiners agree. */
+  /**
+   * The number of samples that all peers together have trained on. Base learning rate schedules on this number, so that
+   * a peer that joins late uses the same learning rate as the others.
+   */
   readonly swarmSamples: number;
 }
 
+/** The result of `Learner.evaluate`. */
 export interface LearnerScores extends Scores {
-  /** Whether the whole test set was used. Defaults to true unless the scope asks for a subset. */
+  /** Whether the whole test set was used. Defaults to false for the `subset` scope, and to true otherwise. */
   readonly whole?: boolean;
-  /** Accuracy of the local weights, which include the lookahead. */
+  /** The accuracy of the local weights, which include the lookahead. */
   readonly latentAccuracy?: number | null;
-  /** Size of the model file, if the target limits it. */
+  /** The size of the model file in bytes. Required only if `target.replicaBytes` is set. */
   readonly replicaBytes?: number | null;
 }
 
-/** Returns the loss of each of a fixed set of minibatches at the given weights. */
+/** Evaluates a fixed set of minibatches at the given weights and returns one loss per minibatch. */
 export type BatchLosses = (weights: Float32Array) => Promise<number[]>;
 
-/** Each call draws fresh minibatches, independently of the training order. */
+/** Measures the loss at arbitrary weights. Each method draws new minibatches without affecting the training order. */
 export interface LossProbe {
-  /** A few minibatches of held-out samples. */
+  /** Draws a few minibatches of held-out samples. */
   validation(): BatchLosses;
-  /** A few minibatches of this peer's shard. */
+  /** Draws a few minibatches from this peer's shard. */
   shard(): BatchLosses;
-  /** Many small minibatches of this peer's shard, enough for a significance test. */
+  /** Draws many small minibatches from this peer's shard, enough for a significance test. */
   trials(): BatchLosses;
 }
 
+/** Gives the peer access to a residual that is kept in GPU memory. */
 export interface DeviceResidual {
-  /** Top-k selection on the device. `fallback` selects on the host where the device cannot. */
+  /** Returns top-k selection that runs on the device. Use `fallback` for anything that the device cannot do. */
   entries(fallback: HostEntries, random: Random): ResidualEntries;
-  /** Copies the residual and the optimizer state back to host memory. */
+  /** Copies the residual and the optimizer state from the device to host memory. */
   settle(): Promise<void>;
-  /** Throws if the host's copies are stale. */
+  /** Throws if the copies in host memory are out of date. */
   requireSettled(): void;
-  /** Copies them from host memory to the device. */
+  /** Copies the residual and the optimizer state from host memory to the device. */
   upload(): Promise<void>;
 }

@@ -3,10 +3,10 @@ import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { type Lookahead, weightsAhead } from './lookahead.ts';
 import type { Replica } from './replica.ts';
 
-/** A learner's handle on its peer's weights. Every array is a flat vector of `layout.size` elements. */
+/** A learner's access to the weights of its peer. Every array is a flat vector of `layout.size` elements. */
 export class LocalWeights {
   readonly layout: TensorLayout;
-  /** For learners that fuse their optimizer step with the residual update. */
+  /** Low-level access for learners that fuse the optimizer step with the residual update. */
   readonly replica: Replica;
   readonly lookahead: Lookahead;
 
@@ -16,17 +16,20 @@ export class LocalWeights {
     this.lookahead = lookahead;
   }
 
-  /** Writes the weights at which to take the next gradient: the shared weights plus the lookahead. */
+  /** Writes the local weights to `into`: the shared weights plus the lookahead. Compute gradients at these weights. */
   readLocal(into: Float32Array): void {
     weightsAhead(this.replica, this.lookahead, into, null);
   }
 
-  /** Writes the shared weights, which end up identical on all peers. */
+  /** Writes the shared weights to `into`. They are identical on all peers that have applied the same updates. */
   readShared(into: Float32Array): void {
     this.replica.shared(into);
   }
 
-  /** Subtracts one optimizer step, such as `learningRate * gradient`. It stays in the residual until it is published. */
+  /**
+   * Subtracts one optimizer step, such as `learningRate * gradient`. The step is accumulated in the residual, and
+   * reaches the shared weights when it is published.
+   */
   applyStep(step: Float32Array): void {
     this.replica.learn({ latest: step, step: (_, residual) => addScaled(residual, step, -1) }, null);
     this.lookahead.learned(step);

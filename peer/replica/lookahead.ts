@@ -3,53 +3,55 @@ import { addScaled, lookAhead } from '../../src/compute/vectors.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import type { Replica } from './replica.ts';
 
-/** What the choice of lookahead depends on, measured by the peer. */
+/** The measurements that determine the form and size of the lookahead. */
 export interface LookaheadConditions {
-  /** Peers contributing, this one included. */
+  /** The number of contributing peers, including this one. */
   readonly members: number;
-  /** Rounds from an update's publication to its application elsewhere, at least 1. */
+  /** The number of rounds between publishing an update and other peers applying it. At least 1. */
   readonly delayRounds: number;
   readonly localSteps: number;
-  /** Total variation distance between the labels of this peer's shard and of the whole set, in [0, 1]. */
+  /** The total variation distance, in [0, 1], between the labels of this peer's shard and of the whole data set. */
   readonly labelSkew: number;
 }
 
 /**
- * What a peer adds to S where it trains: `w = S * unit + lookahead`. Each of n peers takes the same step unseen by
- * the others, so a peer that adds only its own `residual` sees 1/n of what the swarm has in its hands and overshoots
- * (docs/algorithm.md, Lookahead).
+ * An estimate of the updates that the swarm has computed but not yet delivered. Gradients are computed at the local
+ * weights, `sharedWeights + factor * ahead`.
+ *
+ * All n peers take similar steps at the same time. A peer that added only its own residual would see 1/n of the
+ * progress that is in flight, and the swarm would overshoot. See docs/algorithm.md.
  */
 export interface Lookahead {
-  /** For the report, for example `2 x residual`. */
+  /** Returns a label for reports, such as `2 x residual`. */
   describe(): string;
-  /** Whether momentum of what a sparse publication sends is masked. */
+  /** Whether to zero the momentum of the entries that a sparse update sends (momentum factor masking). */
   readonly masksMomentum: boolean;
   beginRound(conditions: LookaheadConditions): void;
-  /** After a step was entered into the replica's `residual`, by which it fell. */
+  /** Called after `step` is subtracted from the residual. */
   learned(step: Float32Array): void;
-  /** After a delta was moved from `residual` to S. */
+  /** Called after `delta` moves from the residual to the shared sum. */
   published(delta: Delta): void;
-  /** What is added to S, `factor` times: the replica's `residual`, or a vector of its own. */
+  /** The vector that is scaled by `factor` and added to the shared weights: the residual, or a separate buffer. */
   readonly ahead: Float32Array;
   readonly factor: number;
-  /** The share of a vector of its own that the round has begun with. */
+  /** The decay factor that was applied to `ahead` at the start of this round. It is 1 for the residual. */
   readonly kept: number;
 }
 
-/** Writes the weights to train on over `into`, those of `kept` entries. */
+/** Writes the local weights to `into`. If `kept` is not null, writes only the entries that are not pruned. */
 export function weightsAhead(replica: Replica, lookahead: Lookahead, into: Float32Array, kept: Kept): void {
   const { sum, unit } = replica;
   for (const places of kept ?? [null]) lookAhead(into, { sum: sum.values, unit }, lookahead, places);
 }
 
-/** From this share of foreign labels on a shard counts as unlike the others. */
+/** A shard with at least this much label skew is treated as non-IID. */
 const SKEWED_LABELS = 0.25;
-/** Up to this many peers `residual` is at least as good with like shards (docs/algorithm.md, Lookahead). */
+/** With IID shards and up to this many peers, the residual lookahead does at least as well as the recent one. */
 const RESIDUAL_MEMBERS = 8;
-/** Unless updates take long: with H = 4 the factor below reaches n at a delay of 16 rounds, and cannot grow. */
+/** The longest delay for the residual lookahead. With 4 local steps, its factor reaches the cap of n at this delay. */
 const RESIDUAL_DELAY_ROUNDS = 16;
 
-/** `c * residual`: all that is not published yet, weighed up. */
+/** A lookahead of `c * residual`: this peer's unpublished steps, scaled up to account for the other peers. */
 export class ResidualLookahead implements Lookahead {
   readonly masksMomentum = true;
   readonly ahead: Float32Array;
@@ -57,7 +59,7 @@ export class ResidualLookahead implements Lookahead {
   readonly #fixedFactor: number | null;
   #factor = 1;
 
-  /** @param fixedFactor c; null lets the conditions choose */
+  /** @param fixedFactor The factor c, or null to compute it in each round with `residualFactor`. */
   constructor({ residual }: Replica, fixedFactor: number | null) {
     this.ahead = residual;
     this.#fixedFactor = fixedFactor;
@@ -79,9 +81,12 @@ export class ResidualLookahead implements Lookahead {
   published(): void {}
 }
 
-/** `n * recent`: this peer's own late steps, less what was published, shrinking as they become old. */
+/** A lookahead of `n * recent`, where `recent` is a decaying sum of this peer's steps minus its published updates. */
 export class RecentLookahead implements Lookahead {
-  /** The more peers send, the more of all momentum masking would stop: 83.7 % with it and 85.4 without, of 16 peers at 4 %. */
+  /**
+   * With many peers, masking removes too much momentum. At 16 peers and 4% density, accuracy was 83.7% with masking and
+   * 85.4% without.
+   */
   readonly masksMomentum = false;
   readonly ahead: Float32Array;
   readonly #unit: number;
@@ -105,7 +110,7 @@ export class RecentLookahead implements Lookahead {
     return `${this.#members} x recent`;
   }
 
-  /** With a delay of one round the local phase starts at S itself. */
+  /** Decays the recent steps. If the delay is one round they are cleared, so training starts at the shared weights. */
   beginRound({ members, delayRounds }: LookaheadConditions): void {
     this.#members = members;
     const kept = 1 - 1 / delayRounds;
@@ -124,7 +129,7 @@ export class RecentLookahead implements Lookahead {
   }
 }
 
-/** Picks the form at the start of each round; a form newly picked starts without memory. */
+/** Chooses between the residual and the recent lookahead at the start of each round. Switching resets the state. */
 export class AutoLookahead implements Lookahead {
   readonly #replica: Replica;
   #form: Lookahead;
@@ -179,7 +184,10 @@ export function createLookahead(kind: 'auto' | 'recent' | number, replica: Repli
   return kind === 'recent' ? new RecentLookahead(replica) : new ResidualLookahead(replica, kind);
 }
 
-/** The c of `c * residual`: too little is a catastrophe, too much costs a few tenths of a point (docs/algorithm.md, Lookahead). */
+/**
+ * Returns the factor c in `c * residual`. It errs on the high side: too small a factor ruins training, while too large
+ * a factor costs only a few tenths of a point of accuracy. See docs/algorithm.md.
+ */
 export function residualFactor({ members: n, localSteps, delayRounds }: LookaheadConditions): number {
   return Math.min(n, Math.max(Math.sqrt(n), n / 4, (n * Math.sqrt(localSteps * delayRounds)) / 8));
 }

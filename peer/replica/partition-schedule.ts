@@ -1,19 +1,21 @@
 /**
- * Whose turn it is: of the partitions the one whose turn was longest ago, and of equals the first from this peer's own
- * place on. With one number of partitions that is each in turn; where the number changes midway, a new partition
- * has waited as long as the longest waiting entry in it, so no slice is left out.
+ * Chooses which partition each round publishes: the one that was published least recently. Ties are broken by a
+ * per-peer offset.
+ *
+ * With a constant number of partitions, this is round-robin. If the number changes, each new partition inherits the
+ * longest wait among the old partitions that it overlaps, so that no entry is starved.
  */
 export class PartitionSchedule {
   readonly #phase: number;
-  /** Round of the last turn of each partition; before the first, -1. */
+  /** The round in which each partition was last published, or -1 if it never was. */
   #turns = new Float64Array(1).fill(-1);
 
-  /** @param phase offset of this peer, so that peers are out of phase */
+  /** @param phase This peer's offset, so that different peers publish different partitions in the same round. */
   constructor(phase: number) {
     this.#phase = phase;
   }
 
-  /** The partition that a round publishes; it has then had its turn. */
+  /** Returns the partition to publish in `round`, and records it as published. */
   next(round: number, partitions: number): number {
     if (partitions !== this.#turns.length) this.#repartition(partitions);
     const first = (round + this.#phase) % partitions;
@@ -36,15 +38,15 @@ export class PartitionSchedule {
 }
 
 /**
- * Visits every pair of partitions that share entries, one of the vector cut into `from` equal slices and one of it cut
- * into `to`, with the share of the old slice that lies in the new one.
+ * Compares two splits of a vector, into `from` and into `to` equal partitions. Calls `visit` for each overlapping pair,
+ * with the fraction of the old partition that lies in the new one.
  */
 export function overlaps(
   from: number,
   to: number,
   visit: (oldPartition: number, newPartition: number, share: number) => void,
 ): void {
-  // In units of one entry of a vector of `from * to` entries.
+  // Positions refer to a vector of `from * to` entries, so that all boundaries are integers.
   for (let old = 0, next = 0; old < from && next < to; ) {
     const low = Math.max(old * to, next * from);
     const high = Math.min((old + 1) * to, (next + 1) * from);

@@ -3,40 +3,46 @@ import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { BatchLosses } from './learner.ts';
 import type { Replica } from './replica.ts';
 
-/** Own samples between two looks, for each peer that is looked at: it is tried on a quarter as many, without gradients. */
+/**
+ * The number of training samples between checks, per watched peer. Checking one peer takes forward passes over a
+ * quarter as many samples.
+ */
 const SAMPLES_A_PEER = 1024;
-/** A loss so much above the usual one is looked into at once, a few rounds after the last look at the earliest. */
-const JUMP = { factor: 1.5, more: 0.1, rounds: 5 };
-/** A cumulative-sum test: evidence gathers in standard errors, and is enough from here on. */
+/** A loss above `factor * average + margin` triggers an early check, at least `rounds` rounds after the last one. */
+const LOSS_SPIKE = { factor: 1.5, margin: 0.1, rounds: 5 };
+/** The threshold of the cumulative sum (CUSUM) test, in standard errors. */
 const ENOUGH = 4;
-/** And what one look must show, where it decides alone. */
+/** The threshold, in standard errors, for a decision that rests on a single check. */
 const CERTAIN = 3;
 
-/** Each costs one or two vectors of the model's size. */
+/** The maximum number of peers to watch. Each needs one or two vectors of the model's size. */
 export const MAX_WATCHED = 64;
 
-/** What a peer has added to S. */
+/** What one peer has added to the shared sum, and the evidence that it is harmful. */
 interface Conduct {
-  /** Since the last look. */
+  /** The sum of the peer's updates since the last check. */
   lately: Int32Array;
-  /** Since there is evidence; null where there is none. */
+  /** The sum of the peer's updates since `evidence` became positive, or null while it is zero. */
   suspect: Int32Array | null;
   evidence: number;
 }
 
-/** Finds out whose updates harm the model, on samples that nobody else chooses (docs/algorithm.md, Untrusted peers). */
+/**
+ * Detects peers whose updates harm the model, by testing the updates on local samples that an attacker cannot choose.
+ * See docs/algorithm.md.
+ */
 export class PoisoningDetector {
   readonly #replica: Replica;
   readonly #drawTrials: () => BatchLosses;
   readonly #conducts = new Map<PeerName, Conduct>();
   readonly #expelled = new Set<PeerName>();
-  /** S at the last look. */
+  /** The shared sum at the last check. */
   readonly #base: Int32Array;
   readonly #weights: Float32Array;
   #samples = 0;
   #rounds = 0;
   #usualLoss: number | null = null;
-  /** Of this peer and all others that are to be trusted. */
+  /** The number of contributing peers, including this one. */
   #members = 1;
 
   constructor(replica: Replica, drawTrials: () => BatchLosses) {
@@ -46,7 +52,7 @@ export class PoisoningDetector {
     this.#weights = new Float32Array(this.#base.length);
   }
 
-  /** An update of another peer was added to S. What comes late of an expelled one is taken back at once, and of one too many. */
+  /** Records a received update. If its sender was expelled or exceeds `MAX_WATCHED`, reverts the update instead. */
   applied(origin: OriginKey, delta: Delta): void {
     const peer = peerOf(origin);
     const isOneTooMany = this.#conducts.size >= MAX_WATCHED && !this.#conducts.has(peer);
@@ -59,15 +65,15 @@ export class PoisoningDetector {
     for (let k = 0; k < values.length; k++) lately[positions === null ? offset + k : positions[k]!]! += values[k]!;
   }
 
-  /** S has been replaced. */
+  /** Makes the current shared sum the base of the next check. Call it after the shared sum is replaced. */
   moved(): void {
     for (const conduct of this.#conducts.values()) conduct.lately.fill(0);
     this.#base.set(this.#replica.sum.values);
   }
 
   /**
-   * Takes back what these peers have added since they are suspected, where the model is better without: each of the others does its
-   * share, in `residual`.
+   * Reverts the updates that these peers made while under suspicion, if the model is better without them. Each
+   * remaining peer subtracts an equal part from its residual.
    */
   async expel(peers: readonly PeerName[], members: number): Promise<void> {
     this.#members = members;
@@ -81,27 +87,28 @@ export class PoisoningDetector {
     }
   }
 
-  /** Looks at the others where it is time to. Tells who does harm, all of them; null where it did not look. */
+  /** Called after each round. If a check is due, runs it and returns all harmful peers. Otherwise returns null. */
   async ended(round: { readonly loss: number; readonly samples: number }): Promise<readonly PeerName[] | null> {
     const usual = this.#usualLoss ?? round.loss;
-    const jumps = round.loss > JUMP.factor * usual + JUMP.more;
+    const isSpike = round.loss > LOSS_SPIKE.factor * usual + LOSS_SPIKE.margin;
     this.#usualLoss = 0.9 * usual + 0.1 * round.loss;
     this.#samples += round.samples;
     this.#rounds++;
     const isDue = this.#samples >= SAMPLES_A_PEER * (1 + this.#conducts.size);
-    if (!isDue && !(jumps && this.#rounds >= JUMP.rounds)) return null;
-    [this.#samples, this.#rounds] = [0, 0];
+    if (!isDue && !(isSpike && this.#rounds >= LOSS_SPIKE.rounds)) return null;
+    this.#samples = 0;
+    this.#rounds = 0;
     await this.#look();
     return [...this.#conducts].flatMap(([peer, { evidence }]) => (evidence > ENOUGH ? [peer] : []));
   }
 
-  /** Whether S were better without these values. */
+  /** Returns whether removing `added` from the shared sum lowers the loss significantly. */
   async #harms(added: Int32Array): Promise<boolean> {
     const trials = this.#drawTrials();
     const { values } = this.#replica.sum;
-    const as = await this.#losses(trials, values);
+    const current = await this.#losses(trials, values);
     const without = await this.#losses(trials, values, added, -1);
-    return certainty(as.map((loss, trial) => loss - without[trial]!)) > CERTAIN;
+    return certainty(current.map((loss, trial) => loss - without[trial]!)) > CERTAIN;
   }
 
   async #look(): Promise<void> {
@@ -114,7 +121,8 @@ export class PoisoningDetector {
       gains.set(peer, certainty(losses.map((loss, trial) => without[trial]! - loss)));
     }
     const usual = median([...gains.values()]);
-    // Where the others help much, so must each. Late in a run all may overshoot a little, and nobody is to blame.
+    // The required gain follows the median gain. Late in a run, every peer's updates may raise the loss slightly, and
+    // that must not count as evidence.
     const least = Math.max(Math.min(0, usual - 1), usual / 4 - 1);
     for (const [peer, gain] of gains) {
       const conduct = this.#conducts.get(peer)!;
@@ -125,7 +133,7 @@ export class PoisoningDetector {
     this.moved();
   }
 
-  /** Of a model in fixed point, with so many times the change. */
+  /** Returns the losses at the fixed-point weights `values + times * change`. */
   #losses(trials: BatchLosses, values: Int32Array, change = values, times = 0): Promise<number[]> {
     const { unit } = this.#replica;
     for (let i = 0; i < values.length; i++) this.#weights[i] = (values[i]! + times * change[i]!) * unit;
@@ -147,7 +155,7 @@ export class PoisoningDetector {
   }
 }
 
-/** How many standard errors the mean lies above 0. */
+/** Returns the mean of `values` divided by its standard error. */
 function certainty(values: readonly number[]): number {
   const mean = values.reduce((sum, value) => sum + value, 0) / values.length;
   const squares = values.reduce((sum, value) => sum + (value - mean) ** 2, 0);

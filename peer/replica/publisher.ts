@@ -6,74 +6,77 @@ import type { RoundTimes } from './residual-age.ts';
 import type { ResidualEntries } from './residual-entries.ts';
 import type { UpdateGuard } from './update-guard.ts';
 
-/** The part of a strategy that runs next to the replica. */
+/** The part of a strategy that runs on the replica thread. */
 export interface PublishingPolicy {
   /** Whether updates are sent to other peers. */
   readonly isShared: boolean;
-  /** Whether one model receives the steps of all peers, so that each counts as a share of their mean. Defaults to `isShared`. */
+  /** Whether the steps of all peers are added to one model, so that they may be averaged. Defaults to `isShared`. */
   readonly addsUp?: boolean;
-  /** Whether peers reduce their updates to one sum after every round, so that single updates cannot be verified by hash. */
+  /** Whether peers reduce their updates to one sum after every round. If so, updates carry no fingerprint. */
   readonly isCollective?: boolean;
   /** Overrides `exchange.lookahead`. */
   readonly lookahead?: ExchangeConfig['lookahead'];
   createPublisher(components: PublisherComponents): Publisher;
 }
 
-/** The factor on each step as it enters the residual, when `members` peers contribute. */
+/** Returns the factor that scales each optimizer step: 1/n if the n contributing peers average their steps, else 1. */
 export function contributionOf(policy: PublishingPolicy, exchange: ExchangeConfig, members: number): number {
   const { isShared, addsUp = isShared } = policy;
   return addsUp && exchange.contribution === 'mean' ? 1 / members : 1;
 }
 
-/** How much a round takes and tells. */
+/** The local steps, partitions and density of one round. */
 export interface ExchangeSetting {
-  /** H: local steps of the round. */
+  /** The number of optimizer steps in the round (H in docs/algorithm.md). */
   readonly localSteps: number;
-  /** p: slices of the parameter vector, of which the round publishes one. */
+  /** The number of equal slices of the parameter vector (p). Each round publishes one slice. */
   readonly partitions: number;
-  /** d: share of the slice's entries that the publication carries. */
+  /** The fraction of the slice's entries that is sent (d). */
   readonly density: number;
 }
 
 /** Chooses what a peer publishes. */
 export interface Publisher {
-  /** Chooses and codes what leaves `residual` at the end of a round. The caller moves it. Throws TRAINING_DIVERGED. */
+  /**
+   * Selects and encodes part of the residual at the end of a round. The caller then moves that part to the shared sum.
+   * Throws TRAINING_DIVERGED.
+   */
   publication(moment: PublicationMoment): Promise<Publication>;
 }
 
 export interface PublisherComponents {
   readonly config: SwarmConfig;
   readonly replica: Replica;
-  /** What is residual in it. */
+  /** Reads the residual, whether it is in host or GPU memory. */
   readonly entries: ResidualEntries;
   /** Checks each update before it is published. */
   readonly guard?: Pick<UpdateGuard, 'check'> | undefined;
-  /** Offset of this peer in the partition schedule, so that peers are out of phase. */
+  /** This peer's offset in the partition schedule. */
   readonly phase: number;
-  /** When what is in `residual` was there; null where nothing is. */
+  /** The time of the checkpoint that the residual was restored from, or null if the residual starts empty. */
   readonly sinceMs: number | null;
 }
 
-/** Where in the run a publication is made. */
+/** The round for which a publication is made. */
 export interface PublicationMoment extends RoundTimes {
   readonly round: number;
   readonly setting: ExchangeSetting;
-  /** Entries with 0 are pruned and do not compete; null where nothing is. */
+  /** Contains 0 for each pruned entry, which is never selected. Null if nothing is pruned. */
   readonly mask: Uint8Array | null;
 }
 
-/** What a round ends with: a part of `residual`, quantized and coded. */
+/** The part of the residual that one round publishes, quantized and encoded. */
 export interface Publication {
   readonly partition: number;
   readonly partitions: number;
-  /** Number of the update code. */
+  /** The ID of the codec. */
   readonly code: number;
   readonly encoded: EncodedDelta;
   readonly delta: Delta;
-  /** Whether most of the partition stays behind: then momentum of what is sent may be masked. */
+  /** Whether the update omits most of the partition. Momentum masking applies only to such updates. */
   readonly sparse: boolean;
-  /** Mean time that the content waited in `residual`. */
+  /** The mean time that the published values waited in the residual. */
   readonly residualMs: number;
-  /** Share of the partition's mass (sum of |residual|) that stays behind. */
+  /** The fraction of the partition's residual, by L1 norm, that was not published. */
   readonly residualShare: number;
 }

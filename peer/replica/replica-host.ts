@@ -3,99 +3,104 @@ import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { Scores } from '../../src/tasks/metrics.ts';
 import type { ExchangeSetting } from './publisher.ts';
 
-/** A frame that the network side has validated and put in order. */
+/** A received frame that the inbox has validated and put in order. */
 export interface ArrivedFrame {
   readonly origin: OriginKey;
   readonly bytes: Uint8Array;
 }
 
+/** Describes a learner's compute backend and data. */
 export interface LearnerInfo {
   readonly backend: string;
   readonly shardSamples: number;
   readonly testSamples: number;
-  /** See `Dataset`. */
+  /** A hash of the data set, used to detect peers that have different data. See `Dataset`. */
   readonly dataDigest: string | null;
   /** Problems found while loading the data and the backend. */
   readonly warnings?: readonly { readonly code: string; readonly message: string }[];
 }
 
 export interface ReplicaInfo extends LearnerInfo {
-  /** What is applied: nothing, but after a checkpoint. */
+  /** The version vector at startup. It is empty unless the replica was restored from a checkpoint. */
   readonly vector: readonly (readonly [OriginKey, number])[];
 }
 
-/** What the network side knows when a round starts. */
+/** What the network thread passes to the replica at the start of a round. */
 export interface RoundInput {
   readonly arrived: readonly ArrivedFrame[];
-  /** Peers contributing, this one included. */
+  /** The number of contributing peers, including this one. */
   readonly members: number;
   readonly swarmSamples: number;
-  /** Of them this peer's own, over all its processes. */
+  /** The number of samples that this peer has trained on, including those before any restart. */
   readonly ownSamples: number;
-  /** Rounds from an update's publication to its application elsewhere. */
+  /** The measured number of rounds between publishing an update and other peers applying it. */
   readonly delayRounds: number;
-  /** How much this round takes and tells. */
+  /** The local steps, partitions and density of this round. */
   readonly setting: ExchangeSetting;
-  /** Peers that were expelled since the last round; left out where nobody was. */
+  /** The peers that were expelled since the last round, if any. */
   readonly expelled?: readonly PeerName[];
 }
 
-/** An origin whose own hash of what it published differs from what was applied of it. */
+/** A fingerprint mismatch: the updates applied from `origin`, up to `sequence`, differ from those it published. */
 export interface Drift {
   readonly origin: OriginKey;
   readonly sequence: number;
 }
 
+/** What the replica returns to the network thread at the end of a round. */
 export interface RoundOutput {
-  /** The frame to publish, complete; null where the strategy shares nothing. */
+  /** The encoded frame to publish, or null if the strategy shares no updates. */
   readonly frame: { readonly sequence: number; readonly bytes: Uint8Array } | null;
-  /** Samples of this round. */
+  /** The number of samples trained on in this round. */
   readonly samples: number;
   readonly localSteps: number;
-  /** Share of the partition's mass (sum of |residual|) that the publication left behind. */
+  /** The fraction of the partition's residual, by L1 norm, that was not published. */
   readonly residualShare: number;
-  /** Mean time that what it carries has waited in `residual`. */
+  /** The mean time that the published values waited in the residual. */
   readonly residualMs: number;
   readonly loss: number;
   readonly lookahead: string;
   readonly computeMs: number;
   readonly codecMs: number;
   readonly drifts: readonly Drift[];
-  /** All peers whose updates do harm, where this round has looked at them. */
+  /** The peers whose updates harm the model. Present only if the poisoning detector ran in this round. */
   readonly harmful?: readonly PeerName[];
-  /** Why the round's steps were discarded instead of published, if they were. */
+  /** The reason why the round's steps were discarded. Omitted if they were published. */
   readonly discarded?: string;
 }
 
 /**
- * On the stand-in samples while running; on the whole test set to confirm, unless a few samples rule the target out; at the end also of
- * the weights trained on, which costs as much again.
+ * What an evaluation covers.
+ *
+ * - `subset`: a fixed subset of the test set, evaluated periodically during training.
+ * - `whole`: the whole test set, to confirm the target. It may stop early once the target is ruled out.
+ * - `final`: the whole test set after training. It also evaluates the local weights, which doubles the cost.
  */
 export type EvaluationScope = 'stand-in' | 'whole' | 'final';
 
-/** Scores of the shared replica as it would be shipped, and of the weights this peer trains on. */
+/** The result of evaluating the shared weights in the form in which they would be saved. */
 export interface ReplicaScores extends Scores {
-  /** Null but at the end, and where the task has no accuracy. */
+  /** The accuracy of the local weights. Null except in the final evaluation of a task that has an accuracy. */
   readonly latentAccuracy: number | null;
-  /** Of the file that would be shipped; null where no target asks for it. */
+  /** The size that the model file would have, or null if the target does not limit it. */
   readonly replicaBytes: number | null;
-  /** Whether they are of the whole test set. */
+  /** Whether the whole test set was used. */
   readonly whole: boolean;
   readonly tookMs: number;
-  /** Whether the fingerprint equation held. */
+  /** Whether the fingerprint of the shared sum matches the updates that were applied to it. */
   readonly fingerprintHolds: boolean;
 }
 
-/** How to put another peer's S in the place of the own. */
+/** Instructions for replacing the shared sum with another peer's snapshot. */
 export interface Adoption {
   readonly snapshot: Uint8Array;
-  /** Where the snapshot stands, as its source told before it came. */
+  /** The version vector that the sender announced for the snapshot. */
   readonly vector: readonly (readonly [OriginKey, number])[];
-  /** Updates that the snapshot lacks and this peer holds, in an order in which they can be applied. */
+  /** Updates in this peer's log that the snapshot lacks, in the order in which to apply them. */
   readonly replay: readonly ArrivedFrame[];
-  /** Set where own updates are lost to the shared sum. */
+  /** Null unless adopting the snapshot drops some of this peer's own updates. */
   readonly givenUp: {
-    /** Own updates beyond this sequence go back into `residual`. */
+    /** This peer's updates after this sequence number go back into the residual. */
     readonly above: number;
     readonly updates: readonly ArrivedFrame[];
     /** The origin to publish under from now on. */
@@ -103,16 +108,16 @@ export interface Adoption {
   } | null;
 }
 
-/** The `.mur` file that a peer leaves. */
+/** The result of saving a peer's `.mur` model file. */
 export interface Shipped {
-  /** Where it lies; null where nobody wants it, or where it could not be written. */
+  /** The path of the file, or null if no file was requested or writing failed. */
   readonly file: string | null;
   readonly replicaBytes: number;
-  /** Why it could not be written. */
+  /** The reason why writing failed. */
   readonly problem?: string;
 }
 
-/** S and the applied vector at one instant. */
+/** A copy of the shared sum, with its version vector and fingerprint. */
 export interface SumState {
   readonly values: Int32Array;
   readonly vector: readonly (readonly [OriginKey, number])[];
@@ -121,33 +126,39 @@ export interface SumState {
 }
 
 /**
- * The replica side of a peer: S, `residual`, optimizer, data, compute, and the vector of what is applied. A real peer's lives
- * in a worker thread. Calls are answered one after the other, in their order.
+ * The network thread's interface to the replica, which owns the shared sum, the residual and the learner. With the
+ * built-in trainer, the replica runs in a worker thread. Calls run one at a time, in the order they were made.
  */
 export interface ReplicaHost {
-  /** Loads what takes no shard, so that what is missing is found before one is agreed on. Throws what `start` throws. */
+  /**
+   * Loads everything that does not depend on the shard, so that a missing file is reported before the peer is assigned
+   * a shard. Throws the same errors as `start`.
+   */
   prepare(): Promise<void>;
   /**
-   * Loads data and model, and goes on from a checkpoint where one is given. Throws DATA_MISSING, DATA_CORRUPT,
-   * BACKEND_UNAVAILABLE, and MESSAGE_INVALID where the checkpoint is none of this model.
+   * Loads the data and the model, and resumes from `checkpoint` if there is one. Throws DATA_MISSING, DATA_CORRUPT or
+   * BACKEND_UNAVAILABLE, or MESSAGE_INVALID if the checkpoint was written for a different model.
    */
   start(checkpoint: Uint8Array | null): Promise<ReplicaInfo>;
-  /** One whole round; see ARCHITECTURE.md. */
+  /** Applies the received updates, trains, and encodes one update. See ARCHITECTURE.md. */
   round(input: RoundInput): Promise<RoundOutput>;
-  /** Applies frames without training, while the peer waits. */
+  /** Applies received updates without training. Used while the peer is waiting. */
   absorb(arrived: readonly ArrivedFrame[]): Promise<readonly Drift[]>;
-  /** @param swarmSamples by which the replica's masks and codebooks are to be up to date */
+  /** Evaluates the shared weights, after bringing pruning masks and codebooks up to date for `swarmSamples`. */
   evaluate(scope: EvaluationScope, swarmSamples: number): Promise<ReplicaScores>;
   sumState(): Promise<SumState>;
-  /** Writes the replica as this peer ships it. */
+  /** Saves the model file. */
   ship(): Promise<Shipped>;
-  /** After a failure: returns to the best evaluated weights if the current ones are worse. Only `ship` may follow. */
+  /** Restores the best evaluated weights if the current ones are worse. Call it after a failure, just before saving. */
   rollBack(): Promise<void>;
-  /** For others that are too far behind. */
+  /** Encodes the shared sum for a peer that is too far behind to catch up from the update logs. */
   snapshot(): Promise<MadeSnapshot>;
-  /** Between rounds. Throws MESSAGE_INVALID and changes nothing where the snapshot is bad, or stands elsewhere than told. */
+  /**
+   * Replaces the shared sum with a snapshot. Call it between rounds. Throws MESSAGE_INVALID and changes nothing if the
+   * snapshot is corrupt or does not match the announced version vector.
+   */
   adopt(adoption: Adoption): Promise<readonly Drift[]>;
-  /** What a later process needs to go on from here. */
+  /** Serializes the state that a restarted process needs to resume. */
   checkpoint(): Promise<Uint8Array>;
   stop(): Promise<void>;
 }

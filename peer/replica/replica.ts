@@ -7,42 +7,47 @@ import { ReplicatedSum, type SumSnapshot, type Update } from '../../src/sum/repl
 import type { Standing } from '../../src/sum/version-vector.ts';
 import { ReturnedUpdates } from './returned-updates.ts';
 
-/** What of a replica outlives its process. */
+/** The part of a replica that a checkpoint saves. */
 export interface ReplicaState {
   readonly sum: SumSnapshot;
   readonly residual: Float32Array;
-  /** See `ReturnedUpdates`. */
+  /** Tracks which of this peer's earlier updates may still be in the residual. See `ReturnedUpdates`. */
   readonly givenUp: readonly (readonly [OriginKey, number])[];
   readonly returned: readonly (readonly [OriginKey, number])[];
 }
 
 export interface ReplicaInit {
-  /** Size of one fixed-point step. */
+  /** The value of one fixed-point step. */
   readonly unit: number;
-  /** To publish under. */
+  /** The origin that this replica publishes its updates under. */
   readonly origin: OriginKey;
-  /** Equal at all peers of a run. */
+  /** The seed of the fingerprint hash. It must be the same on all peers of a run. */
   readonly hashSeed: number;
-  /** Sees what is added to S from elsewhere. */
+  /** Called for each received update that is added to the shared sum. */
   readonly onApplied?: (origin: OriginKey, delta: Delta) => void;
 }
 
-/** An optimizer as the replica sees it. */
+/** The part of an optimizer that the replica uses. */
 export interface StepSource<Input> {
   /** Subtracts one step from the residual. */
   step(input: Input, residual: Float32Array, kept: Kept): void;
-  /** The step that it subtracted last. */
+  /** The most recent step. */
   readonly latest: Float32Array;
 }
 
-const NO_PAST = { restored: false, givenUp: [], returned: [] };
+const NO_HISTORY = { restored: false, givenUp: [], returned: [] };
 
 /**
- * One peer's copy of the model, two vectors of one length: the shared sum S (integers), and `residual` (learned, already
- * multiplied by the contribution factor, not yet published).
+ * One peer's copy of the model, with error feedback.
  *
- * Invariant: publishing conserves `S * unit + residual` to float rounding. What was not sent, not selected or rounded
- * away stays in `residual`: error feedback and Ako's accumulation in one buffer (docs/algorithm.md, Residual).
+ * A replica holds two vectors of the same length. The shared sum is the initial weights plus every published update, in
+ * fixed point. The residual accumulates the optimizer steps that this peer has taken but not yet published, already
+ * multiplied by the contribution factor.
+ *
+ * Publishing moves values from the residual to the shared sum, so `sum * unit + residual` stays constant up to float
+ * rounding. Anything that an update omits (other partitions, entries below the top-k threshold, quantization error)
+ * stays in the residual for a later update. One buffer thus provides both error feedback and Ako's gradient
+ * accumulation. See docs/algorithm.md.
  */
 export class Replica {
   readonly sum: ReplicatedSum;
@@ -51,9 +56,9 @@ export class Replica {
   #origin: OriginKey;
   readonly #peer: PeerName;
   readonly #onApplied: (origin: OriginKey, delta: Delta) => void;
-  #past = new ReturnedUpdates(NO_PAST);
+  #past = new ReturnedUpdates(NO_HISTORY);
 
-  /** Takes over `start`. */
+  /** Takes ownership of `start`, the initial weights in fixed point. */
   constructor(start: Int32Array, init: ReplicaInit) {
     this.sum = new ReplicatedSum(start, init.hashSeed);
     this.residual = new Float32Array(start.length);
@@ -63,28 +68,31 @@ export class Replica {
     this.#onApplied = init.onApplied ?? (() => {});
   }
 
-  /** Under which this peer publishes. */
+  /** The origin that this replica currently publishes its updates under. */
   get origin(): OriginKey {
     return this.#origin;
   }
 
-  /** Goes on where an earlier process of this peer stood, under another origin. */
+  /** Restores the state that an earlier process of this peer saved. The replica keeps its own, new origin. */
   restore({ sum, residual, givenUp, returned }: ReplicaState): void {
     this.sum.adopt(sum);
     this.residual.set(residual);
-    // What was in S when the checkpoint was made had left `residual` by then.
+    // Updates in the checkpoint's shared sum have already been subtracted from the checkpoint's residual.
     const inSum = sum.vector.filter(([origin]) => this.isFormer(origin));
     this.#past = new ReturnedUpdates({ restored: true, givenUp, returned: [...returned, ...inSum] });
   }
 
-  /** Nothing is copied. */
+  /** Returns the state to checkpoint. The arrays are not copied. */
   state(): ReplicaState {
     const { sum, residual } = this;
     const { givenUp, returned } = this.#past;
     return { sum: sum.snapshot(), residual, givenUp, returned };
   }
 
-  /** Adds an update from elsewhere to S; one of this peer's own past also acts on `residual`. Tells how it stood. */
+  /**
+   * Adds a received update to the shared sum if it is next in sequence, and returns its position in that sequence. If
+   * this peer published the update under an earlier origin, the update is also removed from the residual.
+   */
   apply(update: Update): Standing {
     const { origin, to, delta } = update;
     const standing = this.sum.apply(update);
@@ -96,8 +104,10 @@ export class Replica {
   }
 
   /**
-   * Puts another peer's sum in the place of this one. Where it holds own updates that may be in `residual` still, nobody
-   * can tell them from the rest of it: `residual` goes, or they would be published twice. Tells whether it went.
+   * Replaces the shared sum with another peer's snapshot, and returns whether the residual was discarded.
+   *
+   * The snapshot may include updates of this peer that are also still in the residual. They cannot be separated from
+   * the rest of the residual, so the whole residual is discarded to avoid publishing them twice.
    */
   adopt(snapshot: SumSnapshot): boolean {
     const holdsResidual = snapshot.vector.some(
@@ -108,16 +118,18 @@ export class Replica {
     return holdsResidual;
   }
 
-  /** Drops everything that has not been published, including updates of earlier processes that were put back. */
+  /** Discards everything that has not been published, including earlier updates that were put back in the residual. */
   discardResidual(): void {
     this.residual.fill(0);
-    this.#past = new ReturnedUpdates(NO_PAST);
+    this.#past = new ReturnedUpdates(NO_HISTORY);
   }
 
   /**
-   * Gives up what this peer published and the sum adopted lacks, and goes on under another origin.
-   * @param above beyond this sequence it goes back into `residual`
-   * @param deltas the updates beyond
+   * Switches to the origin `next` after adopting a snapshot that lacks some of this peer's updates. Those updates go
+   * back into the residual so that they are published again.
+   *
+   * @param above The sequence number just before the first of `deltas`.
+   * @param deltas The updates to put back.
    */
   giveUp(above: number, deltas: readonly Delta[], next: OriginKey): void {
     for (const delta of deltas) addInUnits(this.residual, delta, this.unit);
@@ -125,7 +137,7 @@ export class Replica {
     this.#origin = next;
   }
 
-  /** S and what is applied, at this instant. */
+  /** Returns a copy of the shared sum, with its version vector and fingerprint. */
   sumState() {
     const { sum } = this;
     const fingerprint = sum.fingerprint();
@@ -142,14 +154,19 @@ export class Replica {
   }
 
   /**
-   * Has an optimizer take one step into `residual`.
-   * @param kept the entries that learn; the gradients of the others would never stop pushing, and swamp everything (docs/algorithm.md, Small replicas)
+   * Takes one optimizer step and accumulates it in the residual.
+   *
+   * @param kept The entries that are not pruned, or null for all. Pruned weights are skipped because their gradients
+   * never shrink and would dominate the residual. See docs/algorithm.md.
    */
   learn<Input>(optimizer: StepSource<Input>, input: Input, kept: Kept = null): void {
     optimizer.step(input, this.residual, kept);
   }
 
-  /** Moves exactly the decoded values of an own update from `residual` into S, and tells its sequence. */
+  /**
+   * Moves one of this peer's updates from the residual to the shared sum, and returns its sequence number. `delta`
+   * holds the decoded values that receivers will add, so the quantization error stays in the residual.
+   */
   publish(delta: Delta): number {
     const from = this.sum.vector.get(this.origin);
     this.sum.apply({ origin: this.origin, from, to: from + 1, delta });
@@ -157,12 +174,12 @@ export class Replica {
     return from + 1;
   }
 
-  /** Whether an earlier process of this peer published under it: such updates act on `residual`, too. */
+  /** Whether this peer published under `origin` in the past, for example before a restart. */
   isFormer(origin: OriginKey): boolean {
     return origin !== this.#origin && isOf(origin, this.#peer);
   }
 
-  /** Writes S in float32 over `into`. */
+  /** Writes the shared weights to `into` as float32. */
   shared(into: Float32Array): void {
     writeFloats(into, this.sum.values, this.unit);
   }

@@ -7,9 +7,10 @@ export interface RoundTimes {
 }
 
 /**
- * How long what a publication carries has waited in `residual`. Per partition, the mean time of the steps in it, by
- * mass (the sum of |residual|): steps taken since the last publication count from the middle of that time, what stays
- * of before keeps its own mean. What is sent is taken to be as old as the mean.
+ * Estimates how long published values have waited in the residual.
+ *
+ * For each partition, it tracks the mean time at which the steps were taken, weighted by mass (L1 norm). New steps are
+ * dated midway between the previous publication and now. Published values are assumed to have the mean age.
  */
 export class ResidualAge {
   #mass: Float64Array;
@@ -17,7 +18,7 @@ export class ResidualAge {
   #publishedMs: Float64Array;
   #hasBegun: boolean;
 
-  /** @param sinceMs from when the first steps count; null where that is when the first round began */
+  /** @param sinceMs The time at which the residual began to accumulate, or null for the start of the first round. */
   constructor(partitions: number, sinceMs: number | null) {
     this.#mass = new Float64Array(partitions);
     this.#meanMs = new Float64Array(partitions).fill(sinceMs ?? 0);
@@ -25,7 +26,7 @@ export class ResidualAge {
     this.#hasBegun = sinceMs !== null;
   }
 
-  /** Goes on with another number of partitions: a new one holds its shares of the old ones. */
+  /** Changes the number of partitions. Each new partition inherits from the old ones in proportion to the overlap. */
   repartition(partitions: number): void {
     const former = this.#mass.length;
     if (partitions === former) return;
@@ -36,7 +37,7 @@ export class ResidualAge {
       const moved = share * this.#mass[from]!;
       const width = (share * partitions) / former;
       mass[to]! += moved;
-      // Where all is empty the mean stands for nothing.
+      // An empty partition has no mean time.
       meanMs[to]! += mass[to]! > 0 ? (moved / mass[to]!) * (this.#meanMs[from]! - meanMs[to]!) : 0;
       publishedMs[to]! += width * this.#publishedMs[from]!;
     });
@@ -46,10 +47,10 @@ export class ResidualAge {
   }
 
   /**
-   * @param massBefore mass of the partition when it is published
-   * @param massAfter mass of what stays behind
-   * @param round when it began, and when it ends, now
-   * @returns mean age of the content, in ms
+   * Records a publication and returns the mean age of its values in milliseconds.
+   *
+   * @param massBefore The L1 norm of the partition before publishing.
+   * @param massAfter The L1 norm of the partition after publishing.
    */
   publish(partition: number, massBefore: number, massAfter: number, { beganMs, nowMs }: RoundTimes): number {
     if (!this.#hasBegun) this.#publishedMs.fill(beganMs);
@@ -65,7 +66,7 @@ export class ResidualAge {
   }
 }
 
-/** Sum of |x| over a stretch, without what is pruned: that never leaves. */
+/** Returns the L1 norm of `values` from `low` up to `high`. Skips pruned entries, because they are never published. */
 export function mass(values: Float32Array, low: number, high: number, mask: Uint8Array | null = null): number {
   const stretch = values.subarray(low, high);
   return mask === null ? wholeMass(stretch) : maskedMass(stretch, mask.subarray(low, high));
@@ -83,7 +84,7 @@ const maskedMass = nativeLoop('maskedMass', (values: Float32Array, mask: Uint8Ar
   return total;
 });
 
-/** What stays of it once values of fixed point have left. */
+/** Returns the L1 norm of `entries - values * unit`. */
 export const massWithout = nativeLoop(
   'massWithout',
   (entries: Float32Array, values: Int32Array, unit: number): number => {

@@ -8,33 +8,37 @@ import type { Replica } from './replica.ts';
 import { mass, massWithout } from './residual-age.ts';
 
 /**
- * What publishers ask of `residual`, wherever it lies. Of the replica's own vector they read only what they have asked for.
+ * Gives publishers access to the residual, whether it is in host or GPU memory. An entry of `Replica.residual` is valid
+ * only after one of these methods has fetched it.
  */
 export interface ResidualEntries {
-  /** The sum of the magnitudes of a stretch's entries whose `mask` is not 0; null counts all. */
+  /** Returns the L1 norm of the residual in `range`, skipping entries whose `mask` is 0. */
   mass(range: Range, mask: Uint8Array | null): Promise<number>;
-  /** The same of all of them, once a delta of the whole stretch has left. */
+  /** Returns the L1 norm that the residual in `range` will have after the dense `delta` is subtracted. */
   massBehind(range: Range, delta: Delta): Promise<number>;
-  /** Positions of about the `wanted` largest entries, ascending; see `Selector`. The replica's `residual` has them, or their means. */
+  /**
+   * Top-k selection: returns the positions of approximately the `wanted` largest entries by magnitude, in ascending
+   * order. Afterward, `Replica.residual` holds their values or their means. See `Selector`.
+   */
   largest(range: Range, wanted: number, mask: Uint8Array | null): Promise<Uint32Array>;
-  /** Has the replica's `residual` hold a stretch as it is. */
+  /** Makes all entries of `range` available in `Replica.residual`. */
   whole(range: Range): Promise<void>;
-  /** A rough picture of a stretch, with a bit for so many entries. */
+  /** Encodes a sketch of the whole range with the trellis codec, using one bit per `perBit` entries. */
   picture(perBit: number, context: CodeContext): Promise<{ encoded: EncodedDelta; delta: Delta }>;
 }
 
-/** Of a replica whose vectors lie in the process' memory. */
+/** Reads a residual that is in host memory. */
 export class HostEntries implements ResidualEntries {
   readonly #replica: Replica;
   readonly #random: Random;
-  /** Entries of the longest partition. */
+  /** The length of the longest possible partition. */
   readonly #longest: number;
   #selector: Selector | null = null;
 
   constructor(replica: Replica, random: Random, { control, partitions }: ExchangeConfig) {
     this.#replica = replica;
     this.#random = random;
-    // A setting that is not fixed may become one partition.
+    // The controller may reduce the number of partitions to one.
     this.#longest = Math.ceil(replica.size / (control === 'fixed' ? partitions : 1));
   }
 

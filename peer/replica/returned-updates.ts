@@ -10,19 +10,20 @@ export interface ReturnedUpdatesInit {
 }
 
 /**
- * What updates that this peer once published do to `residual` when they come back from others, for what they carry may
- * still be in it (docs/algorithm.md, Returned updates).
+ * Corrects the residual when an update that this peer published under an earlier origin comes back from another peer.
+ * The update's values may still be in the residual, and must not be published twice. See docs/algorithm.md.
  *
- * Those of a process before the checkpoint was restored shrink `residual` toward zero by at most their value and never
- * across zero: what they took from it held learning that the checkpoint never had. Those that this peer gave up for
- * another's replica went back into `residual` whole, and are taken out of it whole.
+ * There are two cases:
+ * - The update was put back into the residual when a snapshot was adopted. It is subtracted in full.
+ * - The update was published after the checkpoint that this process restored. The restored residual holds only part
+ *   of it, so each entry shrinks toward zero by at most the update's value and never changes sign.
  */
 export class ReturnedUpdates {
-  /** Whether `residual` came from a checkpoint. */
+  /** Whether the residual was restored from a checkpoint. */
   readonly restored: boolean;
-  /** Origins given up, and beyond which sequence their updates are still in `residual` whole. */
+  /** For each abandoned origin, the sequence number after which its updates are still in the residual. */
   readonly #givenUp: Map<OriginKey, number>;
-  /** Of other former origins, beyond which sequence their updates have not shrunk `residual` yet. */
+  /** For each other former origin, the last sequence number that has been subtracted from the residual. */
   readonly #returned: Map<OriginKey, number>;
 
   constructor({ restored, givenUp, returned }: ReturnedUpdatesInit) {
@@ -40,19 +41,19 @@ export class ReturnedUpdates {
     return [...this.#returned];
   }
 
-  /** `origin` is given up; its updates beyond `above` went back into `residual`. */
+  /** Records that `origin` was abandoned, and that its updates after `above` were put back into the residual. */
   gaveUp(origin: OriginKey, above: number): void {
     this.#givenUp.set(origin, above);
   }
 
-  /** Whether `residual` may hold some of what a former origin of this peer published up to `sequence`. */
+  /** Whether the residual may still contain values that a former origin published at or before `sequence`. */
   mayBeResidual(origin: OriginKey, sequence: number): boolean {
     return (this.restored || this.#givenUp.has(origin)) && sequence > this.#actedUpTo(origin);
   }
 
   /**
-   * Update `to` of a former origin of this peer has come back, and was added to S. That may happen again, where a snapshot
-   * is adopted that lacks it: it acts on `residual` the first time only.
+   * Corrects the residual after update `to` of a former origin is added to the shared sum. The same update can arrive
+   * again after adopting a snapshot that lacks it, but it changes the residual only once.
    */
   comesBack(origin: OriginKey, to: number, delta: Delta, residual: Float32Array, unit: number): void {
     if (!this.mayBeResidual(origin, to)) return;
@@ -70,7 +71,7 @@ export class ReturnedUpdates {
   }
 }
 
-/** Moves entries toward zero by at most the delta's, where those have the same sign. */
+/** Shrinks each residual entry toward zero by the delta's value, if both have the same sign. Stops at zero. */
 export function shrink(residual: Float32Array, { positions, offset, values }: Delta, unit: number): void {
   for (let k = 0; k < values.length; k++) {
     const index = positions === null ? offset + k : positions[k]!;

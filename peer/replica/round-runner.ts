@@ -31,7 +31,7 @@ import { decodeRunnerState, encodeRunnerState, joinVectors, type RunnerState, sp
 import { absorb, frameOf } from './update-frames.ts';
 import { UpdateGuard } from './update-guard.ts';
 
-/** What a `RoundRunner` takes from the process or the simulation that hosts it. */
+/** The dependencies that a `RoundRunner` gets from the process or simulation that hosts it. */
 export interface RunnerEnvironment {
   readonly clock: Pick<Clock, 'nowMs'>;
   /** Lets a simulation substitute an instrumented replica. */
@@ -59,7 +59,7 @@ type Published = Pick<RoundOutput, 'frame' | 'residualShare' | 'residualMs' | 'd
 
 const UNDESCRIBED_LEARNER = { backend: 'custom', shardSamples: 0, testSamples: 0, dataDigest: null };
 
-/** The replica side of a peer. In each round it applies the updates that arrived, lets the learner train, and publishes. */
+/** Runs rounds on the replica thread: applies the received updates, trains the learner, and publishes an update. */
 export class RoundRunner {
   readonly #components: RoundRunnerComponents;
   readonly #replica: Replica;
@@ -74,7 +74,7 @@ export class RoundRunner {
   #round = 0;
   #samples = 0;
 
-  /** Throws MESSAGE_INVALID if the checkpoint does not belong to these tensors. */
+  /** Throws MESSAGE_INVALID if the checkpoint was written for a different model. */
   constructor(components: RoundRunnerComponents, { shard, origin, checkpoint }: RoundRunnerInit) {
     const { config, strategy, start, clock, createReplica = (...args) => new Replica(...args) } = components;
     const { layout, exchange, seed } = config;
@@ -142,7 +142,10 @@ export class RoundRunner {
     };
   }
 
-  /** A round in two parts, for virtual time: applies the updates now, and returns a function that trains and publishes. */
+  /**
+   * Runs a round in two phases, for simulations. Applies the received updates now, and returns a function that trains
+   * and publishes.
+   */
   begin(input: RoundInput): () => Promise<RoundOutput> {
     const beganMs = this.#components.clock.nowMs();
     const drifts = this.absorb(input.arrived);
@@ -160,7 +163,7 @@ export class RoundRunner {
     return absorb(this.#replica, arrived, this.#read);
   }
 
-  /** Replaces the shared sum with another peer's sumState, then replays the updates that the sumState lacks. */
+  /** Replaces the shared sum with another peer's snapshot, then replays the updates that the snapshot lacks. */
   adopt({ snapshot, vector, replay, givenUp }: Adoption): readonly Drift[] {
     const { start, config } = this.#components;
     this.#learner.device?.requireSettled();
@@ -211,7 +214,7 @@ export class RoundRunner {
     return this.#replica.sumState();
   }
 
-  /** The learner's model file. Empty if the learner saves none. */
+  /** Returns the contents of the model file, or an empty array if the learner has no `save` method. */
   async ship(): Promise<Uint8Array> {
     return (await this.#learner.save?.()) ?? new Uint8Array();
   }
@@ -232,8 +235,8 @@ export class RoundRunner {
     throw new MurmurError({
       code: 'CONFIG_INVALID',
       field: 'exchange.untrusted',
-      problem: "the learner cannot test other peers' updates",
-      hint: 'give the learner a `probe`, or trust the peers',
+      problem: "the learner has no way to test other peers' updates",
+      hint: 'add a `lossProbe` to the learner, or set exchange.untrusted to false',
     });
   }
 
@@ -254,8 +257,8 @@ export class RoundRunner {
   }
 
   /**
-   * Publishes the round's update. If the steps diverged, discards them and publishes zeros, because synchronous peers wait
-   * for a frame.
+   * Publishes the round's update. If training diverged, discards the steps and publishes zeros instead, because peers
+   * of a synchronous strategy wait for one frame per round.
    */
   async #publishOrDiscard(
     input: RoundInput,
@@ -284,7 +287,7 @@ export class RoundRunner {
     this.#learner.reset?.();
   }
 
-  /** Moves one update from the residual to the shared sum, and frames it for the other peers. */
+  /** Moves one update from the residual to the shared sum, and encodes it as a frame for the other peers. */
   async #publish({ setting, ownSamples }: RoundInput, samples: number, times: RoundTimes): Promise<Published> {
     const { isShared, isCollective = false } = this.#components.strategy;
     const mask = this.#learner.mask?.() ?? null;
@@ -292,7 +295,7 @@ export class RoundRunner {
     const { delta, sparse, residualShare, residualMs } = publication;
     const sequence = this.#replica.publish(delta);
     await this.#learner.published?.(delta, sparse);
-    // A device keeps the lookahead itself.
+    // A learner that trains on a GPU updates the lookahead there.
     if (this.#learner.device === undefined) this.#lookahead.published(delta);
     if (!isShared) return { frame: null, residualShare, residualMs };
     const mark = { sequence, samples: ownSamples + samples, publishedAtMs: times.nowMs, isTraceable: !isCollective };

@@ -8,34 +8,39 @@ import { bytesOfEntries } from '../../src/support/bytes.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { ReplicaState } from './replica.ts';
 
-/** The replica side's part of a checkpoint. The lookahead starts anew: it has no memory, or one of a few rounds. */
+/** The replica thread's part of a checkpoint. It omits the lookahead, which remembers at most a few rounds. */
 export interface RunnerState {
   readonly replica: ReplicaState;
-  /** The optimizer's vectors, one after the other. */
+  /** The optimizer's buffers, concatenated. */
   readonly optimizer: Float32Array;
-  /** Rounds so far: whose partition's turn it is. */
+  /** The number of completed rounds, which determines the next partition to publish. */
   readonly round: number;
-  /** Samples drawn from this peer's shard. */
+  /** The number of samples drawn from this peer's shard. */
   readonly drawn: number;
-  /** When it was made, in milliseconds since the epoch: what is residual is at least as old. */
+  /** The time of the checkpoint in milliseconds since the epoch. The residual is at least this old. */
   readonly atMs: number;
 }
 
-/** What follows from the manifest. */
+/** The values from the manifest that are needed to decode a state. */
 export interface RunnerContext {
-  /** What S starts from. */
+  /** The initial weights in fixed point. */
   readonly start: Int32Array;
   readonly hashSeed: number;
-  /** Numbers in all vectors of the optimizer. */
+  /** The total length of the optimizer's buffers. */
   readonly optimizerSize: number;
 }
 
-/** The most optimizer state per parameter, in floats. It bounds the size of a checkpoint. */
+/** The maximum number of optimizer state floats per parameter. It bounds the size of a checkpoint. */
 export const MAX_STATE_PER_PARAMETER = 4;
 const STATE_VERSION = 2;
-/** Former origins in either list: a peer has another after each restart, and each partition longer than the logs reach. */
+/**
+ * The maximum number of former origins in each of the two lists. A peer gains one with each restart, and with each
+ * network partition that outlasts the update logs.
+ */
 const MAX_FORMER = 4096;
-/** Beside the snapshot and the vectors of float32: numbers, former origins at 160 bytes each, heads of byte strings. */
+/**
+ * Space for everything but the snapshot and the float32 vectors: counters, former origins (160 bytes each), headers.
+ */
 const MAX_STATE_HEAD_BYTES = 2 ** 21;
 
 const bytesField = z.instanceof(Uint8Array);
@@ -51,7 +56,7 @@ const schema = z.tuple([
   bytesField,
 ]);
 
-/** The most that a state of so many parameters takes. */
+/** Returns the maximum size of an encoded state for a model with this many parameters. */
 export function maxStateBytes(parameters: number): number {
   return maxSnapshotBytes(parameters) + 4 * (1 + MAX_STATE_PER_PARAMETER) * parameters + MAX_STATE_HEAD_BYTES;
 }
@@ -77,7 +82,7 @@ export function encodeRunnerState(
   ]);
 }
 
-/** Throws MESSAGE_INVALID where it is not a sound state of this model, the fingerprint equation included. */
+/** Throws MESSAGE_INVALID if the state is corrupt, belongs to a different model, or fails the fingerprint check. */
 export function decodeRunnerState(bytes: Uint8Array, context: RunnerContext): RunnerState {
   const parameters = context.start.length;
   const fields = decodeTuple('checkpoint', bytes, schema, maxStateBytes(parameters));
@@ -96,7 +101,7 @@ export function decodeRunnerState(bytes: Uint8Array, context: RunnerContext): Ru
   };
 }
 
-/** Only the shared sum of a state. Throws MESSAGE_INVALID. */
+/** Decodes only the shared sum of a state. Throws MESSAGE_INVALID. */
 export function decodeSharedSum(bytes: Uint8Array, context: Omit<RunnerContext, 'optimizerSize'>): SumSnapshot {
   const fields = decodeTuple('checkpoint', bytes, schema, maxStateBytes(context.start.length));
   return decodeSnapshot(fields[8], context);
@@ -112,7 +117,7 @@ export function joinVectors(vectors: readonly Float32Array[]): Float32Array {
   return joined;
 }
 
-/** The inverse of `joinVectors`: overwrites the vectors. */
+/** Copies `joined` back into `vectors`. This is the inverse of `joinVectors`. */
 export function splitInto(vectors: readonly Float32Array[], joined: Float32Array): void {
   let offset = 0;
   for (const vector of vectors) {
@@ -122,10 +127,10 @@ export function splitInto(vectors: readonly Float32Array[], joined: Float32Array
 }
 
 function floatsOf(field: string, bytes: Uint8Array, count: number): Float32Array {
-  if (bytes.length !== 4 * count) throw invalidCheckpoint(field, `does not have ${count} entries`);
-  // A copy of its own, for a view of the message may begin anywhere.
+  if (bytes.length !== 4 * count) throw invalidCheckpoint(field, `does not have the expected ${count} entries`);
+  // Copy the bytes, because a Float32Array must be aligned to 4 bytes.
   const floats = new Float32Array(new Uint8Array(bytes).buffer);
-  if (!floats.every(Number.isFinite)) throw invalidCheckpoint(field, 'holds what is no number');
+  if (!floats.every(Number.isFinite)) throw invalidCheckpoint(field, 'contains NaN or infinity');
   return floats;
 }
 

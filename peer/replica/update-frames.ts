@@ -6,20 +6,20 @@ import type { Publication } from './publisher.ts';
 import type { Replica } from './replica.ts';
 import type { ArrivedFrame, Drift } from './replica-host.ts';
 
-/** Every this many frames an origin adds the hash of all it has published, so that each peer can check its own S. */
+/** Every 16th frame carries a fingerprint of all updates from its origin, so that receivers can verify their sums. */
 const FINGERPRINT_EVERY = 16;
 
-/** What is told of a publication beside its content. */
+/** The header fields of a frame that do not come from the publication. */
 export interface PublicationMark {
   readonly sequence: number;
-  /** Samples that this peer has trained on, over all its processes. */
+  /** The number of samples that this peer has trained on, including those before any restart. */
   readonly samples: number;
   readonly publishedAtMs: number;
-  /** Whether others can tell what of their sum came from this peer, and so check it by a hash. */
+  /** Whether receivers can attribute the update to this peer, which they must do to verify a fingerprint. */
   readonly isTraceable: boolean;
 }
 
-/** The frame of what `replica` has just published. */
+/** Encodes the update that `replica` has just published as a frame. */
 export function frameOf({ sum, origin }: Replica, publication: Publication, mark: PublicationMark): Uint8Array {
   const { partition, partitions, code, encoded, residualMs } = publication;
   const { sequence, samples, publishedAtMs, isTraceable } = mark;
@@ -40,8 +40,8 @@ export function frameOf({ sum, origin }: Replica, publication: Publication, mark
 }
 
 /**
- * Adds frames to S. Their order is the caller's promise; that S still equals its updates is checked here, and what differs is
- * told. Throws MESSAGE_INVALID, and REPLICA_DRIFTED where the order is none.
+ * Adds frames to the shared sum and returns any fingerprint mismatches. The caller must pass the frames in order.
+ * Throws MESSAGE_INVALID if a frame is malformed, and REPLICA_DRIFTED if one is out of order.
  */
 export function absorb(
   replica: Replica,
@@ -55,7 +55,7 @@ export function absorb(
     const { from, to, fingerprint } = frame;
     const standing = replica.apply({ origin, from, to, delta });
     if (standing !== 'next') {
-      const problem = `arrived out of order (${standing})`;
+      const problem = `the update arrived out of order (${standing})`;
       throw new MurmurError({ code: 'REPLICA_DRIFTED', origin, sequence: to, problem });
     }
     if (fingerprint !== null && !sameFingerprint(fingerprint, replica.sum.originFingerprint(origin))) {

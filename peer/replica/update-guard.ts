@@ -4,32 +4,37 @@ import { MurmurError } from '../../src/support/errors.ts';
 import type { BatchLosses, LossProbe } from './learner.ts';
 import type { Replica } from './replica.ts';
 
-/** An update is probed if its norm exceeds the recent peak by this factor, or this fraction of the initial weights' norm. */
+/** An update is probed if its norm exceeds the recent peak norm by this factor. */
 const SPIKE_FACTOR = 5;
+/** An update is also probed if its norm exceeds this fraction of the initial weights' norm. */
 const LARGE_FRACTION = 0.1;
-/** Per pass over all partitions, the peak decays by the first factor. One update raises it by at most the second. */
+/** The peak norm decays by this factor with each pass over all partitions. */
 const PEAK_DECAY = 0.9;
+/** One update can raise the peak norm by at most this factor. */
 const PEAK_GROWTH = 1.25;
-/** Consecutive probed updates may double the validation loss, as noisy but healthy training sometimes does. A log ratio. */
+/**
+ * The limit on the log ratio by which consecutive probed updates may raise the validation loss. It allows a doubling,
+ * which noisy but healthy training sometimes causes.
+ */
 const MAX_HARM = Math.LN2;
-/** The same limit for a spike in the norm, and for a peer on probation. */
+/** A stricter `MAX_HARM` that applies to a spike in the norm, and during probation. */
 const MAX_SUSPECT_HARM = 0.03;
-/** Added to both sides of a loss ratio, so that changes of a loss near zero do not count. */
+/** Added to both terms of a loss ratio, so that small changes in a near-zero loss are ignored. */
 const LOSS_MARGIN = 0.1;
 /**
- * The training loss has exploded if it is this many times its running mean and the validation loss, and if its sum over the
- * round's samples is more than a few hard samples can cause.
+ * The training loss counts as exploded if it is `factor` times both its running mean and the validation loss. Its total
+ * over the round must also exceed `sum`, which is more than a few hard samples can cause.
  */
 const LOSS_EXPLOSION = { factor: 10, sum: 1000 };
 const LOSS_SMOOTHING = 0.9;
-/** Rounds of probation after a divergence. */
+/** The number of rounds after a divergence during which every update is probed. */
 const PROBATION_ROUNDS = 16;
 /** A peer stops training after this many divergences without completing a probation in between. */
 const MAX_DIVERGENCES = 8;
-/** A peer may push a weight only this far, so that concurrent updates from other peers cannot overflow it. */
+/** A peer's own update may not push a weight beyond this. The headroom is for concurrent updates from other peers. */
 const MAX_OWN_WEIGHT = (15 / 16) * MAX_FIXED_POINT_VALUE;
 
-/** A rejection for the little harm that noise in healthy training can do. It does not count as a divergence. */
+/** Rejects an update whose harm is within the noise of healthy training. It does not count as a divergence. */
 class MildRejection extends MurmurError {}
 
 interface LossChange {
@@ -38,8 +43,8 @@ interface LossChange {
 }
 
 /**
- * Keeps one peer's divergence out of the shared sum. A published update cannot be withdrawn, so the sender checks it first.
- * Ordinary updates cost one norm; unusually large ones are probed with a few forward passes.
+ * Keeps a diverging peer from corrupting the shared sum. A published update cannot be withdrawn, so the sender checks
+ * it first. Checking a typical update costs one norm. An unusually large update is probed with a few forward passes.
  */
 export class UpdateGuard {
   readonly #replica: Replica;
@@ -47,7 +52,7 @@ export class UpdateGuard {
   readonly #largeNorm: number;
   #peakNorm: number | null = null;
   #meanLoss = 0;
-  /** How much the latest consecutive probed updates raised the validation loss. */
+  /** The log ratio by which the latest consecutive probed updates raised the validation loss. */
   #harm = 0;
   #probationLeft = 0;
   #divergences = 0;
@@ -66,7 +71,7 @@ export class UpdateGuard {
     if (this.#lossProbe !== null && hasExploded(loss, mean) && loss * samples > LOSS_EXPLOSION.sum) {
       const expected = typicalLoss(await this.#lossProbe.validation()(this.#sharedWeights()));
       if (hasExploded(loss, expected)) {
-        throw diverged(`the training loss is ${rounded(loss)}, and the validation loss ${rounded(expected)}`);
+        throw diverged(`the training loss is ${rounded(loss)}, far above the validation loss of ${rounded(expected)}`);
       }
     }
     this.#meanLoss = mean === 0 ? loss : LOSS_SMOOTHING * mean + (1 - LOSS_SMOOTHING) * loss;
@@ -105,14 +110,14 @@ export class UpdateGuard {
     const probe = this.#lossProbe;
     if (probe === null) return;
     const validation = await this.#lossChange(delta, probe.validation());
-    // If the validation loss is not finite without the update, it says nothing about the update.
+    // If the validation loss is already not finite, it cannot show whether the update is harmful.
     if (!Number.isFinite(validation.before)) return;
     const harm = this.#harm + logRatio(validation.after, validation.before);
     if (harm <= maxHarm) {
       this.#harm = Math.max(0, harm);
       return;
     }
-    // On a skewed shard, a sound update fits the shard at the expense of other classes.
+    // On a non-IID shard, a healthy update can fit the shard at the expense of other classes.
     const own = await this.#lossChange(delta, probe.shard());
     if (own.before < validation.before && logRatio(own.after, own.before) <= MAX_SUSPECT_HARM) return;
     const error = diverged(
@@ -135,7 +140,7 @@ export class UpdateGuard {
   }
 }
 
-/** The mean without the worst batch, so that a single outlier does not decide. */
+/** Returns the mean loss without the worst batch, so that a single outlier cannot decide the result. */
 function typicalLoss(losses: readonly number[]): number {
   // A typed array sorts NaN last.
   const kept = Float64Array.from(losses)

@@ -6,10 +6,10 @@ import type { Strategy } from '../exchange/strategy.ts';
 import type { PublisherComponents } from '../replica/publisher.ts';
 import { type PartCoder, PartitionPublisher } from './partition-publisher.ts';
 
-/** Entries that the adaptive code is for: reading so many takes two milliseconds. */
+/** The maximum number of entries for the adaptive codec. Decoding this many takes 2 ms. */
 const MOST_ADAPTIVE = 10_000;
 
-/** Partial gradient exchange: after some local steps, every peer gets a small part of what they taught. */
+/** Partial gradient exchange: after a few local steps, a peer publishes the top-k entries of one partition. */
 export const partial: Strategy = {
   isShared: true,
   isAdjustable: true,
@@ -27,11 +27,11 @@ export function densityAt({ exchange, batchSize, peers }: SwarmConfig, swarmSamp
   return Math.max(exchange.density, exchange.warmup[Math.floor(swarmSamples / samplesPerPass)] ?? 0);
 }
 
-/** The largest entries, as a sign each and one magnitude a tensor. */
+/** Selects the top-k entries of a partition and encodes them as one sign per entry and one magnitude per tensor. */
 export function topKEntries({ config, replica, entries }: PublisherComponents): PartCoder {
   const { layout } = config;
-  // Both give the same delta. The shorter one takes over ten times as long to read: little for the updates of a few
-  // peers, much for those of hundreds.
+  // Both codecs produce the same delta. The adaptive one is more compact but over ten times slower to decode, which
+  // matters with hundreds of peers.
   const usual = isGossip(config) ? signMagnitudeCode : adaptiveSignsCode;
   return async ({ range, density, mask }) => {
     const { residual, unit } = replica;

@@ -1,36 +1,39 @@
 import type { EncodedDelta } from '../../src/codecs/update-code.ts';
-import { type Delta, partitionRange, type Range } from '../../src/sum/delta.ts';
+import { updateCode } from '../../src/codecs/update-codes.ts';
+import { type Delta, lengthOf, partitionRange, type Range } from '../../src/sum/delta.ts';
 import { requireFinite } from '../../src/sum/fixed-point.ts';
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { PartitionSchedule } from '../replica/partition-schedule.ts';
 import type { Publication, PublicationMoment, Publisher, PublisherComponents } from '../replica/publisher.ts';
 import { ResidualAge } from '../replica/residual-age.ts';
-import { within } from '../replica/update-bound.ts';
 
-/** Up to this density factor masking helps; masking what a dense publication sends resets all momentum (docs/algorithm.md, Lookahead). */
+/**
+ * Momentum masking helps up to this density. With a dense update it would reset all momentum. See docs/algorithm.md.
+ */
 const SPARSE_DENSITY = 0.5;
 
-/** What is to be told of a partition. */
+/** The partition to encode, and its size budget. */
 export interface Part {
   readonly range: Range;
-  /** Share of its entries that may be sent, or as many bytes as they would take. */
+  /** The fraction of entries to send. A dense codec may use the equivalent number of bytes instead. */
   readonly density: number;
-  /** Entries with 0 are pruned and stay; null where nothing is. */
+  /** Contains 0 for each pruned entry, which is never sent. Null if nothing is pruned. */
   readonly mask: Uint8Array | null;
 }
 
 export interface CodedPart {
-  /** Number of the update code. */
+  /** The ID of the codec. */
   readonly code: number;
   readonly encoded: EncodedDelta;
   readonly delta: Delta;
 }
 
-/** Chooses what is told of a partition of `residual`, and codes it. */
+/** Selects and encodes values from one partition of the residual. */
 export type PartCoder = (part: Part) => Promise<CodedPart>;
 
 /**
- * Each round publishes something of one partition of `residual`. The partitions take turns, each peer in a phase of its own, so
- * that in any round every partition is in flight from somebody.
+ * Publishes from one partition of the residual in each round. Peers cycle through the partitions at different offsets,
+ * so that the swarm as a whole updates every partition in every round.
  */
 export class PartitionPublisher implements Publisher {
   readonly #components: PublisherComponents;
@@ -57,7 +60,7 @@ export class PartitionPublisher implements Publisher {
     const { delta } = coded;
     requireFinite(before);
     await guard?.check(delta, partitions);
-    // One magnitude stands for all of a tensor, so what leaves is close to the sum of the magnitudes sent.
+    // A sparse update uses one magnitude per tensor, so subtracting its L1 norm only approximates what remains.
     const after =
       delta.positions === null
         ? await entries.massBehind(range, delta)
@@ -71,4 +74,20 @@ export class PartitionPublisher implements Publisher {
       residualShare: before > 0 ? after / before : 0,
     };
   }
+}
+
+/** Scales an update down if its L2 norm exceeds `maxNorm`. The part that is clipped stays in the residual. */
+export function within<T extends Pick<Publication, 'partition' | 'partitions' | 'code' | 'encoded' | 'delta'>>(
+  maxNorm: number | null,
+  publication: T,
+  { layout, unit }: { readonly layout: TensorLayout; readonly unit: number },
+): T {
+  if (maxNorm === null) return publication;
+  const norm = lengthOf(publication.delta);
+  if (norm <= maxNorm) return publication;
+  const { partition, partitions, code } = publication;
+  const magnitudes = publication.encoded.magnitudes.map((each) => Math.max(1, Math.floor((each * maxNorm) / norm)));
+  const encoded = { ...publication.encoded, magnitudes };
+  const range = partitionRange(partition, partitions, layout.size);
+  return { ...publication, encoded, delta: updateCode(code).decode(encoded, { layout, range, unit }) };
 }

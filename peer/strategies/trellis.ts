@@ -5,18 +5,21 @@ import type { Strategy } from '../exchange/strategy.ts';
 import { partial, topKEntries } from './partial.ts';
 import { PartitionPublisher } from './partition-publisher.ts';
 
-/** As `partial`, but each update is a rough picture of all entries, in as many bytes as the largest of them would take. */
+/**
+ * Like `partial`, but each update is a trellis-coded sketch of the whole partition, the same size as a top-k update.
+ */
 export const trellis: Strategy = {
   ...partial,
   createPublisher: (components) => {
     const { replica, entries } = components;
     const { layout } = components.config;
-    const largest = topKEntries(components);
+    const topK = topKEntries(components);
     return new PartitionPublisher(components, async (part) => {
       const { range, density, mask } = part;
       const entriesPerBit = 1 / (density * placedSignBits(density));
-      // A picture of all would move pruned entries, is worse than exact ones where there are bits for those, and has a least size.
-      if (mask !== null || entriesPerBit < 1 || entriesPerBit > MAX_PER_BIT) return largest(part);
+      // Fall back to top-k if a sketch would change pruned entries, if the budget exceeds one bit per entry (exact
+      // values are then better), or if the budget is below the smallest possible sketch.
+      if (mask !== null || entriesPerBit < 1 || entriesPerBit > MAX_PER_BIT) return topK(part);
       const context = { layout, range, unit: replica.unit };
       return { code: ROTATED_SIGNS, ...(await entries.picture(Math.round(entriesPerBit), context)) };
     });

@@ -6,30 +6,33 @@ import type { Adoption } from '../replica/replica-host.ts';
 
 type Entries = readonly (readonly [OriginKey, number])[];
 
-/** What becomes of a peer's knowledge where it puts another's replica in the place of its own. */
+/** Describes what happens to a peer's updates if it adopts a snapshot, that is, replaces its shared sum with it. */
 export interface AdoptionPlan {
-  /** Where the peer stands afterwards. */
+  /** The peer's version vector after the adoption. */
   readonly vector: Entries;
-  /** Updates that the snapshot lacks and the own log holds from there on, each origin's in order. */
+  /** Updates that the snapshot lacks and that can be replayed from the local log, in order for each origin. */
   readonly replay: readonly LogEntry[];
-  /** Updates of others that the snapshot lacks and the own log no longer reaches back to: their owners do the same. */
+  /**
+   * The number of other peers' updates that are in neither the snapshot nor the replay. Their owners republish them.
+   */
   readonly othersGivenUp: number;
-  /** Own ones of that kind. */
+  /** The number of this peer's own updates that are in neither the snapshot nor the replay. */
   readonly ownGivenUp: number;
-  /** Those of the own ones that the log still holds, all beyond the sequence `putBackAbove`. */
+  /** The dropped own updates that the log still holds. They follow the sequence number `putBackAbove`. */
   readonly putBack: readonly LogEntry[];
   readonly putBackAbove: number;
 }
 
-export interface Standpoint {
+export interface LocalUpdates {
   /** The origin that the peer publishes under. */
   readonly origin: OriginKey;
-  /** What has arrived, own publications included. */
+  /** The version vector of all received and published updates. */
   readonly arrived: VersionVector;
   readonly log: UpdateLog;
 }
 
-export function planAdoption({ origin: own, arrived, log }: Standpoint, snapshot: Entries): AdoptionPlan {
+/** Plans the adoption of a snapshot that has the version vector `snapshot`. */
+export function planAdoption({ origin: own, arrived, log }: LocalUpdates, snapshot: Entries): AdoptionPlan {
   const after = new VersionVector(snapshot);
   const replay: LogEntry[] = [];
   let givenUp = 0;
@@ -47,26 +50,26 @@ export function planAdoption({ origin: own, arrived, log }: Standpoint, snapshot
   return { vector: [...after.entries()], replay, othersGivenUp, ownGivenUp, putBack, putBackAbove };
 }
 
-/** Updates that the peer would no longer have. */
+/** Returns the number of updates that the peer would drop under this plan. */
 export function givesUp({ othersGivenUp, ownGivenUp }: AdoptionPlan): number {
   return othersGivenUp + ownGivenUp;
 }
 
-/** What the replica side needs to know of it; `next` is the origin to publish under where any are given up. */
+/** Converts a plan to instructions for the replica. `next` is the new origin, or null if no updates are dropped. */
 export function adoptionOf({ bytes, vector }: FetchedReplica, plan: AdoptionPlan, next: OriginKey | null): Adoption {
   const { replay, putBack, putBackAbove } = plan;
   return { snapshot: bytes, vector, replay, givenUp: next && { above: putBackAbove, updates: putBack, next } };
 }
 
-/** For the event: updates put back, own ones lost, and others' given up. */
+/** Returns the counts for the `adopted` event. */
 export function countsOf({ putBack, ownGivenUp, othersGivenUp }: AdoptionPlan) {
   return { putBack: putBack.length, lost: ownGivenUp - putBack.length, othersGivenUp };
 }
 
 /**
- * Whether a peer takes another's replica in the place of its own: where nothing is lost by it, or where it is the one
- * that stands lower, by the vector's total, and by its hash where those are equal (docs/algorithm.md, Adoption). Neither total
- * ever falls, so no two peers take each other's and lose both.
+ * Whether this peer may adopt a snapshot. It may if it would drop no updates, or if the snapshot has more updates in
+ * total. Ties are broken by digest. Totals never decrease, so two peers cannot adopt each other's snapshots and lose
+ * the updates of both. See docs/algorithm.md.
  */
 export function mayAdopt(plan: AdoptionPlan, arrived: VersionVector, snapshot: Entries): boolean {
   if (givesUp(plan) === 0) return true;

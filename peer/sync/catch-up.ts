@@ -18,13 +18,16 @@ import type { Drift, ReplicaHost } from '../replica/replica-host.ts';
 import { type AdoptionPlan, adoptionOf, countsOf, givesUp, mayAdopt, planAdoption } from './adoption.ts';
 import { LogGaps } from './log-gaps.ts';
 
-/** Before a peer in training asks for a replica: logs may bring what it lacks, or level a source that has just come back. */
+/**
+ * How long a training peer waits before requesting a snapshot. In that time, another log may fill the gap, or a source
+ * that has just come back may catch up.
+ */
 export const PATIENCE_MS = 2_000;
-/** Before the first round: then a peer trains on what it has. A transfer that takes longer is not worth waiting for. */
+/** The timeout for catching up before the first round. After it, the peer trains with the updates that it has. */
 export const CATCH_UP_PATIENCE_MS = 120_000;
-/** Between two questions to the same source, when the first led to nothing. */
+/** The delay before retrying after a snapshot request that made no progress. */
 export const ASK_AGAIN_MS = 3_000;
-/** These two are so many times shorter at the end: a peer lingers for what it lacks no longer than some questions take. */
+/** During shutdown, both delays are divided by this, so that several requests fit within the drain timeout. */
 const HASTE = 4;
 
 export interface CatchUpComponents {
@@ -42,10 +45,10 @@ export interface CatchUpComponents {
 
 export interface CatchUpInit {
   readonly parameters: number;
-  /** Another peer holds so many updates of an origin, whose peer may have left before this one came. */
+  /** Called for each entry of a snapshot's version vector. The origin's peer may have left before this one joined. */
   readonly onMentioned: (origin: OriginKey, sequence: number) => void;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
-  /** This peer, and its log, stand somewhere else: for those that it serves. */
+  /** Called after an adoption has changed the version vector and the log, so that subscribers can be updated. */
   readonly onMoved: () => void;
 }
 
@@ -56,8 +59,9 @@ interface Fetched {
 }
 
 /**
- * Brings a peer to where the swarm is when logs do not: a late joiner, one that comes back, and the sides of a partition
- * that lasted longer than the logs reach (docs/algorithm.md, Adoption). Fetches beside the rounds, adopts between two of them.
+ * Catches up with the swarm by downloading a snapshot if the update logs are not enough. This happens to a peer that
+ * joins late or restarts, and after a network partition that outlasts the logs. Snapshots are downloaded in the
+ * background and adopted between rounds. See docs/algorithm.md.
  */
 export class CatchUp {
   readonly #components: CatchUpComponents;
@@ -65,17 +69,17 @@ export class CatchUp {
   readonly #logGaps: LogGaps;
   readonly #wake = new Notifier();
   readonly #stop = new AbortController();
-  /** Rings whenever it stands differently. */
+  /** Notified when a snapshot request or an adoption finishes, and on stop. */
   readonly changes = new Notifier();
-  /** Before the first round; whether this peer then has nothing at all. */
+  /** Set while catching up before the first round. `isEmpty` is true if the peer started that with no updates. */
   #joining: { readonly emptyHanded: boolean } | null = null;
-  /** Whether nothing had been published when the feeds were level: they bring all that there will be. */
+  /** Whether nothing had been published when the feeds first caught up. If so, no snapshot is needed to join. */
   #isFromStart = false;
-  /** What a peer in training had applied when this one came. */
+  /** The version vector to reach before the first round, taken from a peer that was already training. */
   #goal: { readonly vector: VersionVector; readonly source: PeerName } | null = null;
   #fetched: Fetched | null = null;
   #damaged = false;
-  /** What waits are divided by. */
+  /** The divisor applied to delays. */
   #haste = 1;
   #task: Promise<void> = Promise.resolve();
 
@@ -95,46 +99,49 @@ export class CatchUp {
     await this.#task;
   }
 
-  /** The feeds are level. Where they have brought nothing the swarm begins now: who is to have more tells of a later log. */
+  /** Called when the feeds first catch up. If they delivered nothing, the run is only just starting. */
   levelled(): void {
     this.#isFromStart = this.#components.inbox.arrived.isEmpty();
   }
 
-  /** A feed's source holds updates of `origin` from `floor` on, and this peer stands below. Tells whether that is news. */
+  /** Records a gap in the log of `source`, and returns whether it is the first. See `LogGaps.add`. */
   tooFarBehind(origin: OriginKey, source: PeerName, floor: number): boolean {
     this.#wake.notify();
     return this.#logGaps.add(source, origin, floor);
   }
 
-  /** S no longer equals what was applied to it: whatever this peer has, it needs another's replica. */
+  /** Requests a snapshot regardless of this peer's version vector, because its shared sum is corrupt. */
   heal(): void {
     this.#damaged = true;
     this.#wake.notify();
   }
 
-  /** Whether this peer trains no more, and leaves soon. */
+  /** Shortens the delays while the peer is shutting down. */
   hurry(isLeaving: boolean): void {
     this.#haste = isLeaving ? HASTE : 1;
   }
 
   /**
-   * Whether updates of a peer that goes on publishing no longer come: training here would add what the model has long
-   * learned, or push it back. Whoever waits for that looks again at every word of a peer: patience ends.
+   * Whether this peer is cut off from the updates of a peer that is still publishing. Training on such stale weights
+   * would repeat or undo the swarm's progress. The condition times out without a notification, so callers must check it
+   * again after each status message.
    */
   get isStale(): boolean {
     this.#dropOld();
     return this.#logGaps.grow(this.#components.members);
   }
 
-  /** Whether a replica waits to be adopted. */
+  /** Whether a downloaded snapshot is waiting to be adopted. */
   get ready(): boolean {
     return this.#fetched !== null;
   }
 
   /**
-   * Before the first round: until what the others have is here, or this peer would add what the model has long learned.
-   * @param absorb applies what has arrived, or adopts what was fetched
-   * @returns whether it came so far before patience ended
+   * Waits before the first round until this peer has the updates of the others, so that it does not train on stale
+   * weights.
+   *
+   * @param absorb Applies the received updates, and adopts a downloaded snapshot.
+   * @returns False if the wait timed out.
    */
   async reachSwarm(absorb: () => Promise<void>, signal: AbortSignal): Promise<boolean> {
     const { clock, inbox, members } = this.#components;
@@ -153,14 +160,16 @@ export class CatchUp {
     return !patience.isOver;
   }
 
-  /** Between rounds, where `ready`: puts in what was fetched, unless that would by now lose more than the other way round. */
+  /**
+   * Adopts the downloaded snapshot, unless `mayAdopt` no longer allows it. Call it between rounds if `ready` is true.
+   */
   async adopt(): Promise<readonly Drift[]> {
     const { identity, inbox, log, feeds } = this.#components;
     const fetched = this.#fetched!;
     const { source, replica } = fetched;
     const plan = planAdoption({ origin: identity.origin, arrived: inbox.arrived, log }, replica.vector);
     if (!this.#damaged && !mayAdopt(plan, inbox.arrived, replica.vector)) return this.#done([]);
-    // From here on nothing arrives that the plan does not know.
+    // Hold the feeds, so that no update arrives that the plan does not cover.
     const release = feeds.hold();
     try {
       return this.#done(await this.#takeOver(fetched, plan));
@@ -176,7 +185,7 @@ export class CatchUp {
 
   async #takeOver({ replica: snapshot, source, startMs }: Fetched, plan: AdoptionPlan): Promise<readonly Drift[]> {
     const { identity, inbox, feeds, replica, clock, reporter } = this.#components;
-    // Under another origin its statuses count, though its vector has gone back.
+    // Other peers ignore a status whose version vector has gone backward, unless it comes from a new origin.
     const next = givesUp(plan) > 0 ? identity.drawOrigin() : null;
     const drifts = await replica.adopt(adoptionOf(snapshot, plan, next));
     inbox.rebase(plan.vector);
@@ -185,7 +194,7 @@ export class CatchUp {
     this.#damaged = false;
     if (next !== null) {
       identity.become(next);
-      // Somebody may hold what was given up.
+      // Another peer may still have the updates that were dropped.
       feeds.follow(identity.peer);
     }
     const seconds = (clock.nowMs() - startMs) / 1000;
@@ -204,13 +213,13 @@ export class CatchUp {
     if (this.ready) return false;
     this.#dropOld();
     if (!this.#logGaps.own().next().done) return false;
-    // One that trains may be heard of before it is connected.
+    // A training peer's status message can arrive before there is a connection to that peer.
     const isBehind = this.#goal === null || !inbox.arrived.covers(this.#goal.vector);
     if (!this.#isFromStart && isBehind && members.trainers().length > 0) return false;
     return members.everyLive(({ name }) => feeds.reaches(name));
   }
 
-  /** Asks one source after the other, while there is anything to ask for. */
+  /** Requests snapshots from one source after another for as long as one is needed. */
   async #pursue(): Promise<void> {
     const { clock, members } = this.#components;
     const { signal } = this.#stop;
@@ -219,7 +228,7 @@ export class CatchUp {
       const source = this.ready ? null : this.#nextSource(turn);
       if (source === null) {
         const lacks = this.#damaged || this.#joining !== null || this.#logGaps.sources().length > 0;
-        // Every word of a peer is a change: only who lacks something listens to them.
+        // Every status message notifies `members.changes`, so wait on it only if a snapshot is needed.
         await firstNotified([this.#wake, this.changes, ...(lacks ? [members.changes] : [])], signal);
         continue;
       }
@@ -238,20 +247,20 @@ export class CatchUp {
     return marked.length > 0 ? marked[turn % marked.length]! : null;
   }
 
-  /** A goal that its peer has taken to the grave may be out of reach. */
+  /** Removes obsolete gaps. Also removes the goal if its source has died, because it may no longer be reachable. */
   #dropOld(): void {
     const { members, inbox } = this.#components;
     this.#logGaps.drop(inbox.arrived, (source) => members.isLive(source));
     if (this.#goal !== null && !members.isLive(this.#goal.source)) this.#goal = null;
   }
 
-  /** Whatever `source` said was not to be relied on. */
+  /** Discards the gaps and the goal that came from a source that sent an invalid snapshot. */
   #forget(source: PeerName): void {
     this.#logGaps.delete(source);
     if (this.#goal?.source === source) this.#goal = null;
   }
 
-  /** Tells whether that led anywhere. */
+  /** Requests a snapshot from `source`. Returns true if one was downloaded or the source no longer has a gap. */
   async #ask(source: PeerName): Promise<boolean> {
     const { network, clock, members } = this.#components;
     const startMs = clock.nowMs();
@@ -276,7 +285,7 @@ export class CatchUp {
     }
   }
 
-  /** Learns from a head what there is, and decides whether the snapshot is needed, and whether to adopt it. */
+  /** Records the contents of a snapshot header, and returns whether to download the snapshot. */
   #wants(head: ReplicaHead, source: PeerName): boolean {
     const { identity, inbox, log, swarm, reporter } = this.#components;
     const { vector, snapshotBytes } = head;
@@ -285,7 +294,7 @@ export class CatchUp {
     const theirs = new VersionVector(vector);
     if (this.#joining !== null) this.#goal = { vector: theirs, source };
     if (!this.#logGaps.isIn(source, theirs, inbox.arrived)) {
-      // A snapshot that is shared for a while may be older than that word: then the source is asked again.
+      // If the source's cached snapshot predates the gap, keep the gap so that the request is retried.
       if (!this.#logGaps.isOlder(source, theirs)) this.#logGaps.delete(source);
       if (!this.#joining?.emptyHanded && !this.#damaged) return false;
     }

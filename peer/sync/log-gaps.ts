@@ -6,28 +6,28 @@ import type { Clock } from '../../src/support/clock.ts';
 import type { Members } from '../membership/members.ts';
 
 /**
- * A peer stops training for what one source says that it lacks no longer than this, over all such messages of that source
- * until the next adoption: as long as a replica of some ten million weights takes over a slow link. A source that holds
- * nothing of the kind, or whose transfers all fail, costs a run as much once.
+ * The maximum total time that gaps reported by one source can pause training between two adoptions. It is enough to
+ * download about ten million weights over a slow link. A source that lies, or whose transfers all fail, delays the run
+ * by this much only once.
  */
 export const STALE_PATIENCE_MS = 60_000;
 
-/** What one source holds and this peer lacks. */
+/** The updates that this peer lacks and that one source has dropped from its log. */
 interface Mark {
-  /** Per origin, where the source's log begins. */
+  /** For each origin, the sequence number at which the source's log begins. */
   readonly floors: Map<OriginKey, number>;
-  /** Whether the source is the one that has to give way, and this peer waits until it has. */
+  /** Whether the source must adopt this peer's snapshot, rather than the reverse. */
   theirs: boolean;
   readonly sinceMs: number;
-  /** When the source said so last. */
+  /** The time at which the source last reported the gap. */
   toldMs: number;
 }
 
-/** What others hold, this peer lacks, and no log can bring: as their feeds told. */
+/** Tracks gaps: updates that this peer lacks and that a source has applied but no longer has in its log. */
 export class LogGaps {
   readonly #clock: Clock;
   readonly #marks = new Map<PeerName, Mark>();
-  /** How long earlier marks of a source have stood. */
+  /** The total duration of each source's earlier gaps. */
   readonly #stoodMs = new Map<PeerName, number>();
 
   constructor(clock: Clock) {
@@ -35,21 +35,21 @@ export class LogGaps {
   }
 
   /**
-   * `source` holds updates of `origin` from `floor` on, and this peer stands below. Tells whether it is the first such
-   * word of that source since this peer stands where it does.
+   * Records that the log of `source` starts at `floor` for `origin`, which is beyond what this peer has received.
+   * Returns true if this is the source's first gap since the last adoption.
    */
   add(source: PeerName, origin: OriginKey, floor: number): boolean {
     const isNews = !this.#marks.has(source) && !this.#stoodMs.has(source);
     const nowMs = this.#clock.nowMs();
     const mark = this.#marks.get(source) ?? { floors: new Map(), theirs: false, sinceMs: nowMs, toldMs: nowMs };
-    // As many as a feed can be about: names are free to make up.
+    // Limit the number of origins, because a malicious source can invent them.
     if (mark.floors.size < MAX_FEED_ORIGINS || mark.floors.has(origin)) mark.floors.set(origin, floor);
     mark.toldMs = nowMs;
     this.#marks.set(source, mark);
     return isNews;
   }
 
-  /** Forgets what has come another way, and whoever cannot be asked any more: others tell what they lack themselves. */
+  /** Removes the gaps that have been filled, and those of dead sources. Live sources report their own gaps. */
   drop(arrived: VersionVector, isLive: (source: PeerName) => boolean): void {
     for (const [source, { floors }] of this.#marks) {
       for (const [origin, floor] of floors) if (arrived.get(origin) >= floor) floors.delete(origin);
@@ -65,12 +65,12 @@ export class LogGaps {
     return this.#marks.has(source);
   }
 
-  /** Origins that this peer itself has to do something about. */
+  /** Yields the origins of the gaps that this peer must fill by adopting a snapshot. */
   *own(): Generator<OriginKey> {
     for (const { floors, theirs } of this.#marks.values()) if (!theirs) yield* floors.keys();
   }
 
-  /** Whether the peer of any of them is there and goes on publishing it; not where patience with the source has ended. */
+  /** Whether any gap is growing because its origin is still publishing. Ignores sources that have timed out. */
   grow(members: Members): boolean {
     const isGrowing = (origin: OriginKey) => {
       const { live, status } = members.get(peerOf(origin)) ?? {};
@@ -83,15 +83,15 @@ export class LogGaps {
     return false;
   }
 
-  /** Whether a source that stands at `vector` still has any of what it was marked for. */
+  /** Whether a source with the version vector `vector` still has any of the updates in its gap. */
   isIn(source: PeerName, vector: VersionVector, arrived: VersionVector): boolean {
     const floors = this.#marks.get(source)?.floors ?? new Map();
     return [...floors.keys()].some((origin) => vector.get(origin) > arrived.get(origin));
   }
 
   /**
-   * Whether a vector that stands below where the source has just said that its log begins is of a snapshot from before that
-   * word. Later on the source has gone back itself.
+   * Whether `vector` belongs to a cached snapshot that predates the source's latest gap report. Once that cache has
+   * expired, a vector below the gap means that the source itself has dropped updates.
    */
   isOlder(source: PeerName, vector: VersionVector): boolean {
     const mark = this.#marks.get(source);
@@ -99,7 +99,7 @@ export class LogGaps {
     return [...mark.floors].some(([origin, floor]) => vector.get(origin) < floor);
   }
 
-  /** It has been seen who of the two has to give way. */
+  /** Records which side must adopt a snapshot: the source if `theirs` is true, and this peer otherwise. */
   settle(source: PeerName, theirs: boolean): void {
     const mark = this.#marks.get(source);
     if (mark !== undefined) mark.theirs = theirs;
@@ -110,13 +110,13 @@ export class LogGaps {
     this.#marks.delete(source);
   }
 
-  /** This peer stands somewhere else. */
+  /** Removes all gaps. Call it after adopting a snapshot. */
   clear(): void {
     this.#marks.clear();
     this.#stoodMs.clear();
   }
 
-  /** How long all marks of a source together have stood. */
+  /** Returns the total duration of a source's current and earlier gaps. */
   #standsMs(source: PeerName): number {
     const nowMs = this.#clock.nowMs();
     return (this.#stoodMs.get(source) ?? 0) + nowMs - (this.#marks.get(source)?.sinceMs ?? nowMs);

@@ -3,24 +3,28 @@ import { addTo, subtractFrom } from '../../../src/sum/delta.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import type { Mixer, MixerComponents } from './mixer.ts';
 
-/** How much of a worker's progress the server adds, where it has taken in that of others so often since that one had its model. */
+/**
+ * Returns the weight of a worker's update. `staleness` is the number of updates that the server has applied since that
+ * worker last received the model.
+ */
 export type WeighProgress = (staleness: number, workers: number) => number;
 
 /**
- * A parameter server for which no worker waits for another: the first peer beside its training. Each of the others sends it what it has
- * learned since the last time, and gets its model (docs/comparison.md). Nothing delays the server's own steps, so it takes one for as many
- * of the others' as there are workers: else the model would know little but its samples.
+ * An asynchronous parameter server. The first peer by name is the server, and also trains. Each worker sends its
+ * progress since the last exchange and receives the server's model. The server's own steps have no network delay, so it
+ * trains only one round per n worker updates, for n workers. Otherwise its shard would dominate the model.
  */
 export class AsynchronousServer implements Mixer {
   readonly isAwaited = true;
   readonly #components: MixerComponents;
   readonly #weigh: WeighProgress;
-  /** The server's model as it was last given; null before. */
+  /** The model that this worker last received from the server, or null before the first exchange. */
   #given: Int32Array | null = null;
+  /** The number of worker updates that the server has applied. */
   #taken = 0;
-  /** Of these, since it last trained itself. */
+  /** The number of worker updates applied since the server's last round of training. */
   #takenSinceTraining = 0;
-  /** Of each peer: `#taken` when it had the model. */
+  /** For each worker, the value of `#taken` when it last received the model. */
   readonly #takenWhenGiven = new Map<PeerName, number>();
 
   constructor(components: MixerComponents, weigh: WeighProgress) {
@@ -60,7 +64,7 @@ export class AsynchronousServer implements Mixer {
     return model.part(own);
   }
 
-  /** Null where it is this peer. */
+  /** The name of the server, or null if this peer is the server. */
   get #server(): PeerName | null {
     const { self, others } = this.#components;
     const [first] = others();

@@ -6,13 +6,13 @@ import type { Mixer, MixerComponents } from './mixer.ts';
 const FRAGMENTS = 10;
 
 /**
- * DivShare: after each round a peer takes the mean of its model and of what fragments have come, and sends each fragment of its own to
- * some others at random, while it trains on (docs/comparison.md).
+ * DivShare: after each round, a peer averages its model with the fragments that it has received. It sends each fragment
+ * of its own model to a few random peers in the background.
  */
 export class FragmentAverages implements Mixer {
   readonly isAwaited = false;
   readonly #components: MixerComponents;
-  /** The latest of each fragment from each peer. */
+  /** The latest version of each fragment from each peer. */
   readonly #arrived = new Map<string, ModelPart>();
   #queue: { readonly to: PeerName; readonly part: ModelPart }[] = [];
   #isSending = false;
@@ -26,7 +26,7 @@ export class FragmentAverages implements Mixer {
     const own = await model.values();
     const names = [...others()];
     const receivers = Math.min(names.length, Math.max(1, Math.round(Math.log2(names.length + 1))));
-    // What was not sent by now is out of date.
+    // Replace the queue, because any unsent fragments are now out of date.
     this.#queue = random.shuffle(
       Array.from({ length: FRAGMENTS }, (_, fragment) => model.part(own, fragment, FRAGMENTS)).flatMap((part) =>
         random
@@ -59,7 +59,7 @@ export class FragmentAverages implements Mixer {
   }
 }
 
-/** What leads from a model to its mean with all parts, entry by entry. */
+/** Returns the change that moves each entry of `own` to its mean with the received fragments. */
 function towardsMean(own: Int32Array, parts: readonly ModelPart[]): Int32Array {
   const sums = Float64Array.from(own);
   const counts = new Uint32Array(own.length).fill(1);

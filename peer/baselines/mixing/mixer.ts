@@ -8,19 +8,22 @@ export interface MixerComponents {
   readonly model: Pick<OwnModel, 'values' | 'add' | 'part'>;
   readonly channels: Pick<ModelChannels, 'tell' | 'ask'>;
   readonly self: PeerName;
-  /** All others that can be reached at the moment, in the order of their names. */
+  /** Returns the names of the other peers that are currently reachable, sorted. */
   readonly others: () => readonly PeerName[];
   readonly random: Random;
 }
 
-/** How a peer brings its model together with those of others while it trains. Both throw STREAM_CLOSED where another one has gone. */
+/**
+ * An algorithm that combines a peer's model with those of other peers during training. Both methods throw STREAM_CLOSED
+ * if the other peer has left.
+ */
 export interface Mixer {
-  /** Whether the next round waits for what `trained` brings. */
+  /** Whether the next round must wait for `trained` to resolve. */
   readonly isAwaited: boolean;
-  /** Whether this peer has trained more than its part, and waits for the others; left out, it never does. */
+  /** Whether this peer has trained more than its share and must wait for the others. Defaults to false. */
   readonly isAhead?: boolean;
-  /** After a round; not called again before it has resolved. */
+  /** Called after a round, unless the previous call is still pending. */
   trained(): Promise<void>;
-  /** Another peer sends its model or a part of it. Gives the answer, if there is one. */
+  /** Handles a model or fragment from another peer. Returns the reply, or null if there is none. */
   received(part: ModelPart, from: PeerName): Promise<ModelPart | null>;
 }

@@ -12,18 +12,19 @@ import type { Mixer, MixerComponents } from './mixer.ts';
 import { OwnModel, type OwnModelComponents } from './own-model.ts';
 import { PairAverages } from './pair-averages.ts';
 
-/** How peers without a shared sum average their models. */
+/** The algorithms by which peers without a shared sum combine their models. */
 export type MixingName = 'pairs' | 'fragments' | 'server' | 'server-by-age';
 
 const mixers: Readonly<Record<MixingName, (components: MixerComponents) => Mixer>> = {
   pairs: (components) => new PairAverages(components),
   fragments: (components) => new FragmentAverages(components),
   server: (components) => new AsynchronousServer(components, () => 1),
-  // One that is as late as where all workers take turns counts as it does without this.
+  // The weight is 1 at the staleness that results when workers take turns.
   'server-by-age': (components) =>
     new AsynchronousServer(components, (staleness, workers) => workers / (staleness + 1)),
 };
 
+/** Returns a coordinator that combines the peers' models with the algorithm `name`. */
 export function mixingBy(name: MixingName): CreateCoordinator {
   return ({ config, admits, onInvalid, ...components }) => {
     const random = seededRandom(config.seed).fork('mixing').fork(components.identity.peer);
@@ -38,7 +39,7 @@ export interface MixingComponents extends OwnModelComponents {
   readonly random: Random;
 }
 
-/** Brings a model that this peer alone has together with those of others, while it trains. */
+/** Runs a `Mixer` alongside training, for baselines in which each peer has its own model. */
 class Mixing implements Coordinator {
   readonly #channels: ModelChannels;
   readonly #mixer: Mixer;
@@ -46,17 +47,17 @@ class Mixing implements Coordinator {
   #isBusy = false;
   #isPaused = false;
 
-  /** Registers its protocol: create it before the network starts. */
+  /** Registers a protocol handler, so it must be called before the network starts. */
   constructor(name: MixingName, components: MixingComponents, init: Omit<ModelChannelsInit, 'receive'>) {
     const { network, members, random, inbox } = components;
     this.#arrivals = inbox.arrivals;
     this.#channels = new ModelChannels(network, {
       ...init,
       receive: async (part, from) => {
-        if (this.#isPaused) throw streamClosed(from, 'is told nothing more');
+        if (this.#isPaused) throw streamClosed(from, 'sent a model after this peer stopped training');
         return this.#mixer.received(part, from).catch((error) => {
-          // A replica that is being stopped answers no more.
-          throw this.#isPaused ? streamClosed(from, 'is told nothing more') : error;
+          // Calls to the replica fail while it is stopping.
+          throw this.#isPaused ? streamClosed(from, 'sent a model after this peer stopped training') : error;
         });
       },
       admits: init.admits,
@@ -75,14 +76,14 @@ class Mixing implements Coordinator {
     });
   }
 
-  /** A round is over. Where models are still on their way nothing more is sent. */
+  /** Starts an exchange, unless the previous one is still in progress. */
   roundEnded(): void {
     if (this.#isBusy || this.#isPaused) return;
     this.#isBusy = true;
     this.#mixer
       .trained()
       .catch((error) => {
-        // Another peer has gone or is done, or this one is.
+        // Failures are expected if either peer has left or finished.
         if (!this.#isPaused && !isFailure(error)) throw error;
       })
       .finally(() => {
@@ -91,12 +92,12 @@ class Mixing implements Coordinator {
       });
   }
 
-  /** Whether the next round is to wait. */
+  /** Whether the next round must wait. */
   get isBlocking(): boolean {
     return (this.#isBusy && this.#mixer.isAwaited) || this.#mixer.isAhead === true;
   }
 
-  /** The model is to stay as it is, until `resume`. */
+  /** Stops exchanging models until `resume` is called. */
   pause(): void {
     this.#isPaused = true;
   }

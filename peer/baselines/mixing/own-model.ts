@@ -3,10 +3,13 @@ import { addTo } from '../../../src/sum/delta.ts';
 import { isWithin, MAX_MAGNITUDE } from '../../../src/sum/fixed-point.ts';
 import type { Identity } from '../../../src/sum/identity.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
+import type { Clock } from '../../../src/support/clock.ts';
 import type { Inbox } from '../../feeds/inbox.ts';
 import type { ReplicaHost } from '../../replica/replica-host.ts';
+import { denseFrame } from '../local-frames.ts';
 
 export interface OwnModelComponents {
+  readonly clock: Pick<Clock, 'nowMs'>;
   readonly replica: Pick<ReplicaHost, 'sumState'>;
   readonly inbox: Pick<Inbox, 'acceptPrivate'>;
   readonly identity: Pick<Identity, 'origin'>;
@@ -19,10 +22,10 @@ interface Change {
   readonly delta: Int32Array;
 }
 
-/** The model that this peer alone has, in fixed point: what its replica holds, and what it is still to take. */
+/** A peer's private model in fixed point: the replica's weights plus the changes that are still queued for it. */
 export class OwnModel {
   readonly #components: OwnModelComponents;
-  /** Changes so far, by whose model they came from. */
+  /** The number of changes so far from each origin. */
   readonly #sequences = new Map<OriginKey, number>();
   #waiting: Change[] = [];
 
@@ -30,7 +33,7 @@ export class OwnModel {
     this.#components = components;
   }
 
-  /** A copy, as it stands between two rounds. */
+  /** Returns a copy of the weights, including the queued changes. */
   async values(): Promise<Int32Array> {
     const { values, vector } = await this.#components.replica.sumState();
     const applied = new Map(vector);
@@ -39,16 +42,18 @@ export class OwnModel {
     return values;
   }
 
-  /** Has the replica take a change before its next round. What goes too far is cut: no update may do it. */
+  /** Queues a change for the replica's next round. Values are clamped to the bounds of an update. */
   add(change: Int32Array, { origin }: Pick<ModelPart, 'origin'>): void {
     const sequence = (this.#sequences.get(origin) ?? 0) + 1;
     this.#sequences.set(origin, sequence);
     const delta = isWithin(change) ? change : change.map(bounded);
-    this.#components.inbox.acceptPrivate(origin, sequence, delta);
+    const { clock, inbox } = this.#components;
+    const header = { from: sequence - 1, to: sequence, samples: 0, publishedAtMs: clock.nowMs(), residualMs: 0 };
+    inbox.acceptPrivate(origin, denseFrame(delta, header));
     this.#waiting.push({ origin, sequence, delta });
   }
 
-  /** A part of it as others are told it; all where no fragment is named. */
+  /** Builds the message for one fragment of `values`. By default, the fragment is the whole model. */
   part(values: Int32Array, fragment = 0, fragments = 1): ModelPart {
     const { identity, swarm } = this.#components;
     const chosen = fragments === 1 ? values : everyNth(values, fragment, fragments);
@@ -60,7 +65,7 @@ function bounded(value: number): number {
   return Math.max(-MAX_MAGNITUDE, Math.min(MAX_MAGNITUDE, value));
 }
 
-/** Every so many-th entry, from one of them on. */
+/** Returns every `step`-th entry, starting at index `first`. */
 function everyNth(values: Int32Array, first: number, step: number): Int32Array {
   const chosen = new Int32Array(Math.ceil((values.length - first) / step));
   for (let i = 0; i < chosen.length; i++) chosen[i] = values[first + i * step]!;

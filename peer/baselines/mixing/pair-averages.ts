@@ -2,7 +2,7 @@ import type { ModelPart } from '../../../protocols/models/messages.ts';
 import { nativeLoop } from '../../../src/compute/native-loop.ts';
 import type { Mixer, MixerComponents } from './mixer.ts';
 
-/** AD-PSGD: a peer and another one at random take the mean of their models, while both train on (docs/comparison.md). */
+/** AD-PSGD: a peer averages its model with that of a random other peer, while both keep training. */
 export class PairAverages implements Mixer {
   readonly isAwaited = false;
   readonly #components: MixerComponents;
@@ -28,7 +28,7 @@ export class PairAverages implements Mixer {
   }
 }
 
-/** What leads from one model half of the way to the other. What one gains the other loses, to the bit. */
+/** Returns the change that moves `from` halfway to `to`. It rounds toward zero, so the two peers' changes cancel. */
 function halfway(from: Int32Array, to: Int32Array): Int32Array {
   const change = new Int32Array(from.length);
   writeHalfway(change, from, to);

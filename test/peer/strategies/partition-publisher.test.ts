@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { within } from '../../../peer/replica/update-bound.ts';
+import { within } from '../../../peer/strategies/partition-publisher.ts';
 import { longestUpdate } from '../../../peer/trainer/swarm-config-of.ts';
 import { signMagnitudeCode } from '../../../src/codecs/sign-magnitude.ts';
 import { lengthOf } from '../../../src/sum/delta.ts';
