@@ -7,36 +7,39 @@ import { crc32 } from 'node:zlib';
 import { dataCacheFolder } from './cache-folder.ts';
 
 const FOLDER_VARIABLE = 'NODE_COMPILE_CACHE';
-/** A process has run by then what each start of it runs. */
-const STARTED_MS = 5_000;
+/** Delay before the cache is written. By then a process has run all of its startup code. */
+const FLUSH_DELAY_MS = 5_000;
 
 interface CommonJsModule {
   exports: unknown;
   _compile(content: string, filename: string): unknown;
 }
 
-/** Has Node keep what it compiles from now on for the next start, of this process and of those that it starts. */
+/** Enables the V8 compile cache for this process and its children, which speeds up later starts. */
 export function keepCompiledCode(): void {
   const { enableCompileCache } = nodeModule as { enableCompileCache?: (folder: string) => unknown };
   const folder = join(dataCacheFolder(), 'compiled');
   if (enableCompileCache === undefined) {
-    keepCommonJs(join(folder, `${process.version}-${process.arch}`));
+    cacheCommonJs(join(folder, `${process.version}-${process.arch}`));
   } else if (!(FOLDER_VARIABLE in process.env)) {
     enableCompileCache(folder);
     process.env[FOLDER_VARIABLE] = folder;
   }
 }
 
-/** Node 20 keeps nothing, but its CommonJS can be compiled by others. `v8-compile-cache` does so, too, but breaks `import()`. */
-function keepCommonJs(folder: string): void {
+/**
+ * Caches compiled CommonJS modules on Node 20, which has no built-in compile cache. The `v8-compile-cache` package does
+ * the same, but breaks `import()`.
+ */
+function cacheCommonJs(folder: string): void {
   const compiled = new Map<string, Script>();
   const { prototype } = nodeModule.Module as unknown as { readonly prototype: CommonJsModule };
   const { _compile: compile } = prototype;
   prototype._compile = function (content: string, filename: string): unknown {
-    // Neither can kept code import, nor does a program begin with its first line once it is wrapped.
+    // Cached code cannot use dynamic imports, and a shebang is a syntax error inside the module wrapper.
     if (content.includes('import(') || content.startsWith('#!')) return compile.call(this, content, filename);
     const file = join(folder, `${crc32(content).toString(16)}-${content.length}`);
-    const cachedData = keptIn(file);
+    const cachedData = readCache(file);
     const script = new Script(nodeModule.Module.wrap(content), { filename, ...(cachedData && { cachedData }) });
     if (script.cachedDataRejected !== false) compiled.set(file, script);
     const run = script.runInThisContext() as (this: unknown, ...surroundings: unknown[]) => unknown;
@@ -45,18 +48,18 @@ function keepCommonJs(folder: string): void {
   const keep = () => {
     try {
       mkdirSync(folder, { recursive: true });
-      for (const [file, script] of compiled) keepIn(file, script.createCachedData());
+      for (const [file, script] of compiled) writeCache(file, script.createCachedData());
     } catch {
-      // The next start takes longer, that is all.
+      // Ignore write errors. The only cost is a slower next start.
     }
     compiled.clear();
   };
-  setTimeout(keep, STARTED_MS).unref();
+  setTimeout(keep, FLUSH_DELAY_MS).unref();
   process.once('exit', keep);
 }
 
-/** V8 would run damaged code, so a checksum follows it. */
-function keepIn(file: string, code: Buffer): void {
+/** Writes a cache file atomically. A checksum is appended, because V8 would execute corrupted code. */
+function writeCache(file: string, code: Buffer): void {
   const own = `${file}.${process.pid}.${threadId}`;
   const sum = Buffer.alloc(4);
   sum.writeUInt32LE(crc32(code));
@@ -64,8 +67,8 @@ function keepIn(file: string, code: Buffer): void {
   renameSync(own, file);
 }
 
-/** Null where there is none yet, or it is damaged. */
-function keptIn(file: string): Buffer | null {
+/** Reads a cache file. Returns null if it is missing or corrupted. */
+function readCache(file: string): Buffer | null {
   try {
     const kept = readFileSync(file);
     const code = kept.subarray(0, -4);

@@ -4,25 +4,26 @@ import { readContainer, type StoredContainer } from '../../src/formats/mur/read-
 import { MurmurError } from '../../src/support/errors.ts';
 
 /**
- * Reads a `.mur` file.
+ * Reads a `.mur` model file.
  *
- * @param hash fed with all of its bytes
+ * @param hash If given, it is updated with every byte of the file.
  * @throws FILE_INVALID
  */
 export async function openContainer(path: string, hash?: Hash): Promise<StoredContainer> {
   try {
-    return await readContainer(path, piecesOf(path, hash));
+    return await readContainer(path, readChunks(path, hash));
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (error instanceof MurmurError || code === undefined) throw error;
     const problem = `cannot be read (${code})`;
-    throw new MurmurError({ code: 'FILE_INVALID', file: path, field: 'file', problem, hint: 'name a .mur file' });
+    const hint = 'pass the path of a readable .mur file';
+    throw new MurmurError({ code: 'FILE_INVALID', file: path, field: 'file', problem, hint });
   }
 }
 
-async function* piecesOf(path: string, hash: Hash | undefined): AsyncGenerator<Uint8Array> {
-  for await (const piece of createReadStream(path)) {
-    hash?.update(piece);
-    yield piece;
+async function* readChunks(path: string, hash: Hash | undefined): AsyncGenerator<Uint8Array> {
+  for await (const chunk of createReadStream(path)) {
+    hash?.update(chunk);
+    yield chunk;
   }
 }

@@ -6,12 +6,12 @@ import { systemClock } from '../../src/support/system-clock.ts';
 import { dataCacheFolder } from './cache-folder.ts';
 import { proxiedFetch } from './proxied-fetch.ts';
 
-/** This machine's disk, time and way to the network. */
+/** The real file system, clock and HTTP client. */
 export const downloadComponents: DownloadComponents = { disk: nodeDisk, fetch: proxiedFetch, clock: systemClock };
 
 /**
- * Downloads into the cache what the manifest's data set lacks there, until `signal` aborts. Throws DATA_MISSING,
- * DATA_CORRUPT.
+ * Downloads the files of the manifest's data set that are not in the cache yet. Stops if `signal` aborts. Throws
+ * DATA_MISSING or DATA_CORRUPT.
  */
 export async function fillDataCache(
   data: Manifest['data'],

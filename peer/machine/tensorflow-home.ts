@@ -7,47 +7,51 @@ import type { ProbeRequest, Trial } from '../../src/compute/backend-selection.ts
 import { gpuForRank, parseGpuList } from '../../src/compute/gpu-assignment.ts';
 import { locateBuild, nativeEnvironment } from '../../src/compute/native-builds.ts';
 
-/** `nvidia-smi` can hang on a GPU that has fallen off the bus. */
+/** `nvidia-smi` can hang if a GPU has fallen off the bus. */
 const LIST_GPUS_TIMEOUT_MS = 20_000;
 
-/** A driver may need to compile kernels for a new GPU. One that takes longer than this counts as hung. */
+/** Generous, because a driver may need to compile kernels for a new GPU. A slower probe is treated as hung. */
 const PROBE_TIMEOUT_MS = 120_000;
 /** How much of the child's standard error is kept to explain a crash. */
 const KEPT_STDERR_CHARACTERS = 4096;
 
-/** Answers one request with the module that its argument names, and exits if its parent does. */
+/** The child's script. It runs one probe with the module given as its argument, and exits if its parent does. */
 const PROBE_SCRIPT = `
   process.once('message', async (request) => process.send(await (await import(process.argv[1])).runProbe(request)));
   process.once('disconnect', () => process.exit());`;
 
-/** Where `murmur setup tensorflow` keeps the native backends, after the XDG base directory specification. */
+/**
+ * Returns the directory in which `murmur setup tensorflow` installs native backends, following the XDG specification.
+ */
 export function tensorflowFolder(): string {
   const { MURMUR_TENSORFLOW: own, XDG_DATA_HOME: data } = process.env;
   return own || join(data || join(homedir(), '.local', 'share'), 'murmuration', 'tensorflow');
 }
 
-/** Readies the process for the library, before the thread that loads it starts; what the user has set stands. */
+/** Sets TensorFlow's environment variables, unless the user has set them. Call it before TensorFlow loads. */
 export function setTensorFlowEnvironment(): void {
   const { XDG_RUNTIME_DIR: desktop, MESA_VK_DEVICE_SELECT: chosenGpu } = process.env;
   for (const [name, value] of Object.entries(nativeEnvironment)) process.env[name] ??= value;
-  // Mesa's Vulkan asks the desktop which GPU shows it, and complains on standard error where there is none.
+  // Mesa's Vulkan driver queries the desktop for its GPU, and prints an error if there is no desktop session.
   if (!desktop && !chosenGpu) process.env['NODEVICE_SELECT'] ??= '1';
 }
 
-/** Restricts this process to the NVIDIA GPU of its local rank. Call it on the main thread, before TensorFlow loads. */
+/** Restricts this process to the NVIDIA GPU for its local rank. Call it on the main thread, before TensorFlow loads. */
 export function assignGpu(localRank: number): void {
   const gpu = gpuForRank(localRank, process.env['CUDA_VISIBLE_DEVICES'], listGpus);
   if (gpu !== null) process.env['CUDA_VISIBLE_DEVICES'] = gpu;
 }
 
-/** The UUIDs of the GPUs that TensorFlow could use. Unlike indices, they mean the same to CUDA and to `nvidia-smi`. */
+/**
+ * Returns the UUIDs of the GPUs that TensorFlow could use. CUDA and `nvidia-smi` agree on UUIDs, but not on indices.
+ */
 function listGpus(): string[] {
   if (locateBuild('tensorflow-gpu', tensorflowFolder()).length === 0) return [];
   const options = { encoding: 'utf8', timeout: LIST_GPUS_TIMEOUT_MS, killSignal: 'SIGKILL' } as const;
   return parseGpuList(spawnSync('nvidia-smi', ['-L'], options).stdout ?? '');
 }
 
-/** Tries a backend in a child process, so that a library that crashes or hangs cannot take this process with it. */
+/** Tests a backend in a child process, so that a library that crashes or hangs cannot bring down this process. */
 export function probeBackend(request: ProbeRequest, timeoutMs = PROBE_TIMEOUT_MS): Promise<Trial> {
   const extension = extname(import.meta.url);
   const loader = () => ['--import', pathToFileURL(createRequire(import.meta.url).resolve('tsx')).href];
@@ -65,12 +69,12 @@ export function probeBackend(request: ProbeRequest, timeoutMs = PROBE_TIMEOUT_MS
       resolve(trial);
     };
     const fail = (problem: string) => settle({ outcome: 'failed', problem });
-    const timer = setTimeout(() => fail(`no result within ${timeoutMs / 1000} s`), timeoutMs);
+    const timer = setTimeout(() => fail(`the test step timed out after ${timeoutMs / 1000} s`), timeoutMs);
     child.once('message', (trial) => settle(trial as Trial));
     child.on('error', (error) => fail(error.message));
     child.once('close', (status, signal) => {
       const ending = signal === null ? `it exited with status ${status}` : `it crashed with ${signal}`;
-      // The last line that is not part of a stack trace.
+      // Use the last line that is not part of a stack trace.
       const cause = stderr
         .split('\n')
         .findLast((line) => /^[A-Za-z]|^\d{4}-/.test(line) && !line.startsWith('Node.js v'));

@@ -14,7 +14,7 @@ import { tasks } from '../../src/tasks/tasks.ts';
 import { MAX_WATCHED } from '../replica/poisoning-detector.ts';
 import { strategyOf } from '../strategies.ts';
 
-/** Throws CONFIG_INVALID where a manifest, or the scenario for one, names a part that is in no registry here. */
+/** Throws CONFIG_INVALID if a manifest or scenario names an unknown task, optimizer, strategy or compression method. */
 export function requireKnownParts({
   peers,
   data,
@@ -38,15 +38,17 @@ export function requireKnownParts({
   const field = 'exchange.untrusted';
   if (!isAdjustable) {
     const hint = 'set exchange.strategy to partial or trellis';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem: `does not go with ${exchange.strategy}`, hint });
+    const problem = `is not supported by the ${exchange.strategy} strategy`;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
   }
   if (peers > MAX_WATCHED) {
-    const problem = `is for ${MAX_WATCHED} peers at the most, each of which watches all others`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: 'plan fewer peers, or trust them' });
+    const problem = `supports at most ${MAX_WATCHED} peers, because each peer monitors all others`;
+    const hint = 'use fewer peers, or set exchange.untrusted to false';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
   }
 }
 
-/** Throws CONFIG_INVALID where a way to keep replicas small needs what the network has not, or does not go with another. */
+/** Throws CONFIG_INVALID if a pruner or quantizer is incompatible with the model or with the other settings. */
 export function requirePrunable({
   peers,
   model,
@@ -57,8 +59,8 @@ export function requirePrunable({
     const budget = budgetOf({ compression, model }, shard)!;
     const { bytes, density, quantizer } = budget.student?.budget ?? budget;
     if (!quantizerOf(quantizer).round || (density === 1 && bytes === undefined)) continue;
-    const problem = `${quantizer} is for replicas that are not pruned`;
-    const hint = 'set compression.density to 1, without a goal, or choose another quantizer';
+    const problem = `${quantizer} cannot be combined with pruning`;
+    const hint = 'set compression.density to 1 and remove compression.goal, or choose another quantizer';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'compression.quantizer', problem, hint });
   }
   const { pruner, quantizer } = compression;
@@ -69,8 +71,8 @@ export function requirePrunable({
   for (const { kind, part } of parts) {
     const lacking = part.lacking?.(modelSpecOf(model.topology).layout) ?? null;
     if (lacking === null) continue;
-    const problem = `${part.name} needs ${lacking}, which ${model.name} has not`;
-    const hint = `choose another ${kind}, or another model`;
+    const problem = `${part.name} needs ${lacking}, which ${model.name} does not have`;
+    const hint = `choose another ${kind} or another model`;
     throw new MurmurError({ code: 'CONFIG_INVALID', field: `compression.${kind}`, problem, hint });
   }
 }

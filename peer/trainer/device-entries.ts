@@ -6,7 +6,7 @@ import type { Random } from '../../src/support/random.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { HostEntries, ResidualEntries } from '../replica/residual-entries.ts';
 
-/** Of a replica whose vectors lie on a device. What it cannot choose there is read whole, and chosen here. */
+/** Selects entries from a residual in GPU memory. If the GPU cannot do a selection, it falls back to the host. */
 export class DeviceEntries implements ResidualEntries {
   readonly #device: DeviceLearner;
   readonly #replica: Replica;
@@ -20,7 +20,7 @@ export class DeviceEntries implements ResidualEntries {
     this.#host = host;
   }
 
-  /** No mask comes here: a peer that prunes keeps its vectors. */
+  /** Takes no mask, because a peer that prunes keeps its residual in host memory. */
   mass(range: Range): Promise<number> {
     return this.#device.mass(range, null);
   }
@@ -48,7 +48,7 @@ export class DeviceEntries implements ResidualEntries {
   }
 }
 
-/** Fixed-point values as what they stand for. */
+/** Converts fixed-point values to floats. */
 export function floatsOf(values: Int32Array, unit: number): Float32Array {
   return Float32Array.from(values, (value) => value * unit);
 }

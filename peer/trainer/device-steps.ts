@@ -6,7 +6,7 @@ import type { HostEntries, ResidualEntries } from '../replica/residual-entries.t
 import { DeviceEntries, floatsOf } from './device-entries.ts';
 import { LocalSteps, type LocalStepsComponents, type LocalStepsInit } from './local-steps.ts';
 
-/** Local steps on vectors that lie on a device: only the loss comes back. */
+/** Runs local steps with the residual and optimizer state in GPU memory. Only the loss is read back. */
 export class DeviceSteps extends LocalSteps implements DeviceResidual {
   readonly #parts: LocalStepsComponents;
   readonly #device: DeviceLearner;
@@ -20,14 +20,14 @@ export class DeviceSteps extends LocalSteps implements DeviceResidual {
   override async take({ localSteps, rate, l1, clipNorm }: LocalStepsInit, weights: Float32Array): Promise<number> {
     const { minibatches, replica, lookahead } = this.#parts;
     const { ahead, factor } = lookahead;
-    const isThere = this.#device.loaded?.ahead === ahead;
-    if (!isThere) {
+    const isUploaded = this.#device.loaded?.ahead === ahead;
+    if (!isUploaded) {
       await this.settle();
       await this.upload();
     }
     replica.shared(weights);
-    // What has just come over has begun the round already.
-    await this.#device.begin(weights, isThere ? lookahead.kept : 1);
+    // Freshly uploaded lookahead has already been decayed for this round, so its factor is 1.
+    await this.#device.begin(weights, isUploaded ? lookahead.kept : 1);
     for (let step = 0; step < localSteps; step++) {
       await this.#device.step(minibatches.next(), { rate, l1, clipNorm, factor });
     }
@@ -37,7 +37,7 @@ export class DeviceSteps extends LocalSteps implements DeviceResidual {
   override async published({ positions, offset, values }: Delta, isSparse: boolean): Promise<void> {
     const { replica, lookahead } = this.#parts;
     const floats = floatsOf(values, replica.unit);
-    const [low, sent] = positions === null ? [offset, floats] : spread(positions, floats);
+    const [low, sent] = positions === null ? [offset, floats] : toDense(positions, floats);
     await this.#device.sent(low, sent, isSparse && lookahead.masksMomentum);
   }
 
@@ -55,14 +55,14 @@ export class DeviceSteps extends LocalSteps implements DeviceResidual {
   }
 
   requireSettled(): void {
-    if (this.#device.loaded !== null) throw new Error('the vectors lie on a device: settle them first');
+    if (this.#device.loaded !== null) throw new Error('the training state is on the device; call settle() first');
   }
 }
 
-/** Sparse values as the stretch from the first to the last of them. */
-function spread(positions: Uint32Array, values: Float32Array): [low: number, stretch: Float32Array] {
+/** Scatters sparse values into a dense array that spans from the first position (`low`) to the last. */
+function toDense(positions: Uint32Array, values: Float32Array): [low: number, dense: Float32Array] {
   const low = positions[0] ?? 0;
-  const stretch = new Float32Array((positions.at(-1) ?? 0) + 1 - low);
-  for (let k = 0; k < values.length; k++) stretch[positions[k]! - low] = values[k]!;
-  return [low, stretch];
+  const dense = new Float32Array((positions.at(-1) ?? 0) + 1 - low);
+  for (let k = 0; k < values.length; k++) dense[positions[k]! - low] = values[k]!;
+  return [low, dense];
 }

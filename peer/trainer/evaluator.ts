@@ -4,20 +4,20 @@ import { type Goal, reaches, type Scores } from '../../src/tasks/metrics.ts';
 import type { EvaluationScope } from '../replica/replica-host.ts';
 import type { SharedModel } from './shared-model.ts';
 
-/** So many of the hardest samples are kept for each one that was missed. */
-const KEPT_FOR_EACH = 2;
-/** Where they would be a larger share of the test set, they would save little. */
-const LARGEST_SHARE = 0.25;
+/** Number of hard samples to keep per misclassified sample. */
+const HARD_SAMPLES_PER_ERROR = 2;
+/** The hard samples are not kept if they exceed this fraction of the test set, because they would save little time. */
+const MAX_HARD_FRACTION = 0.25;
 
-/** Scores, and whether they are of the whole test set. */
+/** Scores, and whether they cover the whole test set. */
 export interface Evaluation {
   readonly scores: Scores;
   readonly whole: boolean;
 }
 
 /**
- * Scores a peer's network on the test set. Which samples are hard changes little from one time to the next: where too many of those are
- * missed again, the network misses its target, whatever the others say.
+ * Evaluates a peer's model on the test set. The hardest samples change little between evaluations, so they are checked
+ * first. If too many are still wrong, the target accuracy is out of reach and the rest can be skipped.
  */
 export class Evaluator implements Record<EvaluationScope, (parameters: Float32Array) => Promise<Evaluation>> {
   readonly #model: Pick<SharedModel, 'evaluate'>;
@@ -35,12 +35,12 @@ export class Evaluator implements Record<EvaluationScope, (parameters: Float32Ar
     return { scores: await this.#model.evaluate(parameters, this.#samples.standIn), whole: false };
   }
 
-  /** Of the whole test set, unless the hardest samples rule the target out: then of them. */
+  /** Evaluates on the whole test set, or returns early with the hardest samples' scores if they rule out the target. */
   async whole(parameters: Float32Array): Promise<Evaluation> {
     const hardest = this.#hardest;
     if (hardest !== null) {
       const scores = await this.#model.evaluate(parameters, hardest);
-      if (!reaches({ ...scores, accuracy: this.#atBest(scores, hardest) }, this.#target)) {
+      if (!reaches({ ...scores, accuracy: this.#accuracyBound(scores, hardest) }, this.#target)) {
         return { scores, whole: false };
       }
     }
@@ -55,15 +55,15 @@ export class Evaluator implements Record<EvaluationScope, (parameters: Float32Ar
     return { scores, whole: true };
   }
 
-  /** The accuracy on the whole test set, were all other samples right. */
-  #atBest({ accuracy }: Scores, { targets }: Minibatch): number {
+  /** Returns an upper bound on the test accuracy, assuming that all other samples are classified correctly. */
+  #accuracyBound({ accuracy }: Scores, { targets }: Minibatch): number {
     const { length } = this.#samples.whole.targets;
     return (length - Math.round((1 - accuracy!) * targets.length)) / length;
   }
 
   #keepHardest(losses: Float32Array, missed: number): void {
-    const count = Math.ceil(KEPT_FOR_EACH * missed * losses.length);
-    const isWorthIt = count > 0 && count <= LARGEST_SHARE * losses.length;
+    const count = Math.ceil(HARD_SAMPLES_PER_ERROR * missed * losses.length);
+    const isWorthIt = count > 0 && count <= MAX_HARD_FRACTION * losses.length;
     const order = Uint32Array.from(losses.keys()).sort((a, b) => losses[b]! - losses[a]! || a - b);
     this.#hardest = isWorthIt ? pickSamples(this.#samples.whole, order.subarray(0, count)) : null;
   }

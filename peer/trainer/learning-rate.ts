@@ -1,15 +1,15 @@
 import { PRUNE_FROM, PRUNE_TO, QUANTIZE_FROM } from '../../src/compression/model/compressed-model.ts';
 import type { Manifest } from '../../src/manifest.ts';
 
-/** `step` cuts the rate to a tenth for the last quarter. */
+/** The `step` schedule divides the learning rate by 10 for the last quarter of the run. */
 const STEP_AT = 0.75;
 const STEP_FACTOR = 0.1;
-/** `linear` and the cosines end here rather than at zero: the swarm's clock may stop a little short of the horizon. */
+/** Decaying schedules end at this factor instead of zero, because the swarm's sample count is only approximate. */
 const RATE_FLOOR = 0.01;
 
 /**
- * Schedules are functions of the samples that the swarm has seen, never of a peer's own rounds: a late joiner is at
- * once where the others are (docs/algorithm.md, Steps).
+ * The learning rate schedule. It depends on the samples that the whole swarm has trained on, not on a peer's own
+ * rounds, so a peer that joins late uses the same rate as the others. See docs/algorithm.md.
  */
 export class Schedule {
   readonly #manifest: Manifest;
@@ -18,25 +18,27 @@ export class Schedule {
     this.#manifest = manifest;
   }
 
-  /** Learning rate after `swarmSamples`, before the contribution factor. */
+  /** Returns the learning rate after `swarmSamples`, before the contribution factor is applied. */
   rate(swarmSamples: number): number {
     const { learningRate: rate, schedule, warmup = 0 } = this.#manifest.training;
     const progress = this.progress(swarmSamples);
-    return rate * factorOf(schedule, progress) * rise(progress, warmup);
+    return rate * factorOf(schedule, progress) * warmupFactor(progress, warmup);
   }
 
-  /** The factor of the L1 penalty on kernels. Once replicas are pruned, what is left of them is to be right, not small. */
+  /**
+   * Returns the L1 penalty coefficient. It is 0 after pruning, so that the remaining weights are free to fit the data.
+   */
   l1(swarmSamples: number): number {
     return this.progress(swarmSamples) < QUANTIZE_FROM ? this.#manifest.training.l1 : 0;
   }
 
-  /** Share of the run that is over, in [0, 1]. */
+  /** Returns the completed fraction of the run, in [0, 1]. */
   progress(swarmSamples: number): number {
     return Math.min(1, swarmSamples / this.#manifest.limits.samples);
   }
 }
 
-/** What a schedule multiplies the rate with. */
+/** Returns the factor by which a schedule scales the base learning rate. */
 function factorOf(schedule: Manifest['training']['schedule'], progress: number): number {
   switch (schedule) {
     case 'constant':
@@ -47,18 +49,18 @@ function factorOf(schedule: Manifest['training']['schedule'], progress: number):
       return Math.max(RATE_FLOOR, 1 - progress);
     case 'cosine':
       return cosine(progress);
-    // What pruning leaves has far to go: a rate that has fallen by then leaves it short.
+    // Hold the rate until pruning is complete, because the remaining weights need large steps to recover.
     case 'warmup-stable-decay':
-      return rise(progress, PRUNE_FROM) * cosine(Math.max(0, progress - PRUNE_TO) / (1 - PRUNE_TO));
+      return warmupFactor(progress, PRUNE_FROM) * cosine(Math.max(0, progress - PRUNE_TO) / (1 - PRUNE_TO));
   }
 }
 
-/** From the floor at the start to 1 at `end`, and 1 from there on. */
-function rise(progress: number, end: number): number {
+/** Linear warm-up from `RATE_FLOOR` to 1 at progress `end`, and 1 afterward. */
+function warmupFactor(progress: number, end: number): number {
   return progress < end ? Math.max(RATE_FLOOR, progress / end) : 1;
 }
 
-/** From 1 at the start to the floor at the end. */
+/** Cosine decay from 1 to `RATE_FLOOR`. */
 function cosine(progress: number): number {
   return Math.max(RATE_FLOOR, (1 + Math.cos(Math.PI * progress)) / 2);
 }

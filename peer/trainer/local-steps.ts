@@ -19,27 +19,27 @@ export interface LocalStepsComponents {
 
 export interface LocalStepsInit {
   readonly localSteps: number;
-  /** Learning rate, contribution factor included. */
+  /** Learning rate, including the contribution factor. */
   readonly rate: number;
-  /** Factor of what pulls kernels to zero. */
+  /** Coefficient of the sparsity penalty on weight matrices. */
   readonly l1: number;
-  /** Greatest norm of a gradient; null clips nothing. */
+  /** Maximum gradient norm. Null disables clipping. */
   readonly clipNorm: number | null;
 }
 
-/** What a peer does between two publications: minibatch, gradient and step, and again (docs/algorithm.md, Steps). */
+/** The training loop of one round: draws a minibatch, computes the gradient and steps the optimizer, several times. */
 export class LocalSteps {
   readonly #components: LocalStepsComponents;
-  readonly #latent: Float32Array;
+  readonly #localWeights: Float32Array;
   readonly #gradient: Float32Array;
 
   constructor(components: LocalStepsComponents) {
     this.#components = components;
-    this.#latent = new Float32Array(components.replica.size);
+    this.#localWeights = new Float32Array(components.replica.size);
     this.#gradient = new Float32Array(components.replica.size);
   }
 
-  /** Returns the mean loss. `weights` is written over. */
+  /** Runs the local steps and returns their mean loss. Overwrites `weights`, which serves as scratch space. */
   async take({ localSteps, rate, l1, clipNorm }: LocalStepsInit, weights: Float32Array): Promise<number> {
     const { model, minibatches, replica, compressor, optimizer, lookahead } = this.#components;
     const gradient = this.#gradient;
@@ -58,24 +58,26 @@ export class LocalSteps {
     return loss / localSteps;
   }
 
-  /** After a publication has left `residual`; `isSparse` where most of its partition stays behind. */
+  /**
+   * Called after `delta` has been moved out of the residual. `isSparse` means that most of the partition was not sent.
+   */
   async published(delta: Delta, isSparse: boolean): Promise<void> {
     const { optimizer, lookahead } = this.#components;
     if (isSparse && lookahead.masksMomentum) optimizer.published(delta);
   }
 
-  /** Writes the weights to train on over `into`: S and what lies ahead of it, as small as this peer keeps its replica. */
+  /** Writes the training weights to `into`: the shared weights plus the lookahead, pruned and quantized if enabled. */
   writeWeights(into: Float32Array): void {
     const { replica, compressor, lookahead } = this.#components;
-    weightsAhead(replica, lookahead, this.#latent, compressor.kept());
-    compressor.compress(this.#latent, into);
+    weightsAhead(replica, lookahead, this.#localWeights, compressor.kept());
+    compressor.compress(this.#localWeights, into);
   }
 }
 
 /**
- * What a gradient is to be multiplied with so that its Euclidean norm, over the entries that learn, is `maxNorm` at the
- * most: one odd minibatch at a high rate must not undo what was learned (Pascanu, Mikolov, Bengio, On the difficulty of
- * training recurrent neural networks, ICML 2013). Null clips nothing.
+ * Returns the factor that clips the Euclidean norm of a gradient's unpruned entries to `maxNorm`, or 1 if `maxNorm` is
+ * null. Clipping keeps one outlier minibatch from undoing training (Pascanu, Mikolov and Bengio, "On the difficulty of
+ * training recurrent neural networks", ICML 2013).
  */
 export function clipFactor(gradient: Float32Array, kept: Kept, maxNorm: number | null): number {
   if (maxNorm === null) return 1;

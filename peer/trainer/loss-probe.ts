@@ -9,7 +9,7 @@ import { sampleRandom } from './peer-shard.ts';
 import type { SharedModel } from './shared-model.ts';
 
 const PROBE_BATCHES = 4;
-/** Enough to see the loss rise. A smaller training batch size is kept, because it may be all that fits in memory. */
+/** Large enough to detect a rise in loss. A smaller training batch size takes precedence, as memory may be tight. */
 const MAX_PROBE_BATCH_SIZE = 32;
 const TRIAL_BATCHES = 16;
 const TRIAL_BATCH_SIZE = 16;
@@ -19,10 +19,11 @@ type Model = Pick<SharedModel, 'loss'>;
 interface ProbeParts {
   readonly model: Model;
   readonly dataset: Dataset;
-  /** The samples of this peer's shard. */
+  /** Indices of the samples in this peer's shard. */
   readonly indices: Uint32Array;
 }
 
+/** Creates the loss measurements that the poisoning detector uses. */
 export function lossProbe(
   { model, dataset, indices }: ProbeParts,
   { seed, training }: Manifest,
@@ -31,7 +32,7 @@ export function lossProbe(
   const size = Math.min(training.batchSize, MAX_PROBE_BATCH_SIZE);
   const random = peerRandom(seed, shard).fork('probes');
   const testIndices = () => Uint32Array.from({ length: size }, () => random.below(dataset.test.count));
-  // Each stream holds a copy of the shard's indices, and most runs never need either.
+  // Created lazily, because each stream copies the shard's indices and most runs need neither.
   let own: Minibatches | undefined;
   let trials: LossProbe['trials'] | undefined;
   return {
@@ -55,7 +56,7 @@ export function trialsFrom(model: Model, source: Source, indices: Uint32Array, r
 function drawLosses(model: Model, count: number, next: () => Minibatch): BatchLosses {
   const batches = Array.from({ length: count }, () => {
     const batch = next();
-    // `Minibatches` reuses its arrays.
+    // Copy the batch, because `Minibatches` reuses its arrays.
     return { ...batch, inputs: batch.inputs.slice(), targets: batch.targets.slice() };
   });
   return async (weights) => {

@@ -23,20 +23,20 @@ export interface ModelExportComponents {
   readonly compressor: ReplicaCompressor;
   readonly model: SharedModel;
   readonly dataset: Dataset;
-  /** Numbers of the peer's own samples. */
+  /** Indices of the samples in this peer's shard. */
   readonly shard: Uint32Array;
 }
 
-/** The shared sum as this peer would ship it, at any moment: as small as the peer keeps it. */
+/** Turns the current shared weights into this peer's compressed model and its model file. */
 export class ModelExport {
   readonly #components: ModelExportComponents;
   readonly #manifest: Manifest;
   readonly #shared: Float32Array;
   readonly #restored: Float32Array;
-  /** What a whole replica was last made into, and its fingerprint then. */
+  /** The last result of post-training compression, and the fingerprint of the weights that it was made from. */
   #smallest: { readonly of: string; readonly tensors: readonly ShippedTensor[] } | null = null;
-  /** Fingerprint of the replica whose file has left. */
-  #handedOver: string | null = null;
+  /** Fingerprint of the weights that were last exported. */
+  #exported: string | null = null;
 
   constructor(components: ModelExportComponents, manifest: Manifest) {
     this.#components = components;
@@ -46,8 +46,8 @@ export class ModelExport {
   }
 
   /**
-   * Makes masks and codebooks anew where they are old; `progress` is the share of the run that is over. Tells what learns
-   * from now on (0 where it does not), or null where nothing has come to rest.
+   * Recomputes pruning masks and codebooks if they are due. `progress` is the completed fraction of the run. Returns
+   * the new mask (0 for entries that no longer train), or null if nothing was updated or every entry still trains.
    */
   async keepUp(progress: number): Promise<Uint8Array | null> {
     const { compressor, model } = this.#components;
@@ -58,24 +58,27 @@ export class ModelExport {
     return compressor.learningMask();
   }
 
-  /** Makes a replica small that was trained whole, where its budget asks for it. The samples tell what it loses. */
+  /** Applies post-training compression if the peer's budget calls for it. `samples` measure the drop in score. */
   async shrink(samples: EvaluationSamples): Promise<void> {
     const { loss, student } = this.#components.compressor;
     const of = this.#fingerprint();
-    if (this.#smallest?.of === of || this.#handedOver === of) return;
-    if (loss !== undefined) this.#smallest = { of, tensors: await this.#within(loss, samples) };
+    if (this.#smallest?.of === of || this.#exported === of) return;
+    if (loss !== undefined) this.#smallest = { of, tensors: await this.#smallestWithin(loss, samples) };
     else if (student !== undefined) this.#smallest = { of, tensors: await this.#distilled(student) };
   }
 
-  /** The replica with fewer values, or a student that is smaller still. Students differ from it on more samples, so all samples judge them. */
-  async #within(loss: number, samples: EvaluationSamples): Promise<readonly ShippedTensor[]> {
+  /**
+   * Returns the smallest model whose score drops by at most `loss`: either the compressed weights or a distilled
+   * student. Students differ from the original on more samples, so they are evaluated on the whole test set.
+   */
+  async #smallestWithin(loss: number, samples: EvaluationSamples): Promise<readonly ShippedTensor[]> {
     const { student, coder } = this.#components.compressor;
     const { layout } = this.#components.model;
     const shrunk = await this.#shrunk(loss, samples.standIn);
     if (student === undefined) return shrunk;
     const own = await this.#meritOf(this.#values(), samples.whole);
     const target = merit(this.#manifest.target.value, this.#manifest.target.metric);
-    // No student takes away a target that is reached.
+    // If the model has reached the target, a student must reach it too.
     const least = own >= target ? Math.max(target, own - loss) : own - loss;
     const toBeat = fileBytes(shrunk, layout, coder);
     const smallest = await smallestStudent(toBeat, async (bytes) => {
@@ -110,14 +113,14 @@ export class ModelExport {
     return shrink(whole, { layout: model.layout, loss, accuracyOf, trialCost, model, samples, passing });
   }
 
-  /** Writes what whoever reads the file gets over `into`. */
+  /** Writes the weights to `into` exactly as a reader of the model file would decode them. */
   restore(into: Float32Array): void {
     restoreTensors(this.#tensors(), this.#components.model.layout, into);
   }
 
-  /** The `.mur` file. A score that is taken afterwards is that of this file: the replica is not made smaller any more. */
+  /** Returns the `.mur` file. These weights are not compressed any further, so later scores describe this file. */
   handOver(): Promise<Uint8Array> {
-    this.#handedOver = this.#fingerprint();
+    this.#exported = this.#fingerprint();
     return this.#file();
   }
 

@@ -4,10 +4,10 @@ import type { Manifest } from '../../src/manifest.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
 import { peerRandom } from '../../src/swarm-config.ts';
 
-/** What of a manifest the samples of its peers depend on. */
+/** The manifest fields that determine how samples are split among peers. */
 export type Dealing = Pick<Manifest, 'seed' | 'peers' | 'data'>;
 
-/** The samples that a peer trains on. Throws CONFIG_INVALID where there are none for it. */
+/** Returns the samples that a peer trains on. Throws CONFIG_INVALID if its shard would be empty. */
 export function peerShard(
   dataset: Pick<Dataset, 'train' | 'outputShape'>,
   { seed, peers, data }: Dealing,
@@ -17,7 +17,7 @@ export function peerShard(
   return shardOf(dataset, shards === 'own' ? shards : { peers, peer, labelsPerPeer, random: seededRandom(seed) });
 }
 
-/** What of it decides about the order of samples. */
+/** Returns the random generator that determines a peer's sample order. */
 export function sampleRandom(seed: number, peer: number): Random {
   return peerRandom(seed, peer).fork('minibatches');
 }

@@ -23,50 +23,48 @@ import { ReplicaThreads } from './threads/replica-threads.ts';
 
 export interface PeersOptions {
   readonly manifest: Manifest;
-  /** Multiaddrs that the first peer binds; port 0 takes any free one, as the others do. */
+  /** Multiaddrs that the first peer listens on. Port 0 picks a free port. The other peers always use free ports. */
   readonly listen: readonly string[];
-  /** Multiaddrs by which others reach the peer, where they are not those it binds; else none. */
+  /** Public multiaddrs to advertise if they differ from the listening addresses. Otherwise empty. */
   readonly announce: readonly string[];
-  /** Multiaddrs of peers in the run; none for its first peer, which the others of its process join. */
-  readonly join: readonly string[];
-  /** The run's key, without which nobody is talked to; null lets in whoever comes. */
-  readonly key: Uint8Array | null;
-  /** Names of peers that may take part; null: whoever has the key. */
-  readonly allowed: ReadonlySet<PeerName> | null;
   /**
-   * One for each peer of this process: which shard to train on; null agrees on one with the others.
+   * Multiaddrs of peers to join. Empty to start a new run, in which case later peers of this process join the first.
    */
+  readonly join: readonly string[];
+  /** The run's pre-shared key, which every peer must have. If null, any peer may connect. */
+  readonly key: Uint8Array | null;
+  /** Allowlist of peer names. If null, any peer with the key may join. */
+  readonly allowed: ReadonlySet<PeerName> | null;
+  /** The shard of each peer in this process. A null entry is negotiated with the other peers. */
   readonly shards: readonly (number | null)[];
-  /** That compute, in all. */
+  /** Total number of compute threads. */
   readonly threads: number;
-  /** The folder with the key and the checkpoint of a process' only peer; null for peers that leave nothing behind. */
+  /** Directory for the key and checkpoint, if the process has only one peer. If null, no state is saved. */
   readonly state: string | null;
-  /** The folder for the replicas that the peers ship, `<shard>.mur`; null keeps none. */
+  /** Directory for the model files, named `<shard>.mur`. If null, no model is saved. */
   readonly replicas: string | null;
-  /** Left out, every `DEFAULT_CHECKPOINT_SECONDS`. */
+  /** Seconds between checkpoints. Defaults to `DEFAULT_CHECKPOINT_SECONDS`. */
   readonly checkpointSeconds?: number | undefined;
-  /** Memory of each peer for updates that others may still need; left out, `defaultLogBytes`. */
+  /** Size limit of each peer's update log. Defaults to `defaultLogBytes`. */
   readonly logBytes?: number | undefined;
   readonly emit: (event: PeerEvent) => void;
   readonly signal: AbortSignal;
 }
 
 /**
- * The real peers of a process: TCP, the system's clock, and a few threads for the replicas of all. An error in one of them
- * ends all, except for divergence, which ends only that peer. Throws what `Peer.run` throws, and STATE_UNUSABLE.
+ * Runs this process's peers over TCP, with their replicas in a shared pool of worker threads. An error in one peer
+ * stops all of them, except that divergence stops only the affected peer. Throws STATE_UNUSABLE and any error from
+ * `Peer.run`.
  */
 export async function runPeers(options: PeersOptions): Promise<void> {
   if (options.replicas !== null) await prepareFolder(options.replicas);
   setTensorFlowEnvironment();
   const folders = { cacheFolder: dataCacheFolder(), tensorflowFolder: tensorflowFolder() };
-  const { manifest, replicas: shippedFolder } = options;
+  const { manifest, replicas: modelFolder } = options;
   const peers = options.shards.length;
   const count = Math.min(peers, options.threads);
   const kernelThreads = Math.floor(options.threads / count);
-  const threads = new ReplicaThreads(
-    { manifest, isShared: peers > 1, kernelThreads, shippedFolder, ...folders },
-    count,
-  );
+  const threads = new ReplicaThreads({ manifest, isShared: peers > 1, kernelThreads, modelFolder, ...folders }, count);
   threads.load();
   const state = options.state === null ? null : await StateFolder.open(nodeDisk, options.state);
   try {
@@ -77,47 +75,48 @@ export async function runPeers(options: PeersOptions): Promise<void> {
   }
 }
 
-/** In one process, that may all join at a time. */
-const FEW_PEERS = 4;
+/** Up to this many peers in one process may join concurrently. */
+const MAX_CONCURRENT_JOINS = 4;
 
-/** Before the run, not after it. */
+/** Creates the output folder and checks that it is writable, so that a problem is reported before training starts. */
 async function prepareFolder(folder: string): Promise<void> {
   try {
     await mkdir(folder, { recursive: true });
     await access(folder, constants.W_OK);
   } catch (error) {
     const problem = `cannot write to ${folder} (${(error as NodeJS.ErrnoException).code})`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--replicas', problem, hint: 'give a folder to write to' });
+    const hint = 'choose a writable folder';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--replicas', problem, hint });
   }
 }
 
 async function runAll(options: PeersOptions, threads: ReplicaThreads, state: StateFolder | null): Promise<void> {
   const stop = linkedAbort(options.signal);
   const { signal } = stop;
-  // Each peer waits for it at several places; Node warns from eleven on.
+  // Each peer adds several listeners, and Node warns about more than ten.
   setMaxListeners(0, signal);
   const reader = options.shards.length > 1 ? sharedReader(swarmConfigOf(options.manifest)) : null;
-  const first: Surroundings = { threads, reader, state, memory: memoryOfProcess };
+  const first: ProcessResources = { threads, reader, state, memory: memoryOfProcess };
   const runs: Promise<void>[] = [];
   let { join } = options;
-  // Of many each waits for the one before: handshakes are work, and many at a time only make all of them late.
-  const awaited = options.shards.length > FEW_PEERS ? 'ready' : 'listening';
+  // Many peers join one at a time, because concurrent handshakes compete for the CPU and all finish late.
+  const awaited = options.shards.length > MAX_CONCURRENT_JOINS ? 'ready' : 'listening';
   for (const shard of options.shards) {
     if (signal.aborted) break;
     const isFirst = runs.length === 0;
     await new Promise<void>((ready) => {
       const emit = (event: PeerEvent) => {
         options.emit(event);
-        // The next one joins this one, not the peer that all other processes join: it has as many handshakes to do.
+        // The next peer joins this one first, to take handshakes off the bootstrap peer that other processes use.
         if (event.type === 'listening') {
           join = [...event.addresses, ...options.join];
-          if (options.key === null && isFirst && event.addresses.some(isOpen)) options.emit(openDoor(event));
+          if (options.key === null && isFirst && event.addresses.some(isOpen)) options.emit(noKeyWarning(event));
         }
         if (event.type === awaited) ready();
       };
-      const surroundings = isFirst ? first : { ...first, state: null, memory: null };
+      const resources = isFirst ? first : { ...first, state: null, memory: null };
       const listen = isFirst ? options.listen : options.listen.map(onAnyPort);
-      const run = runPeer({ ...options, listen, join, signal, emit }, shard, surroundings);
+      const run = runPeer({ ...options, listen, join, signal, emit }, shard, resources);
       runs.push(run.finally(ready));
       run.catch((error) => isFailure(error, 'TRAINING_DIVERGED') || stop.abort());
     });
@@ -127,30 +126,30 @@ async function runAll(options: PeersOptions, threads: ReplicaThreads, state: Sta
   if (failed !== undefined) throw failed.reason;
 }
 
-function openDoor({ atMs, peer }: PeerEvent): PeerEvent {
-  const hint = 'murmur plan --key FILE makes one, and every peer takes it with --key FILE';
-  const message = `listens without a key: whoever reaches its port can take part; ${hint}`;
+function noKeyWarning({ atMs, peer }: PeerEvent): PeerEvent {
+  const hint = 'create a key with murmur plan --key FILE and pass --key FILE to every peer';
+  const message = `listening without a key, so anyone who can reach the port can join; ${hint}`;
   return { atMs, peer, type: 'warning', code: 'NO_KEY', message };
 }
 
-/** The first peer of a process has the port that was asked for. */
+/** Replaces the TCP port with 0. Only the first peer of a process gets the requested port. */
 function onAnyPort(address: string): string {
   return address.replace(/\/tcp\/\d+/, '/tcp/0');
 }
 
-interface Surroundings {
+interface ProcessResources {
   readonly threads: ReplicaThreads;
-  /** Null where there is one peer. */
+  /** Decodes each update once for all peers in the process. Null if there is only one peer. */
   readonly reader: UpdateReader | null;
   readonly state: StateFolder | null;
-  /** Null for all but the first peer of a process, whose memory is told once. */
+  /** Reports the memory use of the process. Null for all but the first peer, so that it is counted once. */
   readonly memory: (() => MemoryUse) | null;
 }
 
 async function runPeer(
   options: PeersOptions,
   wanted: number | null,
-  { threads, reader, state, memory }: Surroundings,
+  { threads, reader, state, memory }: ProcessResources,
 ): Promise<void> {
   const { manifest, join, emit, signal, logBytes, checkpointSeconds } = options;
   const network = await createNetwork(options, state);
@@ -170,12 +169,12 @@ async function runPeer(
   await peer.run();
 }
 
-/** With the key from the state folder, so that the peer comes back under its name. */
+/** Creates the libp2p network. The private key comes from the state folder, so a restarted peer keeps its name. */
 async function createNetwork(
   { listen, announce, key: sharedKey, allowed }: PeersOptions,
   state: StateFolder | null,
 ): Promise<Network> {
-  // These take a while to load, and the thread of the replicas has begun to load what it needs.
+  // Imported late, so that libp2p loads in parallel with the replica thread's startup.
   const { createLibp2pNetwork } = await import('../../protocols/transports/libp2p/network.ts');
   const { identityKey } = await import('../../protocols/transports/libp2p/identity-key.ts');
   const init = { listen, announce, sharedKey, allowed };
@@ -183,7 +182,7 @@ async function createNetwork(
   return createLibp2pNetwork({ ...init, privateKey: await state.key(identityKey) });
 }
 
-/** Replica threads have heaps of their own, which only newer versions of Node tell; they count in what is resident. */
+/** Returns the process's memory use. Worker heaps count only toward `rssBytes`, as older Node cannot report them. */
 function memoryOfProcess(): MemoryUse {
   const { rss, heapUsed, external } = process.memoryUsage();
   return { rssBytes: rss, heapUsedBytes: heapUsed, externalBytes: external };

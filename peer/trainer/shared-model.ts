@@ -6,81 +6,83 @@ import { type Layout, learningPart, learns, type TensorSlot } from '../../src/mo
 import { optimizerOf } from '../../src/optimizers/optimizers.ts';
 import type { Scores } from '../../src/tasks/metrics.ts';
 
-/** Samples that are enough to see what passes through a network. */
-const SEEN = 64;
+/** Number of calibration samples used to record layer inputs. */
+const CALIBRATION_SAMPLES = 64;
 
 export interface SharedModelInit {
-  /** Of all tensors, in fixed point. */
+  /** Initial values of all tensors, in fixed point. */
   readonly start: Int32Array;
   readonly unit: number;
-  /** What batch norms are measured on: the same at all peers, so that all ship the same. Asked for once, where there are any. */
+  /** Returns the samples for batch norm statistics. They are the same on all peers, so all export the same model. */
   readonly samples: () => Pick<Minibatch, 'count' | 'inputs'>;
 }
 
 /**
- * A network as a swarm has it: peers sum and send what learns, and nothing else. The rest is the same at each peer by itself: frozen
- * tensors stay as they began, and statistics are measured where the network is scored or shipped.
+ * Presents a model as a vector of its trainable parameters, which is all that peers exchange. Each peer derives the
+ * other tensors locally: frozen tensors keep their initial values, and batch norm statistics are recomputed before
+ * evaluation and export.
  */
 export class SharedModel implements Pick<Compute, 'layout' | 'gradient' | 'evaluate'> {
-  /** Of what learns. All parameters below are such vectors, where nothing else is said. */
+  /** Layout of the trainable tensors. Every `parameters` argument below uses this layout. */
   readonly layout: Layout;
-  /** What of the start learns. */
+  /** Initial values of the trainable tensors. */
   readonly start: Int32Array;
   readonly #compute: Compute;
   readonly #samples: SharedModelInit['samples'];
   #measuredOn: Pick<Minibatch, 'count' | 'inputs'> | null = null;
-  #seen: Pick<Minibatch, 'count' | 'inputs'> | null = null;
-  /** All tensors, as they were last needed. */
+  #calibration: Pick<Minibatch, 'count' | 'inputs'> | null = null;
+  /** All tensors, including those that are not trainable, as of the last call. */
   readonly #all: Float32Array;
   readonly #gradient: Float32Array;
-  /** Whether the statistics among them are those of the others. */
+  /** Whether the batch norm statistics in `#all` are up to date with its weights. */
   #isMeasured = false;
 
   constructor(compute: Compute, { start, unit, samples }: SharedModelInit) {
     this.#compute = compute;
     this.layout = learningPart(compute.layout);
     this.#samples = samples;
-    this.start = this.#isWhole ? start : new Int32Array(this.layout.size);
-    this.#all = this.#isWhole ? new Float32Array(0) : Float32Array.from(start, (value) => value * unit);
+    this.start = this.#isAllTrainable ? start : new Int32Array(this.layout.size);
+    this.#all = this.#isAllTrainable ? new Float32Array(0) : Float32Array.from(start, (value) => value * unit);
     this.#gradient = new Float32Array(this.#all.length);
-    if (this.#isWhole) return;
-    for (const [{ offset, size }, from] of this.#places()) this.start.set(start.subarray(from, from + size), offset);
+    if (this.#isAllTrainable) return;
+    for (const [{ offset, size }, from] of this.#trainableOffsets())
+      this.start.set(start.subarray(from, from + size), offset);
   }
 
-  get #isWhole(): boolean {
+  get #isAllTrainable(): boolean {
     return this.layout === this.#compute.layout;
   }
 
   async gradient(parameters: Float32Array, batch: Minibatch, into: Float32Array): Promise<number> {
-    if (this.#isWhole) return this.#compute.gradient(parameters, batch, into);
-    this.#take(parameters);
+    if (this.#isAllTrainable) return this.#compute.gradient(parameters, batch, into);
+    this.#setParameters(parameters);
     const loss = await this.#compute.gradient(this.#all, batch, this.#gradient);
-    for (const [{ offset, size }, from] of this.#places()) {
+    for (const [{ offset, size }, from] of this.#trainableOffsets()) {
       into.set(this.#gradient.subarray(from, from + size), offset);
     }
     return loss;
   }
 
-  /** What the layer of a tensor is given for a few samples, which are the same at all peers. */
+  /** Returns the inputs of a tensor's layer on the calibration samples, which are the same on all peers. */
   async layerInputs(tensor: TensorSlot, parameters: Float32Array): Promise<LayerInputs> {
     const place = this.#compute.layout.tensors.findIndex(({ name }) => name === tensor.name);
-    this.#seen ??= someOf(this.#samples());
-    return this.#compute.layerInputs(place, await this.complete(parameters), this.#seen);
+    this.#calibration ??= calibrationSubset(this.#samples());
+    return this.#compute.layerInputs(place, await this.complete(parameters), this.#calibration);
   }
 
-  /** Adds to minibatches what the network with these parameters says of them. */
+  /** Returns a function that adds this model's outputs to a minibatch, as teacher targets for distillation. */
   async teacher(parameters: Float32Array): Promise<(batch: Minibatch) => Promise<Minibatch>> {
     const all = (await this.complete(parameters)).slice();
     return async (batch) => ({ ...batch, taught: await this.#compute.outputs(all, batch) });
   }
 
-  /** The mean loss alone. */
+  /** Returns the mean loss without computing a gradient. */
   loss(parameters: Float32Array, batch: Minibatch): Promise<number> {
-    if (!this.#isWhole) this.#take(parameters);
-    return this.#compute.loss(this.#isWhole ? parameters : this.#all, batch);
+    if (!this.#isAllTrainable) this.#setParameters(parameters);
+    return this.#compute.loss(this.#isAllTrainable ? parameters : this.#all, batch);
   }
 
-  /** A learner whose vectors lie where the network is computed; null where that is no device, or the run's optimizer knows none. */
+  /** Returns a learner that keeps its state on the compute device, or null if the backend or optimizer cannot do so. */
   deviceLearner({ training }: Pick<Manifest, 'training'>): DeviceLearner | null {
     const { backend, layout, differentiate } = this.#compute;
     const { onDevice } = optimizerOf(training);
@@ -97,10 +99,10 @@ export class SharedModel implements Pick<Compute, 'layout' | 'gradient' | 'evalu
     return this.#compute.evaluate(await this.complete(parameters), samples, losses);
   }
 
-  /** All tensors of the network with these parameters, statistics included. It holds until the next call. */
+  /** Returns all tensors of the model, including frozen ones and statistics. The array is valid until the next call. */
   async complete(parameters: Float32Array): Promise<Float32Array> {
-    if (this.#isWhole) return parameters;
-    this.#take(parameters);
+    if (this.#isAllTrainable) return parameters;
+    this.#setParameters(parameters);
     if (!this.#isMeasured && this.#compute.layout.tensors.some(({ role }) => role === 'statistic')) {
       this.#measuredOn ??= this.#samples();
       await this.#compute.measure(this.#all, this.#measuredOn);
@@ -109,9 +111,9 @@ export class SharedModel implements Pick<Compute, 'layout' | 'gradient' | 'evalu
     return this.#all;
   }
 
-  /** Puts them among all tensors. */
-  #take(parameters: Float32Array): void {
-    for (const [{ offset, size }, to] of this.#places()) {
+  /** Copies the trainable parameters into `#all`, and marks the statistics as stale if any of them changed. */
+  #setParameters(parameters: Float32Array): void {
+    for (const [{ offset, size }, to] of this.#trainableOffsets()) {
       for (let i = 0; i < size; i++) {
         if (this.#all[to + i] === parameters[offset + i]) continue;
         this.#all[to + i] = parameters[offset + i]!;
@@ -120,17 +122,20 @@ export class SharedModel implements Pick<Compute, 'layout' | 'gradient' | 'evalu
     }
   }
 
-  /** The tensors that learn, and where each begins among all. */
-  #places() {
+  /** Pairs each trainable tensor with its offset in the full parameter vector. */
+  #trainableOffsets() {
     const offsets = this.#compute.layout.tensors.filter(learns).map(({ offset }) => offset);
     return this.layout.tensors.map((slot, index) => [slot, offsets[index]!] as const);
   }
 }
 
-/** As many as are seen, from everywhere among them. */
-function someOf({ count, inputs }: Pick<Minibatch, 'count' | 'inputs'>): Pick<Minibatch, 'count' | 'inputs'> {
+/** Returns up to `CALIBRATION_SAMPLES` evenly spaced samples. */
+function calibrationSubset({
+  count,
+  inputs,
+}: Pick<Minibatch, 'count' | 'inputs'>): Pick<Minibatch, 'count' | 'inputs'> {
   const size = inputs.length / count;
-  const taken = Math.min(SEEN, count);
+  const taken = Math.min(CALIBRATION_SAMPLES, count);
   const some = new Float32Array(taken * size);
   for (let row = 0; row < taken; row++) {
     const from = Math.floor((row * count) / taken) * size;

@@ -14,21 +14,25 @@ import { openContainer } from '../machine/container-file.ts';
 export type InitialWeights = Pick<Manifest, 'model' | 'seed' | 'start'> & Pick<Startable, 'exchange'>;
 
 /**
- * What S starts from, the same bits at all peers: a pure function of the manifest and of the file whose hash it names.
+ * Returns the initial value of the shared sum. It depends only on the manifest and its start file, so it is identical
+ * on all peers.
  *
- * @param given what `readStart` has read for this manifest
+ * @param given The result of `readStart` for this manifest.
  */
 export function startValues(manifest: InitialWeights, layout: Layout, given: Float32Array | null): Int32Array {
-  // Whoever forgot to read it would train on a start of its own, and its updates would fit nobody's sum.
-  if ((manifest.start === null) !== (given === null)) throw new Error("the start is not this manifest's");
+  // A caller that skipped `readStart` would train from different weights than all other peers.
+  if ((manifest.start === null) !== (given === null)) {
+    throw new Error('the given initial weights do not match manifest.start');
+  }
   const parameters = given ?? initialParameters(layout, seededRandom(manifest.seed).fork('start'));
   return toFixedPoint(parameters, fixedPointUnit(manifest.exchange.latticeBits));
 }
 
 /**
- * The weights in the run's start file; null where it starts from random ones.
+ * Reads the weights in the run's start file. Returns null if the run starts from random weights.
  *
- * @throws FILE_INVALID where the file is missing or another one, CONFIG_INVALID where it is no start for this run
+ * @throws FILE_INVALID if the file is missing or has the wrong checksum.
+ * @throws CONFIG_INVALID if its weights do not fit the run's model.
  */
 export async function readStart(manifest: InitialWeights): Promise<Float32Array | null> {
   const { start } = manifest;
@@ -37,34 +41,38 @@ export async function readStart(manifest: InitialWeights): Promise<Float32Array 
   const container = await openContainer(start.path, hash).catch((error) => {
     throw isFailure(error) && 'problem' in error.failure ? invalidStart(start.path, error.failure.problem) : error;
   });
-  if (hash.digest('hex') !== start.sha256) throw invalidStart(start.path, 'is not the file that the manifest names');
+  if (hash.digest('hex') !== start.sha256) {
+    throw invalidStart(start.path, 'does not match the checksum in the manifest');
+  }
   return startParameters(container, manifest);
 }
 
-/** What a start must fit: the model, and how far weights may reach. */
+/** The settings that initial weights must be compatible with: the model and the fixed-point range. */
 export interface Startable {
   readonly model: { readonly topology: unknown };
   readonly exchange: Pick<Manifest['exchange'], 'latticeBits'>;
-  /** Adapters that the start does not have begin by it. Left out, they do not matter yet. */
+  /** Seed for initializing LoRA adapters that the start file lacks. May be omitted when only validating. */
   readonly seed?: number;
 }
 
 /**
- * A replica's weights for a run to start from. Throws CONFIG_INVALID where the run's model would make something else of them, and where
- * they are too large.
+ * Returns a model file's weights for use as a run's initial weights. Throws CONFIG_INVALID if the file's model differs
+ * from the run's, or if a weight is outside the fixed-point range.
  */
 export function startParameters(container: Container, { model, exchange, seed = 0 }: Startable): Float32Array {
   const { layout } = modelSpecOf(model.topology);
   const given = modelSpecOf(container.model.topology).layout;
   if (hasNorms(layout) && !hasNorms(given)) {
-    throw unfit("has no batch norms, and the run's model has: peers ship them folded into other layers", FOLDED_HINT);
+    const problem =
+      "lacks the batch norm layers of the run's model, because they are folded into other layers on export";
+    throw incompatibleStart(problem, FOLDED_HINT);
   }
   const adapts = isAdapted(layout) && !isAdapted(given);
   const difference = modelDifference(
     [container.model.topology, adapts ? withoutAdapters(model.topology) : model.topology],
-    ['in the start', "in the run's model"],
+    ['in the start file', "in the run's model"],
   );
-  if (difference !== null) throw unfit(difference, 'make the two models the same, or start from null');
+  if (difference !== null) throw incompatibleStart(difference, 'use the same model in both, or set start to null');
   let parameters = parametersOf(container);
   if (adapts) {
     const weights = new Map(
@@ -76,8 +84,8 @@ export function startParameters(container: Container, { model, exchange, seed = 
   const largest = MAX_FIXED_POINT_VALUE * fixedPointUnit(exchange.latticeBits);
   const tooLarge = parameters.find((value) => !(Math.abs(value) <= largest));
   if (tooLarge !== undefined) {
-    throw unfit(
-      `has a weight of ${tooLarge}, and exchange.latticeBits allows ${largest}`,
+    throw incompatibleStart(
+      `contains a weight of ${tooLarge}, but exchange.latticeBits allows at most ${largest}`,
       'lower exchange.latticeBits',
     );
   }
@@ -85,7 +93,7 @@ export function startParameters(container: Container, { model, exchange, seed = 
 }
 
 const FOLDED_HINT =
-  'train the network that the file has: murmur export makes a model.json of it (--to tfjs), to give as model and as start';
+  'to train the folded model, convert the file with murmur export --to tfjs and use the resulting model.json as both model and start';
 
 function hasNorms({ tensors }: Layout): boolean {
   return tensors.some(({ role }) => role === 'statistic');
@@ -95,16 +103,16 @@ function isAdapted({ tensors }: Layout): boolean {
   return tensors.some(({ name }) => name.includes('/lora_'));
 }
 
-/** They add nothing before they have learned something. */
+/** Removes the LoRA adapters from a topology. Untrained adapters do not change the model's output. */
 function withoutAdapters(topology: unknown): unknown {
   return JSON.parse(JSON.stringify(topology, (key, value) => (key === 'lora_rank' ? undefined : value)));
 }
 
 function invalidStart(file: string, problem: string): MurmurError {
-  const hint = 'copy it from where the manifest comes from: they lie side by side';
+  const hint = 'copy the start file that was saved next to the original manifest';
   return new MurmurError({ code: 'FILE_INVALID', file, field: 'start', problem, hint });
 }
 
-function unfit(problem: string, hint: string): MurmurError {
+function incompatibleStart(problem: string, hint: string): MurmurError {
   return new MurmurError({ code: 'CONFIG_INVALID', field: 'start', problem, hint });
 }

@@ -6,7 +6,7 @@ import { optimizerOf } from '../../src/optimizers/optimizers.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 
-/** What the swarm needs to know about a run of the built-in trainer. */
+/** Derives the swarm's configuration from a manifest of the built-in trainer. */
 export function swarmConfigOf(manifest: Manifest): SwarmConfig {
   const { seed, peers, exchange, evaluation, target, limits } = manifest;
   const all = modelSpecOf(manifest.model.topology).layout;
@@ -28,10 +28,11 @@ export function swarmConfigOf(manifest: Manifest): SwarmConfig {
 }
 
 /**
- * How long an update of an untrusted swarm may be, in units of fixed point; null where peers trust each other. It follows from the
- * manifest alone, so that all peers refuse the same ones.
+ * Returns the maximum norm of an update in an untrusted swarm, in fixed-point units, or null if peers trust each other.
+ * It depends only on the manifest, so all peers reject the same updates.
  *
- * Steps of many minibatches go their own ways, so what gathers grows with the root of their number (docs/algorithm.md, Untrusted peers).
+ * Steps from different minibatches are nearly uncorrelated, so the norm of their sum grows with the square root of
+ * their number. See docs/algorithm.md.
  */
 export function longestUpdate(manifest: Manifest, { size }: Pick<Layout, 'size'>): number | null {
   const { training, exchange, peers } = manifest;

@@ -31,9 +31,11 @@ export interface TrainerComponents extends RunnerEnvironment {
   readonly compute: Compute;
   readonly dataset: Dataset;
   readonly samples: EvaluationSamples;
-  /** The result of `startValues`, computed once for many peers. By default it is drawn from the manifest's seed. */
+  /**
+   * The result of `startValues`, if precomputed for many peers. Defaults to random weights from the manifest's seed.
+   */
   readonly start?: Int32Array;
-  /** Keep the residual and the optimizer state on the compute device where possible. */
+  /** Whether to keep the residual and the optimizer state on the compute device if possible. */
   readonly isOnDevice?: boolean;
 }
 
@@ -41,7 +43,7 @@ export interface TrainerInit extends RoundRunnerInit {
   readonly manifest: Manifest;
 }
 
-/** The replica side of a peer that trains with the built-in trainer. */
+/** Creates the round runner of a peer that uses the built-in trainer. */
 export function createTrainerRunner(components: TrainerComponents, { manifest, ...init }: TrainerInit): RoundRunner {
   const { compute, dataset } = components;
   const model = new SharedModel(compute, {
@@ -79,7 +81,7 @@ class Trainer implements Learner {
   readonly #optimizer: Optimizer;
   readonly #schedule: Schedule;
   readonly #compressor: ReplicaCompressor;
-  readonly #shipped: ModelExport;
+  readonly #export: ModelExport;
   readonly #evaluator: Evaluator;
   readonly #steps: LocalSteps;
   /** The weights that the model currently trains or evaluates with. */
@@ -110,7 +112,7 @@ class Trainer implements Learner {
     this.#optimizer = optimizer;
     this.#schedule = new Schedule(manifest);
     this.#compressor = compressor;
-    this.#shipped = new ModelExport({ replica, compressor, model, dataset, shard: indices }, manifest);
+    this.#export = new ModelExport({ replica, compressor, model, dataset, shard: indices }, manifest);
     this.#evaluator = new Evaluator(model, samples, manifest.target);
     this.#steps = this.device ?? new LocalSteps(stepParts);
     this.#scratch = new Float32Array(model.layout.size);
@@ -131,16 +133,16 @@ class Trainer implements Learner {
   /** Scores the model as it would be saved, after pruning and quantization. */
   async evaluate(scope: EvaluationScope, swarmSamples: number): Promise<LearnerScores> {
     await this.#updateMasks(swarmSamples);
-    if (scope === 'final') await this.#shipped.shrink(this.#samples);
-    this.#shipped.restore(this.#scratch);
+    if (scope === 'final') await this.#export.shrink(this.#samples);
+    this.#export.restore(this.#scratch);
     const { scores, whole } = await this.#evaluator[scope](this.#scratch);
-    const replicaBytes = whole && this.#manifest.target.replicaBytes !== null ? await this.#shipped.bytes() : null;
+    const replicaBytes = whole && this.#manifest.target.replicaBytes !== null ? await this.#export.bytes() : null;
     const latentAccuracy = scope === 'final' ? await this.#localAccuracy() : null;
     return { ...scores, whole, replicaBytes, latentAccuracy };
   }
 
   save(): Promise<Uint8Array> {
-    return this.#shipped.handOver();
+    return this.#export.handOver();
   }
 
   skipSamples(count: number): void {
@@ -167,7 +169,7 @@ class Trainer implements Learner {
 
   /** Recomputes pruning masks and codebooks when they are due. */
   async #updateMasks(swarmSamples: number): Promise<void> {
-    const mask = await this.#shipped.keepUp(this.#schedule.progress(swarmSamples));
+    const mask = await this.#export.keepUp(this.#schedule.progress(swarmSamples));
     if (mask !== null) this.#optimizer.rest(mask);
   }
 }

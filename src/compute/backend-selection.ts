@@ -2,7 +2,7 @@ import type { Topology } from '../models/model-spec.ts';
 import { MurmurError } from '../support/errors.ts';
 import type { BackendName } from './compute.ts';
 
-/** The outcome of trying a backend. `absent` means that it is not installed or has no device, which needs no explanation. */
+/** The result of testing a backend. `absent` means that it is not installed or has no device, which is not reported. */
 export type Trial =
   | { readonly outcome: 'passed' | 'absent' }
   | { readonly outcome: 'failed'; readonly problem: string };
@@ -15,7 +15,7 @@ export interface ProbeRequest {
 
 export interface Selection {
   readonly backend: BackendName;
-  /** One line for each better backend that is present but failed. */
+  /** One message for each preferred backend that is installed but failed its trial. */
   readonly fallbacks: readonly string[];
 }
 
@@ -40,7 +40,7 @@ export async function selectBackend(
   });
 }
 
-/** Describes a thrown error in one line. */
+/** Converts a thrown error into a failed trial with a one-line description. */
 export function failedTrial(error: unknown): Trial {
   const message = error instanceof Error ? error.message : String(error);
   const problem = error instanceof MurmurError && 'problem' in error.failure ? error.failure.problem : message;

@@ -7,7 +7,7 @@ import { loadNativeTensorFlow } from './native-tensorflow.ts';
 import { WASM } from './wasm-backend.ts';
 import { loadWebGpu } from './webgpu/webgpu-backend.ts';
 
-/** Loads each backend's code when it is first wanted. What `murmur setup` has installed is looked for in the folder, too. */
+/** Lazy loaders for each backend. `folder` is where `murmur setup` installs optional packages. */
 const loaders: Record<BackendName, (folder: string | null, isForced: boolean) => Promise<void>> = {
   'tensorflow-gpu': async (folder) => loadNativeTensorFlow('tensorflow-gpu', folder),
   webgpu: loadWebGpu,
@@ -19,7 +19,7 @@ const loaders: Record<BackendName, (folder: string | null, isForced: boolean) =>
   },
 };
 
-/** Both are TensorFlow.js' `wasm`, with other kernels. */
+/** Both backends run on the TensorFlow.js `wasm` engine, with different kernel sets. */
 const kernelSets = { native: 'native', wasm: 'portable' } as const;
 
 let wasmLoaded = false;
@@ -32,20 +32,20 @@ async function loadWasm(): Promise<void> {
 }
 
 const started = new Set<BackendName>();
-/** TensorFlow.js has one current backend, and none while one starts: starts follow each other, and work waits. */
+/** The backend startup in progress. TensorFlow.js has no current backend meanwhile, so all other work must wait. */
 let starting: Promise<void> | null = null;
 
 /**
- * Starts the forced backend, or the best that runs here, and returns its name. Throws `BACKEND_UNAVAILABLE`.
- * A backend starts once a process, however many computes use it.
+ * Starts the forced backend, or else the best available one, and returns its name. Each backend starts only once per
+ * process. Throws BACKEND_UNAVAILABLE.
  *
- * @param tensorflowFolder where `murmur setup tensorflow` puts the native ones; null leaves it to Node to find them
+ * @param tensorflowFolder Where `murmur setup` installs native backends. If null, only Node's module paths are used.
  */
 export async function chooseBackend(
   forced: BackendName | null,
   tensorflowFolder: string | null = null,
 ): Promise<BackendName> {
-  if (forced !== null && !backendNames.includes(forced)) throw unavailable(forced, 'there is no such backend');
+  if (forced !== null && !backendNames.includes(forced)) throw unavailable(forced, 'unknown backend');
   let problem = '';
   for (const name of forced === null ? backendNames : [forced]) {
     try {
@@ -60,18 +60,18 @@ export async function chooseBackend(
 }
 
 /**
- * Runs `work` with `name`, a backend that has started, as the engine's. What `work` does after waiting for something
- * may run on another one.
+ * Runs `work` on a backend that has already started. Only its synchronous part is guaranteed to run there, because the
+ * current backend may change at any `await`.
  */
 export async function onBackend<T>(name: BackendName, work: () => T | Promise<T>): Promise<T> {
   while (starting) await starting.catch(() => {});
-  // Takes effect at once: only a backend that has not started makes this wait.
+  // `setBackend` takes effect synchronously for a backend that has already started.
   if (getBackend() !== engineName(name)) void setBackend(engineName(name));
   useKernels(runsOnWasm(name) ? kernelSets[name] : 'portable');
   return work();
 }
 
-/** What TensorFlow.js calls it. */
+/** Returns the name under which TensorFlow.js registers a backend. */
 function engineName(name: BackendName): string {
   if (runsOnWasm(name)) return WASM;
   return name === 'tensorflow-gpu' ? NATIVE_ENGINE : name;
@@ -91,12 +91,12 @@ async function startOnce(name: BackendName, load: () => Promise<void>): Promise<
 }
 
 async function startBackend(name: BackendName, load: () => Promise<void>): Promise<void> {
-  // Production mode stops TensorFlow.js' advertisements on the console, nothing else that concerns us.
+  // Production mode silences the console banners of TensorFlow.js and has no other relevant effect.
   enableProdMode();
   const handlers = crashHandlers();
   try {
     await load();
-    if (!(await setBackend(engineName(name)))) throw new Error('it did not start');
+    if (!(await setBackend(engineName(name)))) throw new Error('failed to initialize');
     if (runsOnWasm(name)) loadKernels(kernelSets[name]);
     started.add(name);
   } finally {
@@ -111,8 +111,8 @@ function crashHandlers(): Set<Handler> {
 }
 
 /**
- * The code around the `wasm` module adds handlers that throw every uncaught error again, from one line of half a
- * megabyte which Node then prints. An error of ours must end the process as everywhere else.
+ * Removes the handlers that the `wasm` loader installs. They rethrow every uncaught error from a 500 kB line of
+ * minified code, which Node would then print.
  */
 function removeCrashHandlersSince(before: ReadonlySet<Handler>): void {
   for (const handler of crashHandlers()) {
@@ -123,6 +123,6 @@ function removeCrashHandlersSince(before: ReadonlySet<Handler>): void {
 }
 
 function unavailable(backend: string, problem: string): MurmurError {
-  const hint = `leave the backend out to take the best present, or use one of ${backendNames.join(', ')}`;
+  const hint = `omit the backend to select the best available one, or use one of ${backendNames.join(', ')}`;
   return new MurmurError({ code: 'BACKEND_UNAVAILABLE', backend, problem, hint });
 }

@@ -4,60 +4,59 @@ import type { Layout } from '../models/layout.ts';
 import type { Scores } from '../tasks/metrics.ts';
 
 /**
- * Differentiates one model over a flat parameter vector of `layout.size` float32 entries. Stateless between calls:
- * several peers of a simulation share one instance. Asynchronous, so that a worker thread can serve it.
+ * Runs forward and backward passes of one model, given a flat vector of `layout.size` float32 parameters. It keeps no
+ * state between calls, so several peers can share one instance.
  */
 export interface Compute {
-  /** The backend's name, as printed and reported. */
   readonly backend: BackendName;
   readonly layout: Layout;
-  /** Writes d(mean loss)/d(parameters) over `into` (same length) and returns the mean loss. */
+  /** Writes the gradient of the mean loss to `into` and returns the mean loss. */
   gradient(parameters: Float32Array, batch: Minibatch, into: Float32Array): Promise<number>;
-  /** The mean loss alone. */
+  /** Returns the mean loss without computing a gradient. */
   loss(parameters: Float32Array, batch: Minibatch): Promise<number>;
-  /** Means over any number of samples; the implementation cuts them into pieces that fit. Writes the loss of each over `losses`. */
+  /** Returns mean scores over any number of samples, processed in chunks. Writes per-sample losses to `losses`. */
   evaluate(parameters: Float32Array, samples: Minibatch, losses?: Float32Array): Promise<Scores>;
-  /** What the network gives for samples, one after the other. */
+  /** Runs inference and returns the concatenated outputs of all samples. */
   outputs(parameters: Float32Array, samples: Pick<Minibatch, 'count' | 'inputs'>): Promise<Float32Array>;
-  /** What the layer of a tensor, by its place in the layout, is given for samples, one after the other. */
+  /** Returns the input activations of the layer that owns the tensor at the given layout index. */
   layerInputs(
     tensor: number,
     parameters: Float32Array,
     samples: Pick<Minibatch, 'count' | 'inputs'>,
   ): Promise<LayerInputs>;
-  /** Writes what batch norms need of these samples over the statistics among the parameters. */
+  /** Computes batch norm statistics from the samples and writes them into `parameters`. */
   measure(parameters: Float32Array, samples: Pick<Minibatch, 'count' | 'inputs'>): Promise<void>;
-  /** For who keeps vectors on the backend; left out where there is no device. */
+  /** Computes gradients without copying them off the device. Omitted if the backend has no device. */
   readonly differentiate?: Differentiate;
   dispose(): void;
 }
 
-/** Of some samples, as a layer gets them. */
+/** The input activations of a layer for several samples. */
 export interface LayerInputs {
   readonly count: number;
-  /** Of one sample. */
+  /** Shape of one sample. */
   readonly shape: readonly number[];
   readonly values: Float32Array;
 }
 
 /**
- * The mean loss of a minibatch, then its gradient for each variable that learns, all of which stay on the backend. To be called there,
- * and in a `tidy`.
+ * Returns the mean loss of a minibatch, followed by the gradient of each trainable variable. All tensors stay on the
+ * backend. Call it inside `onBackend` and `tidy`.
  *
- * @param variables one for each tensor of the layout
+ * @param variables One for each tensor of the layout.
  */
 export type Differentiate = (variables: readonly Tensor[], batch: Minibatch) => [loss: Tensor, ...gradients: Tensor[]];
 
-/** Best first is the order of choice where none is forced. */
+/** All backends, in order of preference. */
 export const backendNames = ['tensorflow-gpu', 'webgpu', 'native', 'tensorflow', 'wasm', 'cpu'] as const;
 export type BackendName = (typeof backendNames)[number];
 
-/** Whether tensors of a backend lie in another memory than the process'. */
+/** Returns whether a backend keeps its tensors in GPU memory. */
 export function isGpu(name: BackendName): boolean {
   return name === 'tensorflow-gpu' || name === 'webgpu';
 }
 
-/** Whether several threads of a process can compute at a time, each for itself. TensorFlow's library has threads of its own. */
+/** Returns whether several worker threads can each run this backend. Native TensorFlow has its own thread pool. */
 export function computesInThreads(name: BackendName): boolean {
   return name === 'native' || name === 'wasm' || name === 'cpu';
 }

@@ -12,20 +12,20 @@ import { readSigns, signsOnDevice } from './webgpu/nearest-signs.ts';
 import { readSelection, select } from './webgpu/selection.ts';
 import { WEBGPU } from './webgpu/webgpu-backend.ts';
 
-/** A learner's vectors as the process has them. */
+/** A learner's state in host memory. */
 export interface LearnerVectors {
   readonly residual: Float32Array;
-  /** Of the optimizer. */
+  /** The optimizer's state. */
   readonly state: readonly Float32Array[];
-  /** What the learner adds to the shared model where it trains: `residual`, or a vector of its own. */
+  /** The lookahead that is added to the shared weights for training. May be the same array as `residual`. */
   readonly ahead: Float32Array;
 }
 
 export interface DeviceLearnerInit {
   readonly compute: Pick<Compute, 'backend' | 'layout'> & { readonly differentiate: Differentiate };
-  /** All parameters of the network; what does not learn stays as it is there. */
+  /** All parameters of the model. Frozen tensors and statistics are read from here. */
   readonly parameters: Float32Array;
-  /** Of what learns: all vectors are as long. */
+  /** Layout of the trainable tensors, which all of the learner's vectors use. */
   readonly layout: Layout;
   readonly optimizer: DeviceOptimizer;
 }
@@ -35,53 +35,53 @@ export interface DeviceStepSettings {
   /** See `LocalStepsInit`. */
   readonly l1: number;
   readonly clipNorm: number | null;
-  /** Of what is added to the shared model. */
+  /** Scale of the lookahead. */
   readonly factor: number;
 }
 
 type Tensors = Record<string, Tensor>;
 
-/** A tensor is not copied before an operation takes it, and the process goes on with its vectors. */
-const vectorOf = (values: Float32Array) => core.tensor1d(values.slice());
+/** Uploads a copy, because TensorFlow.js reads an array lazily and the host keeps modifying the original. */
+const upload = (values: Float32Array) => core.tensor1d(values.slice());
 
-/** Nothing is divided by less. */
-const SMALLEST = 1e-30;
+/** Lower bound on a divisor. */
+const MIN_DIVISOR = 1e-30;
 
 /**
- * A learner whose vectors lie on a device: it takes its steps there, and only what is asked for comes back. Where they were `load`ed from, they are
- * old until `unload`.
+ * Keeps a learner's residual and optimizer state in device memory and runs training steps there. Only requested results
+ * are read back. The host arrays passed to `load` are stale until `unload` is called.
  */
 export class DeviceLearner {
   readonly #init: DeviceLearnerInit;
   readonly #backend: BackendName;
-  /** By name, what stays on the device from one call to the next. */
+  /** The tensors that persist on the device between calls, by name. */
   #held: Tensors = {};
   #loaded: LearnerVectors | null = null;
-  readonly #resting: Tensors = {};
-  #kernels: Tensor | null = null;
-  #mixing: Tensor | null = null;
+  readonly #frozen: Tensors = {};
+  #weightMask: Tensor | null = null;
+  #hadamard: Tensor | null = null;
 
   constructor(init: DeviceLearnerInit) {
     this.#init = init;
     this.#backend = init.compute.backend;
   }
 
-  /** What it was given; null where the process has everything. */
+  /** The host arrays passed to `load`, or null if the state is in host memory. */
   get loaded(): LearnerVectors | null {
     return this.#loaded;
   }
 
   async load(vectors: LearnerVectors): Promise<void> {
     const { residual, state, ahead } = vectors;
-    await this.#hold(() => ({
-      residual: vectorOf(residual),
-      ...(ahead !== residual && { ahead: vectorOf(ahead) }),
-      ...Object.fromEntries(state.map((vector, i) => [`state ${i}`, vectorOf(vector)])),
+    await this.#update(() => ({
+      residual: upload(residual),
+      ...(ahead !== residual && { ahead: upload(ahead) }),
+      ...Object.fromEntries(state.map((vector, i) => [`state ${i}`, upload(vector)])),
     }));
     this.#loaded = vectors;
   }
 
-  /** Writes all back over what was loaded. */
+  /** Copies the device state back into the host arrays and frees the device tensors. */
   async unload(): Promise<void> {
     if (this.#loaded === null) return;
     const { residual, state, ahead } = this.#loaded;
@@ -94,26 +94,27 @@ export class DeviceLearner {
   }
 
   /**
-   * Begins a round at a shared model.
-   * @param kept the share that stays of what is added to it, where that is a vector of its own
+   * Starts a round from the given shared weights.
+   *
+   * @param kept Decay factor for the lookahead, if it is separate from the residual.
    */
   async begin(shared: Float32Array, kept: number): Promise<void> {
-    await this.#hold(({ ahead }) => ({
-      shared: vectorOf(shared),
+    await this.#update(({ ahead }) => ({
+      shared: upload(shared),
       loss: core.scalar(0),
       ...(ahead && { ahead: core.mul(ahead, kept) }),
     }));
   }
 
-  /** One step of the optimizer into `residual`. */
+  /** Runs one optimizer step and accumulates it in the residual. */
   async step(batch: Minibatch, { rate, l1, clipNorm, factor }: DeviceStepSettings): Promise<void> {
     const { add, concat, div, maximum, minimum, mul, norm, reshape, scalar, sign, sub } = core;
-    await this.#hold(({ shared, residual, ahead, loss, ...held }) => {
+    await this.#update(({ shared, residual, ahead, loss, ...held }) => {
       const weights = add(shared!, mul(ahead ?? residual!, factor));
       const [lossHere, ...gradients] = this.#init.compute.differentiate(this.#variables(weights), batch);
       const plain = concat(gradients.map((gradient) => reshape(gradient, [-1])));
-      const gradient = l1 === 0 ? plain : add(plain, mul(mul(sign(weights), this.#isKernel()), l1));
-      const clip = clipNorm === null ? scalar(1) : minimum(1, div(clipNorm, maximum(norm(gradient), SMALLEST)));
+      const gradient = l1 === 0 ? plain : add(plain, mul(mul(sign(weights), this.#weightMatrixMask()), l1));
+      const clip = clipNorm === null ? scalar(1) : minimum(1, div(clipNorm, maximum(norm(gradient), MIN_DIVISOR)));
       const state = Object.keys(held).filter((name) => name.startsWith('state'));
       const input = { gradient, clip, weights, rate, state: state.map((name) => held[name]!) };
       const [step, ...next] = this.#init.optimizer.step(core, input);
@@ -126,29 +127,30 @@ export class DeviceLearner {
     });
   }
 
-  /** The sum of the losses of the round's minibatches. */
+  /** Returns the sum of the minibatch losses in this round. */
   async loss(): Promise<number> {
     return (await this.#read(this.#held['loss']!))[0]!;
   }
 
-  /** The sum of the magnitudes in a stretch of `residual`, less what is given. */
+  /** Returns the L1 norm of a range of the residual, after subtracting `less` if it is given. */
   async mass({ low, high }: Range, less: Float32Array | null): Promise<number> {
     return (
-      await this.#find(({ residual }) => {
+      await this.#query(({ residual }) => {
         const entries = core.slice(residual!, low, high - low);
         return core.sum(core.abs(less === null ? entries : core.sub(entries, less)));
       })
     )[0]!;
   }
 
-  /** A stretch of `residual`. */
+  /** Reads a range of the residual. */
   entries({ low, high }: Range): Promise<Float32Array> {
-    return this.#find(({ residual }) => core.slice(residual!, low, high - low));
+    return this.#query(({ residual }) => core.slice(residual!, low, high - low));
   }
 
   /**
-   * Positions of the `wanted` largest entries of a stretch, ascending. `into` has their signs there, with the mean magnitude of their tensor. Null
-   * where the backend cannot choose.
+   * Top-k selection: returns the ascending positions of the `wanted` largest entries in a range of the residual. At
+   * each position, `into` receives the entry's sign times the mean selected magnitude of its tensor. Returns null if
+   * the backend does not support this.
    */
   async largest(range: Range, wanted: number, into: Float32Array): Promise<Uint32Array | null> {
     if (this.#backend !== WEBGPU) return null;
@@ -175,7 +177,7 @@ export class DeviceLearner {
     return positions.subarray(0, count);
   }
 
-  /** A rough picture of a stretch, with a bit for so many entries; null where the backend cannot find one. */
+  /** Returns a trellis-coded sketch of a range, with one bit per `perBit` entries, or null if the backend cannot. */
   async picture({ low, high }: Range, perBit: number, seed: number): Promise<Picture | null> {
     if (this.#backend !== WEBGPU) return null;
     const count = high - low;
@@ -183,69 +185,68 @@ export class DeviceLearner {
     const length = codedLength(count, perBit);
     const turns = new Float32Array(padded).fill(1);
     flip(turns, seed);
-    const words = await this.#find<'int32'>(({ residual }) => {
+    const words = await this.#query<'int32'>(({ residual }) => {
       const entries = core.pad(core.slice(residual!, low, count), [[0, padded - count]]);
       const rows = core.reshape(core.mul(entries, core.tensor1d(turns)), [MIXED, -1]) as core.Tensor2D;
-      const mixed = core.reshape(core.matMul(this.#mixer(), rows), [-1]);
+      const mixed = core.reshape(core.matMul(this.#hadamardMatrix(), rows), [-1]);
       return signsOnDevice(core.pad(mixed, [[0, length - padded]]), perBit);
     });
     return { perBit, seed, ...readSigns(words, length / perBit) };
   }
 
   /**
-   * Takes what was sent of a stretch, and starts there, off `residual` and what is added to the shared model.
-   * @param forgets whether the optimizer forgets the entries sent
+   * Subtracts published values, starting at index `low`, from the residual and the lookahead.
+   *
+   * @param masksMomentum Whether to zero the optimizer state of the published entries.
    */
-  async sent(low: number, values: Float32Array, forgets: boolean): Promise<void> {
+  async sent(low: number, values: Float32Array, masksMomentum: boolean): Promise<void> {
     const { pad, sub, where, equal, zerosLike } = core;
-    await this.#hold(({ residual, ahead, ...held }) => {
+    await this.#update(({ residual, ahead, ...held }) => {
       const sent = pad(core.tensor1d(values), [[low, residual!.size - low - values.length]]);
-      const state = forgets && this.#init.optimizer.forgetsWhatIsSent ? Object.entries(held) : [];
-      const forgotten = state.filter(([name]) => name.startsWith('state'));
+      const state = masksMomentum && this.#init.optimizer.forgetsWhatIsSent ? Object.entries(held) : [];
+      const masked = state.filter(([name]) => name.startsWith('state'));
       return {
         residual: sub(residual!, sent),
         ...(ahead && { ahead: sub(ahead, sent) }),
-        ...Object.fromEntries(
-          forgotten.map(([name, vector]) => [name, where(equal(sent, 0), vector, zerosLike(vector))]),
-        ),
+        ...Object.fromEntries(masked.map(([name, vector]) => [name, where(equal(sent, 0), vector, zerosLike(vector))])),
       };
     });
   }
 
-  /** One for each tensor of the network. */
+  /** Splits the flat weights into one tensor per variable of the model. */
   #variables(weights: Tensor): Tensor[] {
     const { compute, layout, parameters } = this.#init;
     const learning = layout.tensors.values();
     return compute.layout.tensors.map((slot) => {
       const { name, shape, offset, size } = slot;
       if (learns(slot)) return core.reshape(core.slice(weights, learning.next().value!.offset, size), [...shape]);
-      this.#resting[name] ??= core.keep(core.tensor(parameters.slice(offset, offset + size), [...shape]));
-      return this.#resting[name]!;
+      this.#frozen[name] ??= core.keep(core.tensor(parameters.slice(offset, offset + size), [...shape]));
+      return this.#frozen[name]!;
     });
   }
 
-  /** 1 in kernels, and 0 elsewhere. */
-  #isKernel(): Tensor {
-    if (this.#kernels !== null) return this.#kernels;
+  /** Returns a mask that is 1 for entries of weight matrices and 0 elsewhere. */
+  #weightMatrixMask(): Tensor {
+    if (this.#weightMask !== null) return this.#weightMask;
     const { size, tensors } = this.#init.layout;
     const values = new Float32Array(size);
     for (const { role, offset, size } of tensors) if (role === 'kernel') values.fill(1, offset, offset + size);
-    this.#kernels = core.keep(core.tensor1d(values));
-    return this.#kernels;
+    this.#weightMask = core.keep(core.tensor1d(values));
+    return this.#weightMask;
   }
 
-  /** Hadamard's matrix: what `hadamard` makes of the unit vectors. */
-  #mixer(): core.Tensor2D {
-    if (this.#mixing !== null) return this.#mixing as core.Tensor2D;
+  /** Returns the Hadamard matrix, built by applying `hadamard` to the identity. */
+  #hadamardMatrix(): core.Tensor2D {
+    if (this.#hadamard !== null) return this.#hadamard as core.Tensor2D;
     const values = new Float32Array(MIXED ** 2);
     for (let i = 0; i < MIXED; i++) values[i * (MIXED + 1)] = 1;
     hadamard(values);
-    this.#mixing = core.keep(core.tensor2d(values, [MIXED, MIXED]));
-    return this.#mixing as core.Tensor2D;
+    this.#hadamard = core.keep(core.tensor2d(values, [MIXED, MIXED]));
+    return this.#hadamard as core.Tensor2D;
   }
 
-  /** Puts what `work` makes in the place of what is held under the same names. */
-  async #hold(work: (held: Tensors) => Tensors): Promise<void> {
+  /** Runs `work` on the backend and stores its results, replacing the held tensors with the same names. */
+  async #update(work: (held: Tensors) => Tensors): Promise<void> {
     await onBackend(this.#backend, () => {
       for (const [name, tensor] of Object.entries(core.tidy(() => work(this.#held)))) {
         this.#held[name]?.dispose();
@@ -254,8 +255,8 @@ export class DeviceLearner {
     });
   }
 
-  /** Reads what `work` makes of what is held. */
-  async #find<D extends 'float32' | 'int32' = 'float32'>(
+  /** Runs `work` on the held tensors and reads its result back to the host. */
+  async #query<D extends 'float32' | 'int32' = 'float32'>(
     work: (held: Tensors) => Tensor,
   ): Promise<core.DataTypeMap[D]> {
     const found = await onBackend(this.#backend, () => core.tidy(() => work(this.#held)));

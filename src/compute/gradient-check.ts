@@ -4,21 +4,21 @@ import { seededRandom } from '../support/random.ts';
 import type { BackendName } from './compute.ts';
 import { createCompute } from './tensorflow-compute.ts';
 
-/** Backends add in different orders: between ours, gradients differ by 2e-6 of the largest entry at the most. */
+/** Backends sum in different orders, which makes their gradients differ by up to 2e-6 of the largest entry. */
 export const GRADIENT_TOLERANCE = 1e-5;
 
 const SAMPLES = 16;
 
 /**
- * How far a backend's gradient of a small network is from that of `cpu`, the slow and plain one: the largest
- * difference, as a share of the largest entry. Throws BACKEND_UNAVAILABLE.
+ * Compares a backend's gradient for a small model with that of the reference backend `cpu`. Returns the largest
+ * difference relative to the largest entry. Throws BACKEND_UNAVAILABLE.
  */
 export async function gradientError(backend: BackendName, tensorflowFolder?: string): Promise<number> {
-  const ours = await gradientOn(backend, tensorflowFolder);
-  const oracle = await gradientOn('cpu');
-  const peak = oracle.reduce((most, entry) => Math.max(most, Math.abs(entry)), 0);
-  const apart = oracle.reduce((most, entry, i) => Math.max(most, Math.abs(entry - ours[i]!)), 0);
-  return apart / peak;
+  const actual = await gradientOn(backend, tensorflowFolder);
+  const expected = await gradientOn('cpu');
+  const peak = expected.reduce((max, entry) => Math.max(max, Math.abs(entry)), 0);
+  const maxError = expected.reduce((max, entry, i) => Math.max(max, Math.abs(entry - actual[i]!)), 0);
+  return maxError / peak;
 }
 
 async function gradientOn(backend: BackendName, tensorflowFolder?: string): Promise<Float32Array> {

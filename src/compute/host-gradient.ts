@@ -17,32 +17,32 @@ import { Recording } from './recorded-step.ts';
 import { inputsOf, runNetwork, variablesOf } from './run-network.ts';
 import type { WasmBackend } from './wasm-backend.ts';
 
-/** Sizes of minibatches whose steps are remembered. */
-const REMEMBERED = 4;
+/** Maximum number of batch sizes for which a recorded step is cached. */
+const MAX_RECORDINGS = 4;
 
 /**
- * The gradient of a network whose tensors can be read at once. The loss and its gradient are taken here rather than on the backend: on so few
- * numbers a dozen kernels cost more than the work.
+ * Computes gradients on backends whose tensors can be read synchronously. The loss and its gradient are computed in
+ * JavaScript, because for so few values a dozen kernel launches would cost more than the arithmetic.
  */
 export class HostGradient {
   readonly #spec: ModelSpec;
   readonly #task: Task;
-  /** Places in the layout of what is differentiated. */
-  readonly #learning: readonly number[];
-  /** By the size of the minibatch; null where steps differ. */
+  /** Layout indices of the trainable tensors. */
+  readonly #trainable: readonly number[];
+  /** Recorded steps by batch size. Null means that the step is random (dropout) and cannot be replayed. */
   readonly #recordings = new Map<number, Recording | null>();
 
   constructor(spec: ModelSpec, task: Task) {
     this.#spec = spec;
     this.#task = task;
-    this.#learning = [...spec.layout.tensors.keys()].filter((place) => learns(spec.layout.tensors[place]!));
+    this.#trainable = [...spec.layout.tensors.keys()].filter((index) => learns(spec.layout.tensors[index]!));
   }
 
-  /** Writes it over `into` and returns the loss. To be called on the backend. */
+  /** Writes the gradient to `into` and returns the loss. Call it inside `onBackend`. */
   take(parameters: Float32Array, batch: Minibatch, into: Float32Array): number {
     const on = backend() as unknown as Partial<WasmBackend>;
-    // What rests has none.
-    if (this.#learning.length < this.#spec.layout.tensors.length) into.fill(0);
+    // Tensors that are not trainable have a zero gradient.
+    if (this.#trainable.length < this.#spec.layout.tensors.length) into.fill(0);
     const recording = this.#recordings.get(batch.count);
     if (recording) return this.#replay(recording, on as WasmBackend, parameters, batch, into);
     const isNew = recording === undefined && on.typedArrayFromHeap !== undefined;
@@ -54,7 +54,7 @@ export class HostGradient {
     this.#recordings.clear();
   }
 
-  /** @param recordedOn where the step is to be remembered */
+  /** @param recordedOn The backend on which to record the step, or null to skip recording. */
   #differentiate(
     recordedOn: WasmBackend | null,
     parameters: Float32Array,
@@ -65,9 +65,9 @@ export class HostGradient {
     const inputs = inputsOf(this.#spec, batch, 0, batch.count);
     const variables = variablesOf(this.#spec, parameters);
     let loss = 0;
-    let isDrawn = false;
+    let isRandom = false;
     const seed = () => {
-      isDrawn = true;
+      isRandom = true;
       return batch.seed ?? 0;
     };
     const lossOf = customGrad((given) => {
@@ -83,12 +83,12 @@ export class HostGradient {
       return { value: scalar(loss), gradFunc };
     });
     const forward = () => lossOf(runNetwork(this.#spec, inputs, variables, { mode: 'train', seed }));
-    const take = () => valueAndGrads(forward)(this.#learning.map((place) => variables[place]!)).grads;
+    const take = () => valueAndGrads(forward)(this.#trainable.map((index) => variables[index]!)).grads;
     const gradients = recording === null ? take() : recording.during([inputs, ...variables], take);
     for (const [index, gradient] of gradients.entries()) this.#put(gradient, index, into);
     if (recording !== null) {
       recording.results(gradients);
-      this.#remember(batch.count, isDrawn ? null : recording);
+      this.#cache(batch.count, isRandom ? null : recording);
     }
     return loss;
   }
@@ -122,13 +122,13 @@ export class HostGradient {
 
   #put(gradient: TensorInfo, index: number, into: Float32Array): void {
     const on = backend() as unknown as Partial<WasmBackend>;
-    const { offset } = this.#spec.layout.tensors[this.#learning[index]!]!;
-    // Where they lie in memory that can be seen, they are not copied twice.
+    const { offset } = this.#spec.layout.tensors[this.#trainable[index]!]!;
+    // Read directly from the WebAssembly heap if possible, which saves a copy.
     into.set(on.typedArrayFromHeap?.(gradient) ?? (gradient as Tensor).dataSync<'float32'>(), offset);
   }
 
-  #remember(count: number, recording: Recording | null): void {
-    if (this.#recordings.size >= REMEMBERED) this.dispose();
+  #cache(count: number, recording: Recording | null): void {
+    if (this.#recordings.size >= MAX_RECORDINGS) this.dispose();
     this.#recordings.set(count, recording);
   }
 }

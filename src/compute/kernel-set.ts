@@ -6,7 +6,7 @@ import { loadAddon } from './native-loop.ts';
 import { type NativeVectors, useNativeVectors } from './vectors.ts';
 import { WASM, type WasmBackend } from './wasm-backend.ts';
 
-/** What `kernels/kernels.cc` has. Pointers are addresses in the memory of TensorFlow.js' `wasm` module, 0 for none. */
+/** The exports of `kernels/kernels.cc`. Pointer arguments are addresses in the `wasm` backend's heap, or 0 for null. */
 const kernelNames = [
   'multiply',
   'convolve',
@@ -31,13 +31,13 @@ const kernelNames = [
 export type KernelName = (typeof kernelNames)[number];
 export type KernelSet = Readonly<Record<KernelName, (...given: number[]) => void>>;
 
-/** `portable` gives the same bits on every processor. */
+/** `portable` is WebAssembly and gives identical results on every processor. `native` is compiled for the host. */
 export type KernelSetName = 'portable' | 'native';
 
-/** Of the functions that WebAssembly code calls, and what they keep on it. */
+/** Stack size of the WebAssembly kernels. */
 const STACK_BYTES = 2 ** 16;
 
-const MOST_CODE_BYTES = 2 ** 20;
+const MAX_CODE_BYTES = 2 ** 20;
 
 const loaded = new Map<KernelSetName, KernelSet>();
 let current: KernelSet | null = null;
@@ -45,30 +45,30 @@ let vectors: NativeVectors | null = null;
 let addon: NativeKernels | null = null;
 let threads = availableParallelism();
 
-/** How many threads the native kernels take for this thread of Node; one a processor where nobody tells. No bit of a result depends on it. */
+/** Sets how many threads the native kernels use for this Node thread (default: one per core). Results do not change. */
 export function useKernelThreads(count: number): void {
   threads = count;
   addon?.useThreads(count);
 }
 
-/** Loads a set once. Throws where the native one was not built. To be called with the `wasm` backend started. */
+/** Loads and selects a kernel set. The `wasm` backend must be started. Throws if the native set is not compiled. */
 export function loadKernels(name: KernelSetName): void {
   if (!loaded.has(name)) loaded.set(name, name === 'portable' ? portable() : native());
   useKernels(name);
 }
 
-/** Has all that is computed on `wasm` from now on be done by these kernels, and the work on a peer's vectors. */
+/** Selects the kernel set for all later `wasm` operations and for the routines in `vectors.ts`. */
 export function useKernels(name: KernelSetName): void {
   current = loaded.get(name) ?? null;
   useNativeVectors(name === 'native' ? vectors : null);
 }
 
-/** The kernels in use. */
+/** Returns the selected kernel set. */
 export function kernels(): KernelSet {
   return current!;
 }
 
-/** Node's own types say nothing of it. */
+/** The parts of the `WebAssembly` global that are used here. Node's type declarations lack it. */
 interface Assembly {
   readonly Module: new (code: Uint8Array) => object;
   readonly Instance: new (module: object, imports: object) => { readonly exports: Record<string, unknown> };
@@ -78,15 +78,15 @@ function portable(): KernelSet {
   const { wasm } = findBackend(WASM) as unknown as WasmBackend;
   const { Module, Instance } = (globalThis as unknown as { WebAssembly: Assembly }).WebAssembly;
   const file = fileURLToPath(new URL('kernels/kernels.wasm', import.meta.url));
-  const code = new Module(nodeDisk.readNow(file, MOST_CODE_BYTES)!);
+  const code = new Module(nodeDisk.readNow(file, MAX_CODE_BYTES)!);
   const { exports } = new Instance(code, { env: { memory: wasm.asm.memory } });
   const { __stack_pointer: stack, ...functions } = exports;
-  // It shares the memory, and so has to be given a stack of its own there. Its code counts on the top being a multiple of 16.
+  // The module shares the backend's memory, so its stack is allocated there. The top must be 16-byte aligned.
   (stack as { value: number }).value = (wasm._malloc(STACK_BYTES) + STACK_BYTES) & ~15;
   return functions as unknown as KernelSet;
 }
 
-/** `kernels/addon.cc` */
+/** The exports of `kernels/addon.cc`. */
 type NativeKernels = Record<KernelName, (memory: ArrayBuffer, ...given: number[]) => void> &
   NativeVectors & { useThreads(count: number): void };
 
@@ -98,7 +98,7 @@ function native(): KernelSet {
   vectors = loaded;
   const bound = kernelNames.map((name) => {
     const kernel = loaded[name];
-    // The buffer is another one when the memory has grown.
+    // Look up the buffer on every call, because it is replaced when the memory grows.
     return [name, (...given: number[]) => kernel(wasm.asm.memory.buffer, ...given)];
   });
   return Object.fromEntries(bound) as KernelSet;

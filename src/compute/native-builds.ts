@@ -1,15 +1,15 @@
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { located } from './located.ts';
 
 interface NativeBuild {
   readonly packageName: string;
-  /** Below the user's folder of TensorFlow, with a `node_modules` of its own. */
+  /** Subfolder of the user's TensorFlow directory. It has its own `node_modules`. */
   readonly folder: string;
-  /** What puts it there. */
+  /** The command that installs this build. */
   readonly setup: string;
 }
 
-/** TensorFlow's C library behind TensorFlow.js, in its two builds. */
+/** The GPU and CPU builds of the TensorFlow C library for TensorFlow.js. */
 export const nativeBuilds = {
   'tensorflow-gpu': {
     packageName: '@tensorflow/tfjs-node-gpu',
@@ -20,31 +20,41 @@ export const nativeBuilds = {
 } as const satisfies Record<string, NativeBuild>;
 export type NativeBackend = keyof typeof nativeBuilds;
 
-/** Returns the entry files of a build: first one installed by npm, then one in the user's `folder`. Empty if it is not installed. */
+/** Returns a build's entry files, first from npm and then from the user's `folder`. Empty if it is not installed. */
 export function locateBuild(name: NativeBackend, folder: string | null): string[] {
   const { packageName, folder: own } = nativeBuilds[name];
   const places = [import.meta.url, ...(folder === null ? [] : [join(folder, own, 'package.json')])];
-  return places.flatMap((place) => located(packageName, place) ?? []);
+  return places.flatMap((place) => resolvePackage(packageName, place) ?? []);
+}
+
+/** Returns a package's entry file as resolved from the module at `from`, or null if it is not installed. */
+export function resolvePackage(packageName: string, from: string): string | null {
+  try {
+    return createRequire(from).resolve(packageName);
+  } catch {
+    return null;
+  }
 }
 
 /** Both packages register with TensorFlow.js under this name. */
 export const NATIVE_ENGINE = 'tensorflow';
 
 /**
- * What the library reads from the process's environment as it starts. To be set by the main thread: in a worker,
- * `process.env` is a copy that C does not see. Several peers share a machine, and dense layers are slower with two
- * threads than with one, so one each unless the user says otherwise; of its log only errors are let through. oneDNN's
- * convolutions are 1.6 times as fast, and taken unasked only on processors with AVX-512. GPU memory is allocated as needed;
- * by default the library reserves nearly all of it, which leaves none for another peer on the same GPU.
+ * Default environment variables for the TensorFlow C library. Set them on the main thread, because a worker's
+ * `process.env` is a copy that native code does not see.
  */
 export const nativeEnvironment = {
+  // Log only errors.
   TF_CPP_MIN_LOG_LEVEL: '2',
+  // Several peers may share a machine, and dense layers are slower with two threads than with one.
   TF_NUM_INTRAOP_THREADS: '1',
+  // oneDNN's convolutions are 1.6 times as fast, but are enabled by default only with AVX-512.
   TF_ENABLE_ONEDNN_OPTS: '1',
+  // By default the library reserves nearly all GPU memory, which leaves none for another peer.
   TF_FORCE_GPU_ALLOW_GROWTH: 'true',
 } as const;
 
-/** Our own native kernels for this system and kind of processor, beside their source. */
+/** Returns the file name of the native kernel addon for this platform and architecture. */
 export function nativeKernelsFile(): string {
   return `kernels-${process.platform}-${process.arch}.node`;
 }

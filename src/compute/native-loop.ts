@@ -4,14 +4,14 @@ import { nativeKernelsFile } from './native-builds.ts';
 type Argument = Float32Array | Float64Array | Int32Array | Uint32Array | Uint8Array | number;
 type Loop = (...given: never[]) => unknown;
 
-/** All such loops as JavaScript has them, by name. */
+/** The JavaScript implementation of every native loop, by name. */
 export const portableLoops = new Map<string, Loop>();
 
 let compiled: Readonly<Partial<Record<string, Loop>>> | undefined;
 
 /**
- * A loop over all parameters, of which `kernels/loops.cc` has a twin that is several times as fast. Both give the same bits. So the twin is
- * taken wherever it is compiled, on any thread and with any backend.
+ * Wraps a hot loop that has a faster native equivalent with the same name in `kernels/loops.cc`. Both give identical
+ * results, so the native one is used whenever it is compiled, on any thread and with any backend.
  */
 export function nativeLoop<Given extends Argument[], Result>(
   name: string,
@@ -25,7 +25,7 @@ export function nativeLoop<Given extends Argument[], Result>(
   };
 }
 
-/** None where the kernels do not load; `murmur doctor` tells why. */
+/** Returns the native loops, or an empty object if the addon does not load. `murmur doctor` reports the reason. */
 export function compiledLoops(): NonNullable<typeof compiled> {
   try {
     compiled ??= (loadAddon() as { loops?: typeof compiled }).loops ?? {};
@@ -35,11 +35,12 @@ export function compiledLoops(): NonNullable<typeof compiled> {
   return compiled;
 }
 
-/** What `kernels/addon.cc` exports. Throws where it is not compiled. */
+/** Returns the exports of `kernels/addon.cc`. Throws if the addon is not compiled. */
 export function loadAddon(): unknown {
   try {
     return createRequire(import.meta.url)(`./kernels/${nativeKernelsFile()}`);
   } catch (error) {
-    throw new Error('its kernels are not compiled for this machine; run: murmur setup kernels', { cause: error });
+    const message = 'the native kernels are not compiled for this machine; run: murmur setup kernels';
+    throw new Error(message, { cause: error });
   }
 }

@@ -5,12 +5,12 @@ import { MurmurError } from '../support/errors.ts';
 import { locateBuild, NATIVE_ENGINE, type NativeBackend, nativeBuilds } from './native-builds.ts';
 import { installTensorFlowKernels } from './tensorflow-kernels.ts';
 
-/** The build that this process has loaded: two copies of the library in one do not get on. */
+/** The build that this process has loaded. Two copies of the library cannot coexist in one process. */
 let loaded: NativeBackend | null = null;
 
 /**
- * Loads TensorFlow, from where npm has put its package or from the user's `folder`, and registers it as
- * `NATIVE_ENGINE`. The build for GPUs serves as `tensorflow`, too, where it is the only one and finds no GPU.
+ * Loads native TensorFlow from npm or from the user's `folder`, and registers it as `NATIVE_ENGINE`. The GPU build also
+ * serves as the `tensorflow` backend if it is the only one installed and finds no GPU.
  *
  * @throws BACKEND_UNAVAILABLE
  */
@@ -20,23 +20,23 @@ export function loadNativeTensorFlow(name: NativeBackend, folder: string | null)
   if (onGpu === (name === 'tensorflow-gpu')) return;
   if (onGpu) {
     const hint = `use --backend tensorflow-gpu, or run: ${nativeBuilds[name].setup}`;
-    throw unavailable(name, 'the build that is loaded computes on the GPU', hint);
+    throw unavailable(name, 'the GPU build of TensorFlow is loaded and is using the GPU', hint);
   }
   if (loaded === name) throw new NoGpu();
-  throw unavailable(name, `this process has loaded ${loaded} already`, 'use one of them in a process');
+  throw unavailable(name, `this process has already loaded ${loaded}`, 'use only one TensorFlow backend per process');
 }
 
-/** The build for GPUs runs, and has found none. */
+/** Thrown if the GPU build loads but finds no GPU. */
 export class NoGpu extends MurmurError {
   constructor() {
-    const problem = 'there is no GPU that TensorFlow can use';
-    const hint = 'see whether nvidia-smi lists one and its driver is recent, or use --backend tensorflow';
+    const problem = 'TensorFlow found no usable GPU';
+    const hint = 'check that nvidia-smi lists a GPU with a recent driver, or use --backend tensorflow';
     super({ code: 'BACKEND_UNAVAILABLE', backend: 'tensorflow-gpu', problem, hint });
   }
 }
 
 function loadBuild(name: NativeBackend, folder: string | null): NativeBackend {
-  // The packages call it, but Node 22 warns of it and Node 24 has it no more.
+  // The tfjs-node packages call this function, which Node 22 deprecates and Node 24 removes.
   Object.assign(util, { isNullOrUndefined: (value: unknown) => value === null || value === undefined });
   const problem = requireBuild(name, folder);
   if (problem === null) return name;
@@ -44,7 +44,7 @@ function loadBuild(name: NativeBackend, folder: string | null): NativeBackend {
   throw unavailable(name, problem, `run: ${nativeBuilds[name].setup}`);
 }
 
-/** Null where it is loaded, else what stands in the way. */
+/** Loads a build. Returns null on success, or else a description of the problem. */
 function requireBuild(name: NativeBackend, folder: string | null): string | null {
   const { packageName } = nativeBuilds[name];
   let problem = 'it is not installed';
@@ -54,7 +54,8 @@ function requireBuild(name: NativeBackend, folder: string | null): string | null
       installTensorFlowKernels();
       return null;
     } catch (error) {
-      problem = `${packageName} does not load: ${String(error instanceof Error ? error.message : error).split('\n')[0]}`;
+      const [cause] = String(error instanceof Error ? error.message : error).split('\n');
+      problem = `${packageName} failed to load: ${cause}`;
     }
   }
   return problem;

@@ -1,13 +1,13 @@
-// What the child process of `probeBackend` runs.
+// The code that runs in the child process of `probeBackend`.
 import '../support/polyfill.ts';
 import { failedTrial, type ProbeRequest, type Trial } from './backend-selection.ts';
 import { NoAdapter, openGpu, WEBGPU } from './webgpu/adapter.ts';
 
-/** Relative to the largest entry. It admits TF32, which NVIDIA GPUs use by default and which keeps about three digits. */
+/** Relative to the largest entry. Loose enough for TF32, the NVIDIA default, which keeps about three digits. */
 const MAX_GRADIENT_ERROR = 0.1;
 
 async function tryBackend({ backend, topology, tensorflowFolder }: ProbeRequest): Promise<Trial> {
-  // First, because a machine without a GPU should not wait for TensorFlow.js to load.
+  // Check for a GPU first, so that a machine without one does not wait for TensorFlow.js to load.
   if (backend === WEBGPU) await openGpu(tensorflowFolder, false);
   const { tryModel } = await import('./tensorflow-compute.ts');
   const trial = await tryModel({ backend, topology, tensorflowFolder });
@@ -15,7 +15,8 @@ async function tryBackend({ backend, topology, tensorflowFolder }: ProbeRequest)
   // A kernel that fails to launch can leave finite but meaningless numbers.
   const { gradientError } = await import('./gradient-check.ts');
   const error = await gradientError(backend, tensorflowFolder ?? undefined);
-  return error <= MAX_GRADIENT_ERROR ? trial : { outcome: 'failed', problem: 'its gradients differ from those of cpu' };
+  if (error <= MAX_GRADIENT_ERROR) return trial;
+  return { outcome: 'failed', problem: "its gradients do not match the cpu backend's" };
 }
 
 /** Runs a trial step and checks the backend's gradients against those of `cpu`. Never rejects. */

@@ -11,14 +11,14 @@ type Arguments = Parameters<KernelFunc>[0];
 
 let recording: Recording | null = null;
 
-/** Has all kernels of the `wasm` backend tell of their calls where a step is recorded. To be called once, after all are registered. */
+/** Wraps every `wasm` kernel so that its calls can be recorded. Call it once, after all kernels are registered. */
 export function watchKernels(): void {
   for (const kernel of getKernelsForBackend(WASM)) {
     const { kernelName, kernelFunc } = kernel;
     const watched: KernelFunc = (args) => {
       const listener = recording;
       if (listener === null) return kernelFunc(args);
-      // A kernel that calls others is one call.
+      // Do not record the kernels that this kernel calls internally.
       recording = null;
       try {
         const outputs = kernelFunc(args);
@@ -33,34 +33,34 @@ export function watchKernels(): void {
   }
 }
 
-/** A call of a kernel, its tensors by number. */
+/** A recorded kernel call. Tensors are identified by number. */
 interface Call {
   readonly kernelFunc: KernelFunc;
   readonly inputs: readonly (readonly [name: string, tensor: number])[];
-  /** Some kernels take a list. */
+  /** Whether the kernel takes its inputs as an array instead of by name. */
   readonly isList: boolean;
   readonly attrs: Arguments['attrs'];
   readonly outputs: readonly number[];
-  /** Tensors that nobody wants any more after it. */
+  /** Tensors that can be freed after this call. */
   readonly ends: number[];
 }
 
 /**
- * The kernels that TensorFlow.js calls for a training step, to be called again without its books, which take as long as small kernels do. They are
- * the same for all minibatches of a size, as long as no layer draws by chance.
+ * A trace of the kernel calls in one training step. Replaying it skips the bookkeeping of TensorFlow.js, which costs as
+ * much as small kernels do. A trace is valid for all minibatches of one size, unless a layer is random.
  */
 export class Recording {
   readonly #backend: WasmBackend;
   readonly #calls: Call[] = [];
-  /** By memory and shape. */
+  /** Tensor numbers by data ID and shape. */
   readonly #numbers = new WeakMap<object, Map<string, number>>();
-  /** Of those that are the same in each step. */
+  /** Tensors that are the same in every step, by number. */
   readonly #constants = new Map<number, TensorInfo>();
   #count = 0;
   #given: readonly number[] = [];
   #outputs = 0;
   #errors = 0;
-  /** Calls before the loss is known. */
+  /** Number of calls in the forward pass. */
   #forward = 0;
   #results: readonly number[] = [];
 
@@ -68,9 +68,9 @@ export class Recording {
     this.#backend = backend;
   }
 
-  /** Records what `work` has kernels do. */
+  /** Runs `work` and records its kernel calls. `given` lists the tensors that change from step to step. */
   during<T>(given: readonly TensorInfo[], work: () => T): T {
-    this.#given = given.map((tensor) => this.#named(tensor));
+    this.#given = given.map((tensor) => this.#register(tensor));
     recording = this;
     try {
       return work();
@@ -79,27 +79,29 @@ export class Recording {
     }
   }
 
-  /** The network's outputs, whose gradient comes from elsewhere. */
+  /** Marks the end of the forward pass. The gradient of these outputs is computed outside the recording. */
   reachedOutputs(outputs: TensorInfo): void {
     this.#outputs = this.#numberOf(outputs);
     this.#forward = this.#calls.length;
   }
 
+  /** Registers the gradient of the outputs, from which the backward pass starts. */
   gotErrors(errors: TensorInfo): void {
-    this.#errors = this.#named(errors);
+    this.#errors = this.#register(errors);
   }
 
-  /** Ends it. */
+  /** Registers the result tensors and finishes the recording. */
   results(tensors: readonly TensorInfo[]): void {
     this.#results = tensors.map((tensor) => this.#numberOf(tensor));
     this.#dropUnused();
   }
 
   /**
-   * Takes the step again.
-   * @param given as `during` had them; they are disposed of
-   * @param errorsOf the gradient of the outputs
-   * @param take is given each of the results
+   * Replays the recorded step.
+   *
+   * @param given New values for the tensors passed to `during`. They are disposed afterward.
+   * @param errorsOf Returns the gradient of the loss with respect to the outputs.
+   * @param take Called with each result.
    */
   replay(
     given: readonly TensorInfo[],
@@ -109,8 +111,8 @@ export class Recording {
     const tensors: TensorInfo[] = [];
     for (const [number, tensor] of this.#constants) tensors[number] = tensor;
     for (const [index, number] of this.#given.entries()) tensors[number] = given[index]!;
-    for (const [place, call] of this.#calls.entries()) {
-      if (place === this.#forward) tensors[this.#errors] = errorsOf(tensors[this.#outputs]!);
+    for (const [position, call] of this.#calls.entries()) {
+      if (position === this.#forward) tensors[this.#errors] = errorsOf(tensors[this.#outputs]!);
       this.#call(call, tensors);
     }
     for (const [index, number] of this.#results.entries()) take(tensors[number]!, index);
@@ -119,7 +121,7 @@ export class Recording {
     }
   }
 
-  /** Gives back the memory of what is the same in each step. */
+  /** Frees the constant tensors. */
   dispose(): void {
     for (const { dataId } of this.#constants.values()) this.#backend.disposeData(dataId);
   }
@@ -131,7 +133,7 @@ export class Recording {
       inputs: given.map(([name, tensor]) => [name, this.#numberOf(tensor)] as const),
       isList: Array.isArray(inputs),
       attrs,
-      outputs: [outputs].flat().map((tensor) => this.#named(tensor)),
+      outputs: [outputs].flat().map((tensor) => this.#register(tensor)),
       ends: [],
     });
   }
@@ -145,35 +147,35 @@ export class Recording {
     for (const number of ends) this.#backend.disposeData(tensors[number]!.dataId);
   }
 
-  /** Gives a new tensor its number; one with the same memory and shape as a former one is never asked for. */
-  #named({ dataId, shape }: TensorInfo): number {
+  /** Assigns a number to a new tensor. If it aliases an earlier one with the same shape, lookups return the earlier. */
+  #register({ dataId, shape }: TensorInfo): number {
     const shapes = this.#numbers.get(dataId) ?? new Map<string, number>();
     this.#numbers.set(dataId, shapes);
     if (!shapes.has(shape.join())) shapes.set(shape.join(), this.#count);
     return this.#count++;
   }
 
-  /** What no kernel has made and nobody has given is a constant. */
+  /** Returns a tensor's number. A tensor that is neither an input nor a kernel's output is treated as a constant. */
   #numberOf(tensor: TensorInfo): number {
     const known = this.#numbers.get(tensor.dataId)?.get(tensor.shape.join());
     if (known !== undefined) return known;
-    const number = this.#named(tensor);
+    const number = this.#register(tensor);
     const { dataId, shape, dtype } = tensor;
     this.#constants.set(number, { dataId, shape: [...shape], dtype });
     this.#backend.incRef(dataId);
     return number;
   }
 
-  /** Leaves out the calls that nothing comes of, and notes when each tensor is used last. */
+  /** Removes calls whose outputs are unused, and records the last use of each tensor. */
   #dropUnused(): void {
     const kept = new Set([...this.#given, ...this.#results, this.#outputs, this.#errors, ...this.#constants.keys()]);
     const wanted = new Set([...this.#results, this.#outputs]);
     const ended = new Set(kept);
-    for (let place = this.#calls.length - 1; place >= 0; place--) {
-      const call = this.#calls[place]!;
+    for (let position = this.#calls.length - 1; position >= 0; position--) {
+      const call = this.#calls[position]!;
       if (!call.outputs.some((number) => wanted.has(number))) {
-        this.#calls.splice(place, 1);
-        if (place < this.#forward) this.#forward--;
+        this.#calls.splice(position, 1);
+        if (position < this.#forward) this.#forward--;
         continue;
       }
       for (const number of [...call.outputs, ...call.inputs.map(([, number]) => number)]) {

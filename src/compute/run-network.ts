@@ -6,18 +6,18 @@ import { mixedBits } from '../support/random.ts';
 
 export interface NetworkRun {
   readonly mode: Mode;
-  /** Of the minibatch, for what is drawn by chance: asked for by layers that do. */
+  /** Returns the minibatch's random seed. Only random layers such as dropout call it. */
   readonly seed: () => number;
-  /** In the mode `measure`: takes down the value of a statistic, by its place in the layout. */
+  /** In `measure` mode, receives the value of each statistic with its layout index. */
   readonly measured?: (tensor: number, value: core.Tensor) => void;
-  /** Sees what each node is given, by its place. */
-  readonly passing?: (place: number, given: readonly core.Tensor[]) => void;
+  /** A hook that receives each node's index and input tensors. */
+  readonly passing?: (index: number, given: readonly core.Tensor[]) => void;
 }
 
 /**
- * The outputs of a network for a minibatch, layer after layer. To be called in a `tidy`.
+ * Runs the forward pass of a model on a minibatch. Call it inside `tidy`.
  *
- * @param variables one for each tensor of the model's layout
+ * @param variables One for each tensor of the model's layout.
  */
 export function runNetwork(
   { nodes }: ModelSpec,
@@ -26,40 +26,40 @@ export function runNetwork(
   { mode, seed, measured, passing }: NetworkRun,
 ): core.Tensor {
   const outputs: core.Tensor[] = [];
-  const lastTaken = new Map(nodes.flatMap((node, place) => node.inputs.map((at) => [at, place] as const)));
-  for (const [place, node] of nodes.entries()) {
+  const lastUse = new Map(nodes.flatMap((node, index) => node.inputs.map((at) => [at, index] as const)));
+  for (const [index, node] of nodes.entries()) {
     const call: LayerCall = {
       core,
       config: node.config,
       variables: node.variables.map((at) => variables[at]!),
       mode,
       get seed() {
-        return mixedBits(seed(), place);
+        return mixedBits(seed(), index);
       },
       learnsBefore: node.learnsBefore,
       measured: (variable, value) => measured?.(node.variables[variable]!, value),
     };
     const given = node.inputs.map((at) => (at === -1 ? inputs : outputs[at]!));
-    passing?.(place, given);
+    passing?.(index, given);
     if (mode === 'train') {
       outputs.push(node.layer.call(given, call));
       continue;
     }
-    // No gradient will ask for what lies between: deep networks would fill the memory with it. A layer may give what it was given.
+    // No backward pass follows, so free intermediate tensors early. Clone, because a layer may return its input.
     outputs.push(core.tidy(() => core.clone(node.layer.call(given, call))));
-    for (const at of new Set(node.inputs)) if (at !== -1 && lastTaken.get(at) === place) outputs[at]!.dispose();
+    for (const at of new Set(node.inputs)) if (at !== -1 && lastUse.get(at) === index) outputs[at]!.dispose();
   }
   return outputs.at(-1)!;
 }
 
-/** New tensors each time: the `wasm` backend keeps a packed form of a right operand for as long as the tensor lives. */
+/** Creates a tensor for each variable. They cannot be reused, because `wasm` caches packed operands per tensor. */
 export function variablesOf({ layout }: ModelSpec, parameters: Float32Array): core.Tensor[] {
   return layout.tensors.map(({ offset, size, shape }) =>
     core.tensor(parameters.subarray(offset, offset + size), [...shape]),
   );
 }
 
-/** Some of the samples. */
+/** Returns the samples in `[from, to)` as a tensor. */
 export function inputsOf(
   { inputShape }: ModelSpec,
   { count, inputs }: Pick<Minibatch, 'count' | 'inputs'>,

@@ -1,6 +1,6 @@
 import * as core from '@tensorflow/tfjs-core';
 import { keep, type Tensor, tensor1d, tidy, valueAndGrads } from '@tensorflow/tfjs-core';
-// TensorFlow.js' core has no gradients in Node until this is loaded.
+// In Node, tfjs-core has no gradients until they are registered by this import.
 import '@tensorflow/tfjs-layers';
 import type { Minibatch } from '../data/dataset.ts';
 import { entriesOf } from '../models/layers/layer.ts';
@@ -28,29 +28,29 @@ import { inputsOf, runNetwork, variablesOf } from './run-network.ts';
 import { runTrialStep } from './trial-step.ts';
 import { locateWebGpu, NoAdapter, openGpu } from './webgpu/adapter.ts';
 
-/** Samples evaluated at once: enough to keep the backend busy, few enough that wide layers fit into memory. */
+/** Batch size for evaluation: large enough to keep the backend busy, and small enough to fit wide layers in memory. */
 export const EVALUATION_PIECE = 512;
-/** Entries of all those samples at a layer, 64 MiB: of samples with wide layers fewer are taken at once. */
-const PIECE_ENTRIES = 2 ** 24;
+/** Maximum activations per layer in an evaluation batch (64 MiB). Models with wide layers use smaller batches. */
+const MAX_CHUNK_ENTRIES = 2 ** 24;
 
-/** Only training draws by chance. */
+/** No layer is random outside of training. */
 const NO_SEED = () => 0;
 
 export interface ComputeInit {
   readonly topology: unknown;
-  /** What it is trained for; classification where left out. */
+  /** The training objective. Defaults to classification. */
   readonly task?: Task | undefined;
-  /** The one to insist on; null takes the best one that passes a trial step. */
+  /** The backend to use. Null selects the best one that passes a trial step. */
   readonly backend: BackendName | null;
-  /** Where `murmur setup tensorflow` puts the native backends, if they are wanted from there. */
+  /** The directory in which `murmur setup` installs native backends. If omitted, it is not searched. */
   readonly tensorflowFolder?: string | undefined;
-  /** Called with one line for each backend that is skipped because it failed its trial step. Defaults to printing on standard error. */
+  /** Called for each backend that is skipped because its trial step failed. Defaults to printing to standard error. */
   readonly onFallback?: (message: string) => void;
-  /** Tries a third-party library in another process, where a crash does no harm. By default it is tried in this one. */
+  /** Tests a third-party backend in a child process, where a crash is harmless. Defaults to testing in this process. */
   readonly probe?: (request: ProbeRequest) => Promise<Trial>;
 }
 
-/** Gets a model ready on a backend. Throws `CONFIG_INVALID`, `BACKEND_UNAVAILABLE`. */
+/** Prepares a model on a backend. Throws CONFIG_INVALID or BACKEND_UNAVAILABLE. */
 export async function createCompute(init: ComputeInit): Promise<Compute> {
   const spec = modelSpecOf(init.topology);
   const { tensorflowFolder = null, onFallback = printFallback, probe = tryModel } = init;
@@ -70,7 +70,7 @@ function printFallback(message: string): void {
   process.stderr.write(`murmur: ${message}\n`);
 }
 
-/** Backends on third-party native libraries go to `probe`, and only if they are installed. */
+/** Tests a backend. Those based on third-party native libraries are passed to `probe` if they are installed. */
 async function tryBackend(request: ProbeRequest, probe: NonNullable<ComputeInit['probe']>): Promise<Trial> {
   const { backend, tensorflowFolder: folder } = request;
   if (computesInThreads(backend)) return tryModel(request);
@@ -78,7 +78,7 @@ async function tryBackend(request: ProbeRequest, probe: NonNullable<ComputeInit[
   return isInstalled ? probe(request) : { outcome: 'absent' };
 }
 
-/** The build for GPUs can also serve as `tensorflow`. */
+/** Returns whether a TensorFlow build for this backend is installed. The GPU build can also serve as `tensorflow`. */
 function hasTensorFlow(backend: BackendName, folder: string | null): boolean {
   if (locateBuild('tensorflow-gpu', folder).length > 0) return true;
   return backend === 'tensorflow' && locateBuild('tensorflow', folder).length > 0;
@@ -90,7 +90,7 @@ export async function tryModel({ backend, topology, tensorflowFolder: folder }: 
     if (backend === 'webgpu') await openGpu(folder, false);
     await chooseBackend(backend, folder);
   } catch (error) {
-    // The native kernels are optional: they are missing wherever the package was installed without a compiler.
+    // The native kernels are optional. They are missing if the package was installed without a compiler.
     if (error instanceof NoGpu || error instanceof NoAdapter || backend === 'native') return { outcome: 'absent' };
     throw error;
   }
@@ -104,15 +104,15 @@ export async function tryModel({ backend, topology, tensorflowFolder: folder }: 
   return { outcome: 'passed' };
 }
 
-/** A network whose variables are made of the given parameters at each call. */
+/** The TensorFlow.js implementation of `Compute`. It creates its variables from the given parameters on every call. */
 class TensorFlowCompute implements Compute {
   readonly backend: BackendName;
   readonly layout: Layout;
   readonly #spec: ModelSpec;
   readonly #task: Task;
-  /** Places in the layout of what is differentiated. */
-  readonly #learning: readonly number[];
-  readonly #piece: number;
+  /** Layout indices of the trainable tensors. */
+  readonly #trainable: readonly number[];
+  readonly #chunkSize: number;
   readonly #host: HostGradient;
 
   constructor(backend: BackendName, spec: ModelSpec, task: Task) {
@@ -121,24 +121,24 @@ class TensorFlowCompute implements Compute {
     this.#spec = spec;
     this.#task = task;
     this.#host = new HostGradient(spec, task);
-    this.#learning = [...spec.layout.tensors.keys()].filter((place) => learns(spec.layout.tensors[place]!));
+    this.#trainable = [...spec.layout.tensors.keys()].filter((place) => learns(spec.layout.tensors[place]!));
     const widest = spec.nodes.reduce((most, { outputShape }) => Math.max(most, entriesOf(outputShape)), 1);
-    this.#piece = Math.max(1, Math.min(EVALUATION_PIECE, Math.floor(PIECE_ENTRIES / widest)));
+    this.#chunkSize = Math.max(1, Math.min(EVALUATION_PIECE, Math.floor(MAX_CHUNK_ENTRIES / widest)));
   }
 
   async gradient(parameters: Float32Array, batch: Minibatch, into: Float32Array): Promise<number> {
     this.#check(parameters, batch);
     this.#checkLength('gradient', into.length, this.layout.size);
-    if (!readsLate(this.backend)) {
+    if (!readsAsynchronously(this.backend)) {
       return onBackend(this.backend, () => this.#host.take(parameters, batch, into));
     }
     const [loss, ...gradients] = await onBackend(this.backend, () =>
       tidy(() => this.differentiate(variablesOf(this.#spec, parameters), batch)),
     );
-    for (const [index, place] of this.#learning.entries()) {
-      into.set(await taken(gradients[index]!), this.layout.tensors[place]!.offset);
+    for (const [index, place] of this.#trainable.entries()) {
+      into.set(await readAndDispose(gradients[index]!), this.layout.tensors[place]!.offset);
     }
-    return (await taken(loss))[0]!;
+    return (await readAndDispose(loss))[0]!;
   }
 
   readonly differentiate: Differentiate = (variables, batch) => {
@@ -151,7 +151,7 @@ class TensorFlowCompute implements Compute {
         runNetwork(this.#spec, inputs, variables, { mode: 'train', seed: () => seed }),
         targets,
       ) as core.Scalar;
-    const { value, grads } = valueAndGrads(lossOf)(this.#learning.map((place) => variables[place]!));
+    const { value, grads } = valueAndGrads(lossOf)(this.#trainable.map((place) => variables[place]!));
     return [value, ...grads];
   };
 
@@ -168,7 +168,7 @@ class TensorFlowCompute implements Compute {
       const targets = samples.targets.subarray(from * size, to * size);
       const scores = this.#task.scores(outputs, targets);
       for (const metric of metrics) sums[metric] = (sums[metric] ?? 0) + scores[metric]!;
-      losses?.set(lossOfEach(this.#task, outputs, targets, to - from), from);
+      losses?.set(perSampleLosses(this.#task, outputs, targets, to - from), from);
     });
     for (const metric of metrics) sums[metric]! /= samples.targets.length;
     return sums as Scores;
@@ -192,14 +192,14 @@ class TensorFlowCompute implements Compute {
     const at = nodes.findIndex(({ variables }) => variables.includes(tensor));
     const shape = nodes[nodes[at]!.inputs[0]!]?.outputShape ?? inputShape;
     const values = new Float32Array(samples.count * entriesOf(shape));
-    await this.#inPieces(parameters, samples, (variables, from, to) => {
+    await this.#inChunks(parameters, samples, (variables, from, to) => {
       let given: Tensor | null = null;
       const passing = (place: number, [first]: readonly Tensor[]) => {
         if (place === at) given = keep(core.clone(first!));
       };
       const run = { mode: 'infer', seed: NO_SEED, passing } as const;
       runNetwork(this.#spec, inputsOf(this.#spec, samples, from, to), variables, run);
-      return async () => values.set(await taken(given!), from * entriesOf(shape));
+      return async () => values.set(await readAndDispose(given!), from * entriesOf(shape));
     });
     return { count: samples.count, shape, values };
   }
@@ -209,8 +209,8 @@ class TensorFlowCompute implements Compute {
     if (statistics.length === 0) return;
     this.#checkInputs(parameters, samples);
     for (const { offset, size } of statistics) parameters.fill(0, offset, offset + size);
-    // The mean over the pieces, as large as their samples are many: what a piece has is what a large minibatch has in training.
-    await this.#inPieces(parameters, samples, (variables, from, to) => {
+    // Average the statistics of all chunks, weighted by size. Each chunk acts like a large training batch.
+    await this.#inChunks(parameters, samples, (variables, from, to) => {
       const found: { place: number; value: Tensor }[] = [];
       const measured = (place: number, value: Tensor) => found.push({ place, value: keep(value) });
       runNetwork(this.#spec, inputsOf(this.#spec, samples, from, to), variables, {
@@ -221,7 +221,7 @@ class TensorFlowCompute implements Compute {
       return async () => {
         for (const { place, value } of found) {
           const { offset } = this.layout.tensors[place]!;
-          (await taken(value)).forEach((each, i) => {
+          (await readAndDispose(value)).forEach((each, i) => {
             parameters[offset + i]! += (each * (to - from)) / samples.count;
           });
         }
@@ -233,29 +233,29 @@ class TensorFlowCompute implements Compute {
     this.#host.dispose();
   }
 
-  /** Hands the outputs over, piece by piece. */
+  /** Runs inference in chunks and passes each chunk's outputs to `take`. */
   async #forward(
     parameters: Float32Array,
     samples: Pick<Minibatch, 'count' | 'inputs'>,
     take: (outputs: Float32Array, from: number, to: number) => void,
   ): Promise<void> {
-    await this.#inPieces(parameters, samples, (variables, from, to) => {
+    await this.#inChunks(parameters, samples, (variables, from, to) => {
       const inputs = inputsOf(this.#spec, samples, from, to);
       const outputs = keep(runNetwork(this.#spec, inputs, variables, { mode: 'infer', seed: NO_SEED }));
-      return async () => take(await taken(outputs), from, to);
+      return async () => take(await readAndDispose(outputs), from, to);
     });
   }
 
-  /** Has samples dealt with in pieces that fit into memory: computed on the backend first, and then read. */
-  async #inPieces(
+  /** Processes samples in chunks that fit in memory. `compute` runs on the backend and returns a read-back function. */
+  async #inChunks(
     parameters: Float32Array,
     { count }: Pick<Minibatch, 'count'>,
     compute: (variables: readonly Tensor[], from: number, to: number) => () => Promise<void>,
   ): Promise<void> {
     const variables = await onBackend(this.backend, () => variablesOf(this.#spec, parameters));
     try {
-      for (let from = 0; from < count; from += this.#piece) {
-        const to = Math.min(from + this.#piece, count);
+      for (let from = 0; from < count; from += this.#chunkSize) {
+        const to = Math.min(from + this.#chunkSize, count);
         let read = async () => {};
         await onBackend(this.backend, () => {
           tidy(() => {
@@ -274,41 +274,42 @@ class TensorFlowCompute implements Compute {
     const { count, targets } = batch;
     if (targets.length === 0 || targets.length % count !== 0) this.#checkLength('batch.targets', targets.length, count);
     const misfit = this.#task.misfit(batch.targets, batch.count * entriesOf(this.#spec.outputShape));
-    if (misfit !== null) throw refusal('batch.targets', misfit.problem, misfit.hint);
+    if (misfit !== null) throw invalidArgument('batch.targets', misfit.problem, misfit.hint);
   }
 
   #checkInputs(parameters: Float32Array, { count, inputs }: Pick<Minibatch, 'count' | 'inputs'>): void {
     this.#checkLength('parameters', parameters.length, this.layout.size);
-    if (count < 1) throw refusal('batch.count', `is ${count}`, 'give at least one sample');
+    if (count < 1) throw invalidArgument('batch.count', `is ${count}`, 'pass at least one sample');
     this.#checkLength('batch.inputs', inputs.length, count * entriesOf(this.#spec.inputShape));
   }
 
   #checkLength(field: string, actual: number, expected: number): void {
     if (actual === expected) return;
-    throw refusal(field, `${actual} entries`, `give ${expected}, which this model takes`);
+    throw invalidArgument(field, `has ${actual} entries`, `this model expects ${expected}`);
   }
 }
 
-/** Whether what is computed cannot be read before the next turn of the event loop. */
-function readsLate(name: BackendName): boolean {
+/** Returns whether a backend's results can only be read asynchronously. */
+function readsAsynchronously(name: BackendName): boolean {
   return name === 'webgpu';
 }
 
-/** A kept tensor's entries, without which it goes. */
-async function taken(of: Tensor): Promise<Float32Array> {
+/** Reads a tensor's values and disposes it. */
+async function readAndDispose(of: Tensor): Promise<Float32Array> {
   const entries = await of.data<'float32'>();
   of.dispose();
   return entries;
 }
 
-function lossOfEach(task: Task, outputs: Float32Array, targets: Float32Array, count: number): Float32Array {
-  const [width, size] = [outputs.length / count, targets.length / count];
+function perSampleLosses(task: Task, outputs: Float32Array, targets: Float32Array, count: number): Float32Array {
+  const width = outputs.length / count;
+  const size = targets.length / count;
   return Float32Array.from({ length: count }, (_, i) => {
-    const of = (values: Float32Array, each: number) => values.subarray(i * each, (i + 1) * each);
-    return task.scores(of(outputs, width), of(targets, size)).loss / size;
+    const row = (values: Float32Array, length: number) => values.subarray(i * length, (i + 1) * length);
+    return task.scores(row(outputs, width), row(targets, size)).loss / size;
   });
 }
 
-function refusal(field: string, problem: string, hint: string): MurmurError {
+function invalidArgument(field: string, problem: string, hint: string): MurmurError {
   return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
 }

@@ -2,8 +2,8 @@ import { cast, getKernel, greater, registerKernel, Step, type Tensor, unregister
 import { NATIVE_ENGINE } from './native-builds.ts';
 
 /**
- * Registers what the native backends do slowly of a training step: the step function, of which the gradient of ReLU is made. The stock one
- * takes eight operations, a seventh of a small convolutional network's time, to hand on a NaN, which the loss tells of anyhow.
+ * Registers a faster `Step` kernel, which the ReLU gradient uses, for native TensorFlow. The stock kernel spends eight
+ * operations (a seventh of a small CNN's time) on propagating NaN, which the loss reveals anyway.
  */
 export function installTensorFlowKernels(): void {
   const stock = getKernel(Step, NATIVE_ENGINE);

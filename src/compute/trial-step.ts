@@ -8,15 +8,16 @@ const PERIOD = 251;
 /**
  * Runs one forward and backward pass on a synthetic sample, and throws unless the loss and the gradient are finite.
  *
- * @param compute the model with a regression loss, which accepts any output shape
+ * @param compute The model with a regression loss, which accepts any output shape.
  */
 export async function runTrialStep(compute: Compute, { layout, inputShape, outputShape }: ModelSpec): Promise<void> {
-  // A fixed pattern at the initializers' scale: drawing random weights would take longer than the step.
+  // Use a fixed pattern at the initializers' scale, because drawing random weights would take longer than the step.
   const parameters = new Float32Array(layout.size);
   for (const { offset, size, initializer } of layout.tensors) {
     const period = Math.min(PERIOD, size);
-    for (let i = 0; i < period; i++)
+    for (let i = 0; i < period; i++) {
       parameters[offset + i] = initializer.mean + initializer.deviation * Math.sin(i * i);
+    }
     for (let filled = period; filled < size; filled *= 2) {
       parameters.copyWithin(offset + filled, offset, offset + Math.min(filled, size - filled));
     }

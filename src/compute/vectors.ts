@@ -1,9 +1,10 @@
 /**
- * What a peer does at every step to the vectors that it keeps: to all entries, or to those at `places`. Where the native kernels are in
- * use, they do the former ten times as fast, and round to float32 after each operation.
+ * Element-wise vector operations that run on every training step. Each applies to the indices in `places`, or to all
+ * entries if `places` is null. With the native kernels, the dense case is ten times as fast and rounds to float32 after
+ * each operation.
  */
 
-/** The functions of `kernels/vectors.cc`: vectors, then numbers, the last of which counts the entries. */
+/** The exports of `kernels/vectors.cc`. Each takes vectors, then scalars, and finally the number of entries. */
 export type NativeVectors = Readonly<
   Record<
     'lookAhead' | 'addScaled' | 'squares' | 'momentumStep' | 'adamStep' | 'meanAhead' | 'directedStep',
@@ -12,17 +13,17 @@ export type NativeVectors = Readonly<
 >;
 export type Places = Uint32Array | null;
 
-/** Per tensor of a layout, the places in the whole vector of what is not pruned, ascending; null where nothing is. */
+/** For each tensor, the ascending flat indices of its unpruned entries. Null if nothing is pruned. */
 export type Kept = readonly Uint32Array[] | null;
 
 let native: NativeVectors | null = null;
 
-/** Null: from now on all is done here. */
+/** Selects the native implementations, or the JavaScript ones if `kernels` is null. */
 export function useNativeVectors(kernels: NativeVectors | null): void {
   native = kernels;
 }
 
-/** into = sum * unit + factor * ahead: the weights that a peer trains on. */
+/** Computes the training weights: `into = sum * unit + factor * ahead`. */
 export function lookAhead(
   into: Float32Array,
   { sum, unit }: { readonly sum: Int32Array; readonly unit: number },
@@ -38,13 +39,13 @@ export function lookAhead(
   else for (let i = 0; i < into.length; i++) into[i] = sum[i]! * unit + factor * ahead[i]!;
 }
 
-/** into += factor * from */
+/** Computes `into += factor * from`. */
 export function addScaled(into: Float32Array, from: Float32Array, factor: number): void {
   if (native) native.addScaled(into, from, factor, into.length);
   else for (let i = 0; i < into.length; i++) into[i]! += factor * from[i]!;
 }
 
-/** The sum of the squares. */
+/** Returns the sum of squares. */
 export function squares(of: Float32Array, places: Places): number {
   let sum = 0;
   if (places !== null) for (let k = 0; k < places.length; k++) sum += of[places[k]!]! ** 2;
@@ -56,7 +57,7 @@ export function squares(of: Float32Array, places: Places): number {
   return sum;
 }
 
-/** velocity = momentum * velocity + rate * gradient, and is subtracted from `into`. */
+/** SGD with momentum: `velocity = momentum * velocity + rate * gradient`, then `into -= velocity`. */
 export function momentumStep(
   into: Float32Array,
   { velocity, gradient }: { readonly velocity: Float32Array; readonly gradient: Float32Array },
@@ -80,9 +81,9 @@ export function momentumStep(
   }
 }
 
-/** The vectors of AdamW, and of Muon, which has no `square`. */
+/** The vectors that AdamW uses. Muon uses the same ones, except for `square`. */
 export interface AdamVectors {
-  /** The step, which is subtracted from `into`. */
+  /** Receives the step that is subtracted from `into`. */
   readonly latest: Float32Array;
   readonly mean: Float32Array;
   readonly square: Float32Array;
@@ -94,16 +95,16 @@ export interface AdamNumbers {
   readonly clip: number;
   readonly beta1: number;
   readonly beta2: number;
-  /** The rate over what the mean lacks, as it began at zero. */
+  /** The learning rate with the first moment's bias correction: `learningRate / (1 - beta1^t)`. */
   readonly rate: number;
-  /** One over the root of what the mean of squares lacks. */
+  /** The second moment's bias correction: `1 / sqrt(1 - beta2^t)`. */
   readonly root: number;
   readonly epsilon: number;
-  /** Rate included. */
+  /** Weight decay multiplied by the learning rate. */
   readonly decay: number;
 }
 
-/** latest = rate * mean / (root of the squares + epsilon) + decay * weights */
+/** One AdamW step: updates both moments, stores the step in `latest` and subtracts it from `into`. */
 export function adamStep(into: Float32Array, vectors: AdamVectors, numbers: AdamNumbers, places: Places): void {
   const { latest, mean, square, gradient, weights } = vectors;
   const { clip, beta1, beta2, rate, root, epsilon, decay } = numbers;
@@ -126,7 +127,7 @@ export function adamStep(into: Float32Array, vectors: AdamVectors, numbers: Adam
   }
 }
 
-/** The mean of the gradients as it would be after another one like this (Nesterov). */
+/** Updates the momentum `mean` with the gradient, and writes the Nesterov momentum to `ahead`. */
 export function meanAhead(
   ahead: Float32Array,
   { mean, gradient }: Pick<AdamVectors, 'mean' | 'gradient'>,
@@ -147,7 +148,7 @@ export function meanAhead(
   }
 }
 
-/** latest = length * direction + decay * weights, which is subtracted from `into`. */
+/** Computes `latest = length * direction + decay * weights`, then `into -= latest`. */
 export function directedStep(
   into: Float32Array,
   vectors: Pick<AdamVectors, 'latest' | 'weights'> & { readonly direction: Float32Array },

@@ -14,10 +14,10 @@ import { addressOf, scratchOf, type WasmBackend } from './wasm-backend.ts';
 type Shape = [number, number, number, number];
 type ConvInfo = backend_util.Conv2DInfo;
 
-/** More than any set of kernels takes of rows and of columns at a time. */
+/** Upper bound on the number of rows or columns that any kernel set processes at once. */
 const TILE = 32;
 
-/** A convolution, and one with bias and ReLU. `stock` does those with dilations, and with other activations. */
+/** A convolution with optional fused bias and ReLU. Dilations and other activations fall back to `stock`. */
 export function convolution(stock: KernelFunc): KernelFunc {
   return (args) => {
     const { x, filter, bias, preluActivationWeights } = args.inputs as Record<'x' | 'filter' | 'bias', TensorInfo> & {
@@ -31,8 +31,8 @@ export function convolution(stock: KernelFunc): KernelFunc {
     const backend = args.backend as WasmBackend;
     const y = backend.makeOutput(info.outShape, 'float32');
     const { top, left } = info.padInfo;
-    const ending = { bias, relu: activation === 'relu' };
-    convolve(x, filter, y, { ...info, top, left, apart: [1, 1], turned: false, ...ending }, backend);
+    const epilogue = { bias, relu: activation === 'relu' };
+    convolve(x, filter, y, { ...info, top, left, inputDilation: [1, 1], flipped: false, ...epilogue }, backend);
     return y;
   };
 }
@@ -44,7 +44,7 @@ export const filterGradient: KernelFunc = (args) => {
   const backend = args.backend as WasmBackend;
   const info = undilated(x.shape, attrs.filterShape, attrs);
   const gradient = backend.makeOutput(attrs.filterShape, 'float32');
-  if (suitsTiles(info)) {
+  if (suitsWinograd(info)) {
     const tensors = [x, dy, gradient].map((each) => addressOf(each, backend));
     const { top, left } = info.padInfo;
     kernels().filterGradientInTiles(
@@ -52,12 +52,12 @@ export const filterGradient: KernelFunc = (args) => {
       ...squareSides(info),
       top,
       left,
-      scratchOf(entriesForTiles(info), backend),
+      scratchOf(winogradScratchSize(info), backend),
     );
     return gradient;
   }
   const places = info.outHeight * info.outWidth;
-  const scratch = scratchOf(places * (roundedUp(info.outChannels) + TILE) + framed(info), backend);
+  const scratch = scratchOf(places * (roundedUp(info.outChannels) + TILE) + paddedSize(info), backend);
   kernels().filterGradient(
     ...[x, dy, gradient].map((each) => addressOf(each, backend)),
     ...sides(info),
@@ -68,12 +68,12 @@ export const filterGradient: KernelFunc = (args) => {
   return gradient;
 };
 
-/** Windows of the turned convolution for each of the other way, up to which it is the quicker one. */
-const MOST_EXTRA_WINDOWS = 1.5;
+/** The input gradient is computed as a convolution if the input has at most this many positions per output position. */
+const MAX_INPUT_RATIO = 1.5;
 
 /**
- * The gradient of a convolution's input: itself a convolution, of the errors with the filter turned by half a circle. Where that has many
- * more windows, as with strides and without padding, products are folded back instead.
+ * The gradient of a convolution's input. It is computed by convolving the output gradient with the filter rotated by
+ * 180 degrees. If the input is much larger than the output, as with strides or no padding, col2im is used instead.
  */
 export const inputGradient: KernelFunc = (args) => {
   const { dy, filter } = args.inputs as { dy: TensorInfo; filter: TensorInfo };
@@ -81,7 +81,7 @@ export const inputGradient: KernelFunc = (args) => {
   const backend = args.backend as WasmBackend;
   const info = undilated(attrs.inputShape, filter.shape, attrs);
   const gradient = backend.makeOutput(info.inShape, 'float32');
-  const turned: Convolving = {
+  const flipped: ConvolutionParams = {
     ...info,
     inHeight: info.outHeight,
     inWidth: info.outWidth,
@@ -93,18 +93,18 @@ export const inputGradient: KernelFunc = (args) => {
     strideWidth: 1,
     top: info.filterHeight - 1 - info.padInfo.top,
     left: info.filterWidth - 1 - info.padInfo.left,
-    apart: [info.strideHeight, info.strideWidth],
-    turned: true,
+    inputDilation: [info.strideHeight, info.strideWidth],
+    flipped: true,
   };
-  const hasManyWindows = info.inHeight * info.inWidth > MOST_EXTRA_WINDOWS * info.outHeight * info.outWidth;
-  if (hasManyWindows && !suitsTiles(turned)) {
+  const hasManyWindows = info.inHeight * info.inWidth > MAX_INPUT_RATIO * info.outHeight * info.outWidth;
+  if (hasManyWindows && !suitsWinograd(flipped)) {
     const window = info.filterHeight * info.filterWidth * info.inChannels;
     const scratch = scratchOf(info.outChannels * (roundedUp(window) + TILE) + info.outWidth * window, backend);
     const tensors = [dy, filter, gradient].map((each) => addressOf(each, backend));
     kernels().foldedGradient(...tensors, ...sides(info), info.padInfo.top, info.padInfo.left, scratch);
     return gradient;
   }
-  convolve(dy, filter, gradient, turned, backend);
+  convolve(dy, filter, gradient, flipped, backend);
   return gradient;
 };
 
@@ -123,28 +123,34 @@ type Sides = Pick<
   | 'strideWidth'
 >;
 
-interface Convolving extends Sides {
+interface ConvolutionParams extends Sides {
   readonly top: number;
   readonly left: number;
-  /** Steps from one place of the input to the next, with zeros between. */
-  readonly apart: readonly [height: number, width: number];
-  readonly turned: boolean;
+  /** Input dilation: the spacing of input positions, with zeros in between. */
+  readonly inputDilation: readonly [height: number, width: number];
+  readonly flipped: boolean;
   readonly bias?: TensorInfo | undefined;
   readonly relu?: boolean;
 }
 
-function convolve(x: TensorInfo, filter: TensorInfo, y: TensorInfo, how: Convolving, backend: WasmBackend): void {
-  const { top, left } = how;
+function convolve(
+  x: TensorInfo,
+  filter: TensorInfo,
+  y: TensorInfo,
+  params: ConvolutionParams,
+  backend: WasmBackend,
+): void {
+  const { top, left } = params;
   const tensors = [x, filter, y].map((each) => addressOf(each, backend));
-  const ending = [Number(how.turned), addressOf(how.bias, backend), Number(how.relu ?? false)];
-  if (suitsTiles(how)) {
-    const scratch = scratchOf(entriesForTiles(how), backend);
-    kernels().convolveInTiles(...tensors, ...squareSides(how), top, left, ...ending, scratch);
+  const epilogue = [Number(params.flipped), addressOf(params.bias, backend), Number(params.relu ?? false)];
+  if (suitsWinograd(params)) {
+    const scratch = scratchOf(winogradScratchSize(params), backend);
+    kernels().convolveInTiles(...tensors, ...squareSides(params), top, left, ...epilogue, scratch);
     return;
   }
-  const depth = how.filterHeight * how.filterWidth * how.inChannels;
-  const scratch = scratchOf(depth * (roundedUp(how.outChannels) + TILE) + framed(how), backend);
-  kernels().convolve(...tensors, ...sides(how), top, left, ...how.apart, ...ending, scratch);
+  const depth = params.filterHeight * params.filterWidth * params.inChannels;
+  const scratch = scratchOf(depth * (roundedUp(params.outChannels) + TILE) + paddedSize(params), backend);
+  kernels().convolve(...tensors, ...sides(params), top, left, ...params.inputDilation, ...epilogue, scratch);
 }
 
 function sides(of: Sides): number[] {
@@ -163,35 +169,49 @@ function sides(of: Sides): number[] {
   ];
 }
 
-/** Of a tile each way. */
-const WINDOWS = 4;
-/** Products of channels for each channel, from which on they are worth what tiles take; and the most, lest filters fill the memory. */
-const [FEWEST_PRODUCTS, MOST_PRODUCTS] = [10, 2 ** 16];
-/** Multiplications of the usual way for each one of tiles, from which on these are the quicker way. */
-const GAIN = 1.5;
-/** Tiles that the kernels take at a time, and what they leave between the points. */
-const [TILES_AT_ONCE, APART] = [48, 16];
+/** Height and width of a Winograd output tile. */
+const WINOGRAD_TILE = 4;
+/** Minimum of `in * out / (in + out)` channels at which the Winograd transforms pay off. */
+const MIN_PRODUCTS = 10;
+/** Maximum of `in * out` channels, which bounds the memory of the transformed filters. */
+const MAX_PRODUCTS = 2 ** 16;
+/** Winograd convolution is used only if it reduces the multiplications by more than this factor. */
+const MIN_WINOGRAD_GAIN = 1.5;
+/** Number of tiles that the kernels process at once. */
+const TILES_AT_ONCE = 48;
+/** Padding, in floats, between the matrices of consecutive transform points. */
+const POINT_PADDING = 16;
 
-/** Whether a convolution takes far fewer multiplications in tiles (see kernels/tiled-convolution.cc). */
-function suitsTiles(how: Sides & { readonly apart?: Convolving['apart'] }): boolean {
-  const { filterHeight: taps, filterWidth, strideHeight, strideWidth, apart = [1, 1], outHeight, outWidth } = how;
-  const isPlain = strideHeight * strideWidth * apart[0] * apart[1] === 1;
+/** Returns whether Winograd convolution is worthwhile for this shape. See kernels/tiled-convolution.cc. */
+function suitsWinograd(params: Sides & { readonly inputDilation?: ConvolutionParams['inputDilation'] }): boolean {
+  const {
+    filterHeight: taps,
+    filterWidth,
+    strideHeight,
+    strideWidth,
+    inputDilation = [1, 1],
+    outHeight,
+    outWidth,
+  } = params;
+  const isPlain = strideHeight * strideWidth * inputDilation[0] * inputDilation[1] === 1;
   if (!isPlain || taps !== filterWidth || (taps !== 3 && taps !== 5)) return false;
-  const products = how.inChannels * how.outChannels;
-  if (products < FEWEST_PRODUCTS * (how.inChannels + how.outChannels) || products > MOST_PRODUCTS) return false;
-  const tiles = Math.ceil(outHeight / WINDOWS) * Math.ceil(outWidth / WINDOWS);
-  return outHeight * outWidth * taps ** 2 > GAIN * tiles * pointsOf(taps);
+  const products = params.inChannels * params.outChannels;
+  if (products < MIN_PRODUCTS * (params.inChannels + params.outChannels) || products > MAX_PRODUCTS) return false;
+  const tiles = Math.ceil(outHeight / WINOGRAD_TILE) * Math.ceil(outWidth / WINOGRAD_TILE);
+  return outHeight * outWidth * taps ** 2 > MIN_WINOGRAD_GAIN * tiles * pointsOf(taps);
 }
 
-/** At which the polynomials of a tile are taken. */
+/** Returns the number of transform points in a Winograd tile. */
 function pointsOf(taps: number): number {
-  return (taps + WINDOWS - 1) ** 2;
+  return (taps + WINOGRAD_TILE - 1) ** 2;
 }
 
-function entriesForTiles({ filterHeight, inChannels, outChannels }: Sides): number {
-  const [depth, wide] = [roundedUp(inChannels), roundedUp(outChannels)];
+function winogradScratchSize({ filterHeight, inChannels, outChannels }: Sides): number {
+  const depth = roundedUp(inChannels);
+  const wide = roundedUp(outChannels);
   return (
-    pointsOf(filterHeight) * (depth * wide + TILES_AT_ONCE * (depth + wide) + 3 * APART) + TILE * (depth + wide + TILE)
+    pointsOf(filterHeight) * (depth * wide + TILES_AT_ONCE * (depth + wide) + 3 * POINT_PADDING) +
+    TILE * (depth + wide + TILE)
   );
 }
 
@@ -200,8 +220,8 @@ function squareSides(of: Sides): number[] {
   return [batchSize, inHeight, inWidth, inChannels, filterHeight, outHeight, outWidth, outChannels];
 }
 
-/** Entries of a picture with what its windows take around it. */
-function framed(of: Sides): number {
+/** Returns the number of entries in one input image, including its padding. */
+function paddedSize(of: Sides): number {
   const height = (of.outHeight - 1) * of.strideHeight + of.filterHeight;
   const width = (of.outWidth - 1) * of.strideWidth + of.filterWidth;
   return height * width * of.inChannels;
@@ -216,7 +236,7 @@ function undilated(
   filterShape: number[],
   attrs: Omit<Conv2DBackpropFilterAttrs, 'filterShape'>,
 ): ConvInfo {
-  util.assert(attrs.dataFormat === 'NHWC', () => `gradients of convolutions take NHWC, not ${attrs.dataFormat}`);
+  util.assert(attrs.dataFormat === 'NHWC', () => `convolution gradients require NHWC, got ${attrs.dataFormat}`);
   return convolutionOf(inputShape, filterShape, { ...attrs, dilations: 1 });
 }
 

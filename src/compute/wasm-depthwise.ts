@@ -11,29 +11,29 @@ interface DepthwiseAttributes {
   readonly inputShape: Shape4D;
 }
 
-/** d(loss)/d(filter) of a depthwise convolution, which `wasm` lacks. */
+/** The gradient of a depthwise convolution's filter, which the stock backend lacks. */
 export const depthwiseFilterGradient: KernelFunc = ({ inputs, attrs, backend }) => {
   const { x, dy } = inputs as { x: TensorInfo; dy: TensorInfo };
-  const { filterShape, ...placing } = attrs as unknown as DepthwiseAttributes;
+  const { filterShape, ...window } = attrs as unknown as DepthwiseAttributes;
   const wasm = backend as WasmBackend;
   const gradient = wasm.makeOutput(filterShape, 'float32');
   const [from, errors, into] = [x, dy, gradient].map((each) => wasm.typedArrayFromHeap(each)) as Heaps;
   into.fill(0);
-  eachMeeting(infoOf(x.shape as Shape4D, filterShape, placing), (image, filter, output) => {
+  forEachProduct(infoOf(x.shape as Shape4D, filterShape, window), (image, filter, output) => {
     into[filter]! += from[image]! * errors[output]!;
   });
   return gradient;
 };
 
-/** d(loss)/d(input) of one. */
+/** The gradient of a depthwise convolution's input. */
 export const depthwiseInputGradient: KernelFunc = ({ inputs, attrs, backend }) => {
   const { dy, filter } = inputs as { dy: TensorInfo; filter: TensorInfo };
-  const { inputShape, ...placing } = attrs as unknown as DepthwiseAttributes;
+  const { inputShape, ...window } = attrs as unknown as DepthwiseAttributes;
   const wasm = backend as WasmBackend;
   const gradient = wasm.makeOutput(inputShape, 'float32');
   const [weights, errors, into] = [filter, dy, gradient].map((each) => wasm.typedArrayFromHeap(each)) as Heaps;
   into.fill(0);
-  eachMeeting(infoOf(inputShape, filter.shape as Shape4D, placing), (image, entry, output) => {
+  forEachProduct(infoOf(inputShape, filter.shape as Shape4D, window), (image, entry, output) => {
     into[image]! += weights[entry]! * errors[output]!;
   });
   return gradient;
@@ -41,13 +41,13 @@ export const depthwiseInputGradient: KernelFunc = ({ inputs, attrs, backend }) =
 
 type Heaps = [Float32Array, Float32Array, Float32Array];
 
-function infoOf(input: Shape4D, filter: Shape4D, placing: Pick<DepthwiseAttributes, 'strides' | 'dilations' | 'pad'>) {
-  const { strides, dilations, pad } = placing;
+function infoOf(input: Shape4D, filter: Shape4D, window: Pick<DepthwiseAttributes, 'strides' | 'dilations' | 'pad'>) {
+  const { strides, dilations, pad } = window;
   return backend_util.computeConv2DInfo(input, filter, strides, dilations, pad, undefined, true);
 }
 
-/** Visits every product of a picture's entry and a filter's that is part of an output, each by its place in its tensor. */
-function eachMeeting(
+/** Calls `visit` for every multiply-add of the convolution, with the flat indices of its input, filter and output. */
+function forEachProduct(
   info: backend_util.Conv2DInfo,
   visit: (image: number, filter: number, output: number) => void,
 ): void {

@@ -5,7 +5,7 @@ import { type KernelSet, kernels } from './kernel-set.ts';
 import { addressOf, scratchOf, type WasmBackend } from './wasm-backend.ts';
 import { PACKED_ENTRIES } from './wasm-products.ts';
 
-/** What layers ask for as one operation, with its gradient. */
+/** The forward and gradient kernels of each fused operation. */
 export const fusedKernels: Readonly<Record<FusedOperation, { forward: KernelFunc; gradient: KernelFunc }>> = {
   Attend: { forward: attention('attend', 1), gradient: attention('attendGradient', 2) },
   Gate: { forward: gate('gated'), gradient: gate('gatedGradient') },
@@ -14,13 +14,14 @@ export const fusedKernels: Readonly<Record<FusedOperation, { forward: KernelFunc
   NormaliseColumns: normalization('normaliseColumns', 'normaliseColumnsGradient'),
 };
 
-/** @param squares matrices of all places by all places that it needs memory for */
+/** @param squares Number of length x length scratch matrices that the kernel needs. */
 function attention(kernel: 'attend' | 'attendGradient', squares: number): KernelFunc {
   return (args) => {
     const { places, heads, causal } = args.attrs as { places: number; heads: number; causal: boolean };
     const backend = args.backend as WasmBackend;
     const { x, dy } = args.inputs as { x: TensorInfo; dy?: TensorInfo };
-    const [rows, width] = [x.shape[0]!, x.shape[1]! / 3];
+    const rows = x.shape[0]!;
+    const width = x.shape[1]! / 3;
     const result = backend.makeOutput([rows, dy ? 3 * width : width], 'float32');
     const scratch = scratchOf(squares * places ** 2 + PACKED_ENTRIES, backend);
     const tensors = (dy ? [x, dy, result] : [x, result]).map((each) => addressOf(each, backend));

@@ -26,18 +26,19 @@ import { convolution, filterGradient, inputGradient } from './wasm-convolution.t
 import { depthwiseFilterGradient, depthwiseInputGradient } from './wasm-depthwise.ts';
 import { fusedKernels } from './wasm-fused.ts';
 import { averagePoolingGradient, maxPoolingGradient } from './wasm-pooling.ts';
-import { batchedProduct, fusedProduct, orthogonalisation } from './wasm-products.ts';
+import { batchedProduct, fusedProduct, orthogonalization } from './wasm-products.ts';
 import { addingRows, gatheringRows, segmentSum } from './wasm-sum.ts';
 
-/** Kernels of ours by name: some stand before the stock one, which they are given, the others in its place. */
-const before: readonly [string, (stock: KernelFunc) => KernelFunc][] = [
+/** Kernels that handle the common cases and fall back to the stock kernel for the rest. */
+const wrappers: readonly [string, (stock: KernelFunc) => KernelFunc][] = [
   [BatchMatMul, batchedProduct],
   [Conv2D, convolution],
   [FusedConv2D, convolution],
   [GatherV2, gatheringRows],
   [Sum, addingRows],
 ];
-const instead: readonly [string, KernelFunc][] = [
+/** Kernels that replace the stock kernel or that the backend lacks. */
+const replacements: readonly [string, KernelFunc][] = [
   [_FusedMatMul, fusedProduct],
   [Conv2DBackpropFilter, filterGradient],
   [Conv2DBackpropInput, inputGradient],
@@ -46,35 +47,35 @@ const instead: readonly [string, KernelFunc][] = [
   [DepthwiseConv2dNativeBackpropFilter, depthwiseFilterGradient],
   [DepthwiseConv2dNativeBackpropInput, depthwiseInputGradient],
   [UnsortedSegmentSum, segmentSum],
-  [Identity, sharing],
-  ['Orthogonalise', orthogonalisation],
+  [Identity, aliasingIdentity],
+  ['Orthogonalise', orthogonalization],
   ...Object.entries(fusedKernels).flatMap(([name, { forward, gradient }]): [string, KernelFunc][] => [
     [name, forward],
     [gradientKernelOf(name as FusedOperation), gradient],
   ]),
 ];
 
-/** Registers what the `wasm` backend lacks or does slowly of a training step. To be called once, before it starts. */
+/** Registers the training kernels that `wasm` lacks or runs slowly. Call it once, before the backend starts. */
 export function installWasmKernels(): void {
-  for (const [kernelName, kernelBefore] of before) {
+  for (const [kernelName, wrap] of wrappers) {
     const stock = registered(kernelName);
     unregisterKernel(kernelName, WASM);
-    registerKernel({ ...stock, kernelFunc: kernelBefore(stock.kernelFunc) });
+    registerKernel({ ...stock, kernelFunc: wrap(stock.kernelFunc) });
   }
-  for (const [kernelName, kernelFunc] of instead) {
+  for (const [kernelName, kernelFunc] of replacements) {
     const stock = getKernel(kernelName, WASM);
     if (stock) unregisterKernel(kernelName, WASM);
-    // What sets the stock one up stays, so that the bench can put it back.
+    // Keep the stock kernel's setup function, so that benchmarks can restore the stock kernel.
     registerKernel({ ...stock, kernelName, backendName: WASM, kernelFunc });
   }
   watchKernels();
 }
 
 /**
- * A tensor of the same memory, which lives as long as either does: nothing writes into a tensor once it is made. The
- * stock one copies, all activations and weights that a gradient is to see again among them.
+ * An `Identity` kernel that shares its input's memory, which is safe because tensors are immutable. The stock kernel
+ * copies every activation and weight that is saved for the backward pass.
  */
-function sharing(args: Parameters<KernelFunc>[0]): TensorInfo {
+function aliasingIdentity(args: Parameters<KernelFunc>[0]): TensorInfo {
   const { x } = args.inputs as { x: TensorInfo };
   (args.backend as WasmBackend).incRef(x.dataId);
   return { dataId: x.dataId, shape: x.shape, dtype: x.dtype };

@@ -4,7 +4,7 @@ import { addressOf, type WasmBackend } from './wasm-backend.ts';
 
 type PoolInfo = backend_util.Conv2DInfo;
 
-/** The gradient of max-pooling: an error goes to the first entry of its window that is as large as the output. */
+/** The gradient of max pooling. Each output's gradient goes to the first maximum in its window. */
 export const maxPoolingGradient: KernelFunc = (args) => {
   const { dy, input, output } = args.inputs as { dy: TensorInfo; input: TensorInfo; output: TensorInfo };
   const backend = args.backend as WasmBackend;
@@ -19,8 +19,8 @@ export const maxPoolingGradient: KernelFunc = (args) => {
 };
 
 /**
- * The gradient of average-pooling: an error is spread evenly over its window. As in TensorFlow.js' other backends, a
- * window that reaches over the edge spreads a part there, where it is lost.
+ * The gradient of average pooling. Each output's gradient is spread evenly over its window. As in the other
+ * TensorFlow.js backends, the part that falls outside the image is dropped.
  */
 export const averagePoolingGradient: KernelFunc = (args) => {
   const { dy, input } = args.inputs as { dy: TensorInfo; input: TensorInfo };
@@ -51,15 +51,16 @@ function pooling(input: TensorInfo, { filterSize, strides, pad, dimRoundingMode 
 }
 
 /**
- * The windows of one image, row after row: the index of the first entry of its upper left corner, and the rows and
- * columns that lie inside the image.
+ * Returns the pooling windows of one image in row-major order, clipped to the image. `corner` is the flat index of a
+ * window's top left entry.
  */
 function windowsOf(info: PoolInfo): { corner: number; height: number; width: number }[] {
   const { inChannels, inHeight, inWidth, outHeight, outWidth, filterHeight, filterWidth } = info;
   return Array.from({ length: outHeight * outWidth }, (_, window) => {
     const above = Math.floor(window / outWidth) * info.strideHeight - info.padInfo.top;
     const before = (window % outWidth) * info.strideWidth - info.padInfo.left;
-    const [top, left] = [Math.max(0, above), Math.max(0, before)];
+    const top = Math.max(0, above);
+    const left = Math.max(0, before);
     return {
       corner: (top * inWidth + left) * inChannels,
       height: Math.min(inHeight, above + filterHeight) - top,

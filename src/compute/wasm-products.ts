@@ -14,10 +14,10 @@ import {
 import { kernels } from './kernel-set.ts';
 import { addressOf, registered, scratchOf, type WasmBackend } from './wasm-backend.ts';
 
-/** What a product packs at most: 256 rows of 1,024 columns, and 12 rows of the other matrix. */
+/** Scratch size for packing a matrix product's operands: 256 x 1,024 of one, and up to 16 rows of the other. */
 export const PACKED_ENTRIES = 256 * (1024 + 16);
 
-/** Products of matrices, one or many at a time. `stock` does those whose batches differ in shape. */
+/** Batched matrix multiplication. Operands with different batch shapes fall back to `stock`. */
 export function batchedProduct(stock: KernelFunc): KernelFunc {
   return (args) => {
     const { a, b } = args.inputs as { a: TensorInfo; b: TensorInfo };
@@ -30,22 +30,22 @@ export function batchedProduct(stock: KernelFunc): KernelFunc {
   };
 }
 
-/** A product with a bias and an activation. */
+/** Matrix multiplication with a fused bias and activation. */
 export const fusedProduct: KernelFunc = (args) => {
   const { a, b, bias, preluActivationWeights } = args.inputs as Partial<Record<string, TensorInfo>> & Operands;
-  const { transposeA, transposeB, activation, leakyreluAlpha } = args.attrs as unknown as Turned & Activation;
+  const { transposeA, transposeB, activation, leakyreluAlpha } = args.attrs as unknown as Transposes & Activation;
   const backend = args.backend as WasmBackend;
   const columns = b.shape.at(transposeB ? -2 : -1)!;
-  const atOnce = bias?.shape.length === 1 && bias.shape[0] === columns ? bias : undefined;
-  const relu = activation === 'relu' && (!bias || atOnce !== undefined);
-  const linear = product(a, b, { transposeA, transposeB, bias: atOnce, relu }, backend);
-  const moved = bias && !atOnce ? followed(Add, { a: linear, b: bias }, {}, backend) : linear;
-  if (activation === 'linear' || relu) return moved;
+  const fusedBias = bias?.shape.length === 1 && bias.shape[0] === columns ? bias : undefined;
+  const relu = activation === 'relu' && (!bias || fusedBias !== undefined);
+  const linear = product(a, b, { transposeA, transposeB, bias: fusedBias, relu }, backend);
+  const biased = bias && !fusedBias ? applyKernel(Add, { a: linear, b: bias }, {}, backend) : linear;
+  if (activation === 'linear' || relu) return biased;
   const attrs = { alpha: leakyreluAlpha ?? 0 };
-  return followed(activations[activation], { x: moved, alpha: preluActivationWeights }, attrs, backend);
+  return applyKernel(activations[activation], { x: biased, alpha: preluActivationWeights }, attrs, backend);
 };
 
-/** The kernel for what is not done with the product. */
+/** Kernel names for activations that are applied after the product. */
 const activations = {
   relu: Relu,
   relu6: Relu6,
@@ -55,8 +55,8 @@ const activations = {
   prelu: Prelu,
 } as const;
 
-/** Has a kernel make the next tensor of the first one given, which is then no longer needed. */
-function followed(
+/** Runs a kernel and then disposes its first input. */
+function applyKernel(
   kernelName: string,
   inputs: Readonly<Record<string, TensorInfo | undefined>>,
   attrs: NamedAttrMap,
@@ -67,8 +67,8 @@ function followed(
   return result as TensorInfo;
 }
 
-/** What Muon makes of a matrix (see `orthogonalised`). */
-export const orthogonalisation: KernelFunc = ({ inputs, attrs, backend: given }) => {
+/** Orthogonalizes a matrix with the Newton-Schulz iteration, for the Muon optimizer. */
+export const orthogonalization: KernelFunc = ({ inputs, attrs, backend: given }) => {
   const { x } = inputs as { x: TensorInfo };
   const { rounds, polynomial } = attrs as { rounds: number; polynomial: readonly [number, number, number] };
   const backend = given as WasmBackend;
@@ -84,7 +84,7 @@ interface Operands {
   readonly a: TensorInfo;
   readonly b: TensorInfo;
 }
-interface Turned {
+interface Transposes {
   readonly transposeA: boolean;
   readonly transposeB: boolean;
 }
@@ -92,7 +92,7 @@ interface Activation {
   readonly activation: keyof typeof activations | 'linear';
   readonly leakyreluAlpha?: number;
 }
-interface Manner extends Turned {
+interface ProductOptions extends Transposes {
   readonly bias?: TensorInfo | undefined;
   readonly relu?: boolean;
 }
@@ -100,7 +100,7 @@ interface Manner extends Turned {
 function product(
   a: TensorInfo,
   b: TensorInfo,
-  { transposeA, transposeB, bias, relu = false }: Manner,
+  { transposeA, transposeB, bias, relu = false }: ProductOptions,
   backend: WasmBackend,
 ): TensorInfo {
   const [rows, inner] = lastTwo(a, transposeA);
@@ -114,7 +114,9 @@ function product(
   const count = batch.reduce((product, side) => product * side, 1);
   const shared = [addressOf(bias, backend), Number(relu), scratch] as const;
   for (let i = 0; i < count; i++) {
-    const [at, bt, ct] = [left + 4 * i * rows * inner, right + 4 * i * inner * columns, into + 4 * i * rows * columns];
+    const at = left + 4 * i * rows * inner;
+    const bt = right + 4 * i * inner * columns;
+    const ct = into + 4 * i * rows * columns;
     kernels().multiply(at, aRow, aColumn, bt, bRow, bColumn, ct, rows, columns, inner, ...shared);
   }
   return result;

@@ -3,8 +3,8 @@ import { kernels } from './kernel-set.ts';
 import { addressOf, type WasmBackend } from './wasm-backend.ts';
 
 /**
- * A sum that adds rows where all dimensions but the last are summed, as in every gradient of a bias. `stock` transposes
- * first, two to three times as long; it does all other sums.
+ * A fast path for summing over all axes but the last, as in every bias gradient. The stock kernel transposes first and
+ * takes two to three times as long. Other sums fall back to `stock`.
  */
 export function addingRows(stock: KernelFunc): KernelFunc {
   return (args) => {
@@ -24,10 +24,10 @@ export function addingRows(stock: KernelFunc): KernelFunc {
   };
 }
 
-/** Shorter rows are copied entry by entry. */
+/** Rows shorter than this are copied element by element. */
 const LONG_ROW = 16;
 
-/** Rows of a matrix, or entries of a vector, by number, which `stock` takes ten times as long for; it does all other choices. */
+/** A fast path for gathering along the first axis of a vector or matrix, for which `stock` is ten times slower. */
 export function gatheringRows(stock: KernelFunc): KernelFunc {
   return (args) => {
     const { x, indices } = args.inputs as { x: TensorInfo; indices: TensorInfo };
@@ -40,7 +40,7 @@ export function gatheringRows(stock: KernelFunc): KernelFunc {
     const [table, rows, into] = [x, indices, result].map((each) => backend.typedArrayFromHeap(each)) as Float32Array[];
     for (let place = 0; place < rows!.length; place++) {
       const row = rows![place]!;
-      if (!(row >= 0 && row < count)) throw new RangeError(`there is no row ${row} of ${count}`);
+      if (!(row >= 0 && row < count)) throw new RangeError(`row index ${row} is out of range for ${count} rows`);
       if (columns >= LONG_ROW) into!.set(table!.subarray(row * columns, (row + 1) * columns), place * columns);
       else for (let i = 0; i < columns; i++) into![place * columns + i] = table![row * columns + i]!;
     }
@@ -48,7 +48,7 @@ export function gatheringRows(stock: KernelFunc): KernelFunc {
   };
 }
 
-/** The gradient of `gather`, and so of every embedding, which `wasm` lacks: rows of `x` are added into those that `segmentIds` name. */
+/** Adds each row of `x` to the output row given by `segmentIds`. This is the gradient of `gather` and of embeddings. */
 export const segmentSum: KernelFunc = ({ inputs, attrs, backend }) => {
   const { x, segmentIds } = inputs as { x: TensorInfo; segmentIds: TensorInfo };
   const { numSegments } = attrs as unknown as { numSegments: number };

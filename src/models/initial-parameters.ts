@@ -2,8 +2,8 @@ import type { Random } from '../support/random.ts';
 import type { Layout } from './layout.ts';
 
 /**
- * The start of a run, as the layers' initializers say. Each tensor has its own stream of `random`, so equal seeds give equal bits on
- * every backend and platform.
+ * Returns random initial weights according to each tensor's initializer. Each tensor uses its own fork of `random`, and
+ * the same seed gives identical weights on every backend and platform.
  */
 export function initialParameters(layout: Layout, random: Random): Float32Array {
   const parameters = new Float32Array(layout.size);

@@ -1,13 +1,13 @@
 import * as z from 'zod';
 
-/** The most layers of a model: every layer of an untrusted topology costs memory and calls. ResNet-152 has about 500. */
+/** Maximum number of layers, which bounds the cost of parsing an untrusted topology. ResNet-152 has about 500. */
 export const MAX_LAYERS = 1024;
 
-/** One layer as a topology holds it, not yet checked beyond its form. */
+/** One layer of a topology. Its settings have not been validated yet. */
 export interface GraphLayer {
   readonly className: string;
   readonly config: Record<string, unknown>;
-  /** Places in the list of the layers whose outputs it takes: all before its own. */
+  /** Indices of the layers that feed this one. They all come earlier in the list. */
   readonly inputs: readonly number[];
 }
 
@@ -28,71 +28,72 @@ const functional = z.object({
   class_name: z.enum(['Model', 'Functional']),
   config: z.object({
     layers: z.array(wiredLayer).min(1).max(MAX_LAYERS),
-    output_layers: z.tuple([wire], 'must name one output'),
+    output_layers: z.tuple([wire], 'must contain exactly one output'),
   }),
 });
 const topology = z.discriminatedUnion('class_name', [sequential, functional]);
 
 /**
- * The layers of a topology, each behind those whose outputs it takes, the output last. The order follows from the wires alone, not from how
- * the layers are listed. Throws a `ZodError` for anything else.
+ * Returns the layers of a topology in topological order, with the output last. The order depends only on the
+ * connections, not on how the layers are listed. Throws a `ZodError` if the topology is invalid.
  */
 export function layerGraph(value: unknown): GraphLayer[] {
   const { class_name, config } = topology.parse(value);
-  if (class_name !== 'Sequential') return sorted(config.layers, config.output_layers[0][0]);
-  return config.layers.map((layer, place) => ({
+  if (class_name !== 'Sequential') return topologicalSort(config.layers, config.output_layers[0][0]);
+  return config.layers.map((layer, index) => ({
     className: layer.class_name,
     config: layer.config,
-    inputs: place === 0 ? [] : [place - 1],
+    inputs: index === 0 ? [] : [index - 1],
   }));
 }
 
-/** Whether each layer takes the output of the one before it, and of no other. */
+/** Returns whether the graph is sequential, with each layer fed only by the previous one. */
 export function isChain(graph: readonly Pick<GraphLayer, 'inputs'>[]): boolean {
-  return graph.every(({ inputs }, place) => (place === 0 ? inputs.length === 0 : inputs.join() === `${place - 1}`));
+  return graph.every(({ inputs }, index) => (index === 0 ? inputs.length === 0 : inputs.join() === `${index - 1}`));
 }
 
-/** The graph without the layers that `isLeftOut` names, of one input each, which passes on to whoever took their output. */
+/** Removes the single-input layers for which `shouldRemove` is true, and connects their consumers to their input. */
 export function withoutLayers(
   graph: readonly GraphLayer[],
-  isLeftOut: (layer: GraphLayer, place: number) => boolean,
+  shouldRemove: (layer: GraphLayer, index: number) => boolean,
 ): GraphLayer[] {
   const kept: GraphLayer[] = [];
-  const places: number[] = [];
-  for (const [place, layer] of graph.entries()) {
-    const inputs = layer.inputs.map((input) => places[input]!);
-    if (inputs.length === 1 && isLeftOut(layer, place)) places.push(inputs[0]!);
-    else places.push(kept.push({ ...layer, inputs }) - 1);
+  const indices: number[] = [];
+  for (const [index, layer] of graph.entries()) {
+    const inputs = layer.inputs.map((input) => indices[input]!);
+    if (inputs.length === 1 && shouldRemove(layer, index)) indices.push(inputs[0]!);
+    else indices.push(kept.push({ ...layer, inputs }) - 1);
   }
   return kept;
 }
 
 type WiredLayer = z.infer<typeof wiredLayer>;
 
-/** Walks from the output back to the input, depth first. */
-function sorted(layers: readonly WiredLayer[], output: string): GraphLayer[] {
+/** Sorts layers topologically with a depth-first search from the output. */
+function topologicalSort(layers: readonly WiredLayer[], output: string): GraphLayer[] {
   const byName = new Map(layers.map((layer) => [layer.name, layer]));
-  const places = new Map<string, number>();
+  const indices = new Map<string, number>();
   const open = new Set<string>();
   const graph: GraphLayer[] = [];
   const visit = (at: string): number => {
-    const known = places.get(at);
+    const known = indices.get(at);
     if (known !== undefined) return known;
     const layer = byName.get(at);
-    if (!layer || open.has(at)) throw broken(`layer ${at} is missing or feeds itself`);
+    if (!layer || open.has(at)) throw invalidGraph(`layer ${at} is missing or part of a cycle`);
     open.add(at);
     const inputs = (layer.inbound_nodes[0] ?? []).map(([from]) => visit(from));
-    const place = graph.push({ className: layer.class_name, config: layer.config, inputs }) - 1;
-    places.set(at, place);
-    return place;
+    const index = graph.push({ className: layer.class_name, config: layer.config, inputs }) - 1;
+    indices.set(at, index);
+    return index;
   };
   visit(output);
-  const lost = layers.find((layer) => !places.has(layer.name));
-  if (lost) throw broken(`${lost.name} does not lie between input and output`);
-  if (graph.filter(({ inputs }) => inputs.length === 0).length > 1) throw broken('there are several inputs');
+  const lost = layers.find((layer) => !indices.has(layer.name));
+  if (lost) throw invalidGraph(`${lost.name} is not on a path from the input to the output`);
+  if (graph.filter(({ inputs }) => inputs.length === 0).length > 1)
+    throw invalidGraph('the model has more than one input');
   return graph;
 }
 
-function broken(message: string): z.ZodError {
+function invalidGraph(message: string): z.ZodError {
   return new z.ZodError([{ code: 'custom', path: ['config', 'layers'], message, input: undefined }]);
 }

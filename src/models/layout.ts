@@ -1,12 +1,12 @@
 import { concatenate, type Placed, type TensorLayout } from '../sum/tensor-layout.ts';
 
 /**
- * What a variable does in its layer. Kernels are pruned and penalized, kernels and embeddings decay. A statistic is not learned but
- * measured over samples, by each peer for itself.
+ * The role of a variable in its layer. A `kernel` (weight matrix) is pruned and L1-penalized. Weight decay applies to
+ * `kernel` and `embedding`. A `statistic` is not trained: each peer computes it from samples.
  */
 export type Role = 'kernel' | 'embedding' | 'bias' | 'gain' | 'statistic' | 'other';
 
-/** What a variable's entries are at the start of a run: normal draws, all equal to the mean where `deviation` is 0. */
+/** The normal distribution of a variable's initial values. If `deviation` is 0, they all equal `mean`. */
 export interface Initializer {
   readonly mean: number;
   readonly deviation: number;
@@ -20,13 +20,13 @@ export interface VariableSpec {
   readonly shape: readonly number[];
   readonly role: Role;
   readonly initializer: Initializer;
-  /** Keeps the value that it starts with. */
+  /** Set if the variable keeps its initial value. */
   readonly frozen?: true;
-  /** So many kernels lie in it, side by side in its last dimension; one where left out. */
+  /** Number of weight matrices concatenated along the last axis, such as 3 for attention's QKV. Defaults to 1. */
   readonly kernels?: number;
 }
 
-/** Whether gradients change it. */
+/** Returns whether a variable is updated by gradients. */
 export function learns({ role, frozen }: Pick<VariableSpec, 'role' | 'frozen'>): boolean {
   return frozen !== true && role !== 'statistic';
 }
@@ -34,12 +34,12 @@ export function learns({ role, frozen }: Pick<VariableSpec, 'role' | 'frozen'>):
 /** A model's variable and its position in the flat parameter vector. */
 export type TensorSlot = Placed<VariableSpec>;
 
-/** A model as one flat vector. */
+/** The layout of a model's variables in one flat vector. */
 export type Layout = TensorLayout<VariableSpec>;
 
 export const layoutOf: (variables: readonly VariableSpec[]) => Layout = concatenate;
 
-/** The tensors that learn, one behind the other: all that a swarm sums and sends. The layout itself where it has no others. */
+/** Returns the layout of only the trainable tensors, which peers exchange. Returns `layout` itself if all train. */
 export function learningPart(layout: Layout): Layout {
   return layout.tensors.every(learns) ? layout : layoutOf(layout.tensors.filter(learns));
 }

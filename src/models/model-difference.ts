@@ -1,41 +1,41 @@
 import { isChain } from './layer-graph.ts';
 import { type ModelNode, type ModelSpec, modelSpecOf } from './model-spec.ts';
 
-/** What a model computes between two activations, as far as it decides what comes out. */
+/** A layer merged with the activations that follow it, reduced to the settings that affect its output. */
 interface Stage {
-  /** `dense_1`; the input stands for activations before any other layer. */
+  /** A layer name such as `dense_1`. Activations before the first layer belong to the input's stage. */
   readonly name: string;
   readonly className: string;
   readonly settings: Map<string, string>;
 }
 
-/** Settings that matter to training alone. */
+/** Settings that affect only training. */
 const TRAINING_SETTINGS = ['trainable', 'deviation'];
 
 /**
- * The first thing by which two models with the same weights do not compute the same, in words; null where there is none.
- * How a model is written does not matter: an activation may be a layer of its own, and shapes may change on the way.
+ * Describes the first difference that makes two models compute different outputs from the same weights, or returns null
+ * if there is none. Reshapes are ignored, and so is whether an activation is a separate layer.
  *
- * @param names how the models are called: "in the file", "in the run's model"
+ * @param names Labels for the two models, such as "in the file" and "in the run's model".
  */
 export function modelDifference(
   topologies: readonly [unknown, unknown],
   names: readonly [string, string],
 ): string | null {
   const [first, second] = topologies.map((topology) => stagesOf(modelSpecOf(topology))) as [Stage[], Stage[]];
-  const told = (what: string, values: readonly (string | undefined)[]) =>
-    `${what} ${values.map((value, i) => `${value ?? 'nothing'} ${names[i]}`).join(' and ')}`;
+  const contrast = (what: string, values: readonly (string | undefined)[]) =>
+    `${what} ${values.map((value, i) => `${value ?? 'none'} ${names[i]}`).join(' but ')}`;
   const longer = first.length > second.length ? first : second;
-  const parting = longer.findIndex((_stage, at) => first[at]?.className !== second[at]?.className);
-  if (parting >= 0) {
-    const next = [first, second].map((stages) => stages[parting]?.className);
-    return told(`after ${first[parting - 1]!.name} comes`, next);
+  const firstMismatch = longer.findIndex((_stage, at) => first[at]?.className !== second[at]?.className);
+  if (firstMismatch >= 0) {
+    const next = [first, second].map((stages) => stages[firstMismatch]?.className);
+    return contrast(`the layer after ${first[firstMismatch - 1]!.name} is`, next);
   }
   for (const [at, { name, settings }] of first.entries()) {
     const others = second[at]!.settings;
     for (const setting of new Set([...settings.keys(), ...others.keys()])) {
       const values = [settings.get(setting), others.get(setting)];
-      if (values[0] !== values[1]) return told(`${name} has ${setting}`, values);
+      if (values[0] !== values[1]) return contrast(`${name} has ${setting}`, values);
     }
   }
   return null;
@@ -43,13 +43,13 @@ export function modelDifference(
 
 function stagesOf({ nodes, inputShape }: ModelSpec): Stage[] {
   const stages: Stage[] = [{ name: 'the input', className: 'InputLayer', settings: new Map() }];
-  /** The stage that each node's output belongs to. */
+  /** For each node, the index of the stage that its output belongs to. */
   const places: number[] = [];
   const placeOf = (at: number) => (at === -1 ? 0 : places[at]!);
   const isPlain = isChain([{ inputs: [] }, ...nodes.map(({ inputs }) => ({ inputs: inputs.map((at) => at + 1) }))]);
   for (const node of nodes) {
     const { layer, className, inputs } = node;
-    // Whoever takes a layer's output before its activation must not be told that it takes the activated one.
+    // An activation can merge into the previous layer only if nothing else uses that layer's raw output.
     const isAlone = isPlain || nodes.filter((other) => other.inputs.includes(inputs[0]!)).length === 1;
     const joins = layer.reshapes || className === 'Dropout' || (layer.activation !== undefined && isAlone);
     if (joins) {
@@ -61,7 +61,7 @@ function stagesOf({ nodes, inputShape }: ModelSpec): Stage[] {
     }
     activate(stages[places.at(-1)!]!, layer.activation ? layer.activation(node.config) : node.config['activation']);
   }
-  // What the loss takes as logits may be written with a softmax or without.
+  // A final softmax is optional, because the loss takes logits either way.
   const last = stages[places.at(-1)!]!;
   if (!last.settings.has('activation')) last.settings.set('activation', 'softmax or none');
   return stages;
@@ -69,9 +69,9 @@ function stagesOf({ nodes, inputShape }: ModelSpec): Stage[] {
 
 function stageOf({ name, className, config }: ModelNode, input: string, from: readonly string[] | null): Stage {
   const settings = Object.entries(config).filter(([key]) => key !== 'activation' && !TRAINING_SETTINGS.includes(key));
-  const told = settings.map(([key, value]) => [key, inWords(value)] as const);
+  const described = settings.map(([key, value]) => [key, formatSetting(value)] as const);
   const inputs = from === null ? [] : [['inputs from', from.join(' and ')] as const];
-  return { name, className, settings: new Map([...told, ['input', input], ...inputs]) };
+  return { name, className, settings: new Map([...described, ['input', input], ...inputs]) };
 }
 
 function activate({ settings }: Stage, activation: unknown): void {
@@ -80,6 +80,6 @@ function activate({ settings }: Stage, activation: unknown): void {
   settings.set('activation', before === undefined ? String(activation) : `${before}, then ${activation}`);
 }
 
-function inWords(value: unknown): string {
+function formatSetting(value: unknown): string {
   return Array.isArray(value) ? value.join('x') : String(value);
 }

@@ -6,20 +6,20 @@ import { layers } from './layers/layers.ts';
 import { type Layout, layoutOf, learns, type VariableSpec } from './layout.ts';
 
 /**
- * The most parameters of a model. A peer holds about eight vectors of four bytes each (sum, pending, replica,
- * gradient, momentum, and TensorFlow's own copies): 1 GiB at this bound.
+ * Maximum number of parameters in a model. A peer holds about eight 4-byte values per parameter (shared sum, residual,
+ * weights, gradient, momentum and TensorFlow's own copies), which is 1 GiB at this limit.
  */
 export const MAX_PARAMETERS = 2 ** 25;
 
 /**
- * The most multiply-adds of one sample forward. A minibatch of 64 at this bound keeps one core busy for half a minute;
- * one core trains what is a hundredth of it.
+ * Maximum multiply-adds in the forward pass of one sample. At this limit a batch of 64 takes one core about 30 s.
+ * Models that are practical on one core are about a hundredth of this size.
  */
 export const MAX_MULTIPLY_ADDS = 2 ** 30;
 
 /**
- * A model in Keras' JSON form: plain data, the same bits in every process. A chain of layers is a `Sequential`, any other graph a
- * `Functional` model, whose layers say by `inbound_nodes` whose outputs they take.
+ * A model architecture in the Keras JSON format. A chain of layers is `Sequential`. Any other graph is `Functional`,
+ * and each layer lists its inputs in `inbound_nodes`.
  */
 export type Topology = {
   readonly class_name: 'Sequential' | 'Functional';
@@ -35,41 +35,40 @@ export interface TopologyLayer {
   readonly config: { readonly name: string; readonly [setting: string]: unknown };
 }
 
-/** One layer of a model, with all that is known of it without building it. */
+/** One layer of a model, with its validated settings and inferred shapes. */
 export interface ModelNode {
   readonly name: string;
   readonly className: string;
   readonly layer: Layer;
   readonly config: LayerSpec['config'];
-  /** Places in the model's nodes, -1 for the model's input. */
+  /** Indices into `ModelSpec.nodes`, or -1 for the model's input. */
   readonly inputs: readonly number[];
   readonly outputShape: readonly number[];
-  /** Places in the layout's tensors. */
+  /** Indices into the layout's tensors. */
   readonly variables: readonly number[];
-  /** Whether anything before it learns. */
+  /** Whether any earlier layer is trainable. */
   readonly learnsBefore: boolean;
 }
 
-/** What is known of a model without building it. */
+/** A static description of a model, derived from its topology without loading TensorFlow.js. */
 export interface ModelSpec {
-  /** In canonical form: no initializers, no versions, layers named by kind and number, logits as output. */
+  /** The canonical topology: no initializers or versions, layers named by type and number, and logits as output. */
   readonly topology: Topology;
   /** Shape of one sample. */
   readonly inputShape: readonly number[];
-  /** Of what it gives for one sample; of a classifier they are logits. */
+  /** Shape of the output for one sample. A classifier outputs logits. */
   readonly outputShape: readonly number[];
-  /** All layers behind the input, each behind those whose outputs it takes. */
+  /** All layers except the input, in topological order. */
   readonly nodes: readonly ModelNode[];
   readonly layout: Layout;
-  /** Of one sample, forward. */
+  /** Multiply-adds in the forward pass of one sample. */
   readonly multiplyAdds: number;
 }
 
 /**
- * Checks a topology, which is untrusted input, and works out shapes and parameters before any memory is taken.
- * Accepts what `LayersModel.toJSON(null, false)` gives for a model of the layers in `layers.ts`. Its initializers
- * are ignored (see `initialParameters`) and a last softmax is taken away, since the loss takes logits.
- * Throws `CONFIG_INVALID`.
+ * Validates an untrusted topology and infers its shapes and parameters without allocating any weights. Accepts the
+ * output of `LayersModel.toJSON(null, false)` for models built from the layers in `layers.ts`. Initializers are ignored
+ * (see `initialParameters`), and a final softmax is removed because the loss takes logits. Throws CONFIG_INVALID.
  */
 export function modelSpecOf(topology: unknown): ModelSpec {
   const known = typeof topology === 'object' && topology !== null ? specs.get(topology) : undefined;
@@ -79,30 +78,34 @@ export function modelSpecOf(topology: unknown): ModelSpec {
   return spec;
 }
 
-/** Kept: peers, containers and simulations ask for the spec of one topology again and again. */
+/** A cache, because the spec of the same topology is requested many times. */
 const specs = new WeakMap<object, ModelSpec>();
 
-/** The layers of a topology in order, known to form a graph and nothing more. Throws `CONFIG_INVALID`. */
+/** Returns a topology's layers in topological order, without validating their settings. Throws CONFIG_INVALID. */
 export function graphOf(topology: unknown): readonly GraphLayer[] {
-  return checked('the topology', () => layerGraph(topology), WHOLE_HINT);
+  return checked('the topology', () => layerGraph(topology), TOPOLOGY_HINT);
 }
 
-/** See `modelSpecOf`. */
+/** Like `modelSpecOf`, but takes a layer graph. */
 export function specifyGraph(graph: readonly GraphLayer[]): ModelSpec {
   const { inputShape, rest } = splitInput(withoutLastSoftmax(graph));
   const nodes: ModelNode[] = [];
   const variables: VariableSpec[] = [];
-  const [numbers, names] = [new Map<string, number>(), new Map<unknown, number>()];
-  let [parameters, multiplyAdds] = [0, 0];
+  const numbers = new Map<string, number>();
+  const names = new Map<unknown, number>();
+  let parameters = 0;
+  let multiplyAdds = 0;
   for (const given of rest) {
     const { className, config, inputs } = given;
     const layer = layers.get(className);
-    if (!layer) throw untrainable(className, config['name']);
+    if (!layer) throw unsupportedLayer(className, config['name']);
     const number = (numbers.get(layer.prefix) ?? 0) + 1;
     numbers.set(layer.prefix, number);
     const name = `${layer.prefix}_${number}`;
     const where = `layer ${givenName(config['name']) ?? name} (${className})`;
-    if (inputs.length > 1 && !layer.merges) throw refusal(`${where} merges several tensors`, LAYER_HINT);
+    if (inputs.length > 1 && !layer.merges) {
+      throw invalidTopology(`${where} has several inputs`, 'merge them with Add, Multiply or Concatenate first');
+    }
     const shapes = inputs.map((input) => (input === -1 ? inputShape : nodes[input]!.outputShape));
     const spec: LayerSpec = checked(where, () => layer.specify(config, shapes[0]!, ...shapes.slice(1)), LAYER_HINT);
     checked(`${where}, output`, () => shapeSchema.parse(spec.outputShape), LAYER_HINT);
@@ -112,33 +115,39 @@ export function specifyGraph(graph: readonly GraphLayer[]): ModelSpec {
       parameters += entriesOf(variable.shape);
     }
     if (parameters > MAX_PARAMETERS) {
-      throw refusal(`more than ${MAX_PARAMETERS} parameters up to ${name}`, 'use fewer units');
+      throw invalidTopology(
+        `the model exceeds the limit of ${MAX_PARAMETERS} parameters at layer ${name}`,
+        'use fewer units',
+      );
     }
     multiplyAdds += spec.multiplyAdds ?? 0;
     if (multiplyAdds > MAX_MULTIPLY_ADDS) {
-      throw refusal(
-        `more than ${MAX_MULTIPLY_ADDS} multiply-adds a sample up to ${name}`,
+      throw invalidTopology(
+        `the model exceeds the limit of ${MAX_MULTIPLY_ADDS} multiply-adds per sample at layer ${name}`,
         'use fewer filters or units',
       );
     }
     const own = spec.variables.map((_, place) => first + place);
-    const lender = spec.borrows && nodes[names.get(spec.config['tied_to']) ?? -1];
-    if (spec.borrows && variables[lender?.variables[0] ?? -1]?.shape.join() !== spec.borrows.join()) {
-      throw refusal(`${where}: tied_to names no layer with a table of ${spec.borrows.join(' by ')}`, LAYER_HINT);
+    const tiedNode = spec.borrows && nodes[names.get(spec.config['tied_to']) ?? -1];
+    if (spec.borrows && variables[tiedNode?.variables[0] ?? -1]?.shape.join() !== spec.borrows.join()) {
+      const problem = `${where}: tied_to must name an earlier layer with weights of shape [${spec.borrows}]`;
+      throw invalidTopology(problem, LAYER_HINT);
     }
     names.set(givenName(config['name']) ?? name, nodes.length);
     nodes.push({
       name,
       className,
       layer,
-      config: lender ? { ...spec.config, tied_to: lender.name } : spec.config,
+      config: tiedNode ? { ...spec.config, tied_to: tiedNode.name } : spec.config,
       inputs,
       outputShape: spec.outputShape,
-      variables: lender ? [lender.variables[0]!] : own,
+      variables: tiedNode ? [tiedNode.variables[0]!] : own,
       learnsBefore: inputs.some((at) => at >= 0 && learnsUpTo(nodes[at]!, variables)),
     });
   }
-  if (nodes.length === 0 || !variables.some(learns)) throw refusal('the model has no parameters', 'add a dense layer');
+  if (nodes.length === 0 || !variables.some(learns)) {
+    throw invalidTopology('the model has no trainable parameters', 'add a dense layer');
+  }
   return {
     topology: canonical(nodes, inputShape),
     inputShape,
@@ -176,21 +185,21 @@ function canonical(nodes: readonly ModelNode[], inputShape: readonly number[]): 
   };
 }
 
-/** The shape of one sample stands in an input layer of its own or in the first layer. The others are counted from behind it. */
+/** Reads the input shape from the input layer or the first layer. In the remaining layers, the input has index -1. */
 function splitInput(graph: readonly GraphLayer[]): { inputShape: number[]; rest: readonly GraphLayer[] } {
   const [first, ...others] = graph;
-  if (!first) throw refusal('there is no layer but the softmax', 'begin with an input layer');
+  if (!first) throw invalidTopology('the model has only a softmax layer', 'start with an input layer');
   if (first.className !== 'InputLayer' && !layers.has(first.className)) {
-    throw untrainable(first.className, first.config['name']);
+    throw unsupportedLayer(first.className, first.config['name']);
   }
   const batched = z.object({
-    batch_input_shape: z.tuple([z.null('must leave the batch size open (null)')], z.unknown()),
+    batch_input_shape: z.tuple([z.null('the batch size must be null')], z.unknown()),
     dtype: z.enum(['float32', 'int32']).optional(),
   });
   const inputShape = checked(
     'the first layer',
     () => shapeSchema.parse(batched.parse(first.config).batch_input_shape.slice(1)),
-    'give it the shape of one sample, such as inputShape: [28, 28, 1]',
+    'set the shape of one sample, such as inputShape: [28, 28, 1]',
   );
   if (first.className !== 'InputLayer') return { inputShape, rest: [{ ...first, inputs: [-1] }, ...others] };
   return { inputShape, rest: others.map((layer) => ({ ...layer, inputs: layer.inputs.map((at) => at - 1) })) };
@@ -199,37 +208,36 @@ function splitInput(graph: readonly GraphLayer[]): { inputShape: number[]; rest:
 function withoutLastSoftmax(graph: readonly GraphLayer[]): readonly GraphLayer[] {
   const last = graph.at(-1)!;
   const others = graph.slice(0, -1);
-  // What it took is then the output; it must be the last, as it is where nothing else took it.
+  // The softmax's input becomes the output, so it must be the last remaining layer.
   if (last.className === 'Softmax' && last.inputs.every((at) => at === others.length - 1)) return others;
   if (last.config['activation'] !== 'softmax') return graph;
   return [...others, { ...last, config: { ...last.config, activation: 'linear' } }];
 }
 
-const WHOLE_HINT =
-  "give a model of one input and one output: a tf.LayersModel, or its JSON as a LayersModel's toJSON(null, false) has it";
-const LAYER_HINT = 'change that setting of the layer';
+const TOPOLOGY_HINT = 'pass a tf.LayersModel with one input and one output, or the result of its toJSON(null, false)';
+const LAYER_HINT = "fix the layer's settings";
 
-/** Classes that people have in their models, and what does here for them. */
-const substitutes: ReadonlyMap<string, string> = new Map([
-  ['Sequential', 'put the layers of the inner model straight into the outer one'],
-  ['Functional', 'put the layers of the inner model straight into the outer one'],
-  ['Model', 'put the layers of the inner model straight into the outer one'],
-  ['Rescaling', 'leave it out: pixels come scaled from data sets'],
+/** Hints for common layer types that are not supported. */
+const unsupportedHints: ReadonlyMap<string, string> = new Map([
+  ['Sequential', 'move the layers of the nested model into the outer model'],
+  ['Functional', 'move the layers of the nested model into the outer model'],
+  ['Model', 'move the layers of the nested model into the outer model'],
+  ['Rescaling', 'remove it, because data sets already scale their pixels'],
 ]);
 
-function untrainable(className: string, name: unknown): MurmurError {
+function unsupportedLayer(className: string, name: unknown): MurmurError {
   const given = givenName(name);
   const layer = given === null ? `a layer of class ${className}` : `layer ${given} of class ${className}`;
-  const hint = substitutes.get(className) ?? `use only ${[...layers.keys()].join(', ')} after the input`;
-  return refusal(`${layer} cannot be trained yet`, hint);
+  const hint = unsupportedHints.get(className) ?? `the supported layers are ${[...layers.keys()].join(', ')}`;
+  return invalidTopology(`${layer} is not supported`, hint);
 }
 
-/** A layer's name as the topology has it, where it is one to be read out. */
+/** Returns a layer's name from the topology, or null if it is not safe to print. */
 function givenName(name: unknown): string | null {
   return typeof name === 'string' && /^[\w./:-]{1,64}$/.test(name) ? name : null;
 }
 
-/** Runs `check` and turns what zod says into one line of ours. */
+/** Runs `check` and converts a `ZodError` into a one-line CONFIG_INVALID error. */
 function checked<T>(where: string, check: () => T, hint: string): T {
   try {
     return check();
@@ -237,10 +245,10 @@ function checked<T>(where: string, check: () => T, hint: string): T {
     if (!(error instanceof z.ZodError)) throw error;
     const [issue] = error.issues;
     const path = issue!.path.join('.');
-    throw refusal(`${where}: ${path ? `${path}: ` : ''}${issue!.message}`, hint);
+    throw invalidTopology(`${where}: ${path ? `${path}: ` : ''}${issue!.message}`, hint);
   }
 }
 
-function refusal(problem: string, hint: string): MurmurError {
+function invalidTopology(problem: string, hint: string): MurmurError {
   return new MurmurError({ code: 'CONFIG_INVALID', field: 'model.topology', problem, hint });
 }

@@ -2,34 +2,38 @@ import type { LayerName } from './layers/layers.ts';
 import { layers } from './layers/layers.ts';
 import type { Topology } from './model-spec.ts';
 
-/** The output of a layer, for others to take. */
+/** The symbolic output of a layer, which can be passed to other layers. */
 export interface NetworkNode {
   readonly name: string;
 }
 
 type Setting = string | number | boolean | null | NetworkNode | readonly Setting[];
 
-/** Adds a layer behind others. Settings are Keras', `num_heads` or `numHeads` alike. */
+/** Adds a layer on top of its inputs. Takes Keras settings in either spelling, such as `num_heads` or `numHeads`. */
 type AddLayer = (
   inputs: NetworkNode | readonly NetworkNode[],
   settings?: Readonly<Record<string, Setting>>,
 ) => NetworkNode;
 
-/** Every layer that can be trained, by its class name. */
+/** One builder function for each supported layer, by class name. */
 export type LayerCalls = Readonly<Record<LayerName, AddLayer>>;
 
-/** A model as a scenario takes it. */
+/** A model definition that can be used as a scenario's `model`. */
 export interface Network {
   readonly name: string;
   toJSON(): Topology;
 }
 
 /**
- * A network of one input and one output, written down as a function that is called once:
+ * Defines a model with one input and one output, in the style of the Keras functional API. `build` is called once.
  *
- *     network([64], ({ Embedding, Dense }, tokens) => Dense(Embedding(tokens, { inputDim: 65, outputDim: 32 }), { units: 65 }))
+ * ```ts
+ * network([64], ({ Embedding, Dense }, tokens) =>
+ *   Dense(Embedding(tokens, { inputDim: 65, outputDim: 32 }), { units: 65 }),
+ * );
+ * ```
  *
- * @param inputShape of one sample, without the batch
+ * @param inputShape Shape of one sample, without the batch dimension.
  */
 export function network(
   inputShape: readonly number[],

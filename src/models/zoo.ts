@@ -7,12 +7,12 @@ import { type Network, network } from './network.ts';
 import { residualNetwork, wideResidualNetwork } from './residual-network.ts';
 import { transformer } from './transformer.ts';
 
-/** What a model has to fit. */
+/** The input and output shapes that a model must match. */
 export type DataShapes = Pick<Dataset, 'sampleShape' | 'outputShape'>;
 
-/** A built-in model: the data that it is usually for, and how it is made for any that are like them. */
+/** A built-in model: its default data shapes, and a function that builds it for given shapes. */
 interface ZooModel {
-  readonly usual: DataShapes;
+  readonly defaultShapes: DataShapes;
   build(data: DataShapes): Pick<Network, 'toJSON'>;
 }
 
@@ -21,14 +21,14 @@ const photographs: DataShapes = { sampleShape: [32, 32, 3], outputShape: [10] };
 const characters: DataShapes = { sampleShape: [64], outputShape: [64, 65] };
 
 const zoo: ReadonlyMap<string, ZooModel> = new Map([
-  /** LeCun et al., Proceedings of the IEEE 1998, section III: the model of Deep Compression's tables. */
+  /** LeCun et al., Proceedings of the IEEE 1998, section III. Also used in the Deep Compression paper. */
   ['lenet-300-100', chain(digits, (classes) => [[784], dense(300, 'relu'), dense(100, 'relu'), dense(classes)])],
   ['mlp-100', chain(digits, (classes) => [[784], dense(100, 'relu'), dense(classes)])],
-  /** For rows of a table, or any small samples. */
+  /** For table rows or other small samples. */
   [
     'mlp-64',
     {
-      usual: { sampleShape: [13], outputShape: [3] },
+      defaultShapes: { sampleShape: [13], outputShape: [3] },
       build: ({ sampleShape, outputShape }) =>
         network(sampleShape, ({ Flatten, Dense }, sample) => {
           const row = sampleShape.length > 1 ? Flatten(sample) : sample;
@@ -37,13 +37,13 @@ const zoo: ReadonlyMap<string, ZooModel> = new Map([
     },
   ],
   /**
-   * For tables: a linear model plus a hidden layer that learns the remainder. Both output layers start near zero, so training starts
-   * from the mean, and weight decay shrinks the model toward a linear one where there are too few rows to support more.
+   * For tables: a linear model plus a hidden layer that learns the remainder. Both output layers start near zero, so
+   * training starts from the mean. If there are few rows, weight decay shrinks the model toward a linear one.
    */
   [
     'linear-mlp-64',
     {
-      usual: { sampleShape: [13], outputShape: [3] },
+      defaultShapes: { sampleShape: [13], outputShape: [3] },
       build: ({ sampleShape, outputShape }) =>
         network(sampleShape, ({ Flatten, Dense, Add }, sample) => {
           const row = sampleShape.length > 1 ? Flatten(sample) : sample;
@@ -53,7 +53,7 @@ const zoo: ReadonlyMap<string, ZooModel> = new Map([
         }),
     },
   ],
-  /** On the means of 4 x 4 pixels, 3,850 parameters: small enough for a simulated swarm of a thousand. */
+  /** An MLP on 4 x 4 average-pooled pixels. With 3,850 parameters, it is small enough to simulate 1,000 peers. */
   [
     'pooled-mlp-64',
     chain(digits, (classes) => [
@@ -64,7 +64,7 @@ const zoo: ReadonlyMap<string, ZooModel> = new Map([
       dense(classes),
     ]),
   ],
-  /** As Caffe has it (examples/mnist/lenet.prototxt), and Deep Compression after it: no activation but one. */
+  /** Caffe's LeNet (examples/mnist/lenet.prototxt), also used by Deep Compression. It has only one activation. */
   [
     'lenet-5',
     chain(digits, (classes) => [
@@ -80,28 +80,28 @@ const zoo: ReadonlyMap<string, ZooModel> = new Map([
   ],
   /** 2.8 million multiply-adds and 33,834 parameters. */
   ['cifar10-cnn', chain(photographs, (classes) => [[32, 32, 3], ...threeConvolutions(), dense(classes)])],
-  /** A tenth more multiply-adds, and 288,554 parameters: a hidden layer, as most such networks have. */
+  /** `cifar10-cnn` with a hidden dense layer: 10% more multiply-adds and 288,554 parameters. */
   [
     'cifar10-cnn-256',
     chain(photographs, (classes) => [[32, 32, 3], ...threeConvolutions(), dense(256, 'relu'), dense(classes)]),
   ],
-  /** 78,714 parameters and 12 million multiply-adds: to try settings on. */
+  /** 78,714 parameters and 12 million multiply-adds. Useful for trying out settings. */
   ['resnet-8', residual(1)],
-  /** 0.27 million parameters and 41 million multiply-adds: the smallest of the paper. */
+  /** 0.27 million parameters and 41 million multiply-adds. The smallest model in the ResNet paper. */
   ['resnet-20', residual(3)],
-  /** 0.8 million parameters, and 60 million multiply-adds of larger products. */
+  /** 0.8 million parameters and 60 million multiply-adds, in larger matrix products. */
   [
     'resnet-8-wide',
     {
-      usual: photographs,
-      build: ({ sampleShape, outputShape }) => wideResidualNetwork(pictureShape(sampleShape), outputShape.at(-1)!),
+      defaultShapes: photographs,
+      build: ({ sampleShape, outputShape }) => wideResidualNetwork(imageShape(sampleShape), outputShape.at(-1)!),
     },
   ],
-  /** nanoGPT's network for a CPU: 0.8 million parameters. */
+  /** nanoGPT's CPU configuration, with 0.8 million parameters. */
   [
     'gpt-char',
     {
-      usual: characters,
+      defaultShapes: characters,
       build: ({ sampleShape, outputShape }) =>
         transformer({ vocabulary: outputShape.at(-1)!, context: sampleShape[0]!, width: 128, heads: 4, blocks: 4 }),
     },
@@ -112,7 +112,7 @@ export const zooNames: readonly string[] = [...zoo.keys()];
 
 const forResidual = { batchSize: 64, learningRate: 0.1, weightDecay: 1e-4, warmup: 0.05 };
 
-/** What models of the zoo are trained with where a scenario does not say; the others as their optimizer usually is. */
+/** Default training settings of built-in models. Models that are not listed use their optimizer's defaults. */
 export const zooTraining = new Map<string, Partial<Manifest['training']>>([
   ['gpt-char', { optimizer: 'muon', batchSize: 12 }],
   ['resnet-8', forResidual],
@@ -121,8 +121,9 @@ export const zooTraining = new Map<string, Partial<Manifest['training']>>([
 ]);
 
 /**
- * A model's name and topology as the run manifest holds them: by name from the zoo, made for `data` where they are known, or of any
- * `tf.LayersModel` or `network` of trainable layers. Independent of what else the process has built. Throws `CONFIG_INVALID`.
+ * Returns a model's name and canonical topology for the manifest. `model` is a `tf.LayersModel`, a `network`, or the
+ * name of a built-in model, which is sized for `data` if given. The result does not depend on other models that the
+ * process has built. Throws CONFIG_INVALID.
  */
 export function topologyOf(
   model: LayersModel | Network | string,
@@ -138,15 +139,15 @@ function zooTopology(name: string, data?: DataShapes): Topology {
     throw new MurmurError({
       code: 'CONFIG_INVALID',
       field: 'model',
-      problem: `there is no model ${name}`,
+      problem: `unknown model ${name}`,
       hint: `use one of ${zooNames.join(', ')}`,
     });
   }
-  return modelSpecOf(model.build(data ?? model.usual).toJSON()).topology;
+  return modelSpecOf(model.build(data ?? model.defaultShapes).toJSON()).topology;
 }
 
-/** Grey pictures have one channel. */
-function pictureShape(sampleShape: readonly number[]): readonly number[] {
+/** Adds a channel dimension to the shape of a grayscale image. */
+function imageShape(sampleShape: readonly number[]): readonly number[] {
   return sampleShape.length === 2 ? [...sampleShape, 1] : sampleShape;
 }
 
@@ -155,12 +156,12 @@ interface ZooLayer {
   readonly config: { readonly name: string; readonly [setting: string]: unknown };
 }
 
-/** The shape of a sample, then the layers. */
+/** The input shape followed by the layers. */
 type Chain = readonly [inputShape: readonly number[], ...layers: readonly ZooLayer[]];
 
-function chain(usual: DataShapes, build: (classes: number) => Chain): ZooModel {
+function chain(defaultShapes: DataShapes, build: (classes: number) => Chain): ZooModel {
   return {
-    usual,
+    defaultShapes,
     build({ outputShape }) {
       const [inputShape, ...layers] = build(outputShape.at(-1)!);
       const input = layer('InputLayer', { batch_input_shape: [null, ...inputShape] });
@@ -169,11 +170,11 @@ function chain(usual: DataShapes, build: (classes: number) => Chain): ZooModel {
   };
 }
 
-/** For pictures, with so many blocks at each size. */
+/** A ResNet with `blocks` residual blocks per stage. */
 function residual(blocks: number): ZooModel {
   return {
-    usual: photographs,
-    build: ({ sampleShape, outputShape }) => residualNetwork(pictureShape(sampleShape), outputShape.at(-1)!, blocks),
+    defaultShapes: photographs,
+    build: ({ sampleShape, outputShape }) => residualNetwork(imageShape(sampleShape), outputShape.at(-1)!, blocks),
   };
 }
 
@@ -189,7 +190,7 @@ function convolution(filters: number, side: number, settings: object = {}): ZooL
   return layer('Conv2D', { filters, kernel_size: side, ...settings });
 }
 
-/** Each followed by a halving. */
+/** Three convolutions, each followed by 2 x 2 max pooling. */
 function threeConvolutions(): ZooLayer[] {
   const stages = [16, 32, 64].map((filters) => [
     convolution(filters, 3, { padding: 'same', activation: 'relu' }),
@@ -198,7 +199,7 @@ function threeConvolutions(): ZooLayer[] {
   return [...stages.flat(), layer('Flatten')];
 }
 
-/** TensorFlow.js numbers unnamed models through the process: `sequential_3`, `model7`. The number must not matter. */
+/** Strips the process-wide counter that TensorFlow.js appends to unnamed models, as in `sequential_3` or `model7`. */
 function stableName(name: string): string {
   return name.replace(/^(sequential|model)_?\d+$/, '$1');
 }

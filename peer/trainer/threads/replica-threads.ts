@@ -19,52 +19,58 @@ import type {
 import type { ReplicaCall, ReplicaStart, ReplicaThreadInit } from './replica-worker.ts';
 import { ThreadCalls } from './thread-calls.ts';
 
-/** Of one replica. Its shard is settled by its start. */
+/** Options for one replica. Its shard must be assigned before `start` is called. */
 export interface HostedInit {
   readonly origin: OriginKey;
   readonly shard: OwnShard;
 }
 
-/** Threads that load before it is known what they are to do. */
+/** Workers that were started early, so that they load their modules before the manifest is known. */
 const prepared: Worker[] = [];
 
-/** Starts a thread ahead of time, for the first replicas of this process. */
+/** Starts a worker thread ahead of time for the first replicas of this process. */
 export function prepareReplicaThread(): void {
   prepared.push(newWorker());
 }
 
 function newWorker(): Worker {
-  // A prepared thread starts before the process has its GPU, and the backend probe inherits the thread's environment.
-  return new Worker(new URL('./start-thread.js', import.meta.url), { env: SHARE_ENV });
+  return new Worker(new URL('./start-thread.js', import.meta.url), {
+    // The GPU is assigned after a prepared thread starts, and the backend probe must inherit that assignment.
+    env: SHARE_ENV,
+    // A worker would inherit --input-type, which Node rejects for a module loaded from a file.
+    ...(process.execArgv.some((flag) => flag.startsWith('--input-type')) && { execArgv: [] }),
+  });
 }
 
-/** The threads that the replicas of a process live in: TensorFlow.js blocks, and sockets must not wait for it. */
+/**
+ * The pool of worker threads that hosts a process's replicas. TensorFlow.js blocks, so it cannot run beside sockets.
+ */
 export class ReplicaThreads {
   readonly #threads: readonly ReplicaThread[];
   #hosted = 0;
 
-  /** @param count the most threads, of which a GPU, or a library with threads of its own, takes one */
+  /** @param count Maximum number of threads. A GPU or a multithreaded native backend uses only one. */
   constructor(init: ReplicaThreadInit, count = 1) {
     this.#threads = Array.from({ length: count }, () => new ReplicaThread(init));
   }
 
-  /** One more replica, which shares data and compute with the others of its thread. A thread starts with the first that needs it. */
+  /** Adds a replica, which shares the data set and backend of its thread. Threads start on first use. */
   host(init: HostedInit): ReplicaHost {
     const replica = this.#hosted++;
     return new ThreadReplica(replica, () => this.#threadOf(replica), init);
   }
 
-  /** Has the first one begin with what all replicas share, while the peers meet. What goes wrong is told to the first that starts. */
+  /** Starts loading the data set and backend in the first thread. Errors surface when the first replica starts. */
   load(): void {
     this.#threads[0]!.prepare().catch(() => {});
   }
 
-  /** Whatever waits for an answer is rejected. */
+  /** Terminates all threads and rejects their pending calls. */
   async stop(): Promise<void> {
     await Promise.all(this.#threads.map((thread) => thread.stop()));
   }
 
-  /** The others wait until the first has loaded: it trains sooner so, and knows the backend. */
+  /** Returns a replica's thread. Other threads wait until the first has loaded and selected the backend. */
   async #threadOf(replica: number): Promise<ReplicaThread> {
     const thread = this.#threads[replica % this.#threads.length]!;
     const first = this.#threads[0]!;
@@ -86,7 +92,7 @@ class ReplicaThread {
     this.#init = init;
   }
 
-  /** Spares a thread that has not started the trials that the first one has run. */
+  /** Sets the backend before the thread starts, so that it skips the probes that the first thread has run. */
   useBackend(backend: BackendName): void {
     this.#init = { ...this.#init, manifest: { ...this.#init.manifest, backend } };
   }
@@ -96,7 +102,7 @@ class ReplicaThread {
   }
 
   call<T>(method: string, argument: unknown): Promise<T> {
-    if (this.#hasEnded) return Promise.reject(new Error('the replica thread has ended'));
+    if (this.#hasEnded) return Promise.reject(new Error('the replica thread has stopped'));
     if (this.#calls === null) {
       this.#worker = prepared.pop() ?? newWorker();
       this.#calls = new ThreadCalls(this.#worker);
@@ -111,7 +117,7 @@ class ReplicaThread {
   }
 }
 
-/** The replica side of a real peer. */
+/** A proxy that forwards `ReplicaHost` calls to a worker thread. */
 class ThreadReplica implements ReplicaHost {
   readonly #replica: number;
   readonly #placed: () => Promise<ReplicaThread>;
@@ -172,13 +178,13 @@ class ThreadReplica implements ReplicaHost {
     return this.#call('checkpoint');
   }
 
-  /** Its memory goes with the thread, which ends with the last peer of its process. */
+  /** Rejects further calls. The replica's memory is freed when its thread exits, after the process's last peer. */
   async stop(): Promise<void> {
     this.#hasEnded = true;
   }
 
   #call<T>(method: string, argument?: unknown): Promise<T> {
-    const state = this.#hasEnded ? 'ended' : 'not been started';
+    const state = this.#hasEnded ? 'stopped' : 'not been started';
     if (this.#hasEnded || this.#thread === null) return Promise.reject(new Error(`the replica has ${state}`));
     return this.#thread.call(method, { replica: this.#replica, argument } satisfies ReplicaCall<unknown>);
   }

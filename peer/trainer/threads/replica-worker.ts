@@ -31,60 +31,57 @@ import { swarmConfigOf } from '../swarm-config-of.ts';
 import { createTrainerRunner, type TrainerComponents } from '../trainer.ts';
 import { moved, serve } from './thread-calls.ts';
 
-/** What the thread is started with: what all its replicas share. */
+/** Settings shared by all replicas of a worker thread. */
 export interface ReplicaThreadInit {
   readonly manifest: Manifest;
-  /** Whether it is for several replicas, which take in the same updates. */
+  /** Whether the process has several replicas, which can then share decoded updates. */
   readonly isShared: boolean;
-  /** That each of its kernels takes. */
+  /** Number of threads that each compute kernel may use. */
   readonly kernelThreads: number;
   readonly cacheFolder: string;
   readonly tensorflowFolder: string;
-  /** Where the replicas go that are shipped, named after their shards; null where nobody wants them. */
-  readonly shippedFolder: string | null;
+  /** Directory for the model files, named `<shard>.mur`. If null, no model is saved. */
+  readonly modelFolder: string | null;
 }
 
-/** What one of its replicas is started with. */
+/** The arguments that start one replica. */
 export interface ReplicaStart {
   readonly shard: number;
   readonly origin: OriginKey;
   readonly checkpoint: Uint8Array | null;
 }
 
-/** A call is for one of the thread's replicas, by its number. */
+/** A call addressed to one of the thread's replicas by its index. */
 export interface ReplicaCall<T> {
   readonly replica: number;
   readonly argument: T;
 }
 
 /**
- * How much nicer the thread of several replicas is than the others: what others wait for, statuses and relayed updates, goes
- * first. Where 64 peers shared two processors as equals, a network thread came a second late to all that it did, and updates
- * 14 rounds.
+ * Added to the nice value of a thread with several replicas, so that status messages and relayed updates go first. With
+ * 64 peers on two cores at equal priority, the network thread lagged by a second and updates by 14 rounds.
  */
 const NICENESS = 10;
 
-/**
- * The worker thread of a process with real peers: builds a trainer for each from the manifest, and answers the network
- * thread's calls. A peer has hardly more than one call under way, so that first come, first served is fair to all.
- */
+// The worker thread builds one trainer per peer and serves the network thread's calls in order of arrival.
+// That order is fair, because a peer rarely has more than one call in flight.
 let init: ReplicaThreadInit;
 const trainers = new Map<number, RoundRunner>();
 const shards = new Map<number, number>();
 const backendFallbacks: string[] = [];
 let components: Promise<TrainerComponents> | null = null;
 
-/** On Linux a priority is the thread's own, elsewhere its process'. */
-function giveWay(): void {
+/** Lowers this thread's priority. Linux only, because other systems apply a priority to the whole process. */
+function lowerPriority(): void {
   if (process.platform !== 'linux') return;
   try {
     setPriority(Math.min(constants.priority.PRIORITY_LOW, getPriority() + NICENESS));
   } catch {
-    // Some sandboxes refuse it: then all are equals.
+    // Some sandboxes forbid changing the priority. Keep the default then.
   }
 }
 
-/** Data and compute, once for all replicas. */
+/** Loads the data set and the compute backend, which all replicas of the thread share. */
 async function loadComponents(): Promise<TrainerComponents> {
   const { manifest, isShared, cacheFolder, tensorflowFolder } = init;
   const dataset = await loadDataset(dataFieldsOf(manifest), manifest.seed, { disk: nodeDisk, cacheFolder });
@@ -112,14 +109,14 @@ async function loadComponents(): Promise<TrainerComponents> {
   };
 }
 
-/** A handler of calls for a replica that has started. */
-function of<T>(answer: (trainer: RoundRunner, argument: T) => unknown) {
+/** Creates a call handler that looks up the addressed replica, which must have been started. */
+function forReplica<T>(answer: (trainer: RoundRunner, argument: T) => unknown) {
   return async ({ replica, argument }: ReplicaCall<T>) => answer(trainers.get(replica)!, argument);
 }
 
-/** The same for calls that need the trainer's vectors in the process' own memory. */
-function ofSettled<T>(answer: (trainer: RoundRunner, argument: T) => unknown) {
-  return of(async (trainer, argument: T) => {
+/** Like `forReplica`, but first copies the training state from the device to host memory. */
+function forSettledReplica<T>(answer: (trainer: RoundRunner, argument: T) => unknown) {
+  return forReplica(async (trainer, argument: T) => {
     await trainer.settle();
     return answer(trainer, argument);
   });
@@ -128,7 +125,7 @@ function ofSettled<T>(answer: (trainer: RoundRunner, argument: T) => unknown) {
 serve(parentPort!, {
   begin: async (given: ReplicaThreadInit): Promise<void> => {
     init = given;
-    if (init.isShared) giveWay();
+    if (init.isShared) lowerPriority();
     useKernelThreads(init.kernelThreads);
   },
   prepare: async (): Promise<BackendName> => {
@@ -144,38 +141,38 @@ serve(parentPort!, {
     const fallbacks = backendFallbacks.splice(0).map((message) => ({ code: 'BACKEND_FALLBACK', message }));
     return { ...info, warnings: [...fallbacks, ...warnings] };
   },
-  round: of(async (trainer, input: RoundInput) => {
+  round: forReplica(async (trainer, input: RoundInput) => {
     const output = await trainer.round(input);
     return output.frame === null ? output : moved(output, output.frame.bytes);
   }),
-  absorb: ofSettled((trainer, arrived: readonly ArrivedFrame[]) => trainer.absorb(arrived)),
-  evaluate: of((trainer, { scope, swarmSamples }: { scope: EvaluationScope; swarmSamples: number }) =>
+  absorb: forSettledReplica((trainer, arrived: readonly ArrivedFrame[]) => trainer.absorb(arrived)),
+  evaluate: forReplica((trainer, { scope, swarmSamples }: { scope: EvaluationScope; swarmSamples: number }) =>
     trainer.evaluate(scope, swarmSamples),
   ),
-  sumState: of((trainer) => {
+  sumState: forReplica((trainer) => {
     const sumState = trainer.sumState();
     return moved(sumState, sumState.values);
   }),
   ship: async ({ replica }: ReplicaCall<undefined>): Promise<Shipped> => {
     const bytes = await trainers.get(replica)!.ship();
     const replicaBytes = bytes.length;
-    const file = init.shippedFolder && resolve(init.shippedFolder, `${shards.get(replica)}.mur`);
+    const file = init.modelFolder && resolve(init.modelFolder, `${shards.get(replica)}.mur`);
     try {
       if (file !== null) await nodeDisk.replace(file, bytes);
       return { file, replicaBytes };
     } catch (error) {
-      // What was learned and measured counts all the same.
+      // Report the write error instead of throwing, so that the run's results are not lost.
       if (!isFailure(error)) throw error;
       return { file: null, replicaBytes, problem: `cannot write ${file}` };
     }
   },
-  rollBack: of((trainer) => trainer.rollBack()),
-  snapshot: of((trainer) => {
+  rollBack: forReplica((trainer) => trainer.rollBack()),
+  snapshot: forReplica((trainer) => {
     const snapshot = trainer.snapshot();
     return moved(snapshot, snapshot.bytes);
   }),
-  adopt: ofSettled((trainer, adoption: Adoption) => trainer.adopt(adoption)),
-  checkpoint: ofSettled((trainer) => {
+  adopt: forSettledReplica((trainer, adoption: Adoption) => trainer.adopt(adoption)),
+  checkpoint: forSettledReplica((trainer) => {
     const checkpoint = trainer.checkpoint();
     return moved(checkpoint, checkpoint);
   }),

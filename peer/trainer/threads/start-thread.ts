@@ -1,5 +1,5 @@
 import { keepCompiledCode } from '../../machine/compiled-code.ts';
 
-// Before anything that takes long to compile is imported.
+// Enable the compile cache before importing any large module.
 keepCompiledCode();
 await import('./replica-worker.ts');

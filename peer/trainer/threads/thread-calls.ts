@@ -7,12 +7,12 @@ interface Call {
   readonly argument: unknown;
 }
 
-/** What a call came to, in a form that crosses between threads. */
+/** The result or error of a call, as plain data that can be sent between threads. */
 export type Outcome = { readonly value: unknown } | { readonly failure: Failure } | { readonly error: string };
 
 type Answer = { readonly id: number } & Outcome;
 
-/** A handler's answer of which `buffers` leave the thread with it, instead of being copied. */
+/** A handler's result whose `buffers` are transferred to the other thread instead of copied. */
 export class MovedAnswer {
   readonly value: unknown;
   readonly buffers: readonly ArrayBuffer[];
@@ -23,7 +23,9 @@ export class MovedAnswer {
   }
 }
 
-/** An answer with parts that own their buffers, as frames, snapshots, snapshots and checkpoints do. */
+/**
+ * Marks the buffers of `parts` for transfer. Each part must own its buffer, as frames, snapshots and checkpoints do.
+ */
 export function moved(value: unknown, ...parts: readonly ArrayBufferView[]): MovedAnswer {
   return new MovedAnswer(
     value,
@@ -33,7 +35,7 @@ export function moved(value: unknown, ...parts: readonly ArrayBufferView[]): Mov
 
 type Handlers = Record<string, (argument: never) => Promise<unknown>>;
 
-/** Answers calls from the other thread, in the order in which they come. */
+/** Serves calls from the other thread, one at a time in order of arrival. */
 export function serve(port: MessagePort, handlers: Handlers): void {
   let last: Promise<void> = Promise.resolve();
   port.on('message', ({ id, method, argument }: Call) => {
@@ -49,19 +51,19 @@ export function serve(port: MessagePort, handlers: Handlers): void {
   });
 }
 
-/** Of a call that threw. Coded errors keep their fields. */
+/** Serializes a thrown error. A `MurmurError` keeps its code and fields. */
 export function failureOutcome(error: unknown): Outcome {
   if (isFailure(error)) return { failure: error.failure };
   return { error: error instanceof Error ? (error.stack ?? error.message) : String(error) };
 }
 
-/** Throws where the call did. */
+/** Returns the value of an outcome, or rethrows its error. */
 export function valueIn(outcome: Outcome): unknown {
   if ('value' in outcome) return outcome.value;
   throw 'failure' in outcome ? new MurmurError(outcome.failure) : new Error(outcome.error);
 }
 
-/** The calling side. */
+/** The client side of the remote procedure calls to a worker thread. */
 export class ThreadCalls {
   readonly #worker: Worker;
   readonly #waiting = new Map<number, { resolve: (value: unknown) => void; reject: (error: Error) => void }>();
@@ -72,10 +74,10 @@ export class ThreadCalls {
     this.#worker = worker;
     worker.on('message', (answer: Answer) => this.#settle(answer));
     worker.on('error', (error) => this.#end(error instanceof Error ? error : new Error(String(error))));
-    worker.on('exit', (code) => this.#end(new Error(`the replica thread ended with status ${code}`)));
+    worker.on('exit', (code) => this.#end(new Error(`the replica thread exited with status ${code}`)));
   }
 
-  /** Rejects with what the other side threw, or when its thread ends. */
+  /** Calls a method in the worker. Rejects if the method throws or the worker exits. */
   call<T>(method: string, argument?: unknown): Promise<T> {
     if (this.#ended !== null) return Promise.reject(this.#ended);
     const id = this.#nextId++;

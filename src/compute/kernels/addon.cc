@@ -1,5 +1,6 @@
-// The kernels as functions for Node: the first argument is the memory that the addresses in the others refer to. Those of vectors.cc take
-// typed arrays instead. Compiled once for each instruction set; module.cc takes the best that the processor has.
+// Node-API bindings for the kernels. A kernel's first argument is the ArrayBuffer that its pointer arguments are
+// offsets into. The routines in vectors.cc take typed arrays instead. This file is compiled once per instruction set,
+// and module.cc selects the best one that the processor supports.
 #include <node_api.h>
 
 #include "kernels.cc"
@@ -8,7 +9,7 @@
 namespace KERNEL_SET {
 namespace {
 
-/** An address is a place in the memory, 0 stands for none. */
+/** Converts a JavaScript argument. A pointer is a byte offset into `memory` (0 means null) or a typed array. */
 template <typename To>
 struct Argument {
   static To of(napi_env env, napi_value value, char*) {
@@ -36,7 +37,7 @@ struct Counted<0, Places...> {
   using Result = Sequence<Places...>;
 };
 
-/** What a part of the entries takes of an argument: of vectors its own stretch, and of their length, which is the last one, its own. */
+/** Restricts an argument to the slice [from, to): pointers are offset, and the count becomes the slice's length. */
 template <bool IS_COUNT, typename Type>
 inline Type partOf(Type whole, int from, int to) {
   if constexpr (IS_COUNT) return to - from;
@@ -55,7 +56,7 @@ inline void applyInParts(void (*kernel)(Types...), Sequence<Places...>, Types...
   });
 }
 
-/** What a kernel takes: the memory that its addresses refer to, or typed arrays, whose entries threads may share out. */
+/** How a kernel is called: with offsets into a buffer, with typed arrays, or with typed arrays split across threads. */
 enum Manner { MEMORY, VECTORS, ENTRIES };
 
 template <Manner MANNER, typename... Types, int... Places>
@@ -81,7 +82,7 @@ inline napi_value run(void (*kernel)(Types...), napi_env env, napi_callback_info
   return nullptr;
 }
 
-/** How many threads compute for this thread of Node, itself included. */
+/** Sets the number of compute threads for the calling Node thread, including that thread itself. */
 napi_value useThreads(napi_env env, napi_callback_info info) {
   napi_value given;
   size_t count = 1;
@@ -97,7 +98,7 @@ napi_value useThreads(napi_env env, napi_callback_info info) {
 
 }  // namespace
 
-/** loops.cc */
+/** Defined in loops.cc. */
 napi_value exportLoops(napi_env env);
 
 napi_value exportKernels(napi_env env, napi_value exports) {

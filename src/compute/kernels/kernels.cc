@@ -1,6 +1,6 @@
-// The arithmetic of a training step on plain float32 memory. One source makes the portable kernels (WebAssembly) and the
-// native ones, each of the latter once for every instruction set: LANES is how many numbers one instruction takes.
-// Nothing here allocates: who calls gives the scratch memory.
+// Compute kernels for a training step, on plain float32 memory. This file is compiled to WebAssembly (the portable
+// kernels) and once per native instruction set. LANES is the SIMD width in floats. The kernels do not allocate: the
+// caller provides scratch memory.
 #ifndef LANES
 #define LANES 4
 #endif
@@ -19,20 +19,20 @@
 namespace KERNEL_SET {
 namespace {
 
-/** Work that falls into parts, none of which writes where another one does. */
+/** Describes a parallel loop. Its parts must write to disjoint memory. */
 struct Parts {
-  /** Of rows, pictures or whatever there is to do. */
+  /** Number of items, such as rows or images. */
   int count;
-  /** Parts begin at multiples of it. */
+  /** Each part starts at a multiple of this number. */
   int step;
-  /** Multiplications that each takes, or what takes as long. */
+  /** Cost of one item, in multiplications or their equivalent. */
   long cost;
-  /** Entries of scratch memory that a part needs for itself. */
+  /** Number of floats of scratch memory that each part needs. */
   long scratch;
 };
 
 #ifdef __wasm__
-/** Has `work(from, to, scratch)` do everything. The native kernels have threads for it, which change no bit of the result. */
+/** Calls `work(from, to, scratch)` for all items. The native version uses threads and gives identical results. */
 template <typename Work>
 inline void inParts(const Parts& parts, float* scratch, const Work& work) {
   work(0, parts.count, scratch);
@@ -52,13 +52,13 @@ namespace {
 typedef float Vector __attribute__((vector_size(4 * LANES), aligned(4)));
 typedef int Integers __attribute__((vector_size(4 * LANES), aligned(4)));
 
-/** Vectors side by side in a tile, and so in a panel. */
+/** Width of a tile and of a packed panel, in vectors. */
 constexpr int WIDE = 2;
-/** A tile's rows are packed for more panels than that: for fewer it costs more than it gains. */
+/** A tile's rows are packed only if there are more panels than this. Otherwise packing costs more than it saves. */
 constexpr int PACK_FROM = LANES > 4 ? 3 : 1;
-/** Rows of a panel at a time: it then stays in the processor's second cache. */
+/** Number of panel rows processed at a time, chosen so that the panel fits in the L2 cache. */
 constexpr int DEPTH = 256;
-/** Columns of a product that are packed at a time. */
+/** Number of columns of a product that are packed at a time. */
 constexpr int COLUMNS = 1024;
 
 inline int least(int a, int b) { return a < b ? a : b; }
@@ -68,7 +68,7 @@ inline Vector all(float value) { return Vector{} + value; }
 inline Vector larger(Vector a, Vector b) { return a < b ? b : a; }
 inline Vector smaller(Vector a, Vector b) { return a > b ? b : a; }
 
-/** The first `count` numbers of a vector, then zeros. */
+/** Loads `count` floats and fills the rest of the vector with zeros. */
 inline Vector loadPart(const float* from, int count) {
   Vector x{};
   for (int i = 0; i < count; i++) x[i] = from[i];
@@ -87,10 +87,10 @@ inline float sum(Vector x) {
   return total;
 }
 
-/** e to the x, to 2 units in the last place (Cephes' polynomial). */
+/** Computes exp(x) to within 2 ULP, using the polynomial from Cephes. */
 inline Vector exponential(Vector x) {
   x = smaller(larger(x, all(-87)), all(88));
-  const Vector magic = all(12582912);  // 1.5 * 2^23: adding it rounds to a whole number
+  const Vector magic = all(12582912);  // Adding 1.5 * 2^23 rounds a float to an integer.
   const Vector n = (x * 1.44269504f + magic) - magic;
   x = x - n * 0.693359375f - n * -2.12194440e-4f;
   Vector p = all(1.9875691500e-4f);
@@ -104,7 +104,10 @@ inline Vector exponential(Vector x) {
   return p * (Vector)power;
 }
 
-/** What the left operand of a product is: rows of `segments` runs of `length` entries, so that windows of a picture are rows, too. */
+/**
+ * The left operand of a product. Each row consists of `segments` runs of `length` entries, so an image window can serve
+ * as a row without being copied.
+ */
 struct Rows {
   const float* at;
   long row, entry;
@@ -112,7 +115,7 @@ struct Rows {
   long jump;
 };
 
-/** What becomes of the sums. */
+/** The epilogue of a product: optionally accumulate into the output, add a bias and apply ReLU. */
 struct Ending {
   bool add;
   const float* bias;
@@ -124,7 +127,7 @@ inline __attribute__((always_inline)) void tile(const Rows& a, const float* pane
   Vector sums[ROWS][VECTORS] = {};
   const long thrice = 3 * a.row;
   for (int segment = 0; segment < a.segments; segment++) {
-    // A pointer for four rows each: one for every row would not fit into the processor's registers.
+    // Use one pointer per four rows, because one per row would not fit in the registers.
     const float* from[(ROWS + 3) / 4];
     for (int g = 0; g < (ROWS + 3) / 4; g++) from[g] = a.at + segment * a.jump + 4 * g * a.row;
     for (int k = 0; k < a.length; k++, panel += LANES * VECTORS) {
@@ -148,7 +151,7 @@ inline __attribute__((always_inline)) void tile(const Rows& a, const float* pane
       }
       continue;
     }
-    float whole[LANES * VECTORS];  // rather than entries of `sums`, which then stay in registers
+    float whole[LANES * VECTORS];  // Index a copy, so that `sums` can stay in registers.
     for (int v = 0; v < VECTORS; v++) store(whole + LANES * v, sums[r][v]);
     for (int j = 0; j < columns; j++) {
       float value = whole[j];
@@ -161,17 +164,17 @@ inline __attribute__((always_inline)) void tile(const Rows& a, const float* pane
 
 template <int ROWS, int VECTORS, bool PACKED>
 inline void anyTile(const Rows& a, const float* panel, float* c, long cRow, int columns, const Ending& ending) {
-  // What is constant here is so in the loop, too.
+  // Pass literal strides, so that the compiler can fold them into the inlined loop.
   if constexpr (PACKED) tile<ROWS, VECTORS>({a.at, 1, ROWS, 1, a.length, 0}, panel, c, cRow, columns, ending);
   else tile<ROWS, VECTORS>(a, panel, c, cRow, columns, ending);
 }
 
-/** Lays a tile's rows out so that what one step of the product takes lies together. */
+/** Packs a tile's rows so that the entries used in one step of the product are contiguous. */
 template <int ROWS>
 inline void packRows(const Rows& a, float* into) {
   for (int segment = 0; segment < a.segments; segment++) {
     const float* from = a.at + segment * a.jump;
-    if (a.row == 1) {  // as they lie together already
+    if (a.row == 1) {  // The rows are already interleaved.
       for (int k = 0; k < a.length; k++, from += a.entry, into += ROWS) __builtin_memcpy(into, from, sizeof(float) * ROWS);
       continue;
     }
@@ -183,7 +186,7 @@ inline void packRows(const Rows& a, float* into) {
   }
 }
 
-/** So many rows times all panels. */
+/** Multiplies ROWS rows by all panels. */
 template <int ROWS>
 inline void rowsTimesPanels(const Rows& a, const float* panels, float* c, long cRow, int columns, Ending ending, float* packed) {
   const int depth = a.segments * a.length;
@@ -201,7 +204,7 @@ inline void rowsTimesPanels(const Rows& a, const float* panels, float* c, long c
   }
 }
 
-/** As many tiles of so many rows as there are. Eight rows are halved: of six and two, the two would keep the processor waiting. */
+/** Processes as many tiles of ROWS rows as fit. Eight rows are split 4 + 4, because 6 + 2 would stall the pipeline. */
 template <int ROWS>
 inline void tilesOf(Rows& a, int& rows, const float* panels, float*& c, long cRow, int columns, const Ending& ending, float* packed) {
   for (; rows >= ROWS && !(ROWS == 6 && rows == 8); rows -= ROWS, a.at += ROWS * a.row, c += ROWS * cRow) {
@@ -209,7 +212,7 @@ inline void tilesOf(Rows& a, int& rows, const float* panels, float*& c, long cRo
   }
 }
 
-/** All rows times all panels. `packed` holds a tile's rows: TILE_ROWS times the depth. */
+/** Multiplies all rows by all panels. `packed` is scratch memory for TILE_ROWS * depth floats. */
 void timesPanels(Rows a, int rows, const float* panels, float* c, long cRow, int columns, const Ending& ending, float* packed) {
   tilesOf<TILE_ROWS>(a, rows, panels, c, cRow, columns, ending, packed);
   if constexpr (TILE_ROWS > 8) tilesOf<8>(a, rows, panels, c, cRow, columns, ending, packed);
@@ -218,10 +221,10 @@ void timesPanels(Rows a, int rows, const float* panels, float* c, long cRow, int
   tilesOf<1>(a, rows, panels, c, cRow, columns, ending, packed);
 }
 
-/** Numbers in a row of the panel of so many columns. */
+/** Returns the padded width, in floats, of a panel with the given number of columns. */
 inline int panelWidth(int columns) { return columns > LANES ? LANES * WIDE : LANES; }
 
-/** Lays the columns of a matrix out in panels, the last filled up with zeros. */
+/** Packs the columns of a matrix into panels, padding the last panel with zeros. */
 void pack(const float* b, long bRow, long bColumn, int depth, int columns, float* panels) {
   for (; columns > 0; columns -= LANES * WIDE, b += LANES * WIDE * bColumn, panels += (long)depth * LANES * WIDE) {
     const int wide = least(columns, LANES * WIDE), width = panelWidth(wide);
@@ -233,7 +236,7 @@ void pack(const float* b, long bRow, long bColumn, int depth, int columns, float
     }
     if (wide < width) __builtin_memset(panels, 0, sizeof(float) * width * depth);
     int k = 0;
-    for (; k + 8 <= depth; k += 8) {  // eight at a time: what one column has in a line of the cache is used at once
+    for (; k + 8 <= depth; k += 8) {  // Eight rows at a time, to use each cache line fully.
       for (int j = 0; j < wide; j++) {
         const float* from = b + j * bColumn + k * bRow;
         for (int i = 0; i < 8; i++) panels[(k + i) * width + j] = from[i * bRow];
@@ -243,7 +246,7 @@ void pack(const float* b, long bRow, long bColumn, int depth, int columns, float
   }
 }
 
-/** Entries of scratch memory for a product. */
+/** Number of floats of scratch memory that a product needs. */
 constexpr int PRODUCT_SCRATCH = DEPTH * (COLUMNS + TILE_ROWS);
 
 void partOfProduct(const float* a, long aRow, long aColumn, const float* b, long bRow, long bColumn, float* c, long cRow,
@@ -261,7 +264,7 @@ void partOfProduct(const float* a, long aRow, long aColumn, const float* b, long
   }
 }
 
-/** c = a b, by strides in entries. `scratch` holds `PRODUCT_SCRATCH` entries. */
+/** Computes the matrix product c = a b. Strides are in floats, and `scratch` holds PRODUCT_SCRATCH floats. */
 void product(const float* a, long aRow, long aColumn, const float* b, long bRow, long bColumn, float* c, long cRow,
              int rows, int columns, int inner, float* scratch, const Ending& ending) {
   if (rows >= columns) {
@@ -276,10 +279,10 @@ void product(const float* a, long aRow, long aColumn, const float* b, long bRow,
   });
 }
 
-/** x times the logistic function of a x + b x^3: the share that GELU (in Hendrycks' approximation) and SiLU let through. */
+/** Computes sigmoid(a x + b x^3), the gate of SiLU and of the tanh approximation of GELU. */
 inline Vector gate(Vector x, float a, float b) { return 1 / (1 + exponential(-x * (a + b * x * x))); }
 
-/** Rows of scores become shares that add up to 1; of a causal row only what is not ahead. */
+/** Applies softmax to each row in place. If `causal` is set, entries above the diagonal become 0. */
 void softmax(float* scores, int places, float scale, bool causal) {
   for (int row = 0; row < places; row++, scores += places) {
     const int count = causal ? row + 1 : places;
@@ -297,11 +300,11 @@ void softmax(float* scores, int places, float scale, bool causal) {
   }
 }
 
-/** A picture with zeros around it, and between its places where they are more than 1 apart. */
+/** The geometry of a zero-padded image. If `apartHeight` or `apartWidth` exceeds 1, zeros also separate the pixels. */
 struct Frame {
   int height, width, channels, top, left, apartHeight, apartWidth;
   long entries() const { return (long)height * width * channels; }
-  /** Of several pictures only the `first` needs the zeros laid: they stay. */
+  /** Copies an image into the padded buffer. The zeros are written only for the `first` image and then reused. */
   void lay(const float* picture, int pictureHeight, int pictureWidth, float* into, bool first) const {
     if (first) __builtin_memset(into, 0, sizeof(float) * height * width * channels);
     for (int y = 0; y < pictureHeight; y++) {
@@ -334,8 +337,9 @@ KERNEL(multiply)(const float* a, int aRow, int aColumn, const float* b, int bRow
 }
 
 /**
- * y = the convolution of x with a filter. With `turned`, the filter is turned by half a circle and its channels are exchanged. So is the
- * gradient of a convolution's input made, x being that of its output, its places as far apart as the windows were.
+ * Convolves x with a filter. If `turned` is set, the filter is rotated by 180 degrees and its input and output channels
+ * are swapped. That computes a convolution's input gradient if x is the output gradient, dilated by the original
+ * strides.
  */
 KERNEL(convolve)(const float* x, const float* filter, float* y, int count, int height, int width, int channels, int filterHeight,
                  int filterWidth, int outHeight, int outWidth, int outChannels, int strideHeight, int strideWidth, int top, int left,
@@ -381,7 +385,7 @@ KERNEL(filterGradient)(const float* x, const float* dy, float* gradient, int cou
   const long pitch = (long)frame.width * channels;
   const int places = outHeight * outWidth, line = filterWidth * channels;
   const long panels = (long)places * ((outChannels + LANES * WIDE - 1) / (LANES * WIDE)) * LANES * WIDE;
-  // Of the filter's entries, so that each is the sum of the pictures in their order.
+  // Parallelize over filter entries, so that each entry sums the images in a fixed order.
   const Parts entries{filterHeight * line, TILE_ROWS, (long)count * places * outChannels, panels + (long)places * TILE_ROWS + frame.entries()};
   inParts(entries, scratch, [&](int first, int last, float* scratch) {
     float* packed = scratch + panels;
@@ -404,8 +408,8 @@ KERNEL(filterGradient)(const float* x, const float* dy, float* gradient, int cou
 }
 
 /**
- * The gradient of a convolution's input: for each place of the output what all entries of its window get, added up. Where windows overlap
- * little this is less work than `convolve` with a turned filter.
+ * The gradient of a convolution's input, computed by col2im: each output position adds its contribution to its whole
+ * window. If windows overlap little, this is cheaper than `convolve` with a rotated filter.
  */
 KERNEL(foldedGradient)(const float* dy, const float* filter, float* gradient, int count, int height, int width, int channels,
                        int filterHeight, int filterWidth, int outHeight, int outWidth, int outChannels, int strideHeight, int strideWidth,
@@ -438,10 +442,10 @@ KERNEL(foldedGradient)(const float* dy, const float* filter, float* gradient, in
 }
 
 namespace {
-/** What an entry costs that is read from memory, and does little. */
+/** Cost of one entry in a memory-bound operation, in multiplications. */
 constexpr int READ = 16;
 
-/** `work(i)` for every vector of entries, each of which costs so much. */
+/** Calls `work(i)` at the start index of every SIMD vector. `cost` is the cost per entry. */
 template <typename Work>
 inline void vectorwise(int count, long cost, const Work& work) {
   inParts({count, LANES, cost, 0}, nullptr, [&](int from, int to, float*) {
@@ -465,12 +469,12 @@ KERNEL(gatedGradient)(const float* x, const float* dy, float* dx, int count, flo
   });
 }
 
-/** What is above zero. */
+/** ReLU. */
 KERNEL(rectified)(const float* x, float* y, int count) {
   vectorwise(count, READ, [=](int i) { storeSome(y + i, larger(loadSome(x + i, count - i), Vector{}), count - i); });
 }
 
-/** `dx` may be `dy`. */
+/** The gradient of ReLU. `dx` may alias `dy`. */
 KERNEL(rectifiedGradient)(const float* y, const float* dy, float* dx, int count) {
   vectorwise(count, READ, [=](int i) {
     const Vector error = loadSome(dy + i, count - i);
@@ -486,7 +490,7 @@ inline void read(const float* from, float& to) { to = *from; }
 inline void write(float* to, Vector value) { store(to, value); }
 inline void write(float* to, float value) { *to = value; }
 
-/** One window, of channels side by side as `Number` holds them: an error goes to the first entry that is as large as the output. */
+/** Routes one window's gradient to its first maximum. `Number` is one channel or a vector of channels. */
 template <typename Number>
 inline void spreadError(const float* x, const float* y, const float* dy, float* dx, int rows, int columns, int channels, long line) {
   Number most, error, entry, sum;
@@ -504,7 +508,7 @@ inline void spreadError(const float* x, const float* y, const float* dy, float* 
 }
 }  // namespace
 
-/** The gradient of taking the largest entry of each window. */
+/** The gradient of max pooling. */
 KERNEL(poolGradient)(const float* x, const float* y, const float* dy, float* dx, int count, int height, int width, int channels,
                      int filterHeight, int filterWidth, int outHeight, int outWidth, int strideHeight, int strideWidth, int top, int left) {
   const long line = (long)width * channels;
@@ -547,14 +551,14 @@ inline void normaliseRow(const float* x, const float* gain, const float* bias, f
 }
 }  // namespace
 
-/** Rows with mean 0 and variance 1, each by itself, times `gain` plus `bias` (either may be null). */
+/** Layer norm: normalizes each row to mean 0 and variance 1, then applies `gain` and `bias` (either may be null). */
 KERNEL(normaliseRows)(const float* x, const float* gain, const float* bias, float* y, int rows, int columns, float epsilon) {
   inParts({rows, 1, READ * (long)columns, 0}, nullptr, [=](int from, int to, float*) {
     for (int row = from; row < to; row++) normaliseRow(x + (long)row * columns, gain, bias, y + (long)row * columns, columns, epsilon);
   });
 }
 
-/** The gradient of `x`, and those of gain and bias where `dGain` and `dBias` are not null. */
+/** The gradient of layer norm. `dGain` and `dBias` may be null. */
 KERNEL(normaliseRowsGradient)(const float* x, const float* gain, const float* dy, float* dx, float* dGain, float* dBias, int rows,
                               int columns, float epsilon) {
   if (dGain) __builtin_memset(dGain, 0, sizeof(float) * columns);
@@ -589,10 +593,13 @@ KERNEL(normaliseRowsGradient)(const float* x, const float* gain, const float* dy
 }
 
 namespace {
-/** Rows that are added up before their sum joins the others: rounding then grows with the root of the rows, not with the rows. */
+/** Rows are summed in blocks of this size, which limits the growth of rounding errors. */
 constexpr int BLOCK = 256;
 
-/** Mean and 1 / deviation of the columns from `from` on, as many as a vector holds. Taken from the first row on: a mean far from 0 does no harm. */
+/**
+ * Computes the mean and inverse standard deviation of one vector of columns, starting at column `from`. Values are
+ * shifted by the first row, which avoids cancellation if the mean is far from 0.
+ */
 inline void columnMoments(const float* x, int rows, int columns, int from, float epsilon, Vector& mean, Vector& inverse) {
   const int wide = columns - from;
   const Vector first = loadSome(x + from, wide);
@@ -616,7 +623,7 @@ inline void columnMoments(const float* x, int rows, int columns, int from, float
 }
 }  // namespace
 
-/** The sum of the rows of a matrix. */
+/** Sums the rows of a matrix. */
 KERNEL(sumRows)(const float* x, float* sums, int rows, int columns) {
   constexpr int AT_ONCE = 4;
   for (int from = 0; from < columns; from += AT_ONCE * LANES) {
@@ -635,7 +642,7 @@ KERNEL(sumRows)(const float* x, float* sums, int rows, int columns) {
   }
 }
 
-/** Columns with mean 0 and variance 1, as batch norm has them, times `gain` plus `bias` (either may be null). */
+/** Batch norm: normalizes each column to mean 0 and variance 1, then applies `gain` and `bias` (either may be null). */
 KERNEL(normaliseColumns)(const float* x, const float* gain, const float* bias, float* y, int rows, int columns, float epsilon) {
   vectorwise(columns, READ * (long)rows, [=](int from) {
     const int wide = columns - from;
@@ -682,7 +689,7 @@ KERNEL(normaliseColumnsGradient)(const float* x, const float* gain, const float*
   });
 }
 
-/** Every head's mixture of values. `qkv` has queries, keys and values side by side: [count, places, 3, heads, size]. */
+/** Multi-head attention. `qkv` holds queries, keys and values with the shape [count, places, 3, heads, size]. */
 KERNEL(attend)(const float* qkv, float* y, int count, int places, int heads, int size, int causal, float* scratch) {
   const int width = heads * size, row = 3 * width;
   const float scale = 1 / __builtin_sqrtf(size);
@@ -734,10 +741,10 @@ KERNEL(attendGradient)(const float* qkv, const float* dy, float* gradient, int c
 }
 
 namespace {
-/** Rows of a symmetric product at a time: what lies below the diagonal is a copy, beside its squares of so many rows. */
+/** Block size of a symmetric product. Blocks below the diagonal are copied instead of computed. */
 constexpr int SQUARE = 64;
 
-/** c = a b, where it is known to be symmetric. The first operand by strides, the others row after row. */
+/** Computes c = a b for a product that is known to be symmetric. `a` and `b` are strided, and `c` is row-major. */
 void symmetricProduct(const float* a, long aRow, long aColumn, const float* b, long bRow, long bColumn, float* c, int size, int inner,
                       float* scratch) {
   for (int i = 0; i < size; i += SQUARE) {
@@ -755,8 +762,8 @@ inline void swap(float*& a, float*& b) {
 }  // namespace
 
 /**
- * The matrix next to x whose rows, or columns where these are fewer, are nearly orthogonal: `rounds` of Newton and Schulz' iteration
- * x = (a + b x x' + c (x x')^2) x. All factors are functions of the first x x', and small. So x itself is touched twice, whatever the rounds.
+ * Approximately orthogonalizes x with `rounds` Newton-Schulz iterations: x = (a + b x x' + c (x x')^2) x. Every factor
+ * is a function of the small initial Gram matrix x x', so x itself is read only twice, however many rounds there are.
  */
 KERNEL(orthogonalise)(const float* x, float* y, int rows, int columns, int rounds, float a, float b, float c, float* scratch) {
   const bool isTall = rows > columns;

@@ -1,6 +1,6 @@
-// The twins of the loops that call `nativeLoop` (src/compute/native-loop.ts), where each is explained. They give the bits that JavaScript
-// gives: they compute in double precision and in its order, keep denormal numbers, and are compiled without fused multiply-adds.
-// Vectors may come from the network, so no loop goes beyond the shortest one.
+// Native versions of the loops that are wrapped with `nativeLoop` (src/compute/native-loop.ts) and documented there.
+// They match JavaScript bit for bit: they use double precision, the same order of operations, denormals and no fused
+// multiply-adds. Vectors may come from the network, so every loop stops at the end of its shortest argument.
 #include <node_api.h>
 
 namespace KERNEL_SET {
@@ -115,7 +115,7 @@ void followSquares(Floats means, Floats values, double share) {
   EACH(i, means, values) means[i] += share * ((double)values[i] * values[i] - means[i]);
 }
 
-/** In blocks of rows, so that a row of the sums stays in the cache. */
+/** Processes rows in blocks, so that a row of `sums` stays in the cache. */
 void addProducts(Doubles sums, Floats rows, double width) {
   if (!(width >= 1 && width * width <= sums.size)) return;
   const size_t size = width, block = 16 * size;

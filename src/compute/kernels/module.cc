@@ -1,4 +1,4 @@
-// Takes the kernels for the best instruction set that this processor has.
+// Selects the kernels for the best instruction set that this processor supports.
 #include <node_api.h>
 
 #if defined(__x86_64__) || defined(_M_X64)

@@ -1,4 +1,4 @@
-// Threads that share the work of a kernel. Each thread of Node that computes has some of its own, and does a part itself.
+// A thread pool for the kernels. Each Node thread has its own pool and computes one part of each kernel itself.
 #include <pthread.h>
 #include <sched.h>
 #include <stdlib.h>
@@ -6,7 +6,7 @@
 namespace KERNEL_SET {
 namespace {
 
-/** While it lives, numbers too small for their usual form are 0: momentum that dies away would take a hundred times as long. */
+/** Flushes denormals to zero while in scope. Decaying momentum would otherwise be a hundred times slower. */
 class WithoutDenormals {
 #if defined(__x86_64__)
   const unsigned before = __builtin_ia32_stmxcsr();
@@ -24,9 +24,9 @@ class WithoutDenormals {
 #endif
 };
 
-/** How often a thread looks for more work before it sleeps: about as long as Node takes from one kernel to the next. */
+/** Number of spins before a thread sleeps, which covers about the time that Node takes between two kernels. */
 constexpr int LOOKS = 20000;
-/** Multiplications that are worth a thread. */
+/** Minimum number of multiplications per thread. */
 constexpr long WORTH = 1 << 21;
 
 inline void pause() {
@@ -39,14 +39,14 @@ inline void pause() {
 
 struct Team;
 
-/** Only those are called that have a part: of many threads most have none in a small kernel. */
+/** A worker thread. Each is woken separately, because a small kernel needs only a few of them. */
 struct Helper {
   Team* team = nullptr;
   int part = 0;
   pthread_t thread{};
   pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
   pthread_cond_t called = PTHREAD_COND_INITIALIZER;
-  /** Goes up with every call. */
+  /** Incremented on every call. */
   unsigned calls = 0;
   float* scratch = nullptr;
   long size = 0;
@@ -80,7 +80,7 @@ struct Team {
   Helper* each = nullptr;
   int working = 0;
   bool isOver = false;
-  /** What the latest call is about. */
+  /** The current job and its argument. */
   void (*work)(const void* with, Helper*) = nullptr;
   const void* with = nullptr;
 
@@ -109,7 +109,7 @@ void* help(void* given) {
   }
 }
 
-/** Of this thread of Node; null for helpers, and while they work. */
+/** The calling Node thread's pool. Null in worker threads and during a parallel loop, so that loops do not nest. */
 __thread Team* own = nullptr;
 
 void stopHelpers(void* given) {
@@ -125,7 +125,7 @@ void stopHelpers(void* given) {
   own = nullptr;
 }
 
-/** Null where there is to be none, or can be none. */
+/** Starts `count` worker threads. Returns null if `count` is less than 1 or allocation fails. */
 Team* startHelpers(int count) {
   if (count < 1) return nullptr;
   Team* team = (Team*)malloc(sizeof(Team));
@@ -143,7 +143,7 @@ Team* startHelpers(int count) {
   return team;
 }
 
-/** See kernels.cc. */
+/** The multithreaded version of `inParts`, which is documented in kernels.cc. */
 template <typename Work>
 void inParts(const Parts& parts, float* scratch, const Work& work) {
   Team* const team = own;

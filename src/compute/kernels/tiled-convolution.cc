@@ -1,21 +1,21 @@
-// Convolutions with fewer multiplications: Winograd's minimal filtering (Lavin and Gray, Fast algorithms for convolutional neural networks,
-// arXiv 1509.09308). What lies under 4 x 4 windows, and the filter, become the values of polynomials at a few points each way. Products of
-// those are what the windows take many more for.
+// Winograd convolution (Lavin and Gray, "Fast algorithms for convolutional neural networks", arXiv 1509.09308). The
+// input of each 4 x 4 output tile and the filter are transformed by evaluating them as polynomials at a few points.
+// Multiplying the transformed values takes far fewer multiplications than a direct convolution.
 
 namespace KERNEL_SET {
 namespace {
 
-/** Windows of a tile each way. */
+/** Height and width of an output tile. */
 constexpr int WINDOWS = 4;
-/** Tiles at a time: of fewer the products are too small, and more leave the processor's caches. */
+/** Number of tiles processed at a time. With fewer the products are too small, and more do not fit in the cache. */
 constexpr int TILES = 48;
-/** Between the values at one point and those at the next, so that they do not share a place in the cache. */
+/** Padding between the matrices of consecutive points, which avoids cache set conflicts. */
 constexpr int APART = 16;
 
-/** Whole vectors that hold so many numbers. */
+/** Rounds `count` up to a multiple of the SIMD width. */
 inline int inVectors(int count) { return (count + LANES - 1) / LANES * LANES; }
 
-/** What a tile's entries become, each way: values at 0, 1, -1, 2, -2, for filters of 5 also 1/2 and -1/2, and infinity. */
+/** The 1D input transform. The points are 0, 1, -1, 2, -2 and infinity, plus 1/2 and -1/2 for 5 x 5 filters. */
 template <int SIDE>
 struct Spread;
 template <>
@@ -45,14 +45,14 @@ struct Spread<8> {
   }
 };
 
-/** What each point's values are multiplied by, for the sums to come out right: of 0, then of 1, 2 and 1/2 and their negatives. */
+/** Scale factors of the filter transform for the points 0, +-1, +-2 and +-1/2. */
 template <int SIDE>
 constexpr float WEIGHTS[4] = {1, -2 / 9.f, 1 / 90.f, 32 / 45.f};
 template <>
 constexpr float WEIGHTS<6>[4] = {1 / 4.f, -1 / 6.f, 1 / 24.f, 0};
 constexpr float PLACES[] = {1, 2, 0.5f};
 
-/** The values of the polynomial with these coefficients. */
+/** The 1D filter transform, which evaluates the polynomial with the given coefficients at each point. */
 template <int COUNT, int SIDE>
 struct Valued {
   static constexpr int FROM = COUNT, TO = SIDE;
@@ -67,7 +67,7 @@ struct Valued {
   }
 };
 
-/** What the products at the points add up to. */
+/** The 1D output transform, which combines the products at all points. */
 template <int COUNT, int SIDE>
 struct Gathered {
   static constexpr int FROM = SIDE, TO = COUNT;
@@ -81,7 +81,7 @@ struct Gathered {
   }
 };
 
-/** Of a square both ways: its columns, then what they became by rows. */
+/** Applies a 1D transform to the columns of a square and then to its rows. */
 template <typename Step>
 inline void bothWays(const Vector (&square)[Step::FROM][Step::FROM], Vector (&into)[Step::TO][Step::TO]) {
   Vector half[Step::TO][Step::FROM];
@@ -94,12 +94,12 @@ inline void bothWays(const Vector (&square)[Step::FROM][Step::FROM], Vector (&in
   for (int row = 0; row < Step::TO; row++) Step::of(half[row], into[row]);
 }
 
-/** Pictures one after the other, as tiles see them: with zeros around them. */
+/** A batch of images that reads as zero outside each image. */
 struct Pictures {
   const float* at;
   int count, height, width, channels;
 
-  /** `SQUARE` entries each way from there, of as many channels from one on as a vector holds. What is behind the last channel is no zero. */
+  /** Reads a SQUARE x SQUARE patch for one vector of channels. Lanes past the last channel hold arbitrary values. */
   template <int SQUARE>
   inline void read(int picture, int top, int left, int channel, Vector (&into)[SQUARE][SQUARE]) const {
     const long line = (long)width * channels, first = ((long)picture * height + top) * line + (long)left * channels + channel;
@@ -121,7 +121,7 @@ struct Pictures {
   }
 };
 
-/** The tiles of the output, numbered through all pictures. */
+/** Maps a tile index, counted across all images, to its image and its position in the output. */
 struct Tiling {
   int rows, columns;
   Tiling(int height, int width) : rows((height + WINDOWS - 1) / WINDOWS), columns((width + WINDOWS - 1) / WINDOWS) {}
@@ -130,13 +130,13 @@ struct Tiling {
   int left(int tile) const { return tile % columns * WINDOWS; }
 };
 
-/** Puts what a square became where each point has its own matrix. */
+/** Writes a transformed tile into the separate matrices of its points. */
 template <int SIDE>
 inline void scatter(const Vector (&values)[SIDE][SIDE], float* into, long apart) {
   for (int p = 0; p < SIDE * SIDE; p++) store(into + p * apart, values[p / SIDE][p % SIDE]);
 }
 
-/** The filter's values, in panels for each point. Turned, it is the other way round and has its channels exchanged. */
+/** Transforms a filter into panels for each point. If `turned` is set, it is rotated and its channels are swapped. */
 template <int TAPS>
 void spreadFilter(const float* filter, int channels, int outChannels, bool turned, float* panels, long apart) {
   constexpr int WIDTH = LANES * WIDE, SIDE = TAPS + WINDOWS - 1, POINTS = SIDE * SIDE;
@@ -215,7 +215,7 @@ void filterGradientTiles(const Pictures& x, const Pictures& dy, float* gradient,
   const Tiling tiling(dy.height, dy.width);
   const int wide = inVectors(dy.channels), tiles = x.count * tiling.rows * tiling.columns;
   const long errors = (long)TILES * wide + APART;
-  // By channels, so that each entry is the sum of the tiles in their order.
+  // Parallelize over channels, so that each entry sums the tiles in a fixed order.
   const auto scratchOf = [&](int depth) {
     return POINTS * ((long)TILES * depth + APART + errors + (long)depth * wide + APART) + (long)TILES * wide + TILE_ROWS * TILES;
   };
@@ -260,7 +260,7 @@ void filterGradientTiles(const Pictures& x, const Pictures& dy, float* gradient,
 
 }  // namespace
 
-/** As `convolve`, without strides: the filter is a square of 3 or 5. */
+/** The Winograd version of `convolve`, for 3 x 3 or 5 x 5 filters with stride 1. */
 KERNEL(convolveInTiles)(const float* x, const float* filter, float* y, int count, int height, int width, int channels, int taps,
                         int outHeight, int outWidth, int outChannels, int top, int left, int turned, const float* bias, int relu,
                         float* scratch) {
@@ -269,7 +269,7 @@ KERNEL(convolveInTiles)(const float* x, const float* filter, float* y, int count
   convolve(pictures, filter, y, outHeight, outWidth, outChannels, top, left, turned != 0, bias, relu != 0, scratch);
 }
 
-/** As `filterGradient`, for the same convolutions. */
+/** The Winograd version of `filterGradient`, for 3 x 3 or 5 x 5 filters with stride 1. */
 KERNEL(filterGradientInTiles)(const float* x, const float* dy, float* gradient, int count, int height, int width, int channels, int taps,
                               int outHeight, int outWidth, int outChannels, int top, int left, float* scratch) {
   const Pictures pictures{x, count, height, width, channels}, errors{dy, count, outHeight, outWidth, outChannels};

@@ -1,5 +1,4 @@
-// What a peer does at every step to the vectors that it keeps, as loops that the compiler turns into vector instructions. JavaScript has
-// the same in src/compute/vectors.ts, where each is explained.
+// Native versions of the vector operations that src/compute/vectors.ts documents. The compiler auto-vectorizes them.
 
 #define VECTOR_KERNEL(name) static void name
 
@@ -13,7 +12,7 @@ VECTOR_KERNEL(addScaled)(float* __restrict into, const float* __restrict from, f
   for (int i = 0; i < count; i++) into[i] += factor * from[i];
 }
 
-/** In blocks, so that rounding stays small. */
+/** Sums in blocks to limit rounding errors. */
 VECTOR_KERNEL(squares)(const float* __restrict of, double* __restrict total, int count) {
   constexpr int BLOCK = 1024;
   *total = 0;

@@ -1,46 +1,47 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { MurmurError } from '../../support/errors.ts';
-import { located } from '../located.ts';
+import { resolvePackage } from '../native-builds.ts';
 
-/** What TensorFlow.js calls it. */
+/** The backend's name in TensorFlow.js. */
 export const WEBGPU = 'webgpu';
 
-/** Dawn, the implementation of Chromium, for Node.js; and TensorFlow.js' kernels for it. */
+/** The npm package of Dawn, Chromium's WebGPU implementation. */
 const DAWN = 'webgpu';
 const KERNELS = '@tensorflow/tfjs-backend-webgpu';
 export const webGpuPackages = { [DAWN]: '0.6.2', [KERNELS]: '4.22.0' } as const;
-/** Below the user's folder of backends, with a `node_modules` of its own. */
+/** Subfolder of the user's backend directory. It has its own `node_modules`. */
 export const WEBGPU_FOLDER = 'webgpu';
 
-/** What is used of `GPU`, which Node's own types do not know. */
+/** The part of the WebGPU `GPU` interface that is used here. Node's type declarations lack it. */
 interface Gpu {
   requestAdapter(): Promise<{ readonly info: { readonly isFallbackAdapter?: boolean } } | null>;
 }
 
-/** As long as anybody may ask it for a device. */
+/** Kept for the life of the process, so that it is not garbage-collected while its devices are in use. */
 let gpu: Gpu | null = null;
 
-/** WebGPU is installed, but this machine has no GPU for it. */
+/** Thrown if WebGPU is installed but finds no GPU. */
 export class NoAdapter extends MurmurError {
   constructor(problem: string, hint: string) {
     super({ code: 'BACKEND_UNAVAILABLE', backend: WEBGPU, problem, hint });
   }
 }
 
-/** Returns the entry files of both packages, installed by npm or in the user's `folder`, or null if one is missing. */
+/** Returns the entry files of both packages, from npm or from the user's `folder`. Null if either is missing. */
 export function locateWebGpu(folder: string | null): { dawn: string; kernels: string } | null {
   const places = [import.meta.url, ...(folder === null ? [] : [join(folder, WEBGPU_FOLDER, 'package.json')])];
-  const locate = (name: string) => places.map((place) => located(name, place)).find(Boolean);
+  const locate = (name: string) => places.map((place) => resolvePackage(name, place)).find(Boolean);
   const dawn = locate(DAWN);
   const kernels = locate(KERNELS);
   return dawn && kernels ? { dawn, kernels } : null;
 }
 
 /**
- * Loads Dawn and checks that it has an adapter, without loading TensorFlow.js. A software adapter counts only if the backend is forced.
+ * Loads Dawn and checks that it has an adapter, without loading TensorFlow.js. A software adapter is accepted only if
+ * the backend is forced.
  *
- * @returns the `GPU` object, and the entry file of TensorFlow.js' kernels
+ * @returns The `GPU` object and the entry file of the TensorFlow.js WebGPU backend.
  * @throws BACKEND_UNAVAILABLE
  */
 export async function openGpu(folder: string | null, isForced: boolean): Promise<{ gpu: Gpu; kernels: string }> {
@@ -54,10 +55,10 @@ export async function openGpu(folder: string | null, isForced: boolean): Promise
   gpu ??= create([]) as Gpu;
   const adapter = await gpu.requestAdapter();
   if (adapter === null) {
-    throw new NoAdapter('there is no GPU that Vulkan, Metal or Direct3D can use', 'install its driver');
+    throw new NoAdapter('no GPU was found through Vulkan, Metal or Direct3D', "install the GPU's driver");
   }
   if (adapter.info.isFallbackAdapter === true && !isForced) {
-    throw new NoAdapter('there is no GPU, only a driver that imitates one', 'use --backend native');
+    throw new NoAdapter('only a software adapter was found, not a GPU', 'use --backend native');
   }
   return { gpu, kernels: files.kernels };
 }

@@ -4,7 +4,7 @@ import { WEBGPU } from './adapter.ts';
 const ERROR_FILTERS = ['validation', 'out-of-memory', 'internal'] as const;
 type ErrorFilter = (typeof ERROR_FILTERS)[number];
 
-/** TensorFlow.js stores float32, int32 and bool alike in four bytes. */
+/** TensorFlow.js uses four bytes per element for float32, int32 and bool. */
 const BYTES_PER_ELEMENT = 4;
 
 interface DeviceError {
@@ -19,7 +19,7 @@ interface Device {
   popErrorScope(): Promise<DeviceError | null>;
 }
 
-/** The part of TensorFlow.js' `WebGPUBackend` that is used here. */
+/** The part of the TensorFlow.js `WebGPUBackend` that is used here. */
 export interface GuardedBackend {
   readonly device: Device;
   readonly tensorMap: { get(dataId: object): { readonly shape: readonly number[] } };
@@ -34,15 +34,15 @@ const descriptions: Record<ErrorFilter | 'lost', { problem: string; hint: string
   validation: { problem: 'the GPU rejected an operation', hint: SMALLER_HINT },
   'out-of-memory': { problem: 'the GPU is out of memory', hint: SMALLER_HINT },
   internal: { problem: 'the GPU reported an internal error', hint: DRIVER_HINT },
-  lost: { problem: 'the GPU device was lost', hint: `start the peer again; if it recurs, ${DRIVER_HINT}` },
+  lost: { problem: 'the GPU device was lost', hint: `restart the peer; if it happens again, ${DRIVER_HINT}` },
 };
 
 /**
- * Makes a backend throw where WebGPU would skip the work and leave zeros in the result.
+ * Makes the backend throw on GPU errors. By default, WebGPU skips the failed work and leaves zeros in the result.
  *
- * A tensor above the device's limits is refused before it is allocated. An error scope of each kind is open at all times, so no error goes
- * uncaptured, and every read checks the scopes before it returns. After a device error all later reads fail too: TensorFlow.js keeps the
- * invalid buffers and pipelines for reuse.
+ * A tensor that exceeds the device's limits is rejected before allocation. An error scope of each kind is always open,
+ * and every read checks the scopes before it returns. After a device error all later reads fail too, because
+ * TensorFlow.js keeps reusing the invalid buffers and pipelines.
  */
 export function guardDevice(backend: GuardedBackend): void {
   const errors = new DeviceErrors(backend.device);
@@ -56,7 +56,7 @@ export function guardDevice(backend: GuardedBackend): void {
   };
 
   const read = backend.read.bind(backend);
-  // A read that rejects has usually lost its device, which is the better explanation.
+  // A failed read usually means that the device was lost, so report the device error instead.
   backend.read = (dataId) => read(dataId).finally(() => errors.check());
 }
 
@@ -68,7 +68,7 @@ function requireFit(shape: readonly number[], maxBytes: number): void {
   throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', backend: WEBGPU, problem, hint: SMALLER_HINT });
 }
 
-/** Remembers the first error of a device. */
+/** Records the first error of a device. */
 class DeviceErrors {
   readonly #device: Device;
   #first: MurmurError | null = null;
@@ -83,7 +83,7 @@ class DeviceErrors {
 
   /** Throws if any work submitted so far has failed. */
   async check(): Promise<void> {
-    // Scopes close in reverse order. That puts running out of memory before the validation errors that follow from it.
+    // Scopes close in reverse order, so an out-of-memory error precedes the validation errors that it causes.
     const filters = [...ERROR_FILTERS].reverse();
     const results = Promise.all(filters.map(() => this.#device.popErrorScope()));
     this.#openScopes();

@@ -2,13 +2,16 @@ import { type Tensor, tensor1d } from '@tensorflow/tfjs-core';
 import { patterns, STATES } from '../../codecs/trellis.ts';
 import { run } from './program.ts';
 
-/** Groups that threads find the bits of together. All but the last part end in the state 0, where the next begins: none waits for another. */
+/**
+ * Number of trellis steps per workgroup. Every part but the last is forced to end in state 0, where the next part
+ * starts, so all parts can run in parallel.
+ */
 const PART = 512;
 const WORDS = PART / 32;
 
 /**
- * The bits of `nearestSigns` where the values lie, found in parts: each part's bits, 32 in a word, and how like the values its signs are, as the
- * bits of a float32. To be called in a `tidy`.
+ * The GPU version of the Viterbi search in `nearestSigns`. For each part, the result holds its bits (32 per word),
+ * followed by the float32 dot product of its signs and the values. Call it inside `tidy`.
  */
 export function signsOnDevice(values: Tensor, perBit: number): Tensor {
   const groups = values.size / perBit;
@@ -74,7 +77,7 @@ export function signsOnDevice(values: Tensor, perBit: number): Tensor {
   });
 }
 
-/** A byte for each bit, and the likeness of all parts, in what was read back. */
+/** Unpacks the result of `signsOnDevice` into one byte per bit and the sum of all parts' dot products. */
 export function readSigns(words: Int32Array, groups: number): { bits: Uint8Array; likeness: number } {
   const floats = new Float32Array(words.buffer, words.byteOffset, words.length);
   const bits = new Uint8Array(groups);

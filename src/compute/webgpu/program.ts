@@ -1,7 +1,7 @@
 import { type DataType, engine, findBackend, type Tensor, type TensorInfo, zeros } from '@tensorflow/tfjs-core';
 import { WEBGPU } from './webgpu-backend.ts';
 
-/** What is used of TensorFlow.js' `WebGPUBackend`. */
+/** The part of the TensorFlow.js `WebGPUBackend` that is used here. */
 interface WebGpuBackend {
   runWebGPUProgram(
     program: object,
@@ -12,26 +12,26 @@ interface WebGpuBackend {
   ): TensorInfo;
 }
 
-/** A program in WGSL, with `fn main(index: i32)` run in so many threads. */
+/** A WGSL compute shader whose `fn main(index: i32)` runs once per thread. */
 export interface Program {
-  /** Of which its code follows. */
+  /** The shader's cache key. Programs with the same name must have the same code. */
   readonly name: string;
   readonly code: string;
-  /** Flat tensors that it reads, by the names that it has for them. */
+  /** Flat input tensors, by their variable names in the shader. */
   readonly inputs: Readonly<Record<string, Tensor>>;
-  /** Whole numbers that it reads as `uniforms.NAME`; it must use at least one. */
+  /** Integers that the shader reads as `uniforms.NAME`. It must use at least one. */
   readonly settings: Readonly<Record<string, number>>;
   readonly threads: number;
-  /** Of threads that share memory. */
+  /** Workgroup size. Defaults to 64. */
   readonly groupSize?: number;
-  /** Entries of `result`. */
+  /** Length of the `result` array. */
   readonly entries: number;
   readonly dtype?: 'int32' | 'float32';
-  /** Whether `result` holds atomic integers, which begin at 0. */
+  /** Whether `result` holds atomic integers, which are initialized to 0. */
   readonly isAtomic?: boolean;
 }
 
-/** Runs a program on the device, on tensors that are there. To be called in a `tidy`. */
+/** Runs a compute shader and returns its result as a tensor. Call it inside `tidy`. */
 export function run(program: Program): Tensor {
   const { name, code, inputs, settings, threads, groupSize = 64, entries, dtype = 'int32', isAtomic = false } = program;
   const described = {

@@ -2,12 +2,12 @@ import { type Tensor, tensor1d } from '@tensorflow/tfjs-core';
 import type { Range } from '../../sum/delta.ts';
 import { run } from './program.ts';
 
-/** Values of a byte of a magnitude's bits, and threads that count them together. */
+/** Number of histogram bins in the radix select (one per byte value), and the workgroup size. */
 const BYTE = 256;
-/** Entries that a thread counts. */
+/** Number of entries that each thread adds to the histogram. */
 const ENTRIES_EACH = 16;
 
-/** Bits of an entry's magnitude, which as integers are in the order of the magnitudes; and whether it is chosen. */
+/** Shared WGSL code. The bits of a float's magnitude, read as an integer, sort in the same order as the magnitude. */
 const COMMON = `
   fn magnitude(at: i32) -> i32 { return bitcast<i32>(entries[at]) & 0x7fffffff; }
 `;
@@ -15,41 +15,44 @@ const CHOSEN = `${COMMON}
   fn isChosen(at: i32) -> bool { let bits = magnitude(at); return bits > 0 && bits >= least[0]; }
 `;
 
-/** How a selection lies in the words that are read back: for each block of entries their number, then the entries, in fields of so many bits. */
-interface Form {
+/**
+ * The packed format of a selection: one count per block, followed by each selected entry's offset and sign. Every field
+ * is `bits` wide.
+ */
+interface PackedFormat {
   readonly low: number;
   readonly high: number;
-  /** Entries of a block, a power of two. */
+  /** Number of entries per block, a power of two. */
   readonly width: number;
   readonly blocks: number;
   readonly bits: number;
   readonly wanted: number;
 }
 
-/** Blocks of about eight chosen entries: places in larger ones take more bits, and smaller ones more numbers. */
-function formOf({ low, high }: Range, wanted: number): Form {
+/** Sizes blocks to hold about eight selected entries. Larger blocks need wider offsets, smaller ones more counts. */
+function packedFormat({ low, high }: Range, wanted: number): PackedFormat {
   const bits = Math.max(1, Math.min(20, Math.ceil(Math.log2((high - low) / wanted)) + 3));
   const width = 2 ** bits;
   return { low, high, width, blocks: Math.ceil((high - low) / width), bits: bits + 1, wanted };
 }
 
-/** What is read back of a selection. */
+/** The result of a top-k selection on the GPU. */
 export interface Selected {
-  /** See `Form`. */
+  /** The packed positions and signs. See `PackedFormat`. */
   readonly words: Tensor;
-  /** The mean magnitude in each of the slots. */
+  /** The mean magnitude of the selected entries in each slot. */
   readonly means: Tensor;
 }
 
 /**
- * Chooses the `wanted` largest entries of a stretch of a vector, where it lies. To be called in a `tidy`.
+ * Top-k selection on the GPU: finds the `wanted` entries of largest magnitude in a range. Call it inside `tidy`.
  *
- * @param slots parts of the stretch that have a magnitude each
+ * @param slots The subranges, one per tensor, for which to compute a mean magnitude.
  */
 export function select(entries: Tensor, range: Range, wanted: number, slots: readonly Range[]): Selected {
-  const least = leastMagnitude(entries, range, wanted);
-  const form = formOf(range, wanted);
-  const { low, high, width, blocks, bits } = form;
+  const least = kthMagnitude(entries, range, wanted);
+  const layout = packedFormat(range, wanted);
+  const { low, high, width, blocks, bits } = layout;
   const counts = run({
     name: 'count',
     inputs: { entries, least },
@@ -92,7 +95,7 @@ export function select(entries: Tensor, range: Range, wanted: number, slots: rea
     inputs: { entries, least, counts, before },
     settings: { low, high, width, blocks, bits, wanted },
     threads: blocks,
-    entries: wordsOf(form),
+    entries: wordsOf(layout),
     isAtomic: true,
     code: `${CHOSEN}
       fn put(field: i32, value: u32) {
@@ -104,7 +107,7 @@ export function select(entries: Tensor, range: Range, wanted: number, slots: rea
       fn main(block: i32) {
         if (block >= uniforms.blocks) { return; }
         let start = uniforms.low + block * uniforms.width;
-        // Of equals at the threshold, the last ones may be too many.
+        // Ties at the threshold can exceed the wanted count, so drop the last ones.
         let count = clamp(uniforms.wanted - before[block], 0, counts[block]);
         put(block, u32(count));
         var written = 0;
@@ -148,21 +151,22 @@ export function select(entries: Tensor, range: Range, wanted: number, slots: rea
   return { words, means };
 }
 
-function wordsOf({ blocks, wanted, bits }: Form): number {
+function wordsOf({ blocks, wanted, bits }: PackedFormat): number {
   return Math.ceil(((blocks + wanted) * bits) / 32);
 }
 
-/** The positions in the words of a selection, ascending. `take` is told of each, and whether its entry is below zero. */
+/** Unpacks a selection, calling `take` with each position in ascending order and whether its entry is negative. */
 export function readSelection(
   words: Int32Array,
   range: Range,
   wanted: number,
   take: (position: number, isNegative: boolean) => void,
 ): void {
-  const { low, width, blocks, bits } = formOf(range, wanted);
+  const { low, width, blocks, bits } = packedFormat(range, wanted);
   const field = (index: number) => {
     const at = index * bits;
-    const [word, shift] = [at >>> 5, at & 31];
+    const word = at >>> 5;
+    const shift = at & 31;
     const above = shift + bits > 32 ? words[word + 1]! << (32 - shift) : 0;
     return ((words[word]! >>> shift) | above) & (2 ** bits - 1);
   };
@@ -174,8 +178,8 @@ export function readSelection(
   }
 }
 
-/** Bits of the magnitude of the `wanted`-th largest entry, found byte by byte; then how many are left to find. */
-function leastMagnitude(entries: Tensor, { low, high }: Range, wanted: number): Tensor {
+/** Finds the `wanted`-th largest magnitude by radix select. Returns its bits and the number of ties to keep. */
+function kthMagnitude(entries: Tensor, { low, high }: Range, wanted: number): Tensor {
   let least: Tensor = tensor1d([0, wanted], 'int32');
   for (const shift of [24, 16, 8, 0]) {
     const tally = run({

@@ -8,8 +8,8 @@ export { WEBGPU, WEBGPU_FOLDER, webGpuPackages } from './adapter.ts';
 let isRegistered = false;
 
 /**
- * Loads what computes on GPUs by WebGPU, from where npm has put the packages or from the user's `folder`. A driver that imitates a
- * GPU on the processor serves only where it is insisted on.
+ * Loads the WebGPU backend from npm or from the user's `folder`. A software adapter is accepted only if the backend is
+ * forced.
  *
  * @throws BACKEND_UNAVAILABLE
  */
@@ -20,7 +20,7 @@ export async function loadWebGpu(folder: string | null, isForced: boolean): Prom
   Object.defineProperty(navigator, 'gpu', { value: gpu, configurable: true });
   Object.defineProperty(globalThis, 'navigator', { value: navigator, configurable: true });
   createRequire(import.meta.url)(kernels);
-  // Small tensors would be computed on the processor otherwise.
+  // By default, TensorFlow.js would run operations on small tensors on the CPU.
   env().set('WEBGPU_CPU_FORWARD', false);
   const create = findBackendFactory(WEBGPU);
   removeBackend(WEBGPU);

@@ -6,8 +6,8 @@ import type { Layer, LayerCall } from './layer.ts';
 type Core = LayerCall['core'];
 
 /**
- * Activations by Keras' names, each with its computation. A last softmax is taken away before this list is asked; one in the middle is a
- * layer of its own.
+ * Activation functions by their Keras names. Softmax is not listed: a final softmax is removed from the model, and one
+ * in the middle must be a `Softmax` layer.
  */
 const activations = {
   linear: (x) => x,
@@ -22,14 +22,14 @@ const activations = {
   swish: (x, core) => gated(x, core, 1, 0),
   mish: (x, core) => core.mul(x, core.tanh(core.softplus(x))),
   gelu: (x, core) => core.mul(core.mul(x, 0.5), core.add(core.erf(core.mul(x, Math.SQRT1_2)), 1)),
-  // The approximation by tanh (Hendrycks, Gimpel, Gaussian error linear units, 2016), written as x * sigmoid(2u).
+  // The tanh approximation (Hendrycks and Gimpel, "Gaussian error linear units", 2016), written as x * sigmoid(2u).
   gelu_new: (x, core) => gated(x, core, 1.5957691216, 0.0713548163),
 } satisfies Record<string, (x: Tensor, core: Core) => Tensor>;
 
-/** x * sigmoid(linear * x + cubic * x^3). */
+/** Computes `x * sigmoid(linear * x + cubic * x^3)`. */
 function gated(x: Tensor, core: Core, linear: number, cubic: number): Tensor {
-  const atOnce = fused(core, 'Gate', { x }, { linear, cubic });
-  if (atOnce) return atOnce;
+  const fusedResult = fused(core, 'Gate', { x }, { linear, cubic });
+  if (fusedResult) return fusedResult;
   const slope = cubic === 0 ? linear : core.add(core.mul(core.mul(x, x), cubic), linear);
   return core.mul(x, core.sigmoid(core.mul(x, slope)));
 }
@@ -37,7 +37,7 @@ function gated(x: Tensor, core: Core, linear: number, cubic: number): Tensor {
 export type ActivationName = keyof typeof activations;
 export const activationNames = Object.keys(activations) as [ActivationName, ...ActivationName[]];
 
-/** Other names that the same have in other libraries. */
+/** Aliases used by other libraries. */
 const synonyms: Readonly<Record<string, ActivationName>> = { silu: 'swish' };
 
 export const activationSchema = z.preprocess(
@@ -56,7 +56,7 @@ export const activation = activationLayer(
   ({ activation }) => activation,
 );
 
-const zero = z.literal(0, 'must be 0: TensorFlow.js has none').nullish();
+const zero = z.literal(0, 'must be 0, because TensorFlow.js supports no other value').nullish();
 
 export const relu = activationLayer(
   'relu',
@@ -68,8 +68,8 @@ export const relu = activationLayer(
     })
     .transform(({ max_value }) => ({ max_value })),
   (x, { config, core }) => {
-    const most = config['max_value'] as number | null;
-    return most === null ? core.relu(x) : core.clipByValue(core.relu(x), 0, most);
+    const maxValue = config['max_value'] as number | null;
+    return maxValue === null ? core.relu(x) : core.clipByValue(core.relu(x), 0, maxValue);
   },
   ({ max_value }) => (max_value === null ? 'relu' : max_value === 6 ? 'relu6' : `relu up to ${max_value}`),
 );
@@ -78,11 +78,11 @@ export const leakyRelu = activationLayer(
   'leaky_relu',
   z.object({ alpha: z.number().min(0).max(100).default(0.3) }),
   (x, { config, core }) => core.leakyRelu(x, config['alpha'] as number),
-  // Keras keeps slopes in 32 bits.
+  // Round the slope, because Keras stores it as float32.
   ({ alpha }) => (alpha === 0 ? 'relu' : `leaky relu of slope ${Number(alpha.toPrecision(6))}`),
 );
 
-/** TensorFlow.js has no other than alpha = 1. */
+/** ELU. TensorFlow.js supports only alpha = 1. */
 export const elu = activationLayer(
   'elu',
   z.object({ alpha: z.literal(1).default(1) }),
@@ -90,25 +90,25 @@ export const elu = activationLayer(
   () => 'elu',
 );
 
-/** Over the last dimension; `attention` has its own. */
+/** Softmax over the last axis. */
 export const softmax = activationLayer(
   'softmax',
-  z.object({ axis: z.literal(-1, 'must be -1, the last').default(-1) }).transform(() => ({})),
+  z.object({ axis: z.literal(-1, 'must be -1 (the last axis)').default(-1) }).transform(() => ({})),
   (x, { core }) => core.softmax(x),
   () => 'softmax',
 );
 
-/** @param inWords the activation of a layer with these settings, as in `activationNames` where it is one of them */
+/** @param describe Returns a description of the activation, which is its name in `activationNames` if it has one. */
 function activationLayer<Config extends Record<string, unknown>>(
   prefix: string,
   schema: z.ZodType<Config>,
   compute: (x: Tensor, call: LayerCall) => Tensor,
-  inWords: (config: Config) => string,
+  describe: (config: Config) => string,
 ): Layer {
   return {
     prefix,
     specify: (config, inputShape) => ({ config: schema.parse(config), outputShape: inputShape, variables: [] }),
     call: ([x], call) => compute(x!, call),
-    activation: (config) => inWords(config as Config),
+    activation: (config) => describe(config as Config),
   };
 }

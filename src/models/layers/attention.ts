@@ -6,18 +6,18 @@ import { type Layer, type LayerCall, sideSchema, unusable } from './layer.ts';
 
 const schema = z.object({
   num_heads: sideSchema,
-  /** Whether a place sees only itself and those before it, as the next token asks for. */
+  /** Whether each position attends only to itself and earlier positions, as next-token prediction requires. */
   causal: z.boolean().default(false),
   use_bias: z.boolean().default(true),
   ...learningSettings,
 });
 
-/** Far below what a score can be, and far from what float32 cannot hold. */
-const UNSEEN = -1e9;
+/** Added to masked attention scores. Far below any real score, but safe from float32 overflow. */
+const MASKED_SCORE = -1e9;
 
 /**
- * Every place of a text takes up what others hold, by how well its query fits their keys, in several heads at once (Vaswani et al., Attention is
- * all you need, 2017, section 3.2). Queries, keys and values come of one kernel.
+ * Multi-head self-attention (Vaswani et al., "Attention is all you need", 2017, section 3.2). One weight matrix
+ * projects to queries, keys and values.
  */
 export const attention: Layer = {
   prefix: 'multi_head_attention',
@@ -25,9 +25,10 @@ export const attention: Layer = {
   specify(config, inputShape) {
     const { num_heads, causal, use_bias, trainable, deviation } = schema.parse(config);
     const [places, width] = inputShape as [number, number];
-    if (inputShape.length !== 2) throw unusable('input', `has the shape [${inputShape}] and must be [places, width]`);
-    if (width % num_heads !== 0)
+    if (inputShape.length !== 2) throw unusable('input', `expected the shape [length, width], got [${inputShape}]`);
+    if (width % num_heads !== 0) {
       throw unusable('num_heads', `is ${num_heads}, which does not divide the width ${width}`);
+    }
     const initializer = { mean: 0, deviation: deviation ?? 1 / Math.sqrt(width) };
     const kernel = (name: string, units: number) => ({
       name,
@@ -73,14 +74,14 @@ export const attention: Layer = {
   },
 };
 
-/** Every head's mixture of values, side by side, by rows that hold queries, keys and values. */
+/** Scaled dot-product attention. Each row of `qkv` holds a query, key and value. Returns the heads concatenated. */
 function attend(
   core: LayerCall['core'],
   qkv: Tensor,
   { places, heads, causal }: { places: number; heads: number; causal: boolean },
 ): Tensor2D {
-  const atOnce = fused(core, 'Attend', { x: qkv }, { places, heads, causal });
-  if (atOnce) return atOnce as Tensor2D;
+  const fusedResult = fused(core, 'Attend', { x: qkv }, { places, heads, causal });
+  if (fusedResult) return fusedResult as Tensor2D;
   const width = qkv.shape[1]! / 3;
   const [queries, keys, values] = core
     .split(qkv, 3, 1)
@@ -90,14 +91,14 @@ function attend(
     Tensor4D,
   ];
   const scores = core.mul(core.matMul(queries, keys, false, true), 1 / Math.sqrt(width / heads));
-  const seen = causal ? core.add(scores, ahead(core, places)) : scores;
-  const mixed = core.transpose(core.matMul(core.softmax(seen), values), [0, 2, 1, 3]);
+  const masked = causal ? core.add(scores, causalMask(core, places)) : scores;
+  const mixed = core.transpose(core.matMul(core.softmax(masked), values), [0, 2, 1, 3]);
   return core.reshape(mixed, [-1, width]);
 }
 
-/** [places, places]: zero where a row's place sees a column's. */
-function ahead(core: LayerCall['core'], places: number): Tensor {
+/** Returns the additive causal mask: 0 on and below the diagonal, `MASKED_SCORE` above it. */
+function causalMask(core: LayerCall['core'], places: number): Tensor {
   const mask = new Float32Array(places ** 2);
-  for (let row = 0; row < places; row++) mask.fill(UNSEEN, row * places + row + 1, (row + 1) * places);
+  for (let row = 0; row < places; row++) mask.fill(MASKED_SCORE, row * places + row + 1, (row + 1) * places);
   return core.tensor(mask, [places, places]);
 }

@@ -8,7 +8,7 @@ import { channelsOf, formatSchema, paddingSchema, type Sides, sidesSchema, windo
 
 const one = z.literal(1);
 const undilated = z
-  .union([one, z.tuple([one, one])], 'must be 1: TensorFlow.js has no gradient of a dilated convolution')
+  .union([one, z.tuple([one, one])], 'must be 1, because TensorFlow.js cannot differentiate dilated convolutions')
   .optional();
 
 const windowSettings = {
@@ -17,7 +17,7 @@ const windowSettings = {
   padding: paddingSchema,
   data_format: formatSchema,
   dilation_rate: undilated,
-  groups: z.literal(1, 'must be 1: TensorFlow.js has no grouped convolution').optional(),
+  groups: z.literal(1, 'must be 1, because TensorFlow.js does not support grouped convolutions').optional(),
   ...kernelSettings,
 };
 
@@ -25,7 +25,7 @@ const schema = z.object({ filters: sideSchema, ...windowSettings, ...madeSetting
 const depthSchema = z.object({ ...windowSettings, depth_multiplier: sideSchema.default(1) });
 const separableSchema = depthSchema.extend({ filters: sideSchema });
 
-/** Twice the variance that pooling does not halve, layer after layer, makes a start from which a swarm diverges. */
+/** Initialization gain. Without an activation, a gain of 2 would double the variance per layer and cause divergence. */
 const gainOf = (activation: unknown) => (activation === 'linear' ? 1 : 2);
 
 /** A two-dimensional convolution. */
@@ -36,7 +36,7 @@ export const convolution: Layer = {
     const settings = schema.parse(config);
     const { filters, kernel_size, strides, padding, activation } = settings;
     const channels = channelsOf(inputShape);
-    const outputShape = [...placesOf(inputShape, settings), filters];
+    const outputShape = [...outputSize(inputShape, settings), filters];
     return {
       config: { filters, kernel_size, strides, padding, ...keptSettings(settings), ...keptMadeSettings(settings) },
       outputShape,
@@ -49,8 +49,8 @@ export const convolution: Layer = {
   },
 
   /**
-   * TensorFlow.js computes a convolution in one with its bias and activation, and then both gradients or none: in LeNet-5 that of the
-   * image is a twelfth of the step. Where nobody wants it, it is computed in parts.
+   * The fused convolution in TensorFlow.js always computes the gradient of its input too, which is a twelfth of a
+   * LeNet-5 step. If no earlier layer is trainable, the unfused operations avoid that work.
    */
   call([x], call) {
     const { core, config, variables, mode, learnsBefore } = call;
@@ -58,11 +58,11 @@ export const convolution: Layer = {
     const shape = [...(kernel_size as number[]), x!.shape.at(-1)!, Number(filters)];
     const filter = madeKernel(call, shape) as Tensor4D;
     const bias = config['use_bias'] === true ? variables[1] : undefined;
-    const given = { x: x as Tensor4D, filter, ...placing(config) };
+    const given = { x: x as Tensor4D, filter, ...stridesAndPadding(config) };
     if (activation === 'linear' && mode === 'train' && !learnsBefore) {
       return withBias(core, core.conv2d(given.x, filter, given.strides, given.pad), bias);
     }
-    // Where a gradient is wanted, it computes the activation apart anyway, and the bias then, too.
+    // In training, fusing the activation does not help, because TensorFlow.js would split off activation and bias.
     const isFused = mode !== 'train' && ['linear', 'relu', 'elu'].includes(String(activation));
     const fused = isFused ? (activation as 'linear') : 'linear';
     const output = core.fused.conv2d({ ...given, ...(bias && { bias }), activation: fused });
@@ -70,7 +70,7 @@ export const convolution: Layer = {
   },
 };
 
-/** Each channel has filters of its own. */
+/** A depthwise convolution, which filters each channel separately. */
 export const depthwiseConvolution: Layer = {
   prefix: 'depthwise_conv2d',
 
@@ -78,7 +78,7 @@ export const depthwiseConvolution: Layer = {
     const settings = depthSchema.parse(config);
     const { kernel_size, strides, padding, activation, depth_multiplier } = settings;
     const channels = channelsOf(inputShape);
-    const outputShape = [...placesOf(inputShape, settings), channels * depth_multiplier];
+    const outputShape = [...outputSize(inputShape, settings), channels * depth_multiplier];
     return {
       config: { kernel_size, strides, padding, depth_multiplier, ...keptSettings(settings) },
       outputShape,
@@ -89,13 +89,13 @@ export const depthwiseConvolution: Layer = {
 
   call([x], { core, config, variables }) {
     const [filter, bias] = variables as [Tensor4D, Tensor?];
-    const { strides, pad } = placing(config);
+    const { strides, pad } = stridesAndPadding(config);
     const output = core.depthwiseConv2d(x as Tensor4D, filter, strides, pad);
     return activate(withBias(core, output, bias), config['activation'], core);
   },
 };
 
-/** A depthwise convolution, and one of single pixels after it. */
+/** A depthwise convolution followed by a pointwise (1x1) convolution. */
 export const separableConvolution: Layer = {
   prefix: 'separable_conv2d',
 
@@ -103,7 +103,7 @@ export const separableConvolution: Layer = {
     const settings = separableSchema.parse(config);
     const { filters, kernel_size, strides, padding, depth_multiplier, activation, trainable, use_bias } = settings;
     const channels = channelsOf(inputShape);
-    const places = placesOf(inputShape, settings);
+    const size = outputSize(inputShape, settings);
     const between = channels * depth_multiplier;
     const [depth] = depthVariables(channels, 1, { ...settings, use_bias: false });
     const point = kernelVariables([1, 1, between, filters], gainOf(activation), { ...settings, use_bias: false });
@@ -114,21 +114,21 @@ export const separableConvolution: Layer = {
     ];
     return {
       config: { filters, kernel_size, strides, padding, depth_multiplier, ...keptSettings(settings) },
-      outputShape: [...places, filters],
+      outputShape: [...size, filters],
       variables,
-      multiplyAdds: entriesOf(places) * between * (entriesOf(kernel_size) + filters),
+      multiplyAdds: entriesOf(size) * between * (entriesOf(kernel_size) + filters),
     };
   },
 
   call([x], { core, config, variables }) {
     const [depth, point, bias] = variables as [Tensor4D, Tensor4D, Tensor?];
-    const { strides, pad } = placing(config);
+    const { strides, pad } = stridesAndPadding(config);
     const spread = core.depthwiseConv2d(x as Tensor4D, depth, strides, pad);
     return activate(withBias(core, core.conv2d(spread, point, 1, 'valid'), bias), config['activation'], core);
   },
 };
 
-/** The way back of a convolution: with strides, a picture grows by them. */
+/** A transposed convolution, which upsamples an image by its strides. */
 export const transposedConvolution: Layer = {
   prefix: 'conv2d_transpose',
 
@@ -145,7 +145,7 @@ export const transposedConvolution: Layer = {
     return {
       config: { filters, kernel_size, strides, padding, ...keptSettings(settings) },
       outputShape,
-      // Its kernel is that of the convolution whose way back it is.
+      // The kernel has the shape of the forward convolution's kernel, so input and output channels are swapped.
       variables: [{ ...kernel!, shape: [...kernel_size, filters, channels] }, ...bias],
       multiplyAdds: entriesOf(inputShape) * entriesOf(kernel_size) * filters,
     };
@@ -153,7 +153,7 @@ export const transposedConvolution: Layer = {
 
   call([x], { core, config, variables }) {
     const [filter, bias] = variables as [Tensor4D, Tensor?];
-    const { strides, pad } = placing(config);
+    const { strides, pad } = stridesAndPadding(config);
     const [count, height, width] = x!.shape as [number, number, number];
     const sides = [height, width].map((side, axis) => {
       const length = side * strides[axis]!;
@@ -167,8 +167,8 @@ export const transposedConvolution: Layer = {
 
 type WindowSettings = z.infer<typeof depthSchema>;
 
-/** Rows and columns of the output. */
-function placesOf(
+/** Returns the height and width of the output. */
+function outputSize(
   inputShape: readonly number[],
   settings: Pick<WindowSettings, 'kernel_size' | 'strides' | 'padding'>,
 ): number[] {
@@ -176,7 +176,7 @@ function placesOf(
   if (padding === 'same' && strides.some((stride, axis) => stride > kernel_size[axis]!)) {
     throw unusable(
       'strides',
-      'must not be larger than the kernel where padding is same: backends pad differently there',
+      'must not exceed the kernel size with "same" padding, because backends would pad differently',
     );
   }
   return windowsOf(inputShape, kernel_size, settings);
@@ -190,7 +190,7 @@ function depthVariables(channels: number, gain: number, settings: WindowSettings
   return frozenIf(trainable === false, use_bias ? [kernel, biasOf(channels * depth_multiplier)] : [kernel]);
 }
 
-function placing(config: LayerSpec['config']): { strides: Sides; pad: 'valid' | 'same' } {
+function stridesAndPadding(config: LayerSpec['config']): { strides: Sides; pad: 'valid' | 'same' } {
   return { strides: config['strides'] as Sides, pad: config['padding'] as 'valid' | 'same' };
 }
 

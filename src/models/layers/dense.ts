@@ -6,18 +6,18 @@ import { frozenIf, keptSettings, kernelSettings, kernelVariables } from './kerne
 import { entriesOf, type Layer, type LayerCall, sideSchema } from './layer.ts';
 import { keptMadeSettings, madeKernel, madeSettings, madeVariables } from './reparameterized-weights.ts';
 
-/** What TensorFlow.js computes in one with a product, but where a gradient is wanted. */
+/** Activations that TensorFlow.js can fuse with a matrix product outside of training. */
 const FUSED: readonly unknown[] = ['linear', 'relu', 'elu'];
 
 const schema = z.object({
   units: sideSchema,
   ...kernelSettings,
   ...madeSettings,
-  /** Of an adapter: the layer learns through two thin kernels beside its own, which rests with its bias. */
+  /** Rank of a LoRA adapter. If set, the layer's weights and bias are frozen and two low-rank matrices are trained. */
   lora_rank: sideSchema.nullish().transform((rank) => rank ?? undefined),
 });
 
-/** Every unit sees all entries of the last dimension. */
+/** A fully connected layer, applied to the last axis. */
 export const dense: Layer = {
   prefix: 'dense',
 
@@ -35,7 +35,7 @@ export const dense: Layer = {
     };
     const multiplyAdds = entriesOf(inputShape) * units;
     if (rank === undefined) return { config: kept, outputShape, variables, multiplyAdds };
-    // The second begins at zero, so that the whole begins as the kernel alone (Hu et al., LoRA, ICLR 2022, section 4.1).
+    // B starts at zero, so the adapter initially has no effect (Hu et al., "LoRA", ICLR 2022, section 4.1).
     const down = { mean: 0, deviation: 1 / Math.sqrt(inputs) };
     return {
       config: kept,

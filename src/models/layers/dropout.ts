@@ -3,8 +3,8 @@ import { mixedBits } from '../../support/random.ts';
 import type { Layer } from './layer.ts';
 
 /**
- * Leaves out a share of the entries in training, others each time, and enlarges the rest to make up for them (Srivastava et al., JMLR 2014).
- * Which follows from seed and step, so that a run can be repeated.
+ * Inverted dropout (Srivastava et al., JMLR 2014). The mask is derived from the seed and the step, so runs are
+ * reproducible.
  */
 export const dropout: Layer = {
   prefix: 'dropout',
@@ -15,9 +15,10 @@ export const dropout: Layer = {
   call([x], { core, config, mode, seed }) {
     const rate = config['rate'] as number;
     if (mode !== 'train' || rate === 0) return x!;
-    const [least, kept] = [rate * 2 ** 32, 1 / (1 - rate)];
+    const threshold = rate * 2 ** 32;
+    const scale = 1 / (1 - rate);
     const mask = new Float32Array(x!.size);
-    for (let i = 0; i < mask.length; i++) mask[i] = mixedBits(seed, i) < least ? 0 : kept;
+    for (let i = 0; i < mask.length; i++) mask[i] = mixedBits(seed, i) < threshold ? 0 : scale;
     return core.mul(x!, core.tensor(mask, x!.shape));
   },
 };

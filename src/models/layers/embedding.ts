@@ -3,12 +3,12 @@ import * as z from 'zod';
 import { frozenIf, learningSettings } from './kernel.ts';
 import { entriesOf, type Layer, sideSchema, unusable } from './layer.ts';
 
-/** As GPT-2 has it. */
+/** Standard deviation of the initial embeddings, as in GPT-2. */
 const DEVIATION = 0.02;
 
 const embeddingSchema = z.object({ input_dim: sideSchema, output_dim: sideSchema, ...learningSettings });
 
-/** A learned row for each token: whole numbers become vectors. */
+/** A lookup table that maps token IDs to learned vectors. */
 export const embedding: Layer = {
   prefix: 'embedding',
   specify(config, inputShape) {
@@ -35,12 +35,12 @@ export const embedding: Layer = {
 
 const positionSchema = z.object({ ...learningSettings });
 
-/** Adds a learned row for each place of a text. */
+/** Adds a learned vector for each position in the sequence. */
 export const positionEmbedding: Layer = {
   prefix: 'position_embedding',
   specify(config, inputShape) {
     const { trainable, deviation } = positionSchema.parse(config);
-    if (inputShape.length !== 2) throw unusable('input', `has the shape [${inputShape}] and must be [places, width]`);
+    if (inputShape.length !== 2) throw unusable('input', `expected the shape [length, width], got [${inputShape}]`);
     const initializer = { mean: 0, deviation: deviation ?? DEVIATION };
     const table = { name: 'embeddings', shape: inputShape, role: 'embedding' as const, initializer };
     return {
@@ -54,7 +54,9 @@ export const positionEmbedding: Layer = {
 
 const tiedSchema = z.object({ units: sideSchema, tied_to: z.string().max(64) });
 
-/** How well a vector fits each token of an embedding, whose table it uses (Press, Wolf, Using the output embedding, EACL 2017). */
+/**
+ * An output layer that shares its weights with an embedding (Press and Wolf, "Using the output embedding", EACL 2017).
+ */
 export const tiedLogits: Layer = {
   prefix: 'tied_logits',
   specify(config, inputShape) {

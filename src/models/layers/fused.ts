@@ -1,7 +1,7 @@
 import type { Tensor } from '@tensorflow/tfjs-core';
 import type { LayerCall } from './layer.ts';
 
-/** What a backend may do at once: TensorFlow.js takes a dozen operations for each, and as many again for the gradient. */
+/** Operations that a backend may provide as one kernel. Unfused, each takes about a dozen operations per direction. */
 export type FusedOperation = 'Attend' | 'Gate' | 'Rectify' | 'NormaliseRows' | 'NormaliseColumns';
 
 export function gradientKernelOf(operation: FusedOperation): string {
@@ -9,8 +9,8 @@ export function gradientKernelOf(operation: FusedOperation): string {
 }
 
 /**
- * Has the backend do an operation at once, gradients of all inputs included. Null where it has no kernel for it: the layer then
- * puts it together.
+ * Runs a fused operation that is differentiable in all its inputs. Returns null if the backend has no kernel for it, in
+ * which case the layer composes it from basic operations.
  */
 export function fused(
   core: LayerCall['core'],

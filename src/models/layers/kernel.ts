@@ -3,20 +3,20 @@ import { type VariableSpec, zeros } from '../layout.ts';
 import { activationSchema } from './activation.ts';
 import { entriesOf } from './layer.ts';
 
-// What would act on parameters or loss beside the run's own rules: refused, rather than left out in silence.
-const absent = z.null('is not supported: weight decay and bounds belong to the run, not to a layer').optional();
+// Per-layer regularizers and constraints are rejected rather than silently ignored.
+const absent = z.null('per-layer regularizers and constraints are not supported (see training.weightDecay)').optional();
 
-/** Of a layer that learns: whether it does, and how far apart its weights begin. Both are left out where they are as usual. */
+/** Settings of every layer with trainable weights. Both parse to undefined if they have their default value. */
 export const learningSettings = {
   trainable: z
     .boolean()
     .optional()
     .transform((trains) => (trains === false ? false : undefined)),
-  /** Standard deviation of the kernel's start values; left out, it follows from the kernel's inputs. */
+  /** Standard deviation of the initial weights. By default it is derived from the fan-in. */
   deviation: z.number().positive().max(10).optional(),
 };
 
-/** Settings of every layer with a kernel. */
+/** Settings of dense and convolution layers. */
 export const kernelSettings = {
   activation: activationSchema.default('linear'),
   use_bias: z.boolean().default(true),
@@ -35,7 +35,7 @@ interface KernelSettings {
   readonly deviation?: number | undefined;
 }
 
-/** Those of the settings above that are kept, without what is as usual. */
+/** Returns the settings to store in the canonical topology. Optional ones are omitted if they have their default. */
 export function keptSettings({ activation, use_bias, trainable, deviation }: KernelSettings): Record<string, unknown> {
   return {
     activation,
@@ -46,11 +46,11 @@ export function keptSettings({ activation, use_bias, trainable, deviation }: Ker
 }
 
 /**
- * A kernel and, where it is used, a bias of its last dimension. Kernels begin normal with variance gain / fan-in; a convolution's
- * fan-in is that of its window.
+ * Returns the specs of a weight tensor and its optional bias. Weights are initialized from a normal distribution with
+ * variance `gain / fanIn`. A convolution's fan-in is its kernel size times its input channels.
  *
- * @param gain 2 makes up for the half that a ReLU behind the layer takes away (He et al., ICCV 2015, section 2.2); 1 is for what nothing
- *   non-linear follows (LeCun et al., "Efficient BackProp", 1998, section 4.6)
+ * @param gain Use 2 before a ReLU (He et al., ICCV 2015, section 2.2), and 1 if no nonlinearity follows (LeCun et al.,
+ * "Efficient BackProp", 1998, section 4.6).
  */
 export function kernelVariables(shape: readonly number[], gain: number, settings: KernelSettings): VariableSpec[] {
   const outputs = shape.at(-1)!;

@@ -5,60 +5,60 @@ import type { VariableSpec } from '../layout.ts';
 type Shape = readonly number[];
 
 /**
- * A class of layers that can be trained here. Each is defined in a file of this folder, and `layers.ts` has a line for it. Nobody
- * outside asks for a class: what is to be treated differently has another role.
+ * A supported layer type. Each is defined in this folder and registered in `layers.ts`. Code outside this folder should
+ * branch on a variable's `Role`, not on the layer type.
  */
 export interface Layer {
-  /** Layers are renamed `prefix_1`, `prefix_2`, ... in the order of the model. */
+  /** Layers are renamed to `prefix_1`, `prefix_2` and so on, in model order. */
   readonly prefix: string;
-  /** For a layer that takes several tensors at once. */
+  /** Set if the layer takes several inputs. */
   readonly merges?: true;
-  /** Throws a `ZodError` where the settings are not usable. */
+  /** Validates the settings and infers shapes and variables. Throws a `ZodError` if the settings are invalid. */
   specify(config: unknown, inputShape: Shape, ...others: Shape[]): LayerSpec;
-  /** The layer's output for a minibatch, in operations that TensorFlow.js can differentiate. */
+  /** The forward pass for a minibatch. It must use only operations that TensorFlow.js can differentiate. */
   call(inputs: readonly core.Tensor[], call: LayerCall): core.Tensor;
-  /** For a layer that is an activation and nothing else: that activation, in words. */
+  /** Set if the layer is only an activation. Returns a description of that activation. */
   readonly activation?: (config: LayerSpec['config']) => string;
-  /** For a layer that hands on the entries that it gets, in their order. */
+  /** Set if the layer changes only the shape of its input, not the values or their order. */
   readonly reshapes?: true;
 }
 
-/** What one layer makes of its input. Shapes are those of a single sample, without the batch dimension. */
+/** The shapes and variables of one layer. Shapes describe a single sample, without the batch dimension. */
 export interface LayerSpec {
-  /** The settings that matter, and no others. */
+  /** The validated settings, without those that have no effect. */
   readonly config: Readonly<Record<string, unknown>>;
   readonly outputShape: Shape;
-  /** The layer's variables, named within the layer, in Keras' order. */
+  /** The layer's variables in Keras order. Their names do not include the layer's name. */
   readonly variables: readonly VariableSpec[];
-  /** The shape of the first variable of the layer that `config.tied_to` names, which this one uses, too. */
+  /** For weight tying: the expected shape of the first variable of the layer named in `config.tied_to`. */
   readonly borrows?: Shape;
-  /** Products of an entry and a parameter that one sample takes forward; none where left out. */
+  /** Multiply-adds in the forward pass of one sample. Defaults to 0. */
   readonly multiplyAdds?: number;
 }
 
-/** All that a layer computes with beside its inputs. */
+/** The context of a layer's forward pass. */
 export interface LayerCall {
-  /** TensorFlow.js, handed to layers rather than imported by them: who only reads files does not load it. */
+  /** TensorFlow.js. It is passed in rather than imported, so that code that only reads model files does not load it. */
   readonly core: typeof core;
-  /** As `specify` returned it. */
+  /** The settings that `specify` returned. */
   readonly config: LayerSpec['config'];
-  /** One for each of `specify`'s. */
+  /** One tensor for each variable that `specify` returned. */
   readonly variables: readonly core.Tensor[];
   readonly mode: Mode;
-  /** Of this step and this layer, for what is drawn by chance. */
+  /** Random seed for this layer at this step, used by dropout. */
   readonly seed: number;
-  /** Whether anything before this layer learns. If not, nobody wants the gradient of its input. */
+  /** Whether any earlier layer is trainable. If not, the gradient of this layer's input is not needed. */
   readonly learnsBefore: boolean;
-  /** In the mode `measure`: takes down the value of a statistic, by the place of its variable. */
+  /** In `measure` mode, records the value of the statistic with the given variable index. */
   measured(variable: number, value: core.Tensor): void;
 }
 
-/** `measure` is how statistics over samples are made: nothing is drawn by chance, and each layer uses those of the samples at hand. */
+/** `measure` computes batch norm statistics: dropout is off, and each layer normalizes with the current batch. */
 export type Mode = 'train' | 'infer' | 'measure';
 
 /**
- * Entries of one sample at any layer, 16 MiB: a picture of 224 x 224 in 64 channels, or the logits of 64 places over a vocabulary of
- * 65,000, just fit.
+ * Maximum size of one sample's activations at any layer (16 MiB). It just fits a 224 x 224 image with 64 channels, or
+ * the logits of 64 tokens over a vocabulary of 65,000.
  */
 export const MAX_SAMPLE_ENTRIES = 2 ** 22;
 
@@ -68,13 +68,13 @@ export const shapeSchema = z
   .array(sideSchema)
   .min(1)
   .max(8)
-  .refine((shape) => entriesOf(shape) <= MAX_SAMPLE_ENTRIES, `must hold at most ${MAX_SAMPLE_ENTRIES} entries`);
+  .refine((shape) => entriesOf(shape) <= MAX_SAMPLE_ENTRIES, `must have at most ${MAX_SAMPLE_ENTRIES} elements`);
 
 export function entriesOf(shape: Shape): number {
   return shape.reduce((product, length) => product * length, 1);
 }
 
-/** A setting that cannot be used, as zod would say it. */
+/** Returns a `ZodError` for an invalid layer setting. */
 export function unusable(field: string, message: string): z.ZodError {
   return new z.ZodError([{ code: 'custom', path: [field], message, input: undefined }]);
 }

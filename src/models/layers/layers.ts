@@ -50,6 +50,6 @@ const members = [
   ['Softmax', softmax],
 ] as const satisfies readonly (readonly [string, Layer])[];
 
-/** Layers known to train on every backend, by their class name in a topology. */
+/** The supported layers by Keras class name. All of them train on every backend. */
 export const layers = new Map<string, Layer>(members);
 export type LayerName = (typeof members)[number][0];

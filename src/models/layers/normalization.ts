@@ -26,14 +26,14 @@ const schema = (rank: number) =>
     axis: z
       .union(
         [z.literal(-1), z.literal(rank), z.array(z.union([z.literal(-1), z.literal(rank)])).length(1)],
-        'must be the last',
+        'must be the last axis',
       )
       .optional(),
   });
 
 /**
- * Each channel with the mean and variance that it has in the minibatch (Ioffe, Szegedy, ICML 2015). What it has over many samples is a
- * statistic: each peer measures it where a model is scored or shipped.
+ * Batch normalization (Ioffe and Szegedy, ICML 2015). The moving mean and variance are not tracked during training.
+ * Each peer recomputes them before it evaluates or exports the model.
  */
 export const batchNormalization: Layer = {
   prefix: 'batch_normalization',
@@ -67,7 +67,7 @@ export const batchNormalization: Layer = {
   },
 };
 
-/** Each place of a sample by itself, over its last dimension (Ba, Kiros, Hinton, Layer normalization, 2016). */
+/** Layer normalization over the last axis (Ba, Kiros and Hinton, "Layer normalization", 2016). */
 export const layerNormalization: Layer = {
   prefix: 'layer_normalization',
   specify: (config, inputShape) => specifyNorm(schema(inputShape.length).parse(config), inputShape),
@@ -78,7 +78,7 @@ export const layerNormalization: Layer = {
   },
 };
 
-/** Channels of a sample in groups (Wu, He, ECCV 2018): no other sample matters, so it suits small minibatches. */
+/** Group normalization (Wu and He, ECCV 2018). Samples are normalized independently, so it suits small batches. */
 export const groupNormalization: Layer = {
   prefix: 'group_normalization',
   specify(config, inputShape) {
@@ -91,8 +91,10 @@ export const groupNormalization: Layer = {
   },
   call([x], call) {
     const { core, config, variables } = call;
-    const [count, groups, channels] = [x!.shape[0]!, config['groups'] as number, x!.shape.at(-1)!];
-    // A group's channels lie side by side in each place: they are brought into one row.
+    const count = x!.shape[0]!;
+    const groups = config['groups'] as number;
+    const channels = x!.shape.at(-1)!;
+    // Transpose so that all values of one sample's group form one row.
     const apart = core.transpose(core.reshape(x!, [count, -1, groups, channels / groups]), [0, 2, 1, 3]);
     const rows = core.reshape(apart, [count * groups, -1]);
     const normal = core.reshape(normalized(rows, 1, [], call), apart.shape);
@@ -114,7 +116,7 @@ function specifyNorm(given: z.infer<ReturnType<typeof schema>>, inputShape: read
   };
 }
 
-/** With what the layer has learned of gain and bias. */
+/** Applies the layer's learned scale and shift. */
 function scaled(normal: Tensor, learned: readonly Tensor[], { core, config }: LayerCall): Tensor {
   const { gain, bias } = named(learned, config);
   const wide = gain === undefined ? normal : core.mul(normal, gain);
@@ -126,7 +128,7 @@ function named(learned: readonly Tensor[], config: LayerCall['config']): { gain?
   return { ...(gain && { gain }), ...(bias && { bias }) };
 }
 
-/** A matrix with mean 0 and variance 1 along an axis, then `scaled`. */
+/** Normalizes a matrix to mean 0 and variance 1 along an axis, and applies the learned scale and shift. */
 function normalized(matrix: Tensor, axis: 0 | 1, learned: readonly Tensor[], call: LayerCall): Tensor {
   const { core, config } = call;
   const epsilon = config['epsilon'] as number;
@@ -136,8 +138,8 @@ function normalized(matrix: Tensor, axis: 0 | 1, learned: readonly Tensor[], cal
 }
 
 /**
- * The same of a backend's own operations. The gradient is taken in closed form: TensorFlow.js' own takes the statistics apart and spreads
- * them over the matrix again and again.
+ * Normalizes with basic operations, for backends without a fused kernel. The gradient is in closed form, because
+ * automatic differentiation would broadcast the statistics over the matrix many times.
  */
 function composed(core: LayerCall['core'], matrix: Tensor, axis: 0 | 1, epsilon: number): Tensor {
   const count = matrix.shape[axis]!;

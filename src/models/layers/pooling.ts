@@ -10,14 +10,12 @@ const schema = z.object({
   data_format: formatSchema,
 });
 
-/** The largest entry of each window. */
 export const maxPooling: Layer = {
   prefix: 'max_pooling2d',
   specify: (config, inputShape) => specifyPooling(config, inputShape),
   call: ([x], call) => call.core.maxPool(x as Tensor4D, ...windowsIn(call)),
 };
 
-/** The mean of each window. */
 export const averagePooling: Layer = {
   prefix: 'average_pooling2d',
   specify(config, inputShape) {
@@ -27,7 +25,7 @@ export const averagePooling: Layer = {
     if (reach[0]! > inputShape[0]! || reach[1]! > inputShape[1]!) {
       throw unusable(
         'padding',
-        'must be valid where windows reach over the edge: backends differ in the gradient there',
+        'must be "valid" if windows extend past the edge, because backends would compute different gradients',
       );
     }
     return spec;
@@ -35,18 +33,18 @@ export const averagePooling: Layer = {
   call: ([x], call) => call.core.avgPool(x as Tensor4D, ...windowsIn(call)),
 };
 
-/** The mean of each channel. */
+/** Averages each channel over the whole image. */
 export const globalAveragePooling = globalPooling('global_average_pooling2d', (x, core) => core.mean(x, [1, 2]));
 
-/** The largest entry of each channel. */
+/** Takes the maximum of each channel over the whole image. */
 export const globalMaxPooling = globalPooling('global_max_pooling2d', (x, core) => core.max(x, [1, 2]));
 
-/** The mean of all places of a text. */
+/** Averages over all positions of a sequence. */
 export const globalAveragePooling1d: Layer = {
   prefix: 'global_average_pooling1d',
   specify(config, inputShape) {
     z.object({ data_format: formatSchema }).parse(config);
-    if (inputShape.length !== 2) throw unusable('input', `has the shape [${inputShape}] and must be [places, width]`);
+    if (inputShape.length !== 2) throw unusable('input', `expected the shape [length, width], got [${inputShape}]`);
     return { config: {}, outputShape: [inputShape[1]!], variables: [] };
   },
   call: ([x], { core }) => core.mean(x!, 1),

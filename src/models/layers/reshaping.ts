@@ -12,7 +12,7 @@ export const flatten: Layer = {
   call: ([x], { core }) => core.reshape(x!, [x!.shape[0]!, -1]),
 };
 
-/** One side may be left open: it is what the others leave. */
+/** One dimension may be -1 or null, in which case it is inferred from the others. */
 const openSide = z
   .literal(-1)
   .or(z.null())
@@ -28,7 +28,7 @@ export const reshape: Layer = {
       const rest = entries / entriesOf(shape.map((side) => side ?? 1));
       return shape.filter((side) => side === null).length === 1 ? shape.map((side) => side ?? rest) : shape;
     });
-    const holding = shapeSchema.refine((shape) => entriesOf(shape) === entries, `must hold ${entries} entries`);
+    const holding = shapeSchema.refine((shape) => entriesOf(shape) === entries, `must have ${entries} elements`);
     const { target_shape } = z.object({ target_shape: closed.pipe(holding) }).parse(config);
     return { config: { target_shape }, outputShape: target_shape, variables: [] };
   },
@@ -57,7 +57,7 @@ const paddingSchema = z.object({
     ]),
 });
 
-/** Rows and columns of zeros around a picture. */
+/** Pads an image with rows and columns of zeros. */
 export const zeroPadding: Layer = {
   prefix: 'zero_padding2d',
   specify(config, inputShape) {

@@ -1,20 +1,20 @@
 import * as z from 'zod';
 import { MAX_SAMPLE_ENTRIES, sideSchema, unusable } from './layer.ts';
 
-/** Height and width; topologies may give one number for both. */
+/** Height and width. A topology may give one number for both. */
 export type Sides = [height: number, width: number];
 
 export const sidesSchema = z.union(
   [sideSchema.transform((side): Sides => [side, side]), z.tuple([sideSchema, sideSchema])],
-  `must be one side, or height and width, of 1 to ${MAX_SAMPLE_ENTRIES}`,
+  `must be an integer or [height, width], between 1 and ${MAX_SAMPLE_ENTRIES}`,
 );
 
 export const paddingSchema = z.enum(['valid', 'same']).default('valid');
 
-/** Keras and TensorFlow.js spell it differently. */
+/** Accepts both the Keras and the TensorFlow.js spelling. */
 export const formatSchema = z.enum(['channels_last', 'channelsLast'], 'must be channels_last').optional();
 
-/** How many windows there are in an image, in rows and columns. */
+/** Returns the output height and width of a sliding window over an image. */
 export function windowsOf(
   inputShape: readonly number[],
   size: Sides,
@@ -22,13 +22,14 @@ export function windowsOf(
 ): number[] {
   return size.map((side, axis) => {
     const corners = padding === 'same' ? inputShape[axis]! : inputShape[axis]! - side + 1;
-    if (corners < 1)
-      throw unusable('padding', `must be same where a window of ${size.join('x')} is larger than the image`);
+    if (corners < 1) {
+      throw unusable('padding', `must be "same", because the ${size.join('x')} window is larger than the image`);
+    }
     return Math.ceil(corners / strides[axis]!);
   });
 }
 
 export function channelsOf(inputShape: readonly number[]): number {
   if (inputShape.length === 3) return inputShape[2]!;
-  throw unusable('input', `has the shape [${inputShape}] and must be images, [height, width, channels]`);
+  throw unusable('input', `expected images of shape [height, width, channels], got [${inputShape}]`);
 }

@@ -65,7 +65,7 @@ describe.skipIf(!existsSync(built))('in a thread (built by npm run build)', () =
   const replicaThread = async (data = manifest.data, count = 1) => {
     const { ReplicaThreads }: ThreadModule = await import(built.href);
     const folders = { cacheFolder: 'nowhere', tensorflowFolder: 'nowhere' };
-    const init = { manifest: { ...manifest, data }, isShared: true, kernelThreads: 1, shippedFolder: null, ...folders };
+    const init = { manifest: { ...manifest, data }, isShared: true, kernelThreads: 1, modelFolder: null, ...folders };
     const thread = new ReplicaThreads(init, count);
     threads.push(thread);
     return thread;
