@@ -9,7 +9,7 @@ import type { SwarmClock } from './progress/swarm-clock.ts';
 import type { ReplicaHost, ReplicaScores, Shipped } from './replica/replica-host.ts';
 import type { FinishReason, RoundLoop } from './round-loop.ts';
 import type { Scoreboard } from './scoreboard.ts';
-import { hearVotes } from './target-vote.ts';
+import { collectVotes } from './target-vote.ts';
 
 export interface CompletionComponents {
   readonly clock: Clock;
@@ -40,7 +40,7 @@ export interface CompletionInit {
 /** A peer's saved model and its final scores. */
 export interface Outcome {
   readonly scores: ReplicaScores;
-  readonly shipped: Shipped;
+  readonly saved: Shipped;
 }
 
 /**
@@ -60,26 +60,26 @@ export class Completion {
   }
 
   /** Trains until the run is over, then leaves the swarm. */
-  async reach(): Promise<Outcome> {
+  async run(): Promise<Outcome> {
     const { clock, exchange, loop, plan, swarm, reporter } = this.#components;
     const { scoreboard, enter, leave } = this.#init;
     while (true) {
       const reason = await loop.run();
       const stopped = scoreboard.milestone(clock.nowMs());
-      await this.#linger(reason);
+      await this.#drain(reason);
       if (reason === 'asked') {
         // Save before evaluating, because the process may be killed soon after a stop request.
-        const shipped = await leave();
-        return { shipped, scores: await this.#judge() };
+        const saved = await leave();
+        return { saved, scores: await this.#evaluateFinal() };
       }
-      const scores = await this.#judge();
-      const holds = plan.judge(scores, swarm.samples());
-      const isReached = await this.#agree(holds, reason === 'target');
+      const scores = await this.#evaluateFinal();
+      const holds = plan.recordFinalScores(scores, swarm.samples());
+      const isReached = await this.#vote(holds, reason === 'target');
       if (isReached) scoreboard.converged(stopped);
-      if (isReached || reason !== 'target') return { scores, shipped: await leave() };
+      if (isReached || reason !== 'target') return { scores, saved: await leave() };
       reporter.warn('TARGET_LOST', 'the model no longer meets the target after the final updates; resuming training');
       // A peer that voted yes has announced the `left` state, so it needs a new origin to resume.
-      if (holds) await loop.renew();
+      if (holds) await loop.renewOrigin();
       this.isStopped = false;
       exchange.catchUp?.hurry(false);
       exchange.coordinator.resume?.();
@@ -91,13 +91,13 @@ export class Completion {
   async abandon(): Promise<Shipped> {
     const { replica } = this.#components;
     // The failure may have broken the compute backend. The weights can still be saved as they are.
-    await this.#linger('failed').catch(() => {});
+    await this.#drain('failed').catch(() => {});
     await replica.rollBack().catch(() => {});
     return replica.ship();
   }
 
   /** Waits until all live peers have the same updates, or until the drain times out. */
-  async #linger(reason: FinishReason | 'failed'): Promise<void> {
+  async #drain(reason: FinishReason | 'failed'): Promise<void> {
     const { clock, members, exchange, loop, reporter } = this.#components;
     const { planned, enter, announce } = this.#init;
     const { inbox, source, catchUp, coordinator } = exchange;
@@ -127,7 +127,7 @@ export class Completion {
   }
 
   /** Evaluates the model in the form in which it would be saved. */
-  async #judge(): Promise<ReplicaScores> {
+  async #evaluateFinal(): Promise<ReplicaScores> {
     const { replica, swarm } = this.#components;
     const swarmSamples = swarm.samples();
     const scores = await replica.evaluate('final', swarmSamples);
@@ -136,13 +136,13 @@ export class Completion {
   }
 
   /** Announces this peer's vote on the target, and returns the majority's result. */
-  async #agree(holds: boolean, mayGoOn: boolean): Promise<boolean> {
+  async #vote(holds: boolean, mayGoOn: boolean): Promise<boolean> {
     const { clock, members, exchange, loop, plan, swarm } = this.#components;
     const { planned, signal, enter, announce } = this.#init;
     const goesOn = !holds && mayGoOn;
-    if (goesOn) await loop.renew();
+    if (goesOn) await loop.renewOrigin();
     enter(goesOn ? 'ready' : 'left');
     const verdict = () => plan.verdict(members, exchange.inbox.taken.digest(), swarm.samples());
-    return (await hearVotes({ clock, members }, { planned, verdict, announce, signal })) ?? holds;
+    return (await collectVotes({ clock, members }, { planned, verdict, announce, signal })) ?? holds;
   }
 }

@@ -10,32 +10,32 @@ import type { Members } from './membership/members.ts';
  * The drain timeout is a base time plus a time per planned peer. A healthy swarm drains in well under a second, and a
  * broken one never does. With 64 peers evaluating on one machine, some still lacked updates after 20 s.
  */
-const LINGER_MS = 15_000;
-const LINGER_MS_PER_PEER = 500;
+const DRAIN_TIMEOUT_MS = 15_000;
+const DRAIN_TIMEOUT_MS_PER_PEER = 500;
 
-export function lingerMs(plannedPeers: number): number {
-  return LINGER_MS + LINGER_MS_PER_PEER * plannedPeers;
+export function drainTimeoutMs(plannedPeers: number): number {
+  return DRAIN_TIMEOUT_MS + DRAIN_TIMEOUT_MS_PER_PEER * plannedPeers;
 }
 
 /** The drain timeout of a peer that leaves alone. Slurm and Kubernetes kill a process 30 s after signaling it. */
-const MAX_LINGER_ALONE_MS = 10_000;
+const DRAIN_TIMEOUT_ALONE_MS = 10_000;
 
 /**
  * A draining peer repeats its status message at this interval, because gossip can lose messages. The interval grows
  * with the swarm, since every peer receives every status message.
  */
-const RETELL_MS = 2_000;
-const RETELL_MS_PER_PEER = 20;
+const REANNOUNCE_MS = 2_000;
+const REANNOUNCE_MS_PER_PEER = 20;
 
-export function retellMs(plannedPeers: number): number {
-  return RETELL_MS + RETELL_MS_PER_PEER * plannedPeers;
+export function reannounceMs(plannedPeers: number): number {
+  return REANNOUNCE_MS + REANNOUNCE_MS_PER_PEER * plannedPeers;
 }
 
 /**
  * A peer that is stopped early waits this long in case others are being stopped too. Peers that are stopped together
  * then finish with the same updates.
  */
-export const TOGETHER_MS = 1_000;
+export const STOP_GRACE_MS = 1_000;
 
 export interface GracefulShutdownComponents {
   readonly clock: Clock;
@@ -73,16 +73,16 @@ export async function shutDownGracefully(
   init: GracefulShutdownInit,
 ): Promise<boolean> {
   const { clock, members, inbox, source } = components;
-  const mostMs = lingerMs(init.planned);
-  const patience = new Timeout(clock, init.alone ? Math.min(MAX_LINGER_ALONE_MS, mostMs) : mostMs);
+  const mostMs = drainTimeoutMs(init.planned);
+  const timeout = new Timeout(clock, init.alone ? Math.min(DRAIN_TIMEOUT_ALONE_MS, mostMs) : mostMs);
   /** The digests announced during this drain. A peer that has resumed training had matched one of them. */
-  const told = new Set<string>();
+  const announced = new Set<string>();
   const covered = (member: Member) => {
     const { name, status, past } = member;
     if (init.published() === 0 && inbox.arrived.isEmpty()) return true;
     const applied = status?.applied;
     const before = applied ? undefined : past[0]?.applied?.digest;
-    if (before !== undefined && told.has(before)) return true;
+    if (before !== undefined && announced.has(before)) return true;
     // Compare the update counts first, because that is cheaper than computing a digest.
     if (applied?.updates === inbox.taken.total() && applied.digest === inbox.taken.digest()) return true;
     // Do not wait for a quiet peer. It may be dead, and in a large swarm the failure detector can take a minute.
@@ -99,34 +99,34 @@ export async function shutDownGracefully(
     ({ status }) => status === null || inbox.taken.get(status.origin) >= status.published,
   );
   const areCovered = forAllLive(members, covered);
-  let isTold = false;
+  let isAnnounced = false;
   const tasks = new PeriodicTasks(clock);
   const again = new Notifier();
-  tasks.every(retellMs(init.planned), () => {
-    isTold = false;
+  tasks.every(reannounceMs(init.planned), () => {
+    isAnnounced = false;
     again.notify();
   });
   init.announce();
-  if (init.alone && members.live().length > 0) await sleep(clock, TOGETHER_MS);
+  if (init.alone && members.live().length > 0) await sleep(clock, STOP_GRACE_MS);
   try {
-    while (!patience.isOver) {
+    while (!timeout.isOver) {
       if (init.waiting()) {
         await init.absorb();
-        isTold = false;
+        isAnnounced = false;
         continue;
       }
-      if (!isTold && hasAll()) {
+      if (!isAnnounced && hasAll()) {
         init.announce();
-        told.add(inbox.taken.digest());
-        isTold = true;
+        announced.add(inbox.taken.digest());
+        isAnnounced = true;
       }
       if (areCovered()) return true;
-      await firstNotified([inbox.arrivals, members.changes, source.progress, again, patience]);
+      await firstNotified([inbox.arrivals, members.changes, source.progress, again, timeout]);
     }
     return false;
   } finally {
     tasks.stop();
-    patience.cancel();
+    timeout.cancel();
   }
 }
 

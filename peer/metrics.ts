@@ -18,7 +18,7 @@ const PROGRESS_MS = 1_000;
 /** The interval grows with the swarm, so that all peers together emit at most 100 progress events per second. */
 const PROGRESS_MS_PER_PEER = 10;
 /** In larger swarms, progress events omit the per-peer fields, which would dominate their size. */
-const MAX_TOLD_PEERS = 64;
+const MAX_REPORTED_PEERS = 64;
 
 /** The components that hold a peer's counters and progress. */
 export interface Metrics {
@@ -63,7 +63,7 @@ export function progressIntervalMs(plannedPeers: number): number {
 }
 
 /** Returns the scores that events and reports include. */
-export function toldScores({ accuracy, loss, error }: Scores): ToldScores {
+export function reportedScores({ accuracy, loss, error }: Scores): ToldScores {
   return { accuracy: accuracy ?? null, loss, ...(error !== undefined && { error }) };
 }
 
@@ -83,11 +83,11 @@ export function progressOf(metrics: Metrics, scores: ReplicaScores | null): Prog
     bytesReceived,
     updateAgeSeconds: delays.ageSeconds(),
     published: publishedBy(network.self, inbox),
-    applied: members.contributing() > MAX_TOLD_PEERS ? null : appliedOfOthers(network.self, inbox.taken.entries()),
+    applied: members.contributing() > MAX_REPORTED_PEERS ? null : appliedOfOthers(network.self, inbox.taken.entries()),
     members: members.contributing(),
     lookahead: counters.lookahead,
     footprint: footprintOf(metrics),
-    clockLeadsMs: members.contributing() > MAX_TOLD_PEERS ? null : clockLeads(members),
+    clockLeadsMs: members.contributing() > MAX_REPORTED_PEERS ? null : clockLeads(members),
   };
 }
 
@@ -114,7 +114,7 @@ export function reportOf(
     samples: swarm.own,
     localSteps: counters.localSteps,
     ...(counters.rounds > 0 && { trainingLoss: counters.loss }),
-    ...toldScores(scores),
+    ...reportedScores(scores),
     latentAccuracy: scores.latentAccuracy ?? scores.accuracy ?? null,
     computeSeconds: counters.computeMs / 1000,
     codecSeconds: counters.codecMs / 1000,

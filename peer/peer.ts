@@ -19,7 +19,7 @@ import { EventReporter } from './events/event-reporter.ts';
 import type { MemoryUse, PeerEvent, PeerReport } from './events/events.ts';
 import { duplicateFailure } from './exchange/duplicate-identity.ts';
 import { Exchange } from './exchange/exchange.ts';
-import { isInStep } from './exchange/strategy.ts';
+import { isSynchronous } from './exchange/strategy.ts';
 import { Connector } from './membership/connector.ts';
 import type { Member, MemberChange } from './membership/member.ts';
 import { Members } from './membership/members.ts';
@@ -132,9 +132,9 @@ export class Peer {
         dialsAll: !gossips,
         lacks: (origin, sequence) => this.#exchange.lacks(origin, sequence),
         onAdmitted: (peer) => this.#exchange.feeds?.follow(peer),
-        onMentioned: (origin, sequence) => this.#exchange.told(origin, sequence),
+        onMentioned: (origin, sequence) => this.#exchange.onMissing(origin, sequence),
         onRefused: (peer, error) => reporter.warn(error.code, `rejected peer ${peer}: ${error.message}`),
-        onOutOfReach: (peer) => reporter.outOfReach(members.get(peer)!),
+        onOutOfReach: (peer) => reporter.unreachable(members.get(peer)!),
         onBanned: (peer) =>
           reporter.warn('PEER_SHUNNED', `temporarily banned peer ${peer} for sending invalid messages`),
       },
@@ -167,7 +167,7 @@ export class Peer {
       },
     );
     const { inbox, log, feeds } = this.#exchange;
-    this.#plan = new EvaluationPlan(config, isInStep(strategy, config.exchange));
+    this.#plan = new EvaluationPlan(config, isSynchronous(strategy, config.exchange));
     this.metrics = { network, members, inbox, log, feeds, swarm, ...meters };
     this.#scoreboard = new Scoreboard(this.metrics, reporter, config.target);
     this.#checkpoints = new Checkpointer(
@@ -255,8 +255,8 @@ export class Peer {
       },
     );
     this.#tasks.every(progressIntervalMs(config.peers), () => this.#scoreboard.progress());
-    const { scores, shipped } = await this.#completion.reach().catch((error) => this.#fail(error));
-    const { file, replicaBytes } = shipped;
+    const { scores, saved } = await this.#completion.run().catch((error) => this.#fail(error));
+    const { file, replicaBytes } = saved;
     const denseBytes = 4 * config.totalParameters;
     const rest = { file, replicaBytes, denseBytes, invalidMessages: this.#reporter.invalidMessages };
     const report = reportOf(this.metrics, scores, await this.#replica.sumState(), rest);
@@ -280,17 +280,17 @@ export class Peer {
     // While the peer is joining, the bootstrap dials the join addresses.
     this.#neighbors.tend(this.#state === 'joining' ? [] : this.#init.join);
     // Send pending acknowledgments, because a peer that is shutting down waits for them.
-    this.#exchange.inbox.tell();
+    this.#exchange.inbox.acknowledge();
     this.#conflicts.findRivals(this.#clock.nowMs());
   }
 
   async #leave(): Promise<Shipped> {
     this.#state = 'left';
     this.#board.stop();
-    await this.#checkpoints.now();
-    const shipped = await this.#replica.ship();
-    if (shipped.problem !== undefined) this.#reporter.warn('REPLICA_NOT_WRITTEN', shipped.problem);
-    return shipped;
+    await this.#checkpoints.saveNow();
+    const saved = await this.#replica.ship();
+    if (saved.problem !== undefined) this.#reporter.warn('REPLICA_NOT_WRITTEN', saved.problem);
+    return saved;
   }
 
   #scored(scores: ReplicaScores, swarmSamples: number): void {

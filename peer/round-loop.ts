@@ -83,12 +83,12 @@ export class RoundLoop {
       const reason = this.#reasonToFinish();
       if (reason === 'target') this.#stoppedAtRound = counters.rounds;
       if (reason !== null) return reason;
-      await this.#keepWithinBound();
+      await this.#enforceStalenessBound();
       if (exchange.catchUp?.ready) await this.absorb();
       const { frame } = await this.#round();
       exchange.endRound(frame);
-      await checkpoints.keepUp();
-      if (this.#init.strategy.isCollective) await this.#keepWithinBound();
+      await checkpoints.saveIfDue();
+      if (this.#init.strategy.isCollective) await this.#enforceStalenessBound();
       if (plan.isDue(swarm.samples(), members)) await this.#evaluate();
     }
   }
@@ -107,9 +107,9 @@ export class RoundLoop {
     const { origin } = identity;
     if (catchUp?.ready) reporter.drifted(await catchUp.adopt());
     // The previous checkpoint's shared sum contains updates that will now be published again, so replace it.
-    if (identity.origin !== origin) await checkpoints.now();
+    if (identity.origin !== origin) await checkpoints.saveNow();
     const arrived = this.#takeArrived();
-    inbox.tell();
+    inbox.acknowledge();
     reporter.drifted(await replica.absorb(arrived));
   }
 
@@ -117,7 +117,7 @@ export class RoundLoop {
    * Switches to a new origin and keeps all updates. This is required before returning to an earlier `PeerState`,
    * because other peers ignore a backward state change within one origin.
    */
-  async renew(): Promise<void> {
+  async renewOrigin(): Promise<void> {
     const { replica, inbox } = this.#components;
     const { identity } = this.#init;
     const next = identity.drawOrigin();
@@ -165,7 +165,7 @@ export class RoundLoop {
    * Enforces the staleness bound. Training pauses while a live subscriber has too many unacknowledged updates, or while
    * this peer is too far behind another. Received updates are still applied.
    */
-  async #keepWithinBound(): Promise<void> {
+  async #enforceStalenessBound(): Promise<void> {
     const { clock, inbox, members, exchange, counters } = this.#components;
     const { source, catchUp, coordinator } = exchange;
     const { config, identity } = this.#init;
@@ -176,10 +176,10 @@ export class RoundLoop {
     const behind = () =>
       coordinator.isBlocking || source.backlog(published(), isAwaited, clock.nowMs()) >= config.exchange.staleness;
     // Acknowledge before waiting. Otherwise two peers could wait for each other's acknowledgments.
-    if (behind()) inbox.tell();
+    if (behind()) inbox.acknowledge();
     const late = new Timeout(clock, LATE_MS);
     while ((behind() || catchUp?.isStale) && this.#reasonToFinish() === null) {
-      if (late.isOver) this.#warnOfLate(published());
+      if (late.isOver) this.#warnOfSlowPeers(published());
       if (this.waiting) await this.absorb();
       else await firstNotified([inbox.arrivals, source.progress, members.changes, late, ...moves], this.#end);
     }
@@ -188,7 +188,7 @@ export class RoundLoop {
   }
 
   /** Warns once about each peer that is blocking this round. */
-  #warnOfLate(published: number): void {
+  #warnOfSlowPeers(published: number): void {
     const { clock, members, exchange, reporter } = this.#components;
     const { source } = exchange;
     for (const member of members.live()) {

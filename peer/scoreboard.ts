@@ -1,6 +1,6 @@
 import type { Goal } from '../src/tasks/metrics.ts';
 import type { EventReporter } from './events/event-reporter.ts';
-import { type Metrics, progressOf, toldScores } from './metrics.ts';
+import { type Metrics, progressOf, reportedScores } from './metrics.ts';
 import type { ReplicaScores } from './replica/replica-host.ts';
 
 /** The time and the counters at which this peer saw the swarm reach its target. */
@@ -40,7 +40,7 @@ export class Scoreboard {
     this.#reporter.say({
       type: 'evaluation',
       swarmSamples,
-      ...toldScores(scores),
+      ...reportedScores(scores),
       latentAccuracy,
       whole,
       tookSeconds,

@@ -60,7 +60,7 @@ export async function startUp(components: StartupComponents, init: StartupInit):
   const parameters = config.totalParameters;
   reporter.say({ type: 'ready', shard: shard.number, parameters, backend, shardSamples, testSamples });
   const ready = (isCaughtUp: boolean) => {
-    if (isCaughtUp) catchUp?.levelled();
+    if (isCaughtUp) catchUp?.onFeedsCaughtUp();
     enter('ready');
   };
   if (!(await bootstrap.meetAll(ready))) {

@@ -1,10 +1,10 @@
 import type { Clock } from '../src/support/clock.ts';
 import { firstNotified, Notifier, Timeout } from '../src/support/notifier.ts';
 import { PeriodicTasks } from '../src/support/periodic-tasks.ts';
-import { lingerMs, retellMs } from './graceful-shutdown.ts';
+import { drainTimeoutMs, reannounceMs } from './graceful-shutdown.ts';
 import type { Members } from './membership/members.ts';
 
-export interface VerdictInit {
+export interface VoteInit {
   /** The planned number of peers, including this one. */
   readonly planned: number;
   /** Returns whether a majority of the final models meet the target, or null if the vote is still undecided. */
@@ -21,27 +21,27 @@ export interface VerdictInit {
  *
  * @returns The result, or null if too few peers voted before the timeout.
  */
-export async function hearVotes(
+export async function collectVotes(
   { clock, members }: { readonly clock: Clock; readonly members: Members },
-  { planned, verdict, announce, signal }: VerdictInit,
+  { planned, verdict, announce, signal }: VoteInit,
 ): Promise<boolean | null> {
-  const patience = new Timeout(clock, lingerMs(planned));
+  const timeout = new Timeout(clock, drainTimeoutMs(planned));
   const again = new Notifier();
   const tasks = new PeriodicTasks(clock);
-  tasks.every(retellMs(planned), () => {
+  tasks.every(reannounceMs(planned), () => {
     announce();
     // Count again, because no message signals that a peer has gone quiet and should no longer be waited for.
     again.notify();
   });
   try {
-    while (!signal.aborted && !patience.isOver) {
+    while (!signal.aborted && !timeout.isOver) {
       const found = verdict();
       if (found !== null) return found;
-      await firstNotified([members.changes, again, patience], signal);
+      await firstNotified([members.changes, again, timeout], signal);
     }
     return verdict();
   } finally {
     tasks.stop();
-    patience.cancel();
+    timeout.cancel();
   }
 }

@@ -20,7 +20,7 @@ import type { Members } from '../membership/members.ts';
 import { framesOfSum } from './local-frames.ts';
 
 /** The timeout for all peers to join the collective, and for the last reduction to finish. */
-const PATIENCE_MS = 30_000;
+const TIMEOUT_MS = 30_000;
 
 /** Transforms the sum of a round's updates in place, in fixed point and identically on every peer. */
 export type OuterStep = (sum: Int32Array) => void;
@@ -40,10 +40,10 @@ export function reducingBy(sum: SumName, createOuterStep?: (size: number) => Out
       feeds,
       roundEnded: (update) => feeds.published(update!.origin, update!.bytes),
       get isBlocking() {
-        return feeds.isAdding;
+        return feeds.isReducing;
       },
       get isLockstep() {
-        return feeds.isOfAll;
+        return feeds.isActive;
       },
       pause: () => feeds.dissolve(),
     };
@@ -89,7 +89,7 @@ export class Collective implements Feeds {
   #turn = 0;
   #adding: Promise<void> = Promise.resolve();
   /** Whether a reduction is in progress. The next round must wait for it. */
-  isAdding = false;
+  isReducing = false;
 
   /** Registers a protocol handler, so it must be called before the network starts. */
   constructor(components: CollectiveComponents, init: CollectiveInit) {
@@ -128,14 +128,14 @@ export class Collective implements Feeds {
   }
 
   /** Whether the collective is still active, so that all peers have the same weights after each round. */
-  get isOfAll(): boolean {
+  get isActive(): boolean {
     return !this.#end.signal.aborted;
   }
 
   /** Starts a reduction with the update that this peer has just published. */
   published(origin: OriginKey, bytes: Uint8Array): void {
     if (this.#end.signal.aborted) return;
-    this.isAdding = true;
+    this.isReducing = true;
     this.#adding = this.#add(origin, bytes);
   }
 
@@ -144,9 +144,9 @@ export class Collective implements Feeds {
    * this peer's last update.
    */
   async dissolve(): Promise<void> {
-    const patience = new Timeout(this.#components.clock, PATIENCE_MS);
-    await Promise.race([this.#adding, patience.wait()]);
-    patience.cancel();
+    const timeout = new Timeout(this.#components.clock, TIMEOUT_MS);
+    await Promise.race([this.#adding, timeout.wait()]);
+    timeout.cancel();
     this.#release();
   }
 
@@ -174,7 +174,7 @@ export class Collective implements Feeds {
       this.#init.outerStep?.(total);
       // This peer has already applied its own update.
       subtractFrom(total, delta.values);
-      requireSound(total, shares, this.#peers);
+      validateSum(total, shares, this.#peers);
       for (const [origin, sumFrame] of framesOfSum(shares.slice(1), total, frame, inbox.arrived)) {
         inbox.acceptUnlogged(origin, sumFrame);
       }
@@ -182,7 +182,7 @@ export class Collective implements Feeds {
       if (!isFailure(error)) throw error;
       this.#release();
     }
-    this.isAdding = false;
+    this.isReducing = false;
     inbox.arrivals.notify();
   }
 
@@ -192,12 +192,12 @@ export class Collective implements Feeds {
    */
   async #gather(): Promise<PeerName[]> {
     const { network, clock, members, inbox, identity } = this.#components;
-    const patience = new Timeout(clock, PATIENCE_MS);
+    const timeout = new Timeout(clock, TIMEOUT_MS);
     const isWhole = () => members.live().length + 1 >= this.#init.planned;
-    while (!isWhole() && !patience.isOver && !this.#end.signal.aborted) {
-      await firstNotified([members.changes, patience], this.#end.signal);
+    while (!isWhole() && !timeout.isOver && !this.#end.signal.aborted) {
+      await firstNotified([members.changes, timeout], this.#end.signal);
     }
-    patience.cancel();
+    timeout.cancel();
     const published = inbox.taken.get(identity.origin);
     const hasBegun = members.live().some(({ status }) => (status?.published ?? 0) > published);
     if (!isWhole() || hasBegun) this.#release();
@@ -233,7 +233,7 @@ export class Collective implements Feeds {
  * Validates a sum, which any peer that forwarded it may have altered. The sum has the same bounds as a single update.
  * Throws MESSAGE_INVALID.
  */
-function requireSound(sum: Int32Array, shares: readonly Share[], peers: readonly PeerName[]): void {
+function validateSum(sum: Int32Array, shares: readonly Share[], peers: readonly PeerName[]): void {
   const invalid = (field: string, problem: string) =>
     new MurmurError({ code: 'MESSAGE_INVALID', message: 'sum', field, problem });
   const names = new Set(shares.map(({ origin }) => peerOf(origin)));

@@ -2,7 +2,7 @@ import { denseFp32Code } from '../../src/codecs/dense-fp32.ts';
 import type { UpdateCode } from '../../src/codecs/update-code.ts';
 import type { Strategy } from '../exchange/strategy.ts';
 import type { PublisherComponents } from '../replica/publisher.ts';
-import { type PartCoder, PartitionPublisher } from '../strategies/partition-publisher.ts';
+import { type PartEncoder, PartitionPublisher } from '../strategies/partition-publisher.ts';
 
 /** Synchronous SGD without compression: every peer sends every step to every other peer in float32. */
 export const dense: Strategy = {
@@ -18,7 +18,7 @@ export const dense: Strategy = {
 export function allEntries(
   { config: { layout }, replica, entries }: PublisherComponents,
   code: UpdateCode = denseFp32Code,
-): PartCoder {
+): PartEncoder {
   return async ({ range }) => {
     await entries.whole(range);
     const { residual, unit } = replica;

@@ -109,6 +109,6 @@ export function decodeCheckpoint(bytes: Uint8Array, parameters: number): Checkpo
 }
 
 /** Creates the error for a state folder or file that cannot be used. */
-export function unusable(path: string, problem: string, hint: string): MurmurError {
+export function stateError(path: string, problem: string, hint: string): MurmurError {
   return new MurmurError({ code: 'STATE_UNUSABLE', path, problem, hint });
 }

@@ -14,14 +14,14 @@ import {
   decodeCheckpoint,
   encodeCheckpoint,
   maxCheckpointBytes,
-  unusable,
+  stateError,
 } from './checkpoint-format.ts';
 import { parseSavedManifest, resumeConflict } from './saved-manifest.ts';
 
 /** The default interval between checkpoints. A crash loses little, because most of a peer's progress is published. */
 export const DEFAULT_CHECKPOINT_SECONDS = 15;
 
-export interface CheckpointsComponents {
+export interface CheckpointerComponents {
   readonly clock: Clock;
   readonly replica: ReplicaHost;
   /** Null if checkpoints are disabled. */
@@ -31,7 +31,7 @@ export interface CheckpointsComponents {
   readonly reporter: EventReporter;
 }
 
-export interface CheckpointsInit {
+export interface CheckpointerInit {
   readonly manifest: RunDescription;
   readonly peer: PeerName;
   /** If the shard is not known yet, it is taken from the checkpoint. */
@@ -43,13 +43,13 @@ export interface CheckpointsInit {
 
 /** Loads a peer's checkpoint at startup, creates new ones between rounds, and writes them in the background. */
 export class Checkpointer {
-  readonly #components: CheckpointsComponents;
-  readonly #init: CheckpointsInit;
+  readonly #components: CheckpointerComponents;
+  readonly #init: CheckpointerInit;
   #lastMs: number;
   #writing: Promise<void> | null = null;
   #found: Checkpoint | null = null;
 
-  constructor(components: CheckpointsComponents, init: CheckpointsInit) {
+  constructor(components: CheckpointerComponents, init: CheckpointerInit) {
     this.#components = components;
     this.#init = init;
     this.#lastMs = components.clock.nowMs();
@@ -58,7 +58,7 @@ export class Checkpointer {
   /** Reads the latest checkpoint. Throws STATE_UNUSABLE if it is corrupt or belongs to a different run. */
   async load(): Promise<void> {
     const { store } = this.#components;
-    if (store !== null) this.#found = await sound(store.place, this.#load(store));
+    if (store !== null) this.#found = await withCheckpointPath(store.place, this.#load(store));
   }
 
   /** Whether the replica will start from a checkpoint. */
@@ -76,35 +76,39 @@ export class Checkpointer {
     const checkpoint = this.#found;
     this.#found = null;
     if (store === null) return replica.start(null);
-    const info = await sound(store.place, replica.start(checkpoint?.replica ?? null));
+    const info = await withCheckpointPath(store.place, replica.start(checkpoint?.replica ?? null));
     this.#lastMs = clock.nowMs();
     if (checkpoint === null) return info;
-    this.#refuseOneTooMany(info.vector, store.place);
+    this.#checkRestartLimit(info.vector, store.place);
     counters.rounds = checkpoint.rounds;
-    swarm.toldOfSelf(checkpoint.samples);
-    for (const [name, samples] of checkpoint.samplesOfOthers) swarm.rumored(name, samples);
+    swarm.recordOwn(checkpoint.samples);
+    for (const [name, samples] of checkpoint.samplesOfOthers) swarm.recordSecondhand(name, samples);
     const { rounds, samples } = checkpoint;
     reporter.say({ type: 'restored', rounds, samples, tookSeconds: (clock.nowMs() - startMs) / 1000 });
     return info;
   }
 
   /** Fails if the peer has used all its origins, because other peers would silently drop its updates. */
-  #refuseOneTooMany(vector: ReplicaInfo['vector'], place: string): void {
+  #checkRestartLimit(vector: ReplicaInfo['vector'], place: string): void {
     const own = vector.filter(([origin]) => peerOf(origin) === this.#init.peer);
     if (own.length < MAX_INCARNATIONS) return;
     const hint = 'use an empty --state folder to join as a new peer';
-    throw unusable(place, `this peer has been started ${own.length} times, which is the limit for one identity`, hint);
+    throw stateError(
+      place,
+      `this peer has been started ${own.length} times, which is the limit for one identity`,
+      hint,
+    );
   }
 
   /** Creates a checkpoint if one is due and the previous one has been written. Call it between rounds. */
-  async keepUp(): Promise<void> {
+  async saveIfDue(): Promise<void> {
     const { store, clock } = this.#components;
     if (store === null || this.#writing !== null) return;
     if (clock.nowMs() - this.#lastMs >= this.#init.everyMs) await this.#make(store);
   }
 
   /** Creates a checkpoint immediately and waits until it is written. */
-  async now(): Promise<void> {
+  async saveNow(): Promise<void> {
     const { store } = this.#components;
     if (store === null) return;
     await this.#writing;
@@ -126,7 +130,7 @@ export class Checkpointer {
     this.#requireSameRun(checkpoint, store.place);
     shard.known ??= checkpoint.shard;
     if (checkpoint.shard === shard.known) return checkpoint;
-    throw unusable(
+    throw stateError(
       store.place,
       `was written for shard ${checkpoint.shard}, but this peer has shard ${shard.known}`,
       hint,
@@ -139,12 +143,12 @@ export class Checkpointer {
     if (manifestJson === null) {
       const problem = 'was written with a different manifest, and its older format does not record which field differs';
       const hint = 'resume once with the original manifest to upgrade it; limits and target may change after that';
-      throw unusable(place, problem, hint);
+      throw stateError(place, problem, hint);
     }
     const conflict = resumeConflict(parseSavedManifest(manifestJson), manifest);
     if (conflict === null) return;
     const hint = `only limits, target and evaluation may change on resume; for a new run from these weights, set start=${place} and use an empty --state folder`;
-    throw unusable(place, conflict, hint);
+    throw stateError(place, conflict, hint);
   }
 
   /** Creates a checkpoint and starts writing it. Returns as soon as training can continue. */
@@ -180,11 +184,11 @@ export class Checkpointer {
 }
 
 /** Converts a MESSAGE_INVALID error from `action` to a STATE_UNUSABLE error that names the checkpoint file. */
-async function sound<T>(place: string, action: Promise<T>): Promise<T> {
+async function withCheckpointPath<T>(place: string, action: Promise<T>): Promise<T> {
   try {
     return await action;
   } catch (error) {
     if (!isFailure(error, 'MESSAGE_INVALID')) throw error;
-    throw unusable(place, error.message, 'use an empty --state folder to join as a new peer');
+    throw stateError(place, error.message, 'use an empty --state folder to join as a new peer');
   }
 }

@@ -3,7 +3,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { type Disk, DRAFT_PREFIX } from '../../src/support/disk.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
-import { type CheckpointStore, unusable } from './checkpoint-format.ts';
+import { type CheckpointStore, stateError } from './checkpoint-format.ts';
 
 /** A generous limit. A private key takes about 70 bytes. */
 const MAX_KEY_BYTES = 4096;
@@ -36,7 +36,7 @@ export class StateFolder {
       for (const name of drafts) await rm(join(folder, name), { recursive: true, force: true });
     } catch (error) {
       if (isFailure(error)) throw error;
-      throw unusable(
+      throw stateError(
         folder,
         `cannot be used (${codeOf(error)})`,
         'make sure that the folder is writable and the disk is not full, or use a different --state folder',
@@ -48,15 +48,15 @@ export class StateFolder {
   /** Returns the stored identity key. If there is none, generates one with `draw` and stores it. */
   async key<T>({ draw, read }: { draw: () => Promise<Uint8Array>; read: (bytes: Uint8Array) => T }): Promise<T> {
     const path = join(this.#folder, 'identity.key');
-    let bytes = await usable(path, this.#disk.read(path, MAX_KEY_BYTES));
+    let bytes = await withStateErrors(path, this.#disk.read(path, MAX_KEY_BYTES));
     if (bytes === null) {
       bytes = await draw();
-      await usable(path, this.#disk.replace(path, bytes, KEY_MODE));
+      await withStateErrors(path, this.#disk.replace(path, bytes, KEY_MODE));
     }
     try {
       return read(bytes);
     } catch {
-      throw unusable(path, 'is not a valid private key', 'use an empty --state folder to join as a new peer');
+      throw stateError(path, 'is not a valid private key', 'use an empty --state folder to join as a new peer');
     }
   }
 
@@ -70,20 +70,20 @@ function checkpointFile(disk: Disk, folder: string): CheckpointStore {
   const place = join(folder, 'checkpoint');
   return {
     place,
-    load: (maxBytes) => usable(place, disk.read(place, maxBytes)),
-    save: (checkpoint) => usable(place, disk.replace(place, checkpoint)),
+    load: (maxBytes) => withStateErrors(place, disk.read(place, maxBytes)),
+    save: (checkpoint) => withStateErrors(place, disk.replace(place, checkpoint)),
   };
 }
 
 /** Converts a disk error from `action` to STATE_UNUSABLE, because the original error is worded for data sets. */
-async function usable<T>(path: string, action: Promise<T>): Promise<T> {
+async function withStateErrors<T>(path: string, action: Promise<T>): Promise<T> {
   try {
     return await action;
   } catch (error) {
     if (!isFailure(error)) throw error;
     const { failure } = error;
     const problem = failure.code === 'DATA_CORRUPT' ? failure.problem : 'cannot be read or written';
-    throw unusable(path, problem, failure.code === 'DATA_MISSING' ? failure.hint : 'use a different --state folder');
+    throw stateError(path, problem, failure.code === 'DATA_MISSING' ? failure.hint : 'use a different --state folder');
   }
 }
 
@@ -179,7 +179,7 @@ async function removeStale(path: string, content: string): Promise<void> {
 
 function inUse(path: string, { pid, host }: Holder): MurmurError {
   const hint = `give each peer its own --state folder, or delete ${path} if that process is no longer running`;
-  return unusable(path, `the folder is in use by process ${pid} on ${host}`, hint);
+  return stateError(path, `the folder is in use by process ${pid} on ${host}`, hint);
 }
 
 function codeOf(error: unknown): string | undefined {

@@ -13,7 +13,7 @@ import type { DelayMeter } from '../progress/delay-meter.ts';
 import type { ExchangeSetting } from '../replica/publisher.ts';
 import type { RoundOutput } from '../replica/replica-host.ts';
 import { LinkCapacity } from './link-capacity.ts';
-import { RoundMeter, type RoundsSeen } from './round-meter.ts';
+import { RoundMeter, type RoundStatistics } from './round-meter.ts';
 import { TransitMeter } from './transit-meter.ts';
 import { bytesPerSecondOf, type Conditions, frameBytesOf, LOW_DENSITY, tune } from './tune.ts';
 
@@ -178,7 +178,7 @@ class AutoControl implements ExchangeControl {
 }
 
 /** Returns the ratio of actual to predicted egress, from the measured frame size and number of copies sent. */
-function correctionOf({ length, copies }: RoundsSeen, receivers: number): number {
+function correctionOf({ length, copies }: RoundStatistics, receivers: number): number {
   const quotient = (length * (copies ?? receivers)) / receivers;
   return Math.min(MAX_CORRECTION, Math.max(1 / MAX_CORRECTION, quotient));
 }

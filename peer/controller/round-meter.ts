@@ -7,10 +7,10 @@ const MEMORY_MS = 3_000;
 /** Gossip needs a longer time constant. Its rounds are long, and subscriptions come in waves 10 to 20 s apart. */
 const GOSSIP_MEMORY_MS = 30_000;
 /** With gossip, this many initial measurements are skipped, because they include one-time subscription traffic. */
-const MEETINGS = 2;
+const GOSSIP_WARMUP_DECISIONS = 2;
 
 /** Statistics of the rounds since the last decision. */
-export interface RoundsSeen {
+export interface RoundStatistics {
   readonly stepMs: number;
   /** The time per round outside the local steps, including evaluations. */
   readonly restMs: number;
@@ -46,16 +46,16 @@ export class RoundMeter {
   #residualShares = 0;
   #residualMs = 0;
   #publishedBytes = 0;
-  #foretoldBytes = 0;
+  #predictedBytes = 0;
   /** The traffic counters at the last decision. */
   #traffic: Traffic;
   #acceptedBytes: number;
   readonly #gossips: boolean;
   /** The number of initial measurements that remain to be skipped. */
-  #meetings: number;
-  readonly #lengths: FadingQuotient;
-  readonly #copies = new FadingQuotient(MEMORY_MS);
-  readonly #others: FadingQuotient;
+  #warmupLeft: number;
+  readonly #lengths: DecayingRatio;
+  readonly #copies = new DecayingRatio(MEMORY_MS);
+  readonly #others: DecayingRatio;
 
   constructor({ network, inbox }: Metered, gossips: boolean) {
     this.#network = network;
@@ -63,9 +63,9 @@ export class RoundMeter {
     this.#traffic = network.traffic();
     this.#acceptedBytes = inbox.acceptedBytes;
     this.#gossips = gossips;
-    this.#meetings = gossips ? MEETINGS : 0;
-    this.#lengths = new FadingQuotient(gossips ? GOSSIP_MEMORY_MS : MEMORY_MS);
-    this.#others = new FadingQuotient(gossips ? GOSSIP_MEMORY_MS : MEMORY_MS);
+    this.#warmupLeft = gossips ? GOSSIP_WARMUP_DECISIONS : 0;
+    this.#lengths = new DecayingRatio(gossips ? GOSSIP_MEMORY_MS : MEMORY_MS);
+    this.#others = new DecayingRatio(gossips ? GOSSIP_MEMORY_MS : MEMORY_MS);
   }
 
   /** Starts counting bytes from now. */
@@ -75,18 +75,18 @@ export class RoundMeter {
   }
 
   /** Records a round. `predictedBytes` is the size that its frame was predicted to have. */
-  ended({ localSteps, computeMs, residualShare, residualMs, frame }: RoundOutput, foretoldBytes: number): void {
+  ended({ localSteps, computeMs, residualShare, residualMs, frame }: RoundOutput, predictedBytes: number): void {
     this.rounds++;
     this.#localSteps += localSteps;
     this.#computeMs += computeMs;
     this.#residualShares += residualShare;
     this.#residualMs += residualMs;
     this.#publishedBytes += frame?.bytes.length ?? 0;
-    this.#foretoldBytes += foretoldBytes;
+    this.#predictedBytes += predictedBytes;
   }
 
   /** Returns and resets the statistics. At least one round must have ended since the last call. */
-  take(elapsedMs: number, blockedMs: number): RoundsSeen {
+  take(elapsedMs: number, blockedMs: number): RoundStatistics {
     const sentBytes = this.#weigh(elapsedMs);
     // Assume at least one millisecond per round, in case the clock is coarse.
     const activeMs = Math.max(this.rounds, elapsedMs - blockedMs);
@@ -102,7 +102,7 @@ export class RoundMeter {
     };
     this.begin();
     this.#publishedBytes = 0;
-    this.#foretoldBytes = 0;
+    this.#predictedBytes = 0;
     this.rounds = 0;
     this.#localSteps = 0;
     this.#computeMs = 0;
@@ -115,9 +115,9 @@ export class RoundMeter {
   #weigh(elapsedMs: number): number {
     const { bytesSent, bytesReceived, sentByKind } = this.#network.traffic();
     const sentBytes = bytesSent - this.#traffic.bytesSent;
-    this.#lengths.add(this.#publishedBytes, this.#foretoldBytes, elapsedMs);
-    if (this.#meetings > 0) {
-      this.#meetings--;
+    this.#lengths.add(this.#publishedBytes, this.#predictedBytes, elapsedMs);
+    if (this.#warmupLeft > 0) {
+      this.#warmupLeft--;
     } else if (this.#gossips) {
       const othersUpdates = this.#inbox.acceptedBytes - this.#acceptedBytes - this.#publishedBytes;
       this.#others.add(bytesReceived - this.#traffic.bytesReceived - othersUpdates, elapsedMs, elapsedMs);
@@ -134,7 +134,7 @@ export class RoundMeter {
  * The ratio of two exponentially decaying sums. Unlike a mean of ratios, it stays accurate if the numerator and the
  * denominator are counted at different times.
  */
-export class FadingQuotient {
+export class DecayingRatio {
   readonly #memoryMs: number;
   #dividend = 0;
   #divisor = 0;

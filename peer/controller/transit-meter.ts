@@ -1,5 +1,5 @@
 /** The maximum number of unacknowledged updates to track. It is well above any practical staleness bound. */
-const REMEMBERED = 4096;
+const MAX_TRACKED_UPDATES = 4096;
 /** The window over which the acknowledgment rate is measured. */
 const RATE_SPAN_MS = 3_000;
 /** The usual transit time is the minimum over the current and the previous window of this length. */
@@ -25,7 +25,7 @@ export class TransitMeter {
   #formerShortestMs = Number.POSITIVE_INFINITY;
   #spanStartMs = Number.NEGATIVE_INFINITY;
   /** Recent acknowledgments, each with the cumulative size of the updates acknowledged so far. */
-  readonly #words: { readonly atMs: number; readonly bytes: number }[] = [];
+  readonly #acks: { readonly atMs: number; readonly bytes: number }[] = [];
   #takenBytes = 0;
 
   published(sequence: number, bytes: number, nowMs: number): void {
@@ -33,7 +33,7 @@ export class TransitMeter {
     if (sequence <= this.#newest) this.#restart();
     this.#newest = sequence;
     this.#departures.push({ sequence, atMs: nowMs, bytes });
-    if (this.#departures.length > REMEMBERED) this.#departures.shift();
+    if (this.#departures.length > MAX_TRACKED_UPDATES) this.#departures.shift();
   }
 
   /** @param taken The highest sequence number that each subscriber has acknowledged. */
@@ -44,9 +44,9 @@ export class TransitMeter {
     const arrived = this.#departures.filter(({ sequence }) => sequence <= median);
     this.#departures = this.#departures.slice(arrived.length);
     for (const { bytes } of arrived) this.#takenBytes += bytes;
-    this.#words.push({ atMs: nowMs, bytes: this.#takenBytes });
+    this.#acks.push({ atMs: nowMs, bytes: this.#takenBytes });
     // Always keep two acknowledgments, however old, so that a rate can be computed.
-    while (this.#words.length > 2 && nowMs - this.#words[1]!.atMs > RATE_SPAN_MS) this.#words.shift();
+    while (this.#acks.length > 2 && nowMs - this.#acks[1]!.atMs > RATE_SPAN_MS) this.#acks.shift();
     const last = arrived.at(-1);
     if (last !== undefined) this.#transit(nowMs - last.atMs, nowMs);
   }
@@ -56,8 +56,8 @@ export class TransitMeter {
    * acknowledgments, because they are batched and the time since the last one would lower the rate.
    */
   takenBytesPerSecond(): number | null {
-    const first = this.#words[0];
-    const last = this.#words.at(-1);
+    const first = this.#acks[0];
+    const last = this.#acks.at(-1);
     if (first === undefined || last === undefined || first === last) return null;
     return (1000 * (last.bytes - first.bytes)) / (last.atMs - first.atMs);
   }
@@ -67,10 +67,10 @@ export class TransitMeter {
    *
    * @param ackDelayMs The longest time for which a subscriber may delay an acknowledgment.
    */
-  excessMs(patienceMs: number, nowMs: number): number {
+  excessMs(ackDelayMs: number, nowMs: number): number {
     const usualMs = Math.min(this.#shortestMs, this.#formerShortestMs);
     const oldest = this.#departures[0];
-    const overdueMs = oldest === undefined ? 0 : nowMs - oldest.atMs - patienceMs;
+    const overdueMs = oldest === undefined ? 0 : nowMs - oldest.atMs - ackDelayMs;
     // Before the first acknowledgment, the usual transit time is unknown and counts as zero.
     return Math.max(0, Math.max(this.#latestMs ?? 0, overdueMs) - (Number.isFinite(usualMs) ? usualMs : 0));
   }

@@ -116,7 +116,7 @@ export function tune(current: ExchangeSetting, conditions: Conditions): Exchange
   }
   const filled = fillingDensity(rungs[at]!, conditions);
   // The density may rise to fill the gap to a faster rung. The first rung has none, and a higher density gains little.
-  const most = at === 0 && !conditions.isBudget ? HIGH_DENSITY : mostDensity(conditions);
+  const most = at === 0 && !conditions.isBudget ? HIGH_DENSITY : maxDensity(conditions);
   const density = Math.min(most, Math.max(MIN_DENSITY, filled));
   const enough = conditions.residualShare < LITTLE_LEFT && rungs[at]!.partitions === current.partitions;
   return { ...rungs[at]!, density: enough ? Math.min(density, current.density) : density };
@@ -131,7 +131,7 @@ function lowDensity(rung: Rung, { parameters, ageSteps }: Conditions): number {
 /** Finds by bisection the highest permitted density at which a rung stays within the allowed rate. */
 function fillingDensity(rung: Rung, conditions: Conditions): number {
   let low = MIN_DENSITY / 2;
-  let high = mostDensity(conditions);
+  let high = maxDensity(conditions);
   for (let n = 0; n < BISECTIONS; n++) {
     const density = (low + high) / 2;
     if (bytesPerSecondOf({ ...rung, density }, conditions) > conditions.bytesPerSecond) high = density;
@@ -141,6 +141,6 @@ function fillingDensity(rung: Rung, conditions: Conditions): number {
 }
 
 /** Returns the maximum density. A configured budget may be used in full, up to dense updates. */
-function mostDensity({ isBudget }: Conditions): number {
+function maxDensity({ isBudget }: Conditions): number {
   return isBudget ? 1 : MAX_DENSITY;
 }

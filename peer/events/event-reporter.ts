@@ -13,7 +13,7 @@ type MemberChange = Extract<PeerEvent, { type: 'member' }>['state'];
 type EventBody<E> = E extends unknown ? Omit<E, 'atMs' | 'peer'> : never;
 
 /** The maximum number of warnings about invalid messages per peer, so that a broken peer cannot fill the disk. */
-const TOLD_PER_PEER = 5;
+const MAX_WARNINGS_PER_PEER = 5;
 /** The maximum number of peers whose warnings are tracked. */
 const MAX_COUNTED_PEERS = 4096;
 
@@ -42,7 +42,7 @@ export class EventReporter {
   readonly #emit: (event: PeerEvent) => void;
   invalidMessages = 0;
   #discardedRounds = 0;
-  readonly #told = new Map<PeerName, number>();
+  readonly #warningCounts = new Map<PeerName, number>();
 
   constructor(clock: Clock, init: { self: PeerName; emit: (event: PeerEvent) => void }) {
     this.#clock = clock;
@@ -85,7 +85,7 @@ export class EventReporter {
   }
 
   /** Warns that another peer is alive but cannot be dialed. */
-  outOfReach(member: Member): void {
+  unreachable(member: Member): void {
     this.warn(
       'PEER_UNREACHABLE',
       `cannot reach ${describePeer(aboutOf(member))}, so other peers will relay its updates; check for a firewall between the two machines`,
@@ -111,9 +111,10 @@ export class EventReporter {
   /** Counts and reports a message that was dropped because it was malformed or violated its protocol. */
   readonly invalid = (from: PeerName, problem: string): void => {
     this.invalidMessages++;
-    const told = this.#told.get(from) ?? (this.#told.size < MAX_COUNTED_PEERS ? 0 : TOLD_PER_PEER);
-    if (told >= TOLD_PER_PEER) return;
-    this.#told.set(from, told + 1);
+    const count =
+      this.#warningCounts.get(from) ?? (this.#warningCounts.size < MAX_COUNTED_PEERS ? 0 : MAX_WARNINGS_PER_PEER);
+    if (count >= MAX_WARNINGS_PER_PEER) return;
+    this.#warningCounts.set(from, count + 1);
     this.warn('MESSAGE_INVALID', `dropped an invalid message from ${from}: ${problem}`);
   };
 }

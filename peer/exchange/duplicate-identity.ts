@@ -10,9 +10,9 @@ const APART_MS = 1_000;
  * Detects another process that is running with this peer's identity, for example because a `--state` folder was copied.
  * Such a process keeps publishing updates after this one has started.
  */
-export class DuplicateWatch {
+export class DuplicateDetector {
   readonly #startMs: number;
-  #heardMs = Number.NEGATIVE_INFINITY;
+  #lastUpdateMs = Number.NEGATIVE_INFINITY;
   #updates = 0;
 
   constructor(startMs: number) {
@@ -22,9 +22,9 @@ export class DuplicateWatch {
   /**
    * Records an update under this peer's name that this process did not publish. Returns true if a clash is confirmed.
    */
-  heard(publishedAtMs: number, nowMs: number): boolean {
-    if (publishedAtMs < this.#startMs + MARGIN_MS || nowMs - this.#heardMs < APART_MS) return false;
-    this.#heardMs = nowMs;
+  record(publishedAtMs: number, nowMs: number): boolean {
+    if (publishedAtMs < this.#startMs + MARGIN_MS || nowMs - this.#lastUpdateMs < APART_MS) return false;
+    this.#lastUpdateMs = nowMs;
     return ++this.#updates >= UPDATES;
   }
 }

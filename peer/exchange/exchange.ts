@@ -29,7 +29,7 @@ import type { SwarmClock } from '../progress/swarm-clock.ts';
 import type { ArrivedFrame, ReplicaHost, RoundOutput } from '../replica/replica-host.ts';
 import { CatchUp } from '../sync/catch-up.ts';
 import type { Coordinator, CreateCoordinator } from './coordinator.ts';
-import { DuplicateWatch } from './duplicate-identity.ts';
+import { DuplicateDetector } from './duplicate-identity.ts';
 
 /**
  * The default log size as a multiple of the model size. A peer that is further behind is better off with a snapshot.
@@ -100,7 +100,7 @@ export class Exchange {
   constructor(components: ExchangeComponents, init: ExchangeInit) {
     const { config, strategy, logBytes, onInvalid, onDuplicate, announce } = init;
     const { network, clock, identity, members, connector, swarm, reporter } = components;
-    const { exchange, layout, maxUpdateNorm: longest } = config;
+    const { exchange, layout, maxUpdateNorm: maxNorm } = config;
     const unit = fixedPointUnit(exchange.latticeBits);
     const admits = (peer: PeerName) => connector.admits(peer);
     this.#components = components;
@@ -120,20 +120,20 @@ export class Exchange {
         onInvalid,
       },
     );
-    const duplicates = new DuplicateWatch(clock.nowMs());
+    const duplicates = new DuplicateDetector(clock.nowMs());
     const onArrival = (origin: OriginKey, { samples, publishedAtMs }: Frame) => {
       // Wake the subscribers that this update is relayed to. Any topology relays the updates of a peer that has left.
       const peer = this.source.logGrew(origin);
       // An update shows that its publisher is alive, and updates are more frequent than status messages.
       if (this.fingerTable !== null) members.seen(peer);
-      if (identity.isOfAnotherProcess(origin) && duplicates.heard(publishedAtMs, clock.nowMs())) onDuplicate();
-      if (identity.isFormer(origin)) swarm.toldOfSelf(samples);
-      else swarm.told(peer, samples);
+      if (identity.isOfAnotherProcess(origin) && duplicates.record(publishedAtMs, clock.nowMs())) onDuplicate();
+      if (identity.isFormer(origin)) swarm.recordOwn(samples);
+      else swarm.recordPeer(peer, samples);
     };
     const plain = components.reader ?? new FrameReader(layout, unit);
     const guard = { run: manifestDigest(config.manifest), signer: network.signer };
-    const reader = longest === null ? plain : new GuardedReader(plain, { ...guard, longest });
-    if (longest !== null) {
+    const reader = maxNorm === null ? plain : new GuardedReader(plain, { ...guard, longest: maxNorm });
+    if (maxNorm !== null) {
       this.expulsions = new Expulsions(
         { members, connector, reporter },
         { self: identity.peer, planned: config.peers, announce },
@@ -216,7 +216,7 @@ export class Exchange {
    * Called when another peer has more updates from `origin` than this one. The origin may belong to a peer that has
    * left, or to an earlier process of this peer.
    */
-  told(origin: OriginKey, sequence: number): void {
+  onMissing(origin: OriginKey, sequence: number): void {
     const { identity } = this.#components;
     if (identity.isFormer(origin)) this.feeds?.follow(identity.peer);
     this.feeds?.told(origin, sequence);

@@ -17,6 +17,6 @@ export interface Strategy extends PublishingPolicy {
 }
 
 /** Whether peers wait for each other after every round, so that one peer's pause delays all of them. */
-export function isInStep({ isCollective = false }: Strategy, { staleness }: ExchangeConfig): boolean {
+export function isSynchronous({ isCollective = false }: Strategy, { staleness }: ExchangeConfig): boolean {
   return isCollective || staleness === 1;
 }

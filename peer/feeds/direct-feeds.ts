@@ -32,7 +32,7 @@ export class DirectFeeds implements Feeds {
   readonly #stop = new AbortController();
   readonly #tasks = new Map<PeerName, Promise<void>>();
   /** The peers whose feed has caught up since the last `hold`. */
-  readonly #level = new Set<PeerName>();
+  readonly #caughtUp = new Set<PeerName>();
   /** The open feeds and their sources. */
   readonly #open = new Map<AbortController, PeerName>();
   /** The number of active holds. `#timesHeld` also counts the released ones. */
@@ -51,7 +51,7 @@ export class DirectFeeds implements Feeds {
 
   follow(owner: PeerName): void {
     if (this.#tasks.has(owner) || this.#tasks.size >= MAX_PEERS || this.#stop.signal.aborted) return;
-    this.#tasks.set(owner, this.#keep(owner));
+    this.#tasks.set(owner, this.#followLoop(owner));
   }
 
   told(origin: OriginKey): void {
@@ -59,7 +59,7 @@ export class DirectFeeds implements Feeds {
   }
 
   reaches(owner: PeerName): boolean {
-    return this.#level.has(owner);
+    return this.#caughtUp.has(owner);
   }
 
   get count(): number {
@@ -73,7 +73,7 @@ export class DirectFeeds implements Feeds {
   hold(): () => void {
     this.#holds++;
     this.#timesHeld++;
-    this.#level.clear();
+    this.#caughtUp.clear();
     for (const end of this.#open.keys()) end.abort();
     return () => {
       this.#holds--;
@@ -86,28 +86,28 @@ export class DirectFeeds implements Feeds {
     await Promise.all(this.#tasks.values());
   }
 
-  async #keep(owner: PeerName): Promise<void> {
+  async #followLoop(owner: PeerName): Promise<void> {
     const { signal } = this.#stop;
-    let vain = 0;
+    let emptyTries = 0;
     for (let turn = 0; !signal.aborted; ) {
       const source = this.#sourceOf(owner, turn);
       if (this.#holds > 0 || source === null) {
         await firstNotified([this.#released, this.#members.changes], signal);
         continue;
       }
-      const { failed, hasBrought, held } = await this.#feed(owner, source);
+      const { failed, hasDelivered, held } = await this.#feed(owner, source);
       // Retry immediately if the feed was only held, or if the owner has become reachable.
-      const isOther = held || (source !== owner && this.#isThere(owner));
+      const isOther = held || (source !== owner && this.#isReachable(owner));
       // For a live but unreachable owner, keep the relay that delivered updates. Otherwise try the next source.
-      const isRelayed = this.#members.isLive(owner) && !this.#isThere(owner);
-      if (!isRelayed || !hasBrought) turn++;
-      vain = hasBrought || isOther || isRelayed ? 0 : vain + 1;
+      const isRelayed = this.#members.isLive(owner) && !this.#isReachable(owner);
+      if (!isRelayed || !hasDelivered) turn++;
+      emptyTries = hasDelivered || isOther || isRelayed ? 0 : emptyTries + 1;
       if (isOther) continue;
       // Try every live peer once before backing off.
-      const doublings = Math.max(0, vain - this.#members.live().length);
-      const retryMs = hasBrought ? RETRY_MS : Math.min(RETRY_MS, FIRST_RETRY_MS * 2 ** vain);
+      const doublings = Math.max(0, emptyTries - this.#members.live().length);
+      const retryMs = hasDelivered ? RETRY_MS : Math.min(RETRY_MS, FIRST_RETRY_MS * 2 ** emptyTries);
       const isBack = await this.#pause(owner, (failed ? retryMs : ROTATE_MS) * 2 ** Math.min(doublings, 16));
-      if (isBack) vain = 0;
+      if (isBack) emptyTries = 0;
     }
   }
 
@@ -120,9 +120,9 @@ export class DirectFeeds implements Feeds {
     const timeout = new Timeout(this.#clock, Math.min(MAX_WAIT_MS, waitMs));
     const holds = this.#timesHeld;
     let isBack = false;
-    for (let wasThere = this.#isThere(owner); !signal.aborted && !timeout.isOver && !isBack; ) {
+    for (let wasThere = this.#isReachable(owner); !signal.aborted && !timeout.isOver && !isBack; ) {
       await firstNotified([this.#members.changes, this.#released, timeout], signal);
-      const isThere = this.#isThere(owner);
+      const isThere = this.#isReachable(owner);
       isBack = (isThere && !wasThere) || this.#timesHeld > holds;
       wasThere = isThere;
     }
@@ -130,21 +130,21 @@ export class DirectFeeds implements Feeds {
     return isBack;
   }
 
-  #isThere(owner: PeerName): boolean {
+  #isReachable(owner: PeerName): boolean {
     return this.#members.isLive(owner) && this.#network.connected.has(owner);
   }
 
   /** Returns the owner if it is reachable, and otherwise the next connected peer in turn. */
   #sourceOf(owner: PeerName, turn: number): PeerName | null {
     const { connected } = this.#network;
-    if (this.#isThere(owner)) return owner;
+    if (this.#isReachable(owner)) return owner;
     const others = this.#members.live().filter(({ name }) => name !== owner && connected.has(name));
     return others.length > 0 ? others[turn % others.length]!.name : null;
   }
 
   /** Runs one feed until it closes. Returns whether it failed, delivered updates, or was closed by `hold`. */
-  async #feed(owner: PeerName, source: PeerName): Promise<{ failed: boolean; hasBrought: boolean; held: boolean }> {
-    let hasBrought = false;
+  async #feed(owner: PeerName, source: PeerName): Promise<{ failed: boolean; hasDelivered: boolean; held: boolean }> {
+    let hasDelivered = false;
     const end = whileLive(this.#members, source, this.#stop.signal);
     const { signal } = end;
     this.#open.set(end, source);
@@ -152,23 +152,26 @@ export class DirectFeeds implements Feeds {
     const onLevel = () => {
       if (source !== owner && !this.#members.isLive(owner)) return end.abort();
       if (signal.aborted) return;
-      this.#level.add(owner);
+      this.#caughtUp.add(owner);
       this.#members.changes.notify();
     };
     const mayRest = source === owner;
-    if (!mayRest) void this.#relieve(owner, end);
+    if (!mayRest) void this.#closeWhenReachable(owner, end);
     const onUpdates = () => {
-      hasBrought = true;
+      hasDelivered = true;
     };
-    const failed = await this.#runner.run({ source, scope: [owner], mayRest, onLevel, onUpdates }, end);
+    const failed = await this.#runner.run(
+      { source, scope: [owner], mayIdle: mayRest, onCaughtUp: onLevel, onUpdates },
+      end,
+    );
     this.#open.delete(end);
     end.abort();
-    return { failed, hasBrought, held: this.#timesHeld > holds };
+    return { failed, hasDelivered, held: this.#timesHeld > holds };
   }
 
   /** Closes a relayed feed as soon as the owner becomes reachable. */
-  async #relieve(owner: PeerName, end: AbortController): Promise<void> {
-    while (!end.signal.aborted && !this.#isThere(owner)) await this.#members.changes.wait(end.signal);
+  async #closeWhenReachable(owner: PeerName, end: AbortController): Promise<void> {
+    while (!end.signal.aborted && !this.#isReachable(owner)) await this.#members.changes.wait(end.signal);
     end.abort();
   }
 }

@@ -33,9 +33,9 @@ export interface FeedRun {
   readonly source: PeerName;
   readonly scope: Scope;
   /** Whether the feed stays open while it is idle. */
-  readonly mayRest: boolean;
+  readonly mayIdle: boolean;
   /** Called when the feed has caught up with its source. */
-  readonly onLevel: () => void;
+  readonly onCaughtUp: () => void;
   /** Called after updates are received. */
   readonly onUpdates: () => void;
 }
@@ -56,12 +56,15 @@ export class FeedRunner {
    * Runs one feed until its source closes it. Aborting `end` requests a close and waits for the acknowledgment. Returns
    * true if the feed failed.
    */
-  async run({ source, scope, mayRest, onLevel, onUpdates }: FeedRun, end: AbortController): Promise<boolean> {
+  async run(
+    { source, scope, mayIdle: mayRest, onCaughtUp: onLevel, onUpdates }: FeedRun,
+    end: AbortController,
+  ): Promise<boolean> {
     const { signal } = end;
     const { clock, members } = this.#components;
-    let newsMs = clock.nowMs();
+    let lastUpdateMs = clock.nowMs();
     let hasNews = false;
-    if (!mayRest) void this.#endIdle(end, () => newsMs);
+    if (!mayRest) void this.#endIdle(end, () => lastUpdateMs);
     const { layout, tellEvery, onInvalid, onTooFarBehind } = this.#init;
     const feed = new UpdateFeed(this.#components, {
       source,
@@ -74,7 +77,7 @@ export class FeedRunner {
         hasNews = this.#inbox.accept(origin, frame, from) || hasNews;
       },
       onReceived: () => {
-        if (hasNews) newsMs = clock.nowMs();
+        if (hasNews) lastUpdateMs = clock.nowMs();
         hasNews = false;
         members.seen(source);
         onUpdates();
@@ -92,11 +95,11 @@ export class FeedRunner {
     }
   }
 
-  async #endIdle(end: AbortController, newsMs: () => number): Promise<void> {
+  async #endIdle(end: AbortController, lastUpdateMs: () => number): Promise<void> {
     const { clock } = this.#components;
-    const patienceMs = IDLE_MS + maxFrameBytes(this.#init.layout) / SLOW_BYTES_PER_MS;
+    const timeoutMs = IDLE_MS + maxFrameBytes(this.#init.layout) / SLOW_BYTES_PER_MS;
     while (!end.signal.aborted) {
-      const leftMs = newsMs() + patienceMs - clock.nowMs();
+      const leftMs = lastUpdateMs() + timeoutMs - clock.nowMs();
       if (leftMs <= 0) end.abort();
       else await sleep(clock, leftMs, end.signal);
     }

@@ -43,8 +43,8 @@ interface Feed {
   done: Promise<void>;
   /** False while the feed is waiting for feeds with an overlapping scope to close. */
   isOpen: boolean;
-  isLevel: boolean;
-  hasBrought: boolean;
+  isCaughtUp: boolean;
+  hasDelivered: boolean;
   lastUpdateMs: number;
 }
 
@@ -103,11 +103,11 @@ export class GossipFeeds implements Feeds {
   follow(owner: PeerName): void {
     if (this.#stop.signal.aborted) return;
     this.#repair.follow(owner);
-    this.#task ??= Promise.all([this.#lead(), this.#repairInTurn()]);
+    this.#task ??= Promise.all([this.#assignLoop(), this.#repairLoop()]);
   }
 
   told(origin: OriginKey, sequence: number): void {
-    this.#repair.told(origin, sequence);
+    this.#repair.recordClaim(origin, sequence);
   }
 
   /** Returns true for every owner once the feeds of all arcs have been caught up at the same time. */
@@ -132,7 +132,7 @@ export class GossipFeeds implements Feeds {
     await Promise.all([...this.#feeds].map(({ done }) => done));
   }
 
-  async #lead(): Promise<void> {
+  async #assignLoop(): Promise<void> {
     const { signal } = this.#stop;
     while (!signal.aborted) {
       if (this.#holds === 0) this.#assign();
@@ -144,8 +144,8 @@ export class GossipFeeds implements Feeds {
   /** Closes the feeds whose source or scope has changed, and opens the missing ones. */
   #assign(): void {
     const sources = this.#sources();
-    if (sources.length > 0) this.#repair.look(sources, (name) => sources.length > 1 && this.#avoidIdle(name));
-    const missing = shareOut(sources, this.#repair.names());
+    if (sources.length > 0) this.#repair.refresh(sources, (name) => sources.length > 1 && this.#avoidIdle(name));
+    const missing = assignArcs(sources, this.#repair.names());
     for (const feed of this.#feeds) {
       if (feed.end.signal.aborted) continue;
       const scope = missing.get(feed.source);
@@ -186,7 +186,7 @@ export class GossipFeeds implements Feeds {
   #avoidIdle(starved: PeerName): void {
     const nowMs = this.#clock.nowMs();
     for (const { source, scope, lastUpdateMs } of this.#feeds) {
-      if (!scopeTest(scope, this.#network.self)(starved) || nowMs - lastUpdateMs < this.#repair.patienceMs) continue;
+      if (!scopeTest(scope, this.#network.self)(starved) || nowMs - lastUpdateMs < this.#repair.timeoutMs) continue;
       this.#avoidedUntilMs.set(source, nowMs + AVOID_MS);
     }
   }
@@ -197,7 +197,16 @@ export class GossipFeeds implements Feeds {
     const end = linkedAbort(this.#stop.signal);
     const lastUpdateMs = this.#clock.nowMs();
     const done = Promise.resolve();
-    const feed: Feed = { source, scope, end, done, isOpen: false, isLevel: false, hasBrought: false, lastUpdateMs };
+    const feed: Feed = {
+      source,
+      scope,
+      end,
+      done,
+      isOpen: false,
+      isCaughtUp: false,
+      hasDelivered: false,
+      lastUpdateMs,
+    };
     this.#feeds.add(feed);
     feed.done = this.#run(feed, owners);
     return feed;
@@ -210,42 +219,45 @@ export class GossipFeeds implements Feeds {
       feed.isOpen = true;
       feed.lastUpdateMs = this.#clock.nowMs();
       const onUpdates = () => {
-        feed.hasBrought = true;
+        feed.hasDelivered = true;
         feed.lastUpdateMs = this.#clock.nowMs();
       };
       const mayRest = feed !== this.#repairFeed;
-      await this.#runner.run({ source, scope, mayRest, onLevel: () => this.#noteLevel(feed), onUpdates }, end);
+      await this.#runner.run(
+        { source, scope, mayIdle: mayRest, onCaughtUp: () => this.#onCaughtUp(feed), onUpdates },
+        end,
+      );
       if (!end.signal.aborted) this.#avoidedUntilMs.set(source, this.#clock.nowMs() + RETRY_MS);
     }
     this.#feeds.delete(feed);
     end.abort();
   }
 
-  #noteLevel(feed: Feed): void {
+  #onCaughtUp(feed: Feed): void {
     if (feed.end.signal.aborted) return;
-    feed.isLevel = true;
+    feed.isCaughtUp = true;
     if (feed === this.#repairFeed) feed.end.abort();
     const wasReached = this.#reached;
-    this.#reached ||= [...this.#feeds].every((other) => other === this.#repairFeed || other.isLevel);
+    this.#reached ||= [...this.#feeds].every((other) => other === this.#repairFeed || other.isCaughtUp);
     if (this.#reached && !wasReached) this.#members.changes.notify();
   }
 
   /** Requests missing updates from one neighbor after another. */
-  async #repairInTurn(): Promise<void> {
+  async #repairLoop(): Promise<void> {
     const { signal } = this.#stop;
     /** The number of consecutive requests that returned nothing. */
-    let vain = 0;
+    let emptyTries = 0;
     for (let turn = placeOf(this.#network.self); !signal.aborted; turn++) {
       const scope = this.#repair.names();
-      const neighbors = this.#asked(vain);
+      const neighbors = this.#repairSources(emptyTries);
       if (this.#holds === 0 && scope.length > 0 && neighbors.length > 0) {
         this.#repairFeed = this.#open(neighbors[turn % neighbors.length]!, scope);
         await this.#repairFeed.done;
-        vain = this.#repairFeed.hasBrought ? 0 : vain + 1;
+        emptyTries = this.#repairFeed.hasDelivered ? 0 : emptyTries + 1;
         this.#repairFeed = null;
       }
-      const doublings = this.#repair.isLacking ? 0 : Math.max(0, vain - neighbors.length);
-      if (await this.#pause(Math.min(MAX_REPAIR_MS, REPAIR_MS * 2 ** Math.min(doublings, 16)))) vain = 0;
+      const doublings = this.#repair.isLacking ? 0 : Math.max(0, emptyTries - neighbors.length);
+      if (await this.#pause(Math.min(MAX_REPAIR_MS, REPAIR_MS * 2 ** Math.min(doublings, 16)))) emptyTries = 0;
     }
   }
 
@@ -253,10 +265,10 @@ export class GossipFeeds implements Feeds {
    * Returns the neighbors to request missing updates from. Avoided neighbors are included only after all others have
    * been tried, since an avoided neighbor may be the only one that has its own updates.
    */
-  #asked(vain: number): PeerName[] {
+  #repairSources(emptyTries: number): PeerName[] {
     const neighbors = [...this.#network.connected].filter((name) => this.#isNeighbor(name)).sort();
-    const apt = neighbors.filter((name) => !this.#isAvoided(name));
-    return vain < apt.length ? apt : neighbors;
+    const preferred = neighbors.filter((name) => !this.#isAvoided(name));
+    return emptyTries < preferred.length ? preferred : neighbors;
   }
 
   /** Waits for `waitMs`. Returns true early if another peer needs repair. */
@@ -273,7 +285,7 @@ export class GossipFeeds implements Feeds {
  * update's origin than its receiver is. `sources` must be in ring order. The peers in `repaired` are excluded, because
  * the repair feed covers them.
  */
-export function shareOut(sources: readonly PeerName[], repaired: readonly PeerName[]): Map<PeerName, Scope> {
+export function assignArcs(sources: readonly PeerName[], repaired: readonly PeerName[]): Map<PeerName, Scope> {
   const shares = new Map<PeerName, Scope>();
   const places = sources.map(placeOf);
   for (const [index, source] of sources.entries()) {

@@ -157,7 +157,7 @@ export class Inbox {
   }
 
   /** Sends all pending acknowledgments immediately. */
-  tell(): void {
+  acknowledge(): void {
     for (const feed of this.#feeds) feed.tell();
     this.#feeds.clear();
   }

@@ -85,7 +85,7 @@ export class Repair {
   }
 
   /** How long a source may deliver nothing, although updates exist, before it is considered faulty. */
-  get patienceMs(): number {
+  get timeoutMs(): number {
     return Math.min(MAX_STARVED_MS, Math.max(STARVED_MS, STARVED_DELAYS * this.#delays.delayMs));
   }
 
@@ -95,7 +95,7 @@ export class Repair {
   }
 
   /** Records that another peer has updates from `origin` up to `sequence` that this peer lacks. */
-  told(origin: OriginKey, sequence: number): void {
+  recordClaim(origin: OriginKey, sequence: number): void {
     const name = peerOf(origin);
     if (this.#members.get(name) === undefined) this.follow(name);
     const known = this.#claims.get(origin);
@@ -130,7 +130,7 @@ export class Repair {
    * Recomputes which peers need repair, and calls `onStarved` for each newly starved peer. `sources` lists the current
    * sources, nearest first. A source is never repaired for its current updates, since it is their best provider.
    */
-  look(sources: readonly PeerName[], onStarved: (name: PeerName) => void): void {
+  refresh(sources: readonly PeerName[], onStarved: (name: PeerName) => void): void {
     const before = this.#names.size;
     const own = placeOf(this.#self);
     const steps = distance(own, placeOf(sources[0]!));
@@ -192,7 +192,7 @@ export class Repair {
       } else if (shortage.arrived !== arrived) {
         shortage.arrived = arrived;
         shortage.sinceMs = nowMs;
-      } else if (nowMs - shortage.sinceMs >= this.patienceMs) {
+      } else if (nowMs - shortage.sinceMs >= this.timeoutMs) {
         shortage.wanted = published;
         onStarved(name);
         return true;

@@ -7,9 +7,9 @@ export interface FrameTimes {
 }
 
 /** The number of recent ages to keep: enough for a 99th percentile, and few enough to sort for every report. */
-const REMEMBERED = 1024;
+const MAX_AGES = 1024;
 /** The weight of the newest value in the moving averages. They adapt within about 20 values. */
-const NEWEST = 0.1;
+const SMOOTHING = 0.1;
 /** A delay up to this long is never clamped, so that the average can rise from zero. */
 const FIRST_DELAY_MS = 100;
 /** A delay is clamped to this multiple of the average, so that one peer with a wrong clock cannot distort it. */
@@ -21,7 +21,7 @@ const MAX_GROWTH = 3;
  * synchronized, for example by NTP. A negative delay counts as zero.
  */
 export class DelayMeter {
-  readonly #ages = new Float64Array(REMEMBERED);
+  readonly #ages = new Float64Array(MAX_AGES);
   #applied = 0;
   #delayMs: number | null = null;
   #roundMs: number | null = null;
@@ -29,7 +29,7 @@ export class DelayMeter {
   applied({ publishedAtMs, residualMs }: FrameTimes, nowMs: number): void {
     const delayMs = Math.max(0, nowMs - publishedAtMs);
     this.#delayMs = average(this.#delayMs, Math.min(delayMs, MAX_GROWTH * (this.#delayMs ?? 0) + FIRST_DELAY_MS));
-    this.#ages[this.#applied++ % REMEMBERED] = delayMs + residualMs;
+    this.#ages[this.#applied++ % MAX_AGES] = delayMs + residualMs;
   }
 
   /**
@@ -61,5 +61,5 @@ export class DelayMeter {
 }
 
 function average(old: number | null, value: number): number {
-  return old === null ? value : old + NEWEST * (value - old);
+  return old === null ? value : old + SMOOTHING * (value - old);
 }

@@ -42,7 +42,7 @@ export class EvaluationPlan {
   /** The standard deviation of the subset's score when the model is at the target. */
   readonly #deviation: number;
   /** An optimistic estimate of how much better the whole test set scores than the subset. */
-  #wholeOverStandIn: number;
+  #wholeOverSubset: number;
   /**
    * The swarm's sample count when the whole test set last confirmed the target, or null if there is no confirmation.
    */
@@ -56,7 +56,7 @@ export class EvaluationPlan {
     this.#enough = merit(config.target.value, config.target.metric) + config.targetMargin;
     this.#nextSamples = config.evaluation.everySamples;
     this.#deviation = deviationOfOne(config.target) / Math.sqrt(config.evaluation.samples);
-    this.#wholeOverStandIn = FIRST_DEVIATIONS * this.#deviation;
+    this.#wholeOverSubset = FIRST_DEVIATIONS * this.#deviation;
   }
 
   /** Staggers this peer's evaluations by its shard. Peers in lockstep evaluate together, to avoid waiting in turn. */
@@ -85,23 +85,23 @@ export class EvaluationPlan {
     this.#lastSamples = swarmSamples;
     const missed = Math.max(0, Math.floor((swarmSamples - this.#nextSamples) / evaluation.everySamples) + 1);
     this.#nextSamples += missed * evaluation.everySamples;
-    const standIn = await score('stand-in');
+    const subset = await score('stand-in');
     const meritOf = (scores: Scores) => merit(scores[target.metric] ?? Number.NaN, target.metric);
-    const mayReach = meritOf(standIn) + this.#wholeOverStandIn >= this.#enough;
-    if (this.#misses >= MAX_MISSES || !mayReach) return [standIn];
+    const mayReach = meritOf(subset) + this.#wholeOverSubset >= this.#enough;
+    if (this.#misses >= MAX_MISSES || !mayReach) return [subset];
     const whole = await score('whole');
     // The evaluation stopped early because it had ruled out the target.
-    if (!whole.whole) return [{ ...standIn, tookMs: standIn.tookMs + whole.tookMs }];
-    this.#wholeOverStandIn = meritOf(whole) - meritOf(standIn) + LATER_DEVIATIONS * this.#deviation;
+    if (!whole.whole) return [{ ...subset, tookMs: subset.tookMs + whole.tookMs }];
+    this.#wholeOverSubset = meritOf(whole) - meritOf(subset) + LATER_DEVIATIONS * this.#deviation;
     if (this.#holds(whole) && meritOf(whole) >= this.#enough) this.confirmedAtSamples = swarmSamples;
-    return [standIn, whole];
+    return [subset, whole];
   }
 
   /**
    * Records the scores of the final model and returns whether they meet the target. If they do not, any earlier
    * confirmation is withdrawn.
    */
-  judge(scores: ReplicaScores, swarmSamples: number): boolean {
+  recordFinalScores(scores: ReplicaScores, swarmSamples: number): boolean {
     const holds = this.#holds(scores);
     this.confirmedAtSamples = holds ? swarmSamples : null;
     if (!holds) this.#misses++;

@@ -16,15 +16,15 @@ export class SwarmClock {
   readonly #alonePeers: number | null;
   readonly #limitSamples: number;
   /** Sample counts from the frames of peers that are not members. */
-  readonly #told = new Map<PeerName, number>();
+  readonly #nonMembers = new Map<PeerName, number>();
   /** Secondhand sample counts, from snapshot headers and from the checkpoint. */
-  readonly #rumors = new Map<PeerName, number>();
+  readonly #secondhand = new Map<PeerName, number>();
   #own = 0;
   /**
    * Caches the totals and their inputs. They are read several times per round, and computing them visits every peer.
    */
-  #added = { own: -1, statuses: -1, generation: -1, standings: { count: 0, sum: 0, best: 0, next: 0 } };
-  #toldSince = false;
+  #cache = { own: -1, statuses: -1, generation: -1, standings: { count: 0, sum: 0, best: 0, next: 0 } };
+  #isCacheStale = false;
 
   /**
    * @param alonePeers If the strategy shares no updates, the number of peers, each of which is assumed to progress as
@@ -46,70 +46,70 @@ export class SwarmClock {
   }
 
   /** Records the sample count in a frame from the peer `name`. The count includes samples before any restart. */
-  told(name: PeerName, samples: number): void {
+  recordPeer(name: PeerName, samples: number): void {
     const member = this.#members.get(name);
-    if (member === undefined) this.#note(this.#told, name, samples);
+    if (member === undefined) this.#note(this.#nonMembers, name, samples);
     else member.samples = Math.max(member.samples, samples);
-    this.#toldSince = true;
+    this.#isCacheStale = true;
   }
 
   /** Records a secondhand sample count. All secondhand counts together are capped like the count of a single peer. */
-  rumored(name: PeerName, samples: number): void {
-    this.#note(this.#rumors, name, samples);
+  recordSecondhand(name: PeerName, samples: number): void {
+    this.#note(this.#secondhand, name, samples);
   }
 
   /** Records the sample counts in a snapshot header. Ignores peers that have no updates in the snapshot. */
-  toldByHead({ vector, samples }: Pick<ReplicaHead, 'vector' | 'samples'>, self: PeerName): void {
+  recordSnapshotHeader({ vector, samples }: Pick<ReplicaHead, 'vector' | 'samples'>, self: PeerName): void {
     const summed = new Set(vector.map(([origin]) => peerOf(origin)));
     for (const [name, count] of samples) {
       if (!summed.has(name)) continue;
-      if (name === self) this.toldOfSelf(Math.min(count, this.#most()));
-      else this.rumored(name, count);
+      if (name === self) this.recordOwn(Math.min(count, this.#cap()));
+      else this.recordSecondhand(name, count);
     }
   }
 
   /** Raises this peer's own count. An earlier process may have kept training after its last checkpoint. */
-  toldOfSelf(samples: number): void {
+  recordOwn(samples: number): void {
     this.#own = Math.max(this.#own, Math.min(samples, this.#limitSamples));
   }
 
   samples(): number {
     if (this.#alonePeers !== null) return this.#own * this.#alonePeers;
     const { count, sum, best, next } = this.#standings();
-    const most = mostOf(count, next);
+    const most = capOf(count, next);
     // Only the highest count can exceed the cap.
     const beyond = best > this.#own ? Math.max(0, best - most) : 0;
-    let rumored = 0;
-    for (const [name, samples] of this.#rumors) rumored += Math.max(0, samples - this.#firstHandOf(name));
-    return this.#own + sum - beyond + Math.min(rumored, most);
+    let secondhand = 0;
+    for (const [name, samples] of this.#secondhand) secondhand += Math.max(0, samples - this.#firstHandOf(name));
+    return this.#own + sum - beyond + Math.min(secondhand, most);
   }
 
   /** Returns the best known sample count of every other peer. */
   ofOthers(): Iterable<readonly [PeerName, number]> {
     const all = new Map<PeerName, number>();
     for (const { name } of this.#members.all()) all.set(name, this.#firstHandOf(name));
-    for (const counts of [this.#told, this.#rumors]) {
+    for (const counts of [this.#nonMembers, this.#secondhand]) {
       for (const [name, samples] of counts) all.set(name, Math.max(samples, all.get(name) ?? 0));
     }
     return all;
   }
 
   /** Returns the cap on a single peer's count. */
-  #most(): number {
+  #cap(): number {
     const { count, next } = this.#standings();
-    return mostOf(count, next);
+    return capOf(count, next);
   }
 
   /** Returns the number and sum of the other peers' firsthand counts, and the two highest counts including our own. */
   #standings(): { readonly count: number; readonly sum: number; readonly best: number; readonly next: number } {
     const { statuses, generation } = this.#members;
-    const added = this.#added;
+    const added = this.#cache;
     const stand = added.own === this.#own && added.statuses === statuses && added.generation === generation;
-    if (!stand || this.#toldSince) {
-      this.#added = { own: this.#own, statuses, generation, standings: this.#addUp() };
-      this.#toldSince = false;
+    if (!stand || this.#isCacheStale) {
+      this.#cache = { own: this.#own, statuses, generation, standings: this.#addUp() };
+      this.#isCacheStale = false;
     }
-    return this.#added.standings;
+    return this.#cache.standings;
   }
 
   #addUp() {
@@ -125,14 +125,14 @@ export class SwarmClock {
       }
     };
     for (const member of this.#members.all()) enter(this.#firstHandOf(member.name, member));
-    for (const [name, samples] of this.#told) if (this.#members.get(name) === undefined) enter(samples);
+    for (const [name, samples] of this.#nonMembers) if (this.#members.get(name) === undefined) enter(samples);
     return standings;
   }
 
   /** Returns the count that a peer itself reported in a frame or status message, or 0 if it has reported none. */
   #firstHandOf(name: PeerName, member = this.#members.get(name)): number {
-    const said = Math.min(member?.samples ?? 0, this.#limitSamples);
-    return Math.max(said, this.#told.get(name) ?? 0);
+    const reported = Math.min(member?.samples ?? 0, this.#limitSamples);
+    return Math.max(reported, this.#nonMembers.get(name) ?? 0);
   }
 
   #note(counts: Map<PeerName, number>, name: PeerName, samples: number): void {
@@ -143,6 +143,6 @@ export class SwarmClock {
 }
 
 /** Returns the cap on a single peer's count. `next` is the second-highest count. */
-function mostOf(others: number, next: number): number {
+function capOf(others: number, next: number): number {
   return others > 1 ? MAX_LEAD * next : Number.POSITIVE_INFINITY;
 }

@@ -2,7 +2,6 @@ import type { Delta } from '../../src/sum/delta.ts';
 import type { Random } from '../../src/support/random.ts';
 import type { Scores } from '../../src/tasks/metrics.ts';
 import type { LocalWeights } from './local-weights.ts';
-import type { EvaluationScope, LearnerInfo } from './replica-host.ts';
 import type { HostEntries, ResidualEntries } from './residual-entries.ts';
 
 /**
@@ -68,6 +67,26 @@ export interface LocalRound {
    */
   readonly swarmSamples: number;
 }
+
+/** Describes a learner's compute backend and data. */
+export interface LearnerInfo {
+  readonly backend: string;
+  readonly shardSamples: number;
+  readonly testSamples: number;
+  /** A hash of the data set, used to detect peers that have different data. See `Dataset`. */
+  readonly dataDigest: string | null;
+  /** Problems found while loading the data and the backend. */
+  readonly warnings?: readonly { readonly code: string; readonly message: string }[];
+}
+
+/**
+ * What an evaluation covers.
+ *
+ * - `subset`: a fixed subset of the test set, evaluated periodically during training.
+ * - `whole`: the whole test set, to confirm the target. It may stop early once the target is ruled out.
+ * - `final`: the whole test set after training. It also evaluates the local weights, which doubles the cost.
+ */
+export type EvaluationScope = 'stand-in' | 'whole' | 'final';
 
 /** The result of `Learner.evaluate`. */
 export interface LearnerScores extends Scores {

@@ -1,6 +1,7 @@
 import type { MadeSnapshot } from '../../protocols/snapshot/recent-snapshots.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { Scores } from '../../src/tasks/metrics.ts';
+import type { EvaluationScope, LearnerInfo } from './learner.ts';
 import type { ExchangeSetting } from './publisher.ts';
 
 /** A received frame that the inbox has validated and put in order. */
@@ -9,16 +10,7 @@ export interface ArrivedFrame {
   readonly bytes: Uint8Array;
 }
 
-/** Describes a learner's compute backend and data. */
-export interface LearnerInfo {
-  readonly backend: string;
-  readonly shardSamples: number;
-  readonly testSamples: number;
-  /** A hash of the data set, used to detect peers that have different data. See `Dataset`. */
-  readonly dataDigest: string | null;
-  /** Problems found while loading the data and the backend. */
-  readonly warnings?: readonly { readonly code: string; readonly message: string }[];
-}
+export type { EvaluationScope, LearnerInfo } from './learner.ts';
 
 export interface ReplicaInfo extends LearnerInfo {
   /** The version vector at startup. It is empty unless the replica was restored from a checkpoint. */
@@ -68,15 +60,6 @@ export interface RoundOutput {
   /** The reason why the round's steps were discarded. Omitted if they were published. */
   readonly discarded?: string;
 }
-
-/**
- * What an evaluation covers.
- *
- * - `subset`: a fixed subset of the test set, evaluated periodically during training.
- * - `whole`: the whole test set, to confirm the target. It may stop early once the target is ruled out.
- * - `final`: the whole test set after training. It also evaluates the local weights, which doubles the cost.
- */
-export type EvaluationScope = 'stand-in' | 'whole' | 'final';
 
 /** The result of evaluating the shared weights in the form in which they would be saved. */
 export interface ReplicaScores extends Scores {

@@ -56,7 +56,7 @@ export class Replica {
   #origin: OriginKey;
   readonly #peer: PeerName;
   readonly #onApplied: (origin: OriginKey, delta: Delta) => void;
-  #past = new ReturnedUpdates(NO_HISTORY);
+  #history = new ReturnedUpdates(NO_HISTORY);
 
   /** Takes ownership of `start`, the initial weights in fixed point. */
   constructor(start: Int32Array, init: ReplicaInit) {
@@ -79,13 +79,13 @@ export class Replica {
     this.residual.set(residual);
     // Updates in the checkpoint's shared sum have already been subtracted from the checkpoint's residual.
     const inSum = sum.vector.filter(([origin]) => this.isFormer(origin));
-    this.#past = new ReturnedUpdates({ restored: true, givenUp, returned: [...returned, ...inSum] });
+    this.#history = new ReturnedUpdates({ restored: true, givenUp, returned: [...returned, ...inSum] });
   }
 
   /** Returns the state to checkpoint. The arrays are not copied. */
   state(): ReplicaState {
     const { sum, residual } = this;
-    const { givenUp, returned } = this.#past;
+    const { givenUp, returned } = this.#history;
     return { sum: sum.snapshot(), residual, givenUp, returned };
   }
 
@@ -98,7 +98,7 @@ export class Replica {
     const standing = this.sum.apply(update);
     if (standing === 'next') this.#onApplied(origin, delta);
     if (standing === 'next' && this.isFormer(origin)) {
-      this.#past.comesBack(origin, to, delta, this.residual, this.unit);
+      this.#history.onReturned(origin, to, delta, this.residual, this.unit);
     }
     return standing;
   }
@@ -111,7 +111,7 @@ export class Replica {
    */
   adopt(snapshot: SumSnapshot): boolean {
     const holdsResidual = snapshot.vector.some(
-      ([origin, sequence]) => this.isFormer(origin) && this.#past.mayBeResidual(origin, sequence),
+      ([origin, sequence]) => this.isFormer(origin) && this.#history.mayBeInResidual(origin, sequence),
     );
     this.sum.adopt(snapshot);
     if (holdsResidual) this.discardResidual();
@@ -121,7 +121,7 @@ export class Replica {
   /** Discards everything that has not been published, including earlier updates that were put back in the residual. */
   discardResidual(): void {
     this.residual.fill(0);
-    this.#past = new ReturnedUpdates(NO_HISTORY);
+    this.#history = new ReturnedUpdates(NO_HISTORY);
   }
 
   /**
@@ -133,7 +133,7 @@ export class Replica {
    */
   giveUp(above: number, deltas: readonly Delta[], next: OriginKey): void {
     for (const delta of deltas) addInUnits(this.residual, delta, this.unit);
-    this.#past.gaveUp(this.#origin, above);
+    this.#history.recordAbandoned(this.#origin, above);
     this.#origin = next;
   }
 

@@ -42,12 +42,12 @@ export class ReturnedUpdates {
   }
 
   /** Records that `origin` was abandoned, and that its updates after `above` were put back into the residual. */
-  gaveUp(origin: OriginKey, above: number): void {
+  recordAbandoned(origin: OriginKey, above: number): void {
     this.#givenUp.set(origin, above);
   }
 
   /** Whether the residual may still contain values that a former origin published at or before `sequence`. */
-  mayBeResidual(origin: OriginKey, sequence: number): boolean {
+  mayBeInResidual(origin: OriginKey, sequence: number): boolean {
     return (this.restored || this.#givenUp.has(origin)) && sequence > this.#actedUpTo(origin);
   }
 
@@ -55,8 +55,8 @@ export class ReturnedUpdates {
    * Corrects the residual after update `to` of a former origin is added to the shared sum. The same update can arrive
    * again after adopting a snapshot that lacks it, but it changes the residual only once.
    */
-  comesBack(origin: OriginKey, to: number, delta: Delta, residual: Float32Array, unit: number): void {
-    if (!this.mayBeResidual(origin, to)) return;
+  onReturned(origin: OriginKey, to: number, delta: Delta, residual: Float32Array, unit: number): void {
+    if (!this.mayBeInResidual(origin, to)) return;
     if (this.#givenUp.has(origin)) {
       this.#givenUp.set(origin, to);
       addInUnits(residual, delta, -unit);

@@ -28,7 +28,7 @@ import type {
 import type { RoundTimes } from './residual-age.ts';
 import { HostEntries } from './residual-entries.ts';
 import { decodeRunnerState, encodeRunnerState, joinVectors, type RunnerState, splitInto } from './runner-state.ts';
-import { absorb, frameOf } from './update-frames.ts';
+import { applyFrames, frameOf } from './update-frames.ts';
 import { UpdateGuard } from './update-guard.ts';
 
 /** The dependencies that a `RoundRunner` gets from the process or simulation that hosts it. */
@@ -118,13 +118,13 @@ export class RoundRunner {
     const startMs = clock.nowMs();
     // Updates from this peer's earlier processes change the residual.
     if (input.arrived.some(({ origin }) => this.#replica.isFormer(origin))) await this.settle();
-    const drifts = absorb(this.#replica, input.arrived, this.#read);
+    const drifts = applyFrames(this.#replica, input.arrived, this.#read);
     await this.#poisoningDetector?.expel(input.expelled ?? [], input.members);
 
     const trainMs = clock.nowMs();
     const loss = await this.#train(input);
     this.#samples += samples;
-    const harmful = await this.#poisoningDetector?.ended({ loss, samples });
+    const harmful = await this.#poisoningDetector?.onRoundEnd({ loss, samples });
 
     const publishMs = clock.nowMs();
     const published = await this.#publishOrDiscard(input, { loss, samples }, { beganMs, nowMs: publishMs });
@@ -160,7 +160,7 @@ export class RoundRunner {
   /** Adds updates to the shared sum without training. */
   absorb(arrived: readonly ArrivedFrame[]): readonly Drift[] {
     this.#learner.device?.requireSettled();
-    return absorb(this.#replica, arrived, this.#read);
+    return applyFrames(this.#replica, arrived, this.#read);
   }
 
   /** Replaces the shared sum with another peer's snapshot, then replays the updates that the snapshot lacks. */
@@ -175,7 +175,7 @@ export class RoundRunner {
       const deltas = givenUp.updates.map((frame) => this.#read(frame).delta);
       this.#replica.giveUp(givenUp.above, deltas, givenUp.next);
     }
-    this.#poisoningDetector?.moved();
+    this.#poisoningDetector?.rebase();
     return this.absorb(replay);
   }
 
@@ -242,7 +242,7 @@ export class RoundRunner {
 
   #restore(state: RunnerState): void {
     this.#replica.restore(state.replica);
-    this.#poisoningDetector?.moved();
+    this.#poisoningDetector?.rebase();
     splitInto(this.#learnerState, state.optimizer);
     this.#round = state.round;
     this.#samples = state.drawn;
@@ -298,7 +298,7 @@ export class RoundRunner {
     // A learner that trains on a GPU updates the lookahead there.
     if (this.#learner.device === undefined) this.#lookahead.published(delta);
     if (!isShared) return { frame: null, residualShare, residualMs };
-    const mark = { sequence, samples: ownSamples + samples, publishedAtMs: times.nowMs, isTraceable: !isCollective };
-    return { frame: { sequence, bytes: frameOf(this.#replica, publication, mark) }, residualShare, residualMs };
+    const header = { sequence, samples: ownSamples + samples, publishedAtMs: times.nowMs, isTraceable: !isCollective };
+    return { frame: { sequence, bytes: frameOf(this.#replica, publication, header) }, residualShare, residualMs };
   }
 }

@@ -10,7 +10,7 @@ import type { ArrivedFrame, Drift } from './replica-host.ts';
 const FINGERPRINT_EVERY = 16;
 
 /** The header fields of a frame that do not come from the publication. */
-export interface PublicationMark {
+export interface PublicationHeader {
   readonly sequence: number;
   /** The number of samples that this peer has trained on, including those before any restart. */
   readonly samples: number;
@@ -20,9 +20,9 @@ export interface PublicationMark {
 }
 
 /** Encodes the update that `replica` has just published as a frame. */
-export function frameOf({ sum, origin }: Replica, publication: Publication, mark: PublicationMark): Uint8Array {
+export function frameOf({ sum, origin }: Replica, publication: Publication, header: PublicationHeader): Uint8Array {
   const { partition, partitions, code, encoded, residualMs } = publication;
-  const { sequence, samples, publishedAtMs, isTraceable } = mark;
+  const { sequence, samples, publishedAtMs, isTraceable } = header;
   return encodeFrame({
     from: sequence - 1,
     to: sequence,
@@ -43,7 +43,7 @@ export function frameOf({ sum, origin }: Replica, publication: Publication, mark
  * Adds frames to the shared sum and returns any fingerprint mismatches. The caller must pass the frames in order.
  * Throws MESSAGE_INVALID if a frame is malformed, and REPLICA_DRIFTED if one is out of order.
  */
-export function absorb(
+export function applyFrames(
   replica: Replica,
   arrived: readonly ArrivedFrame[],
   read: (frame: ArrivedFrame) => ReadUpdate,

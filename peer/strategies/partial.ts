@@ -4,10 +4,10 @@ import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { isGossip } from '../../src/swarm-config.ts';
 import type { Strategy } from '../exchange/strategy.ts';
 import type { PublisherComponents } from '../replica/publisher.ts';
-import { type PartCoder, PartitionPublisher } from './partition-publisher.ts';
+import { type PartEncoder, PartitionPublisher } from './partition-publisher.ts';
 
 /** The maximum number of entries for the adaptive codec. Decoding this many takes 2 ms. */
-const MOST_ADAPTIVE = 10_000;
+const MAX_ADAPTIVE_ENTRIES = 10_000;
 
 /** Partial gradient exchange: after a few local steps, a peer publishes the top-k entries of one partition. */
 export const partial: Strategy = {
@@ -28,7 +28,7 @@ export function densityAt({ exchange, batchSize, peers }: SwarmConfig, swarmSamp
 }
 
 /** Selects the top-k entries of a partition and encodes them as one sign per entry and one magnitude per tensor. */
-export function topKEntries({ config, replica, entries }: PublisherComponents): PartCoder {
+export function topKEntries({ config, replica, entries }: PublisherComponents): PartEncoder {
   const { layout } = config;
   // Both codecs produce the same delta. The adaptive one is more compact but over ten times slower to decode, which
   // matters with hundreds of peers.
@@ -37,7 +37,7 @@ export function topKEntries({ config, replica, entries }: PublisherComponents): 
     const { residual, unit } = replica;
     const wanted = Math.max(1, Math.floor((range.high - range.low) * density));
     const positions = await entries.largest(range, wanted, mask);
-    const code = positions.length > MOST_ADAPTIVE ? signMagnitudeCode : usual;
+    const code = positions.length > MAX_ADAPTIVE_ENTRIES ? signMagnitudeCode : usual;
     return { code: code.id, ...code.encode(residual, positions, { layout, range, unit }) };
   };
 }

@@ -29,7 +29,7 @@ export interface CodedPart {
 }
 
 /** Selects and encodes values from one partition of the residual. */
-export type PartCoder = (part: Part) => Promise<CodedPart>;
+export type PartEncoder = (part: Part) => Promise<CodedPart>;
 
 /**
  * Publishes from one partition of the residual in each round. Peers cycle through the partitions at different offsets,
@@ -37,11 +37,11 @@ export type PartCoder = (part: Part) => Promise<CodedPart>;
  */
 export class PartitionPublisher implements Publisher {
   readonly #components: PublisherComponents;
-  readonly #coder: PartCoder;
+  readonly #coder: PartEncoder;
   readonly #schedule: PartitionSchedule;
   readonly #age: ResidualAge;
 
-  constructor(components: PublisherComponents, coder: PartCoder) {
+  constructor(components: PublisherComponents, coder: PartEncoder) {
     this.#components = components;
     this.#coder = coder;
     this.#schedule = new PartitionSchedule(components.phase);
@@ -55,7 +55,7 @@ export class PartitionPublisher implements Publisher {
     const partition = this.#schedule.next(round, partitions);
     const range = partitionRange(partition, partitions, layout.size);
     const whole = { partition, partitions, ...(await this.#coder({ range, density, mask })) };
-    const coded = within(maxUpdateNorm, whole, { layout, unit: replica.unit });
+    const coded = clipUpdate(maxUpdateNorm, whole, { layout, unit: replica.unit });
     const before = await entries.mass(range, mask);
     const { delta } = coded;
     requireFinite(before);
@@ -77,7 +77,7 @@ export class PartitionPublisher implements Publisher {
 }
 
 /** Scales an update down if its L2 norm exceeds `maxNorm`. The part that is clipped stays in the residual. */
-export function within<T extends Pick<Publication, 'partition' | 'partitions' | 'code' | 'encoded' | 'delta'>>(
+export function clipUpdate<T extends Pick<Publication, 'partition' | 'partitions' | 'code' | 'encoded' | 'delta'>>(
   maxNorm: number | null,
   publication: T,
   { layout, unit }: { readonly layout: TensorLayout; readonly unit: number },

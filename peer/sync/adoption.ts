@@ -17,7 +17,7 @@ export interface AdoptionPlan {
    */
   readonly othersGivenUp: number;
   /** The number of this peer's own updates that are in neither the snapshot nor the replay. */
-  readonly ownGivenUp: number;
+  readonly ownDropped: number;
   /** The dropped own updates that the log still holds. They follow the sequence number `putBackAbove`. */
   readonly putBack: readonly LogEntry[];
   readonly putBackAbove: number;
@@ -47,11 +47,11 @@ export function planAdoption({ origin: own, arrived, log }: LocalUpdates, snapsh
   const putBack = ownGivenUp > 0 ? [...entriesFrom(log, own, log.floor(own))] : [];
   const putBackAbove = putBack[0]?.from ?? arrived.get(own);
   const othersGivenUp = givenUp - ownGivenUp;
-  return { vector: [...after.entries()], replay, othersGivenUp, ownGivenUp, putBack, putBackAbove };
+  return { vector: [...after.entries()], replay, othersGivenUp, ownDropped: ownGivenUp, putBack, putBackAbove };
 }
 
 /** Returns the number of updates that the peer would drop under this plan. */
-export function givesUp({ othersGivenUp, ownGivenUp }: AdoptionPlan): number {
+export function droppedUpdates({ othersGivenUp, ownDropped: ownGivenUp }: AdoptionPlan): number {
   return othersGivenUp + ownGivenUp;
 }
 
@@ -62,7 +62,7 @@ export function adoptionOf({ bytes, vector }: FetchedReplica, plan: AdoptionPlan
 }
 
 /** Returns the counts for the `adopted` event. */
-export function countsOf({ putBack, ownGivenUp, othersGivenUp }: AdoptionPlan) {
+export function countsOf({ putBack, ownDropped: ownGivenUp, othersGivenUp }: AdoptionPlan) {
   return { putBack: putBack.length, lost: ownGivenUp - putBack.length, othersGivenUp };
 }
 
@@ -72,7 +72,7 @@ export function countsOf({ putBack, ownGivenUp, othersGivenUp }: AdoptionPlan) {
  * the updates of both. See docs/algorithm.md.
  */
 export function mayAdopt(plan: AdoptionPlan, arrived: VersionVector, snapshot: Entries): boolean {
-  if (givesUp(plan) === 0) return true;
+  if (droppedUpdates(plan) === 0) return true;
   const theirs = new VersionVector(snapshot);
   const difference = theirs.total() - arrived.total();
   return difference === 0 ? arrived.digest() < theirs.digest() : difference > 0;

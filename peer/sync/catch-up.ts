@@ -15,20 +15,20 @@ import { whileLive } from '../membership/failure-detector.ts';
 import type { Members } from '../membership/members.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
 import type { Drift, ReplicaHost } from '../replica/replica-host.ts';
-import { type AdoptionPlan, adoptionOf, countsOf, givesUp, mayAdopt, planAdoption } from './adoption.ts';
+import { type AdoptionPlan, adoptionOf, countsOf, droppedUpdates, mayAdopt, planAdoption } from './adoption.ts';
 import { LogGaps } from './log-gaps.ts';
 
 /**
  * How long a training peer waits before requesting a snapshot. In that time, another log may fill the gap, or a source
  * that has just come back may catch up.
  */
-export const PATIENCE_MS = 2_000;
+export const SNAPSHOT_DELAY_MS = 2_000;
 /** The timeout for catching up before the first round. After it, the peer trains with the updates that it has. */
-export const CATCH_UP_PATIENCE_MS = 120_000;
+export const CATCH_UP_TIMEOUT_MS = 120_000;
 /** The delay before retrying after a snapshot request that made no progress. */
-export const ASK_AGAIN_MS = 3_000;
+export const SNAPSHOT_RETRY_MS = 3_000;
 /** During shutdown, both delays are divided by this, so that several requests fit within the drain timeout. */
-const HASTE = 4;
+const SHUTDOWN_SPEEDUP = 4;
 
 export interface CatchUpComponents {
   readonly network: Network;
@@ -72,7 +72,7 @@ export class CatchUp {
   /** Notified when a snapshot request or an adoption finishes, and on stop. */
   readonly changes = new Notifier();
   /** Set while catching up before the first round. `isEmpty` is true if the peer started that with no updates. */
-  #joining: { readonly emptyHanded: boolean } | null = null;
+  #joining: { readonly isEmpty: boolean } | null = null;
   /** Whether nothing had been published when the feeds first caught up. If so, no snapshot is needed to join. */
   #isFromStart = false;
   /** The version vector to reach before the first round, taken from a peer that was already training. */
@@ -80,7 +80,7 @@ export class CatchUp {
   #fetched: Fetched | null = null;
   #damaged = false;
   /** The divisor applied to delays. */
-  #haste = 1;
+  #speedup = 1;
   #task: Promise<void> = Promise.resolve();
 
   constructor(components: CatchUpComponents, init: CatchUpInit) {
@@ -90,7 +90,7 @@ export class CatchUp {
   }
 
   start(): void {
-    this.#task = this.#pursue();
+    this.#task = this.#requestLoop();
   }
 
   async stop(): Promise<void> {
@@ -100,7 +100,7 @@ export class CatchUp {
   }
 
   /** Called when the feeds first catch up. If they delivered nothing, the run is only just starting. */
-  levelled(): void {
+  onFeedsCaughtUp(): void {
     this.#isFromStart = this.#components.inbox.arrived.isEmpty();
   }
 
@@ -118,7 +118,7 @@ export class CatchUp {
 
   /** Shortens the delays while the peer is shutting down. */
   hurry(isLeaving: boolean): void {
-    this.#haste = isLeaving ? HASTE : 1;
+    this.#speedup = isLeaving ? SHUTDOWN_SPEEDUP : 1;
   }
 
   /**
@@ -128,7 +128,7 @@ export class CatchUp {
    */
   get isStale(): boolean {
     this.#dropOld();
-    return this.#logGaps.grow(this.#components.members);
+    return this.#logGaps.areGrowing(this.#components.members);
   }
 
   /** Whether a downloaded snapshot is waiting to be adopted. */
@@ -145,19 +145,19 @@ export class CatchUp {
    */
   async reachSwarm(absorb: () => Promise<void>, signal: AbortSignal): Promise<boolean> {
     const { clock, inbox, members } = this.#components;
-    const patience = new Timeout(clock, CATCH_UP_PATIENCE_MS);
-    this.#joining = { emptyHanded: inbox.taken.isEmpty() };
+    const timeout = new Timeout(clock, CATCH_UP_TIMEOUT_MS);
+    this.#joining = { isEmpty: inbox.taken.isEmpty() };
     this.#wake.notify();
     try {
-      while (!signal.aborted && !patience.isOver && !this.#isLevel()) {
+      while (!signal.aborted && !timeout.isOver && !this.#isCaughtUp()) {
         if (this.ready || inbox.waiting > 0) await absorb();
-        else await firstNotified([this.changes, inbox.arrivals, members.changes, patience], signal);
+        else await firstNotified([this.changes, inbox.arrivals, members.changes, timeout], signal);
       }
     } finally {
-      patience.cancel();
+      timeout.cancel();
       this.#joining = null;
     }
-    return !patience.isOver;
+    return !timeout.isOver;
   }
 
   /**
@@ -186,7 +186,7 @@ export class CatchUp {
   async #takeOver({ replica: snapshot, source, startMs }: Fetched, plan: AdoptionPlan): Promise<readonly Drift[]> {
     const { identity, inbox, feeds, replica, clock, reporter } = this.#components;
     // Other peers ignore a status whose version vector has gone backward, unless it comes from a new origin.
-    const next = givesUp(plan) > 0 ? identity.drawOrigin() : null;
+    const next = droppedUpdates(plan) > 0 ? identity.drawOrigin() : null;
     const drifts = await replica.adopt(adoptionOf(snapshot, plan, next));
     inbox.rebase(plan.vector);
     this.#init.onMoved();
@@ -208,7 +208,7 @@ export class CatchUp {
     return drifts;
   }
 
-  #isLevel(): boolean {
+  #isCaughtUp(): boolean {
     const { members, feeds, inbox } = this.#components;
     if (this.ready) return false;
     this.#dropOld();
@@ -220,10 +220,10 @@ export class CatchUp {
   }
 
   /** Requests snapshots from one source after another for as long as one is needed. */
-  async #pursue(): Promise<void> {
+  async #requestLoop(): Promise<void> {
     const { clock, members } = this.#components;
     const { signal } = this.#stop;
-    const pause = (ms: number) => sleep(clock, ms / this.#haste, signal);
+    const pause = (ms: number) => sleep(clock, ms / this.#speedup, signal);
     for (let turn = 0; !signal.aborted; turn++) {
       const source = this.ready ? null : this.#nextSource(turn);
       if (source === null) {
@@ -232,8 +232,8 @@ export class CatchUp {
         await firstNotified([this.#wake, this.changes, ...(lacks ? [members.changes] : [])], signal);
         continue;
       }
-      if (this.#joining === null && !this.#damaged && !this.isStale) await pause(PATIENCE_MS);
-      if (!signal.aborted && !(await this.#ask(source))) await pause(ASK_AGAIN_MS);
+      if (this.#joining === null && !this.#damaged && !this.isStale) await pause(SNAPSHOT_DELAY_MS);
+      if (!signal.aborted && !(await this.#request(source))) await pause(SNAPSHOT_RETRY_MS);
     }
   }
 
@@ -261,7 +261,7 @@ export class CatchUp {
   }
 
   /** Requests a snapshot from `source`. Returns true if one was downloaded or the source no longer has a gap. */
-  async #ask(source: PeerName): Promise<boolean> {
+  async #request(source: PeerName): Promise<boolean> {
     const { network, clock, members } = this.#components;
     const startMs = clock.nowMs();
     const end = whileLive(members, source, this.#stop.signal);
@@ -289,14 +289,14 @@ export class CatchUp {
   #wants(head: ReplicaHead, source: PeerName): boolean {
     const { identity, inbox, log, swarm, reporter } = this.#components;
     const { vector, snapshotBytes } = head;
-    swarm.toldByHead(head, identity.peer);
+    swarm.recordSnapshotHeader(head, identity.peer);
     for (const entry of vector) this.#init.onMentioned(...entry);
     const theirs = new VersionVector(vector);
     if (this.#joining !== null) this.#goal = { vector: theirs, source };
     if (!this.#logGaps.isIn(source, theirs, inbox.arrived)) {
       // If the source's cached snapshot predates the gap, keep the gap so that the request is retried.
       if (!this.#logGaps.isOlder(source, theirs)) this.#logGaps.delete(source);
-      if (!this.#joining?.emptyHanded && !this.#damaged) return false;
+      if (!this.#joining?.isEmpty && !this.#damaged) return false;
     }
     const plan = planAdoption({ origin: identity.origin, arrived: inbox.arrived, log }, vector);
     const adopts = this.#damaged || mayAdopt(plan, inbox.arrived, vector);

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { DirectFeeds } from '../../peer/feeds/direct-feeds.ts';
-import { lingerMs, shutDownGracefully, TOGETHER_MS } from '../../peer/graceful-shutdown.ts';
+import { drainTimeoutMs, STOP_GRACE_MS, shutDownGracefully } from '../../peer/graceful-shutdown.ts';
 import type { PeerState } from '../../protocols/status/messages.ts';
 import { StatusBoard } from '../../protocols/status/status-board.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
@@ -10,7 +10,7 @@ import { SimulatedWorld } from '../support/simulated-world.ts';
 import { statusOf } from '../support/status.ts';
 import { UpdateNode } from '../support/update-node.ts';
 
-/** A peer without a replica: it exchanges updates and statuses, and can shut down gracefully. */
+/** A peer without a replica. It exchanges updates and status messages, and can shut down gracefully. */
 const PLANNED = 3;
 
 interface Leaver {
@@ -118,7 +118,7 @@ test('peers that finish together leave with equal vectors, well before the timeo
   });
 });
 
-test('a peer tells what it has once that is all that the others told of', () => {
+test('a peer announces its version vector once it has every update that the others announced', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const { members, inbox, source } = await UpdateNode.start(world, 'a', () => {}, { byGossip: true });
@@ -141,7 +141,7 @@ test('a peer tells what it has once that is all that the others told of', () => 
       },
     );
     expect(told.slice(0, 2)).toEqual([0, 3]);
-    // And again, as gossip may lose a word.
+    // The announcement is repeated, because gossip can lose messages.
     expect(told.length).toBeGreaterThan(4);
     expect(new Set(told.slice(2))).toEqual(new Set([3]));
   });
@@ -153,13 +153,13 @@ test('a peer waits for those that finish later', () => {
     const [a, b] = (await swarm(world, 'a', 'b')) as [Leaver, Leaver];
     a.node.publish(1);
     const early = a.gracefulShutdown();
-    await world.pass(lingerMs(PLANNED) / 2);
+    await world.pass(drainTimeoutMs(PLANNED) / 2);
     b.node.publish(2);
     expect(await Promise.all([early, b.gracefulShutdown()])).toEqual([true, true]);
   });
 });
 
-test('whoever has judged the end and trains on is waited for no more', () => {
+test('a peer does not wait for one that has voted and resumed training', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const [a, b] = (await swarm(world, 'a', 'b')) as [Leaver, Leaver];
@@ -172,7 +172,7 @@ test('whoever has judged the end and trains on is waited for no more', () => {
       const applied = digest === null ? null : { updates: taken.total(), digest };
       a.node.members.heard('b', statusOf('b', { origin, state, applied }));
     };
-    // Its last word before it came back, had with this peer's next one, came late.
+    // The status message sent before resuming arrives late, together with the next one.
     heard('b/0000000000000002', 'finishing', 'f'.repeat(32));
     heard('b/0000000000000003', 'training', null);
     await world.pass(100);
@@ -184,7 +184,7 @@ test('whoever has judged the end and trains on is waited for no more', () => {
   });
 });
 
-test('no peer waits longer than it may for one that never finishes', () => {
+test('a peer times out waiting for one that never finishes', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const [a] = (await swarm(world, 'a', 'b')) as [Leaver, Leaver];
@@ -193,15 +193,15 @@ test('no peer waits longer than it may for one that never finishes', () => {
     const words = new PeriodicTasks(world.clock);
     words.every(1_000, () => a.node.members.seen('b'));
     expect(await a.gracefulShutdown()).toBe(false);
-    expect(world.clock.nowMs() - startMs).toBe(lingerMs(PLANNED));
+    expect(world.clock.nowMs() - startMs).toBe(drainTimeoutMs(PLANNED));
     words.stop();
-    // Nor for one of whom nothing is heard for as long as that.
+    // It also stops waiting for a peer that is silent for that long.
     expect(await a.gracefulShutdown()).toBe(true);
-    expect(world.clock.nowMs() - startMs).toBeLessThan(2 * lingerMs(PLANNED));
+    expect(world.clock.nowMs() - startMs).toBeLessThan(2 * drainTimeoutMs(PLANNED));
   });
 });
 
-test('a peer that leaves alone goes when the others have taken what it published', () => {
+test('a peer that leaves alone waits until the others acknowledge its updates', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const [a, b] = (await swarm(world, 'a', 'b')) as [Leaver, Leaver];
@@ -218,13 +218,13 @@ test('a peer that leaves alone goes when the others have taken what it published
   });
 });
 
-test('a peer whose updates are passed on goes when those who take them from it have', () => {
+test('a peer whose updates are relayed waits only for its own subscribers', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const [a, b, c] = (await swarm(world, 'a', 'b', 'c')) as [Leaver, Leaver, Leaver];
     for (const { feeds } of [b, c]) await feeds.stop();
     a.node.publish(4);
-    // Nobody has them.
+    // No peer has received the updates yet.
     expect(await a.gracefulShutdown(true, true)).toBe(false);
     const taking = b.node.feedOf(world, 'a', ['a']);
     await world.until(() => b.node.inbox.waiting === 4);
@@ -235,15 +235,15 @@ test('a peer whose updates are passed on goes when those who take them from it h
   });
 });
 
-test('peers that are told to stop at about the same time end with the same updates', () => {
+test('peers that are stopped at about the same time finish with the same updates', () => {
   const world = new SimulatedWorld({ latencyMs: 40, jitterMs: 30 });
   return world.run(async () => {
     const leavers = await swarm(world, 'a', 'b', 'c');
     const leaving: Promise<boolean>[] = [];
     for (const leaver of leavers) {
       leaving.push(leaver.gracefulShutdown(true));
-      await world.pass(TOGETHER_MS / 5);
-      // Those that were not told yet go on.
+      await world.pass(STOP_GRACE_MS / 5);
+      // The peers that have not been stopped yet keep publishing.
       for (const { node, state } of leavers) if (state === 'training') node.publish(3);
     }
     expect(await Promise.all(leaving)).toEqual([true, true, true]);
@@ -252,7 +252,7 @@ test('peers that are told to stop at about the same time end with the same updat
   });
 });
 
-test('who is alone, or has shared nothing, leaves at once', () => {
+test('a peer that is alone or has shared nothing leaves immediately', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const [a, b] = (await swarm(world, 'a', 'b')) as [Leaver, Leaver];
@@ -265,7 +265,7 @@ test('who is alone, or has shared nothing, leaves at once', () => {
   });
 });
 
-test('nobody waits for a peer that is found to be gone meanwhile', () => {
+test('a peer stops waiting for one that is detected as dead', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const [a] = (await swarm(world, 'a', 'b')) as [Leaver, Leaver];

@@ -24,7 +24,7 @@ beforeAll(async () => {
 });
 afterAll(() => compute.dispose());
 
-/** A replica that breaks in its third round. */
+/** A replica that fails in its third round. */
 class BreakingReplica extends VirtualReplica {
   #rounds = 0;
 
@@ -33,7 +33,7 @@ class BreakingReplica extends VirtualReplica {
   }
 }
 
-test('a peer that fails ends when the checkpoint under way is written: its folder is free then', async () => {
+test('a failing peer finishes writing its checkpoint before it stops', async () => {
   const world = new SimulatedWorld();
   const { clock } = world;
   const identity = new Identity('a', () => 1n);

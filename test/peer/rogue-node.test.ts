@@ -31,7 +31,7 @@ import { testManifest } from '../support/manifest.ts';
 const listen = ['/ip4/127.0.0.1/tcp/0'];
 const digests = manifestDigests(testManifest());
 const UPDATES = 300;
-/** Streams and windows of one rogue; the rest is libp2p's and the compiler's own. */
+/** The memory allowed for one rogue peer's streams and windows, plus the overhead of libp2p and the compiler. */
 const MAX_GROWTH_BYTES = 2 ** 28;
 
 const stops: (() => unknown)[] = [];
@@ -39,7 +39,7 @@ afterEach(async () => {
   for (const stop of stops.splice(0).reverse()) await stop();
 });
 
-/** A peer without a replica on the real network: it meets others, follows them, publishes, and takes what comes. */
+/** A peer without a replica on the real network. It connects, subscribes, publishes and receives updates. */
 class Node {
   readonly network: Network;
   readonly happened: string[] = [];
@@ -96,7 +96,7 @@ class Node {
     this.inbox.acceptOwn(this.identity.origin, ++this.#published, frameOf(this.#published));
     this.#source.logChanged();
     this.inbox.take(() => {});
-    this.inbox.tell();
+    this.inbox.acknowledge();
   }
 }
 
@@ -127,7 +127,7 @@ const framed = (...pieces: readonly Uint8Array[]) => {
 };
 const hello = framed(encodeHello(digests));
 
-/** Both honest peers get all that the other publishes from now on, while the rogue does what it does. */
+/** Checks that both honest peers receive all of each other's new updates while the rogue peer is active. */
 async function expectGoingOn(a: Node, b: Node): Promise<void> {
   for (let n = 0; n < UPDATES; n++) {
     a.publish();
@@ -145,7 +145,7 @@ async function pair(): Promise<[Node, Node]> {
   return nodes;
 }
 
-test('beside one that stalls in every way, half-way through what it says, the others go on', async () => {
+test('honest peers keep exchanging updates while a rogue peer stalls mid-message', async () => {
   const [a, b] = await pair();
   const before = process.memoryUsage();
   const half = (stream: Stream) => stream.send(hello.subarray(0, hello.length / 2));
@@ -154,7 +154,7 @@ test('beside one that stalls in every way, half-way through what it says, the ot
   for (const node of [a, b]) {
     const address = multiaddr(node.network.addresses[0]!);
     const connection = await rogue.dial(address);
-    // Streams without end: half a message with a gigantic length before it, or nothing at all.
+    // Streams that never finish: half a message with a huge length prefix, or no data at all.
     const opened = await Promise.allSettled(
       Array.from({ length: 200 }, async (_, n) => {
         const stream = await connection.newStream(n % 2 === 0 ? UPDATES_PROTOCOL : HELLO_PROTOCOL);
@@ -162,7 +162,7 @@ test('beside one that stalls in every way, half-way through what it says, the ot
       }),
     );
     expect(opened.length).toBe(200);
-    // And connections that stop in the handshake.
+    // Connections that stall during the handshake.
     for (let n = 0; n < 50; n++) {
       const socket = connect(Number(/tcp\/(\d+)/.exec(node.network.addresses[0]!)![1]), '127.0.0.1');
       socket.on('error', () => {});
@@ -177,7 +177,7 @@ test('beside one that stalls in every way, half-way through what it says, the ot
   expect(after.heapUsed + after.external - before.heapUsed - before.external).toBeLessThan(MAX_GROWTH_BYTES);
 });
 
-test('one that says the right hello and then nonsense is sent away by both, and they go on', async () => {
+test('honest peers disconnect a peer that sends garbage after a valid handshake, and keep going', async () => {
   const [a, b] = await pair();
   const rogue = await rogueOf({
     [HELLO_PROTOCOL]: async (stream) => {
@@ -196,7 +196,7 @@ test('one that says the right hello and then nonsense is sent away by both, and 
   for (const node of everyone) {
     const connection = await rogue.dial(multiaddr(node.network.addresses[0]!));
     await expect.poll(() => node.connector.admits(rogue.peerId.toString())).toBe(true);
-    // Said twice, which a subscription may not be.
+    // The protocol does not allow sending a subscription twice.
     for (let n = 0; n < 20; n++) {
       const stream = await connection.newStream(UPDATES_PROTOCOL).catch(() => null);
       if (stream === null) break;

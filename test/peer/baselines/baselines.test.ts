@@ -13,7 +13,7 @@ import { stepInput } from '../../support/step-input.ts';
 const UNIT = 2 ** -24;
 const RATE = 0.1;
 
-/** A peer with a few weights that learns by `gradient` in every round, and tells what it publishes: an update as numbers. */
+/** Creates a small peer that applies `gradient` in every round and returns each published update as numbers. */
 function peerOf(strategy: string, gradient: readonly number[], partitions = 1) {
   const layout = layoutOf([{ name: 'kernel', shape: [gradient.length] }]);
   const { fixed } = strategyOf({ strategy });
@@ -61,17 +61,17 @@ test('Ako sends each coordinate of each step exactly once, a partition at a time
   expect(await next()).toEqual(close([0, 0, -0.271 - 0.3439, -0.271 - 0.3439]));
 });
 
-test('DGC gathers steps with their momentum, sends the largest entry, and lets its momentum go', async () => {
+test('DGC accumulates steps with momentum, sends the largest entry, and masks its momentum', async () => {
   const { next, lookahead, replica } = peerOf('dgc', [1, 0.6]);
   expect(await next()).toEqual(close([-0.1, 0]));
-  // Of the first only the new step is there, 0.1; the second has 0.06 and 0.114. With its momentum the first would have had 0.19.
+  // The first entry holds only the new step, 0.1, instead of 0.19 with momentum. The second holds 0.06 + 0.114.
   expect(await next()).toEqual(close([0, -0.174]));
   expect(replica.residual[0]).toBeCloseTo(-0.1, 6);
-  // All train where all are.
+  // Gradients are computed at the shared weights.
   expect(lookahead.factor).toBe(0);
 });
 
-test('SparseLoCo takes thirty steps from where all are, and keeps what it does not send for the next round', async () => {
+test('SparseLoCo takes thirty steps from the shared weights, and keeps the unsent entries for the next round', async () => {
   const { next, lookahead, replica } = peerOf('sparseloco', [0.1, 0.05]);
   // A tenth of the sum of `1 - 0.9^k` over thirty steps.
   const gathered = (30 - (0.9 * (1 - 0.9 ** 30)) / 0.1) / 10;

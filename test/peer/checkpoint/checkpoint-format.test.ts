@@ -43,7 +43,7 @@ const checkpoint = (): Checkpoint & { manifestJson: string } => ({
 });
 
 describe('a checkpoint', () => {
-  test('is read as it was written', () => {
+  test('round-trips', () => {
     const bytes = encodeCheckpoint(checkpoint());
     expect(bytes.length).toBeLessThan(maxCheckpointBytes(PARAMETERS));
     const read = decodeCheckpoint(bytes, PARAMETERS);
@@ -57,12 +57,12 @@ describe('a checkpoint', () => {
     expect(replica).toEqual(written);
   });
 
-  test('that was cut off or changed in any bit is refused whole', async () => {
+  test('is rejected if it is truncated or any bit is changed', async () => {
     const bytes = encodeCheckpoint(checkpoint());
     const place = fc.integer({ min: 0, max: 8 * bytes.length - 1 });
     fc.assert(
       fc.property(place, (bit) => {
-        // A buffer's own `slice` would share its memory.
+        // `Buffer.slice` would share memory with the original.
         const damaged = Uint8Array.from(bytes);
         damaged[bit >> 3]! ^= 1 << (bit & 7);
         expect(refused(damaged)).toBe(true);
@@ -78,7 +78,7 @@ describe('a checkpoint', () => {
 });
 
 describe('the state of a replica', () => {
-  test('of another model is refused', async () => {
+  test('is rejected if it belongs to a different model', async () => {
     const bytes = encodeRunnerState(state(), context.start);
     expect(bytes.length).toBeLessThan(maxStateBytes(PARAMETERS));
     await failureOf(() => decodeRunnerState(bytes, { ...context, start: new Int32Array(7) }), 'MESSAGE_INVALID');
@@ -89,7 +89,7 @@ describe('the state of a replica', () => {
     });
   });
 
-  test('that holds what is no number is refused', async () => {
+  test('is rejected if it contains non-finite numbers', async () => {
     const replica = replicaOf().state();
     replica.residual[3] = Number.NaN;
     const bytes = encodeRunnerState({ ...state(), replica }, context.start);
@@ -98,7 +98,7 @@ describe('the state of a replica', () => {
     });
   });
 
-  test('is read, or refused with a code, whatever the bytes are', () => {
+  test('is decoded or rejected with an error code, for arbitrary bytes', () => {
     const bytes = encodeRunnerState(state(), context.start);
     fc.assert(
       fc.property(fc.nat(bytes.length - 1), fc.nat(255), (at, value) => {

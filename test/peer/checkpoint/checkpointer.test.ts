@@ -39,16 +39,16 @@ function checkpointsOf(clock: VirtualClock, kept: Uint8Array | null = null, vect
   return { checkpoints, saved };
 }
 
-test('a checkpoint is made where it is time, and written beside what follows; its end can be waited for', async () => {
+test('a checkpoint is created when due and written in the background, and the write can be awaited', async () => {
   const clock = new VirtualClock();
   const { checkpoints, saved } = checkpointsOf(clock);
   await clock.run(
     (async () => {
-      await checkpoints.keepUp();
+      await checkpoints.saveIfDue();
       await checkpoints.written();
       expect(saved).toEqual([]);
       await sleep(clock, 1_000);
-      await checkpoints.keepUp();
+      await checkpoints.saveIfDue();
       expect(saved).toEqual([]);
       await checkpoints.written();
       expect(saved).toEqual([1_500]);
@@ -56,20 +56,20 @@ test('a checkpoint is made where it is time, and written beside what follows; it
   );
 });
 
-test('one that is asked for is made after the one under way, and written when it is answered', async () => {
+test('a forced checkpoint waits for the previous write, and resolves once it is written', async () => {
   const clock = new VirtualClock();
   const { checkpoints, saved } = checkpointsOf(clock);
   await clock.run(
     (async () => {
       await sleep(clock, 1_000);
-      await checkpoints.keepUp();
-      await checkpoints.now();
+      await checkpoints.saveIfDue();
+      await checkpoints.saveNow();
       expect(saved).toEqual([1_500, 2_000]);
     })(),
   );
 });
 
-test('a name under which MAX_INCARNATIONS processes have published is not gone on with', async () => {
+test('a peer refuses to resume after MAX_INCARNATIONS processes have published under its name', async () => {
   const replica = new Uint8Array(8);
   const kept = encodeCheckpoint({
     manifest: manifestDigest(MANIFEST),

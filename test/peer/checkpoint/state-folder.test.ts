@@ -34,7 +34,7 @@ test('a peer keeps its key and its latest checkpoint', async () => {
   expect([...(await second.checkpoints.load(100))!]).toEqual([4]);
 });
 
-test('only one process at a time holds a folder; that of a dead one is taken over, with the drafts it left', async () => {
+test('only one process can lock a folder, and a stale lock is taken over and its drafts removed', async () => {
   await mkdir(join(folder, '.draft-xyz'), { recursive: true });
   const path = join(folder, 'lock');
   const own = await open();
@@ -42,7 +42,7 @@ test('only one process at a time holds a folder; that of a dead one is taken ove
   await own.close();
   const dead = spawnSync(process.execPath, ['--version']).pid;
   const [, boot, host] = lock.trim().split(' ');
-  // The test runner's parent lives as long as the test. Nothing is known of other hosts.
+  // The test runner's parent process outlives the test. Processes on other hosts cannot be checked.
   const other = process.ppid;
   for (const [pid, where] of [
     [other, host],
@@ -54,7 +54,7 @@ test('only one process at a time holds a folder; that of a dead one is taken ove
     const problem = expect.stringContaining(`${pid} on ${where}`);
     expect(failure).toMatchObject({ path, problem, hint: expect.stringContaining(`delete ${path}`) });
   }
-  // Before this start of the machine it was another process that had the id.
+  // The ID belonged to a different process before the reboot.
   for (const left of [`${dead} ${boot} ${host}\n`, lock, `${other} before ${host}\n`, '', 'something else\n']) {
     await writeFile(path, left);
     await (await open()).close();
@@ -62,7 +62,7 @@ test('only one process at a time holds a folder; that of a dead one is taken ove
   expect(await readdir(folder)).toEqual([]);
 });
 
-test('nobody else can read the key, at no moment', async () => {
+test('the key file is never readable by other users', async () => {
   const modes: number[] = [];
   const watched: Disk = {
     ...nodeDisk,
@@ -75,7 +75,7 @@ test('nobody else can read the key, at no moment', async () => {
   expect(modes).toEqual([0o600]);
 });
 
-test('what cannot be used is named, with the hint', async () => {
+test('an unusable folder or file is reported with a hint', async () => {
   const state = await open();
   await writeFile(join(folder, 'identity.key'), 'no key');
   expect((await failureOf(state.key(identityKey), 'STATE_UNUSABLE')).failure).toMatchObject({
@@ -90,7 +90,7 @@ test('what cannot be used is named, with the hint', async () => {
   await failureOf(open(), 'STATE_UNUSABLE');
 });
 
-test('a full disk is named, and what is kept there stays', async ({ skip }) => {
+test('a full disk is reported, and the existing files are kept', async ({ skip }) => {
   await onSmallDisk(skip, 64 << 10, async (disk) => {
     const folder = join(disk.path, 'state');
     const state = await StateFolder.open(nodeDisk, folder);

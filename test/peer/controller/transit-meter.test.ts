@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { TransitMeter } from '../../../peer/controller/transit-meter.ts';
 
-/** Publishes one update of 100 bytes every 100 ms, which the subscribers take `transitsMs` later. */
+/** Publishes a 100-byte update every 100 ms. The subscribers acknowledge it after `transitsMs`. */
 function meterOf(transitsMs: readonly number[], updates: number): { meter: TransitMeter; endMs: number } {
   const meter = new TransitMeter();
   for (let sequence = 1; sequence <= updates; sequence++) {
@@ -16,27 +16,27 @@ function meterOf(transitsMs: readonly number[], updates: number): { meter: Trans
 }
 
 describe('a transit meter', () => {
-  test('counts what the median subscriber has taken, whatever a slow one has', () => {
+  test('follows the median subscriber and ignores a slow one', () => {
     const { meter, endMs } = meterOf([200, 300, 5_000], 40);
     expect(meter.takenBytesPerSecond()).toBe(1_000);
     expect(meter.excessMs(0, endMs)).toBe(0);
   });
 
-  test('tells how much longer than usual an update is under way, once its word has come', () => {
+  test('reports the excess transit time of an acknowledged update', () => {
     const { meter, endMs } = meterOf([200], 40);
     for (let sequence = 41; sequence <= 50; sequence++) meter.published(sequence, 100, endMs);
     meter.observe([45], endMs + 900);
     expect(meter.excessMs(1_000, endMs + 900)).toBe(700);
   });
 
-  test('and from the time since it was published while none comes, but for the patience that words may take', () => {
+  test('uses the time since publication, minus the acknowledgment delay, while no acknowledgment arrives', () => {
     const { meter, endMs } = meterOf([200], 40);
     expect(meter.excessMs(1_000, endMs + 1_000)).toBe(0);
-    // The oldest that is under way left 100 ms before the end.
+    // The oldest unacknowledged update was sent 100 ms before the end.
     expect(meter.excessMs(1_000, endMs + 3_000)).toBe(1_900);
   });
 
-  test('takes what lasts for usual after a while', () => {
+  test('treats a lasting transit time as usual after a while', () => {
     const meter = new TransitMeter();
     for (let second = 1; second <= 60; second++) {
       meter.published(second, 100, 1_000 * second);
@@ -45,7 +45,7 @@ describe('a transit meter', () => {
     expect(meter.excessMs(1_000, 60_500)).toBe(0);
   });
 
-  test('begins anew with another origin, whose sequences count from one', () => {
+  test('resets for a new origin, whose sequence numbers restart at one', () => {
     const { meter, endMs } = meterOf([0], 10);
     meter.published(1, 100, endMs);
     meter.observe([1], endMs + 50);
@@ -54,7 +54,7 @@ describe('a transit meter', () => {
     expect(meter.excessMs(1_000, endMs + 300)).toBe(200);
   });
 
-  test('measures what is taken from word to word, however many updates one stands for', () => {
+  test('measures the rate between acknowledgments, however many updates each covers', () => {
     const meter = new TransitMeter();
     for (let sequence = 1; sequence <= 40; sequence++) {
       meter.published(sequence, 100, 100 * sequence);
@@ -63,7 +63,7 @@ describe('a transit meter', () => {
     expect(meter.takenBytesPerSecond()).toBe(1_000);
   });
 
-  test('before anybody has taken anything, only the patience counts', () => {
+  test('subtracts only the acknowledgment delay before the first acknowledgment', () => {
     const meter = new TransitMeter();
     meter.published(1, 100, 0);
     meter.observe([], 10_000);

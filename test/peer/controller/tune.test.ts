@@ -47,7 +47,7 @@ const conditions = fc.record({
 });
 
 describe('tune', () => {
-  test('stays within bounds, and foretells an egress within what is allowed where anything is cheap enough', () => {
+  test('stays within bounds, and within the allowed rate if any setting can', () => {
     fc.assert(
       fc.property(conditions, budgets, budgets, (others, before, after) => {
         const earlier = tune(start, allowing(before, others));
@@ -66,7 +66,7 @@ describe('tune', () => {
     );
   });
 
-  test('takes 0.8 of what is allowed at least, where there is enough to say and the frames are more than headers', () => {
+  test('uses at least 80% of the allowed rate if there is enough to send and frames are not mostly header', () => {
     fc.assert(
       fc.property(conditions, budgets, (others, budget) => {
         const under = allowing(budget, { ...others, parameters: 1_000_000, residualShare: 0.9 });
@@ -80,7 +80,7 @@ describe('tune', () => {
     );
   });
 
-  test('more allowed never means to tell less', () => {
+  test('never sends less when the allowed rate rises', () => {
     fc.assert(
       fc.property(conditions, budgets, fc.double({ min: 1.001, max: 100, noNaN: true }), (others, budget, factor) => {
         const enough = { ...others, residualShare: 1 };
@@ -91,7 +91,7 @@ describe('tune', () => {
     );
   });
 
-  test('keeps to its rung while a useful density fills what is allowed', () => {
+  test('keeps its rung while a preferred density fills the allowed rate', () => {
     const first = tune(start, allowing(10_000));
     const wanted = bytesPerSecondOf({ ...first, density: LOW_DENSITY * 1.1 }, usual);
     const most = bytesPerSecondOf({ ...first, density: HIGH_DENSITY * 0.9 }, usual);
@@ -102,22 +102,22 @@ describe('tune', () => {
     expect(most / wanted).toBeGreaterThan(2);
   });
 
-  test('says all that is worth it, and no more, where nothing bounds it', () => {
+  test('stops at the highest useful density if bandwidth is unlimited', () => {
     expect(tune(start, allowing(1e9))).toEqual({ localSteps: 4, partitions: 4, density: HIGH_DENSITY });
   });
 
-  test('says everything within a budget that is large enough', () => {
+  test('sends dense updates if the budget is large enough', () => {
     const next = tune(start, allowing(1e9, { isBudget: true }));
     expect(next).toMatchObject({ localSteps: 4, partitions: 1 });
     expect(next.density).toBeCloseTo(1, 3);
   });
 
-  test('goes no denser while little is left behind, and no further from it', () => {
+  test('does not raise the density while little of the residual remains', () => {
     const little = tune(start, allowing(1e9, { residualShare: 0.1 }));
     expect(little).toEqual({ ...start, density: start.density });
   });
 
-  test('density falls before there are more partitions where updates are old', () => {
+  test('lowers the density before adding partitions if updates are old', () => {
     const budget = bytesPerSecondOf({ ...start, density: 0.007 }, usual);
     expect(tune(start, allowing(budget)).partitions).toBeGreaterThan(4);
     const old = tune(start, allowing(budget, { ageSteps: 1_000 }));
@@ -125,7 +125,7 @@ describe('tune', () => {
     expect(old.density).toBeCloseTo(0.007, 4);
   });
 
-  test('rounds become longer before frames are mostly header, as those of a small model are among many', () => {
+  test('adds local steps before frames become mostly header, for a small model with many peers', () => {
     const small = { parameters: 3_930, stepMs: 250, restMs: 0, isBudget: true };
     const first = { localSteps: 4, partitions: 1, density: 0.02 };
     expect(tune(first, allowing(25_000, { ...small, receivers: 255 })).localSteps).toBe(4);
@@ -135,7 +135,7 @@ describe('tune', () => {
     expect(frameBytesOf(next, small.parameters)).toBeGreaterThan(2.5 * 36);
   });
 
-  test('a little noise moves it to another rung once at the most, however small its frames', () => {
+  test('changes rung at most once under small noise, however small the frames', () => {
     const small = { parameters: 3_930, stepMs: 250, restMs: 0, isBudget: true, receivers: 255 };
     for (let budget = 5_000; budget < 10_000; budget *= 1.003) {
       let setting = tune(start, allowing(budget, small));
@@ -149,7 +149,7 @@ describe('tune', () => {
     }
   });
 
-  test('while a queue drains, only the density gives way', () => {
+  test('lowers only the density while a queue drains', () => {
     const lasting = tune(start, allowing(20_000));
     const { localSteps, partitions, density } = tune(lasting, { ...allowing(20_000), bytesPerSecond: 2_000 });
     expect({ localSteps, partitions }).toEqual({ localSteps: lasting.localSteps, partitions: lasting.partitions });
@@ -157,7 +157,7 @@ describe('tune', () => {
   });
 });
 
-test('a publication of a single entry costs the same at any density', () => {
+test('an update with a single entry has the same size at any density', () => {
   const least = frameBytesOf({ ...start, partitions: 1, density: 0.01 }, 100);
   expect(frameBytesOf({ ...start, partitions: 1, density: MIN_DENSITY }, 100)).toBe(least);
 });

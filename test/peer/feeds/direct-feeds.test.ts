@@ -9,7 +9,7 @@ import { frameLayout, frameOf } from '../../support/frames.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 import { UpdateNode } from '../../support/update-node.ts';
 
-/** The feeds of a node, following these from the start. */
+/** Creates the feeds of a node, already following the given peers. */
 function feedsOf(world: SimulatedWorld, node: UpdateNode, ...followed: PeerName[]) {
   const tooFarBehind: OriginKey[] = [];
   const { network, members, inbox, onInvalid } = node;
@@ -22,7 +22,7 @@ function feedsOf(world: SimulatedWorld, node: UpdateNode, ...followed: PeerName[
 }
 
 describe('direct feeds', () => {
-  test('bring the updates of everyone they follow, each once', () => {
+  test('deliver the updates of each followed peer exactly once', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const [a, b, c] = await UpdateNode.startAll(world, 'a', 'b', 'c');
@@ -46,7 +46,7 @@ describe('direct feeds', () => {
     });
   });
 
-  test('bring the updates of a silent origin from the logs of others', () => {
+  test('fetch the updates of a silent peer from the logs of others', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const [a, b, c, d] = await UpdateNode.startAll(world, 'a', 'b', 'c', 'd');
@@ -55,7 +55,7 @@ describe('direct feeds', () => {
       await d.meet(b);
       await d.meet(c);
       a.publish(4);
-      // B has all that A published, C only what A published before.
+      // B has all of A's updates. C has only the earlier ones.
       const ofB = feedsOf(world, b, 'a');
       const ofC = feedsOf(world, c, 'a');
       await world.until(() => b.inbox.waiting === 4 && c.inbox.waiting === 4);
@@ -65,7 +65,7 @@ describe('direct feeds', () => {
       world.hub.cut('a');
       b.members.disconnected('a');
       c.members.disconnected('a');
-      // D has never met A.
+      // D has never connected to A.
       const ofD = feedsOf(world, d, 'a');
       await world.until(() => d.inbox.arrived.get(a.origin) === 7);
       const ofCAgain = feedsOf(world, c, 'a');
@@ -76,7 +76,7 @@ describe('direct feeds', () => {
     });
   });
 
-  test('return to an origin that is back, without a gap or a repetition', () => {
+  test('switch back to a peer that returns, without gaps or duplicates', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const [a, b, c] = await UpdateNode.startAll(world, 'a', 'b', 'c');
@@ -95,7 +95,7 @@ describe('direct feeds', () => {
     });
   });
 
-  test('wait for somebody to ask, and end when they are stopped', () => {
+  test('wait until a source is available, and close when stopped', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const [a, c] = await UpdateNode.startAll(world, 'a', 'c');
@@ -110,12 +110,12 @@ describe('direct feeds', () => {
   });
 });
 
-/** A peer that has stopped in the middle: its connections stand, and nothing comes of them. */
+/** Freezes a peer: its connections stay open, but it sends nothing. */
 function frozen(world: SimulatedWorld, name: string): Promise<Network> {
   return world.start(name, (network) => network.handle(UPDATES_PROTOCOL, { maxMessageBytes: 2 ** 20 }, () => {}));
 }
 
-test('a peer that is frozen counts as silent: its updates come from others meanwhile', () => {
+test('a frozen peer counts as silent, and its updates are fetched from others', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const a = await frozen(world, 'a');
@@ -134,7 +134,7 @@ test('a peer that is frozen counts as silent: its updates come from others meanw
   });
 });
 
-/** A node, and one that answers no subscription and is heard of all the time, both known to a third. */
+/** Creates a node and an unresponsive peer that keeps sending status messages. A third peer knows both. */
 async function besideMute(world: SimulatedWorld) {
   const [a, b, c] = await UpdateNode.startAll(world, 'a', 'b', 'c');
   const mute = await frozen(world, 'mute');
@@ -142,7 +142,7 @@ async function besideMute(world: SimulatedWorld) {
   return { a, b, c };
 }
 
-test('a peer that is back is asked itself, though somebody who was asked meanwhile never answers', () => {
+test('a returning peer is subscribed to directly, even if its relay never responds', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const { a, c } = await besideMute(world);
@@ -155,7 +155,7 @@ test('a peer that is back is asked itself, though somebody who was asked meanwhi
   });
 });
 
-test('somebody who never answers is not asked for ever while others have what a silent peer published', () => {
+test('an unresponsive source is abandoned for others that have the updates of a silent peer', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const { a, b, c } = await besideMute(world);
@@ -185,14 +185,14 @@ test.each<[string, SourceMessage[]]>([
   ['garbage', [{ kind: 'updates', updates: [{ origin: 0, frame: Uint8Array.of(9, 9) }] }]],
   ['an unknown number', [{ kind: 'updates', updates: [{ origin: 7, frame: frameOf(2) }] }]],
   ['an origin out of scope', [{ kind: 'origins', origins: ['c/0000000000000001'] }]],
-])('a source that sends %s is reported and dropped, and what it sent before holds', (_what, violation) => {
+])('a source that sends %s is reported and dropped, and its earlier updates are kept', (_what, violation) => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const origin = 'a/0000000000000001';
     let opened = 0;
     const rogue = await world.start('a', (network) => {
       network.handle(UPDATES_PROTOCOL, { maxMessageBytes: 2 ** 20 }, (channel) => {
-        // The second time it behaves.
+        // The source behaves correctly the second time.
         const violates = opened++ === 0;
         const sound: SourceMessage[] = [
           { kind: 'origins', origins: [origin] },
@@ -218,7 +218,7 @@ test.each<[string, SourceMessage[]]>([
   });
 });
 
-test('feeds that are held bring nothing until they are released, and then what is beyond the vector by then', () => {
+test('held feeds deliver nothing, and resume from the current version vector when released', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const [a, c] = await UpdateNode.startAll(world, 'a', 'c');
@@ -226,7 +226,8 @@ test('feeds that are held bring nothing until they are released, and then what i
     const feeds = feedsOf(world, c, 'a');
     a.publish(3);
     await world.until(() => c.inbox.waiting === 3 && feeds.reaches('a'));
-    const [release, releaseToo] = [feeds.hold(), feeds.hold()];
+    const release = feeds.hold();
+    const releaseToo = feeds.hold();
     a.publish(4);
     expect(feeds.reaches('a')).toBe(false);
     await world.pass(2_000);
@@ -242,7 +243,7 @@ test('feeds that are held bring nothing until they are released, and then what i
   });
 });
 
-test('who comes back is asked itself at once, however long the others were asked in vain', () => {
+test('a returning peer is subscribed to immediately, regardless of the backoff', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const [a, b, c] = await UpdateNode.startAll(world, 'a', 'b', 'c');
@@ -257,10 +258,11 @@ test('who comes back is asked itself at once, however long the others were asked
   });
 });
 
-test('after feeds were held the silent are asked for at once, however long that was in vain: there may be more to bring', () => {
+test('releasing a hold resets the backoff for silent peers', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
-    const [b, c] = [await UpdateNode.start(world, 'b'), await UpdateNode.start(world, 'c')];
+    const b = await UpdateNode.start(world, 'b');
+    const c = await UpdateNode.start(world, 'c');
     await c.meet(b);
     let asked = 0;
     const open = c.network.open.bind(c.network);

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { shareOut } from '../../../peer/feeds/gossip-feeds.ts';
+import { assignArcs } from '../../../peer/feeds/gossip-feeds.ts';
 import { upwards } from '../../../peer/membership/finger-table.ts';
 import { UPDATES_PROTOCOL } from '../../../protocols/updates/constants.ts';
 import { distance, placeOf, scopeTest } from '../../../protocols/updates/scope.ts';
@@ -15,17 +15,17 @@ async function swarmOf(world: SimulatedWorld, peers: number, feeds: number): Pro
   return swarm;
 }
 
-test('sources share out the whole ring: everybody is in one scope and no other, or repaired', () => {
+test('every peer on the ring is in exactly one scope or under repair', () => {
   const names = fc.uniqueArray(fc.stringMatching(/^[a-z0-9]{1,4}$/), { minLength: 2, maxLength: 40 });
   fc.assert(
     fc.property(names, fc.nat(), fc.nat(), ([self, ...others], sources, repair) => {
       const chosen = upwards(placeOf(self!), others.slice(0, 1 + (sources % 8)));
       const left = others.filter((_, index) => repair & (1 << index));
-      const scopes = [...shareOut(chosen, left)];
+      const scopes = [...assignArcs(chosen, left)];
       for (const name of others) {
         const holders = scopes.filter(([, scope]) => scopeTest(scope, self!)(name));
         expect(holders).toHaveLength(left.includes(name) ? 0 : 1);
-        // Whoever brings it is on the way there.
+        // The source lies between this peer and the origin on the ring.
         const steps = (to: string) => distance(placeOf(self!), placeOf(to));
         for (const [source] of holders) {
           expect(steps(source) <= steps(name) || steps(name) < steps(chosen[0]!)).toBe(true);
@@ -39,12 +39,12 @@ describe('gossip feeds', () => {
   test.each([
     [16, 3],
     [64, 6],
-  ])("of %i peers carry everybody's updates to everybody, with %i feeds each", (peers, feeds) => {
+  ])('of %i peers deliver all updates to all peers, with %i feeds each', (peers, feeds) => {
     const world = new SimulatedWorld({ latencyMs: 10, jitterMs: 10 });
     return world.run(async () => {
       const swarm = await swarmOf(world, peers, feeds);
       await world.pass(15_000);
-      // As the swarm grows others become the better neighbors: dialed at once, these were twice as many as are needed.
+      // The best neighbors change as the swarm grows. Dialing them immediately would double the connections.
       expect(swarm.connections).toBeLessThan(1.8 * peers * feeds);
       for (const { node } of swarm.peers) node.publish(3);
       const startMs = world.clock.nowMs();
@@ -58,7 +58,7 @@ describe('gossip feeds', () => {
     });
   });
 
-  test.each([1, 2, 3])('go on through crashes (seed %i)', (seed) => {
+  test.each([1, 2, 3])('survive crashes (seed %i)', (seed) => {
     const world = new SimulatedWorld({ latencyMs: 10, jitterMs: 30 });
     const random = seededRandom(seed);
     return world.run(async () => {
@@ -75,13 +75,13 @@ describe('gossip feeds', () => {
       expect(world.clock.nowMs() - startMs).toBeLessThan(30_000);
       await swarm.stop();
       for (const { node } of swarm.peers) expect(node.invalid).toEqual([]);
-      // Too far behind somebody may be for a moment: where it has a part of what others hold merged.
+      // A peer may briefly be too far behind, if it has only part of what others hold as a merged update.
       expect(swarm.overlaps).toBe(0);
       expect(swarm.handOvers).toBeGreaterThan(50);
     });
   });
 
-  test('bring the last updates of one that is gone to all, though some neighbors answer no subscription any more', () => {
+  test('deliver the last updates of a dead peer, even if some neighbors ignore subscriptions', () => {
     const world = new SimulatedWorld({ latencyMs: 10 });
     return world.run(async () => {
       const swarm = await swarmOf(world, 12, 3);
@@ -101,7 +101,7 @@ describe('gossip feeds', () => {
     });
   });
 
-  test('bring back to a peer, and to all, what a former process of it published, and what one did whom nobody has met', () => {
+  test('recover the updates of an earlier process, and of a peer that no one has connected to', () => {
     const world = new SimulatedWorld({ latencyMs: 10 });
     return world.run(async () => {
       const swarm = await swarmOf(world, 7, 2);

@@ -27,7 +27,7 @@ beforeEach(() => {
   taken = [];
   tellings = 0;
   arrivals = [];
-  // All that an inbox uses of a feed.
+  // The only parts of a feed that the inbox uses.
   feed = { taken: (bytes: number) => taken.push(bytes), tell: () => tellings++ } as unknown as UpdateFeed;
 });
 
@@ -38,7 +38,7 @@ const inboxOf = () =>
   );
 
 describe('an inbox', () => {
-  test('keeps frames in order, logs their bytes, and hands them over once', () => {
+  test('keeps frames in order, logs them, and returns each once', () => {
     const inbox = inboxOf();
     const frames = [frameOf(1), frameOf(2), frameOf(1)];
     inbox.accept(a, frames[0]!, feed);
@@ -60,7 +60,7 @@ describe('an inbox', () => {
     expect([inbox.waiting, inbox.take(() => {}).length]).toEqual([0, 0]);
   });
 
-  test('tells a feed what was taken when it was taken, not when it arrived', () => {
+  test('acknowledges a frame when the replica takes it, not when it arrives', () => {
     const inbox = inboxOf();
     const frames = [1, 2, 3, 4].map((to) => frameOf(to));
     for (const frame of frames) inbox.accept(a, frame, feed);
@@ -68,32 +68,32 @@ describe('an inbox', () => {
     inbox.take(() => {});
     expect([taken, inbox.taken.get(a)]).toEqual([frames.map(({ length }) => length), 4]);
     expect(tellings).toBe(0);
-    inbox.tell();
-    inbox.tell();
+    inbox.acknowledge();
+    inbox.acknowledge();
     expect(tellings).toBe(1);
   });
 
-  test('drops what it has, and tells its feed so at once', () => {
+  test('drops a duplicate frame and acknowledges it immediately', () => {
     const inbox = inboxOf();
     inbox.accept(a, frameOf(1), feed);
     inbox.accept(a, frameOf(1), feed);
     expect([inbox.waiting, taken, arrivals.length]).toEqual([1, [frameOf(1).length], 1]);
   });
 
-  test('counts own publications as arrived and logs them, and does not queue them', () => {
+  test('counts and logs its own updates without queuing them', () => {
     const inbox = inboxOf();
     inbox.acceptOwn(a, 1, frameOf(1));
     inbox.acceptOwn(a, 2, frameOf(2));
     expect([inbox.arrived.get(a), inbox.taken.get(a), inbox.waiting, log.entryFrom(a, 1)?.to]).toEqual([2, 2, 0, 2]);
   });
 
-  test('takes from others what this peer published under a former origin, and under the present one nothing', async () => {
+  test('accepts the updates of its own former origins, but not of its current one', async () => {
     const inbox = inboxOf();
     const former = identity.origin;
     identity.become(identity.drawOrigin());
     inbox.accept(former, frameOf(1), feed);
     inbox.acceptOwn(identity.origin, 1, frameOf(1));
-    // A relay may still bring what it has been given.
+    // A relay may still echo updates that this peer has already published.
     inbox.accept(identity.origin, frameOf(1), feed);
     expect([inbox.arrived.get(former), inbox.arrived.get(identity.origin), taken.length]).toEqual([1, 1, 1]);
     await failureOf(() => inbox.accept(identity.origin, frameOf(2), feed), 'MESSAGE_INVALID');
@@ -102,14 +102,14 @@ describe('an inbox', () => {
     expect(log.entryFrom(identity.origin, 0)?.to).toBe(1);
   });
 
-  test('takes merged updates whole', () => {
+  test('accepts a merged update as one frame', () => {
     const inbox = inboxOf();
     inbox.accept(a, frameOf(5, { from: 0 }), feed);
     inbox.accept(a, frameOf(3, { from: 1 }), feed);
     expect([inbox.arrived.get(a), inbox.waiting, taken.length]).toEqual([5, 1, 1]);
   });
 
-  test('rings on every arrival', () => {
+  test('notifies on every arrival', () => {
     const inbox = inboxOf();
     let rings = 0;
     inbox.arrivals.onNext(() => rings++);
@@ -139,7 +139,7 @@ test.each<[string, Uint8Array]>([
   expect(inbox.arrived.get(a)).toBe(3);
 });
 
-test('more than MAX_INCARNATIONS of one peer are dropped without blame, and others taken as before', () => {
+test('drops origins beyond MAX_INCARNATIONS per peer without an error, and still accepts others', () => {
   const inbox = inboxOf();
   const originOf = (peer: string, n: number) => `${peer}/${n.toString(16).padStart(16, '0')}`;
   for (let n = 0; n < MAX_INCARNATIONS; n++) inbox.accept(originOf('a', n), frameOf(1), feed);
@@ -151,7 +151,7 @@ test('more than MAX_INCARNATIONS of one peer are dropped without blame, and othe
   expect(inbox.waiting).toBe(MAX_INCARNATIONS + 2);
 });
 
-test('no more than MAX_SNAPSHOT_ORIGINS are believed', async () => {
+test('rejects origins beyond MAX_SNAPSHOT_ORIGINS', async () => {
   const inbox = inboxOf();
   const frame = frameOf(1);
   const originOf = (n: number) => `p${n >> 4}/${n.toString(16).padStart(16, '0')}`;
@@ -161,7 +161,7 @@ test('no more than MAX_SNAPSHOT_ORIGINS are believed', async () => {
   expect(inbox.waiting).toBe(MAX_SNAPSHOT_ORIGINS + 1);
 });
 
-test('an inbox stands where its replica does: what waits goes, and the log goes on from there', () => {
+test('rebasing drops the queue and restarts the log at the new version vector', () => {
   const inbox = inboxOf();
   for (const to of [1, 2, 3]) inbox.accept(a, frameOf(to), feed);
   for (const to of [1, 2]) inbox.accept(b, frameOf(to), feed);
@@ -174,7 +174,7 @@ test('an inbox stands where its replica does: what waits goes, and the log goes 
   inbox.accept(a, frameOf(3), feed);
   inbox.accept(b, frameOf(8), feed);
   expect([inbox.waiting, log.entryFrom(a, 2)?.to, log.entryFrom(b, 7)?.to]).toEqual([2, 3, 8]);
-  // More incarnations than are accepted one by one may come with a replica.
+  // A snapshot may contain more origins per peer than feeds may deliver.
   const many = Array.from({ length: MAX_INCARNATIONS + 1 }, (_, k) => [`c/${String(k).padStart(16, '0')}`, 1] as const);
   inbox.rebase(many);
   expect(inbox.arrived.total()).toBe(MAX_INCARNATIONS + 1);

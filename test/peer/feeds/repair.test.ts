@@ -7,14 +7,14 @@ import { SimulatedWorld } from '../../support/simulated-world.ts';
 import { statusOf } from '../../support/status.ts';
 import { UpdateNode } from '../../support/update-node.ts';
 
-/** Upwards from this peer. */
+/** Peers in ring order, starting from this peer. */
 const [near, middle, far] = upwards(placeOf('self'), ['a', 'b', 'c']) as [string, string, string];
 
 let world: SimulatedWorld;
 let node: UpdateNode;
 let repair: Repair;
 let starved: string[];
-/** What updates take at present. */
+/** The current update delay. */
 let delays: { delayMs: number };
 
 beforeEach(async () => {
@@ -25,11 +25,11 @@ beforeEach(async () => {
   starved = [];
 });
 
-const look = (...sources: string[]) => repair.look(sources, (name) => starved.push(name));
+const look = (...sources: string[]) => repair.refresh(sources, (name) => starved.push(name));
 const hear = (name: string, replaced = {}) => node.members.heard(name, statusOf(name, replaced));
 const take = (name: string, to: number) => node.inbox.acceptOwn(`${name}/0000000000000001`, to, frameOf(to));
 
-test('are the live peers nearer than the nearest source, and those followed who are not members', () => {
+test('include live peers before the nearest source, and followed peers that are not members', () => {
   for (const name of [near, middle, far]) hear(name);
   repair.follow('unknown');
   look(middle);
@@ -40,7 +40,7 @@ test('are the live peers nearer than the nearest source, and those followed who 
   expect(repair.names()).toEqual(['unknown']);
 });
 
-test('are those that are gone, but for one that has left and is wholly here', () => {
+test('include departed peers, unless they left gracefully and all their updates have arrived', () => {
   for (const name of [near, middle, far]) hear(name, { published: 1 });
   look(near);
   expect(repair.names()).toEqual([]);
@@ -54,7 +54,7 @@ test('are those that are gone, but for one that has left and is wholly here', ()
   expect([repair.names(), repair.isLacking]).toEqual([[far], false]);
 });
 
-test('where all updates are late nobody starves so soon', () =>
+test('are starved later if all updates are delayed', () =>
   world.run(async () => {
     hear(far, { published: 1 });
     const starvesWithin = async (ms: number) => {
@@ -66,12 +66,12 @@ test('where all updates are late nobody starves so soon', () =>
     delays.delayMs = STARVED_MS - 1_000;
     expect(await starvesWithin(2 * STARVED_MS)).toBe(false);
     expect(await starvesWithin(STARVED_MS)).toBe(true);
-    // Whatever a wrong clock makes of it.
+    // The timeout is capped, even if a wrong clock inflates the delay.
     delays.delayMs = 1e9;
-    expect(repair.patienceMs).toBe(MAX_STARVED_MS);
+    expect(repair.timeoutMs).toBe(MAX_STARVED_MS);
   }));
 
-test('are those of whom others have more and nothing comes, until a while after everything has', () =>
+test('include starved peers, until a while after their updates arrive', () =>
   world.run(async () => {
     const pass = async (ms: number) => {
       for (let passed = 0; passed < ms; passed += 500) {
@@ -96,7 +96,7 @@ test('are those of whom others have more and nothing comes, until a while after 
     expect(starved).toEqual([far]);
   }));
 
-test('are none that come back under another origin, of which all is here, whatever was missing of the one before', () =>
+test('exclude a peer that restarted, once all updates of its new origin have arrived', () =>
   world.run(async () => {
     hear(near);
     hear(far, { published: 500 });
@@ -110,7 +110,7 @@ test('are none that come back under another origin, of which all is here, whatev
     expect(repair.names()).toEqual([]);
   }));
 
-test('are none of whom nothing is known, whatever a source says that it no longer holds of them', () => {
+test('exclude unknown peers, even if a source reports a gap for them', () => {
   hear(near);
   repair.starve(far);
   hear(far);
@@ -118,15 +118,15 @@ test('are none of whom nothing is known, whatever a source says that it no longe
   expect(repair.names()).toEqual([]);
 });
 
-test('are those of whose former processes others hold more, this peer among them, until it is here or nobody says so any more', () =>
+test('include peers with a claim on a former origin, until the claim is met or expires', () =>
   world.run(async () => {
     const former = (name: string) => `${name}/00000000000000ff` as const;
     hear(near);
     hear(far, { published: 2 });
     take(far, 2);
-    for (const name of ['self', far, 'unknown']) repair.told(former(name), 3);
-    // It goes on at present: its own word counts.
-    repair.told(`${near}/0000000000000001`, 3);
+    for (const name of ['self', far, 'unknown']) repair.recordClaim(former(name), 3);
+    // For a peer's current origin, only its own status counts.
+    repair.recordClaim(`${near}/0000000000000001`, 3);
     look(near, far);
     expect([repair.names(), repair.isLacking]).toEqual([[far, 'self', 'unknown'].sort(), true]);
     node.inbox.acceptOwn(former(far), 3, frameOf(3));
@@ -137,7 +137,7 @@ test('are those of whose former processes others hold more, this peer among them
     expect([repair.names(), repair.isLacking]).toEqual([['self', 'unknown'], false]);
   }));
 
-test('are none of the sources, whose own updates nobody brings better', () =>
+test('exclude the sources themselves', () =>
   world.run(async () => {
     hear(near);
     hear(far, { published: 2 });

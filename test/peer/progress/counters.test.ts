@@ -17,7 +17,7 @@ const output = (fields: Partial<RoundOutput> = {}): RoundOutput => ({
   ...fields,
 });
 
-test('counters add up rounds and keep the latest of what is a state', () => {
+test('counters accumulate totals and keep the latest value of each gauge', () => {
   const counters = new Counters();
   const frame = encodeFrame({
     from: 0,
@@ -40,14 +40,14 @@ test('counters add up rounds and keep the latest of what is a state', () => {
   expect(counters).toMatchObject({ loss: 0.25, lookahead: '3 x residual' });
 });
 
-test('the rate of samples is that of late, whatever the length of a round', () => {
+test('throughput reflects recent rounds, regardless of their duration', () => {
   const counters = new Counters();
   expect(counters.samplesPerSecond()).toBe(0);
   counters.round(output(), 1000);
   expect(counters.samplesPerSecond()).toBe(0);
   for (let n = 1; n <= 50; n++) counters.round(output(), 1000 + 10 * n);
   expect(counters.samplesPerSecond()).toBeCloseTo(10_000, 3);
-  // Rounds twice as long, until the fast ones are forgotten.
+  // Rounds take twice as long until the fast ones leave the window.
   for (let n = 1; n <= 500; n++) counters.round(output(), 1500 + 20 * n);
   expect(counters.samplesPerSecond()).toBeCloseTo(5000, 3);
   for (let n = 1; n <= 3; n++) counters.round(output(), 11_500 + 20_000 * n);

@@ -10,19 +10,19 @@ test('without updates or rounds the delay is one round, and there is no age', ()
   expect(meter.delayRounds()).toBe(1);
 });
 
-test('the delay counts rounds from publication to application, one where no time lies between', () => {
+test('the delay is the number of rounds from publication to application, and at least one', () => {
   const meter = new DelayMeter();
   for (let n = 0; n < 200; n++) {
     meter.round(100);
     meter.applied({ publishedAtMs: 1000, residualMs: 9999 }, 1350);
   }
   expect(meter.delayRounds()).toBeCloseTo(4.5, 6);
-  // It follows what changes, within some twenty values.
+  // The average adapts within about twenty values.
   for (let n = 0; n < 60; n++) meter.applied({ publishedAtMs: 1000, residualMs: 0 }, 1000);
   expect(meter.delayRounds()).toBeLessThan(1.01);
 });
 
-test('one peer in four with a wrong clock moves the delay by little', () => {
+test('one wrong clock among four peers barely changes the delay', () => {
   const meter = new DelayMeter();
   for (let n = 0; n < 1000; n++) {
     meter.round(100);
@@ -31,7 +31,7 @@ test('one peer in four with a wrong clock moves the delay by little', () => {
   expect(meter.delayRounds()).toBeLessThan(12);
 });
 
-test('ages count the time in residual, and clocks that are set apart give none below zero', () => {
+test('ages include the time in the residual, and clock skew cannot make them negative', () => {
   const meter = new DelayMeter();
   meter.applied({ publishedAtMs: 1000, residualMs: 500 }, 1250);
   expect(meter.ageSeconds()).toEqual({ p50: 0.75, p99: 0.75 });
@@ -40,7 +40,7 @@ test('ages count the time in residual, and clocks that are set apart give none b
   expect(ahead.ageSeconds()).toEqual({ p50: 0, p99: 0 });
 });
 
-test('quantiles are of the latest ages', () => {
+test('quantiles cover only the most recent ages', () => {
   const meter = new DelayMeter();
   const apply = (ageMs: number) => meter.applied({ publishedAtMs: 0, residualMs: 0 }, ageMs);
   for (let n = 1; n <= 1000; n++) apply(n);

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { isInStep } from '../../../peer/exchange/strategy.ts';
+import { isSynchronous } from '../../../peer/exchange/strategy.ts';
 import { Members } from '../../../peer/membership/members.ts';
 import { EvaluationPlan } from '../../../peer/progress/evaluation-plan.ts';
 import type { EvaluationScope, ReplicaScores } from '../../../peer/replica/replica-host.ts';
@@ -11,7 +11,7 @@ import { testManifest } from '../../support/manifest.ts';
 import { statusOf } from '../../support/status.ts';
 
 function planFor(manifest: ReturnType<typeof testManifest>) {
-  return new EvaluationPlan(swarmConfigOf(manifest), isInStep(strategyOf(manifest.exchange), manifest.exchange));
+  return new EvaluationPlan(swarmConfigOf(manifest), isSynchronous(strategyOf(manifest.exchange), manifest.exchange));
 }
 
 const TARGET = 0.9;
@@ -30,7 +30,7 @@ const planOf = (shard = 0, peers = 4, exchange: NonNullable<Parameters<typeof te
   return plan;
 };
 
-/** Scores of one evaluation: the stand-in's accuracy, and the whole set's. */
+/** The scores of one evaluation: the accuracy on the subset and on the whole test set. */
 const scoring = (standIn: number, whole: number, replicaBytes: number | null = null) => {
   const asked: boolean[] = [];
   const score = async (scope: EvaluationScope): Promise<ReplicaScores> => {
@@ -54,7 +54,7 @@ function confirm(name: string, confirmedAtSamples: number | null, state: PeerSta
   members.heard(name, statusOf(name, { confirmedAtSamples, state }));
 }
 
-test('a confirmation of the far future is none', () => {
+test('a confirmation dated far in the future is ignored', () => {
   const plan = planOf();
   confirm('a', 2 ** 47);
   confirm('b', 2 ** 47);
@@ -64,7 +64,7 @@ test('a confirmation of the far future is none', () => {
   expect(plan.converged(members, 1000)).toBe(true);
 });
 
-test('where a few samples rule the target out, their scores are told to nobody, and their time is', async () => {
+test('an evaluation that stops early reports its time but not its scores', async () => {
   const plan = planOf();
   const { score } = scoring(1, 0.5);
   const ofFew = async (scope: EvaluationScope) => ({ ...(await score(scope)), whole: false });
@@ -72,7 +72,7 @@ test('where a few samples rule the target out, their scores are told to nobody, 
   expect(plan.confirmedAtSamples).toBeNull();
 });
 
-test('the target is confirmed where the replica is accurate and small at one moment', async () => {
+test('the target is confirmed only if the model is accurate and small at the same time', async () => {
   const manifest = testManifest({ peers: 4, target: { value: TARGET, replicaBytes: 10_000 } });
   const plan = planFor(manifest);
   await plan.evaluate(100, scoring(1, 1, 10_001).score);
@@ -95,7 +95,7 @@ describe('an evaluation is due', () => {
     },
   );
 
-  test('once in every interval of swarm samples, each peer at its own place', async () => {
+  test('once per interval of swarm samples, at a different offset for each peer', async () => {
     const places = [];
     for (let shard = 0; shard < 4; shard++) {
       const plan = planOf(shard);
@@ -115,14 +115,14 @@ describe('an evaluation is due', () => {
     ]);
   });
 
-  test('once only where the swarm jumps over several places', async () => {
+  test('only once if the swarm skips several intervals', async () => {
     const plan = planOf();
     expect(plan.isDue(5100, members)).toBe(true);
     await plan.evaluate(5100, scoring(0, 0).score);
     expect([plan.isDue(5200, members), plan.isDue(5250, members)]).toEqual([false, true]);
   });
 
-  test('earlier where another peer has confirmed, after a quarter of the interval', async () => {
+  test('early if another peer has confirmed, after a quarter of the interval', async () => {
     const plan = planOf();
     await plan.evaluate(300, scoring(0, 0).score);
     confirm('a', null);
@@ -133,7 +133,7 @@ describe('an evaluation is due', () => {
     expect(plan.isDue(600, members)).toBe(false);
   });
 
-  test('not earlier where this peer has confirmed itself', async () => {
+  test('not early if this peer has already confirmed', async () => {
     const plan = planOf();
     confirm('a', 300);
     await plan.evaluate(300, scoring(1, 1).score);
@@ -156,7 +156,7 @@ describe('the whole test set', () => {
     expect(plan.converged(members, 300)).toBe(confirmed !== null);
   });
 
-  test('is asked later where it is known to score above or below the stand-in samples', async () => {
+  test('is evaluated according to its last observed gap to the subset', async () => {
     const plan = planOf();
     await plan.evaluate(300, scoring(TARGET, TARGET - 0.02).score);
     const near = scoring(TARGET + 0.019 - DEVIATION, 1);
@@ -166,23 +166,23 @@ describe('the whole test set', () => {
     expect([near.asked, there.asked]).toEqual([[false], [false, true]]);
   });
 
-  test('is asked no more by a peer that has stopped for nothing again and again', async () => {
+  test('is no longer evaluated after too many final models missed the target', async () => {
     const plan = planOf();
     const missed = await scoring(0, TARGET - 0.01).score('final');
     const scores = scoring(1, 1);
     while (!scores.asked.includes(false)) {
-      plan.judge(missed, 300);
+      plan.recordFinalScores(missed, 300);
       expect(scores.asked.length).toBeLessThan(20);
       await plan.evaluate(300, scores.score);
       if (scores.asked.length === 2) scores.asked.length = 0;
     }
     expect([scores.asked, plan.confirmedAtSamples]).toEqual([[false], null]);
-    // Its last word counts all the same.
-    expect(plan.judge(await scoring(0, TARGET).score('final'), 400)).toBe(true);
+    // The final vote still counts.
+    expect(plan.recordFinalScores(await scoring(0, TARGET).score('final'), 400)).toBe(true);
     expect(plan.confirmedAtSamples).toBe(400);
   });
 
-  test('confirms for an interval, and for two once somebody stops on the strength of it', async () => {
+  test('confirms for one interval, or two once a peer has stopped because of it', async () => {
     const plan = planOf();
     await plan.evaluate(300, scoring(1, 1).score);
     expect([plan.converged(members, 1300), plan.converged(members, 1301)]).toEqual([true, false]);
@@ -192,7 +192,7 @@ describe('the whole test set', () => {
     expect([plan.converged(members, 2300), plan.converged(members, 2301)]).toEqual([true, false]);
   });
 
-  test('is left behind at once by a swarm that jumps very far ahead', async () => {
+  test('is rescheduled immediately if the swarm count jumps far ahead', async () => {
     const plan = planOf();
     await plan.evaluate(2 ** 48, scoring(0, 0).score);
     expect([plan.isDue(2 ** 48, members), plan.isDue(2 ** 48 + 1000, members)]).toEqual([false, true]);
@@ -201,7 +201,7 @@ describe('the whole test set', () => {
 
 describe('the swarm has converged', () => {
   test.each([
-    // Other peers, of them confirmed, this peer confirmed, converged.
+    // Columns: other peers, how many of them confirmed, whether this peer confirmed, converged.
     [0, 0, true, true],
     [0, 0, false, false],
     [1, 0, true, false],
@@ -214,14 +214,14 @@ describe('the swarm has converged', () => {
     [3, 3, false, true],
     [4, 2, true, true],
     [4, 2, false, false],
-  ])('with %i others, %i of them there, itself %s: %s', async (others, confirmed, own, converged) => {
+  ])('with %i others, %i of them confirmed, this peer %s: %s', async (others, confirmed, own, converged) => {
     const plan = planOf();
     if (own) await plan.evaluate(300, scoring(1, 1).score);
     for (let peer = 0; peer < others; peer++) confirm(`p${peer}`, peer < confirmed ? 250 : null);
     expect(plan.converged(members, 300)).toBe(converged);
   });
 
-  test('also by the word of those who have left in order since', async () => {
+  test('counting the confirmations of peers that have left gracefully', async () => {
     const plan = planOf();
     for (const name of ['a', 'b', 'c']) confirm(name, name === 'c' ? null : 300);
     expect(plan.converged(members, 300)).toBe(false);
@@ -229,13 +229,13 @@ describe('the swarm has converged', () => {
     expect(plan.converged(members, 300)).toBe(false);
     confirm('c', 300);
     expect(plan.converged(members, 300)).toBe(true);
-    // Who left without having confirmed is no vote against.
+    // A peer that left without confirming does not count against the target.
     confirm('d', null);
     confirm('d', null, 'left');
     expect(plan.converged(members, 300)).toBe(true);
   });
 
-  test('by the word of those who are here: whoever is silent does not count', async () => {
+  test('ignoring silent peers', async () => {
     const plan = planOf();
     await plan.evaluate(300, scoring(1, 1).score);
     confirm('a', null);
@@ -249,11 +249,11 @@ describe('the swarm has converged', () => {
   });
 });
 
-describe('the last word on what is shipped', () => {
+describe('the vote on the final model', () => {
   const SUM = { updates: 7, digest: 'a'.repeat(32) };
   const ELSEWHERE = { updates: 6, digest: 'b'.repeat(32) };
 
-  /** A peer that has judged what this one holds too. */
+  /** A peer that has voted on the same updates as this one. */
   function judged(name: string, holds: boolean, applied = SUM): void {
     members.admit(name);
     members.heard(name, statusOf(name, { state: 'left', applied, confirmedAtSamples: holds ? 300 : null }));
@@ -262,20 +262,20 @@ describe('the last word on what is shipped', () => {
   async function planThat(holds: boolean): Promise<EvaluationPlan> {
     const plan = planOf();
     await plan.evaluate(200, scoring(1, 1).score);
-    expect(plan.judge(await scoring(0, holds ? TARGET : TARGET - 0.001).score('final'), 300)).toBe(holds);
+    expect(plan.recordFinalScores(await scoring(0, holds ? TARGET : TARGET - 0.001).score('final'), 300)).toBe(holds);
     return plan;
   }
 
-  test('takes a confirmation back, and asks for the size of the file', async () => {
+  test('withdraws a confirmation, and checks the file size', async () => {
     expect((await planThat(true)).confirmedAtSamples).toBe(300);
     expect((await planThat(false)).confirmedAtSamples).toBeNull();
     const small = planFor(testManifest({ target: { value: TARGET, replicaBytes: 10_000 } }));
-    expect(small.judge(await scoring(0, 1, 10_001).score('final'), 300)).toBe(false);
-    expect(small.judge(await scoring(0, 1, 10_000).score('final'), 300)).toBe(true);
+    expect(small.recordFinalScores(await scoring(0, 1, 10_001).score('final'), 300)).toBe(false);
+    expect(small.recordFinalScores(await scoring(0, 1, 10_000).score('final'), 300)).toBe(true);
   });
 
   test.each([
-    // This peer, the others that have judged; who is still to judge; what comes of it.
+    // Columns: this peer's vote, the other votes, outstanding votes, result.
     [true, [], 0, true],
     [false, [], 0, false],
     [true, [], 1, null],
@@ -289,15 +289,15 @@ describe('the last word on what is shipped', () => {
     [false, [false], 1, false],
     [true, [true, false], 1, null],
     [true, [true, true], 2, true],
-  ])('is the median peer’s: itself %s, others %j, %i open: %s', async (own, others, open, verdict) => {
+  ])('follows the majority: this peer %s, others %j, %i outstanding: %s', async (own, others, open, verdict) => {
     const plan = await planThat(own);
     for (const [k, holds] of others.entries()) judged(`judge-${k}`, holds);
-    // Whatever they confirmed before.
+    // Earlier confirmations do not matter.
     for (let k = 0; k < open; k++) confirm(`open-${k}`, 200, 'finishing');
     expect(plan.verdict(members, SUM.digest, 300)).toBe(verdict);
   });
 
-  test('is not asked of those who left with another model, nor of who is gone', async () => {
+  test('ignores peers that died or left with a different model', async () => {
     const plan = await planThat(true);
     judged('early', false, ELSEWHERE);
     confirm('gone', null, 'finishing');
@@ -306,7 +306,7 @@ describe('the last word on what is shipped', () => {
     expect(plan.verdict(members, SUM.digest, 300)).toBe(true);
   });
 
-  test('waits for those that see the same confirmations and are about to stop, not for others that train', async () => {
+  test('waits for peers that are about to stop, but not for others that are training', async () => {
     const plan = await planThat(true);
     confirm('a', 200);
     expect(plan.verdict(members, SUM.digest, 300)).toBeNull();
@@ -314,7 +314,7 @@ describe('the last word on what is shipped', () => {
     expect(plan.verdict(members, SUM.digest, 300)).toBe(false);
   });
 
-  test('is no where a peer trains on that has found it missing', async () => {
+  test('counts a peer that resumed training as a vote against', async () => {
     const plan = await planThat(true);
     confirm('a', 200, 'finishing');
     expect(plan.verdict(members, SUM.digest, 300)).toBeNull();
@@ -324,7 +324,7 @@ describe('the last word on what is shipped', () => {
   });
 });
 
-describe('a loss to reach', () => {
+describe('a target loss', () => {
   const target = { metric: 'loss', value: 1.88 } as const;
   const evaluation = { everySamples: 1000, samples: 400 };
   const score = (standIn: number, whole: number) => async (scope: EvaluationScope) => ({
@@ -337,19 +337,19 @@ describe('a loss to reach', () => {
     [2.1, 1.8, 1, null],
     [2.06, 1.89, 2, null],
     [2.06, 1.88, 2, 300],
-  ])('of which the stand-in samples have %d and all have %d', async (standIn, whole, evaluations, confirmed) => {
+  ])('with %d on the subset and %d on the whole test set', async (standIn, whole, evaluations, confirmed) => {
     const plan = planFor(testManifest({ evaluation, target }));
     expect(await plan.evaluate(300, score(standIn, whole))).toHaveLength(evaluations);
     expect(plan.confirmedAtSamples).toBe(confirmed);
   });
 });
 
-test('where files may lose something, peers stop that much beyond the target, and files need only hold the target', async () => {
+test('peers train past the target by the margin, but the saved model only has to meet the target', async () => {
   const compression = { enabled: true, goal: ['10 kB', '2 points'] };
   const plan = planFor(testManifest({ compression, target: { value: TARGET } }));
   await plan.evaluate(1000, scoring(0.91, 0.91).score);
   expect(plan.confirmedAtSamples).toBeNull();
   await plan.evaluate(2000, scoring(0.93, 0.93).score);
   expect(plan.confirmedAtSamples).toBe(2000);
-  expect(plan.judge(await scoring(0.91, 0.91).score('final'), 2000)).toBe(true);
+  expect(plan.recordFinalScores(await scoring(0.91, 0.91).score('final'), 2000)).toBe(true);
 });

@@ -27,7 +27,7 @@ function weightsOf(lookahead: Lookahead, replica: Replica): number[] {
   return [...weights];
 }
 
-/** One local step without momentum: `residual` falls by the gradient. */
+/** Takes one local step without momentum, which subtracts the gradient from the residual. */
 function step(replica: Replica, lookahead: Lookahead, ...gradient: number[]): void {
   const optimizer = new Sgd(vectorLayout(replica.size), { momentum: 0 });
   replica.learn(optimizer, stepInput(Float32Array.from(gradient), 1));
@@ -44,9 +44,9 @@ function publish(replica: Replica, lookahead: Lookahead, positions: number[], va
   lookahead.published(delta);
 }
 
-describe('the factor on what is residual', () => {
+describe('the residual factor', () => {
   test.each([
-    // n, H, delay, c: rows of the table in docs/algorithm.md, Lookahead, each where it was stable.
+    // Columns: n, H, delay, c. Training was stable at each of these settings.
     [4, 4, 1, 2],
     [4, 16, 5, 4],
     [16, 4, 1, 4],
@@ -78,8 +78,8 @@ describe('the factor on what is residual', () => {
   });
 });
 
-describe('a factor', () => {
-  test('adds c times what is residual to S, and moves back by c - 1 of what is published', () => {
+describe('the residual lookahead', () => {
+  test('adds c times the residual to the shared weights, and moves back by c - 1 times each update', () => {
     const replica = replicaOf(1, 2);
     const lookahead = createLookahead(3, replica);
     lookahead.beginRound(likely);
@@ -91,7 +91,7 @@ describe('a factor', () => {
     expect(lookahead.describe()).toBe('3 x residual');
   });
 
-  test('keeps looking at what was residual before in later rounds', () => {
+  test('includes the residual of earlier rounds', () => {
     const replica = replicaOf(0);
     const lookahead = createLookahead(2, replica);
     lookahead.beginRound(likely);
@@ -102,21 +102,22 @@ describe('a factor', () => {
 });
 
 describe('recent', () => {
-  test('starts every round at S where the delay is one round', () => {
+  test('starts every round at the shared weights if the delay is one round', () => {
     const replica = replicaOf(1, 2);
     const lookahead = createLookahead('recent', replica);
     for (let round = 0; round < 3; round++) {
       lookahead.beginRound(likely);
       expect(weightsOf(lookahead, replica)).toEqual([...replica.sum.values].map((value) => value * unit));
       step(replica, lookahead, 0.5, -0.25);
-      const [first, second] = [replica.sum.values[0]! * unit, replica.sum.values[1]! * unit];
+      const first = replica.sum.values[0]! * unit;
+      const second = replica.sum.values[1]! * unit;
       expect(weightsOf(lookahead, replica)).toEqual([first - 4 * 0.5, second + 4 * 0.25]);
       publish(replica, lookahead, [0], [-0.5]);
     }
     expect(lookahead.describe()).toBe('4 x recent');
   });
 
-  test('shrinks by 1 - 1/delay a round, whatever stays residual', () => {
+  test('decays by 1 - 1/delay per round, independently of the residual', () => {
     const replica = replicaOf(0);
     const lookahead = createLookahead('recent', replica);
     const conditions = { ...likely, members: 1, delayRounds: 4 };
@@ -130,7 +131,7 @@ describe('recent', () => {
     expect([...replica.residual]).toEqual([-1]);
   });
 
-  test('loses what is published, sparse or dense', () => {
+  test('subtracts published updates, sparse or dense', () => {
     const replica = replicaOf(0, 0);
     const lookahead = createLookahead('recent', replica);
     lookahead.beginRound({ ...likely, members: 2 });
@@ -163,7 +164,7 @@ describe('auto', () => {
     expect(weightsOf(lookahead, replica)[0]).toBeCloseTo(-Number.parseFloat(chosen), 2);
   });
 
-  test('follows the conditions from round to round; a form newly picked has no memory', () => {
+  test('switches form with the conditions, and resets its state on a switch', () => {
     const replica = replicaOf(0);
     const lookahead = createLookahead('auto', replica);
     lookahead.beginRound(likely);

@@ -5,7 +5,7 @@ import { ResidualAge } from '../../../peer/replica/residual-age.ts';
 
 const partitionCounts = fc.integer({ min: 1, max: 40 });
 
-test('with one number of partitions each has its turn in order, from the own place on, wherever a run goes on', () => {
+test('a constant number of partitions is visited round-robin from the phase, starting at any round', () => {
   fc.assert(
     fc.property(partitionCounts, fc.nat({ max: 50 }), fc.nat({ max: 1_000 }), (partitions, phase, from) => {
       const schedule = new PartitionSchedule(phase);
@@ -16,7 +16,7 @@ test('with one number of partitions each has its turn in order, from the own pla
   );
 });
 
-test('no entry is left out while the number of partitions changes: a settled number then takes in all', () => {
+test('no entry is starved while the number of partitions changes', () => {
   const changes = fc.array(fc.record({ partitions: partitionCounts, rounds: fc.integer({ min: 1, max: 9 }) }), {
     maxLength: 20,
   });
@@ -31,7 +31,7 @@ test('no entry is left out while the number of partitions changes: a settled num
   );
 });
 
-test('after a change, what has waited longest comes first', () => {
+test('after a change, the partition that has waited longest comes first', () => {
   const schedule = new PartitionSchedule(0);
   for (let round = 0; round < 3; round++) schedule.next(round, 4);
   expect(schedule.next(3, 8)).toBe(6);
@@ -39,7 +39,7 @@ test('after a change, what has waited longest comes first', () => {
   expect(schedule.next(5, 4)).toBe(0);
 });
 
-test('overlaps share out every old partition, and fill every new one', () => {
+test('overlaps cover every old and every new partition exactly', () => {
   fc.assert(
     fc.property(partitionCounts, partitionCounts, (from, to) => {
       const left = new Float64Array(from);
@@ -55,15 +55,15 @@ test('overlaps share out every old partition, and fill every new one', () => {
   );
 });
 
-test('the age of what is residual follows the partitions', () => {
+test('the age of the residual survives repartitioning', () => {
   const age = new ResidualAge(2, 0);
   const round = { beganMs: 0 };
   age.publish(0, 4, 2, { ...round, nowMs: 100 });
   age.publish(1, 8, 8, { ...round, nowMs: 200 });
   age.repartition(1);
-  // Of mass 2 from the middle of 0 to 100 and of mass 8 from that of 0 to 200: 90 on average, as nothing is new.
+  // Mass 2 is dated 50 and mass 8 is dated 100, so the mean is 90. There are no new steps.
   expect(age.publish(0, 10, 0, { ...round, nowMs: 300 })).toBeCloseTo(210, 9);
   age.repartition(4);
-  // All of it is new since then.
+  // All of the mass is new since then.
   expect(age.publish(3, 5, 0, { ...round, nowMs: 400 })).toBeCloseTo(50, 9);
 });

@@ -7,10 +7,10 @@ import { seededRandom } from '../../../src/support/random.ts';
 
 const SIZE = 8;
 const unit = 2 ** -16;
-/** A round in which nothing is striking: a look is due after eight of them. */
+/** An ordinary round. A check is due after eight of them. */
 const round = { loss: 1, samples: 1024 };
 
-/** The model is best where all weights are 1; each sample wants them a little elsewhere. */
+/** The loss is lowest when all weights are 1. Each sample has a slightly different optimum. */
 const model = {
   loss: async (weights: Float32Array, { inputs, count }: Minibatch) => {
     let loss = 0;
@@ -45,31 +45,31 @@ function watched() {
     let harmful: readonly string[] | null = null;
     for (let turn = 0; turn < 8; turn++) {
       for (const [peer, value] of Object.entries(steps)) publish(peer, value);
-      harmful = (await watch.ended(round)) ?? harmful;
+      harmful = (await watch.onRoundEnd(round)) ?? harmful;
     }
     return harmful;
   };
   return { watch, replica, publish, pass };
 }
 
-describe('who does harm', () => {
-  test('is whoever makes the model worse, and nobody where all help', async () => {
+describe('a harmful peer', () => {
+  test('is detected if it makes the model worse, and helpful peers are not', async () => {
     const { pass } = watched();
     expect(await pass({ a: 0.01, b: 0.01, c: 0.01 })).toEqual([]);
     expect(await pass({ a: 0.01, b: 0.01, c: -0.01 })).toEqual(['c']);
   });
 
-  test('is found at once where the loss jumps', async () => {
+  test('is detected immediately if the loss spikes', async () => {
     const { watch, publish } = watched();
     for (const turn of [1, 2, 3, 4]) {
       for (const peer of ['a', 'b']) publish(peer, 0.01);
       publish('c', -turn);
-      expect(await watch.ended({ loss: 1, samples: 32 })).toBeNull();
+      expect(await watch.onRoundEnd({ loss: 1, samples: 32 })).toBeNull();
     }
-    expect(await watch.ended({ loss: 5, samples: 32 })).toEqual(['c']);
+    expect(await watch.onRoundEnd({ loss: 5, samples: 32 })).toEqual(['c']);
   });
 
-  test('has what it did taken back, each of the others its share, and what comes late', async () => {
+  test('has its updates reverted in equal parts by the other peers, including late ones', async () => {
     const { watch, replica, publish, pass } = watched();
     await pass({ a: 0.01, b: 0.01, c: -0.01 });
     await watch.expel(['c'], 4);
@@ -78,14 +78,14 @@ describe('who does harm', () => {
     for (const value of replica.residual) expect(value).toBeCloseTo(0.12 / 4, 3);
   });
 
-  test('keeps what helped', async () => {
+  test('does not have its helpful updates reverted', async () => {
     const { watch, replica, pass } = watched();
     await pass({ a: 0.01, b: 0.01, c: 0.01 });
     await watch.expel(['c'], 4);
     expect([...replica.residual]).toEqual(new Array(SIZE).fill(0));
   });
 
-  test('is not asked of more peers than there is room for: what they add is taken back', () => {
+  test('cannot hide beyond MAX_WATCHED peers, because updates from those are reverted', () => {
     const { replica, publish } = watched();
     for (let peer = 0; peer < MAX_WATCHED; peer++) publish(`peer-${peer}`, 0.01);
     expect([...replica.residual]).toEqual(new Array(SIZE).fill(0));

@@ -25,7 +25,7 @@ interface Moment {
   readonly density: number | null;
 }
 
-/** A replica in the middle of a run, and what leaves it: partition, density of selection (null: not selected). */
+/** Generates a replica in mid-run and what it publishes: a partition and a top-k density, or null for all entries. */
 const moments: fc.Arbitrary<Moment> = fc.record({
   seed: fc.nat(),
   scale: fc.constantFrom(1e-9, 1e-4, 1e-2, 1, 100),
@@ -51,7 +51,7 @@ function encode(code: UpdateCode, replica: Replica, { seed, partitions, density 
 }
 
 describe.each(updateCodes)('publishing with $name', (code) => {
-  test('conserves S * unit + residual to float rounding', () => {
+  test('conserves sum * unit + residual up to float rounding', () => {
     fc.assert(
       fc.property(moments, (moment) => {
         const { replica } = replicaAt(moment);
@@ -59,7 +59,7 @@ describe.each(updateCodes)('publishing with $name', (code) => {
         const before = total();
         expect(replica.publish(encode(code, replica, moment).delta)).toBe(1);
         total().forEach((value, i) => {
-          // Half a unit in the last place of what stays residual.
+          // Half a unit in the last place of the remaining residual.
           expect(Math.abs(value - before[i]!)).toBeLessThanOrEqual(Math.abs(replica.residual[i]!) * 2 ** -24);
         });
       }),
@@ -86,7 +86,7 @@ describe.each(updateCodes)('publishing with $name', (code) => {
   });
 });
 
-test('an optimizer steps into residual alone', () => {
+test('an optimizer step changes only the residual', () => {
   const replica = new Replica(new Int32Array(2), { unit, origin, hashSeed: 0 });
   const optimizer = new Sgd(vectorLayout(2), { momentum: 0.5 });
   replica.learn(optimizer, stepInput(Float32Array.of(1, -2), 0.5));
@@ -96,7 +96,7 @@ test('an optimizer steps into residual alone', () => {
   expect([...replica.sum.values]).toEqual([0, 0]);
 });
 
-test('the shared model is S times its unit', () => {
+test('the shared weights are the shared sum times the unit', () => {
   const replica = new Replica(Int32Array.of(2 ** 24, -(2 ** 23), 1), { unit, origin, hashSeed: 0 });
   replica.residual.fill(5);
   const weights = new Float32Array(3);

@@ -5,17 +5,18 @@ import { ReturnedUpdates, shrink } from '../../../peer/replica/returned-updates.
 import type { Delta } from '../../../src/sum/delta.ts';
 
 const unit = 2 ** -4;
-const [former, present] = ['a/0000000000000001', 'a/0000000000000002'];
+const former = 'a/0000000000000001';
+const present = 'a/0000000000000002';
 
 const dense = (...values: number[]): Delta => ({ positions: null, offset: 0, values: Int32Array.from(values) });
 
-test('shrinking goes toward zero by at most the value, and never across or away', () => {
+test('shrinking moves an entry toward zero by at most the value, and never past zero', () => {
   const entry = fc.integer({ min: -100, max: 100 });
   fc.assert(
     fc.property(entry, entry, (held, value) => {
       const residual = Float32Array.of(held * unit);
       shrink(residual, dense(value), unit);
-      // Zero has no sign here.
+      // The sign of zero does not matter here.
       const after = residual[0]! / unit + 0;
       const sameSign = held * value > 0;
       expect(after).toBe((sameSign ? Math.sign(held) * Math.max(0, Math.abs(held) - Math.abs(value)) : held) + 0);
@@ -24,9 +25,9 @@ test('shrinking goes toward zero by at most the value, and never across or away'
 });
 
 describe('an own update that comes back', () => {
-  test('after a checkpoint was restored shrinks what is residual', () => {
+  test('shrinks the residual after a checkpoint was restored', () => {
     const residual = Float32Array.of(5 * unit, 2 * unit, -3 * unit);
-    new ReturnedUpdates({ restored: true, givenUp: [], returned: [] }).comesBack(
+    new ReturnedUpdates({ restored: true, givenUp: [], returned: [] }).onReturned(
       former!,
       7,
       dense(4, 4, 4),
@@ -36,17 +37,23 @@ describe('an own update that comes back', () => {
     expect([...residual]).toEqual([unit, 0, -3 * unit]);
   });
 
-  test('and was put back leaves it whole; one that was lost leaves it as it is', () => {
+  test('is subtracted in full if it was put back, and not at all if it was lost', () => {
     const past = new ReturnedUpdates({ restored: true, givenUp: [[former!, 6]], returned: [] });
     const residual = Float32Array.of(5 * unit, 2 * unit, -3 * unit);
-    past.comesBack(former!, 6, dense(1, 1, 1), residual, unit);
-    past.comesBack(former!, 7, dense(4, 4, 4), residual, unit);
+    past.onReturned(former!, 6, dense(1, 1, 1), residual, unit);
+    past.onReturned(former!, 7, dense(4, 4, 4), residual, unit);
     expect([...residual]).toEqual([unit, -2 * unit, -7 * unit]);
   });
 
-  test('from a process that left no checkpoint is nothing to this one', () => {
+  test('leaves the residual unchanged if the earlier process left no checkpoint', () => {
     const residual = Float32Array.of(unit);
-    new ReturnedUpdates({ restored: false, givenUp: [], returned: [] }).comesBack(former!, 1, dense(4), residual, unit);
+    new ReturnedUpdates({ restored: false, givenUp: [], returned: [] }).onReturned(
+      former!,
+      1,
+      dense(4),
+      residual,
+      unit,
+    );
     expect([...residual]).toEqual([unit]);
   });
 });
@@ -55,7 +62,7 @@ describe('a replica', () => {
   const replicaOf = (origin: string) => new Replica(new Int32Array(2), { unit, origin, hashSeed: 1 });
   const held = ({ sum, residual }: Replica) => [...residual].map((value, i) => value / unit + sum.values[i]!);
 
-  test('that gives up own updates has them in `residual`, and conserves the sum of both', () => {
+  test('puts dropped own updates back into the residual, conserving the total', () => {
     const replica = replicaOf(former!);
     replica.residual.set([8 * unit, 3 * unit]);
     const other = replicaOf('b/0000000000000001').sum.snapshot();
@@ -68,13 +75,13 @@ describe('a replica', () => {
     expect(held(replica)).toEqual(before);
     expect(replica.origin).toBe(present);
     expect(replica.publish(dense(1, 0))).toBe(1);
-    // Somebody else had the first of them.
+    // Another peer still had the first of them.
     replica.apply({ origin: former!, from: 0, to: 1, delta: dense(5, 1) });
     expect(held(replica)).toEqual(before);
     expect(replica.state().givenUp).toEqual([[former, 1]]);
   });
 
-  test('that was restored and adopts later own updates unseen forgets what is residual', () => {
+  test('discards a restored residual when it adopts a snapshot with later own updates', () => {
     const replica = replicaOf(present!);
     const state = replicaOf(former!).state();
     replica.restore({ ...state, residual: Float32Array.of(1, 2) });
@@ -89,11 +96,11 @@ describe('a replica', () => {
     expect(replica.sum.holds()).toBe(true);
   });
 
-  describe('that came back, and is replayed after a snapshot without it was adopted, acts on `residual` no more', () => {
+  describe('corrects the residual only once for an update that comes back again after an adoption', () => {
     const empty = () => structuredClone(replicaOf('b/0000000000000001').sum.snapshot());
     const back = { origin: former!, from: 0, to: 1, delta: dense(8, 0) };
 
-    test('where it was given up', () => {
+    test('if the update was put back', () => {
       const replica = replicaOf(former!);
       replica.residual[0] = 8 * unit;
       replica.publish(back.delta);
@@ -104,7 +111,7 @@ describe('a replica', () => {
         expect([replica.sum.values[0], replica.residual[0]]).toEqual([8, 0]);
         replica.adopt(empty());
       }
-      // A snapshot that has it does not clear what was learned since.
+      // A snapshot that contains the update does not discard later steps.
       replica.residual[0] = unit;
       const other = replicaOf('b/0000000000000001');
       other.apply(back);
@@ -112,7 +119,7 @@ describe('a replica', () => {
       expect(replica.residual[0]).toBe(unit);
     });
 
-    test('where a checkpoint was restored, also in the process after the next', () => {
+    test('if a checkpoint was restored, even after a second restart', () => {
       const replica = replicaOf(present!);
       replica.restore({ ...replicaOf(former!).state(), residual: Float32Array.of(20 * unit, 0) });
       for (let times = 0; times < 3; times++) {
@@ -126,7 +133,7 @@ describe('a replica', () => {
       expect(next.residual[0]).toBe(12 * unit);
     });
 
-    test('where the checkpoint already had it', () => {
+    test('if the checkpoint already contained the update', () => {
       const before = replicaOf(former!);
       before.residual[0] = 20 * unit;
       before.publish(back.delta);
@@ -138,7 +145,7 @@ describe('a replica', () => {
     });
   });
 
-  test('whose `residual` was cleared for what it held takes nothing more out of it', () => {
+  test('subtracts nothing more from a residual that was discarded', () => {
     const replica = replicaOf(present!);
     replica.restore({ ...replicaOf(former!).state(), residual: Float32Array.of(20 * unit, 0) });
     const other = replicaOf('b/0000000000000001');

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { within } from '../../../peer/strategies/partition-publisher.ts';
+import { clipUpdate } from '../../../peer/strategies/partition-publisher.ts';
 import { longestUpdate } from '../../../peer/trainer/swarm-config-of.ts';
 import { signMagnitudeCode } from '../../../src/codecs/sign-magnitude.ts';
 import { lengthOf } from '../../../src/sum/delta.ts';
@@ -9,8 +9,8 @@ import { testManifest } from '../../support/manifest.ts';
 const layout = vectorLayout(100);
 const unit = 2 ** -24;
 
-describe('the length of updates', () => {
-  test('is bounded by two of the longest steps, where peers are not trusted', () => {
+describe('the norm of an update', () => {
+  test('is limited to twice the largest possible step if peers are untrusted', () => {
     const base = testManifest({ peers: 4 });
     const training = { ...base.training, learningRate: 0.1, momentum: 0.9, clipNorm: 1 };
     const manifest = { ...base, training, exchange: { ...base.exchange, localSteps: 4, partitions: 4 } };
@@ -22,14 +22,14 @@ describe('the length of updates', () => {
     expect(longestUpdate(adamw, layout)! * unit).toBeCloseTo(0.5, 12);
   });
 
-  test('is kept by telling less of each entry, and by nothing where it is within', () => {
+  test('is scaled down if it exceeds the limit, and unchanged otherwise', () => {
     const residual = new Float32Array(100).fill(1, 0, 4);
     const context = { layout, range: { low: 0, high: 100 }, unit };
     const positions = Uint32Array.of(0, 1, 2, 3);
     const coded = signMagnitudeCode.encode(residual, positions, context);
     const publication = { partition: 0, partitions: 1, code: signMagnitudeCode.id, ...coded };
-    expect(within(2 / unit, publication, context)).toBe(publication);
-    const short = within(0.5 / unit, publication, context);
+    expect(clipUpdate(2 / unit, publication, context)).toBe(publication);
+    const short = clipUpdate(0.5 / unit, publication, context);
     expect(lengthOf(short.delta) * unit).toBeCloseTo(0.5, 6);
     expect(lengthOf(short.delta)).toBeLessThanOrEqual(0.5 / unit);
     expect(signMagnitudeCode.decode(short.encoded, context)).toEqual(short.delta);

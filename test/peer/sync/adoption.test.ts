@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { givesUp, mayAdopt, planAdoption } from '../../../peer/sync/adoption.ts';
+import { droppedUpdates, mayAdopt, planAdoption } from '../../../peer/sync/adoption.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
 import { ENTRY_OVERHEAD_BYTES, UpdateLog } from '../../../src/sum/update-log.ts';
 import { VersionVector } from '../../../src/sum/version-vector.ts';
@@ -11,7 +11,7 @@ const [a, b, c] = ['a', 'b', 'c'].map((peer): OriginKey => `${peer}/000000000000
   OriginKey,
 ];
 
-/** A peer that publishes as `a` and stands at `arrived`; its log holds what lies beyond `floors`. */
+/** Creates a peer with origin `a` and version vector `arrived`. Its log holds the updates after `floors`. */
 function standpoint(arrived: Record<OriginKey, number>, floors: Record<OriginKey, number> = {}) {
   const log = new UpdateLog(2 ** 30);
   for (const [origin, sequence] of Object.entries(arrived)) {
@@ -27,7 +27,7 @@ const sequences = (entries: readonly { origin: OriginKey; to: number }[]) =>
   entries.map(({ origin, to }) => `${origin[0]}${to}`);
 
 describe('a plan', () => {
-  test('replays what the snapshot lacks and the log holds, of every origin', () => {
+  test('replays the logged updates that the snapshot lacks, for every origin', () => {
     const plan = planAdoption(standpoint({ [a]: 5, [b]: 3 }, { [a]: 2 }), [
       [a, 3],
       [b, 7],
@@ -35,26 +35,26 @@ describe('a plan', () => {
     ]);
     expect(sequences(plan.replay)).toEqual(['a4', 'a5']);
     expect(Object.fromEntries(plan.vector)).toEqual({ [a]: 5, [b]: 7, [c]: 4 });
-    expect([givesUp(plan), plan.putBack]).toEqual([0, []]);
+    expect([droppedUpdates(plan), plan.putBack]).toEqual([0, []]);
   });
 
-  test('gives up what lies beyond a gap, and puts back what the log holds of the own updates', () => {
+  test('drops updates after a gap, and puts back the own updates that the log still holds', () => {
     const plan = planAdoption(standpoint({ [a]: 9, [b]: 8, [c]: 2 }, { [a]: 6, [b]: 7 }), [
       [a, 4],
       [b, 5],
     ]);
     expect(Object.fromEntries(plan.vector)).toEqual({ [a]: 4, [b]: 5, [c]: 2 });
     expect(sequences(plan.replay)).toEqual(['c1', 'c2']);
-    expect([plan.ownGivenUp, plan.othersGivenUp, plan.putBackAbove]).toEqual([5, 3, 6]);
+    expect([plan.ownDropped, plan.othersGivenUp, plan.putBackAbove]).toEqual([5, 3, 6]);
     expect(sequences(plan.putBack)).toEqual(['a7', 'a8', 'a9']);
   });
 
-  test('of own updates that the log has lost puts none back', () => {
+  test('cannot put back own updates that have left the log', () => {
     const plan = planAdoption(standpoint({ [a]: 9 }, { [a]: 9 }), [[a, 4]]);
-    expect([plan.ownGivenUp, plan.putBack, plan.putBackAbove]).toEqual([5, [], 9]);
+    expect([plan.ownDropped, plan.putBack, plan.putBackAbove]).toEqual([5, [], 9]);
   });
 
-  test('accounts for every update: it is in the snapshot, replayed, or given up', () => {
+  test('accounts for every update as in the snapshot, replayed, or dropped', () => {
     const vector = fc.record({ [a]: fc.nat(6), [b]: fc.nat(6), [c]: fc.nat(6) });
     fc.assert(
       fc.property(vector, vector, vector, (arrived, floors, snapshot) => {
@@ -66,20 +66,20 @@ describe('a plan', () => {
           kept += Math.min(sequence, arrived[origin]!);
         }
         const all = new VersionVector(Object.entries(arrived)).total();
-        expect(kept + givesUp(plan)).toBe(all);
-        expect(plan.putBack.length).toBeLessThanOrEqual(plan.ownGivenUp);
+        expect(kept + droppedUpdates(plan)).toBe(all);
+        expect(plan.putBack.length).toBeLessThanOrEqual(plan.ownDropped);
       }),
     );
   });
 });
 
-describe('of two peers', () => {
-  test('one that loses nothing adopts, however low the other stands', () => {
+describe('between two peers', () => {
+  test('a peer that would lose nothing adopts, even if the other is behind', () => {
     const { arrived, ...rest } = standpoint({ [a]: 50 });
     expect(mayAdopt(planAdoption({ arrived, ...rest }, [[a, 1]]), arrived, [[a, 1]])).toBe(true);
   });
 
-  test('beyond each other’s logs exactly one adopts: the lower, or by hash where both stand equally high', () => {
+  test('exactly one adopts if neither log suffices: the one with fewer updates, or by hash on a tie', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 9 }), fc.integer({ min: 1, max: 9 }), (mine, theirs) => {
         const one = standpoint({ [a]: mine }, { [a]: mine });
@@ -94,7 +94,7 @@ describe('of two peers', () => {
   });
 });
 
-test('a log holds what a plan counts on', () => {
+test('the log holds the updates that a plan relies on', () => {
   const log = new UpdateLog(3 * (ENTRY_OVERHEAD_BYTES + 1));
   for (let to = 1; to <= 5; to++) log.append({ origin: a, from: to - 1, to, bytes: Uint8Array.of(to) });
   const arrived = new VersionVector([[a, 5]]);

@@ -3,7 +3,7 @@ import { EventReporter } from '../../../peer/events/event-reporter.ts';
 import { DirectFeeds } from '../../../peer/feeds/direct-feeds.ts';
 import { SwarmClock } from '../../../peer/progress/swarm-clock.ts';
 import type { ReplicaHost } from '../../../peer/replica/replica-host.ts';
-import { CATCH_UP_PATIENCE_MS, CatchUp, PATIENCE_MS } from '../../../peer/sync/catch-up.ts';
+import { CATCH_UP_TIMEOUT_MS, CatchUp, SNAPSHOT_DELAY_MS } from '../../../peer/sync/catch-up.ts';
 import { REPLICA_PROTOCOL } from '../../../protocols/snapshot/constants.ts';
 import type { UpdateFeed } from '../../../protocols/updates/update-feed.ts';
 import type { OriginKey, PeerName } from '../../../src/sum/origin.ts';
@@ -16,7 +16,7 @@ import { UpdateNode } from '../../support/update-node.ts';
 const [lacking] = snapshotVector[0];
 const known = ['known/0000000000000001', 3] as const;
 
-/** One that fetches; nothing here adopts what it fetched. */
+/** Creates a peer that fetches snapshots but never adopts them. */
 function catchUpOf(world: SimulatedWorld, node: UpdateNode, clock: Clock = world.clock) {
   const { network, members, inbox, log, identity, onInvalid } = node;
   const feeds = new DirectFeeds(
@@ -41,10 +41,11 @@ const serving = (world: SimulatedWorld, name: PeerName) =>
   });
 
 describe('a peer that is too far behind', () => {
-  test('mentions all whom the head has', () => {
+  test('reports every origin in the snapshot header', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
-      const [node, source] = [await UpdateNode.start(world, 'c'), await serving(world, 'a')];
+      const node = await UpdateNode.start(world, 'c');
+      const source = await serving(world, 'a');
       await node.meet(source);
       node.inbox.rebase([known]);
       const { catchUp, mentioned } = catchUpOf(world, node);
@@ -56,31 +57,32 @@ describe('a peer that is too far behind', () => {
     });
   });
 
-  test('asks another as soon as a source in mid-transfer falls silent', () => {
+  test('switches to another source if one goes silent mid-transfer', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const hanging = await UpdateNode.start(world, 'a', (_node, network) =>
         network.handle(REPLICA_PROTOCOL, { maxMessageBytes: 1_000 }, () => {}),
       );
-      const [node, source] = [await UpdateNode.start(world, 'c'), await serving(world, 'b')];
+      const node = await UpdateNode.start(world, 'c');
+      const source = await serving(world, 'b');
       await node.meet(hanging);
       await node.meet(source);
       const { catchUp } = catchUpOf(world, node);
       catchUp.start();
       catchUp.tooFarBehind(lacking, 'a', 2);
-      await world.pass(PATIENCE_MS + 1_000);
+      await world.pass(SNAPSHOT_DELAY_MS + 1_000);
       catchUp.tooFarBehind(lacking, 'b', 2);
       await world.pass(1_000);
       expect(catchUp.ready).toBe(false);
       node.members.disconnected('a');
-      // The network's connection to it still stands.
+      // The connection to the source is still open.
       await world.pass(10_000);
       expect(catchUp.ready).toBe(true);
       await catchUp.stop();
     });
   });
 
-  test('begins though there is always more to apply', () => {
+  test('starts training even if updates never stop arriving', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const node = await UpdateNode.start(world, 'c');
@@ -97,20 +99,21 @@ describe('a peer that is too far behind', () => {
     });
   });
 
-  test('leaves no timer behind where applying fails before the first round', () => {
+  test('leaks no timer if applying updates fails before the first round', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       let patience = 0;
       const after: Clock['after'] = (delayMs, action) => {
         const cancel = world.clock.after(delayMs, action);
-        if (delayMs !== CATCH_UP_PATIENCE_MS) return cancel;
+        if (delayMs !== CATCH_UP_TIMEOUT_MS) return cancel;
         patience++;
         return () => {
           patience--;
           cancel();
         };
       };
-      const [node, source] = [await UpdateNode.start(world, 'c'), await serving(world, 'a')];
+      const node = await UpdateNode.start(world, 'c');
+      const source = await serving(world, 'a');
       await node.meet(source);
       const { catchUp } = catchUpOf(world, node, { nowMs: () => world.clock.nowMs(), after });
       catchUp.start();

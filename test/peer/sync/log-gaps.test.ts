@@ -19,24 +19,24 @@ function logGapsOf() {
   return { clock, members, logGaps: new LogGaps(clock) };
 }
 
-describe('what a source holds and this peer lacks', () => {
-  test('grows while its peer is there and trains under that origin', () => {
+describe('a gap', () => {
+  test('grows while its peer is alive and training under that origin', () => {
     const { members, logGaps } = logGapsOf();
-    expect(logGaps.grow(members)).toBe(false);
+    expect(logGaps.areGrowing(members)).toBe(false);
     expect(logGaps.add('b', origin, 5)).toBe(true);
     expect(logGaps.add('b', 'a/0000000000000002', 5)).toBe(false);
-    expect(logGaps.grow(members)).toBe(true);
+    expect(logGaps.areGrowing(members)).toBe(true);
     logGaps.settle('b', true);
-    expect(logGaps.grow(members)).toBe(false);
+    expect(logGaps.areGrowing(members)).toBe(false);
     logGaps.settle('b', false);
     members.disconnected('a');
-    expect(logGaps.grow(members)).toBe(false);
+    expect(logGaps.areGrowing(members)).toBe(false);
     members.heard('a', statusOf('a', { origin, state: 'finishing', samples: 1 }));
     expect(members.isLive('a')).toBe(true);
-    expect(logGaps.grow(members)).toBe(false);
+    expect(logGaps.areGrowing(members)).toBe(false);
   });
 
-  test('is waited for so long in all, however often the source begins anew, until this peer stands elsewhere', async () => {
+  test('times out after a total duration per source, which only an adoption resets', async () => {
     const { clock, members, logGaps } = logGapsOf();
     const pass = (ms: number) => clock.run(new Promise<void>((resolve) => clock.after(ms, resolve)));
     logGaps.add('b', origin, 5);
@@ -44,20 +44,20 @@ describe('what a source holds and this peer lacks', () => {
     logGaps.delete('b');
     await pass(STALE_PATIENCE_MS);
     expect(logGaps.add('b', origin, 5)).toBe(false);
-    expect(logGaps.grow(members)).toBe(true);
+    expect(logGaps.areGrowing(members)).toBe(true);
     logGaps.drop(new VersionVector([[origin, 5]]), () => true);
     logGaps.add('b', origin, 9);
     await pass(STALE_PATIENCE_MS / 2);
-    expect(logGaps.grow(members)).toBe(false);
-    // It can be asked all the same.
+    expect(logGaps.areGrowing(members)).toBe(false);
+    // The source can still be asked for a snapshot.
     expect([...logGaps.own()]).toEqual([origin]);
     logGaps.clear();
     expect(logGaps.add('b', origin, 9)).toBe(true);
-    expect(logGaps.grow(members)).toBe(true);
+    expect(logGaps.areGrowing(members)).toBe(true);
   });
 });
 
-test('what is asked of a peer ends when that falls silent', async () => {
+test('a request to a peer is aborted when the peer goes silent', async () => {
   const { members } = logGapsOf();
   const stop = new AbortController();
   const { signal } = whileLive(members, 'a', stop.signal);
@@ -70,7 +70,7 @@ test('what is asked of a peer ends when that falls silent', async () => {
   expect(stop.signal.aborted).toBe(false);
 });
 
-test('a snapshot that stands below what its source has said is older than that word', () => {
+test('a snapshot below a recently reported gap predates the report', () => {
   const logGaps = new LogGaps(new VirtualClock());
   logGaps.add('b', 'a/0000000000000001', 9);
   const at = (sequence: number) => new VersionVector([['a/0000000000000001', sequence]]);
@@ -78,7 +78,7 @@ test('a snapshot that stands below what its source has said is older than that w
   expect(logGaps.isOlder('c', at(1))).toBe(false);
 });
 
-test('a word that comes again counts from when it came last', async () => {
+test('a repeated report refreshes the time of the gap', async () => {
   const clock = new VirtualClock();
   const logGaps = new LogGaps(clock);
   const behind = new VersionVector([['a/0000000000000001', 8]]);
@@ -89,7 +89,7 @@ test('a word that comes again counts from when it came last', async () => {
   expect(logGaps.isOlder('b', behind)).toBe(true);
 });
 
-test('of one source no more origins are kept than a feed can be about', () => {
+test('at most MAX_FEED_ORIGINS origins are tracked per source', () => {
   const logGaps = new LogGaps(new VirtualClock());
   for (let n = 0; n < MAX_FEED_ORIGINS + 10; n++) logGaps.add('b', `a/${n.toString(16).padStart(16, '0')}`, 1);
   expect([...logGaps.own()]).toHaveLength(MAX_FEED_ORIGINS);

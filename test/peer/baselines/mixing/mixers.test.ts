@@ -6,7 +6,7 @@ import { PairAverages } from '../../../../peer/baselines/mixing/pair-averages.ts
 import type { ModelPart } from '../../../../protocols/models/messages.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 
-/** Peers whose messages arrive at once; each trains by changing its values. */
+/** Creates peers whose messages arrive instantly. Training is simulated by changing their values. */
 class Meeting {
   readonly #mixers = new Map<string, Mixer>();
   readonly #values = new Map<string, Int32Array>();
@@ -40,7 +40,7 @@ class Meeting {
 
   async trained(name: string): Promise<void> {
     await this.#mixers.get(name)!.trained();
-    // Fragments are sent beside the training.
+    // Fragments are sent in the background.
     await new Promise(setImmediate);
   }
 
@@ -53,7 +53,7 @@ class Meeting {
   }
 }
 
-test('AD-PSGD: two peers have the mean of their models, and nothing is lost to rounding', async () => {
+test('AD-PSGD: two peers average their models without rounding loss', async () => {
   const meeting = new Meeting({ a: [10, 21, -5], b: [20, 0, -8] }, (components) => new PairAverages(components));
   await meeting.trained('a');
   expect([meeting.of('a'), meeting.of('b')]).toEqual([
@@ -62,12 +62,12 @@ test('AD-PSGD: two peers have the mean of their models, and nothing is lost to r
   ]);
 });
 
-test('DivShare: a peer has the mean of its model and of the latest fragments that have come', async () => {
+test('DivShare: a peer averages its model with the latest received fragments', async () => {
   const tens = (value: number) => Array<number>(12).fill(value);
   const meeting = new Meeting({ a: tens(0), b: tens(30) }, (components) => new FragmentAverages(components));
   await meeting.trained('a');
   expect([meeting.of('a'), meeting.of('b')]).toEqual([tens(0), tens(30)]);
-  // Those from before are out of date then.
+  // The earlier fragments are now out of date.
   meeting.learn('a', tens(10));
   await meeting.trained('a');
   await meeting.trained('b');
@@ -76,7 +76,7 @@ test('DivShare: a peer has the mean of its model and of the latest fragments tha
   expect(meeting.of('a')).toEqual(tens(20));
 });
 
-test('ConSGD: the server adds what each has learned, and each goes on from there', async () => {
+test('ConSGD: the server adds the progress of each worker, which continues from the result', async () => {
   const create = (components: MixerComponents) => new AsynchronousServer(components, () => 1);
   const meeting = new Meeting({ server: [100], worker1: [100], worker2: [100] }, create);
   for (const name of ['worker1', 'worker2']) await meeting.trained(name);
@@ -89,7 +89,7 @@ test('ConSGD: the server adds what each has learned, and each goes on from there
   expect([meeting.of('server'), meeting.of('worker2')]).toEqual([[131], [131]]);
 });
 
-test('a server trains as often as its workers do, which wait for nobody', async () => {
+test('the server trains as often as its workers, which never wait for each other', async () => {
   const create = (components: MixerComponents) => new AsynchronousServer(components, () => 1);
   const meeting = new Meeting({ server: [0], worker1: [0], worker2: [0] }, create);
   const ahead = () => ['server', 'worker1'].map((name) => meeting.isAhead(name));
@@ -101,7 +101,7 @@ test('a server trains as often as its workers do, which wait for nobody', async 
   expect(ahead()).toEqual([true, false]);
 });
 
-test('DynSGD: what is late counts for less', async () => {
+test('DynSGD: stale updates get less weight', async () => {
   const create = (components: MixerComponents) =>
     new AsynchronousServer(components, (staleness, workers) => workers / (staleness + 1));
   const meeting = new Meeting({ server: [0], worker1: [0], worker2: [0] }, create);
@@ -112,7 +112,7 @@ test('DynSGD: what is late counts for less', async () => {
   expect(meeting.of('server')).toEqual([10]);
   await meeting.trained('worker2');
   expect(meeting.of('server')).toEqual([20]);
-  // The other one has told nothing since: this one counts for both.
+  // The other worker has sent nothing in between, so this update gets double weight.
   meeting.learn('worker2', [10]);
   await meeting.trained('worker2');
   expect(meeting.of('server')).toEqual([40]);
