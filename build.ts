@@ -6,15 +6,18 @@ import { build, type Plugin, transform } from 'esbuild';
 
 const require = createRequire(import.meta.url);
 
-/** `dist` is made aside, for other processes may run what is there. `tsc` has put the types there. */
-const aside = 'node_modules/.cache/murmuration';
-const made = join(aside, 'dist');
+/**
+ * The build goes to a staging folder, because other processes may be running from `dist`. `tsc` has already written the
+ * types there.
+ */
+const staging = 'node_modules/.cache/murmuration';
+const made = join(staging, 'dist');
 const kernels = 'src/compute/kernels';
 const shared = 'shared';
 
 /**
- * What is started, or imported by its file's name. All else is put together with the packages that it uses: Node takes longer to find a
- * thousand small files than to run them.
+ * The modules that are executed or imported by file name. Everything else is bundled with its dependencies, because
+ * Node takes longer to resolve a thousand small files than to run them.
  */
 const entries = [
   'bin/murmur.ts',
@@ -38,7 +41,7 @@ const separate = ['esbuild', 'msgpackr', 'node-api-headers', 'tsx', '@cornerston
 
 /** Tells a module's own place below `dist`, wherever its code has come to lie. */
 const placed: Plugin = {
-  name: 'modules know their place',
+  name: 'preserve module URLs',
   setup(builder) {
     const root = resolve('.');
     builder.onLoad({ filter: /\.ts$/ }, async ({ path }) => {
@@ -50,8 +53,8 @@ const placed: Plugin = {
 };
 
 /**
- * All who use TensorFlow.js share one copy. It is CommonJS, whose names Node takes half a second to find out when it is imported:
- * here they are known.
+ * Keeps one shared copy of TensorFlow.js and lists its exports statically. Node would take half a second to detect the
+ * exports of this CommonJS package on import.
  */
 const tensorFlow: Plugin = {
   name: 'TensorFlow.js is required',
@@ -116,7 +119,7 @@ function requireConstant(text: string, names: string): void {
   for (const [name] of names.matchAll(/[\w$]+(?= as |,|$)/g)) {
     const sign = /(?:=(?![=>])|\+\+|--|(?:[-+*/%|&^]|<<|>>|\?\?|\|\||&&)=)/.source;
     const changes = text.match(new RegExp(`(?<![\\w$.#])${name.replaceAll('$', '\\$')}${sign}`, 'g')) ?? [];
-    if (changes.length > 1) throw new Error(`${name} is exported and changes: let a function tell it`);
+    if (changes.length > 1) throw new Error(`${name} is exported and reassigned: export a function that returns it`);
   }
 }
 
@@ -137,7 +140,7 @@ const { outputFiles, metafile } = await build({
   external: separate,
   plugins: [placed, tensorFlow],
   legalComments: 'none',
-  // Half of the text is sooner read. Names stay, for whoever looks at a profile.
+  // Smaller files load faster. Identifiers are kept so that profiles stay readable.
   minifyWhitespace: true,
   minifySyntax: true,
   logLevel: 'warning',
@@ -145,9 +148,9 @@ const { outputFiles, metafile } = await build({
   write: false,
 });
 for (const { entryPoint } of Object.values(metafile.outputs)) {
-  // Of CommonJS, `import()` would bring no names but `default`.
+  // For a CommonJS package, `import()` would expose only `default`.
   if (entryPoint?.startsWith('node_modules/')) {
-    throw new Error(`${entryPoint} is loaded by import(): do that with a module of ours, which imports the package`);
+    throw new Error(`${entryPoint} is loaded by import(): import it statically from a module of this package`);
   }
 }
 for (const { path, text } of outputFiles) {
@@ -161,6 +164,6 @@ cpSync(kernels, join(made, kernels), { recursive: true, preserveTimestamps: true
 const external = 'runner/compare/external';
 cpSync(`${external}/train.py`, join(made, external, 'train.py'));
 chmodSync(join(made, 'bin/murmur.js'), 0o755);
-if (existsSync('dist')) renameSync('dist', join(aside, 'former'));
+if (existsSync('dist')) renameSync('dist', join(staging, 'former'));
 renameSync(made, 'dist');
-rmSync(aside, { recursive: true, force: true });
+rmSync(staging, { recursive: true, force: true });

@@ -1,5 +1,29 @@
-/** What a scenario script imports from `murmuration`. */
+/**
+ * The public API of the `murmuration` package. Its functions print nothing, install no signal handlers and never exit
+ * the process. Each loads its implementation on first use, because every scenario script imports this module.
+ */
 
+export type { PeerEvent, PeerReport } from '../peer/events/events.ts';
+export type { RunEvent } from '../runner/sinks/event-sink.ts';
+export type { PeerSummary, Summary } from '../runner/summary/summary.ts';
 export { defineScenario, type ModelSource, type ScenarioDefinition } from '../scenarios/define-scenario.ts';
 export * as tf from '../scenarios/tensorflow.ts';
+export type { BackendName } from '../src/compute/compute.ts';
+export type { Evaluation } from '../src/inference/evaluate-path.ts';
 export { type LayerCalls, type Network, type NetworkNode, network } from '../src/models/network.ts';
+export { type Failure, type FailureCode, MurmurError } from '../src/support/errors.ts';
+export { type CompareOptions, type ComparisonResult, compare } from './compare.ts';
+export { AbortError } from './errors.ts';
+export {
+  type GenerateOptions,
+  type LoadModelOptions,
+  loadModel,
+  type Model,
+  type PredictInput,
+  type Prediction,
+  type PredictResult,
+  type Row,
+} from './model.ts';
+export { type PeerOptions, type PeerResult, type RunningPeer, startPeer } from './peer.ts';
+export { type Plan, type PlanOptions, plan } from './plan.ts';
+export { type RunOptions, run, type ScenarioOptions, type ScenarioSource } from './run.ts';

@@ -4,15 +4,17 @@ import { decodeText } from '../src/support/decode-text.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { isFailure, MurmurError } from '../src/support/errors.ts';
 
-/** A name takes 53 bytes, and there are at most 4,096 peers. */
+/** A peer ID takes 53 bytes, and there are at most 4,096 peers. */
 const MAX_FILE_BYTES = 2 ** 20;
 
-/** The peers that a file names, one a line, alone or at the end of an address as they tell it. Throws CONFIG_INVALID. */
+/**
+ * Reads an allowlist with one peer ID per line, either alone or at the end of a multiaddress. Throws CONFIG_INVALID.
+ */
 export async function allowedPeers(file: string): Promise<ReadonlySet<PeerName>> {
   const content = await nodeDisk.read(file, MAX_FILE_BYTES).catch((error: unknown) => {
     throw isFailure(error) ? unusable(`${file} cannot be read, or is too large`) : error;
   });
-  if (content === null) throw unusable(`there is no file ${file}`);
+  if (content === null) throw unusable(`${file} does not exist`);
   const lines = (decodeText(content) ?? '').split(/\r\n|\r|\n/).map((line) => line.replace(/#.*/, '').trim());
   const names = lines.flatMap((line, index) => {
     if (line === '') return [];
@@ -20,14 +22,14 @@ export async function allowedPeers(file: string): Promise<ReadonlySet<PeerName>>
     try {
       return peerIdFromString(name).toString();
     } catch {
-      throw unusable(`line ${index + 1} of ${file} names no peer`);
+      throw unusable(`line ${index + 1} of ${file} is not a peer ID`);
     }
   });
-  if (names.length === 0) throw unusable(`${file} names nobody`);
+  if (names.length === 0) throw unusable(`${file} lists no peers`);
   return new Set(names);
 }
 
 function unusable(problem: string): MurmurError {
-  const hint = 'write a name a line, as peers tell it when they listen: 12D3KooW...';
+  const hint = 'list one peer ID (12D3KooW...) per line, as each peer prints it at startup';
   return new MurmurError({ code: 'CONFIG_INVALID', field: '--allow', problem, hint });
 }

@@ -4,13 +4,13 @@ import { compareCompression } from '../runner/compare/compression.ts';
 import { requireSuited, suitedMethods } from '../runner/compare/compression-methods.ts';
 import { compressionTable } from '../runner/compare/compression-table.ts';
 import { ownPeerCommand } from '../runner/local/peer-process.ts';
+import { scenarioOf } from '../runner/scenario-of.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { registered } from '../src/support/registered.ts';
 import { systemClock } from '../src/support/system-clock.ts';
-import { columns } from './columns.ts';
 import { exitStatus } from './exit-status.ts';
 import { collect } from './flags.ts';
-import { scenarioOf } from './scenario-flags.ts';
+import { columns } from './output.ts';
 import { stopWhenTold } from './stop-on-signals.ts';
 
 interface CompressionFlags {
@@ -21,29 +21,29 @@ interface CompressionFlags {
   json?: boolean;
 }
 
-/** The scenarios that train networks with small replicas, and what is changed in them. */
+/** The models that have a pruning scenario, with the overrides that make a comparison fair. */
 const scenarios = new Map<string, readonly string[]>([
   ['lenet-300-100', []],
-  // Its scenario's density is chosen for one method.
+  // The scenario's own density is tuned for one method.
   ['lenet-5', ['compression.density=0.02']],
   ['cifar10-cnn', []],
-  // Its scenario prunes nothing: all pruners would be one.
+  // The scenario does not prune, so all pruners would give the same result.
   ['gpt-char', ['compression.density=0.5', 'compression.levels=8']],
 ]);
-/** A run of `--quick` is so many times shorter. */
+/** `--quick` divides the number of training samples by this factor. */
 const QUICKER = 8;
 
 export const compareCompressionCommand = new Command('compare-compression')
-  .description('measure which way of pruning and quantizing suits a network')
-  .argument('<network>', `one of ${[...scenarios.keys()].join(', ')}`)
+  .description('compare pruning and quantization methods on a built-in model')
+  .argument('<model>', `one of ${[...scenarios.keys()].join(', ')}`)
   .option(
     '--methods <names>',
-    'what to compare, such as global,ternary,global+ternary; left out, all that suit it',
+    'methods to compare, such as global,ternary,global+ternary (default: all that apply)',
     parseMethods,
   )
-  .option('--quick', 'train briefly, for a first impression')
-  .option('--set <path=value>', 'set any field of the scenario, such as data.path=FOLDER (repeatable)', collect)
-  .option('--out <folder>', 'where the comparison has its folder', 'runs')
+  .option('--quick', 'train on an eighth of the samples for a rough result')
+  .option('--set <path=value>', 'override a scenario field, such as data.path=FOLDER (repeatable)', collect)
+  .option('--out <folder>', 'parent folder for the results', 'runs')
   .option('--json', 'print the results as JSON on standard output, and progress on standard error')
   .action(async (network: string, flags: CompressionFlags) => {
     process.exitCode = await compareMethods(network, flags);
@@ -57,7 +57,7 @@ async function compareMethods(
   network: string,
   { methods: chosen, quick, set = [], out, json }: CompressionFlags,
 ): Promise<number> {
-  const changed = registered(scenarios, network, 'network');
+  const changed = registered(scenarios, network, 'model');
   const name = `pruned-${network}`;
   const { samples } = (await scenarioOf(name, {})).limits;
   const shorter = quick ? [`limits.samples=${Math.round(samples / QUICKER)}`] : [];

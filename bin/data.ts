@@ -14,11 +14,11 @@ import { type Overview, overviewOf } from './data/overview.ts';
 import { collect } from './flags.ts';
 
 export const dataCommand = new Command('data')
-  .description('show what is understood of your data')
+  .description('show how your data will be read: samples, shapes, classes and columns')
   .argument('<path>', 'a folder or a file')
-  .option('--set <path=value>', 'a field of a scenario that says more, such as data.kind=table (repeatable)', collect)
-  .option('--check', 'read every sample, to find broken ones')
-  .option('--json', 'print the same as JSON')
+  .option('--set <path=value>', 'set a scenario field, such as data.kind=table (repeatable)', collect)
+  .option('--check', 'read every sample to find broken ones')
+  .option('--json', 'print the overview as JSON')
   .action(async (path: string, flags: { set?: string[]; check?: boolean; json?: boolean }) => {
     const overrides = (flags.set ?? []).map(parseOverride);
     const given = overrides.findLast(({ path }) => path.join('.') === 'data.kind');
@@ -46,27 +46,27 @@ function readAll(dataset: Dataset): void {
   }
 }
 
-/** One that reads `path`: only its data are looked at. */
+/** Returns a placeholder scenario for `path`. Only its data section is used. */
 function anyScenario(kind: string, path: string): ScenarioDefinition {
   const data = { kind: kind as DataSourceName, path: dataSourceOf(kind).files === null ? null : path };
   return { name: 'data', model: 'mlp-100', data, target: { value: 0.5 }, limits: { samples: 1 } };
 }
 
-/** What a network is to say of a sample. */
+/** Describes each task's target. */
 const learned: Readonly<Record<TaskName, string>> = {
-  classification: 'the class of each',
-  labels: 'the labels of each',
-  'next-token': 'which token comes next',
-  regression: 'the number of each',
+  classification: 'one class per sample',
+  labels: 'any number of labels per sample',
+  'next-token': 'the next token',
+  regression: 'numeric values',
 };
 
 function linesOf(path: string, overview: Overview): string[] {
   const { kind, task, samples, shape, classes, scaling, digest, notes, warnings, columns, first } = overview;
   const rows = [
-    ['samples', `${formatCount(samples.train)} to train on, ${formatCount(samples.test)} to test on`],
+    ['samples', `${formatCount(samples.train)} for training, ${formatCount(samples.test)} for testing`],
     ['shape', shape.join(' x ')],
-    ['numbers', scaling],
-    ['learned', learned[task]],
+    ['scaling', scaling],
+    ['target', learned[task]],
     ...(classes === null ? [] : [['classes', classesText(classes)]]),
     ...(digest === null ? [] : [['digest', digest]]),
   ];
@@ -104,7 +104,7 @@ function columnLines(columns: NonNullable<Overview['columns']>): string[] {
   ];
 }
 
-/** So many are told one by one; of more the first ones. */
+/** Longer lists of classes are abbreviated. */
 const MAX_CLASSES = 12;
 
 function classesText(classes: NonNullable<Overview['classes']>): string {
@@ -112,7 +112,7 @@ function classesText(classes: NonNullable<Overview['classes']>): string {
   return `${classes.length}: ${texts.length <= MAX_CLASSES ? texts.join(', ') : listed(texts)}`;
 }
 
-/** Pictures side by side, other samples one below the other. */
+/** Lays out images side by side, and other samples one per line. */
 function sampleLines(first: Overview['first']): string[] {
   const height = Math.max(...first.map(({ lines }) => lines.length));
   if (height === 1) return first.map(({ target, lines }) => (target === '' ? lines[0]! : `${target}: ${lines[0]}`));

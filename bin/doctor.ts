@@ -5,7 +5,8 @@ import { printable, writeStyled } from '../src/support/printable.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import type { Finding } from './doctor/finding.ts';
 import { exitStatus } from './exit-status.ts';
-import { collectAddresses, FIRST_PORT, parsePort } from './flags.ts';
+import { collectAddresses, parsePort } from './flags.ts';
+import { FIRST_PORT } from './launched-place.ts';
 import { readManifest } from './manifest-file.ts';
 import { givenKey } from './run-key.ts';
 
@@ -20,15 +21,15 @@ interface DoctorFlags {
 const marks = { good: pc.green('ok'), bad: pc.red('!!'), unknown: pc.dim('--') };
 
 export const doctorCommand = new Command('doctor')
-  .description('see whether a peer can run here: Node, backends and their speed, GPU, port, clock, disk, other peers')
-  .option('--port <n>', 'the port that a peer is to have', parsePort, FIRST_PORT)
-  .option('--run <manifest.json>', 'the manifest of the run that --join leads to')
-  .option('--join <multiaddr>', 'a peer that is to be reached (repeatable)', collectAddresses('--join'))
-  .option('--key <file>', 'the key of that run')
+  .description('check this machine: Node.js, backend speed, GPU, port, clock, disk and connections to peers')
+  .option('--port <n>', 'port that the peer will listen on', parsePort, FIRST_PORT)
+  .option('--run <manifest.json>', 'manifest of the run, required with --join')
+  .option('--join <multiaddr>', 'address of a peer to test the connection to (repeatable)', collectAddresses('--join'))
+  .option('--key <file>', 'key file of the run')
   .option('--json', 'print the findings as one line of JSON')
   .action(async (flags: DoctorFlags) => {
     const findings: Finding[] = [];
-    for await (const finding of look(flags)) {
+    for await (const finding of runChecks(flags)) {
       findings.push(finding);
       if (!flags.json) writeStyled(process.stdout, lineOf(finding));
     }
@@ -37,10 +38,10 @@ export const doctorCommand = new Command('doctor')
     process.exit(ok ? exitStatus.reached : exitStatus.failed);
   });
 
-async function* look({ port, run, join = [], key: keyFile }: DoctorFlags): AsyncIterable<Finding> {
+async function* runChecks({ port, run, join = [], key: keyFile }: DoctorFlags): AsyncIterable<Finding> {
   if (join.length > 0 && run === undefined) {
-    const problem = 'is needed to compare with what those peers run';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--run', problem, hint: 'give the manifest' });
+    const problem = '--join needs the manifest to compare it with those of the peers';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--run', problem, hint: 'add --run manifest.json' });
   }
   const manifest = run === undefined ? null : await readManifest(run);
   const key = await givenKey(keyFile);
@@ -55,5 +56,6 @@ async function* look({ port, run, join = [], key: keyFile }: DoctorFlags): Async
 
 function lineOf({ check, state, found, hint }: Finding): string {
   const mark = process.stdout.isTTY ? marks[state] : { good: 'ok', bad: '!!', unknown: '--' }[state];
-  return `${mark}  ${printable(check).padEnd(22)}  ${printable(found)}\n${hint === null ? '' : `${' '.repeat(28)}${printable(hint)}\n`}`;
+  const hintLine = hint === null ? '' : `${' '.repeat(28)}${printable(hint)}\n`;
+  return `${mark}  ${printable(check).padEnd(22)}  ${printable(found)}\n${hintLine}`;
 }

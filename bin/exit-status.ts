@@ -5,10 +5,10 @@ import type { Summary } from '../runner/summary/summary.ts';
 import { type FailureCode, isFailure } from '../src/support/errors.ts';
 import { printable, writeStyled } from '../src/support/printable.ts';
 
-/** The exit status of a command: how it ended, for the shell. */
+/** The exit statuses of all commands. */
 export const exitStatus = { reached: 0, failed: 1, badInput: 2, notReached: 3 } as const;
 
-/** What the user gave is at fault, or something that happened. */
+/** Maps each error code to an exit status: invalid input, or a failure at run time. */
 const statusOf: Record<FailureCode, 1 | 2> = {
   CONFIG_INVALID: exitStatus.badInput,
   DATA_MISSING: exitStatus.badInput,
@@ -28,19 +28,19 @@ const statusOf: Record<FailureCode, 1 | 2> = {
   REPLICA_DRIFTED: exitStatus.failed,
 };
 
-/** The one line that tells an error, and the status to leave with. */
+/** Returns an error's one-line message and its exit status. */
 export function explain(error: unknown): { line: string; status: number } {
   if (isFailure(error)) return { line: error.message, status: statusOf[error.code] };
   if (error instanceof CommanderError) {
-    const said = error.message.replace(/^error: /, '').replaceAll(/\s*\n\s*/g, ' ');
-    const problem = error.code === 'commander.help' ? 'no command given' : said.trim();
+    const message = error.message.replace(/^error: /, '').replaceAll(/\s*\n\s*/g, ' ');
+    const problem = error.code === 'commander.help' ? 'no command given' : message.trim();
     return { line: `${problem}; see murmur --help`, status: exitStatus.badInput };
   }
   return { line: String(error instanceof Error ? error.message : error).split('\n')[0]!, status: exitStatus.failed };
 }
 
 /** Prints the error's line to standard error (with MURMUR_DEBUG=1 its stack too) and returns the exit status. */
-export function complain(error: unknown): number {
+export function printError(error: unknown): number {
   const { line, status } = explain(error);
   process.stderr.write(`murmur: ${printable(line)}\n`);
   if (process.env['MURMUR_DEBUG'] === '1' && error instanceof Error) process.stderr.write(`${error.stack}\n`);
@@ -49,20 +49,20 @@ export function complain(error: unknown): number {
 
 export interface MeasuredRun {
   readonly summary: Summary;
-  /** The same swarm without exchange; null where there was none. */
+  /** The control run without exchange, or null if there was none. */
   readonly control: Summary | null;
   readonly reportFile: string;
-  /** Where the trained networks are; left out where they are elsewhere. */
+  /** The folder with the model files. Omitted if they are on other machines. */
   readonly replicas?: string;
 }
 
-/** Prints how a run ended, for people or as one line of JSON, and returns the exit status that tells it. */
+/** Prints a run's summary as text or as one line of JSON, and returns the exit status. */
 export function printSummary({ summary, control, reportFile, replicas }: MeasuredRun, json: boolean): number {
   if (json) process.stdout.write(`${JSON.stringify(summary)}\n`);
   else {
-    const trained = replicas === undefined ? [] : [['trained networks', replicas] as const];
+    const trained = replicas === undefined ? [] : [['models', replicas] as const];
     const lines = [...finalLines(summary, control), ...trained, ['report', reportFile]] as const;
-    // Also where colors are asked for by the environment, a pipe or a file gets none.
+    // Never send colors to a pipe or file, even if the environment forces them.
     const bold = process.stdout.isTTY ? pc.bold : String;
     const rows = lines.map(([label, text]) => `${bold(label!.padEnd(20))}${printable(text!)}`);
     writeStyled(process.stdout, `\n${rows.join('\n')}\n`);

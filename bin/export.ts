@@ -17,14 +17,14 @@ interface ExportFlags {
 }
 
 export const exportCommand = new Command('export')
-  .description('convert a trained network for PyTorch or TensorFlow.js, in float32')
-  .argument('<file.mur>', 'a trained network, as peers write it')
+  .description('export a trained model in float32 for PyTorch or TensorFlow.js')
+  .argument('<file.mur>', 'model file')
   .addOption(
     new Option('--to <format>', 'safetensors, or tfjs for the model.json of TensorFlow.js')
       .choices(['safetensors', 'tfjs'])
       .makeOptionMandatory(),
   )
-  .requiredOption('--out <path>', 'the file to write; for tfjs a folder')
+  .requiredOption('--out <path>', 'output file, or output folder for tfjs')
   .action(async (file: string, { to, out }: ExportFlags) => {
     const container = await openContainer(file);
     const { name } = container.model;
@@ -39,7 +39,7 @@ export const exportCommand = new Command('export')
         model: name,
         fingerprint: container.fingerprint,
         ...Object.fromEntries(texts),
-        // For whoever goes on from it: the weights alone do not tell the activations.
+        // Needed to resume training, because the weights alone do not specify the activations.
         topology: JSON.stringify(topology),
       };
       await writeFileAt(out, encodeSafetensors(modelSpecOf(topology).layout, parameters, metadata));
@@ -47,8 +47,8 @@ export const exportCommand = new Command('export')
       const merged = mergedAdapters(topology, parameters);
       const json = layersModelJson(merged.topology, usage);
       await writeFileAt(join(out, WEIGHTS_FILE), new Uint8Array(merged.parameters.buffer));
-      // Last: who finds it finds the weights, too.
+      // Written last, so that the weights exist whenever model.json does.
       await writeFileAt(join(out, 'model.json'), Buffer.from(json));
     }
-    process.stdout.write(`${printable(name)} is in ${printable(out)}\n`);
+    process.stdout.write(`exported ${printable(name)} to ${printable(out)}\n`);
   });

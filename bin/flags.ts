@@ -1,4 +1,5 @@
 import { multiaddr } from '@multiformats/multiaddr';
+import type { Command } from 'commander';
 import { MOST_TRIALS } from '../runner/compare/exchange-trials.ts';
 import { type BackendName, backendNames } from '../src/compute/compute.ts';
 import { MurmurError } from '../src/support/errors.ts';
@@ -9,24 +10,22 @@ function wrong(field: string, expected: string, text: string, hint: string): Mur
   return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
 }
 
-/** A parser of whole numbers from `least` to `most`. */
+/** Returns a parser for integers from `least` to `most`, inclusive. */
 function whole(flag: string, least: number, most: number): (text: string) => number {
   return (text) => {
     const value = /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN;
     if (value >= least && value <= most) return value;
-    throw wrong(flag, `a whole number from ${least} to ${most}`, text, `write for example ${flag} ${least}`);
+    throw wrong(flag, `an integer from ${least} to ${most}`, text, `for example, use ${flag} ${least}`);
   };
 }
 
 export const parseSeed = whole('--seed', 0, 2 ** 32 - 1);
-/** Of a comparison: beyond it an interval is as narrow as anybody needs. */
+/** More than 1,000 seeds would not usefully narrow a confidence interval. */
 export const parseSeeds = whole('--seeds', 1, 1_000);
-/** Of a search over settings: up to all that there are. */
+/** The limit is the size of the whole search space. */
 export const parseTrials = whole('--trials', 1, MOST_TRIALS);
 export const parsePeers = whole('--peers', 1, MAX_PEERS);
 export const parseProcesses = whole('--processes', 1, MAX_PEERS);
-/** Where none is named, the peers of a host have this one and the next. */
-export const FIRST_PORT = 4001;
 export const parsePort = whole('--port', 1, 65_535);
 export const parseMetricsPort = whole('--metrics', 1, 65_535);
 export const parseWatchPort = whole('--port', 0, 65_535);
@@ -35,38 +34,39 @@ export const parseLocalRank = whole('--local-rank', 0, MAX_PEERS - 1);
 export const parseThreads = whole('--threads', 1, MAX_PEERS);
 
 export const parseCheckpointSeconds = whole('--checkpoint-seconds', 1, 86_400);
-/** Up to what one process can hold. */
+/** The limit is the most memory that one process can hold. */
 export const parseLogBytes = whole('--log-bytes', 2 ** 10, 2 ** 36);
 
-/** Of a text, in tokens. */
 export const parseLength = whole('--length', 1, 1_000_000);
 
 export function parseTemperature(text: string): number {
   const value = /^\d{1,2}(\.\d{1,6})?$/.test(text) ? Number(text) : Number.NaN;
   if (value <= 10) return value;
-  throw wrong('--temperature', 'a number from 0 to 10', text, 'write for example --temperature 0.8');
+  throw wrong('--temperature', 'a number from 0 to 10', text, 'for example, use --temperature 0.8');
 }
 
-/** In percentage points. */
+/** Parses `--loss`, in percentage points. */
 export function parseLoss(text: string): number {
   const points = /^\d{1,2}(\.\d{1,6})?$/.test(text) ? Number(text) : Number.NaN;
   if (points > 0) return points;
-  throw wrong('--loss', 'percentage points above 0 and below 100', text, 'write for example --loss 0.2');
+  throw wrong('--loss', 'percentage points above 0 and below 100', text, 'for example, use --loss 0.2');
 }
 
-/** Of `--backend`, for every command that has it. */
-export const backendHelp = `compute backend: ${backendNames.join(', ')}; the fastest that works here where left out`;
+/** The help text of `--backend`, shared by all commands. */
+export const backendHelp = `compute backend: ${backendNames.join(', ')} (default: the fastest available)`;
 
 export function parseBackend(text: string): BackendName {
   const name = backendNames.find((each) => each === text);
-  if (name === undefined) throw wrong('--backend', `one of ${backendNames.join(', ')}`, text, 'or leave it out');
+  if (name === undefined) {
+    throw wrong('--backend', `one of ${backendNames.join(', ')}`, text, 'omit the flag to use the fastest backend');
+  }
   return name;
 }
 
-/** A shard is trained on by one peer; given again, it is refused. */
+/** Collects repeated `--shard` flags and rejects duplicates. */
 export function collectShards(text: string, before: readonly number[] = []): number[] {
   const shard = parseShard(text);
-  if (before.includes(shard)) throw wrong('--shard', 'each shard once', text, 'leave the second out');
+  if (before.includes(shard)) throw wrong('--shard', 'each shard only once', text, 'remove the duplicate');
   return [...before, shard];
 }
 
@@ -76,7 +76,7 @@ export function collectAddresses(flag: string): (text: string, before: string[] 
     try {
       multiaddr(text);
     } catch {
-      throw wrong(flag, 'a multiaddress', text, `write for example ${flag} /ip4/127.0.0.1/tcp/4000`);
+      throw wrong(flag, 'a multiaddress', text, `for example, use ${flag} /ip4/127.0.0.1/tcp/4000`);
     }
     return [...before, text];
   };
@@ -84,4 +84,17 @@ export function collectAddresses(flag: string): (text: string, before: string[] 
 
 export function collect(text: string, before: string[] | undefined): string[] {
   return [...(before ?? []), text];
+}
+
+/** The flags that select a test set. */
+export interface TestSetFlags {
+  data: string;
+  seed: number;
+}
+
+/** Adds `--data` and `--seed` to a command that evaluates a model. */
+export function takesTestSet(command: Command): Command {
+  return command
+    .requiredOption('--data <folder>', 'folder or file with the test data, or "digits" for the generated data set')
+    .option('--seed <n>', 'seed of the run, needed to regenerate the digits data set', parseSeed, 1);
 }

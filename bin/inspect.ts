@@ -3,12 +3,12 @@ import { openContainer } from '../peer/machine/container-file.ts';
 import { type Inspection, inspect } from '../src/formats/mur/inspection.ts';
 import { formatBytes, formatCount, formatShare } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
-import { columns } from './columns.ts';
+import { columns } from './output.ts';
 
 export const inspectCommand = new Command('inspect')
-  .description('show how many bytes each tensor of a trained network takes')
-  .argument('<file.mur>', 'a trained network, as peers write it')
-  .option('--json', 'print the same as JSON')
+  .description('show the size, density and encoding of each tensor in a model file')
+  .argument('<file.mur>', 'model file')
+  .option('--json', 'print the table as JSON')
   .action(async (file: string, flags: { json?: boolean }) => {
     const inspection = inspect(await openContainer(file));
     process.stdout.write(
@@ -27,10 +27,10 @@ function linesOf({ model, fingerprint, parameters, density, bytes, ratio, tensor
     formatCount(tensor.bytes),
     tensor.entropyBytes === null ? '' : formatCount(Math.ceil(tensor.entropyBytes)),
   ]);
-  const head = ['tensor', 'shape', 'kept', 'values', 'coder', 'bits an entry', 'bytes', 'each by itself'];
-  const total = `${formatCount(bytes)} bytes for ${formatCount(parameters)} parameters, ${formatShare(density)} of them kept`;
+  const head = ['tensor', 'shape', 'density', 'values', 'coder', 'bits/entry', 'bytes', 'entropy bytes'];
+  const total = `${formatCount(bytes)} bytes for ${formatCount(parameters)} parameters at ${formatShare(density)} density`;
   return [
-    `${model}, made of the sum ${fingerprint}`,
+    `${model}, fingerprint ${fingerprint}`,
     '',
     ...columns([head, ...rows], ['tensor', 'coder']),
     '',

@@ -5,24 +5,24 @@ import { ownPeerCommand } from '../runner/local/peer-process.ts';
 import { exitStatus } from './exit-status.ts';
 import { stopOnSignals } from './stop-on-signals.ts';
 
-/** Of the memory that there is: the trainers' thread and all that is no heap take some, too. */
+/** The heap's share of total memory. The rest is for trainer threads and off-heap buffers. */
 const HEAP_SHARE = 0.75;
 const HEAP_FLAG = '--max-old-space-size';
-/** Nearly all that a simulation makes is garbage soon: in a nursery this large it dies before it is looked at. */
+/** Most objects in a simulation are short-lived, so a large young generation makes garbage collection cheaper. */
 const NURSERY_FLAG = '--max-semi-space-size=256';
 
-/** Whether this process was started with a size for its heap. */
-export function hasHeapOfChoice(): boolean {
+/** Whether the heap size was set explicitly for this process. */
+export function hasExplicitHeapSize(): boolean {
   return [...process.execArgv, process.env['NODE_OPTIONS'] ?? ''].some((flags) => flags.includes(HEAP_FLAG));
 }
 
 /**
- * Runs this very command in a process whose heap may fill most of the machine, and resolves with its exit status. Node's usual
- * heap, of 4 GB at most, is too small for a thousand simulated peers.
+ * Reruns this command in a child process with a large heap, and returns its exit status. Node's default heap of at most
+ * 4 GB is too small for a thousand simulated peers.
  */
 export async function runInLargeHeap(): Promise<number> {
   const { module, execArgv } = ownPeerCommand();
-  // Without a limit on it the memory of a container is told as none, or as more than any machine has.
+  // Without a container limit, `constrainedMemory` returns 0 or a huge number.
   const memoryBytes = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
   const flags = [`${HEAP_FLAG}=${Math.floor((HEAP_SHARE * memoryBytes) / 2 ** 20)}`, NURSERY_FLAG];
   const child = fork(module, process.argv.slice(2), { execArgv: [...execArgv, ...flags] });
@@ -31,7 +31,7 @@ export async function runInLargeHeap(): Promise<number> {
   try {
     const [status, killedBy] = await once(child, 'exit');
     if (killedBy === null) return status;
-    process.stderr.write(`murmur: the simulation was ended by ${killedBy}; where memory ran out, give fewer --peers\n`);
+    process.stderr.write(`murmur: the simulation was killed by ${killedBy}; if it ran out of memory, reduce --peers\n`);
     return exitStatus.failed;
   } finally {
     release();

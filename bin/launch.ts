@@ -12,7 +12,8 @@ import { MurmurError } from '../src/support/errors.ts';
 import { printable } from '../src/support/printable.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { exitStatus, printSummary } from './exit-status.ts';
-import { backendHelp, FIRST_PORT, parseBackend, parsePort } from './flags.ts';
+import { backendHelp, parseBackend, parsePort } from './flags.ts';
+import { FIRST_PORT } from './launched-place.ts';
 import { readManifest } from './manifest-file.ts';
 import { givenKey } from './run-key.ts';
 import { stopWhenTold } from './stop-on-signals.ts';
@@ -38,26 +39,26 @@ const MAX_HOSTS_BYTES = 2 ** 20;
 const MIN_TIMEOUT_SECONDS = 3;
 
 export const launchCommand = new Command('launch')
-  .description('start the peers of a run on other machines by ssh, and measure them')
-  .argument('<manifest.json>', 'what murmur plan has written')
+  .description('start peers on other machines over ssh and collect their results')
+  .argument('<manifest.json>', 'manifest written by murmur plan')
   .requiredOption(
     '--hosts <file>',
     'one [user@]host per line, with `slots=4` for several peers and `port=2222` for ssh',
   )
-  .option('--key <file>', 'the key of the run; a new one where left out')
-  .option('--port <n>', 'first port of each host', parsePort, FIRST_PORT)
-  .option('--data <folder>', "folder with the data set's files on every host, relative to the home folder")
+  .option('--key <file>', 'key file of the run (default: a new key)')
+  .option('--port <n>', 'first port on each host', parsePort, FIRST_PORT)
+  .option('--data <folder>', 'path of the data set on every host, relative to the home folder')
   .option('--backend <name>', backendHelp, parseBackend)
-  .option('--state <folder>', 'where each host keeps checkpoints: launched again with it, the run goes on')
-  .option('--ssh <command>', 'how a host is reached', 'ssh')
-  .option('--murmur <command>', 'what murmur is called there', 'murmur')
+  .option('--state <folder>', 'checkpoint folder on each host; launch again with the same folder to resume')
+  .option('--ssh <command>', 'command used to connect to a host', 'ssh')
+  .option('--murmur <command>', 'command that runs murmur on the hosts', 'murmur')
   .option(
     '--timeout <seconds>',
-    'how long a host may be silent before it counts as lost',
+    'seconds without a heartbeat after which a host counts as lost',
     parseTimeout,
     DEFAULT_TIMEOUT_SECONDS,
   )
-  .option('--out <folder>', 'where the run makes a folder for its results', 'runs')
+  .option('--out <folder>', "parent folder for the run's results", 'runs')
   .option('--json', 'print the summary as JSON on standard output, and progress on standard error')
   .action(async (file: string, flags: LaunchFlags) => {
     process.exitCode = await launchPeers(file, flags);
@@ -78,7 +79,7 @@ async function launchPeers(file: string, flags: LaunchFlags): Promise<number> {
   }
   const key = (await givenKey(flags.key)) ?? randomBytes(KEY_BYTES);
   const signals = stopWhenTold();
-  // The charts of its report take a while to load.
+  // Imported lazily, because the charting library is slow to load.
   const { KEY_FILE, launch } = await import('../runner/launch/launch.ts');
   const start = manifest.start && (await readWhole(manifest.start.path, MAX_START_BYTES, 'start'));
   const files = new Map<string, Uint8Array>([[KEY_FILE, Buffer.from(formatSharedKey(key))]]);
@@ -116,15 +117,15 @@ async function launchPeers(file: string, flags: LaunchFlags): Promise<number> {
 
 function parseTimeout(text: string): number {
   if (/^\d{1,6}$/.test(text) && Number(text) >= MIN_TIMEOUT_SECONDS) return Number(text);
-  const hint = `give a whole number of seconds, at least ${MIN_TIMEOUT_SECONDS}`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: '--timeout', problem: `got ${text}`, hint });
+  const problem = `expected an integer of at least ${MIN_TIMEOUT_SECONDS}, got ${JSON.stringify(text)}`;
+  throw new MurmurError({ code: 'CONFIG_INVALID', field: '--timeout', problem, hint: 'for example, use --timeout 60' });
 }
 
 async function textOf(file: string): Promise<string> {
   const text = decodeText(await readWhole(file, MAX_HOSTS_BYTES, '--hosts'));
   if (text !== null) return text;
-  const problem = `${file} is no text in UTF-8 or UTF-16`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: '--hosts', problem, hint: 'write a host a line' });
+  const problem = `${file} is not UTF-8 or UTF-16 text`;
+  throw new MurmurError({ code: 'CONFIG_INVALID', field: '--hosts', problem, hint: 'list one host per line' });
 }
 
 async function readWhole(file: string, maxBytes: number, field: string): Promise<Uint8Array> {
@@ -133,7 +134,7 @@ async function readWhole(file: string, maxBytes: number, field: string): Promise
   throw new MurmurError({
     code: 'CONFIG_INVALID',
     field,
-    problem: `there is no file ${file}`,
-    hint: 'name one that is there',
+    problem: `${file} does not exist`,
+    hint: 'check the path',
   });
 }

@@ -3,14 +3,17 @@ import { isIP } from 'node:net';
 import { availableParallelism } from 'node:os';
 import { MurmurError } from '../src/support/errors.ts';
 
-/** A process' place among those that one launcher has started. */
+/** The default port of a host's first peer. Its other peers use the following ports. */
+export const FIRST_PORT = 4001;
+
+/** A process's position among all processes that a launcher started. */
 export interface LaunchedPlace {
   readonly rank: number;
-  /** Of all; null where the launcher does not tell. */
+  /** The world size, or null if the launcher does not report it. */
   readonly size: number | null;
-  /** Among those of its host. */
+  /** The rank among the processes on this host. */
   readonly localRank: number;
-  /** Where rank 0 runs. */
+  /** The host of rank 0. */
   readonly firstHost: string;
 }
 
@@ -92,17 +95,20 @@ function slurmTaskVariables(env: Environment): string[] | null {
   }
 }
 
-/** As torchrun, Slurm, Open MPI, MPICH and Kubernetes tell it. Throws CONFIG_INVALID where nobody has, or not all. */
+/**
+ * Reads the rank from the variables of torchrun, Slurm, Open MPI, MPICH or Kubernetes. Throws CONFIG_INVALID if they
+ * are missing or incomplete.
+ */
 export function launchedPlace(env: Environment): LaunchedPlace {
   const launcher = innermostLauncher(env);
   if (launcher === null) {
-    const problem = 'is left out, and no launcher has told this process its place';
-    const hint = 'give --listen /ip4/0.0.0.0/tcp/4001, or start the peers with srun, torchrun, mpirun or murmur launch';
+    const problem = 'no address was given and no launcher was detected';
+    const hint = 'pass --listen /ip4/0.0.0.0/tcp/4001, or start the peers with srun, torchrun, mpirun or murmur launch';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: '--listen', problem, hint });
   }
   const firstHost = env['MASTER_ADDR'] || hostOfRankZero(launcher, env);
   if (!firstHost) {
-    const problem = `is not set, and ${launcher.rank} alone does not tell where the first peer runs`;
+    const problem = `the variable is not set, and ${launcher.rank} alone does not identify the first peer's host`;
     throw new MurmurError({
       code: 'CONFIG_INVALID',
       field: 'MASTER_ADDR',
@@ -134,7 +140,7 @@ function slurmLocalSize(env: Environment): number | null {
   return null;
 }
 
-/** A fair share of the processors that this one may use. Slurm gives each task processors of its own. */
+/** Returns this process's share of the available CPU cores. Slurm already gives each task its own cores. */
 export function threadsOfProcess(env: Environment): number {
   const launcher = innermostLauncher(env);
   const candidates = launcher === null ? [TORCH, OPEN_MPI, MPICH] : [launcher, TORCH];
@@ -153,13 +159,13 @@ function hostOfRankZero(launcher: Launcher, env: Environment): string | null {
   return nodes === undefined ? null : firstOf(nodes);
 }
 
-/** The first of the hosts that Slurm writes as `gpu[01-04,7],login`. */
+/** Returns the first host in a Slurm node list such as `gpu[01-04,7],login`. */
 function firstOf(nodes: string): string {
   const [first] = nodes.split(/,(?![^[]*\])/);
   return first!.replaceAll(/\[(\d+)[^\]]*\]/g, '$1');
 }
 
-/** A host's name or address as a multiaddress. */
+/** Converts a host name or IP address and a port to a multiaddress. */
 export function hostAddress(host: string, port: number): string {
   const kind = { 0: 'dns4', 4: 'ip4', 6: 'ip6' }[isIP(host) as 0 | 4 | 6];
   return `/${kind}/${host}/tcp/${port}`;

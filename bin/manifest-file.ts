@@ -7,17 +7,17 @@ import { MANIFEST_VERSION, type Manifest, manifestIn, manifestSchema } from '../
 import { decodeText } from '../src/support/decode-text.ts';
 import { MurmurError } from '../src/support/errors.ts';
 
-/** The largest manifest read: a topology of a thousand layers is under 1 MB. */
+/** The size limit of a manifest. A model with a thousand layers takes less than 1 MB. */
 export const MAX_MANIFEST_BYTES = 4 << 20;
-/** Lists and sections within each other: a layer's settings are eight deep, and what is read is walked recursively. */
+/** The nesting limit, which protects recursive code. A layer's settings are eight levels deep. */
 export const MAX_MANIFEST_DEPTH = 32;
 
-/** The manifest that `--run` names. Throws CONFIG_INVALID. */
+/** Reads and validates a manifest file. Throws CONFIG_INVALID. */
 export async function readManifest(file: string): Promise<Manifest> {
   return manifestIn(dirname(file), parseManifest(file, await readBounded(file)));
 }
 
-/** The manifest in a file's text. Throws CONFIG_INVALID. */
+/** Parses and validates a manifest. Throws CONFIG_INVALID. */
 export function parseManifest(file: string, text: string): Manifest {
   let json: unknown;
   try {
@@ -28,8 +28,8 @@ export function parseManifest(file: string, text: string): Manifest {
   if (isDeeper(json, MAX_MANIFEST_DEPTH)) throw unusable(`${file} is nested deeper than ${MAX_MANIFEST_DEPTH} levels`);
   const version = (json as { murmuration?: unknown } | null)?.murmuration;
   if (typeof version === 'number' && version !== MANIFEST_VERSION) {
-    const problem = `${file} is of version ${version}, this murmur reads ${MANIFEST_VERSION}`;
-    const hint = 'make it anew with murmur plan, and run one version everywhere';
+    const problem = `${file} has format version ${version}, but this murmur reads version ${MANIFEST_VERSION}`;
+    const hint = 'run murmur plan again, and install the same version on every machine';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: '--run', problem, hint });
   }
   const manifest = check(manifestSchema, withCurrentNames(json), {
@@ -58,7 +58,7 @@ async function readBounded(file: string): Promise<string> {
     }
     if (length > MAX_MANIFEST_BYTES) throw unusable(`${file} is larger than ${MAX_MANIFEST_BYTES} bytes`);
     const text = decodeText(buffer.subarray(0, length));
-    if (text === null) throw unusable(`${file} is no text in UTF-8 or UTF-16`);
+    if (text === null) throw unusable(`${file} is not UTF-8 or UTF-16 text`);
     return text;
   } catch (error) {
     if (error instanceof MurmurError) throw error;
@@ -69,5 +69,6 @@ async function readBounded(file: string): Promise<string> {
 }
 
 function unusable(problem: string): MurmurError {
-  return new MurmurError({ code: 'CONFIG_INVALID', field: '--run', problem, hint: 'give a manifest.json of a run' });
+  const hint = 'pass the manifest.json that murmur plan wrote';
+  return new MurmurError({ code: 'CONFIG_INVALID', field: '--run', problem, hint });
 }

@@ -1,19 +1,19 @@
 #!/usr/bin/env node
 import '../src/support/polyfill.ts';
+import { once } from 'node:events';
 import { CommanderError } from 'commander';
 import { keepCompiledCode } from '../peer/machine/compiled-code.ts';
 import { ARGUMENTS_TO_COME } from '../runner/local/prepared-process.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { guardOutput } from '../src/support/printable.ts';
-import { argumentsToCome } from './arguments-to-come.ts';
-import { complain } from './exit-status.ts';
+import { printError } from './exit-status.ts';
 import { programFor } from './program.ts';
 import { endWithoutReader } from './stop-on-signals.ts';
 
 guardOutput(process.stdout);
 guardOutput(process.stderr);
-// A bug, too, is told in one line.
-process.on('uncaughtException', (error) => process.exit(complain(error)));
+// Report unexpected errors in one line too.
+process.on('uncaughtException', (error) => process.exit(printError(error)));
 endWithoutReader();
 keepCompiledCode();
 
@@ -24,10 +24,27 @@ try {
 } catch (error) {
   if (error instanceof CommanderError && error.exitCode === 0) process.exit(0);
   await sendToParent(error);
-  process.exit(complain(error));
+  process.exit(printError(error));
 }
 
-/** A runner that started this process gets the failure as data. */
+/** Waits for the parent to send this process's arguments, and loads the peer's modules meanwhile. See `preparePeerProcess`. */
+async function argumentsToCome(): Promise<readonly string[]> {
+  const exit = () => process.exit(0);
+  process.once('disconnect', exit);
+  // The parent may already have exited, and the thread below would keep this process alive.
+  if (!process.connected) exit();
+  const message = once(process, 'message') as Promise<[{ readonly args: readonly string[] }]>;
+  const { prepareReplicaThread } = await import('../peer/trainer/threads/replica-threads.ts');
+  prepareReplicaThread();
+  await import('./peer.ts');
+  await import('../peer/trainer/run-peers.ts');
+  await import('../protocols/transports/libp2p/network.ts');
+  const [{ args }] = await message;
+  process.off('disconnect', exit);
+  return args;
+}
+
+/** Sends the failure as structured data to the runner that started this process, if there is one. */
 async function sendToParent(error: unknown): Promise<void> {
   if (!process.connected || !(error instanceof MurmurError)) return;
   await new Promise((sent) => process.send?.({ failure: error.failure }, undefined, {}, sent));

@@ -5,12 +5,12 @@ import { START_FILE } from '../scenarios/manifest.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { isFailure, MurmurError } from '../src/support/errors.ts';
 
-/** Of a file's hash, in its name: enough that no two of a folder are alike. */
+/** The number of hex digits of a hash in a file name, enough to avoid collisions within a folder. */
 const HASH_DIGITS = 12;
 
 /**
- * Puts weights to start from into a manifest's folder, and returns the file's name: the usual one, or where another manifest has
- * that, one of their own. Throws CONFIG_INVALID.
+ * Writes the initial weights into a manifest's folder and returns the file name. If the default name is taken by other
+ * weights, a hash is added to it. Throws CONFIG_INVALID.
  */
 export async function writeStart(folder: string, content: Uint8Array): Promise<string> {
   const there = await contentOf(join(folder, START_FILE));
@@ -20,8 +20,8 @@ export async function writeStart(folder: string, content: Uint8Array): Promise<s
 }
 
 /**
- * Copies a file that is to be replaced by another content, since peers may still run with it. Returns the copy's path; null where
- * there is nothing to keep.
+ * Backs up a file that is about to be overwritten with different content, because running peers may still need it.
+ * Returns the backup's path, or null if none was needed.
  */
 export async function keepFormer(path: string, content: Uint8Array): Promise<string | null> {
   const there = await contentOf(path);
@@ -36,18 +36,21 @@ function hashOf(content: Uint8Array): string {
   return createHash('sha256').update(content).digest('hex').slice(0, HASH_DIGITS);
 }
 
-/** Null where there is no file. Throws CONFIG_INVALID where there is one that nobody may read: it would be replaced unseen. */
+/**
+ * Returns null if the file does not exist. Throws CONFIG_INVALID if it is unreadable, because it could not be backed
+ * up.
+ */
 async function contentOf(path: string): Promise<Buffer | null> {
   try {
     return await readFile(path);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EACCES') return null;
-    const problem = `${path} is there, and cannot be read`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--out', problem, hint: 'name a file in another folder' });
+    const problem = `${path} exists but cannot be read`;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--out', problem, hint: 'choose another output path' });
   }
 }
 
-/** Writes what a flag names, whole or not at all. Throws CONFIG_INVALID. */
+/** Writes an output file atomically. Throws CONFIG_INVALID, attributed to `flag`. */
 export async function writeFileAt(
   path: string,
   content: Uint8Array,
@@ -57,7 +60,7 @@ export async function writeFileAt(
     await nodeDisk.replace(path, content, mode);
   } catch (error) {
     if (!isFailure(error, 'DATA_MISSING')) throw error;
-    // The disk speaks of data sets.
+    // The disk's own error message refers to a data set, which would mislead here.
     const { failure } = error;
     const hint = 'hint' in failure ? failure.hint : '';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: flag, problem: `cannot write ${path}`, hint });

@@ -1,35 +1,25 @@
-import { basename, dirname, join, resolve } from 'node:path';
+import { basename, resolve } from 'node:path';
 import { Command } from 'commander';
-import { manifestOf, requireData } from '../scenarios/manifest.ts';
-import { startFileOf } from '../scenarios/start.ts';
-import { isDownloaded } from '../src/data/load.ts';
-import { withStoredNames } from '../src/former-names.ts';
+import { scenarioOf } from '../runner/scenario-of.ts';
+import { writePlan } from '../runner/write-plan.ts';
 import { printable } from '../src/support/printable.ts';
-import { keepFormer, writeFileAt, writeStart } from './plan-files.ts';
-import { makeKey } from './run-key.ts';
-import { type ScenarioFlags, scenarioOf, takesScenario } from './scenario-flags.ts';
+import { printNotice } from './output.ts';
+import { type ScenarioFlags, takesScenario } from './scenario-flags.ts';
 
 export const planCommand = takesScenario(
-  new Command('plan').description('write the manifest of a scenario, with which peers on any machines are started'),
+  new Command('plan').description("write a scenario's manifest, which peers on any machine can start from"),
 )
-  .option('--out <file>', 'the file to write; starting weights go beside it', 'manifest.json')
-  .option('--key <file>', 'file for the key of the run, without which nobody takes part; made where there is none')
+  .option('--out <file>', 'manifest file to write; initial weights are written next to it', 'manifest.json')
+  .option('--key <file>', 'file for the secret key that peers need to join; created if it does not exist')
   .action(async (nameOrFile: string, { out, key, ...flags }: ScenarioFlags & { out: string; key?: string }) => {
-    const scenario = await scenarioOf(nameOrFile, flags);
-    const startFile = await startFileOf(scenario, process.cwd());
-    const manifest = await manifestOf(scenario, process.cwd(), startFile);
-    // What is to be downloaded each peer downloads where it runs.
-    const notes = isDownloaded(manifest.data) ? [] : await requireData(manifest);
-    for (const note of notes) process.stderr.write(`data: ${printable(note)}\n`);
-    const start = startFile && { ...manifest.start!, path: await writeStart(dirname(out), startFile) };
-    const text = Buffer.from(`${JSON.stringify(withStoredNames({ ...manifest, start }), null, 2)}\n`);
-    const former = await keepFormer(out, text);
-    await writeFileAt(out, text);
-    process.stdout.write(`${manifest.name} for ${manifest.peers} peers is in ${printable(out)}\n`);
-    if (start !== null) process.stdout.write(`they start from ${join(dirname(out), start.path)}: copy both\n`);
+    const plan = await writePlan(await scenarioOf(nameOrFile, flags), { out, key }, printNotice);
+    for (const note of plan.notes) process.stderr.write(`data: ${printable(note)}\n`);
+    const print = (line: string) => process.stdout.write(`${printable(line)}\n`);
+    print(`wrote ${out}: ${plan.name} for ${plan.peers} peers`);
+    if (plan.startFile !== null) print(`wrote ${plan.startFile}: the initial weights; copy them with the manifest`);
     if (key !== undefined) {
-      const made = (await makeKey(key)) ? 'their key is in' : 'their key is the one that was in';
-      process.stdout.write(`${made} ${key}: give it to every peer with --key, and to nobody else\n`);
+      const action = plan.isNewKey ? 'wrote a new key to' : 'kept the existing key in';
+      print(`${action} ${key}: pass it to every peer with --key, and keep it secret`);
     }
-    if (former !== null) process.stdout.write(`the ${basename(resolve(out))} that was there is now ${former}\n`);
+    if (plan.backupFile !== null) print(`backed up the previous ${basename(resolve(out))} as ${plan.backupFile}`);
   });

@@ -1,32 +1,26 @@
 import { Command, Option } from 'commander';
-import { openContainer } from '../peer/machine/container-file.ts';
-import { setTensorFlowEnvironment, tensorflowFolder } from '../peer/machine/tensorflow-home.ts';
+import { openModel } from '../api/open-model.ts';
 import type { Container } from '../src/formats/mur/container.ts';
-import type { PredictedRow, Prediction, PredictionScore } from '../src/inference/answer.ts';
+import type { PredictedRow, Prediction, PredictionScore } from '../src/inference/prediction.ts';
 import { formatCount, formatScore, formatShare } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
-import { metricsText, printRemarks } from './score-text.ts';
+import { metricsText, printNotice, printRemarks } from './output.ts';
 
 export const predictCommand = new Command('predict')
-  .description('ask a trained network about new data')
-  .argument('<file.mur>', 'a trained network, as peers write it')
-  .argument(
-    '<path>',
-    'a picture, a table, an array or a text of the kind that it learned from, or a folder of such files',
-  )
-  .option('--json', 'print what it says as JSON')
+  .description('run inference on new data with a trained model')
+  .argument('<file.mur>', 'model file')
+  .argument('<path>', 'an image, table, array or text file of the kind used in training, or a folder of such files')
+  .option('--json', 'print the predictions as JSON')
   .addOption(
     new Option('--csv', "print CSV: one row per input row, with its ID and every class's probability").conflicts(
       'json',
     ),
   )
   .action(async (file: string, path: string, flags: { json?: boolean; csv?: boolean }) => {
-    const container = await openContainer(file);
-    setTensorFlowEnvironment();
-    // Only here is TensorFlow.js wanted; other commands start without it.
-    const { predict } = await import('../src/inference/predict.ts');
+    const model = await openModel(file, { onWarning: printNotice });
+    const { container } = model;
     const printer = flags.csv ? await csvPrinter(container) : flags.json ? jsonPrinter() : textPrinter(container);
-    printer.end(await predict(container, path, tensorflowFolder(), printer.row));
+    printer.end(await model.predictEach(path, printer.row));
   });
 
 /** Prints predictions as they come, because there may be millions. */
@@ -83,30 +77,34 @@ async function csvPrinter(container: Container): Promise<Printer> {
   };
 }
 
-/** Name, what the network says, how certain it is, and what is right where that is something else. */
+/** Formats a sample's name, the prediction, its probability, and the true target if it differs. */
 function lineOf(prediction: Prediction): string {
   const { name } = prediction;
   if ('class' in prediction) {
-    const { class: said, certainty, right = said } = prediction;
-    return [name, said, formatShare(certainty), ...(right === said ? [] : [`is ${right}`])].join('  ');
+    const { class: predicted, certainty, right = predicted } = prediction;
+    return [name, predicted, formatShare(certainty), ...(right === predicted ? [] : [`expected ${right}`])].join('  ');
   }
   if ('labels' in prediction) {
-    const said = Object.entries(prediction.labels).map(([label, certainty]) => `${label} ${formatShare(certainty)}`);
+    const predicted = Object.entries(prediction.labels).map(
+      ([label, certainty]) => `${label} ${formatShare(certainty)}`,
+    );
     const labels = Object.keys(prediction.labels).join(', ');
     const right = prediction.right?.join(', ') ?? labels;
-    return [name, said.join(', ') || 'none', ...(right === labels ? [] : [`is ${right || 'none'}`])].join('  ');
+    return [name, predicted.join(', ') || 'none', ...(right === labels ? [] : [`expected ${right || 'none'}`])].join(
+      '  ',
+    );
   }
   if ('values' in prediction) {
-    const said = Object.entries(prediction.values).map(([column, value]) => `${column} ${formatNumber(value)}`);
+    const predicted = Object.entries(prediction.values).map(([column, value]) => `${column} ${formatNumber(value)}`);
     const right = Object.values(prediction.right ?? {}).map(formatNumber);
-    return [name, said.join(', '), ...(right.length > 0 ? [`is ${right.join(', ')}`] : [])].join('  ');
+    return [name, predicted.join(', '), ...(right.length > 0 ? [`expected ${right.join(', ')}`] : [])].join('  ');
   }
   const { next, certainty, loss } = prediction;
   const known = loss === null ? [] : [`loss ${formatScore(loss, 'loss')}`];
-  return [name, `then ${JSON.stringify(next)}`, formatShare(certainty), ...known].join('  ');
+  return [name, `next ${JSON.stringify(next)}`, formatShare(certainty), ...known].join('  ');
 }
 
-/** Six digits: what float32 holds. */
+/** Rounds to six significant digits, the precision of float32. */
 function formatNumber(value: number): string {
   return String(Number(value.toPrecision(6)));
 }
@@ -114,7 +112,7 @@ function formatNumber(value: number): string {
 function scoreLine(score: PredictionScore, task = 'classification'): string {
   const { accuracy, scored } = score;
   if (task === 'classification' && accuracy !== undefined) {
-    return `${formatShare(accuracy)} of ${formatCount(scored)} are recognized`;
+    return `accuracy ${formatShare(accuracy)} on ${formatCount(scored)} samples`;
   }
   return `${metricsText(score)} on ${formatCount(scored)} ${task === 'next-token' ? 'tokens' : 'samples'}`;
 }

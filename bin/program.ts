@@ -1,9 +1,15 @@
+import { existsSync, readFileSync } from 'node:fs';
 import { Command } from 'commander';
-import { version } from './version.ts';
 
-const OTHERS = 'Others:';
+/** package.json is one folder up from the sources, and two from the built files. */
+const packageFile = ['../package.json', '../../package.json']
+  .map((path) => new URL(path, import.meta.url))
+  .find((url) => existsSync(url))!;
+const version: string = JSON.parse(readFileSync(packageFile, 'utf8')).version;
 
-/** All commands, as `murmur --help` lists them; each is loaded when it is wanted, for what the others need takes time to load. */
+const OTHERS = 'Other commands:';
+
+/** All commands, grouped as in `murmur --help`. Each is imported on demand to keep startup fast. */
 const commands: Readonly<Record<string, Readonly<Record<string, () => Promise<Command>>>>> = {
   'Train on this machine:': {
     run: async () => (await import('./run.ts')).runCommand,
@@ -21,7 +27,7 @@ const commands: Readonly<Record<string, Readonly<Record<string, () => Promise<Co
     watch: async () => (await import('./watch.ts')).watchCommand,
     report: async () => (await import('./report.ts')).reportCommand,
   },
-  'Use a trained network:': {
+  'Use a trained model:': {
     inspect: async () => (await import('./inspect.ts')).inspectCommand,
     evaluate: async () => (await import('./evaluate.ts')).evaluateCommand,
     predict: async () => (await import('./predict.ts')).predictCommand,
@@ -33,24 +39,24 @@ const commands: Readonly<Record<string, Readonly<Record<string, () => Promise<Co
 };
 
 /**
- * The command line that can parse these arguments: with the one command that they name, or with all. Its actions throw; whoever parses
- * tells the error.
+ * Builds the parser for these arguments. It contains only the named command, or all commands if none is named. Errors
+ * are thrown for the caller to print.
  */
 export async function programFor([named]: readonly string[]): Promise<Command> {
   const program = new Command('murmur')
     .description('Train one neural network on many machines with no server.')
     .version(version)
-    // That of the command `help`.
+    // The group of the built-in `help` command.
     .commandsGroup(OTHERS)
     .helpCommand(true)
     .addHelpText(
       'after',
       `
 Examples:
-  murmur run quickstart                     train a network with four peers on this machine
-  murmur run quickstart --mode simulated    the same on virtual time, in one process
-  murmur plan quickstart                    write manifest.json, with which peers on other machines are started
-  murmur peer --help                        how to start them`,
+  murmur run quickstart                     train a model with four peers on this machine
+  murmur run quickstart --mode simulated    simulate the same run in one process
+  murmur plan quickstart                    write manifest.json for a multi-machine run
+  murmur peer --help                        show how to start a peer on each machine`,
     );
   const listed = Object.entries(commands).flatMap(([group, members]) =>
     Object.entries(members).map(([name, load]) => ({ group, name, load })),

@@ -10,14 +10,14 @@ interface ReportFlags {
 }
 
 export const reportCommand = new Command('report')
-  .description('make the report of a run from what its peers printed')
-  .argument('<events.jsonl...>', 'what the peers printed with --json, in one file or several')
-  .requiredOption('--run <manifest.json>', 'the manifest of that run')
-  .option('--out <folder>', 'where the run gets a folder for its results', 'runs')
+  .description("build a run's report from its peers' event logs")
+  .argument('<events.jsonl...>', 'one or more files with the output of murmur peer --json')
+  .requiredOption('--run <manifest.json>', 'manifest of the run')
+  .option('--out <folder>', "parent folder for the run's results", 'runs')
   .option('--json', 'print the summary as JSON')
   .action(async (files: string[], { run, out, json }: ReportFlags) => {
     const manifest = await readManifest(run);
-    // The charts take a while to load, and other commands need none.
+    // Imported lazily, because the charting library is slow to load.
     const { reportRun } = await import('../runner/report-run.ts');
     const { remarks, ...measured } = await reportRun(manifest, files, out);
     for (const remark of remarks) process.stderr.write(`murmur: ${printable(remark)}\n`);

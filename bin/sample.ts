@@ -1,26 +1,18 @@
 import { Command } from 'commander';
-import { openContainer } from '../peer/machine/container-file.ts';
-import { setTensorFlowEnvironment, tensorflowFolder } from '../peer/machine/tensorflow-home.ts';
-import type { WritingOptions } from '../src/inference/generate.ts';
+import { openModel } from '../api/open-model.ts';
+import type { GenerationSettings } from '../src/inference/generate.ts';
 import { parseLength, parseSeed, parseTemperature } from './flags.ts';
+import { printNotice } from './output.ts';
 
 export const sampleCommand = new Command('sample')
-  .description('write text with a trained language model')
-  .argument('<file.mur>', 'a trained network, as peers write it')
-  .option('--prompt <text>', 'what the text goes on from', '')
-  .option('--length <n>', 'how much to write, in tokens: characters, bytes or pieces of words', parseLength, 500)
-  .option('--seed <n>', 'one seed gives the same text', parseSeed, 1)
-  .option(
-    '--temperature <t>',
-    'below 1 for likely text, above 1 for surprises, 0 for no chance at all',
-    parseTemperature,
-    0.8,
-  )
-  .action(async (file: string, options: WritingOptions) => {
-    const container = await openContainer(file);
-    setTensorFlowEnvironment();
-    // Only here is TensorFlow.js wanted; other commands start without it.
-    const { generateText } = await import('../src/inference/generate.ts');
-    for await (const text of generateText(container, options, tensorflowFolder())) process.stdout.write(text);
+  .description('generate text with a trained language model')
+  .argument('<file.mur>', 'model file')
+  .option('--prompt <text>', 'text to continue', '')
+  .option('--length <n>', 'number of tokens to generate', parseLength, 500)
+  .option('--seed <n>', 'random seed; the same seed gives the same text', parseSeed, 1)
+  .option('--temperature <t>', 'sampling temperature; 0 selects greedy decoding', parseTemperature, 0.8)
+  .action(async (file: string, options: GenerationSettings) => {
+    const model = await openModel(file, { onWarning: printNotice });
+    for await (const text of model.generate(options)) process.stdout.write(text);
     process.stdout.write('\n');
   });

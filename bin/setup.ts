@@ -23,12 +23,10 @@ interface SetupFlags {
 }
 
 export const setupCommand = new Command('setup')
-  .description(
-    "make peers faster: install TensorFlow's own library or what GPUs of any vendor need, or compile the native kernels",
-  )
+  .description('install a faster backend: native TensorFlow, WebGPU, or the compiled CPU kernels')
   .addArgument(new Argument('<what>', 'what to install').choices(['tensorflow', 'webgpu', 'kernels']))
-  .option('--gpu', 'the one for NVIDIA GPUs, which is a download of 2.4 GB and not 0.2 GB')
-  .option('--check', 'only try what is installed')
+  .option('--gpu', 'install TensorFlow for NVIDIA GPUs (a 2.4 GB download instead of 0.2 GB)')
+  .option('--check', 'test the installed backend without installing anything')
   .action(async (what: string, flags: SetupFlags) => {
     if (what === 'kernels') return setUpKernels(flags);
     const backend = what === 'webgpu' ? what : flags.gpu ? 'tensorflow-gpu' : 'tensorflow';
@@ -37,7 +35,7 @@ export const setupCommand = new Command('setup')
     else process.exitCode = exitStatus.failed;
   });
 
-/** What the backend `native` computes with. Made where the package is installed, for whoever uses it. */
+/** Compiles the kernels of the `native` backend inside the package's folder, where all its users share them. */
 async function setUpKernels({ check: onlyCheck }: SetupFlags): Promise<void> {
   const folder = fileURLToPath(new URL('../src/compute/kernels', import.meta.url));
   if (!onlyCheck && !(await hasNativeKernels(folder))) {
@@ -47,10 +45,10 @@ async function setUpKernels({ check: onlyCheck }: SetupFlags): Promise<void> {
   await check('native');
 }
 
-/** What is downloaded for a user, and not a part of the package. */
+/** The backends that are downloaded per user instead of being part of the package. */
 type InstalledBackend = NativeBackend | 'webgpu';
 
-/** False where the user interrupted it. */
+/** Returns false if the user interrupted the installation. */
 async function install(backend: InstalledBackend): Promise<boolean> {
   const { signal, release } = stopOnSignals();
   try {
@@ -67,24 +65,24 @@ async function install(backend: InstalledBackend): Promise<boolean> {
     return true;
   } catch (error) {
     if (!signal.aborted) throw error;
-    process.stderr.write('murmur: interrupted; the next setup goes on with what is downloaded\n');
+    process.stderr.write('murmur: interrupted; run the same command again to resume the download\n');
     return false;
   } finally {
     release();
   }
 }
 
-/** A library that crashes takes its process along. */
+/** Tests a backend in a child process, because a native library may crash. */
 async function checkInNewProcess(backend: InstalledBackend): Promise<void> {
   const { module, execArgv } = ownPeerCommand();
   const what = backend === 'tensorflow-gpu' ? ['tensorflow', '--gpu'] : [backend];
   const args = [...execArgv, module, 'setup', ...what, '--check'];
   const [status, signal] = await once(spawn(process.execPath, args, { stdio: 'inherit' }), 'close');
-  if (signal !== null) throw unusable(backend, `it crashed when it was tried (${signal})`);
+  if (signal !== null) throw unusable(backend, `the self-test crashed with ${signal}`);
   process.exitCode = status;
 }
 
-/** Differentiates a small network on the backend and compares. */
+/** Compares a small model's gradients on the backend with those on `cpu`. */
 async function check(backend: InstalledBackend | 'native'): Promise<void> {
   setTensorFlowEnvironment();
   const { GRADIENT_TOLERANCE, gradientError } = await import('../src/compute/gradient-check.ts');
@@ -93,13 +91,13 @@ async function check(backend: InstalledBackend | 'native'): Promise<void> {
   let where = '';
   const error = await gradientError(backend, folder).catch((problem) => {
     if (!(problem instanceof NoGpu)) throw problem;
-    // As on the node of a cluster that people log in to: what was built can still be tried, on the processor.
+    // A cluster's login node often has no GPU, but the build can still be tested on the CPU.
     say(`warning: ${problem.message}`);
-    where = ' on the processor';
+    where = ' on the CPU';
     return gradientError('tensorflow', folder);
   });
   if (!(error <= GRADIENT_TOLERANCE)) throw unusable(backend, `its gradients are off by ${error.toExponential(1)}`);
-  say(`${backend} works${where}: its gradients equal those of cpu to ${error.toExponential(0)}`);
+  say(`${backend} works${where}: its gradients match the cpu backend to within ${error.toExponential(0)}`);
 }
 
 function say(line: string): void {
@@ -107,6 +105,6 @@ function say(line: string): void {
 }
 
 function unusable(backend: string, problem: string): MurmurError {
-  const hint = 'use --backend wasm, and please tell us';
+  const hint = 'use --backend wasm, and please report this as a bug';
   return new MurmurError({ code: 'BACKEND_UNAVAILABLE', backend, problem, hint });
 }

@@ -1,42 +1,44 @@
 import { Command } from 'commander';
+import { openCompute } from '../api/open-model.ts';
 import { openContainer } from '../peer/machine/container-file.ts';
 import { budgetSearches, budgetSearchOf } from '../src/compression/budgets/budget-searches.ts';
+import { loadTestSet } from '../src/data/load.ts';
 import { encodeContainer } from '../src/formats/mur/encode-container.ts';
+import { nodeDisk } from '../src/support/disk.ts';
 import { formatBytes, formatCount, formatScore } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
-import { parseLoss } from './flags.ts';
-import { dataOption, type JudgingFlags, judgeComponents, seedOption } from './judging.ts';
+import { parseLoss, type TestSetFlags, takesTestSet } from './flags.ts';
+import { printNotice } from './output.ts';
 import { writeFileAt } from './plan-files.ts';
 
-interface ShrinkFlags extends JudgingFlags {
+interface ShrinkFlags extends TestSetFlags {
   loss: number;
   search?: string;
   out: string;
   json?: boolean;
 }
 
-export const shrinkCommand = new Command('shrink')
-  .description('make a trained network smaller, at a loss of accuracy that you allow')
-  .argument('<file.mur>', 'a trained network, as peers write it')
-  .addOption(dataOption)
+export const shrinkCommand = takesTestSet(new Command('shrink'))
+  .description('compress a trained model within an accuracy budget')
+  .argument('<file.mur>', 'model file')
   .option(
     '--loss <points>',
-    'accuracy that may be lost, in percentage points; of other tasks hundredths of their loss',
+    'allowed drop in accuracy, in percentage points; for other tasks, the allowed rise in loss, in hundredths',
     parseLoss,
     0.2,
   )
   .option(
     '--search <name>',
-    `how to choose what each tensor may lose: ${[...budgetSearches.keys()].join(', ')}; the last two take longer`,
+    `how to divide the budget among tensors: ${[...budgetSearches.keys()].join(', ')} (the last two are slower)`,
     parseSearch,
   )
-  .requiredOption('--out <path>', 'the file to write')
-  .addOption(seedOption)
+  .requiredOption('--out <path>', 'output file')
   .option('--json', 'print size and accuracy as JSON')
-  .action(async (file: string, { loss, search, out, json, ...judging }: ShrinkFlags) => {
+  .action(async (file: string, { loss, search, out, json, data, seed }: ShrinkFlags) => {
     const container = await openContainer(file);
-    const components = await judgeComponents(judging);
-    // Only here is TensorFlow.js wanted; other commands start without it.
+    const dataset = await loadTestSet(data, seed, nodeDisk, '--data');
+    const components = { dataset, openCompute: openCompute({ onWarning: printNotice }) };
+    // Imported lazily to keep `murmur --help` fast.
     const { shrinkContainer } = await import('../src/inference/evaluate.ts');
     const {
       container: smaller,
@@ -50,13 +52,9 @@ export const shrinkCommand = new Command('shrink')
     const bytes = content.length;
     const scores = { [`${metric}Before`]: scoreBefore, [metric]: score };
     const report = { samples, ...scores, bytesBefore: container.bytes, bytes };
-    const others = `${formatCount(samples)} samples that did not choose`;
-    const [now, before] = [formatScore(score, metric), formatScore(scoreBefore, metric)];
     const words = [
-      `${out} has ${formatBytes(bytes)}, ${(container.bytes / bytes).toFixed(2)} times less than ${file}`,
-      metric === 'accuracy'
-        ? `${now} of ${others} are recognized, ${before} before`
-        : `${metric} ${now} on ${others}, ${before} before`,
+      `saved ${out}: ${formatBytes(bytes)}, ${(container.bytes / bytes).toFixed(2)} times smaller than ${file}`,
+      `${metric} ${formatScore(score, metric)} on ${formatCount(samples)} held-out samples (${formatScore(scoreBefore, metric)} before)`,
     ];
     process.stdout.write(`${json ? JSON.stringify(report) : words.map(printable).join('\n')}\n`);
   });

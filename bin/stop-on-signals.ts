@@ -1,45 +1,46 @@
 import { closeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 
-/** Supervisors repeat themselves, as Slurm does within milliseconds: what comes this soon is no second request. */
+/** Slurm and other supervisors repeat a signal within milliseconds, so signals this close together count as one. */
 const REPEAT_MS = 1_000;
 
 export interface StopSignal {
   readonly signal: AbortSignal;
-  /** For the loss of the process that this one works for: ends it at once where it was asked to stop already. */
+  /** Handles the parent's exit: starts a graceful stop, or exits immediately if a stop was already requested. */
   readonly orphaned: () => void;
-  /** Gives the process's signals back. */
+  /** Removes the signal handlers. */
   readonly release: () => void;
 }
 
 /**
- * An abort signal that any of `requests` raises, and so do a terminal that is closed and the loss of whoever reads standard
- * output. One more of `requests`, a second later or after that, ends the process at once.
+ * Returns a signal that aborts on any of `requests`, when the terminal closes, or when standard output breaks. A second
+ * request at least one second later exits the process immediately.
  */
 export function stopOnSignals(requests: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM']): StopSignal {
   const controller = new AbortController();
   const { signal } = controller;
-  let isAsked = false;
-  let mayInsist = false;
+  let isRequested = false;
+  let mayForce = false;
   const begin = () => controller.abort();
   const ask = () => {
-    // Children hear of it by the loss of their channel.
-    if (mayInsist) process.exit(1);
-    if (!isAsked) {
-      // A busy process may come to both only after that time: signals that wait are read before `setImmediate` has its turn.
-      setTimeout(() => setImmediate(() => (mayInsist = true)), REPEAT_MS).unref();
+    // Child processes notice this exit when their IPC channel closes.
+    if (mayForce) process.exit(1);
+    if (!isRequested) {
+      // A busy process may handle a repeated signal late. `setImmediate` lets pending signals be handled first.
+      setTimeout(() => setImmediate(() => (mayForce = true)), REPEAT_MS).unref();
     }
-    isAsked = true;
+    isRequested = true;
     begin();
   };
   const orphaned = () => {
-    if (isAsked) process.exit(1);
+    if (isRequested) process.exit(1);
     ask();
   };
   for (const name of requests) process.on(name, ask);
   process.on('SIGHUP', begin);
   const leaveOutput = onLostOutput(({ code }) => {
-    if (!signal.aborted) process.stderr.write(`murmur: standard output takes no more (${code}): ending in order\n`);
+    if (!signal.aborted)
+      process.stderr.write(`murmur: cannot write to standard output (${code}); stopping gracefully\n`);
     begin();
   });
   const release = () => {
@@ -50,12 +51,12 @@ export function stopOnSignals(requests: readonly NodeJS.Signals[] = ['SIGINT', '
   return { signal, orphaned, release };
 }
 
-/** The same for Ctrl-C and SIGTERM, and for the death of the process that started this one to work for it. */
+/** Like `stopOnSignals`, but also stops when the parent process that forked this one exits. */
 export function stopWhenTold(): Pick<StopSignal, 'signal' | 'release'> {
-  // Undefined where none did; false where it is gone already, which is not told again.
+  // Undefined without an IPC parent. False if the parent has already exited, in which case no event will fire.
   const { connected } = process as { connected?: boolean };
   if (connected === undefined) return stopOnSignals();
-  // A terminal's Ctrl-C goes to the whole process group; that process passes it on in its own time.
+  // Ctrl-C reaches the whole process group. Ignore it, because the parent decides when to stop its children.
   const ignore = () => {};
   process.on('SIGINT', ignore);
   const { signal, orphaned, release } = stopOnSignals(['SIGTERM']);
@@ -76,20 +77,20 @@ const leave: OnLoss = () => process.exit(1);
 let onLoss = leave;
 
 /**
- * Once nobody takes what this process says, for who read it is gone (`murmur list | head -1`) or its terminal was closed, it
- * ends: at once, where no command has a better way. What is said after that is lost, and throws nothing.
+ * Exits when standard output breaks, as in `murmur list | head -1`, unless `stopOnSignals` is handling that case. Later
+ * writes are dropped without an error.
  */
 export function endWithoutReader(): void {
   process.stdout.on('error', (error) => onLoss(error));
   process.stderr.on('error', () => {});
   const terminals = [0, 1, 2].filter((fd) => isatty(fd));
-  // Node restores the modes of its terminals as it exits, and aborts where one is gone, unless it was let go.
+  // On exit, Node restores terminal modes and aborts if a terminal is gone, unless its descriptor is closed.
   process.on('exit', () => {
     for (const fd of terminals) if (!isatty(fd)) closeSync(fd);
   });
 }
 
-/** Does this instead, until the function that it returns is called. Every word that is lost tells of it again. */
+/** Replaces the handler for broken output until the returned function is called. It fires for every failed write. */
 function onLostOutput(instead: OnLoss): () => void {
   onLoss = instead;
   return () => {

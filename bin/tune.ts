@@ -2,13 +2,14 @@ import { join } from 'node:path';
 import { Command } from 'commander';
 import type { ExchangeTrial } from '../runner/compare/exchange-trials.ts';
 import { ownPeerCommand } from '../runner/local/peer-process.ts';
+import { scenarioOf } from '../runner/scenario-of.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { formatBytes, formatScore, formatSeconds } from '../src/support/format.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { exitStatus } from './exit-status.ts';
 import { parseTrials } from './flags.ts';
-import { hasHeapOfChoice, runInLargeHeap } from './large-heap.ts';
-import { type ScenarioFlags, scenarioOf, takesScenario } from './scenario-flags.ts';
+import { hasExplicitHeapSize, runInLargeHeap } from './large-heap.ts';
+import { type ScenarioFlags, takesScenario } from './scenario-flags.ts';
 import { stopWhenTold } from './stop-on-signals.ts';
 
 interface TuneFlags extends ScenarioFlags {
@@ -18,12 +19,10 @@ interface TuneFlags extends ScenarioFlags {
 }
 
 export const tuneCommand = takesScenario(
-  new Command('tune').description(
-    'find how much peers should exchange, and how often, to train a scenario the fastest',
-  ),
+  new Command('tune').description('search for the exchange settings that reach the target fastest'),
 )
-  .option('--trials <n>', 'settings to try beside that of the scenario', parseTrials, 24)
-  .option('--out <folder>', 'where the search has its folder; one that is there goes on', 'runs')
+  .option('--trials <n>', "number of settings to try in addition to the scenario's own", parseTrials, 24)
+  .option('--out <folder>', 'parent folder for the results; an unfinished search there is resumed', 'runs')
   .option('--json', 'print the result as JSON on standard output, and progress on standard error')
   .action(async (named: string, flags: TuneFlags) => {
     process.exitCode = await tuneScenario(named, flags);
@@ -31,7 +30,7 @@ export const tuneCommand = takesScenario(
 
 async function tuneScenario(named: string, flags: TuneFlags): Promise<number> {
   const scenario = await scenarioOf(named, { ...flags, mode: 'simulated' });
-  if (!hasHeapOfChoice()) return runInLargeHeap();
+  if (!hasExplicitHeapSize()) return runInLargeHeap();
   const signals = stopWhenTold();
   const { tuneExchange } = await import('../runner/compare/tune-exchange.ts');
   const output = flags.json ? process.stderr : process.stdout;
@@ -42,16 +41,17 @@ async function tuneScenario(named: string, flags: TuneFlags): Promise<number> {
       { scenario, trials: flags.trials, folder, working: process.cwd() },
     );
     if (found === null) {
-      process.stderr.write('murmur: interrupted; the same command goes on where it stood\n');
+      process.stderr.write('murmur: interrupted; run the same command again to resume\n');
       return exitStatus.failed;
     }
     const { given, best, target } = found;
-    const result = { scenario: scenario.name, trials: flags.trials, given: told(given), best: told(best) };
+    const result = { scenario: scenario.name, trials: flags.trials, given: trialJson(given), best: trialJson(best) };
     await nodeDisk.replace(join(folder, 'tune.json'), Buffer.from(`${JSON.stringify(result, null, 2)}\n`));
     const goal = `${target.metric} ${formatScore(target.value, target.metric)}`;
     const times = ({ run }: ExchangeTrial) => `${formatSeconds(run.seconds)} and ${formatBytes(run.bytes)}`;
     const settings = Object.entries(best.setting).map(([name, value]) => `--set exchange.${name}=${value}`);
-    output.write(`\n${goal}  ${times(best)}, as the scenario has it ${times(given)}\n${settings.join(' ')}\n`);
+    const comparison = `${times(best)} with the settings below, ${times(given)} with the scenario's own`;
+    output.write(`\n${goal}  ${comparison}\n${settings.join(' ')}\n`);
     if (flags.json) process.stdout.write(`${JSON.stringify(result)}\n`);
     return best.run.seconds === null ? exitStatus.notReached : exitStatus.reached;
   } finally {
@@ -59,6 +59,6 @@ async function tuneScenario(named: string, flags: TuneFlags): Promise<number> {
   }
 }
 
-function told({ setting, run }: ExchangeTrial) {
+function trialJson({ setting, run }: ExchangeTrial) {
   return { ...setting, timeToTargetSeconds: run.seconds, bytesToTarget: run.bytes, finalScore: run.finalScore };
 }

@@ -6,17 +6,17 @@ import { parseWatchPort } from './flags.ts';
 import { MAX_MANIFEST_BYTES, parseManifest, readManifest } from './manifest-file.ts';
 import { stopWhenTold } from './stop-on-signals.ts';
 
-/** `host:port`, which no folder of a run is called. */
+/** Matches `host:port`, which is never the name of a run's folder. */
 const ADDRESS = /^(?:\[[\da-f:.%]+\]|[\w.-]+):\d{1,5}$/i;
 const DEFAULT_PORT = 6007;
 
 export const watchCommand = new Command('watch')
-  .description('show a run on a live page: curves, peers, who hears whom, bytes, ages, settings')
+  .description('show a live dashboard of a run: curves, peers, connections, traffic and update age')
   .argument(
     '[run|address]',
-    'folder of a run, or a peer with --metrics PORT as HOST:PORT; the newest of runs/ where left out',
+    "a run's folder, or HOST:PORT of a peer started with --metrics PORT (default: the newest run in runs/)",
   )
-  .option('--port <n>', 'port of the page on this machine; 0 for any', parseWatchPort, DEFAULT_PORT)
+  .option('--port <n>', 'local port of the dashboard; 0 picks a free port', parseWatchPort, DEFAULT_PORT)
   .action(async (what: string | undefined, { port }: { port: number }) => {
     const { signal, release } = stopWhenTold();
     try {
@@ -28,17 +28,18 @@ export const watchCommand = new Command('watch')
   });
 
 async function watch(what: string | undefined, port: number, signal: AbortSignal): Promise<void> {
-  // The charts take a while to load, and other commands need none.
+  // Imported lazily, because the charting library is slow to load.
   const { FollowedRun } = await import('../runner/watch/followed-run.ts');
   const { servePage } = await import('../runner/watch/page-server.ts');
   const { growing, newestRun, toldAt } = await import('../runner/watch/sources.ts');
   const show = async (run: FollowedRun) => {
     const url = await servePage(run, systemClock, port);
-    process.stdout.write(`${run.manifest.name} is on ${url}; Ctrl-C ends it\n`);
+    process.stdout.write(`watching ${run.manifest.name} at ${url}; press Ctrl-C to stop\n`);
     return run;
   };
   if (what !== undefined && ADDRESS.test(what)) {
-    let [run, head]: [FollowedRun | null, Buffer] = [null, Buffer.alloc(0)];
+    let run: FollowedRun | null = null;
+    let head = Buffer.alloc(0);
     for await (const chunk of toldAt(what, signal)) {
       if (run !== null) {
         run.push(chunk);

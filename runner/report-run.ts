@@ -18,32 +18,31 @@ import { RunMetrics } from './sinks/run-metrics.ts';
 import { runSinks } from './sinks/sinks.ts';
 import { type Summary, summarize } from './summary/summary.ts';
 
-/** How far apart two peers may tell that they met: by a handshake, or when a word about the other one comes round. */
+/** The most time between two peers logging that they met: by a direct handshake, or through gossip. */
 const HANDSHAKE_MS = 5_000;
-const HEARSAY_MS = 60_000;
+const GOSSIP_DELAY_MS = 60_000;
 
 export interface ReportedRun {
   readonly summary: Summary;
   readonly reportFile: string;
-  /** What was not as it should be in the logs, and what was done about it. */
+  /** Problems found in the logs, and how they were handled. */
   readonly remarks: readonly string[];
 }
 
 /**
- * Measures a run from what its peers printed, or from the `events.jsonl` of a run's folder, and leaves the folder that
- * `runScenario` would have left. Time counts from when the first peer listened, by the clock that most machines agree with. Throws
- * CONFIG_INVALID.
+ * Builds a run's results folder, like that of `runScenario`, from its peers' logs or from an `events.jsonl`. Time
+ * counts from when the first peer started listening, on the clock that most machines agree with. Throws CONFIG_INVALID.
  */
 export async function reportRun(manifest: Manifest, files: readonly string[], out: string): Promise<ReportedRun> {
   const read: Log[] = [];
   for (const file of new Set(files)) read.push(await readFileOf(file));
   const logs = read.filter((log) => !isOfAnotherRun(manifest, log));
   const others = read.filter((log) => !logs.includes(log));
-  const told = peerProcessLogs(logs);
-  const { kept, leftOut } = peersOfOneRun(manifest, told);
+  const processLogs = peerProcessLogs(logs);
+  const { kept, leftOut } = peersOfOneRun(manifest, processLogs);
   const remarks = [
-    ...fileRemarks(logs, told),
-    ...others.map(({ file }) => ({ files: file, text: 'left out: it is of a run with another manifest' })),
+    ...fileRemarks(logs, processLogs),
+    ...others.map(({ file }) => ({ files: file, text: 'skipped because it belongs to a run with another manifest' })),
     ...leftOutRemarks(leftOut),
   ];
   if (kept.length === 0) {
@@ -51,9 +50,9 @@ export async function reportRun(manifest: Manifest, files: readonly string[], ou
     throw unusable(first!.files!, [first!.text, ...more.map(remarkText)].join('; '));
   }
 
-  // A run's folder tells all times by one clock.
+  // Events from a run's folder already share one clock and need no correction.
   const byOwnClocks = kept.filter(({ index }) => index === null);
-  const leads = clockLeads(byOwnClocks, isGossip(manifest) ? HEARSAY_MS : HANDSHAKE_MS);
+  const leads = clockLeads(byOwnClocks, isGossip(manifest) ? GOSSIP_DELAY_MS : HANDSHAKE_MS);
   const processes = setClocks(kept, leads).sort((one, other) => startOf(one) - startOf(other));
   const runnerLines = logs.flatMap((log) => log.runnerLines);
   const starts = runnerLines.flatMap((line) => (line.type === 'run-started' ? line.atMs : []));
@@ -101,7 +100,7 @@ function inOrder(processes: readonly PeerProcessLog[], rows: readonly number[]):
     .sort((one, other) => one.atMs - other.atMs);
 }
 
-/** Where somebody told its end, a peer that told none has none to tell. */
+/** Records the peers' exits. Once any peer has finished, peers without a final report count as exited. */
 function noteExits(metrics: RunMetrics, runnerLines: readonly RunnerLine[]): void {
   for (const line of runnerLines) {
     if (line.type === 'peer-exited' && line.index < metrics.peers.length) metrics.exited(line.index, line);
@@ -114,6 +113,6 @@ function noteExits(metrics: RunMetrics, runnerLines: readonly RunnerLine[]): voi
 }
 
 function unusable(file: string, problem: string): MurmurError {
-  const hint = 'give what murmur peer --json printed, with the manifest of that run';
+  const hint = 'pass the output of murmur peer --json and the manifest of the same run';
   return new MurmurError({ code: 'CONFIG_INVALID', field: file, problem, hint });
 }

@@ -29,47 +29,51 @@ export interface ScenarioComponents {
   readonly peerCommand: PeerCommand;
   readonly progress: ProgressOutput;
   readonly interrupt: AbortSignal;
-  /** See `SwarmComponents`. */
+  /** Called with every event of the run, but not those of its control run. It must not throw. */
+  readonly onEvent?: ((event: RunEvent) => void) | undefined;
+  /** Called with notes on the initial weights. By default they are printed to standard error. */
+  readonly warn?: ((line: string) => void) | undefined;
+  /** The host of each peer process. By default, all run on this host. */
   readonly places?: readonly PeerPlace[];
 }
 
 export interface ScenarioPaths {
-  /** Where the run's folder is made. */
+  /** The parent of the run's folder. */
   readonly out: string;
-  /** What a relative `data.path` counts from. */
+  /** The folder that a relative `data.path` is resolved against. */
   readonly working: string;
 }
 
 export interface ScenarioOutcome {
-  /** Of the run, or of its control where only that one came to no orderly end. */
+  /** How the run ended, or how its control run ended if there was one. */
   readonly ending: SwarmEnding;
   readonly summary: Summary;
-  /** The same swarm without exchange, for as many samples as it took; null where it was not asked for or not run. */
+  /** The control run: the same peers and sample count without any exchange. Null if it was not run. */
   readonly control: Summary | null;
   readonly folder: string;
   readonly reportFile: string;
-  /** Of the run, and when its time began. */
+  /** The metrics of the main run. */
   readonly metrics: RunMetrics;
   readonly startedAtMs: number;
-  /** Why something is missing from the folder, as where the disk is full; null where nothing is. */
+  /** The error that prevented a file from being written, such as a full disk. Null if the folder is complete. */
   readonly missing: MurmurError | null;
 }
 
-/** A run or its control: what is run, since when, and what is known of it. */
-interface Course {
+/** The settings and metrics of a main run or a control run. */
+interface RunState {
   readonly scenario: Scenario;
   readonly manifest: Manifest;
-  /** The run's and its control's are one. */
+  /** The initial weights, shared by the main run and its control run. */
   readonly startFile: Uint8Array | null;
   readonly metrics: RunMetrics;
   readonly startedAtMs: number;
-  /** The time of a simulated run; null for a real one's. */
+  /** The virtual clock of a simulated run, or null for a real run. */
   readonly time: VirtualClock | null;
 }
 
 /**
- * Runs a scenario and, where it asks for one, its control; writes `manifest.json`, `events.jsonl`, `summary.json`
- * and `report.html` into a new folder, also when the run fails or is interrupted. Nothing is left running.
+ * Runs a scenario and its optional control run. Writes `manifest.json`, `events.jsonl`, `summary.json` and
+ * `report.html` into a new folder, even if the run fails or is interrupted. Leaves no process running.
  */
 export async function runScenario(
   components: ScenarioComponents,
@@ -77,18 +81,18 @@ export async function runScenario(
   paths: ScenarioPaths,
 ): Promise<ScenarioOutcome> {
   const nowMs = components.clock.nowMs();
-  const course = await courseOf(components, scenario, paths);
-  const { manifest, metrics, startedAtMs } = course;
-  // Once, before the peers all want it.
+  const state = await prepareRun(components, scenario, paths);
+  const { manifest, metrics, startedAtMs } = state;
+  // Download the data once, so that the peers do not each download it.
   const { progress, interrupt } = components;
   await showDownloads(progress, (onProgress) => fillDataCache(manifest.data, onProgress, interrupt));
   const notes = interrupt.aborted ? [] : await requireData(manifest);
   for (const note of notes) progress.write(`data: ${printable(note)}\n`);
   const folder = await RunFolder.create(paths.out, folderName(manifest, nowMs));
-  const { ending, summary } = await runInto(folder, components, course);
-  const control = ending.kind === 'finished' ? await runControl(components, course, summary, folder, paths) : null;
+  const { ending, summary } = await runInto(folder, components, state);
+  const control = ending.kind === 'finished' ? await runControl(components, state, summary, folder, paths) : null;
   const controlSummary = control?.ending.kind === 'finished' ? control.summary : null;
-  // Its charts take a while to load, and the peers are to start soon.
+  // Imported after the run, because the charting library would delay the peers' start.
   const { renderReport } = await import('./report/report.ts');
   const reportFile = await folder.keep(
     'report.html',
@@ -107,19 +111,19 @@ export async function runScenario(
 }
 
 /**
- * The run's clock starts here, before any data is read.
+ * Prepares a run. Its clock starts here, before any data is read.
  *
- * @param start that of a run before, to begin as it did
+ * @param start the initial weights of an earlier run, to reuse them
  */
-async function courseOf(
-  { clock }: ScenarioComponents,
+async function prepareRun(
+  { clock, warn }: ScenarioComponents,
   scenario: Scenario,
   paths: ScenarioPaths,
   start?: Uint8Array | null,
-): Promise<Course> {
+): Promise<RunState> {
   const time = scenario.mode === 'simulated' ? new VirtualClock(START_MS, clock) : null;
   const startedAtMs = (time ?? clock).nowMs();
-  const startFile = start === undefined ? await startFileOf(scenario, paths.working) : start;
+  const startFile = start === undefined ? await startFileOf(scenario, paths.working, warn) : start;
   const manifest = await manifestOf(scenario, paths.working, startFile);
   const machines = time === null ? manifest.peers : machinesOf(scenario.simulation, manifest.peers);
   return { scenario, manifest, startFile, time, startedAtMs, metrics: new RunMetrics(manifest, machines) };
@@ -131,13 +135,16 @@ interface Ended {
   readonly missing: MurmurError | null;
 }
 
-async function runInto(folder: RunFolder, components: ScenarioComponents, course: Course): Promise<Ended> {
+async function runInto(folder: RunFolder, components: ScenarioComponents, state: RunState): Promise<Ended> {
   const { progress, clock } = components;
-  const { scenario, manifest, startFile, metrics, startedAtMs, time } = course;
+  const { scenario, manifest, startFile, metrics, startedAtMs, time } = state;
   const view = new LiveView(progress, clock, { manifest, metrics, startedAtMs, time: time ?? clock });
   folder.onTrouble = ({ message }) => view.say(message);
   const sinks = runSinks({ folder, metrics, view });
-  const emit = (event: RunEvent) => sinks.event(event);
+  const emit = (event: RunEvent) => {
+    sinks.event(event);
+    components.onEvent?.(event);
+  };
   let ending: SwarmEnding;
   try {
     if (startFile !== null) await folder.write(START_FILE, startFile);
@@ -153,7 +160,7 @@ async function runInto(folder: RunFolder, components: ScenarioComponents, course
             ownFolders: await ownFolders(manifest),
           },
         )
-      : simulate({ ...components, emit, folder, time, say: (line) => view.say(line) }, course));
+      : simulate({ ...components, emit, folder, time, say: (line) => view.say(line) }, state));
   } finally {
     await sinks.end();
   }
@@ -164,16 +171,19 @@ async function runInto(folder: RunFolder, components: ScenarioComponents, course
   return { ending, summary, missing: folder.missing };
 }
 
-async function simulate(components: SimulatedSwarmComponents, { manifest, scenario }: Course): Promise<SwarmEnding> {
-  // Only here is the whole of a peer loaded into this process.
+async function simulate(components: SimulatedSwarmComponents, { manifest, scenario }: RunState): Promise<SwarmEnding> {
+  // Imported lazily, because only a simulation runs peers in this process.
   const { simulateSwarm } = await import('./simulator/simulate-swarm.ts');
   return simulateSwarm(components, manifestIn(components.folder.path, manifest), scenario.simulation);
 }
 
-/** Each peer alone on as many samples as the swarm took to its target, in a folder `control` inside the run's. */
+/**
+ * Trains each peer without exchange, for as many samples as the swarm needed. The results go to the subfolder
+ * `control`.
+ */
 async function runControl(
   components: ScenarioComponents,
-  { scenario, startFile }: Course,
+  { scenario, startFile }: RunState,
   { samplesToTarget, target }: Summary,
   parent: RunFolder,
   paths: ScenarioPaths,
@@ -183,16 +193,16 @@ async function runControl(
     ...scenario,
     exchange: { ...scenario.exchange, strategy: scenario.control, untrusted: false },
     limits: { ...scenario.limits, samples: Math.ceil(samplesToTarget / peersCounted(scenario)) },
-    // Out of reach, so that all the samples are used.
+    // An unreachable target makes the peers use all their samples.
     target: { ...target, value: perfect[target.metric] },
     control: null,
   };
-  components.progress.write('\nNow each peer alone, on its own share of the data, for comparison:\n');
-  const course = await courseOf(components, alone, paths, startFile);
+  components.progress.write('\nControl run for comparison: each peer now trains alone on its own shard.\n');
+  const state = await prepareRun(components, alone, paths, startFile);
   try {
-    return await runInto(await RunFolder.create(parent.path, 'control'), components, course);
+    return await runInto(await RunFolder.create(parent.path, 'control'), { ...components, onEvent: undefined }, state);
   } catch (error) {
-    // The run itself is measured, whatever keeps it from being compared.
+    // A failed control run must not discard the results of the main run.
     if (!isFailure(error)) throw error;
     parent.missing ??= error;
     return null;

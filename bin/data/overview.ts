@@ -4,28 +4,28 @@ import type { ColumnSummary } from '../../src/data/tables/column-types.ts';
 import type { TaskName } from '../../src/tasks/task.ts';
 import { sampleText, unscaled } from './sample-text.ts';
 
-/** Samples that are shown. */
+/** The number of samples to preview. */
 const SHOWN = 3;
 
-/** What was understood of some data, as `murmur data --json` prints it. */
+/** A description of a data set, as `murmur data --json` prints it. */
 export interface Overview {
   readonly kind: string;
   readonly task: TaskName;
   readonly samples: { readonly train: number; readonly test: number };
-  /** Of one sample. */
+  /** The shape of one sample. */
   readonly shape: readonly number[];
-  /** With the number of their samples; null where a sample is not of one class. */
+  /** The sample counts per class. Null unless each sample has exactly one class. */
   readonly classes: readonly { readonly name: string; readonly train: number; readonly test: number }[] | null;
-  /** How the numbers are made that a network gets. */
+  /** How raw values are converted to model inputs. */
   readonly scaling: string;
   readonly digest: string | null;
-  /** What may have been meant otherwise, and what was left out. */
+  /** Notes on skipped data and on how the data were interpreted. */
   readonly notes: readonly string[];
   /** Values that do not fit the training data. */
   readonly warnings: readonly string[];
   /** The type and role of each column. Null unless the data is a table. */
   readonly columns: readonly ColumnSummary[] | null;
-  /** The first ones to train on, in characters. */
+  /** The first training samples, rendered as text. */
   readonly first: readonly { readonly target: string; readonly lines: readonly string[] }[];
 }
 
@@ -45,7 +45,7 @@ export function overviewOf(dataset: Dataset): Overview {
     classes: classCounts(dataset),
     scaling: scalingText(dataset),
     digest,
-    // Last: broken files show when they are read.
+    // Copied last, because reading the samples can add notes about broken files.
     notes: [...(dataset.notes ?? [])],
     warnings: dataset.warnings ?? [],
     columns: dataset.columns ?? null,
@@ -73,7 +73,7 @@ function className({ preparation }: Dataset, label: number): string {
   return preparation?.outputs?.[label] ?? String(label);
 }
 
-/** Empty where a text is to be learned: what follows each token is in the sample itself. */
+/** Formats a sample's target. Empty for text, whose targets are the sample's own next tokens. */
 function targetText(dataset: Dataset, index: number): string {
   const { train, task, targetSize, preparation } = dataset;
   if (train.labels !== null) return className(dataset, train.labels[index]!);
@@ -89,9 +89,9 @@ function targetText(dataset: Dataset, index: number): string {
 function scalingText({ preparation, sampleShape, outputShape }: Dataset): string {
   switch (preparation?.input.kind) {
     case 'text':
-      return `${preparation.input.tokens.kind} as numbers below ${outputShape[1]}`;
+      return `${preparation.input.tokens.kind} as token IDs below ${outputShape[1]}`;
     case 'table':
-      return '(value - mean) / deviation of each column; of texts 1 for the one that a cell has, and 0 for the others';
+      return '(value - mean) / deviation of each column; categories are one-hot encoded';
     case 'numbers':
       return preparation.input.mean.length > 1
         ? '(value - mean) / deviation of each column'

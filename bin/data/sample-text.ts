@@ -6,14 +6,14 @@ import { type PreparedColumn, widthOf } from '../../src/data/tables/table-prepar
 import { tokenizerOf } from '../../src/data/text/tokens.ts';
 import { listed } from '../../src/support/format.ts';
 
-/** Of a picture: three fit beside each other on a terminal. A character is twice as high as wide. */
+/** The size of an image preview. Three fit side by side in a terminal, whose characters are twice as high as wide. */
 const COLUMNS = 24;
 const ROWS = 12;
-/** From dark to light, as most terminals are dark. */
+/** Ordered from dark to light, for terminals with a dark background. */
 const SHADES = ' .:-=+*#%@';
 const MAX_TEXT = 400;
 
-/** A sample as lines of characters, from the numbers that a network gets. */
+/** Renders a preprocessed sample as lines of text. */
 export function sampleText(
   sample: Float32Array,
   shape: readonly number[],
@@ -31,12 +31,12 @@ export function sampleText(
   return pictureLines(pictureOf(sample, shape));
 }
 
-/** A number before it was scaled. */
+/** Undoes standardization and formats the value. */
 export function unscaled(value: number, mean: number, deviation: number): string {
   return String(Number((value * deviation + mean).toPrecision(4)));
 }
 
-/** Names and contents of a row's cells; those without content are left out. */
+/** Formats a row's cells as name and value, and skips missing ones. */
 function cellsOf(sample: Float32Array, columns: readonly PreparedColumn[]): string[] {
   let at = 0;
   return columns.flatMap((column) => {

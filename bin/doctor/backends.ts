@@ -14,14 +14,14 @@ const BATCH = 64;
 const PIXELS = 784;
 const MEASURED_MS = 1_000;
 
-/** Samples a second on one core of a Xeon at 2 GHz. */
+/** Typical samples per second on one core of a 2 GHz Xeon. */
 const usual: Partial<Record<BackendName, number>> = { native: 17_000, wasm: 5_000, tensorflow: 3_500, cpu: 70 };
-/** No GPU is slower than a tenth of a processor. */
+/** A real GPU is always faster than this, so a lower speed indicates software emulation. */
 const LEAST_OF_GPU = 1_000;
-/** Another processor may be slower, but hardly so much. */
+/** A speed below this fraction of the typical one is reported as a problem. */
 const SLOW = 1 / 3;
 
-/** How fast each backend trains here, one after the other. */
+/** Measures the training speed of each backend in turn. */
 export async function* backendFindings(clock: Clock): AsyncIterable<Finding> {
   setTensorFlowEnvironment();
   for (const backend of backendNames) {
@@ -29,15 +29,15 @@ export async function* backendFindings(clock: Clock): AsyncIterable<Finding> {
     try {
       const speed = await samplesPerSecond(backend, clock);
       const known = usual[backend];
-      const beside = known === undefined ? '' : `; usual: ${formatCount(known)} and more`;
+      const beside = known === undefined ? '' : ` (typical: at least ${formatCount(known)})`;
       const found = `${formatCount(speed)} samples/s of ${MODEL}${beside}`;
       const isSlow = known !== undefined && speed < SLOW * known;
       if (isGpu(backend) && speed < LEAST_OF_GPU) {
-        yield unknown(check, found, 'its driver imitates a GPU: take another backend');
+        yield unknown(check, found, 'the driver appears to emulate a GPU in software; use another backend');
         continue;
       }
       yield isSlow
-        ? bad(check, found, 'see what else takes the processor, or how much of it this container may have')
+        ? bad(check, found, "check for other busy processes, and check this container's CPU limit")
         : good(check, found);
     } catch (error) {
       if (!isFailure(error, 'BACKEND_UNAVAILABLE')) throw error;
@@ -55,7 +55,7 @@ async function samplesPerSecond(backend: BackendName, clock: Clock): Promise<num
   const batch = { count: BATCH, inputs, targets: new Float32Array(BATCH), seed: 1 };
   const gradient = new Float32Array(parameters.length);
   const step = () => compute.gradient(parameters, batch, gradient);
-  // The first one compiles.
+  // The first step includes compilation, so it is not timed.
   await step();
   const startMs = clock.nowMs();
   let steps = 0;

@@ -1,9 +1,9 @@
-/** What a check has found: `good`, `bad`, or `unknown` where this machine does not tell or has not got it. */
+/** The result of one check. The state is `unknown` if the feature is absent or cannot be queried. */
 export interface Finding {
   readonly check: string;
   readonly state: 'good' | 'bad' | 'unknown';
   readonly found: string;
-  /** What to do about it; null where nothing is to be done. */
+  /** The suggested fix, or null if none is needed. */
   readonly hint: string | null;
 }
 

@@ -10,10 +10,10 @@ import { bad, type Finding, good, unknown } from './finding.ts';
 const run = promisify(execFile);
 const TOOL_TIMEOUT_MS = 10_000;
 const LEAST_NODE = 20;
-/** A data set, its cache, and the checkpoints and replicas of a large model. */
+/** Enough for a data set, its cache, and the checkpoints and model files of a large model. */
 const LEAST_FREE_BYTES = 2 ** 30;
 
-/** What this machine has for a peer, whose first port is to be `port`. */
+/** Checks this machine for a peer that will listen on `port`. */
 export function machineFindings(port: number): Promise<Finding>[] {
   return [
     nodeVersion(),
@@ -34,10 +34,10 @@ async function nodeVersion(): Promise<Finding> {
 
 async function gpu(): Promise<Finding> {
   const query = ['--query-gpu=name,memory.total,driver_version', '--format=csv,noheader'];
-  const said = await saidBy('nvidia-smi', ...query);
-  return said === null
-    ? unknown('gpu', 'nvidia-smi tells of none', 'peers compute on the processor; GPUs of others: murmur setup webgpu')
-    : good('gpu', `${said.replaceAll('\n', '; ')} (name, memory, driver)`);
+  const output = await outputOf('nvidia-smi', ...query);
+  return output === null
+    ? unknown('gpu', 'nvidia-smi found no GPU', 'peers will use the CPU; for a non-NVIDIA GPU, run murmur setup webgpu')
+    : good('gpu', `${output.replaceAll('\n', '; ')} (name, memory, driver)`);
 }
 
 async function freePort(port: number): Promise<Finding> {
@@ -46,18 +46,20 @@ async function freePort(port: number): Promise<Finding> {
     await once(server.listen(port), 'listening');
     return good('port', `${port} is free`);
   } catch (error) {
-    const found = `${port} is not to be had (${(error as NodeJS.ErrnoException).code})`;
-    return bad('port', found, 'end what listens there, or give the peer another one with --port or --listen');
+    const found = `${port} is unavailable (${(error as NodeJS.ErrnoException).code})`;
+    return bad('port', found, 'stop the process that uses it, or choose another port with --port or --listen');
   } finally {
     server.close();
   }
 }
 
 async function clock(): Promise<Finding> {
-  const said = await saidBy('timedatectl', 'show', '--property=NTPSynchronized', '--value');
-  if (said === 'yes') return good('clock', 'follows a time server');
-  const hint = 'turn on NTP, or compare with a peer by --join: ages and times in reports need clocks that agree';
-  return said === 'no' ? bad('clock', 'follows no time server', hint) : unknown('clock', 'not told here', hint);
+  const output = await outputOf('timedatectl', 'show', '--property=NTPSynchronized', '--value');
+  if (output === 'yes') return good('clock', 'synchronized with NTP');
+  const hint = 'timings in reports need synchronized clocks: turn on NTP, or use --join to compare with a peer';
+  return output === 'no'
+    ? bad('clock', 'not synchronized with NTP', hint)
+    : unknown('clock', 'NTP status unknown', hint);
 }
 
 async function freeDisk(check: string, folder: string): Promise<Finding> {
@@ -65,11 +67,11 @@ async function freeDisk(check: string, folder: string): Promise<Finding> {
   const found = `${formatBytes(bavail * bsize)} free in ${folder}`;
   return bavail * bsize >= LEAST_FREE_BYTES
     ? good(check, found)
-    : bad(check, found, 'make room, or use another folder');
+    : bad(check, found, 'free up disk space, or use another folder');
 }
 
-/** Null where there is no such tool, or it fails. */
-async function saidBy(tool: string, ...args: readonly string[]): Promise<string | null> {
+/** Returns a program's output, or null if the program is missing or fails. */
+async function outputOf(tool: string, ...args: readonly string[]): Promise<string | null> {
   try {
     return (await run(tool, args, { timeout: TOOL_TIMEOUT_MS })).stdout.trim() || null;
   } catch {

@@ -9,10 +9,10 @@ import { type Clock, sleep } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { bad, type Finding, good, unknown } from './finding.ts';
 
-/** A peer says something at least so often. */
+/** Every peer publishes a status message at least this often. */
 const STATUS_WITHIN_MS = 12_000;
 const DIAL_WITHIN_MS = 10_000;
-/** Beyond it a report corrects the times of a log, and says so. */
+/** Reports correct clock offsets above this limit and mention the correction. */
 const CLOSE_MS = 1_000;
 
 export interface PeersInit {
@@ -21,7 +21,7 @@ export interface PeersInit {
   readonly key: Uint8Array | null;
 }
 
-/** Whether peers are reached, run the same manifest, and have the same time. */
+/** Checks that each peer is reachable, runs the same manifest, and has a synchronized clock. */
 export async function peerFindings(clock: Clock, { manifest, addresses, key }: PeersInit): Promise<Finding[]> {
   const network = await createLibp2pNetwork({ listen: [], sharedKey: key });
   const hello = new Hello({ network, clock }, manifestDigests(manifest));
@@ -32,7 +32,7 @@ export async function peerFindings(clock: Clock, { manifest, addresses, key }: P
       leads.set(from, clock.nowMs() - decodeStatus(bytes, from).sentAtMs);
       heard.abort();
     } catch {
-      // What is no status tells no time.
+      // Ignore malformed status messages.
     }
   });
   await network.start();
@@ -44,7 +44,7 @@ export async function peerFindings(clock: Clock, { manifest, addresses, key }: P
       const peer = await network.dial(address, AbortSignal.timeout(DIAL_WITHIN_MS));
       await hello.greet(peer);
       met.push(peer);
-      findings.push(good(check, 'is reached, and runs the same manifest'));
+      findings.push(good(check, 'reachable, and runs the same manifest'));
     } catch (error) {
       if (!isFailure(error)) throw error;
       const { failure } = error;
@@ -67,7 +67,7 @@ export async function peerFindings(clock: Clock, { manifest, addresses, key }: P
 
 function clockFinding(leadMs: number | undefined): Finding {
   const check = 'clock beside a peer';
-  if (leadMs === undefined) return unknown(check, 'the peers have said nothing yet');
-  const found = `${Math.abs(leadMs / 1000).toFixed(1)} s ${leadMs < 0 ? 'behind' : 'ahead'}, the way included`;
+  if (leadMs === undefined) return unknown(check, 'no status message was received from the peers');
+  const found = `${Math.abs(leadMs / 1000).toFixed(1)} s ${leadMs < 0 ? 'behind' : 'ahead'}, including network latency`;
   return Math.abs(leadMs) <= CLOSE_MS ? good(check, found) : bad(check, found, 'turn on NTP on both machines');
 }

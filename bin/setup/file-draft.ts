@@ -5,7 +5,7 @@ import { dirname } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type { Draft } from '../../src/support/download.ts';
 
-/** A download that grows in its file, and is continued there by the next attempt. */
+/** A partial download on disk, which the next attempt resumes. */
 export class FileDraft implements Draft {
   readonly #path: string;
   readonly #file: FileHandle;
@@ -42,7 +42,7 @@ export class FileDraft implements Draft {
   }
 }
 
-/** Hexadecimal. */
+/** Returns a file's SHA-256 hash in hexadecimal. */
 export async function sha256OfFile(path: string): Promise<string> {
   const hash = createHash('sha256');
   await pipeline(createReadStream(path), hash);

@@ -11,16 +11,16 @@ import { runTool } from './tool.ts';
 import { unpack } from './unpack.ts';
 import { type Wheel, wheelsOf } from './wheels.ts';
 
-/** The last one; what is mended below is its code. */
+/** The latest release. The patch in binding.ts depends on its source code. */
 const PACKAGE_VERSION = '4.22.0';
 const NAPI_HEADERS = 'node-api-headers';
 const NAPI_HEADERS_VERSION = '1.9.0';
 
 export interface InstallComponents extends FetchComponents {
   readonly env: NodeJS.ProcessEnv;
-  /** Of operating system and processor, as Node calls them: `linux-x64`. */
+  /** The operating system and architecture in Node's naming, such as `linux-x64`. */
   readonly platform: string;
-  /** Asked for where something must be downloaded. */
+  /** Returns the package index. Called only if a download is needed. */
   readonly indexUrl: () => Promise<URL>;
   readonly onProgress: (file: string, bytes: number, total: number) => void;
   readonly say: (line: string) => void;
@@ -28,7 +28,8 @@ export interface InstallComponents extends FetchComponents {
 }
 
 /**
- * Puts a native backend into its place below `root`, unless it is there and whole. An interrupted download is continued the next time.
+ * Installs a native backend under `root`, unless an intact installation exists. An interrupted download resumes on the
+ * next call.
  *
  * @throws BACKEND_UNAVAILABLE, DATA_CORRUPT, CONFIG_INVALID
  */
@@ -44,7 +45,7 @@ export async function installTensorFlow(
   const parts = [...Object.entries(packages).map((pair) => pair.join('@')), ...wheels.map(({ name }) => name)];
   await install(components, { root, folder, parts }, async (draft) => {
     const tool = compiler(components.env);
-    // Before anything that takes time.
+    // Check the compiler before the long download.
     await runTool(tool, ['--version'], root, signal);
     const downloads = join(root, 'downloads');
     for (const wheel of wheels) await download(components, wheel, join(downloads, wheel.name));
@@ -58,7 +59,7 @@ export async function installTensorFlow(
     const headers = join(draft, 'node_modules', NAPI_HEADERS, 'include');
     const binding = await buildBinding(packageFolder, headers, tool, signal);
     for (const { name } of wheels) await rm(join(downloads, name), { force: true });
-    // Stays where another setup has something in it.
+    // This fails harmlessly if another setup still has files in the folder.
     await rmdir(downloads).catch(() => {});
     const libraries = files.filter((file) => !file.endsWith('.h')).map((file) => join('deps', file));
     return [binding, ...libraries].map((file) => relative(draft, join(packageFolder, file)));
@@ -76,16 +77,16 @@ async function download(components: InstallComponents, wheel: Wheel, path: strin
     // The first two parts of a wheel's name are the project and the version.
     const name = wheel.name.split('-').slice(0, 2).join(' ');
     const onProgress = (_: string, bytes: number, total: number) => components.onProgress(name, bytes, total);
-    const hint = 'try again, or name another package index with PIP_INDEX_URL';
+    const hint = 'try again, or set PIP_INDEX_URL to another package index';
     await fetchFile(components, wheel, url, draft, { headers, onProgress, signal, hint });
   } catch (error) {
     if (signal.aborted || isFailure(error)) throw error;
-    const problem = `the download of ${wheel.name} broke off: ${rootMessage(error)}`;
+    const problem = `the download of ${wheel.name} was interrupted: ${rootMessage(error)}`;
     throw new MurmurError({
       code: 'BACKEND_UNAVAILABLE',
       backend: 'tensorflow',
       problem,
-      hint: 'try again: it goes on where it stopped',
+      hint: 'run the command again to resume',
     });
   } finally {
     await draft.close();

@@ -4,7 +4,10 @@ import { WEBGPU_FOLDER, webGpuPackages } from '../../src/compute/webgpu/webgpu-b
 import type { InstallComponents } from './install-tensorflow.ts';
 import { install, installPackages } from './installation.ts';
 
-/** Puts what computes by WebGPU into its place below `root`, unless it is there and whole. Throws BACKEND_UNAVAILABLE, CONFIG_INVALID. */
+/**
+ * Installs the WebGPU backend under `root`, unless an intact installation exists. Throws BACKEND_UNAVAILABLE,
+ * CONFIG_INVALID.
+ */
 export async function installWebGpu(
   components: Pick<InstallComponents, 'clock' | 'platform' | 'say' | 'signal'>,
   root: string,
@@ -14,7 +17,7 @@ export async function installWebGpu(
     components.say(`installing ${parts.join(' and ')}`);
     await installPackages(webGpuPackages, draft, components.signal);
     const binaries = join('node_modules', 'webgpu', 'dist');
-    // It comes for all systems at once.
+    // The package contains binaries for all platforms, so delete the others.
     const own = components.platform.startsWith('darwin') ? 'darwin-universal' : components.platform;
     for (const each of await readdir(join(draft, binaries))) {
       if (each !== own) await rm(join(draft, binaries, each), { recursive: true });

@@ -8,21 +8,21 @@ import { runTool } from './tool.ts';
 
 const RECORD = 'installation.json';
 const DRAFT_PREFIX = '.draft-';
-/** A setup takes minutes: a draft that is older was left by one that was killed. */
+/** A setup takes minutes, so a temporary folder this old was left by a killed process. */
 const ABANDONED_MS = 24 * 3_600_000;
-const npm = { command: 'npm', hint: 'it comes with Node.js: put it there' };
+const npm = { command: 'npm', hint: 'add npm, which comes with Node.js, to PATH' };
 
 export interface Installation {
   readonly root: string;
-  /** Below the root. */
+  /** The path relative to `root`. */
   readonly folder: string;
-  /** See `recordInstallation`. */
+  /** The package versions and wheel names that the installation is built from. */
   readonly parts: readonly string[];
 }
 
 /**
- * Has `fill` make a folder, and tell the files that count, unless it is there and whole. Made beside its place and moved there at the
- * end: what is there works, also while this runs.
+ * Creates an installation unless an intact one exists. `fill` populates a temporary folder and returns the files to
+ * checksum. The folder is moved into place at the end, so an existing installation keeps working meanwhile.
  */
 export async function install(
   { clock, say }: { readonly clock: Pick<Clock, 'nowMs'>; readonly say: (line: string) => void },
@@ -45,7 +45,7 @@ export async function install(
   say(`installed in ${place}`);
 }
 
-/** Without the scripts of the packages: one of them would download a library from where it may be out of reach. */
+/** Installs npm packages without running their scripts, one of which downloads from a host that may be unreachable. */
 export async function installPackages(
   packages: Readonly<Record<string, string>>,
   folder: string,
@@ -58,8 +58,9 @@ export async function installPackages(
 
 async function makeFolder(root: string): Promise<void> {
   await mkdir(root, { recursive: true }).catch((error: NodeJS.ErrnoException) => {
-    const problem = `cannot make the folder ${root} (${error.code})`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'MURMUR_TENSORFLOW', problem, hint: 'name another one' });
+    const problem = `cannot create the folder ${root} (${error.code})`;
+    const hint = 'set this variable to a writable folder';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'MURMUR_TENSORFLOW', problem, hint });
   });
 }
 
@@ -72,20 +73,22 @@ async function removeAbandoned(root: string, beforeMs: number): Promise<void> {
 }
 
 const recordSchema = z.strictObject({
-  /** What it was made from: the versions of packages, the names of wheels. */
+  /** The package versions and wheel names that the installation was built from. */
   parts: z.array(z.string()),
-  /** SHA-256 of each file that counts, by its path in the folder. */
+  /** The SHA-256 hash of each file, by its path in the folder. */
   files: z.record(z.string(), z.string()),
 });
 
-/** Writes down what a folder was made from, and the sums of its `files`: last of all, so that only a whole one has it. */
+/**
+ * Records an installation's parts and file checksums. Call it last, so that only complete installations have a record.
+ */
 export async function recordInstallation(folder: string, parts: readonly string[], files: readonly string[]) {
   const sums: Record<string, string> = {};
   for (const file of files) sums[file] = await sha256OfFile(join(folder, file));
   await writeFile(join(folder, RECORD), JSON.stringify({ parts, files: sums }));
 }
 
-/** Whether a folder was made from these parts, and its files are as they were then. */
+/** Whether a folder was built from these parts and its files still match their checksums. */
 export async function isInstalled(folder: string, parts: readonly string[]): Promise<boolean> {
   const record = await readRecord(join(folder, RECORD));
   if (record === null || record.parts.join() !== parts.join()) return false;

@@ -6,7 +6,7 @@ import { MurmurError } from '../../src/support/errors.ts';
 import { compiler } from './binding.ts';
 import { runTool } from './tool.ts';
 
-/** Numbers that an instruction takes, rows of a tile that fit into the registers beside it, and the compiler's flags. */
+/** For each instruction set: the SIMD lanes, the tile rows that fit into the registers, and the compiler flags. */
 const instructionSets: Readonly<Record<string, { lanes: number; rows: number; flags: readonly string[] }>> = {
   avx512: {
     lanes: 16,
@@ -17,10 +17,10 @@ const instructionSets: Readonly<Record<string, { lanes: number; rows: number; fl
   plain: { lanes: 4, rows: 6, flags: [] },
 };
 
-/** What is compiled for each of them, with flags of its own: the loops round as JavaScript does. */
+/** The translation units and their extra flags. The flags of `loops` make it round exactly as JavaScript does. */
 const units = { addon: [], loops: ['-ffp-contract=off', '-fno-trapping-math'] };
 
-/** Whether they are there, and no older than their source. */
+/** Whether the compiled kernels exist and are at least as new as their sources. */
 export async function hasNativeKernels(folder: string): Promise<boolean> {
   const changed = async (name: string) => (await stat(join(folder, name)).catch(() => null))?.mtimeMs ?? 0;
   const names = ['kernels', 'tiled-convolution', 'threads', 'vectors', 'loops', 'addon', 'module'];
@@ -29,10 +29,10 @@ export async function hasNativeKernels(folder: string): Promise<boolean> {
 }
 
 /**
- * Compiles the native kernels for this machine's kind of processor, every instruction set of it. The result needs no library,
- * and serves every version of Node.
+ * Compiles the native kernels for every instruction set of this machine's architecture. The result has no library
+ * dependencies and works with every Node version.
  *
- * @param folder of their source, where the result goes, too
+ * @param folder the folder with the sources, which also receives the result
  * @throws BACKEND_UNAVAILABLE
  */
 export async function buildNativeKernels(folder: string, env: NodeJS.ProcessEnv, signal: AbortSignal): Promise<void> {

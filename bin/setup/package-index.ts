@@ -2,21 +2,20 @@ import { rootMessage } from '../../src/support/download.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { Wheel } from './wheels.ts';
 
-/** The page of TensorFlow, the longest of all projects, is under 1 MB. */
+/** TensorFlow's index page, the largest one needed, is under 1 MB. */
 export const MAX_PAGE_BYTES = 16 << 20;
-/** An index that has not given its page by then is not waited for. */
 const PAGE_TIMEOUT_MS = 60_000;
 
-/** Where a file is, and what to ask for it with. */
+/** A file's URL and the headers needed to request it. */
 export interface Location {
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
 }
 
 /**
- * Finds a wheel on the page that an index has of its project (PEP 503, "Simple Repository API").
+ * Finds a wheel on its project's index page (PEP 503, "Simple Repository API").
  *
- * @throws BACKEND_UNAVAILABLE where the index does not answer or has no such file
+ * @throws BACKEND_UNAVAILABLE if the index does not respond or does not list the file
  */
 export async function locate(
   fetch: typeof globalThis.fetch,
@@ -31,7 +30,7 @@ export async function locate(
     const response = await fetch(page, { headers: { ...headers, accept: 'text/html' }, signal: limits });
     if (!response.ok) throw new Error(`HTTP status ${response.status}`);
     const url = linkTo(wheel.name, await boundedText(response), response.url || page.href);
-    if (url === null) throw new Error(`no file ${wheel.name}`);
+    if (url === null) throw new Error(`the index does not list ${wheel.name}`);
     return { url: url.href, headers: url.host === page.host ? headers : {} };
   } catch (error) {
     if (signal.aborted) throw error;
@@ -39,12 +38,12 @@ export async function locate(
       code: 'BACKEND_UNAVAILABLE',
       backend: 'tensorflow',
       problem: `${page}: ${rootMessage(error)}`,
-      hint: 'name a package index that you reach with PIP_INDEX_URL',
+      hint: 'set PIP_INDEX_URL to a reachable package index',
     });
   }
 }
 
-/** `fetch` refuses addresses with a name and password in them; both go into a header. */
+/** `fetch` rejects URLs that contain credentials, so they are moved to a header. */
 function credentials({ username, password }: URL): Record<string, string> {
   if (username === '' && password === '') return {};
   const pair = `${decodeURIComponent(username)}:${decodeURIComponent(password)}`;
@@ -63,7 +62,7 @@ async function boundedText(response: Response): Promise<string> {
   const decoder = new TextDecoder();
   for await (const chunk of (response.body ?? []) as AsyncIterable<Uint8Array>) {
     text += decoder.decode(chunk, { stream: true });
-    if (text.length > MAX_PAGE_BYTES) throw new Error(`a page of more than ${MAX_PAGE_BYTES} bytes`);
+    if (text.length > MAX_PAGE_BYTES) throw new Error(`the page has more than ${MAX_PAGE_BYTES} bytes`);
   }
   return text;
 }

@@ -5,25 +5,27 @@ import { MurmurError } from '../../src/support/errors.ts';
 const PYPI = 'https://pypi.org/simple';
 
 /**
- * The package index that pip would use: clusters name their mirror there.
- * See pip's documentation, "Configuration": the environment first, then files, a user's before the machine's.
+ * Returns the package index that pip would use, because clusters configure their mirror there. As in pip's
+ * documentation ("Configuration"), the environment takes precedence over user files, and those over system files.
  *
- * @throws CONFIG_INVALID where it is no address
+ * @throws CONFIG_INVALID if the setting is not an HTTP URL
  */
 export async function pipIndexUrl(env: NodeJS.ProcessEnv, home: string): Promise<URL> {
-  let [found, source] = [env['PIP_INDEX_URL'], 'PIP_INDEX_URL'];
+  let found = env['PIP_INDEX_URL'];
+  let source = 'PIP_INDEX_URL';
   for (const file of configFiles(env, home)) {
     if (found) break;
-    [found, source] = [indexUrlIn(await readFile(file, 'utf8').catch(() => '')), file];
+    found = indexUrlIn(await readFile(file, 'utf8').catch(() => ''));
+    source = file;
   }
   const text = found || PYPI;
   if (/^https?:/i.test(text) && URL.canParse(text)) return new URL(text);
   const problem = `expected the http address of a package index, got ${JSON.stringify(text)}`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: source, problem, hint: `write for example ${PYPI}` });
+  throw new MurmurError({ code: 'CONFIG_INVALID', field: source, problem, hint: `for example, use ${PYPI}` });
 }
 
 function configFiles(env: NodeJS.ProcessEnv, home: string): string[] {
-  // pip's own way to say that no file counts.
+  // This value makes pip ignore all configuration files.
   if (env['PIP_CONFIG_FILE'] === '/dev/null') return [];
   const machine = (env['XDG_CONFIG_DIRS'] || '/etc/xdg').split(':').map((folder) => join(folder, 'pip', 'pip.conf'));
   return [
@@ -36,7 +38,7 @@ function configFiles(env: NodeJS.ProcessEnv, home: string): string[] {
   ];
 }
 
-/** `index-url` of the section `[global]`. */
+/** Returns the `index-url` setting of the `[global]` section. */
 function indexUrlIn(text: string): string | undefined {
   let section = '';
   for (const line of text.split('\n')) {

@@ -2,21 +2,21 @@ import { spawn } from 'node:child_process';
 import type { BackendName } from '../../src/compute/compute.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 
-/** How much of what a tool prints is kept to tell why it failed. */
+/** How much of a tool's output is kept for the error message. */
 const KEPT_OUTPUT_BYTES = 4096;
 
 export interface Tool {
   readonly command: string;
-  /** What it is run for; TensorFlow's own library where left out. */
+  /** The backend that errors are attributed to. The default is `tensorflow`. */
   readonly backend?: BackendName;
-  /** Where there is no such command. */
+  /** The hint to show if the command is not found. */
   readonly hint: string;
 }
 
 /**
- * Runs a program to its end, in silence.
+ * Runs a program to completion without printing its output.
  *
- * @throws BACKEND_UNAVAILABLE with the end of its output where it fails or is not there
+ * @throws BACKEND_UNAVAILABLE if the program is missing or fails, with the end of its output
  */
 export async function runTool(tool: Tool, args: readonly string[], folder: string, signal: AbortSignal): Promise<void> {
   await new Promise<void>((resolve, reject) => {
@@ -33,7 +33,8 @@ export async function runTool(tool: Tool, args: readonly string[], folder: strin
     child.on('close', (status) =>
       status === 0
         ? resolve()
-        : fail(`${tool.command} failed: ${output.trim().replaceAll(/\s*\n\s*/g, ' | ')}`, 'mend that and try again'),
+        : fail(`${tool.command} failed: ${output.trim().replaceAll(/\s*
+ {8}\s*/g, ' | ')}`, 'fix this error and try again'),
     );
   });
 }

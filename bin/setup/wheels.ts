@@ -2,20 +2,20 @@ import { type NativeBackend, nativeBuilds } from '../../src/compute/native-build
 import type { PublishedFile } from '../../src/support/download.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 
-/** A file of a Python package index that holds libraries we use; nothing of Python in it is touched. */
+/** A Python wheel that contains native libraries. Its Python code is not used. */
 export interface Wheel extends PublishedFile {
-  /** As the index spells it. */
+  /** The project's name on the package index. */
   readonly project: string;
 }
 
-/** The smallest with `libtensorflow_cc` in it, and no slower than later ones. */
+/** The smallest wheel that contains `libtensorflow_cc`. Later releases are no faster. */
 const cpuX64: Wheel = {
   project: 'tensorflow-cpu',
   name: 'tensorflow_cpu-2.13.1-cp311-cp311-manylinux_2_17_x86_64.manylinux2014_x86_64.whl',
   bytes: 186_594_601,
   sha256: '87be6e61314b2c0fa062f71e26e41d6a17e162ffe4da72c820fe8f1fc94d97fe',
 };
-/** The same release as for GPUs: before 2.16 the project had no files for this platform. */
+/** The same release as for GPUs, because releases before 2.16 have no wheels for this platform. */
 const cpuArm64: Wheel = {
   project: 'tensorflow',
   name: 'tensorflow-2.18.1-cp312-cp312-manylinux_2_17_aarch64.manylinux2014_aarch64.whl',
@@ -23,7 +23,9 @@ const cpuArm64: Wheel = {
   sha256: '1ba52b9c06ab8102b31e50acfaf56899b923171e603c8942f2bfeb181d6bb59e',
 };
 
-/** Code for compute capability 6.0 to 9.0, and PTX for what comes after; with the CUDA libraries that it asks for. */
+/**
+ * TensorFlow with code for compute capability 6.0 to 9.0 and PTX for newer GPUs, plus the CUDA libraries it requires.
+ */
 const gpuX64: readonly Wheel[] = [
   {
     project: 'tensorflow',
@@ -52,10 +54,10 @@ const wheels: Readonly<Record<string, readonly Wheel[]>> = {
 };
 
 /**
- * What a backend is built from. The files are named and their sums known here, whatever index they then come from.
+ * Returns the wheels that a backend is built from. Their names and checksums are pinned, whichever index serves them.
  *
- * @param platform operating system and processor as Node calls them, `linux-x64`
- * @throws BACKEND_UNAVAILABLE where nobody publishes the library for the platform
+ * @param platform the operating system and architecture in Node's naming, such as `linux-x64`
+ * @throws BACKEND_UNAVAILABLE if the library is not published for the platform
  */
 export function wheelsOf(backend: NativeBackend, platform: string): readonly Wheel[] {
   const found = wheels[`${backend} ${platform}`];
@@ -65,7 +67,7 @@ export function wheelsOf(backend: NativeBackend, platform: string): readonly Whe
     code: 'BACKEND_UNAVAILABLE',
     backend,
     problem: `cannot be set up on ${platform}, only on ${present.map((key) => key.split(' ')[1]).join(' and ')}`,
-    hint: `use --backend wasm, which runs everywhere, or let npm install ${nativeBuilds[backend].packageName} as it can`,
+    hint: `use --backend wasm, which runs everywhere, or try npm install ${nativeBuilds[backend].packageName}`,
   });
 }
 

@@ -4,8 +4,8 @@ import type { ProgressOutput } from '../sinks/live-view.ts';
 const WIDTH = 30;
 
 /**
- * Shows a bar for each file that `download` brings: redrawn in place on a terminal, one line a file elsewhere. A bar that
- * came to no end leaves the line to what is said next.
+ * Shows a progress bar for each downloaded file: redrawn in place on a terminal, and one line per file otherwise. An
+ * unfinished bar is ended with a newline.
  */
 export async function showDownloads(
   output: ProgressOutput,

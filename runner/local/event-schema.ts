@@ -4,7 +4,7 @@ import { trafficKinds } from '../../protocols/traffic.ts';
 import { backendNames } from '../../src/compute/compute.ts';
 import { MAX_PEERS } from '../../src/swarm-config.ts';
 
-/** Longest text taken from a peer's event; its line is bounded already. */
+/** A string in a peer's event. The whole line is already limited in size. */
 const text = z.string().max(10_000);
 const total = z.number().min(0);
 const share = z.number().min(0).max(1);
@@ -25,11 +25,11 @@ const footprint = z
   .nullable()
   .default(null);
 
-/** Left out by tasks that have none, and by peers of a version that did not tell. JSON has no NaN, and gives null. */
+/** An optional score. Some tasks and older peers omit it, and JSON encodes NaN as null. */
 const score = z
   .number()
   .nullish()
-  .transform((told) => told ?? undefined);
+  .transform((value) => value ?? undefined);
 const scores = { accuracy: share.nullable(), loss: score, error: score };
 
 const progress = z.object({
@@ -37,7 +37,7 @@ const progress = z.object({
   samples: total,
   swarmSamples: total,
   samplesPerSecond: total,
-  // JSON has no NaN: a loss that is not a number arrives as null.
+  // JSON encodes a NaN loss as null.
   loss: z
     .number()
     .nullable()
@@ -86,7 +86,7 @@ const report = z.object({
 const event = <T extends string, S extends z.ZodRawShape>(type: T, shape: S) =>
   z.object({ type: z.literal(type), atMs: z.number(), peer: text, ...shape });
 
-/** What may come out of a peer process, line by line; anything else is counted and dropped. */
+/** The events that a peer process may print, one per line. Other lines are counted and dropped. */
 export const peerEventSchema: z.ZodType<PeerEvent> = z.discriminatedUnion('type', [
   event('listening', {
     manifest: text.nullable().default(null),
@@ -144,7 +144,7 @@ export const peerEventSchema: z.ZodType<PeerEvent> = z.discriminatedUnion('type'
   event('finished', { report }),
 ]);
 
-/** The event that a line of a peer's output tells; null where it is none. */
+/** Parses a line of a peer's output. Returns null if it is not a valid event. */
 export function parseEvent(line: string): PeerEvent | null {
   try {
     return peerEventSchema.safeParse(JSON.parse(line)).data ?? null;

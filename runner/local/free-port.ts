@@ -3,14 +3,15 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { MurmurError } from '../../src/support/errors.ts';
 
-/** Below those that systems give out by themselves: what is free here stays so until a peer has started and takes it. */
-const [LOWEST, HIGHEST] = [20_000, 32_000];
-const MOST_TRIES = 100;
+/** This range is below the ephemeral ports, so the system will not assign the port before the peer binds it. */
+const LOWEST = 20_000;
+const HIGHEST = 32_000;
+const MAX_TRIES = 100;
 
-/** A port of this machine's loopback that nobody listens on. Throws ADDRESS_UNAVAILABLE. */
+/** Finds an unused port on the loopback interface. Throws ADDRESS_UNAVAILABLE. */
 export async function freePort(): Promise<number> {
   let problem = '';
-  for (let tries = 0; tries < MOST_TRIES; tries++) {
+  for (let tries = 0; tries < MAX_TRIES; tries++) {
     const port = randomInt(LOWEST, HIGHEST);
     const server = createServer();
     try {
@@ -23,6 +24,6 @@ export async function freePort(): Promise<number> {
       server.close();
     }
   }
-  const hint = 'check that processes may listen on this machine';
+  const hint = 'check that processes are allowed to listen on this machine';
   throw new MurmurError({ code: 'ADDRESS_UNAVAILABLE', address: '127.0.0.1', problem, hint });
 }

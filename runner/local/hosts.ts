@@ -4,18 +4,20 @@ import { readFile } from 'node:fs/promises';
 import { isIPv6 } from 'node:net';
 import { MurmurError } from '../../src/support/errors.ts';
 
-/** Addresses of each host by its name, which is up to 12 small letters and digits. Public ones are as good as any here. */
+/**
+ * The addresses of each host, by its name of up to 12 lowercase letters and digits. Public addresses are allowed,
+ * because the hosts are isolated.
+ */
 export type HostAddresses = Readonly<Record<string, readonly string[]>>;
 
 /**
- * Hosts with addresses of their own on one machine: Linux network namespaces, joined by a bridge that lies in a namespace of
- * its own. Nothing leads out of them, which is checked before anything runs there. They end with `close`, or with the
- * process that made them, and with them all that was started there.
+ * Virtual hosts on one machine: Linux network namespaces, connected by a bridge in its own namespace. Their isolation
+ * from the real network is verified before anything runs. The hosts and their processes are removed on `close`, or when
+ * this process exits.
  */
 export class Hosts {
-  /** Holds the namespaces, and clears up when its standard input ends. */
+  /** The process that holds the namespaces. It cleans up when its standard input closes. */
   readonly #keeper: ChildProcess;
-  /** Of all hosts. */
   readonly names: readonly string[];
 
   private constructor(keeper: ChildProcess, names: readonly string[]) {
@@ -23,27 +25,27 @@ export class Hosts {
     this.names = names;
   }
 
-  /** Throws CONFIG_INVALID where this machine has none to give. */
+  /** Creates the hosts. Throws CONFIG_INVALID if this machine does not support them. */
   static async start(addresses: HostAddresses): Promise<Hosts> {
     const lack = lackOfHosts();
     if (lack !== null) {
-      const problem = `hosts of their own need network namespaces, and here ${lack}`;
+      const problem = `virtual hosts need network namespaces, which are unavailable (${lack})`;
       throw new MurmurError({ code: 'CONFIG_INVALID', field: '--mode', problem, hint: 'use --mode real' });
     }
     const args = ['--net', '--mount', 'sh', '-c', scriptOf(addresses), 'sh', readlinkSync('/proc/self/ns/net')];
-    // Detached, so that Ctrl-C does not end it before it has cleared up.
+    // Detached, so that Ctrl-C does not kill it before it has cleaned up.
     const keeper = spawn('unshare', args, { detached: true, stdio: ['pipe', 'pipe', 'pipe'] });
-    let told = '';
-    keeper.stderr!.on('data', (chunk) => (told += chunk));
+    let stderr = '';
+    keeper.stderr!.on('data', (chunk) => (stderr += chunk));
     await new Promise<void>((resolve, reject) => {
       keeper.stdout!.once('data', () => resolve());
       keeper.once('error', reject);
-      keeper.once('close', () => reject(new Error(`no hosts: ${told}`)));
+      keeper.once('close', () => reject(new Error(`cannot create the virtual hosts: ${stderr}`)));
     });
     return new Hosts(keeper, Object.keys(addresses));
   }
 
-  /** What to put before a command so that it runs on a host, as the same process. */
+  /** Returns the command prefix that runs a program on a host without an extra process. */
   on(host: string): [string, ...string[]] {
     return ['nsenter', `--net=/proc/${this.#keeper.pid}/root/run/netns/${host}`, '--'];
   }
@@ -53,15 +55,15 @@ export class Hosts {
     return spawn(enter, [...args, ...command], options);
   }
 
-  /** Runs a command to its end and tells what it wrote. Throws where it fails. */
+  /** Runs a command on a host and returns its output. Throws if it fails. */
   run(host: string, ...command: readonly string[]): string {
     const [enter, ...args] = this.on(host);
     return outputOf(enter, ...args, ...command);
   }
 
-  /** Gives each host a line that carries so much in each direction, and holds back a twentieth of a second at most. */
+  /** Limits each host's link to `mbits` in each direction, with at most 50 ms of queuing delay. */
   limit(mbits: number): void {
-    // More than a kernel that looks a hundred times a second lets through at a time.
+    // The burst must cover one tick of a 100 Hz kernel timer.
     const burst = Math.max(16_384, Math.round((mbits * 1e6) / 8 / 100));
     const shape = ['root', 'tbf', 'rate', `${mbits}mbit`, 'burst', `${burst}`, 'latency', '50ms'];
     for (const host of this.names) {
@@ -70,19 +72,21 @@ export class Hosts {
     }
   }
 
-  /** What all hosts have sent so far, as the interfaces count it: with all headers, and what was sent in vain. */
+  /**
+   * Returns the bytes that all hosts have sent, as counted by the interfaces, including headers and retransmissions.
+   */
   async sentBytes(): Promise<number> {
     const table = await readFile(`/proc/${this.#keeper.pid}/net/dev`, 'utf8');
     const rows = table.split('\n').map((line) => line.trim().split(/[\s:]+/));
     return rows.filter(([name]) => this.names.includes(name!)).reduce((sum, [, received]) => sum + Number(received), 0);
   }
 
-  /** Runs a command where all hosts' lines end, each in an interface that has the host's name. */
+  /** Runs a command in the bridge's namespace, where each host's link is an interface named after the host. */
   onBridge(...command: readonly string[]): string {
     return outputOf('nsenter', `--net=/proc/${this.#keeper.pid}/ns/net`, '--', ...command);
   }
 
-  /** Kills what runs on the hosts and takes them away. */
+  /** Kills all processes on the hosts and removes the hosts. */
   async close(): Promise<void> {
     if (this.#keeper.exitCode !== null) return;
     const closed = new Promise((resolve) => this.#keeper.once('close', resolve));
@@ -91,7 +95,7 @@ export class Hosts {
   }
 }
 
-/** Why this machine cannot have hosts; null where it can. */
+/** Returns why this machine cannot create virtual hosts, or null if it can. */
 export function lackOfHosts(): string | null {
   if (process.platform !== 'linux') return 'the system is not Linux';
   if (process.getuid?.() !== 0) return 'the user is not root';
@@ -102,7 +106,7 @@ export function lackOfHosts(): string | null {
   return status === 0 ? null : stderr.trim().split('\n')[0]!;
 }
 
-/** What the keeper does: $1 is the network namespace that it must have left. */
+/** Returns the keeper's shell script. $1 is the parent's network namespace, which the script must not be in. */
 function scriptOf(addresses: HostAddresses): string {
   const hosts = Object.keys(addresses);
   const macOf = (host: string) => `02:00:00:00:00:${(hosts.indexOf(host) + 1).toString(16).padStart(2, '0')}`;
@@ -117,7 +121,9 @@ function scriptOf(addresses: HostAddresses): string {
     ),
   ]);
   const lead = hosts.flatMap((host) =>
-    hosts.filter((other) => other !== host).flatMap((other) => addresses[other]!.flatMap(way(host, macOf(other)))),
+    hosts
+      .filter((other) => other !== host)
+      .flatMap((other) => addresses[other]!.flatMap(staticRoute(host, macOf(other)))),
   );
   return `set -e
     [ "$(readlink /proc/self/ns/net)" != "$1" ]
@@ -128,7 +134,7 @@ function scriptOf(addresses: HostAddresses): string {
     closed() {
       links=$1; shift
       [ "$(ip "$@" -o link show up | wc -l)" = $links ] && [ -z "$(ip "$@" route show default; ip "$@" -6 route show default)" ] ||
-        { echo 'a way leads out of the namespaces' >&2; exit 1; }
+        { echo 'the namespaces are not isolated' >&2; exit 1; }
     }
     closed ${hosts.length + 1}
     for host in ${hosts.join(' ')}; do closed 2 -n $host; done
@@ -139,8 +145,10 @@ function scriptOf(addresses: HostAddresses): string {
     done`;
 }
 
-/** Addresses are told where they lie, so that nobody asks around, and one that is gone is as silent as behind a router. */
-function way(host: string, mac: string): (address: string) => string[] {
+/**
+ * Adds a static route and neighbor entry. Without ARP, an unreachable host stays silent, as it would behind a router.
+ */
+function staticRoute(host: string, mac: string): (address: string) => string[] {
   return (address) => [
     `ip -n ${host} route add ${address} dev eth0`,
     `ip -n ${host} neighbor replace ${address} lladdr ${mac} nud permanent dev eth0`,

@@ -1,11 +1,14 @@
 import { type FileHandle, open } from 'node:fs/promises';
 
-/** Lines that wait for room on the disk. Beyond this the file ends with what it has: one with a gap would be misread. */
+/**
+ * The most bytes buffered while the disk is full. Beyond this, logging stops for good, because a log with a gap would
+ * be misread.
+ */
 export const MAX_WAITING_BYTES = 32 << 20;
 
 /**
- * A new file that lines are appended to while others read it. It holds whole lines only: those that find no room on the disk wait, and
- * are tried again with the next.
+ * An append-only log that other processes can read while it grows. It contains only complete lines. Lines that cannot
+ * be written are buffered and retried with the next one.
  */
 export class LineFile {
   readonly path: string;
@@ -14,14 +17,14 @@ export class LineFile {
   readonly #onTrouble: (error: NodeJS.ErrnoException) => void;
   #waiting: Buffer[] = [];
   #waitingBytes = 0;
-  /** Of the lines in the file. */
+  /** The number of bytes in the file. */
   #length = 0;
   #writing: Promise<void> | null = null;
-  /** Why the last write failed; null where it did not. */
+  /** The error of the last write, or null if it succeeded. */
   #trouble: NodeJS.ErrnoException | null = null;
   #hasEnded = false;
 
-  /** @param onTrouble hears of every write that fails */
+  /** @param onTrouble called for every failed write */
   constructor(path: string, onTrouble: (error: NodeJS.ErrnoException) => void) {
     this.path = path;
     this.#onTrouble = onTrouble;
@@ -36,7 +39,7 @@ export class LineFile {
     this.#writing ??= this.#write();
   }
 
-  /** Returns why lines are missing from the file; null where none are. */
+  /** Closes the file. Returns the error that caused lines to be lost, or null if the file is complete. */
   async close(): Promise<NodeJS.ErrnoException | null> {
     await this.#writing;
     if (this.#trouble !== null && !this.#hasEnded) await this.#write();
@@ -44,7 +47,7 @@ export class LineFile {
     return this.#trouble;
   }
 
-  /** Writes what waits, and what comes meanwhile, until the disk refuses. */
+  /** Writes buffered lines until none are left or a write fails. */
   async #write(): Promise<void> {
     do {
       const bytes = Buffer.concat(this.#waiting);
@@ -57,7 +60,7 @@ export class LineFile {
     this.#writing = null;
   }
 
-  /** Returns how many bytes are in the file now: up to the end of a line. */
+  /** Returns the number of bytes written. After an error, the file is truncated to the last complete line. */
   async #writeLines(bytes: Buffer): Promise<number> {
     let written = 0;
     try {

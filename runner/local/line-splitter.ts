@@ -1,4 +1,4 @@
-/** Cuts a byte stream into lines of bounded length; a longer one is dropped up to its end and reported. */
+/** Splits a byte stream into lines. A line longer than `maxBytes` is dropped and reported. */
 export class LineSplitter {
   readonly #maxBytes: number;
   readonly #onLine: (line: string) => void;
@@ -23,7 +23,7 @@ export class LineSplitter {
     this.#hold(chunk.subarray(from));
   }
 
-  /** Hands on what is left as a last line. */
+  /** Emits the buffered bytes as a line. */
   end(): void {
     const line = Buffer.concat(this.#held, this.#heldBytes);
     this.#held = [];

@@ -7,12 +7,12 @@ import { parseEvent } from './event-schema.ts';
 import { LineSplitter } from './line-splitter.ts';
 import { forkPeer, type PeerCommand, toldArguments } from './prepared-process.ts';
 
-/** The longest line taken from a peer: a final report with the vector of the largest run is under 600 kB. */
+/** The longest line accepted from a peer. The final report of the largest run is under 600 kB. */
 export const MAX_LINE_BYTES = 1 << 20;
-/** How much of a peer's standard error is kept to tell why it died. */
+/** How much of a peer's standard error is kept to explain a crash. */
 export const KEPT_STDERR_BYTES = 4096;
 
-/** This package's own command, built or from its sources, as the running process was started. */
+/** Returns this package's `murmur` module, built or as source, with the Node.js flags of the current process. */
 export function ownPeerCommand(): PeerCommand {
   const module = fileURLToPath(new URL(`../../bin/murmur${extname(import.meta.url)}`, import.meta.url));
   return { module, execArgv: process.execArgv };
@@ -21,7 +21,7 @@ export function ownPeerCommand(): PeerCommand {
 export interface PeerExit {
   readonly code: number | null;
   readonly signal: string | null;
-  /** What the peer itself said was wrong, where it could. */
+  /** The failure that the peer reported, if any. */
   readonly failure: Failure | null;
   /** The end of its standard error. */
   readonly stderr: string;
@@ -36,13 +36,13 @@ export interface PeerProcess {
 
 export interface PeerListener {
   onEvent(event: PeerEvent): void;
-  /** A line of standard output that is no event. */
+  /** Called for each line of standard output that is not an event. */
   onInvalidLine(): void;
 }
 
 /**
- * Starts `murmur peer` with `args` as a child of this process. It is told by the loss of its IPC channel when this
- * process dies, and sends its failure through it, as data, before it exits.
+ * Starts `murmur peer` as a child process. The child sends its failure over the IPC channel before it exits, and stops
+ * when that channel closes.
  */
 export function startPeerProcess(command: PeerCommand, args: readonly string[], listener: PeerListener): PeerProcess {
   const prepared = command.takePrepared?.() ?? null;
@@ -81,15 +81,15 @@ function exitOf(child: ChildProcess): Promise<PeerExit> {
   });
 }
 
-/** A failure from a child's message, if it is one that can be described. */
+/** Extracts a valid failure from a child's message, or returns null. */
 function failureOf(message: unknown): Failure | null {
   const failure = (message as { failure?: Failure } | null)?.failure;
   if (typeof failure?.code !== 'string') return null;
   return typeof describeFailure(failure) === 'string' ? failure : null;
 }
 
-/** What is wrong for one peer of a run on one machine is wrong for all: they share manifest, data and backend. */
-const ofAll: readonly FailureCode[] = [
+/** Errors that affect every peer of a local run, because all share the manifest, data and backend. */
+const sharedFailures: readonly FailureCode[] = [
   'CONFIG_INVALID',
   'DATA_MISSING',
   'DATA_CORRUPT',
@@ -97,19 +97,19 @@ const ofAll: readonly FailureCode[] = [
   'BACKEND_UNAVAILABLE',
 ];
 
-/** Whether no peer of the run would fare better than the one that ended with this. */
+/** Whether every other peer of the run would fail with the same error. */
 export function isOfAll({ code }: MurmurError): boolean {
-  return ofAll.includes(code);
+  return sharedFailures.includes(code);
 }
 
-/** The peer's own words where it had any, else the last line it wrote to standard error. */
+/** Returns the failure that a peer reported, or else an error that quotes its last line of standard error. */
 export function exitError(peer: string, exit: PeerExit): MurmurError {
   if (exit.failure !== null) return new MurmurError(exit.failure);
-  const how = exit.signal === null ? `exited with status ${exit.code}` : `was ended by ${exit.signal}`;
-  const said = exit.stderr
+  const how = exit.signal === null ? `exited with status ${exit.code}` : `was killed by ${exit.signal}`;
+  const lastLine = exit.stderr
     .split('\n')
     .at(-1)
     ?.replace(/^murmur: /, '');
-  const problem = said ? `${how} before the run was over: ${said}` : `${how} before the run was over`;
-  return new MurmurError({ code: 'PEER_FAILED', peer, problem, hint: 'events.jsonl of the run tells how far it was' });
+  const problem = lastLine ? `${how} before the run was over: ${lastLine}` : `${how} before the run was over`;
+  return new MurmurError({ code: 'PEER_FAILED', peer, problem, hint: "see events.jsonl in the run's folder" });
 }

@@ -1,22 +1,22 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import type { Socket } from 'node:net';
 
-/** The module that is `murmur`, and Node's own flags for it. */
+/** The path of the `murmur` module and the Node.js flags to run it with. */
 export interface PeerCommand {
   readonly module: string;
   readonly execArgv: readonly string[];
-  /** What to put before Node, as to have it run on another host. */
+  /** A command prefix, used to run Node.js on a virtual host. */
   readonly before?: readonly string[];
-  /** Gives a process that `preparePeerProcess` has started, once; null afterwards. */
+  /** Returns the process that `preparePeerProcess` started. Later calls return null. */
   readonly takePrepared?: () => ChildProcess | null;
 }
 
-/** Stands for all arguments of the command: they come from its parent. */
+/** The placeholder argument that makes `murmur` wait for its real arguments from the parent. */
 export const ARGUMENTS_TO_COME = '--arguments-to-come';
 
 /**
- * Starts a process that loads what a peer needs before it is known which peer it is to be. It keeps nobody from ending, and ends with its
- * parent.
+ * Starts a process that preloads the peer's modules before its arguments are known. The process does not keep its
+ * parent alive, and exits with it.
  */
 export function preparePeerProcess(command: PeerCommand): PeerCommand {
   let prepared: ChildProcess | null = forkPeer(command, [ARGUMENTS_TO_COME]);
@@ -40,12 +40,12 @@ export function forkPeer({ module, execArgv, before = [] }: PeerCommand, args: r
   });
 }
 
-/** What keeps this process going while another one runs. */
+/** Returns a child's handles that keep this process's event loop alive. */
 function partsOf(child: ChildProcess): { ref(): void; unref(): void }[] {
   return [child, child.channel!, child.stdout as Socket, child.stderr as Socket];
 }
 
-/** Has a process that was prepared run the command with these. */
+/** Sends a prepared process its arguments, which starts the command. */
 export function toldArguments(prepared: ChildProcess, args: readonly string[]): ChildProcess {
   for (const part of partsOf(prepared)) part.ref();
   prepared.send({ args });

@@ -4,22 +4,23 @@ import type { Manifest } from '../../src/manifest.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { LineFile } from './line-file.ts';
 
-/** Room for summary and report, held until the log has ended: that may fill a disk, and they matter more. */
+/** Disk space reserved for the summary and report until the log is closed, in case the log fills the disk. */
 const SPARE_BYTES = 1 << 20;
 const SPARE_FILE = '.spare';
 
 /**
- * What a run leaves on disk: `manifest.json`, `events.jsonl`, `summary.json`, `report.html`, curves for TensorBoard, and the files that its peers
- * ship in `replicas/`; of a simulated one also `simulation.json`, every S in `replicas/`, and `trace.txt` where it is asked for.
+ * A run's results folder: `manifest.json`, `events.jsonl`, `summary.json`, `report.html`, TensorBoard curves, and the
+ * model files in `replicas/`. A simulated run adds `simulation.json`, each peer's shared sum in `replicas/`, and
+ * optionally `trace.txt`.
  */
 export class RunFolder {
   readonly path: string;
   readonly #events: LineFile;
   #trace: LineFile | null = null;
-  /** What cannot be written, the first time; room may be made while the run goes on. */
+  /** Called on the first failed log write, so that the user can free up space while the run continues. */
   onTrouble: (error: MurmurError) => void = () => {};
   #hasTrouble = false;
-  /** Why something is missing from the folder in the end; null where nothing is. */
+  /** The first error that left a file missing or incomplete, or null. */
   missing: MurmurError | null = null;
 
   private constructor(path: string) {
@@ -27,7 +28,7 @@ export class RunFolder {
     this.#events = this.#lines('events.jsonl');
   }
 
-  /** Makes `<parent>/<name>`, or the first free `<name>-2`, `<name>-3`... Throws `CONFIG_INVALID` where it cannot. */
+  /** Creates `<parent>/<name>`, or the first free one of `<name>-2`, `<name>-3` and so on. Throws CONFIG_INVALID. */
   static async create(parent: string, name: string): Promise<RunFolder> {
     try {
       await mkdir(parent, { recursive: true });
@@ -38,17 +39,17 @@ export class RunFolder {
       });
       return new RunFolder(path);
     } catch (error) {
-      const problem = `cannot make a folder in ${parent} (${(error as NodeJS.ErrnoException).code})`;
+      const problem = `cannot create a folder in ${parent} (${(error as NodeJS.ErrnoException).code})`;
       throw new MurmurError({
         code: 'CONFIG_INVALID',
         field: '--out',
         problem,
-        hint: 'give a folder to write to, with room',
+        hint: 'choose a writable folder with free disk space',
       });
     }
   }
 
-  /** A value as people read it, too. */
+  /** Writes a value as indented JSON. */
   writeJson(name: string, value: unknown): Promise<string> {
     return this.write(name, `${JSON.stringify(value, null, 2)}\n`);
   }
@@ -62,7 +63,7 @@ export class RunFolder {
     this.#events.append(JSON.stringify(event));
   }
 
-  /** Writes a file whole or not at all; its name may begin with a folder's. Throws CONFIG_INVALID. */
+  /** Writes a file atomically and returns its path. `name` may include a subfolder. Throws CONFIG_INVALID. */
   async write(name: string, content: string | Uint8Array): Promise<string> {
     const file = this.file(name);
     const draft = `${file}.part`;
@@ -77,7 +78,7 @@ export class RunFolder {
     }
   }
 
-  /** Writes a file as far as the disk takes it: what else there is counts all the same. */
+  /** Like `write`, but records a failure in `missing` instead of throwing, so that other results are still saved. */
   async keep(name: string, content: string | Uint8Array): Promise<string> {
     await this.write(name, content).catch((error: MurmurError) => {
       this.missing ??= error;
@@ -85,7 +86,7 @@ export class RunFolder {
     return this.file(name);
   }
 
-  /** Somebody else could not write what belongs here. */
+  /** Records that a file in this folder could not be written. */
   lacks(problem: string): void {
     this.missing ??= this.#unwritten(problem);
   }
@@ -96,11 +97,11 @@ export class RunFolder {
     this.#trace.append(line);
   }
 
-  /** Ends the logs. */
+  /** Closes the logs and releases the reserved space. */
   async close(): Promise<void> {
     for (const log of [this.#events, this.#trace]) {
       const error = await log?.close();
-      if (error) this.lacks(`${log!.path} is not whole (${error.code})`);
+      if (error) this.lacks(`${log!.path} is incomplete (${error.code})`);
     }
     await rm(this.file(SPARE_FILE), { force: true });
   }
@@ -113,12 +114,12 @@ export class RunFolder {
   }
 
   #unwritten(problem: string): MurmurError {
-    const hint = `make room in ${this.path}, or give another folder`;
+    const hint = `free up disk space in ${this.path}, or choose another folder`;
     return new MurmurError({ code: 'CONFIG_INVALID', field: '--out', problem, hint });
   }
 }
 
-/** What a run's folder is called that began at this time. */
+/** Returns the folder name for a run that started at the given time. */
 export function folderName({ name }: Manifest, startedAtMs: number): string {
   return `${name}-${new Date(startedAtMs).toISOString().slice(0, 19).replaceAll(':', '-')}`;
 }

@@ -1,10 +1,12 @@
 import { type Clock, sleep } from '../../src/support/clock.ts';
 import type { PeerProcess } from './peer-process.ts';
 
-/** Told to stop, a process has this long to say that it does, and so much longer for each beside it: a round may have to end. */
+/**
+ * The time to acknowledge a stop request, which may require finishing a round. It grows with the number of processes.
+ */
 export const STOP_TIMEOUT_MS = 5_000;
 const STOP_TIMEOUT_MS_PER_PROCESS = 200;
-/** And this long to evaluate and to write replicas: batch systems kill what still runs 30 s after they told it to end. */
+/** The total time to evaluate and save the models. Batch systems kill a job 30 s after asking it to stop. */
 export const FINISH_TIMEOUT_MS = 25_000;
 
 interface Host {
@@ -12,9 +14,9 @@ interface Host {
 }
 
 /**
- * Asks, waits a bounded time, then kills; resolves when every process is gone.
+ * Sends SIGTERM, and SIGKILL after a timeout. Resolves when every process has exited.
  *
- * @param isEnding whether a process has said that it comes to its end
+ * @param isEnding whether a process has acknowledged the stop request
  */
 export async function stopAll<T extends Host>(
   clock: Clock,
@@ -24,14 +26,14 @@ export async function stopAll<T extends Host>(
   const gone = new AbortController();
   Promise.all(hosts.map(({ process }) => process.exited)).then(() => gone.abort());
   for (const { process } of hosts) process.signal('SIGTERM');
-  const hearingMs = Math.min(FINISH_TIMEOUT_MS, STOP_TIMEOUT_MS + STOP_TIMEOUT_MS_PER_PROCESS * hosts.length);
-  await sleep(clock, hearingMs, gone.signal);
+  const acknowledgeMs = Math.min(FINISH_TIMEOUT_MS, STOP_TIMEOUT_MS + STOP_TIMEOUT_MS_PER_PROCESS * hosts.length);
+  await sleep(clock, acknowledgeMs, gone.signal);
   await killAll(hosts.filter((host) => !isEnding(host)));
-  await sleep(clock, FINISH_TIMEOUT_MS - hearingMs, gone.signal);
+  await sleep(clock, FINISH_TIMEOUT_MS - acknowledgeMs, gone.signal);
   await killAll(hosts);
 }
 
-/** Resolves when they are gone. */
+/** Kills the processes and resolves when they have exited. */
 export async function killAll(hosts: readonly Host[]): Promise<void> {
   for (const { process } of hosts) process.signal('SIGKILL');
   await Promise.all(hosts.map(({ process }) => process.exited));

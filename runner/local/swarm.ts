@@ -3,47 +3,47 @@ import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import type { Manifest } from '../../src/manifest.ts';
+import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { RunEvent, RunnerEvent } from '../sinks/event-sink.ts';
-import { dealOut, indexByShard } from './dealt-peers.ts';
 import { freePort } from './free-port.ts';
 import { exitError, isOfAll, type PeerExit, type PeerProcess, startPeerProcess } from './peer-process.ts';
 import type { PeerCommand } from './prepared-process.ts';
 import { killAll, stopAll } from './stop-peers.ts';
 
-/** How long the first peer may take to listen: it loads its libraries and binds a port, slow machines included. */
+/** The time for the first peer to load its libraries and bind a port, with a margin for slow machines. */
 export const LISTEN_TIMEOUT_MS = 60_000;
 /**
- * After the last sign that a peer comes to its end, others whose time is up or whose run is over are waited for this long, and so
- * much longer for each planned one: they linger and evaluate, many of them at a time.
+ * How long to wait for the remaining peers once the run is over, counted from the last sign of progress. It grows with
+ * the number of peers, because they all drain and evaluate at the same time.
  */
 export const GRACE_MS = 90_000;
 export const GRACE_MS_PER_PEER = 4_000;
 /**
- * And for so many times as long as the slowest needs for the whole test set: each scores its file and its own weights, while all others do
- * the same. On two processors a residual network takes four peers three minutes.
+ * The grace period also includes this many evaluations of the whole test set by the slowest peer. Each peer evaluates
+ * both its model file and its local weights, which takes three minutes for four ResNet peers on two cores.
  */
 const SCORINGS = 4;
 const LOOPBACK = '127.0.0.1';
 
-/** Why a swarm's run was over. */
+/** How a run ended. */
 export type SwarmEnding =
-  /** Who was not lost came to its end. */
+  /** All surviving peers finished. */
   | { readonly kind: 'finished' }
-  /** It was long time, and some had to be stopped. */
+  /** Some peers were stopped because the grace period expired. */
   | { readonly kind: 'overdue'; readonly unfinished: number }
   | { readonly kind: 'interrupted' }
   | { readonly kind: 'failed'; readonly error: MurmurError };
 
 export interface SwarmComponents {
-  /** Hears all events, as they come. */
+  /** Called with every event. */
   readonly emit: (event: RunEvent) => void;
   readonly clock: Clock;
   readonly peerCommand: PeerCommand;
   /** Aborts when the user wants the run to stop. */
   readonly interrupt: AbortSignal;
-  /** Where each process runs, by its first peer; left out: all on this host. */
+  /** The host of each process, indexed by its first peer. By default, all run on this host. */
   readonly places?: readonly PeerPlace[];
 }
 
@@ -51,44 +51,46 @@ export interface SwarmComponents {
 export interface PeerPlace {
   /** Its IPv4 address. */
   readonly address: string;
-  /** What has a command run there when it is put before it. */
+  /** The command prefix that runs a program on this host. */
   readonly before: readonly string[];
 }
 
 export interface SwarmInit {
   readonly manifest: Manifest;
   readonly manifestFile: string;
-  /** Of each peer, where each has data of its own; it then has a process of its own, too. */
+  /**
+   * Each peer's private data folder, or null if the data are shared. Peers with private data run in separate processes.
+   */
   readonly ownFolders: readonly string[] | null;
-  /** How many the peers are dealt out to; null gives each its own. */
+  /** The number of processes that the peers share, or null for one per peer. */
   readonly processes: number | null;
 }
 
 /**
- * Runs every peer of a manifest in a child process, all at once: the others join the first peer. The run goes on
- * without those that die while it trains. Returns when none is left running, whatever happened: the others came to their end,
- * input that all share was refused, the user interrupted, or time was up.
+ * Runs all peers of a manifest in child processes, which join the first peer. The run continues without peers that die
+ * during training. Resolves when every process has exited, whether the run finished, failed, timed out or was
+ * interrupted.
  */
 export async function runSwarm(components: SwarmComponents, init: SwarmInit): Promise<SwarmEnding> {
   const swarm = new Swarm(components, init);
   let ending = await swarm.run();
-  // The others would look for it in vain, and nothing is learned yet.
-  if (swarm.lostItsFirst && !components.interrupt.aborted) ending = await new Swarm(components, init).run();
+  // The other peers could never join the first one, and no training is lost, so restart the whole swarm once.
+  if (swarm.lostFirstPeer && !components.interrupt.aborted) ending = await new Swarm(components, init).run();
   components.emit({ atMs: components.clock.nowMs(), peer: 'runner', type: 'run-ended', ending: ending.kind });
   return ending;
 }
 
 interface Addresses {
-  /** Left out: any free port. */
+  /** The default is any free port. */
   readonly listen?: string;
   readonly join?: string;
 }
 
-/** A process that runs, and the peers in it. */
+/** A running process and the indices of its peers. */
 interface Host {
   readonly indices: readonly number[];
   readonly process: PeerProcess;
-  /** Where the first of them listens; null before. */
+  /** The address of its first peer, or null until that peer is listening. */
   address: string | null;
 }
 
@@ -97,28 +99,28 @@ class Swarm {
   readonly #manifest: Manifest;
   readonly #manifestFile: string;
   readonly #ownFolders: readonly string[] | null;
-  /** Indices of the peers of each process. */
-  readonly #dealt: readonly (readonly number[])[];
+  /** The peer indices of each process. */
+  readonly #assigned: readonly (readonly number[])[];
   readonly #hosts = new Set<Host>();
-  /** Where the first peer is to listen. */
+  /** The address of the swarm's first peer. */
   #first = '';
   readonly #trained = new Set<number>();
   readonly #finishing = new Set<number>();
   readonly #finished = new Set<number>();
-  /** Peers that were started once more. */
+  /** Peers that have been restarted. */
   readonly #restarted = new Set<number>();
-  /** The first peer died before anybody trained. */
-  lostItsFirst = false;
-  /** Why the first that was lost is. */
+  /** Whether the first peer died before any peer started training. */
+  lostFirstPeer = false;
+  /** The error of the first peer that was lost. */
   #loss: MurmurError | null = null;
   /** Aborts once, with the first ending as its reason. */
   readonly #ended = new AbortController();
   #testSamples: number | null = null;
-  /** What the slowest peer took, or would have taken, to score the whole test set. */
+  /** The slowest peer's measured or estimated time to evaluate the whole test set. */
   #scoringMs = 0;
-  /** When the time of the peer that began last is up. */
+  /** When the time limit of the last peer to start expires. */
   #dueMs = 0;
-  /** Whether somebody finished for a reason that holds for all. */
+  /** Whether a peer finished because the swarm reached its target or sample limit. */
   #isOver = false;
   #cancelListening = () => {};
   #cancelDeadline = () => {};
@@ -128,7 +130,7 @@ class Swarm {
     this.#components = components;
     this.#manifest = manifest;
     this.#manifestFile = manifestFile;
-    this.#dealt = dealOut(manifest.peers, processes ?? manifest.peers);
+    this.#assigned = assignPeers(manifest.peers, processes ?? manifest.peers);
   }
 
   async run(): Promise<SwarmEnding> {
@@ -138,17 +140,17 @@ class Swarm {
     this.#first = this.#listenOn(0, await freePort());
     if (interrupt.aborted) onInterrupt();
     else {
-      for (const indices of this.#dealt) {
+      for (const indices of this.#assigned) {
         this.#start(indices, indices[0] === 0 ? { listen: this.#first } : { join: this.#first });
       }
-      this.#cancelListening = clock.after(LISTEN_TIMEOUT_MS, () => this.#endUnheard());
+      this.#cancelListening = clock.after(LISTEN_TIMEOUT_MS, () => this.#failToListen());
       await once(this.#ended.signal, 'abort');
     }
     interrupt.removeEventListener('abort', onInterrupt);
     this.#cancelListening();
     this.#cancelDeadline();
     const isEnding = ({ indices }: Host) => indices.some((index) => this.#finishing.has(index));
-    if (this.lostItsFirst) await killAll([...this.#hosts]);
+    if (this.lostFirstPeer) await killAll([...this.#hosts]);
     else await stopAll(clock, [...this.#hosts], isEnding);
     return this.#ended.signal.reason as SwarmEnding;
   }
@@ -158,9 +160,9 @@ class Swarm {
   }
 
   #start(indices: readonly number[], { listen = this.#listenOn(indices[0]!, 0), join: joined }: Addresses): void {
-    const threads = Math.max(1, Math.floor(availableParallelism() / this.#dealt.length));
+    const threads = Math.max(1, Math.floor(availableParallelism() / this.#assigned.length));
     const hosted = [...indices.flatMap((index) => ['--shard', `${index}`]), '--threads', `${threads}`];
-    const localRank = ['--local-rank', `${this.#dealt.findIndex((dealt) => dealt.includes(indices[0]!))}`];
+    const localRank = ['--local-rank', `${this.#assigned.findIndex((assigned) => assigned.includes(indices[0]!))}`];
     const joins = joined === undefined ? [] : ['--join', joined];
     const files = ['--run', this.#manifestFile, '--replicas', join(dirname(this.#manifestFile), 'replicas')];
     const own = this.#ownFolders === null ? [] : ['--data', this.#ownFolders[indices[0]!]!];
@@ -169,7 +171,7 @@ class Swarm {
     const indexOf = indexByShard(indices);
     const { peerCommand, places } = this.#components;
     const { module, execArgv } = peerCommand;
-    // One that was prepared is on this host.
+    // A prepared process runs on this host, so it cannot be used for a virtual host.
     const command = places === undefined ? peerCommand : { module, execArgv, before: places[indices[0]!]!.before };
     const process = startPeerProcess(command, args, {
       onEvent: (event) => {
@@ -182,7 +184,7 @@ class Swarm {
     const host: Host = { indices, process, address: null };
     this.#hosts.add(host);
     for (const index of indices) this.#note({ type: 'peer-started', index, pid: process.pid ?? null });
-    this.#beginsNow();
+    this.#restartTimeLimit();
     process.exited.then((exit) => this.#onExit(host, exit));
   }
 
@@ -191,7 +193,7 @@ class Swarm {
     switch (event.type) {
       case 'listening':
         host.address ??= loopbackOf(event.addresses);
-        this.#beginsNow();
+        this.#restartTimeLimit();
         if (index === 0) this.#cancelListening();
         break;
       case 'ready':
@@ -203,7 +205,7 @@ class Swarm {
       case 'evaluation':
         this.#scoringMs = Math.max(
           this.#scoringMs,
-          1000 * event.tookSeconds * (event.whole ? 1 : this.#standInsPerSet()),
+          1000 * event.tookSeconds * (event.whole ? 1 : this.#testSetRatio()),
         );
         break;
       case 'finishing':
@@ -218,8 +220,8 @@ class Swarm {
     }
   }
 
-  /** How often the samples that are scored while a run goes on make up the test set. */
-  #standInsPerSet(): number {
+  /** Returns the size of the test set relative to the evaluation subset. */
+  #testSetRatio(): number {
     return Math.max(1, (this.#testSamples ?? 0) / this.#manifest.evaluation.samples);
   }
 
@@ -237,7 +239,10 @@ class Swarm {
     this.#end(noneFinished ? { kind: 'failed', error: this.#loss! } : { kind: 'finished' });
   }
 
-  /** The others go on without them; those that died before they trained are awaited, and started once more. */
+  /**
+   * Handles a process that died. If its peers had not started training, it is restarted once, because the others wait
+   * for them.
+   */
   #lose(indices: readonly number[], error: MurmurError): void {
     const first = indices[0]!;
     this.#loss ??= error;
@@ -245,8 +250,8 @@ class Swarm {
     // A peer that has trained had accepted the shared input, and an error in private data concerns only their owner.
     const isOwnData = this.#ownFolders !== null && (error.code === 'DATA_CORRUPT' || error.code === 'DATA_MISSING');
     const affectsAll = isOfAll(error) && !hasTrained && !isOwnData;
-    this.lostItsFirst = first === 0 && this.#trained.size === 0 && !affectsAll;
-    if (affectsAll || this.lostItsFirst) {
+    this.lostFirstPeer = first === 0 && this.#trained.size === 0 && !affectsAll;
+    if (affectsAll || this.lostFirstPeer) {
       this.#end({ kind: 'failed', error });
       return;
     }
@@ -256,25 +261,27 @@ class Swarm {
     this.#start(indices, { join: address ?? this.#first });
   }
 
-  #endUnheard(): void {
-    const hint = 'events.jsonl of the run tells how far it was';
+  #failToListen(): void {
+    const hint = "see events.jsonl in the run's folder";
     const waitedFor = 'the first peer to listen';
     const error = new MurmurError({ code: 'TIMED_OUT', waitedFor, timeoutMs: LISTEN_TIMEOUT_MS, hint });
     this.#end({ kind: 'failed', error });
   }
 
-  /** The first one counts. */
+  /** Ends the run. Only the first call has an effect. */
   #end(ending: SwarmEnding): void {
     this.#ended.abort(ending);
   }
 
-  /** Each peer counts its time from when it begins: among many, on a busy machine, long after the first. */
-  #beginsNow(): void {
+  /**
+   * Restarts the time limit. Each peer counts from its own start, which can be long after the first on a busy machine.
+   */
+  #restartTimeLimit(): void {
     this.#dueMs = this.#components.clock.nowMs() + 1000 * this.#manifest.limits.seconds;
     this.#extendDeadline();
   }
 
-  /** Waits anew: until all should be at their end, and then for as long as one after the other gets there. */
+  /** Resets the deadline to the remaining time limit plus the grace period. */
   #extendDeadline(): void {
     if (this.#ended.signal.aborted) return;
     const { clock } = this.#components;
@@ -290,6 +297,24 @@ class Swarm {
   #note(event: DistributiveOmit<RunnerEvent, 'atMs' | 'peer'>): void {
     this.#components.emit({ atMs: this.#components.clock.nowMs(), peer: 'runner', ...event });
   }
+}
+
+/** Assigns peers 0 to `peers - 1` round-robin to at most `processes` processes. */
+function assignPeers(peers: number, processes: number): number[][] {
+  const assigned = Array.from({ length: Math.min(peers, processes) }, (): number[] => []);
+  for (let index = 0; index < peers; index++) assigned[index % assigned.length]!.push(index);
+  return assigned;
+}
+
+/** Returns a function that maps an event to its peer's index, which each peer's first event reveals as its shard. */
+function indexByShard(indices: readonly number[]): (event: PeerEvent) => number | undefined {
+  const byName = new Map<PeerName, number>();
+  return (event) => {
+    if (event.type === 'listening' && event.shard !== null && indices.includes(event.shard)) {
+      byName.set(event.peer, event.shard);
+    }
+    return byName.get(event.peer);
+  };
 }
 
 function loopbackOf(addresses: readonly string[]): string | null {

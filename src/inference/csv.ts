@@ -3,7 +3,7 @@ import type { Container } from '../formats/mur/container.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { entriesOf } from '../models/layers/layer.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
-import { labelProbability, likeliest, type PredictedRow } from './answer.ts';
+import { labelProbability, type PredictedRow, topClass } from './prediction.ts';
 import { usageOf } from './usage-of.ts';
 
 /** Text that a spreadsheet would run as a formula. A negative number is only a number. */
@@ -53,7 +53,7 @@ function predictedCells({ prediction, outputs }: PredictedRow): string[] | null 
     const probabilities = Array.from(outputs, labelProbability);
     return [Object.keys(prediction.labels).join('|'), ...probabilities.map(numberCell)];
   }
-  const { place, certainty } = likeliest(outputs);
+  const { place, certainty } = topClass(outputs);
   return [
     prediction.class,
     ...Array.from(outputs, (logit) => numberCell(certainty * Math.exp(logit - outputs[place]!))),

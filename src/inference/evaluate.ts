@@ -1,7 +1,5 @@
-import { probeBackend } from '../../peer/machine/tensorflow-home.ts';
 import { type ShrinkInit, shrink } from '../compression/model/shrink.ts';
 import type { BackendName, Compute } from '../compute/compute.ts';
-import { createCompute } from '../compute/tensorflow-compute.ts';
 import { requireFit } from '../data/check-sample-shape.ts';
 import type { Dataset, Minibatch } from '../data/dataset.ts';
 import { type EvaluationSamples, evaluationSamples } from '../data/evaluation-samples.ts';
@@ -13,24 +11,25 @@ import { modelSpecOf, type Topology } from '../models/model-spec.ts';
 import { seededRandom } from '../support/random.ts';
 import { type MetricName, merit, type Scores } from '../tasks/metrics.ts';
 import type { Task } from '../tasks/task.ts';
+import type { OpenCompute } from './predict-samples.ts';
 
-export interface JudgeComponents {
+export interface EvaluationComponents {
   readonly dataset: Dataset;
-  readonly tensorflowFolder: string;
+  readonly openCompute: OpenCompute;
 }
 
-/** Of all samples together, so much of what a layer is given is looked at. */
-const MOST_SEEN = 2 ** 25;
+/** The most activations of one layer that are recorded, summed over all samples. */
+const MAX_ACTIVATIONS = 2 ** 25;
 
-/** On the whole test set, by what its data are for. */
+/** A model's metrics on a whole test set. */
 export interface ContainerScore extends Scores {
   readonly samples: number;
   readonly backend: BackendName;
 }
 
-/** Scores a shipped replica; throws as `judge` does. */
+/** Evaluates a model file on the test set. Throws CONFIG_INVALID if the data do not fit the model. */
 export function scoreContainer(container: Container, components: JudgeComponents): Promise<ContainerScore> {
-  return judge(container.model.topology, components, async (compute, { whole }) => {
+  return withTestSet(container.model.topology, components, async (compute, { whole }) => {
     const scores = await compute.evaluate(parametersOf(container), whole);
     return { ...scores, samples: whole.count, backend: compute.backend };
   });
@@ -38,18 +37,18 @@ export function scoreContainer(container: Container, components: JudgeComponents
 
 export interface Shrunk {
   readonly container: Container;
-  /** Of both on the half of the test set by which nothing was chosen. */
+  /** The number of held-out samples on which both scores are measured. */
   readonly samples: number;
-  /** The first one that the task has. */
+  /** The task's primary metric. */
   readonly metric: MetricName;
   readonly scoreBefore: number;
   readonly score: number;
 }
 
 /**
- * Makes a shipped replica smaller, as `shrink` does: one half of the test set chooses, the other one tells what was lost.
+ * Compresses a model with `shrink`. Half of the test set guides the compression, and the other half measures its cost.
  *
- * @param loss accuracy that may be lost, as a share of all samples; of other tasks by how much their metric may be worse
+ * @param loss the allowed drop in accuracy, as a fraction; for other tasks, the allowed worsening of their metric
  */
 export function shrinkContainer(
   container: Container,
@@ -57,13 +56,13 @@ export function shrinkContainer(
   components: JudgeComponents,
 ): Promise<Shrunk> {
   const { topology } = container.model;
-  return judge(topology, components, async (compute, samples, { metrics: [metric] }) => {
+  return withTestSet(topology, components, async (compute, samples, { metrics: [metric] }) => {
     const scoreOn = async (parameters: Float32Array, by: Minibatch) =>
       (await compute.evaluate(parameters, by))[metric]!;
     const accuracyOf = async (parameters: Float32Array) => merit(await scoreOn(parameters, samples.standIn), metric);
     const { layout, multiplyAdds } = modelSpecOf(topology);
     const trained = parametersOf(container);
-    const seen = firstOf(samples.standIn, Math.ceil(MOST_SEEN / largestLayer(topology)));
+    const seen = firstOf(samples.standIn, Math.ceil(MAX_ACTIVATIONS / largestLayer(topology)));
     const passing = (slot: TensorSlot) => compute.layerInputs(layout.tensors.indexOf(slot), trained, seen);
     const trialCost = multiplyAdds * samples.standIn.count;
     const curvature = { model: compute, samples: samples.standIn, passing };
@@ -81,17 +80,17 @@ export function shrinkContainer(
 }
 
 /**
- * Lends the best backend present, with the test samples: all of them, and as a stand-in one half. Throws CONFIG_INVALID where
- * the data are not what the model takes.
+ * Calls `use` with a compute backend and the test samples, half of which form the evaluation subset. Throws
+ * CONFIG_INVALID if the data do not fit the model.
  */
-async function judge<T>(
+async function withTestSet<T>(
   topology: Topology,
-  { dataset, tensorflowFolder }: JudgeComponents,
+  { dataset, openCompute }: EvaluationComponents,
   use: (compute: Compute, samples: EvaluationSamples, task: Task) => Promise<T>,
 ): Promise<T> {
-  requireFit(topology, dataset, { field: '--data', hint: 'give the data that the model was trained for' });
+  requireFit(topology, dataset, { field: '--data', hint: 'use data of the kind that the model was trained on' });
   const task = taskForData({}, dataset);
-  const compute = await createCompute({ topology, task, backend: null, tensorflowFolder, probe: probeBackend });
+  const compute = await openCompute(topology, task);
   try {
     return await use(compute, evaluationSamples(dataset, dataset.test.count >> 1, seededRandom(0)), task);
   } finally {
@@ -99,7 +98,7 @@ async function judge<T>(
   }
 }
 
-/** Numbers that the largest layer gives for one sample. */
+/** Returns the number of activations per sample in the largest layer. */
 function largestLayer(topology: Topology): number {
   const { nodes, inputShape } = modelSpecOf(topology);
   return Math.max(...[inputShape, ...nodes.map(({ outputShape }) => outputShape)].map(entriesOf));

@@ -4,7 +4,10 @@ import { splitsOf } from '../data/tables/table-files.ts';
 import type { Disk } from '../support/disk.ts';
 import { isFailure } from '../support/errors.ts';
 
-/** The shards of the table in a folder: of its test split, else of its validation split, else all. Null where there is none. */
+/**
+ * Returns the files of the table in a folder: its test split, else its validation split, else all. Null if the folder
+ * has no table.
+ */
 export async function tableFilesIn(folder: string, disk: Disk): Promise<readonly string[] | null> {
   const set = await findTables(disk, folder, 'PATH', /./);
   if (set === null) return null;
@@ -12,7 +15,7 @@ export async function tableFilesIn(folder: string, disk: Disk): Promise<readonly
   return [test, validation].find((files) => files.length > 0) ?? train;
 }
 
-/** The array file in a folder that holds the test samples, or else the training samples. Null where there is none. */
+/** Returns the array file with a folder's test samples, or else its training samples. Null if there is none. */
 export async function arrayFileIn(folder: string, disk: Disk): Promise<string | null> {
   try {
     const { files } = await findFiles(disk, folder, { sources: [arrays as FileSource], others: [], field: 'PATH' });

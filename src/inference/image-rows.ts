@@ -5,12 +5,12 @@ import type { RecordColumn } from '../data/records/records.ts';
 import { isIdName } from '../data/tables/row-index.ts';
 import { unreadable } from '../data/tables/table-errors.ts';
 import type { Disk } from '../support/disk.ts';
-import type { ImageList, PicturePlace } from './new-images.ts';
+import type { ImageList, ImageLocation } from './image-samples.ts';
 
 /** Encoded images stay in memory, as they do in training. */
 const MAX_EMBEDDED_BYTES = 2 ** 32;
 
-/** Every row of a table with an image column, in order, with or without a label. Null for a table without images. */
+/** Lists the images in a table with an image column, in row order. Returns null if the table has no such column. */
 export async function imageRows(files: readonly string[], disk: Disk): Promise<ImageList | null> {
   const first = await openImageTable(disk, files[0]!);
   const image = findImageColumn(first);
@@ -19,7 +19,7 @@ export async function imageRows(files: readonly string[], disk: Disk): Promise<I
   const id =
     first.columns.find((column) => column.name !== label?.name && isIdName(column.name)) ??
     first.columns.find(({ name, isIndex }) => isIndex || name === 'file_name');
-  const images: PicturePlace[] = [];
+  const images: ImageLocation[] = [];
   const ids: string[] = [];
   let bytes = 0;
   for (const path of files) {
@@ -35,8 +35,8 @@ export async function imageRows(files: readonly string[], disk: Disk): Promise<I
         throw unreadable(
           path,
           'images',
-          `take more than ${MAX_EMBEDDED_BYTES / 2 ** 30} GiB`,
-          'name one shard at a time',
+          `the embedded images exceed ${MAX_EMBEDDED_BYTES / 2 ** 30} GiB`,
+          'pass one shard at a time',
         );
       }
       const row = `${images.length + 1}`;

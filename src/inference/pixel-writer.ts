@@ -2,10 +2,10 @@ import type { Preparation } from '../data/preparation.ts';
 
 export type PicturesInput = Preparation['input'] & { readonly kind: 'pictures' };
 
-/** Writes the pixels of a picture, `from` on, as the network takes them: channels of a pixel side by side. */
+/** Normalizes the image that starts at `pixels[from]` and writes it into a batch in channels-last order. */
 export type PixelWriter = (pixels: ArrayLike<number>, from: number, into: Float32Array, offset: number) => void;
 
-/** @param isPlanar whether one color stands behind the other, as PyTorch has them */
+/** @param isPlanar whether the source is channels-first, as in PyTorch */
 export function pixelWriter(input: PicturesInput, white: number, isPlanar = false): PixelWriter {
   const { mean, deviation } = input;
   const [height, width, channels] = input.shape;
@@ -19,8 +19,8 @@ export function pixelWriter(input: PicturesInput, white: number, isPlanar = fals
   };
 }
 
-/** What stands for white: 255, or 1 where no pixel is brighter. */
-export function whiteIn(pictures: Iterable<ArrayLike<number>>): number {
+/** Returns the pixel value of white: 1 if the brightest pixel is in (0, 1], and 255 otherwise. */
+export function whiteLevel(pictures: Iterable<ArrayLike<number>>): number {
   let brightest = 0;
   for (const pixels of pictures) {
     for (let at = 0; at < pixels.length; at++) {

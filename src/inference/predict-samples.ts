@@ -1,37 +1,42 @@
 import type { Compute } from '../compute/compute.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { entriesOf } from '../models/layers/layer.ts';
-import type { ModelSpec } from '../models/model-spec.ts';
+import type { ModelSpec, Topology } from '../models/model-spec.ts';
 import type { MetricName } from '../tasks/metrics.ts';
 import type { Task } from '../tasks/task.ts';
-import { answerOf, type PredictedRow, type PredictionScore } from './answer.ts';
-import type { NewSamples } from './new-samples.ts';
+import { answerOf, type PredictedRow, type PredictionScore } from './prediction.ts';
+import type { InputSamples } from './samples.ts';
 
-/** Samples that are asked about at once. */
-const PIECE = 256;
+/** The batch size for inference. */
+const BATCH_SIZE = 256;
 const NO_OUTPUTS = new Float32Array(0);
 
-/** A network that has learned. */
-export interface TrainedNetwork extends Pick<ModelSpec, 'inputShape' | 'outputShape'> {
+/** Loads a model on a compute backend. The caller must dispose of the result. */
+export type OpenCompute = (topology: Topology, task?: Task) => Promise<Compute>;
+
+/** A trained model that is loaded on a compute backend. */
+export interface LoadedModel extends Pick<ModelSpec, 'inputShape' | 'outputShape'> {
   readonly compute: Compute;
   readonly parameters: Float32Array;
 }
 
-/** Asks a network about samples, and scores it by those of which the data say what is right. */
+/** Runs inference on samples, and scores the model on those that have a target. */
 export async function predictSamples(
-  { compute, parameters, inputShape, outputShape }: TrainedNetwork,
-  samples: NewSamples,
+  { compute, parameters, inputShape, outputShape }: LoadedModel,
+  samples: InputSamples,
   { usage, task }: { readonly usage: Usage; readonly task: Task },
   take: (row: PredictedRow) => void,
 ): Promise<PredictionScore> {
-  const [size, width] = [entriesOf(inputShape), entriesOf(outputShape)];
+  const size = entriesOf(inputShape);
+  const width = entriesOf(outputShape);
   const sums = new Map<MetricName, number>(task.metrics.map((metric) => [metric, 0]));
-  let [scored, targets] = [0, 0];
-  const inputs = new Float32Array(PIECE * size);
+  let scored = 0;
+  let targets = 0;
+  const inputs = new Float32Array(BATCH_SIZE * size);
   const idName = samples.ids?.name ?? 'row';
   const overflowed: string[] = [];
-  for (let from = 0; from < samples.count; from += PIECE) {
-    const end = Math.min(from + PIECE, samples.count);
+  for (let from = 0; from < samples.count; from += BATCH_SIZE) {
+    const end = Math.min(from + BATCH_SIZE, samples.count);
     /** The position in the batch of each sample that could be read. */
     const positions = new Map<number, number>();
     for (let index = from; index < end; index++) {
@@ -46,11 +51,11 @@ export async function predictSamples(
       const outputs = position === undefined ? null : batchOutputs.subarray(position * width, (position + 1) * width);
       if (outputs === null || !outputs.every(Number.isFinite)) {
         if (outputs !== null) overflowed.push(name);
-        take({ idName, id, prediction: null, outputs: NO_OUTPUTS });
+        take({ idName, id, name, prediction: null, outputs: NO_OUTPUTS });
         continue;
       }
       const right = samples.right(index);
-      take({ idName, id, prediction: { name, ...answerOf(usage, outputs, right) }, outputs });
+      take({ idName, id, name, prediction: { name, ...answerOf(usage, outputs, right) }, outputs });
       if (right === null) continue;
       const scores = task.scores(outputs, Float32Array.from(right));
       for (const [metric, sum] of sums) sums.set(metric, sum + scores[metric]!);

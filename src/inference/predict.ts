@@ -1,6 +1,4 @@
-import { probeBackend } from '../../peer/machine/tensorflow-home.ts';
 import type { BackendName } from '../compute/compute.ts';
-import { createCompute } from '../compute/tensorflow-compute.ts';
 import { inputsOf } from '../data/tables/table-samples.ts';
 import { tokenizerOf } from '../data/text/tokens.ts';
 import { type Container, parametersOf } from '../formats/mur/container.ts';
@@ -10,22 +8,23 @@ import { modelSpecOf } from '../models/model-spec.ts';
 import { nodeDisk } from '../support/disk.ts';
 import { MurmurError } from '../support/errors.ts';
 import { taskOf } from '../tasks/tasks.ts';
-import type { PredictedRow, PredictionScore } from './answer.ts';
-import { openNewSamples } from './open-new-samples.ts';
-import { predictSamples } from './predict-samples.ts';
+import { type MemorySamples, memorySamples } from './memory-samples.ts';
+import { openSamples } from './open-samples.ts';
+import { type OpenCompute, predictSamples } from './predict-samples.ts';
 import { predictTexts } from './predict-texts.ts';
+import type { PredictedRow, PredictionScore } from './prediction.ts';
 import { usageOf } from './usage-of.ts';
 
 /**
- * Asks a trained network about new data: a file, or a folder of them.
+ * Runs inference on a file, a folder, or samples in memory.
  *
- * @param take gets what it says, sample by sample
- * @throws FILE_INVALID, DATA_MISSING, DATA_CORRUPT where these are no data for it
+ * @param take called with each sample's result, in order
+ * @throws FILE_INVALID, DATA_MISSING, or DATA_CORRUPT if the data do not fit the model
  */
 export async function predict(
   container: Container,
-  path: string,
-  tensorflowFolder: string,
+  source: string | MemorySamples,
+  openCompute: OpenCompute,
   take: (row: PredictedRow) => void,
 ): Promise<PredictionScore & { readonly backend: BackendName }> {
   const { topology } = container.model;
@@ -35,14 +34,16 @@ export async function predict(
   const units = usage.task === 'regression' ? { scale: scale.map(({ deviation }) => deviation) } : {};
   const task = taskOf({ name: usage.task, ...units });
   const parameters = parametersOf(container);
-  const samples = input.kind === 'text' ? null : await openNewSamples(usage, path, nodeDisk);
-  const compute = await createCompute({ topology, task, backend: null, tensorflowFolder, probe: probeBackend });
-  const network = { compute, parameters, ...modelSpecOf(topology) };
+  let samples = null;
+  if (typeof source !== 'string') samples = await memorySamples(usage, source, nodeDisk);
+  else if (input.kind !== 'text') samples = await openSamples(usage, source, nodeDisk);
+  const compute = await openCompute(topology, task);
+  const model = { compute, parameters, ...modelSpecOf(topology) };
   const { backend } = compute;
   try {
-    if (samples !== null) return { ...(await predictSamples(network, samples, { usage, task }, take)), backend };
+    if (samples !== null) return { ...(await predictSamples(model, samples, { usage, task }, take)), backend };
     const tokenizer = tokenizerOf((input as TextInput).tokens);
-    return { ...(await predictTexts(network, tokenizer, path, take)), backend };
+    return { ...(await predictTexts(model, tokenizer, source as string, take)), backend };
   } finally {
     compute.dispose();
   }
@@ -51,21 +52,20 @@ export async function predict(
 type Input = Usage['preparation']['input'];
 type TextInput = Input & { readonly kind: 'text' };
 
-/** Throws FILE_INVALID where a file says other than its network is. */
+/** Throws FILE_INVALID if the preprocessing stored in a model file does not match the model's shapes. */
 function requireFit({ model }: Container, { preparation: { input } }: Usage): void {
   const { inputShape, outputShape } = modelSpecOf(model.topology);
-  const [taken, said] =
-    input.kind === 'text'
-      ? [outputShape.at(-1)!, tokenizerOf(input.tokens).vocabulary]
-      : [entriesOf(inputShape), sizeOf(input)];
-  if (taken === said) return;
-  const problem = `says ${said} ${input.kind === 'text' ? 'tokens' : 'inputs'} where the network has ${taken}`;
+  const isText = input.kind === 'text';
+  const actual = isText ? outputShape.at(-1)! : entriesOf(inputShape);
+  const declared = isText ? tokenizerOf(input.tokens).vocabulary : sizeOf(input);
+  if (actual === declared) return;
+  const problem = `the file declares ${declared} ${isText ? 'tokens' : 'inputs'}, but its model has ${actual}`;
   throw new MurmurError({
     code: 'FILE_INVALID',
     file: model.name,
     field: 'usage',
     problem,
-    hint: 'have a peer write it anew',
+    hint: 'use an unmodified model file from the run',
   });
 }
 

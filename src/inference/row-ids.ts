@@ -1,6 +1,6 @@
 import { isIdName } from '../data/tables/row-index.ts';
 import type { TableRows } from '../data/tables/table-rows.ts';
-import type { SampleIds } from './new-samples.ts';
+import type { SampleIds } from './samples.ts';
 
 /** Every cell of a candidate is kept in memory. */
 const MAX_CANDIDATES = 4;
@@ -8,15 +8,15 @@ const MAX_CANDIDATES = 4;
 export interface RowsWithIds {
   /** Includes blank rows, so that row numbers match the file. */
   readonly rows: TableRows;
-  /** The column that identifies the rows that have been read, exactly as it is written. */
+  /** Returns the ID column of the rows read so far, with its cells unchanged. */
   ids(): SampleIds | undefined;
 }
 
 /**
- * Collects a table's ID column while its rows are read: a column named like an ID, or else the saved row index. A column whose
- * values are all different is preferred.
+ * Collects a table's ID column while its rows are read: a column named like an ID, or else the saved row index. A
+ * column with unique values is preferred.
  *
- * @param isData whether the model reads or predicts the column at a position
+ * @param isData whether the column at a position is an input or the target
  */
 export function withRowIds(rows: TableRows, isData: (position: number) => boolean): RowsWithIds {
   const { names, indexColumns = [] } = rows;
@@ -24,7 +24,7 @@ export function withRowIds(rows: TableRows, isData: (position: number) => boolea
   const candidates = [...new Set([...named, ...indexColumns])]
     .filter((at) => !isData(at))
     .slice(0, MAX_CANDIDATES)
-    // A column without a header goes by its number.
+    // A column without a header is named by its number.
     .map((at) => ({ at, name: names[at] === `${at + 1}` ? 'index' : names[at]!, values: [] as string[] }));
   const read: TableRows['read'] = (take) =>
     rows.read(

@@ -3,10 +3,12 @@ import type { Container } from '../formats/mur/container.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 
-/** What CIFAR-10's pictures have; a square of grey pixels comes to it nowhere. */
+/** The size of a flattened CIFAR-10 image. It is not a square number, so it cannot be a grayscale image. */
 const FLAT_COLOR = 3072;
 
-/** How a network is asked: as its file says or, where that says nothing, as MNIST, CIFAR-10 and generated digits are. */
+/**
+ * Returns a model's task and preprocessing. A file that stores none gets those of MNIST, CIFAR-10 and generated digits.
+ */
 export function usageOf({ usage, model }: Pick<Container, 'usage' | 'model'>): Usage {
   if (usage !== undefined) return usage;
   const { inputShape, outputShape } = modelSpecOf(model.topology);
@@ -17,7 +19,7 @@ export function usageOf({ usage, model }: Pick<Container, 'usage' | 'model'>): U
   return { task: 'classification', preparation: { input, outputs: names } };
 }
 
-/** Null where a sample is no picture. */
+/** Returns the image shape that an input shape stands for, or null if the input is not an image. */
 function sidesOf(inputShape: readonly number[]): readonly number[] | null {
   const [first, , channels] = inputShape;
   if (inputShape.length === 3) return channels === 1 || channels === 3 ? inputShape : null;

@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest';
+import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
 import type { Preparation } from '../../../src/data/preparation.ts';
 import { tokenizerOf } from '../../../src/data/text/tokens.ts';
 import type { Container } from '../../../src/formats/mur/container.ts';
-import { drawToken, generateText, spell, type WritingOptions } from '../../../src/inference/generate.ts';
+import { decodeStream, type GenerationSettings, generateText, sampleToken } from '../../../src/inference/generate.ts';
+import type { OpenCompute } from '../../../src/inference/predict-samples.ts';
 import { modelSpecOf } from '../../../src/models/model-spec.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { failureOf } from '../../support/failures.ts';
@@ -29,10 +31,12 @@ const text: Preparation = {
   outputs: null,
 };
 
-async function write(from: Container, options: Partial<WritingOptions>): Promise<string[]> {
+const openCompute: OpenCompute = (topology) => createCompute({ topology, backend: null });
+
+async function write(from: Container, options: Partial<GenerationSettings>): Promise<string[]> {
   const pieces: string[] = [];
   const all = { prompt: 'a', length: 6, seed: 1, temperature: 0, ...options };
-  for await (const piece of generateText(from, all, '/nowhere')) pieces.push(piece);
+  for await (const piece of generateText(from, all, openCompute)) pieces.push(piece);
   return pieces;
 }
 
@@ -65,7 +69,8 @@ test('a character of several tokens comes whole, and one that never ends does no
   const tokens = [...Array.from(tokenizer.encode('the 漢!')), 0xe6, 0xe6, 0xe6, 0xe6, 0x21];
   const pieces: string[] = [];
   const next = tokens.values();
-  for await (const piece of spell(tokenizer, [0], tokens.length, async () => next.next().value!)) pieces.push(piece);
+  for await (const piece of decodeStream(tokenizer, [0], tokens.length, async () => next.next().value!))
+    pieces.push(piece);
   expect(pieces.slice(0, 4)).toEqual(['the', ' ', '漢', '!']);
   expect(pieces.join('')).toMatch(/^the 漢!\u{FFFD}+!$/u);
 });
@@ -74,9 +79,9 @@ test('tokens are drawn as often as the outputs say', () => {
   const random = seededRandom(1);
   const outputs = Float32Array.of(Math.log(1), Math.log(2), Math.log(1), -1000);
   const counts = [0, 0, 0, 0];
-  for (let draw = 0; draw < 4000; draw++) counts[drawToken(outputs, 1, random)]!++;
+  for (let draw = 0; draw < 4000; draw++) counts[sampleToken(outputs, 1, random)]!++;
   for (const [token, share] of [0.25, 0.5, 0.25, 0].entries()) {
     expect(Math.abs(counts[token]! / 4000 - share)).toBeLessThan(0.03);
   }
-  expect(drawToken(outputs, 0.01, random)).toBe(1);
+  expect(sampleToken(outputs, 0.01, random)).toBe(1);
 });

@@ -9,49 +9,49 @@ import { LeftOut } from '../data/images/skipped-files.ts';
 import { textFinder } from '../data/tables/table-samples.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import type { Disk } from '../support/disk.ts';
-import type { NewSamples, SampleIds } from './new-samples.ts';
-import { type PicturesInput, pixelWriter, whiteIn } from './pixel-writer.ts';
+import { type PicturesInput, pixelWriter, whiteLevel } from './pixel-writer.ts';
+import type { InputSamples, SampleIds } from './samples.ts';
 
-/** As many as a data set may have. */
+/** The same limit as for a training data set. */
 const MAX_FILES = 4_000_000;
-/** The first pictures tell what white is. */
-const LOOKED_AT = 16;
+/** The number of images that are inspected to decide whether pixels range up to 1 or up to 255. */
+const INSPECTED_IMAGES = 16;
 
-export interface PicturePlace {
+export interface ImageLocation {
   /** The encoded image, if it is embedded in a table. */
   readonly content?: Uint8Array;
   readonly folder: string;
   readonly name: string;
-  /** From the folder on that was asked about. */
+  /** The path relative to the input folder. */
   readonly path: string;
-  /** That of the folder which it lies in. */
+  /** The name of the parent folder, which is used as the label. */
   readonly className: string | null;
 }
 
 export interface ImageList {
-  readonly images: readonly PicturePlace[];
+  readonly images: readonly ImageLocation[];
   readonly ids: SampleIds;
 }
 
-/** An image file, or the images in and below a folder. Folders that are named after classes give the labels. */
+/** Lists an image file, or all images below a folder. Subfolders that are named after classes provide the labels. */
 export async function imageFiles(path: string, disk: Disk): Promise<ImageList> {
-  const images = (await picturesIn(path, disk)) ?? [{ folder: '', name: path, path, className: null }];
+  const images = (await listImages(path, disk)) ?? [{ folder: '', name: path, path, className: null }];
   return { images, ids: { name: 'file', values: images.map((image) => image.path) } };
 }
 
 /** Decodes and scales images as in training. */
-export async function newPictures(
+export async function imageSamples(
   { preparation }: Usage,
   input: PicturesInput,
   { images: files, ids }: ImageList,
   disk: Disk,
-): Promise<NewSamples> {
+): Promise<InputSamples> {
   const classOf = textFinder(preparation.outputs ?? []);
   const decode = await pictureDecoder();
   const leftOut = new LeftOut();
   const open = openerOf(disk, decode, input);
-  const looked = files.slice(0, LOOKED_AT).map((file) => open(file, new LeftOut())?.pixels ?? []);
-  const write = pixelWriter(input, whiteIn(looked));
+  const looked = files.slice(0, INSPECTED_IMAGES).map((file) => open(file, new LeftOut())?.pixels ?? []);
+  const write = pixelWriter(input, whiteLevel(looked));
   const [height, width, channels] = input.shape;
   return {
     count: files.length,
@@ -73,13 +73,13 @@ export async function newPictures(
 }
 
 function openerOf(disk: Disk, decode: DecodePicture, rendering: PicturesInput) {
-  return (file: PicturePlace, leftOut: LeftOut) =>
+  return (file: ImageLocation, leftOut: LeftOut) =>
     openPicture({ ...file, label: 0 }, { disk, decode, leftOut, rendering });
 }
 
-/** In the order of their names, numbers by their size. Null where the path is no folder. */
-async function picturesIn(root: string, disk: Disk): Promise<PicturePlace[] | null> {
-  const found: PicturePlace[] = [];
+/** Lists the images below a folder in natural sort order. Returns null if the path is not a folder. */
+async function listImages(root: string, disk: Disk): Promise<ImageLocation[] | null> {
+  const found: ImageLocation[] = [];
   const visit = async (folder: string, path: string, className: string | null): Promise<boolean> => {
     const entries = await disk.list(folder, MAX_FILES - found.length);
     const order = new Intl.Collator('en', { numeric: true });

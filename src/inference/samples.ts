@@ -1,15 +1,15 @@
-/** Data that a network is asked about. */
-export interface NewSamples {
+/** Input samples for inference. */
+export interface InputSamples {
   readonly count: number;
-  /** Of a file, or the number of a row. */
+  /** Returns a sample's file name or row number. */
   name(index: number): string;
-  /** What identifies samples in CSV output. Without it they go by `name`, as rows. */
+  /** The IDs for CSV output. The default is `name`, under the header `row`. */
   readonly ids?: SampleIds | undefined;
-  /** Writes a sample as the network takes it; false where it is broken. */
+  /** Writes a preprocessed sample into a batch. Returns false if the sample is empty or unreadable. */
   read(index: number, into: Float32Array, offset: number): boolean;
-  /** What the data say is right of it, as tasks take it; null where they say nothing. */
+  /** Returns a sample's target in the task's encoding, or null if it has none. */
   right(index: number): readonly number[] | null;
-  /** What was left out, a line each; it grows as samples are read. */
+  /** Notes on skipped data. The list grows as samples are read. */
   readonly notes: readonly string[];
   /** Values that do not fit what the model was trained on. */
   readonly warnings?: readonly string[];

@@ -7,30 +7,35 @@ import { targetReader } from '../data/tables/table-target.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import type { Disk } from '../support/disk.ts';
 import { MurmurError } from '../support/errors.ts';
-import { openNewArray, rightInArray } from './new-arrays.ts';
-import type { NewSamples } from './new-samples.ts';
-import { type PicturesInput, pixelWriter, whiteIn } from './pixel-writer.ts';
+import { arrayTargets, openSampleArray } from './array-samples.ts';
+import { type PicturesInput, pixelWriter, whiteLevel } from './pixel-writer.ts';
 import { withRowIds } from './row-ids.ts';
+import type { InputSamples } from './samples.ts';
 
 const LABEL_NAMES = /^(label|target|class|y|digit)$/i;
 const POINT = { kind: 'number', decimal: '.' } as const;
 const BRIGHTEST = 255;
 
-/** Pictures one behind the other in memory. */
+/** Decoded images, stored contiguously. */
 interface Pixels {
   readonly file: string;
   readonly values: ArrayLike<number>;
-  /** Sides of one. */
+  /** The shape of one image. */
   readonly shape: readonly number[];
-  readonly right: NewSamples['right'];
+  readonly right: InputSamples['right'];
   readonly notes: readonly string[];
 }
 
-/** Pictures in an array of NumPy's. */
-export async function pixelsInArray(usage: Usage, input: PicturesInput, path: string, disk: Disk): Promise<NewSamples> {
-  const { samples, targets, notes } = await openNewArray(path, disk, input.shape);
+/** Opens images in a NumPy file. */
+export async function pixelsInArray(
+  usage: Usage,
+  input: PicturesInput,
+  path: string,
+  disk: Disk,
+): Promise<InputSamples> {
+  const { samples, targets, notes } = await openSampleArray(path, disk, input.shape);
   const { shape, values } = samples;
-  const right = rightInArray(targets, usage);
+  const right = arrayTargets(targets, usage);
   return samplesOf(input, {
     file: path,
     values: values as NpyArray['values'] & ArrayLike<number>,
@@ -40,19 +45,19 @@ export async function pixelsInArray(usage: Usage, input: PicturesInput, path: st
   });
 }
 
-/** Pictures in an IDX file. */
-export async function pixelsInIdx(input: PicturesInput, path: string, disk: Disk): Promise<NewSamples> {
+/** Opens images in an IDX file. */
+export async function pixelsInIdx(input: PicturesInput, path: string, disk: Disk): Promise<InputSamples> {
   const { shape, bytes } = parseIdx(path, (await disk.read(path, MAX_IDX_BYTES))!, 3);
   return samplesOf(input, { file: path, values: bytes, shape: shape.slice(1), right: () => null, notes: [] });
 }
 
-/** Pictures in a table with a column for each pixel, and perhaps one for what they show. */
+/** Opens images in a table with one column per pixel and an optional label column. */
 export async function pixelsInTable(
   usage: Usage,
   input: PicturesInput,
   files: readonly string[],
   disk: Disk,
-): Promise<NewSamples> {
+): Promise<InputSamples> {
   const path = files[0]!;
   const { rows, ids } = withRowIds(await openShards(disk, files), () => false);
   const size = input.shape.reduce((product, side) => product * side, 1);
@@ -68,8 +73,8 @@ export async function pixelsInTable(
     at !== labelAt && name !== rowIds?.name && !rows.indexColumns?.includes(at);
   const pixels = table.columns.filter(({ name }, at) => isPixel(name, at));
   if (pixels.length !== size) {
-    const problem = `are ${names.length}, and the network takes pictures of ${input.shape.join(' x ')}`;
-    throw unfit(path, 'columns', problem, `give a column for each of the ${size} pixels, or pictures as PNG files`);
+    const problem = `the table has ${names.length} columns, but the model expects images of ${input.shape.join(' x ')}`;
+    throw unfit(path, 'columns', problem, `provide one column for each of the ${size} pixels, or pass PNG files`);
   }
   const { length: count } = table.rows.test;
   const values = new Float32Array(count * size);
@@ -88,26 +93,26 @@ export async function pixelsInTable(
   const classes = [...(usage.preparation.outputs ?? [])];
   const placeIn = label && targetReader(table, label, { classes, scale: null });
   const right = (row: number) => (placeIn && placeIn(row) >= 0 ? [placeIn(row)] : null);
-  const notes = [...rows.notes, ...(blank.size > 0 ? [`left out: ${blank.size} rows without a value`] : [])];
+  const notes = [...rows.notes, ...(blank.size > 0 ? [`skipped ${blank.size} empty rows`] : [])];
   const samples = samplesOf(input, { file: path, values, shape: [size], right, notes });
   return { ...samples, ids: rowIds, read: (row, into, offset) => !blank.has(row) && samples.read(row, into, offset) };
 }
 
-function samplesOf(input: PicturesInput, { file, values, shape, right, notes }: Pixels): NewSamples {
+function samplesOf(input: PicturesInput, { file, values, shape, right, notes }: Pixels): InputSamples {
   const [height, width, channels] = input.shape;
   const size = height * width * channels;
   const fits = [[height, width, channels], [size], ...(channels === 1 ? [[height, width]] : [])];
   const isPlanar = shape.join() === [channels, height, width].join();
   if (!isPlanar && !fits.some((each) => each.join() === shape.join())) {
-    const problem = `have ${shape.join(' x ')} pixels, and the network takes ${input.shape.join(' x ')}`;
-    throw unfit(file, 'pictures', problem, 'save them in that size, or as PNG files, which are resized here');
+    const problem = `the images are ${shape.join(' x ')}, but the model expects ${input.shape.join(' x ')}`;
+    throw unfit(file, 'images', problem, 'resize them, or pass PNG files, which are resized automatically');
   }
   for (let at = 0; at < values.length; at++) {
     if (values[at]! >= 0 && values[at]! <= BRIGHTEST) continue;
-    const hint = `write them from 0 (black) to ${BRIGHTEST} (white), or to 1`;
-    throw unfit(file, 'pixels', `${values[at]} is among them`, hint);
+    const hint = `scale the pixels from 0 (black) to either 1 or ${BRIGHTEST} (white)`;
+    throw unfit(file, 'pixels', `the value ${values[at]} is out of range`, hint);
   }
-  const write = pixelWriter(input, whiteIn([values]), isPlanar && channels > 1);
+  const write = pixelWriter(input, whiteLevel([values]), isPlanar && channels > 1);
   return {
     count: values.length / size,
     name: (index) => `${index + 1}`,

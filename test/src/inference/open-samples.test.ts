@@ -6,8 +6,8 @@ import { digitsDataset } from '../../../src/data/builtin/digits.ts';
 import { type Dataset, readTargets, sampleSize } from '../../../src/data/dataset.ts';
 import { loadDataset } from '../../../src/data/load.ts';
 import type { Usage } from '../../../src/formats/mur/usage.ts';
-import type { NewSamples } from '../../../src/inference/new-samples.ts';
-import { openNewSamples } from '../../../src/inference/open-new-samples.ts';
+import { openSamples } from '../../../src/inference/open-samples.ts';
+import type { InputSamples } from '../../../src/inference/samples.ts';
 import { usageOf } from '../../../src/inference/usage-of.ts';
 import { topologyOf } from '../../../src/models/zoo.ts';
 import { nodeDisk } from '../../../src/support/disk.ts';
@@ -23,11 +23,11 @@ type Files = Readonly<Record<string, Uint8Array | string>>;
 const learn = (kind: string, files: Files) =>
   loadDataset({ kind, path: '/data', train: null, test: null }, 1, { disk: memoryDisk(files), cacheFolder: '' });
 const ask = (usage: Usage, name: string, content: Uint8Array | string) =>
-  openNewSamples(usage, `/data/${name}`, memoryDisk({ [name]: content }));
+  openSamples(usage, `/data/${name}`, memoryDisk({ [name]: content }));
 const usageIn = ({ task, preparation }: Dataset): Usage => ({ task, preparation: preparation! });
 
 /** Inputs, and what is right, of each sample. */
-function allOf(samples: NewSamples, size: number) {
+function allOf(samples: InputSamples, size: number) {
   return Array.from({ length: samples.count }, (_, index) => {
     const row = new Float32Array(size);
     expect(samples.read(index, row, 0)).toBe(true);
@@ -76,7 +76,7 @@ describe('digits are to a network what they were in training, to the bit,', () =
 
   test('from pictures, whose folders say what they show', async () => {
     await writeFile(join(folder, 'test/broken.png'), 'no picture');
-    const samples = await openNewSamples(usage, join(folder, 'test'), nodeDisk);
+    const samples = await openSamples(usage, join(folder, 'test'), nodeDisk);
     const [row, wanted] = [new Float32Array(784), judgedBy(digits)];
     expect(samples.count).toBe(31);
     for (let index = 0; index < samples.count; index++) {
@@ -85,7 +85,7 @@ describe('digits are to a network what they were in training, to the bit,', () =
       if (name !== 'broken.png') expect({ row, right: samples.right(index) }).toEqual(wanted[Number(name.slice(2, 7))]);
     }
     expect(samples.notes).toEqual([expect.stringContaining('broken.png')]);
-    const one = await openNewSamples(usage, join(folder, 'test', samples.name(3)), nodeDisk);
+    const one = await openSamples(usage, join(folder, 'test', samples.name(3)), nodeDisk);
     expect([one.count, one.right(0)]).toEqual([1, null]);
   });
 });
@@ -133,7 +133,7 @@ describe('rows of a table', () => {
     expect(lacking.message).toMatch(/^\/data\/new.csv: columns: there is no color among weight, price; give [^\n]+$/);
     const picture = await failureOf(ask(usage, 'a.png', Uint8Array.of(0x89, 0x50, 0x4e, 0x47, 0)), 'DATA_CORRUPT');
     expect(picture.message).toMatch(/is a picture; give a table .* with the columns weight, color, price$/);
-    await failureOf(openNewSamples(usage, '/nowhere', memoryDisk({})), 'DATA_MISSING');
+    await failureOf(openSamples(usage, '/nowhere', memoryDisk({})), 'DATA_MISSING');
   });
 });
 

@@ -1,14 +1,14 @@
 import type { Usage } from '../formats/mur/usage.ts';
 import type { Scores } from '../tasks/metrics.ts';
 
-/** What a network says of a sample, and what the data do where they hold it. */
+/** The model's answer for one sample. `right` is the true target, if the data include it. */
 export type Answer =
   | { readonly class: string; readonly certainty: number; readonly right?: string }
-  /** Those that hold rather than not, with how certain that is. */
+  /** The labels with a probability above 0.5, and their probabilities. */
   | { readonly labels: Readonly<Record<string, number>>; readonly right?: readonly string[] }
-  /** By column, in the user's units. */
+  /** The predicted value of each target column, in the column's original units. */
   | { readonly values: Readonly<Record<string, number>>; readonly right?: Readonly<Record<string, number>> }
-  /** Of a text: what comes next, and how well the network knows its language; null where it is too short to tell. */
+  /** The most likely next token, and the model's loss on the text (null if the text has fewer than two tokens). */
   | { readonly next: string; readonly certainty: number; readonly loss: number | null };
 
 export type Prediction = { readonly name: string } & Answer;
@@ -18,27 +18,28 @@ export interface PredictedRow {
   /** The name of the table's ID column, or `row` or `file`. */
   readonly idName: string;
   readonly id: string;
+  /** The file name or row number. */
+  readonly name: string;
   /** Null for a sample that was skipped, such as a blank row or a broken image. */
   readonly prediction: Prediction | null;
   /** The model's raw outputs. Empty for texts and skipped samples. */
   readonly outputs: Float32Array;
 }
 
-/** How good a network was, where the data say what is right. */
+/** The model's metrics on the samples that have a target. */
 export interface PredictionScore extends Partial<Scores> {
-  /** So many that do; of texts these are tokens. */
+  /** The number of samples that have a target. For text, the number of tokens. */
   readonly scored: number;
-  /** What was left out, or may have been meant otherwise. */
+  /** Notes on skipped samples and on how the data were interpreted. */
   readonly notes: readonly string[];
   /** Values that do not fit what the model was trained on. */
   readonly warnings: readonly string[];
 }
 
 /**
- * Puts outputs into words.
+ * Converts one sample's raw outputs to class names, labels or unscaled values.
  *
- * @param outputs of one sample
- * @param right as the task takes it
+ * @param right the sample's target in the task's encoding, or null if unknown
  */
 export function answerOf({ task, preparation }: Usage, outputs: Float32Array, right: readonly number[] | null): Answer {
   const { outputs: names, scale = [] } = preparation;
@@ -58,7 +59,7 @@ export function answerOf({ task, preparation }: Usage, outputs: Float32Array, ri
     const labels = holding(outputs).map((at) => [nameOf(at), labelProbability(outputs[at]!)] as const);
     return { labels: Object.fromEntries(labels), ...(right && { right: holding(right).map(nameOf) }) };
   }
-  const { place, certainty } = likeliest(outputs);
+  const { place, certainty } = topClass(outputs);
   return { class: nameOf(place), certainty, ...(right && { right: nameOf(right[0]!) }) };
 }
 
@@ -66,8 +67,8 @@ export function labelProbability(logit: number): number {
   return 1 / (1 + Math.exp(-logit));
 }
 
-/** The largest of some logits, and its probability. */
-export function likeliest(logits: Float32Array): { place: number; certainty: number } {
+/** Returns the index of the largest logit and its softmax probability. */
+export function topClass(logits: Float32Array): { place: number; certainty: number } {
   const highest = logits.reduce((highest, logit) => Math.max(highest, logit));
   const total = logits.reduce((sum, logit) => sum + Math.exp(logit - highest), 0);
   return { place: logits.indexOf(highest), certainty: 1 / total };

@@ -12,31 +12,41 @@ import { valueWarnings } from '../data/tables/value-warnings.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import type { Disk } from '../support/disk.ts';
 import { isFailure, MurmurError } from '../support/errors.ts';
-import type { NewSamples } from './new-samples.ts';
 import { withRowIds } from './row-ids.ts';
+import type { InputSamples } from './samples.ts';
 
-/** Rows of a table that has the columns which the network learned from, in any order, and perhaps the one that it says. */
-export async function newRows(
-  { preparation }: Usage,
+/** Opens a table that has the model's input columns, in any order, and optionally its target column. */
+export async function tableSamples(
+  usage: Usage,
   input: TablePreparation,
   files: readonly string[],
   disk: Disk,
-): Promise<NewSamples> {
+): Promise<InputSamples> {
+  return rowSamples(usage, input, files[0]!, await openRows(input, files, disk));
+}
+
+/** Encodes table rows as in training. `file` names their source in errors. */
+export async function rowSamples(
+  { preparation }: Usage,
+  input: TablePreparation,
+  file: string,
+  given: TableRows,
+): Promise<InputSamples> {
   // A model that was trained on the indices of a Hugging Face ClassLabel gets indices instead of names.
-  const opened = withLabelIndices(await openRows(input, files, disk), (column, names) =>
+  const opened = withLabelIndices(given, (column, names) =>
     column === input.target
       ? !names.some((name) => preparation.outputs?.includes(name))
       : input.columns.some(({ name, kind }) => name === column && kind === 'number'),
   );
   const dataColumn = columnFinder([...input.columns, { name: input.target }]);
   const { rows, ids } = withRowIds(opened, (at) => dataColumn(opened.names[at]!) !== null);
-  const table = await readColumns(files[0]!, rows, {
+  const table = await readColumns(file, rows, {
     target: null,
     wanted: { train: 0, test: null },
     next: () => 'test',
   });
   const write = rowWriter(table, input);
-  const { valueIn, notes } = rightIn(table, input.target, preparation);
+  const { valueIn, notes } = tableTargets(table, input.target, preparation);
   const tableColumn = columnFinder(table.columns);
   const used = input.columns.map(({ name }) => tableColumn(name)!);
   const others = rows.names.filter((name, at) => dataColumn(name) === null && !rows.indexColumns?.includes(at));
@@ -58,8 +68,8 @@ export async function newRows(
     },
     notes: [
       ...opened.notes,
-      ...(others.length > 0 ? [`not looked at: ${others.join(', ')}`] : []),
-      ...(empty > 0 ? [`left out: ${empty} rows without a value`] : []),
+      ...(others.length > 0 ? [`ignored columns: ${others.join(', ')}`] : []),
+      ...(empty > 0 ? [`skipped ${empty} empty rows`] : []),
       ...notes,
     ],
   };
@@ -74,14 +84,15 @@ async function openRows(
     return await openShards(disk, files);
   } catch (error) {
     if (columns.length > 1 || !isFailure(error, 'DATA_CORRUPT')) throw error;
-    // Nothing tells one column from a text.
-    const hint = `add a column ${target} beside ${columns[0]!.name}, which may be empty`;
-    throw new MurmurError({ code: 'DATA_CORRUPT', file: files[0]!, field: 'the lines', problem: 'are no table', hint });
+    // A file with a single column cannot be distinguished from plain text.
+    const hint = `add a column ${target} next to ${columns[0]!.name} (its cells may be empty)`;
+    const problem = 'a single column is not recognized as a table';
+    throw new MurmurError({ code: 'DATA_CORRUPT', file: files[0]!, field: 'columns', problem, hint });
   }
 }
 
-/** What a column says that the network does, too; null where there is none, or an empty one. */
-function rightIn(table: ReadColumns, name: string, { outputs, scale = [] }: Usage['preparation']) {
+/** Returns a reader of the target column (null if the table has none) and a note on targets that cannot be scored. */
+function tableTargets(table: ReadColumns, name: string, { outputs, scale = [] }: Usage['preparation']) {
   const column = columnNamed(table.columns, name);
   const [numbers] = scale;
   if (column === null) return { valueIn: null, notes: [] };

@@ -2,57 +2,58 @@ import { pictureFormat, SUPPORTED_FORMATS } from '../data/images/image-formats.t
 import type { Usage } from '../formats/mur/usage.ts';
 import type { Disk } from '../support/disk.ts';
 import { MurmurError } from '../support/errors.ts';
+import { arraySamples } from './array-samples.ts';
 import { arrayFileIn, tableFilesIn } from './folder-files.ts';
 import { imageRows } from './image-rows.ts';
-import { numbersIn } from './new-arrays.ts';
-import { imageFiles, newPictures } from './new-images.ts';
-import { pixelsInArray, pixelsInIdx, pixelsInTable } from './new-pixels.ts';
-import { newRows } from './new-rows.ts';
-import type { NewSamples } from './new-samples.ts';
+import { imageFiles, imageSamples } from './image-samples.ts';
+import { pixelsInArray, pixelsInIdx, pixelsInTable } from './pixel-samples.ts';
 import type { PicturesInput } from './pixel-writer.ts';
+import type { InputSamples } from './samples.ts';
+import { tableSamples } from './table-samples.ts';
 
-type Content = 'folder' | 'picture' | 'arrays' | 'idx' | 'other';
+type Content = 'folder' | 'image' | 'arrays' | 'idx' | 'other';
 
 const HEAD_BYTES = 16;
 
 /**
- * Opens data for a network that does not write text.
+ * Opens a file or folder of samples for any model except a language model.
  *
- * @throws DATA_MISSING, DATA_CORRUPT where they are none that this network takes, with what it does
+ * @throws DATA_MISSING, or DATA_CORRUPT if the data do not fit the model
  */
-export async function openNewSamples(usage: Usage, path: string, disk: Disk): Promise<NewSamples> {
+export async function openSamples(usage: Usage, path: string, disk: Disk): Promise<InputSamples> {
   const samples = await openAs(usage, path, disk);
   if (samples.count > 0) return samples;
-  const hint = 'give at least one sample';
-  throw new MurmurError({ code: 'DATA_CORRUPT', file: path, field: 'content', problem: 'holds no samples', hint });
+  const hint = 'provide at least one sample';
+  throw new MurmurError({ code: 'DATA_CORRUPT', file: path, field: 'content', problem: 'found no samples', hint });
 }
 
-async function openAs(usage: Usage, path: string, disk: Disk): Promise<NewSamples> {
+async function openAs(usage: Usage, path: string, disk: Disk): Promise<InputSamples> {
   const { input } = usage.preparation;
   const content = await contentOf(path, disk);
   if (input.kind === 'pictures') return openImages(usage, input, { path, content }, disk);
-  if (input.kind === 'numbers' && content === 'arrays') return numbersIn(usage, input, path, disk);
-  if (input.kind === 'table' && content === 'other') return newRows(usage, input, [path], disk);
+  if (input.kind === 'numbers' && content === 'arrays') return arraySamples(usage, input, path, disk);
+  if (input.kind === 'table' && content === 'other') return tableSamples(usage, input, [path], disk);
   if (input.kind === 'table' && content === 'folder') {
     const files = await tableFilesIn(path, disk);
-    if (files !== null) return fromFolder(await newRows(usage, input, files, disk), path, files);
+    if (files !== null) return fromFolder(await tableSamples(usage, input, files, disk), path, files);
   }
   if (input.kind === 'numbers' && content === 'folder') {
     const file = await arrayFileIn(path, disk);
-    if (file !== null) return fromFolder(await numbersIn(usage, input, file, disk), path, [file]);
+    if (file !== null) return fromFolder(await arraySamples(usage, input, file, disk), path, [file]);
   }
   const found = {
     folder: 'a folder',
-    picture: 'a picture',
-    arrays: "an array of NumPy's",
+    image: 'an image',
+    arrays: 'a NumPy array',
     idx: 'an IDX file',
-    other: 'no array',
+    other: 'a file that is not a NumPy array',
   };
   const hint =
     input.kind === 'table'
-      ? `give a table (CSV, TSV, JSON Lines, Excel or Parquet) with ${listOf(input.columns.map(({ name }) => name))}`
-      : `give an .npy file of samples of ${'shape' in input ? input.shape.join(' x ') : '?'}, or an .npz file with them`;
-  throw new MurmurError({ code: 'DATA_CORRUPT', file: path, field: 'content', problem: `is ${found[content]}`, hint });
+      ? `pass a table (CSV, TSV, JSON Lines, Excel or Parquet) with ${listOf(input.columns.map(({ name }) => name))}`
+      : `pass an .npy or .npz file with samples of shape ${'shape' in input ? input.shape.join(' x ') : '?'}`;
+  const problem = `this model cannot read ${found[content]}`;
+  throw new MurmurError({ code: 'DATA_CORRUPT', file: path, field: 'content', problem, hint });
 }
 
 async function openImages(
@@ -60,24 +61,24 @@ async function openImages(
   input: PicturesInput,
   { path, content }: { readonly path: string; readonly content: Content },
   disk: Disk,
-): Promise<NewSamples> {
+): Promise<InputSamples> {
   const fromTable = async (files: readonly string[]) => {
     const rows = await imageRows(files, disk);
-    return rows === null ? pixelsInTable(usage, input, files, disk) : newPictures(usage, input, rows, disk);
+    return rows === null ? pixelsInTable(usage, input, files, disk) : imageSamples(usage, input, rows, disk);
   };
   if (content === 'arrays') return pixelsInArray(usage, input, path, disk);
   if (content === 'idx') return pixelsInIdx(input, path, disk);
   if (content === 'other') return fromTable([path]);
   const listed = await imageFiles(path, disk);
-  if (listed.images.length > 0) return newPictures(usage, input, listed, disk);
+  if (listed.images.length > 0) return imageSamples(usage, input, listed, disk);
   const files = await tableFilesIn(path, disk);
   if (files !== null) return fromFolder(await fromTable(files), path, files);
-  const hint = `there is no ${SUPPORTED_FORMATS} file and no table in it: name an image, or a folder of them`;
+  const hint = `the folder contains no ${SUPPORTED_FORMATS} file and no table, so pass an image or a folder of images`;
   throw new MurmurError({ code: 'DATA_MISSING', field: 'PATH', path, hint });
 }
 
 /** Adds a note on which files of a folder are read. */
-function fromFolder(samples: NewSamples, folder: string, files: readonly string[]): NewSamples {
+function fromFolder(samples: InputSamples, folder: string, files: readonly string[]): InputSamples {
   const more = files.length > 1 ? ` and ${files.length - 1} more` : '';
   return { ...samples, notes: [`read from ${folder}: ${files[0]}${more}`, ...samples.notes] };
 }
@@ -91,13 +92,13 @@ async function contentOf(path: string, disk: Disk): Promise<Content> {
   const file = await disk.open(path);
   if (file === null) {
     if ((await disk.list(path, 1)) !== null) return 'folder';
-    const hint = 'there is no such file or folder: give its path';
+    const hint = 'check that the file or folder exists';
     throw new MurmurError({ code: 'DATA_MISSING', field: 'PATH', path, hint });
   }
   const head = file.read(0, Math.min(HEAD_BYTES, file.size));
-  // Text has no zero byte, and a table may begin with the column BMI.
-  if (pictureFormat(head) !== undefined && head.includes(0)) return 'picture';
-  // A character for each byte: TextDecoder's latin1 is Windows-1252, which has another one for 0x93.
+  // Require a zero byte, because a table that starts with the column BMI has the signature of a BMP file.
+  if (pictureFormat(head) !== undefined && head.includes(0)) return 'image';
+  // Map each byte to one character. TextDecoder's latin1 is Windows-1252, which would remap 0x93.
   const text = Array.from(head, (byte) => String.fromCharCode(byte)).join('');
   if (text.startsWith('\x93NUMPY') || (text.startsWith('PK') && /\.npz$/i.test(path))) return 'arrays';
   return (head[0] === 0 && head[1] === 0 && head.length > 3) || /idx\d[^/\\]*\.gz$/i.test(path) ? 'idx' : 'other';

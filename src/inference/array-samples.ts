@@ -8,34 +8,35 @@ import type { Usage } from '../formats/mur/usage.ts';
 import type { Disk } from '../support/disk.ts';
 import { MurmurError } from '../support/errors.ts';
 import { arrayWarnings } from './array-warnings.ts';
-import type { NewSamples } from './new-samples.ts';
+import type { InputSamples } from './samples.ts';
 
-/** Of a file with several, those that a network has not learned from come first. */
+/** The splits of an `.npz` file in order of preference: held-out data come first. */
 const PARTS = ['test', 'validation', null, 'train'] as const;
 
 const NPY_NAME = /\.npy$/i;
 const MAX_SIBLINGS = 10_000;
 
-interface NewArray {
+interface SampleArray {
   readonly samples: NpyArray;
-  /** What is right of each, where the file says so. */
+  /** The samples' targets, or null if there are none. */
   readonly targets: NpyArray | null;
   readonly notes: readonly string[];
 }
 
-/** Numbers in an array of NumPy's. */
-export async function numbersIn(
+/** Opens numeric samples in a NumPy file. */
+export async function arraySamples(
   usage: Usage,
   input: NumbersPreparation,
   path: string,
   disk: Disk,
-): Promise<NewSamples> {
-  const { samples, targets, notes } = await openNewArray(path, disk, input.shape);
+): Promise<InputSamples> {
+  const { samples, targets, notes } = await openSampleArray(path, disk, input.shape);
   const size = sizeOf(input.shape);
   const { shape, values } = samples;
   if (sizeOf(shape.slice(1)) !== size) {
-    const problem = `are ${shape.slice(1).join(' x ') || 'single numbers'}, and the network takes ${input.shape.join(' x ')}`;
-    throw unfit(path, 'samples', problem, 'give an array whose first side counts the samples');
+    const given = shape.slice(1).join(' x ') || 'a scalar';
+    const problem = `each sample is ${given}, but the model expects ${input.shape.join(' x ')}`;
+    throw unfit(path, 'samples', problem, 'pass an array whose first dimension is the batch dimension');
   }
   return {
     count: shape[0]!,
@@ -44,24 +45,26 @@ export async function numbersIn(
       writeNumbers(values as ArrayLike<number>, index * size, input, into, offset);
       return true;
     },
-    right: rightInArray(targets, usage),
+    right: arrayTargets(targets, usage),
     notes,
     warnings: arrayWarnings(path, values as ArrayLike<number>, input),
   };
 }
 
-/** The samples of a file, with what is right of them. A single one may lack the side that counts them. */
-export async function openNewArray(path: string, disk: Disk, sampleShape: readonly number[]): Promise<NewArray> {
+/** Reads the samples in a NumPy file and their targets. A single sample may omit the batch dimension. */
+export async function openSampleArray(path: string, disk: Disk, sampleShape: readonly number[]): Promise<SampleArray> {
   const all = (await openArrays(disk, path, stemOf(path))).map((array) => ({
     array,
     role: arrayRole(array.name),
   }));
   const samples = all.filter(({ role }) => all.length === 1 || role.holds !== 'targets');
   const [chosen] = PARTS.flatMap((part) => samples.filter(({ role }) => role.part === part));
-  if (chosen === undefined) throw unfit(path, 'arrays', 'are none', 'save the samples with numpy.save');
+  if (chosen === undefined) throw unfit(path, 'arrays', 'the file has no samples', 'save them with numpy.save');
   const read = async ({ array }: { readonly array: StoredArray }) => array.read(array.shape[0] ?? 0);
   const found = await read(chosen);
-  if (typeof found.values[0] === 'string') throw unfit(path, chosen.array.name, 'has texts', 'give numbers');
+  if (typeof found.values[0] === 'string') {
+    throw unfit(path, chosen.array.name, 'the array contains strings', 'pass a numeric array');
+  }
   const { shape } = found;
   const isSingle = shape[0] !== 1 && sizeOf(shape) === sizeOf(sampleShape);
   const inFile = all.find(({ role }) => role.holds === 'targets' && role.part === chosen.role.part);
@@ -73,7 +76,7 @@ export async function openNewArray(path: string, disk: Disk, sampleShape: readon
     samples: isSingle ? { ...found, shape: [1, ...shape] } : found,
     targets: matches ? await read({ array: targets }) : null,
     notes: [
-      ...(others.length > 0 ? [`of ${path} these are looked at: ${chosen.array.name}, not ${others.join(', ')}`] : []),
+      ...(others.length > 0 ? [`${path}: using ${chosen.array.name} and ignoring ${others.join(', ')}`] : []),
       ...(targets === null || matches
         ? []
         : [`not scored: ${targets.name} has ${targets.shape[0] ?? 1} targets for ${count} samples`]),
@@ -81,7 +84,9 @@ export async function openNewArray(path: string, disk: Disk, sampleShape: readon
   };
 }
 
-/** The targets that belong to an `.npy` file by their name, as `y_test.npy` does to `x_test.npy`. Null where there are none. */
+/**
+ * Finds the targets of an `.npy` file by name, such as `y_test.npy` for `x_test.npy`. Returns null if there are none.
+ */
 async function targetsBeside(path: string, disk: Disk): Promise<StoredArray | null> {
   const own = arrayRole(stemOf(path));
   if (own.holds !== 'samples' || !NPY_NAME.test(path)) return null;
@@ -98,8 +103,10 @@ function stemOf(path: string): string {
   return basename(path).replace(/\.np[yz]$/i, '');
 }
 
-/** What an array says is right of each sample, where it says the same as the network. */
-export function rightInArray(targets: NpyArray | null, usage: Usage): NewSamples['right'] {
+/**
+ * Returns a reader of each sample's target. The reader returns null for targets that do not fit the model's outputs.
+ */
+export function arrayTargets(targets: NpyArray | null, usage: Usage): InputSamples['right'] {
   const isClass = usage.task === 'classification';
   const { size, read } = targetsAsIn(usage);
   if (targets === null || (!isClass && sizeOf(targets.shape.slice(1)) !== size)) return () => null;

@@ -1,0 +1,145 @@
+import { resolve } from 'node:path';
+import { allowedPeers } from '../bin/allowed-peers.ts';
+import { FIRST_PORT, hostAddress, launchedPlace, localPlace, threadsOfProcess } from '../bin/launched-place.ts';
+import { readManifest } from '../bin/manifest-file.ts';
+import { givenKey } from '../bin/run-key.ts';
+import type { PeerEvent, PeerReport } from '../peer/events/events.ts';
+import { fillDataCache } from '../peer/machine/data-cache.ts';
+import { assignGpu } from '../peer/machine/tensorflow-home.ts';
+import type { BackendName } from '../src/compute/compute.ts';
+import { dataSourceOf } from '../src/data/data-sources.ts';
+import type { Manifest } from '../src/manifest.ts';
+import type { PeerName } from '../src/sum/origin.ts';
+import { MurmurError } from '../src/support/errors.ts';
+import { showDownloads } from './local/download-bar.ts';
+import type { ProgressOutput } from './sinks/live-view.ts';
+
+/** The settings of one peer process. `PeerOptions` in api/peer.ts documents them. */
+export interface PeerSettings {
+  readonly listen?: readonly string[] | undefined;
+  readonly port?: number | undefined;
+  readonly announce?: readonly string[] | undefined;
+  readonly join?: readonly string[] | undefined;
+  readonly key?: string | undefined;
+  readonly allow?: string | undefined;
+  readonly shards?: readonly number[] | undefined;
+  readonly threads?: number | undefined;
+  readonly localRank?: number | undefined;
+  readonly data?: string | undefined;
+  readonly backend?: BackendName | undefined;
+  readonly state?: string | undefined;
+  readonly checkpointSeconds?: number | undefined;
+  readonly logBytes?: number | undefined;
+  readonly models?: string | undefined;
+}
+
+type PlacedSettings = PeerSettings & { readonly listen: readonly string[] };
+
+interface PeerComponents {
+  readonly emit: (event: PeerEvent) => void;
+  readonly signal: AbortSignal;
+  /** Receives the progress bars of data set downloads. */
+  readonly progress: ProgressOutput;
+}
+
+export interface PreparedPeers {
+  readonly manifest: Manifest;
+  /** Trains until the run ends. `converged` is true if every peer in this process saw the target being reached. */
+  run(components: PeerComponents): Promise<{ converged: boolean; reports: PeerReport[] }>;
+}
+
+/** Reads the manifest and key, and validates the settings for this process's peers. Throws CONFIG_INVALID. */
+export async function preparePeers(manifestFile: string, given: PeerSettings): Promise<PreparedPeers> {
+  const planned = await readManifest(manifestFile);
+  const settings = withLauncherDefaults(given, planned);
+  const manifest = withLocalOverrides(planned, settings);
+  const key = await givenKey(settings.key);
+  if (settings.checkpointSeconds !== undefined && settings.state === undefined) {
+    throw invalid('--checkpoint-seconds', 'checkpoints need a folder', 'also pass --state');
+  }
+  checkShards(settings, manifest);
+  return { manifest, run: (components) => run(components, manifest, settings, key) };
+}
+
+async function run(
+  { emit, signal, progress }: PeerComponents,
+  manifest: Manifest,
+  settings: PlacedSettings,
+  key: Uint8Array | null,
+): ReturnType<PreparedPeers['run']> {
+  await showDownloads(progress, (onProgress) => fillDataCache(manifest.data, onProgress, signal));
+  if (signal.aborted) return { converged: false, reports: [] };
+  assignGpu(settings.localRank ?? localPlace(process.env).localRank);
+  // Imported lazily, because libp2p and TensorFlow.js are slow to load.
+  const { runPeers } = await import('../peer/trainer/run-peers.ts');
+  const shards = settings.shards ?? [null];
+  const converged = new Set<PeerName>();
+  const reports: PeerReport[] = [];
+  await runPeers({
+    manifest,
+    listen: settings.listen,
+    announce: settings.announce ?? [],
+    join: settings.join ?? [],
+    key,
+    allowed: settings.allow === undefined ? null : await allowedPeers(settings.allow),
+    shards,
+    threads: settings.threads ?? threadsOfProcess(process.env),
+    state: settings.state ?? null,
+    replicas: settings.models ?? null,
+    checkpointSeconds: settings.checkpointSeconds,
+    logBytes: settings.logBytes,
+    emit: (event) => {
+      if (event.type === 'converged') converged.add(event.peer);
+      if (event.type === 'finished') reports.push(event.report);
+      emit(event);
+    },
+    signal,
+  });
+  return { converged: converged.size === shards.length, reports };
+}
+
+/** If `listen` is omitted, derives the addresses and the shard from the launcher's environment. Throws CONFIG_INVALID. */
+function withLauncherDefaults(settings: PeerSettings, manifest: Manifest): PlacedSettings {
+  const { listen, port = FIRST_PORT } = settings;
+  if (listen !== undefined) return { ...settings, listen };
+  const { rank, size, localRank, firstHost } = launchedPlace(process.env);
+  if (settings.shards === undefined && size !== null && size !== manifest.peers) {
+    const problem = `the launcher started ${size} peers, but the manifest is for ${manifest.peers}`;
+    throw invalid('--run', problem, `start ${manifest.peers}, or plan the run with --peers ${size}`);
+  }
+  return {
+    ...settings,
+    shards: settings.shards ?? [rank],
+    join: settings.join ?? [hostAddress(firstHost, port)],
+    listen: [`/ip4/0.0.0.0/tcp/${port + localRank}`],
+  };
+}
+
+/** Applies this machine's data path and backend to the manifest. Throws CONFIG_INVALID. */
+function withLocalOverrides(manifest: Manifest, { data: path, backend }: PeerSettings): Manifest {
+  if (path !== undefined && dataSourceOf(manifest.data.kind).files === null) {
+    throw invalid('--data', `the ${manifest.data.kind} data set is generated and has no files`, 'remove this option');
+  }
+  const data = { ...manifest.data, path: path === undefined ? manifest.data.path : resolve(path) };
+  return { ...manifest, data, backend: backend ?? manifest.backend };
+}
+
+/** Throws CONFIG_INVALID if a shard is out of range, or a single-peer setting is combined with several shards. */
+function checkShards({ shards = [], state, announce }: PeerSettings, manifest: Manifest): void {
+  const unknown = shards.find((shard) => shard >= manifest.peers);
+  if (unknown !== undefined) {
+    throw invalid(
+      '--shard',
+      `the run has shards 0 to ${manifest.peers - 1}, got ${unknown}`,
+      'choose one in that range',
+    );
+  }
+  if (shards.length > 1 && (state !== undefined || announce !== undefined)) {
+    const field = state === undefined ? '--announce' : '--state';
+    throw invalid(field, 'this option cannot be combined with several shards', 'start one process per shard');
+  }
+}
+
+function invalid(field: string, problem: string, hint: string): MurmurError {
+  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+}
