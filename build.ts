@@ -25,6 +25,7 @@ const entries = [
   'peer/trainer/threads/start-thread.ts',
   'src/compute/probe-process.ts',
   'api/index.ts',
+  'api/swarm.ts',
   'test/benchmarks/main.ts',
   'test/campaign/main.ts',
   ...['answer-calls', 'blocking-calls', 'guard-thread', 'remote-trainers', 'trainers-thread'].map(
@@ -36,10 +37,10 @@ const entries = [
   ),
 ];
 
-/** They read files beside them, or are of one platform. */
+/** Packages that stay unbundled, because they read files next to their code or are platform-specific. */
 const separate = ['esbuild', 'msgpackr', 'node-api-headers', 'tsx', '@cornerstonejs/*'];
 
-/** Tells a module's own place below `dist`, wherever its code has come to lie. */
+/** Rewrites `import.meta.url` to the module's own path under `dist`, whichever chunk its code ends up in. */
 const placed: Plugin = {
   name: 'preserve module URLs',
   setup(builder) {
@@ -68,14 +69,14 @@ const tensorFlow: Plugin = {
   },
 };
 
-/** Where the modules in a file have their place; see `placed`. */
+/** Returns the definition of `urlOfModule` for an output file. See `placed`. */
 function places(path: string, text: string): string {
   if (!text.includes('urlOfModule')) return '';
   const root = urlPath(relative(dirname(path), resolve(made))) || '.';
   return `const urlOfModule = (place) => new URL(\`${root}/\${place}\`, import.meta.url).href;\n`;
 }
 
-/** What it imports from shared files, and what of them when it runs, is required: Node would read all of a file to find out the names in it. */
+/** Rewrites imports of shared chunks to `require` calls, because `import` would parse each chunk for its exports. */
 function requiring(text: string): string {
   const file = /"((?:\.\.?\/)+(?:shared\/)?\w+)\.js"/.source;
   return text
@@ -92,8 +93,8 @@ function entryCode(text: string): string {
 }
 
 /**
- * What entries share becomes CommonJS, which Node 20 loads sooner. Only a script of the user's is still loaded by `import()`. Names are
- * exported as they are: through the getters that esbuild would write, a constant in a loop takes a hundred times as long.
+ * Converts a shared chunk to CommonJS, which Node 20 loads faster. Only user scripts are still loaded with `import()`.
+ * Exports are plain properties: esbuild's getters make reading a constant in a loop a hundred times slower.
  */
 async function sharedCode(text: string): Promise<string> {
   const [all = '', names = ''] = /export{([^}]*)};?\s*$/.exec(text) ?? [];
@@ -114,7 +115,7 @@ async function sharedCode(text: string): Promise<string> {
   return ownUrl + code;
 }
 
-/** Whoever requires a name has the value of that moment. */
+/** Throws if an export is reassigned, because `require` copies the value once. */
 function requireConstant(text: string, names: string): void {
   for (const [name] of names.matchAll(/[\w$]+(?= as |,|$)/g)) {
     const sign = /(?:=(?![=>])|\+\+|--|(?:[-+*/%|&^]|<<|>>|\?\?|\|\||&&)=)/.source;

@@ -80,7 +80,7 @@ export function checkOptions(name: keyof typeof shapes, options: unknown): void 
 }
 
 /** Throws CONFIG_INVALID if an argument is not a string. */
-export function checkString(name: string, value: unknown, hint: string): asserts value is string {
+export function checkString(name: string, value: unknown, hint: string): void {
   check(z.string(), value, { name, hint: () => hint });
 }
 

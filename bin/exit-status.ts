@@ -60,8 +60,7 @@ export interface MeasuredRun {
 export function printSummary({ summary, control, reportFile, replicas }: MeasuredRun, json: boolean): number {
   if (json) process.stdout.write(`${JSON.stringify(summary)}\n`);
   else {
-    const trained = replicas === undefined ? [] : [['models', replicas] as const];
-    const lines = [...finalLines(summary, control), ...trained, ['report', reportFile]] as const;
+    const lines = finalLines(summary, control, { modelFolder: replicas, reportFile });
     // Never send colors to a pipe or file, even if the environment forces them.
     const bold = process.stdout.isTTY ? pc.bold : String;
     const rows = lines.map(([label, text]) => `${bold(label!.padEnd(20))}${printable(text!)}`);

@@ -33,7 +33,12 @@ export interface ReportedRun {
  * Builds a run's results folder, like that of `runScenario`, from its peers' logs or from an `events.jsonl`. Time
  * counts from when the first peer started listening, on the clock that most machines agree with. Throws CONFIG_INVALID.
  */
-export async function reportRun(manifest: Manifest, files: readonly string[], out: string): Promise<ReportedRun> {
+export async function reportRun(
+  manifest: Manifest,
+  files: readonly string[],
+  out: string,
+  modelFolder?: string,
+): Promise<ReportedRun> {
   const read: Log[] = [];
   for (const file of new Set(files)) read.push(await readFileOf(file));
   const logs = read.filter((log) => !isOfAnotherRun(manifest, log));
@@ -74,7 +79,7 @@ export async function reportRun(manifest: Manifest, files: readonly string[], ou
   const curves = tensorBoardFile(manifest, metrics, startedAtMs);
   if (curves !== null) await folder.write(curves.name, curves.content);
   const texts = remarks.map(remarkText);
-  const page = renderReport({ manifest, metrics, summary, control: null, startedAtMs, remarks: texts });
+  const page = renderReport({ manifest, metrics, summary, control: null, startedAtMs, remarks: texts, modelFolder });
   return { summary, reportFile: await folder.write('report.html', page), remarks: texts };
 }
 

@@ -30,11 +30,10 @@ export async function runTool(tool: Tool, args: readonly string[], folder: strin
     child.on('error', (error: NodeJS.ErrnoException) =>
       error.code === 'ENOENT' ? fail(`${tool.command} is not on the path`, tool.hint) : reject(error),
     );
-    child.on('close', (status) =>
-      status === 0
-        ? resolve()
-        : fail(`${tool.command} failed: ${output.trim().replaceAll(/\s*
- {8}\s*/g, ' | ')}`, 'fix this error and try again'),
-    );
+    child.on('close', (status) => {
+      if (status === 0) return resolve();
+      const oneLine = output.trim().replaceAll(/\s*\n\s*/g, ' | ');
+      fail(`${tool.command} failed: ${oneLine}`, 'fix this error and try again');
+    });
   });
 }

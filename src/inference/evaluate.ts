@@ -28,7 +28,7 @@ export interface ContainerScore extends Scores {
 }
 
 /** Evaluates a model file on the test set. Throws CONFIG_INVALID if the data do not fit the model. */
-export function scoreContainer(container: Container, components: JudgeComponents): Promise<ContainerScore> {
+export function scoreContainer(container: Container, components: EvaluationComponents): Promise<ContainerScore> {
   return withTestSet(container.model.topology, components, async (compute, { whole }) => {
     const scores = await compute.evaluate(parametersOf(container), whole);
     return { ...scores, samples: whole.count, backend: compute.backend };
@@ -53,7 +53,7 @@ export interface Shrunk {
 export function shrinkContainer(
   container: Container,
   { loss, search }: Pick<ShrinkInit, 'loss' | 'search'>,
-  components: JudgeComponents,
+  components: EvaluationComponents,
 ): Promise<Shrunk> {
   const { topology } = container.model;
   return withTestSet(topology, components, async (compute, samples, { metrics: [metric] }) => {
