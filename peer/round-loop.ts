@@ -198,7 +198,8 @@ export class RoundLoop {
       this.#late.add(member.name);
       reporter.late(
         member,
-        `has not yet applied ${backlog} updates from this peer, so training is paused; check whether that machine or its link is overloaded`,
+        `has not yet applied ${backlog} updates from this peer, so training is paused; ` +
+          'check whether that machine or its link is overloaded',
       );
     }
   }

@@ -88,7 +88,8 @@ export class EventReporter {
   unreachable(member: Member): void {
     this.warn(
       'PEER_UNREACHABLE',
-      `cannot reach ${describePeer(aboutOf(member))}, so other peers will relay its updates; check for a firewall between the two machines`,
+      `cannot reach ${describePeer(aboutOf(member))}, so other peers will relay its updates; ` +
+        'check for a firewall between the two machines',
     );
   }
 

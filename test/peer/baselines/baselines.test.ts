@@ -71,7 +71,7 @@ test('DGC accumulates steps with momentum, sends the largest entry, and masks it
   expect(lookahead.factor).toBe(0);
 });
 
-test('SparseLoCo takes thirty steps from the shared weights, and keeps the unsent entries for the next round', async () => {
+test('SparseLoCo takes thirty steps from the shared weights, and keeps what it does not send', async () => {
   const { next, lookahead, replica } = peerOf('sparseloco', [0.1, 0.05]);
   // A tenth of the sum of `1 - 0.9^k` over thirty steps.
   const gathered = (30 - (0.9 * (1 - 0.9 ** 30)) / 0.1) / 10;
