@@ -29,7 +29,7 @@ export function compressionTable({
     published === null ? '' : `${published.ratio}, ${formatShare(published.accuracy)}`,
   ]);
   return {
-    caption: `The uncompressed model has an accuracy of ${formatShare(unpruned)} and a loss of ${unprunedLoss?.toFixed(3)}.`,
+    caption: `Uncompressed model: accuracy ${formatShare(unpruned)}, loss ${unprunedLoss?.toFixed(3)}.`,
     rows: [['method', 'file', 'ratio', 'accuracy', 'loss', 'multiply-adds', 'time', 'published'], ...rows],
     notes: [
       ...diverged.map((name) => `Training diverged with ${name}: try a lower training.learningRate.`),

@@ -15,9 +15,9 @@ export interface Published {
 }
 
 const deepCompression = 'Han et al., Deep Compression, ICLR 2016, table 1';
-const surgery = 'Guo et al., Dynamic Network Surgery, NIPS 2016 (ratio of weight counts, not bytes)';
+const surgery = 'Guo et al., Dynamic Network Surgery, NIPS 2016 (counts weights, not bytes)';
 const sparseDropout =
-  'Molchanov et al., Variational Dropout Sparsifies Deep Neural Networks, ICML 2017 (ratio of weight counts, not bytes)';
+  'Molchanov et al., Variational Dropout Sparsifies Deep Neural Networks, ICML 2017 (counts weights, not bytes)';
 const published: Readonly<Record<string, Readonly<Record<string, Published>>>> = {
   'by-deviation': {
     'lenet-300-100': { ratio: 40, accuracy: 0.9842, source: deepCompression },

@@ -65,7 +65,8 @@ function learningOf({ manifest, scenario: { mode, simulation } }: Place): string
 /** The mean time and bytes per sample of a run, whether or not it reached the target. Null if it never trained. */
 function costOf(run: ComparedRun): { seconds: number; bytes: number } | null {
   const { samplesPerSecond, samples, byTime, byBytes } = run;
-  const [time, sent] = [byTime.at(-1)?.x, byBytes.at(-1)?.x];
+  const time = byTime.at(-1)?.x;
+  const sent = byBytes.at(-1)?.x;
   if (!samplesPerSecond || !time || !sent) return null;
   const bytes = samples === null ? sent / (samplesPerSecond * time) : run.bytes! / samples;
   return { seconds: 1 / samplesPerSecond, bytes };

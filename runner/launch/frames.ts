@@ -1,9 +1,10 @@
 /**
  * The framing between `murmur launch` and a script on a host.
  *
- * A login shell may print anything at any time, and may read standard input. A frame is therefore one line, `TAG KIND PAYLOAD`,
- * with a tag that is random for each connection, and all other output is discarded. The script sends `begin`, skips its input
- * up to a line that holds the tag, runs, and sends `exit` with its status. Its standard error arrives as `error` frames.
+ * A login shell may print anything at any time, and may read standard input. A frame is therefore one line, `TAG KIND
+ * PAYLOAD`, with a tag that is random for each connection, and all other output is discarded. The script sends `begin`,
+ * skips its input up to a line that holds the tag, runs, and sends `exit` with its status. Its standard error arrives
+ * as `error` frames.
  */
 import { MAX_LINE_BYTES } from '../local/peer-process.ts';
 import { oneLine } from './shell-words.ts';

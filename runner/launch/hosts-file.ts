@@ -27,8 +27,9 @@ const SETTINGS = new Map([
 ]);
 
 /**
- * The host of each peer as `[user@]host[:port]`, from a host file of Open MPI, MPICH or PBS: `host`, `user@host:2222`, `host:4`,
- * or `host slots=4 port=2222 username=me`. If no line has a slot count, the peers are spread evenly. Throws CONFIG_INVALID.
+ * Returns the host of each peer as `[user@]host[:port]`, from a host file of Open MPI, MPICH or PBS: `host`,
+ * `user@host:2222`, `host:4`, or `host slots=4 port=2222 username=me`. If no line has a slot count, the peers are
+ * spread evenly. Throws CONFIG_INVALID.
  */
 export function hostsOfPeers(text: string, file: string, peers: number): string[] {
   const lines = text.split(/\r\n|\r|\n/).flatMap((line, index) => readLine(line, `line ${index + 1} of ${file}`));

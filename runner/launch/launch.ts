@@ -39,7 +39,7 @@ export interface LaunchInit {
   readonly murmur: string;
   /** Extra arguments for every peer. */
   readonly args: readonly string[];
-  /** The data set's folder on each host, or null for the manifest's. A relative path starts at the user's home folder. */
+  /** The data folder on each host, or null for the manifest's. A relative path starts at the user's home folder. */
   readonly data: string | null;
   /** The checkpoint folder on each host, or null for none. A relative path starts at the user's home folder. */
   readonly state: string | null;

@@ -114,8 +114,9 @@ export class RemoteFolder {
   }
 
   /**
-   * Copies the model of `shard` to `target`, which appears only once its length and SHA-256 match. A peer that still runs
-   * is stopped and gets `waitSeconds` to save. Fetches from one host take turns, since sshd limits concurrent logins.
+   * Copies the model of `shard` to `target`, which appears only once its length and SHA-256 match. A peer that still
+   * runs is stopped and gets `waitSeconds` to save. Fetches from one host take turns, since sshd limits concurrent
+   * logins.
    */
   fetch(shard: number, target: string, waitSeconds: number): Promise<FetchResult> {
     const result = this.#lastFetch.then(() => this.#fetchWithRetries(shard, target, waitSeconds));

@@ -11,7 +11,7 @@ export const DEFAULT_TIMEOUT_SECONDS = 30;
 const KEPT_STDERR_BYTES = 4096;
 /** The most that a login shell may print before the script begins. */
 const MAX_GREETING_BYTES = 2 ** 28;
-/** How long ssh may stay open after the script has ended. A background job of the login shell can hold it open forever. */
+/** How long ssh may stay open after the script exits. A background job of the login shell can keep it open forever. */
 const CLOSE_GRACE_MS = 2_000;
 
 export interface RemoteEnd {

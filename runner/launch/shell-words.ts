@@ -1,6 +1,6 @@
 /**
- * Quotes `text` as one word for sh, bash, zsh, csh, tcsh and fish. Between single quotes, csh still expands `!` and fish
- * still reads `\` as an escape, so both go outside the quotes. csh cannot quote a line break at all.
+ * Quotes `text` as one word for sh, bash, zsh, csh, tcsh and fish. Between single quotes, csh still expands `!` and
+ * fish still reads `\` as an escape, so both go outside the quotes. csh cannot quote a line break at all.
  */
 export function quoted(text: string): string {
   return `'${text.replaceAll(/['!\\]/g, "'\\$&'")}'`;
@@ -23,5 +23,6 @@ const SIMPLE_WORD = /(?<=^|\s)(?:'[^']*'|"[^"`(]*"|\\.|[^\s'"`\\;&|<>()])+(?=\s|
 export function findNodeBeside(command: string): string {
   const paths = (command.match(SIMPLE_WORD) ?? []).filter((word) => word.includes('/'));
   if (paths.length === 0) return '';
-  return `for word in ${paths.join(' ')}; do if [ -x "\${word%/*}/node" ]; then PATH=\${word%/*}:$PATH; break; fi; done;`;
+  const prepend = `PATH=\${word%/*}:$PATH`;
+  return `for word in ${paths.join(' ')}; do if [ -x "\${word%/*}/node" ]; then ${prepend}; break; fi; done;`;
 }

@@ -74,7 +74,8 @@ function connectedGroups(logs: readonly PeerProcessLog[]): PeerProcessLog[][] {
   for (const { peer, events } of logs) {
     for (const event of events) {
       if (event.type !== 'member') continue;
-      const [one, other] = [leaderOf(peer), leaderOf(event.member)];
+      const one = leaderOf(peer);
+      const other = leaderOf(event.member);
       if (one !== other) leaders.set(one, other);
     }
   }

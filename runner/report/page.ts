@@ -28,7 +28,8 @@ export function escapeHtml(text: string): string {
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const heads = head.map((title) => `<th>${escapeHtml(title)}</th>`);
   const body = rows.map((cells) => `<tr>${cells.map((text) => `<td>${escapeHtml(text)}</td>`).join('')}</tr>`);
-  return `<div class="wide"><table><thead><tr>${heads.join('')}</tr></thead><tbody>${body.join('')}</tbody></table></div>`;
+  const content = `<thead><tr>${heads.join('')}</tr></thead><tbody>${body.join('')}</tbody>`;
+  return `<div class="wide"><table>${content}</table></div>`;
 }
 
 /** Renders a titled figure at both widths. The style sheet shows the one that fits the screen. */

@@ -1,7 +1,9 @@
 import type { RunFolder } from '../local/run-folder.ts';
 import type { EventSink, RunEvent } from './event-sink.ts';
 
-/** `events.jsonl` in the run's folder. Events that find no room on the disk wait for it; what is missing in the end, the folder tells. */
+/**
+ * Writes `events.jsonl` in the run's folder. If the disk is full, the folder buffers the events and reports any loss.
+ */
 export class EventsFile implements EventSink {
   readonly #folder: RunFolder;
 

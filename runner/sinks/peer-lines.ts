@@ -23,6 +23,21 @@ export class PeerLines implements EventSink {
   end(): void {}
 }
 
+/** Prints each event as one line of JSON. */
+export class JsonLines implements EventSink {
+  readonly #print: (line: string) => void;
+
+  constructor(print: (line: string) => void) {
+    this.#print = print;
+  }
+
+  event(event: RunEvent): void {
+    this.#print(JSON.stringify(event));
+  }
+
+  end(): void {}
+}
+
 const memberChange = { joined: 'joined', silent: 'stopped responding', back: 'is back', left: 'left' } as const;
 
 const stopReasons = {
@@ -70,10 +85,11 @@ function textOf(event: PeerEvent, metric: MetricName): string {
     }
     case 'evaluation': {
       const set = event.whole ? 'the whole test set' : 'the evaluation subset';
-      return `${scoreText(event[metric])} on ${set} after the swarm trained on ${formatCount(event.swarmSamples)} samples`;
+      const samples = formatCount(event.swarmSamples);
+      return `${scoreText(event[metric])} on ${set} after the swarm trained on ${samples} samples`;
     }
     case 'restored':
-      return `resumed from the checkpoint of round ${formatCount(event.rounds)} (${formatCount(event.samples)} local samples)`;
+      return `resumed from round ${formatCount(event.rounds)}, after ${formatCount(event.samples)} local samples`;
     case 'checkpointed':
       return `saved a checkpoint at round ${formatCount(event.rounds)}: ${formatBytes(event.bytes)}`;
     case 'transferring':

@@ -2,9 +2,8 @@ import type { Manifest } from '../../src/manifest.ts';
 import type { RunFolder } from '../local/run-folder.ts';
 import type { EventSink } from './event-sink.ts';
 import { EventsFile } from './events-file.ts';
-import { JsonLines } from './json-lines.ts';
 import type { LiveView } from './live-view.ts';
-import { PeerLines } from './peer-lines.ts';
+import { JsonLines, PeerLines } from './peer-lines.ts';
 import { PeerWarnings } from './peer-warnings.ts';
 import type { RunMetrics } from './run-metrics.ts';
 

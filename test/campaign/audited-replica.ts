@@ -8,7 +8,7 @@ import { type Standing, VersionVector } from '../../src/sum/version-vector.ts';
 import { Ledger } from './ledger.ts';
 import { ReturnedLedger } from './returned-ledger.ts';
 
-/** What a checkpoint of a peer ought to hold, noted when it was made. */
+/** The expected content of a checkpoint, recorded when it was written. */
 export interface CheckpointNote {
   readonly vector: VersionVector;
   readonly residual: Float32Array;
@@ -16,21 +16,21 @@ export interface CheckpointNote {
 }
 
 export interface Audit {
-  /** Of all processes of one simulated peer. */
+  /** The checkpoints of all processes of one simulated peer. */
   readonly checkpoints: CheckpointNote[];
-  /** Hears of what is wrong as it happens. */
+  /** Called as soon as a violation is found. */
   readonly found: (problem: string) => void;
 }
 
-/** A replica as any other, with books of what enters and leaves `residual`, and of what is applied. */
+/** A replica that keeps an independent record of its residual and of the updates it applies. */
 export class AuditedReplica extends Replica {
   readonly ledger: Ledger;
   readonly start: Int32Array;
-  /** The vector's total as it follows from what was applied. */
+  /** The expected total of the version vector, counted from the applied updates. */
   appliedTotal = 0;
   readonly #audit: Audit;
   #past = new ReturnedLedger();
-  /** The vector's total before the latest adoption: what this peer held then may follow, until it learns again. */
+  /** The version vector's total before the latest snapshot was adopted. It must be regained before the next step. */
   #totalBefore = 0;
 
   constructor(start: Int32Array, init: ReplicaInit, audit: Audit) {
@@ -46,7 +46,7 @@ export class AuditedReplica extends Replica {
     this.appliedTotal = vector.total();
     const made = this.#audit.checkpoints.filter((note) => note.vector.equals(vector)).at(-1);
     if (made === undefined) {
-      this.#audit.found('a checkpoint comes back that was never made');
+      this.#audit.found('restored a checkpoint that was never written');
     } else {
       this.ledger.add(made.residual, 1);
       this.#past = new ReturnedLedger(made.past, vector);
@@ -61,8 +61,8 @@ export class AuditedReplica extends Replica {
   }
 
   override learn<Input>(optimizer: StepSource<Input>, input: Input, kept: Kept): void {
-    // Only the one that stands lower adopts, or two peers could take each other's replica for ever.
-    if (this.sum.vector.total() < this.#totalBefore) this.#audit.found('an adoption takes it back');
+    // Only the peer that is behind may adopt a snapshot, or two peers could swap snapshots forever.
+    if (this.sum.vector.total() < this.#totalBefore) this.#audit.found('adopting a snapshot lost updates');
     this.#totalBefore = 0;
     super.learn(optimizer, input, kept);
     this.ledger.add(optimizer.latest, -1);
@@ -91,9 +91,10 @@ export class AuditedReplica extends Replica {
     const isDropped = super.adopt(snapshot);
     this.appliedTotal = new VersionVector(snapshot.vector).total();
     if (!had || this.residual.some((value) => value !== 0)) return isDropped;
-    // All of it goes in one case: the snapshot may hold some of it, and nobody can tell which.
-    if (!snapshot.vector.some(([origin]) => this.#isReturnedUpdates(origin)))
-      this.#audit.found('residual is dropped without need');
+    // The residual may only be discarded if the snapshot could contain an unknown part of it.
+    if (!snapshot.vector.some(([origin]) => this.#isReturnedUpdates(origin))) {
+      this.#audit.found('the residual was discarded unnecessarily');
+    }
     this.ledger.clear();
     this.#past.clear();
     return isDropped;
@@ -117,7 +118,7 @@ export class AuditedReplica extends Replica {
   }
 }
 
-/** How each entry moves that goes toward zero by at most the delta's, and never across (docs/algorithm.md, Returned updates). */
+/** The change that moves each residual entry toward zero by at most the delta's value (see docs/algorithm.md). */
 function shrinkage(residual: Float32Array, { positions, offset, values }: Delta, unit: number): Float64Array {
   const moved = new Float64Array(residual.length);
   for (let k = 0; k < values.length; k++) {

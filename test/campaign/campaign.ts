@@ -10,11 +10,11 @@ import type { Workload } from './workload.ts';
 export interface Seeds {
   readonly first: number;
   readonly count: number;
-  /** From one seed to the next. */
+  /** The distance between consecutive seeds. */
   readonly step: number;
 }
 
-/** A seed whose swarm broke what must hold. */
+/** A seed whose swarm violated an invariant. */
 export interface Failure {
   readonly seed: number;
   readonly violations: readonly Violation[];
@@ -23,11 +23,11 @@ export interface Failure {
 export interface CampaignInit {
   readonly seeds: Seeds;
   readonly onFailure: (failure: Failure) => void;
-  /** Takes the trace, line by line; null where none is wanted. */
+  /** Receives each line of the trace, or null to disable tracing. */
   readonly trace: ((line: string) => void) | null;
 }
 
-/** Runs the swarms of seeds one after the other; tells how many broke nothing. */
+/** Simulates one swarm per seed, and returns how many passed. */
 export async function runCampaign({ components, subject }: Workload, init: CampaignInit): Promise<number> {
   const { seeds, onFailure, trace } = init;
   let passed = 0;

@@ -4,30 +4,31 @@ import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { AuditedReplica } from './audited-replica.ts';
 import type { PublishedUpdates } from './published-updates.ts';
 
-/** A living peer of a simulated swarm at one instant. */
+/** A running peer of a simulated swarm. */
 export interface PeerSight {
   readonly name: PeerName;
   readonly replica: AuditedReplica;
 }
 
-/** What there is to see of a swarm at one instant. */
+/** The observable state of a swarm at one instant. */
 export interface Sight {
   readonly peers: readonly PeerSight[];
   readonly published: PublishedUpdates;
 }
 
-/** A swarm that has come to its end. */
+/** The state of a swarm after its run. */
 export interface Ending extends Sight {
   readonly init: TrainerSwarmInit;
   readonly result: VirtualSwarmResult;
-  /** Under which the peers that live to the end publish. */
+  /** The origins of the peers that survived to the end. */
   readonly origins: readonly OriginKey[];
 }
 
-/** One thing that must hold whatever befalls a swarm. Both functions tell what does not. */
+/** An invariant that must hold under any faults. Both functions yield a description of each violation. */
 export interface Checker {
   readonly name: string;
-  /** At any instant. */
+  /** Called periodically during the run. */
   readonly look?: (sight: Sight) => Iterable<string>;
+  /** Called once after the run. */
   readonly judge?: (ending: Ending) => Iterable<string>;
 }

@@ -8,7 +8,7 @@ import type { Workload } from './workload.ts';
 
 const SAMPLES = { train: 200, test: 20 };
 
-/** Real gradients of a network that is small, for it is not learning that is looked at. */
+/** Real gradients of a tiny model. The campaign tests the protocol, not the quality of training. */
 export async function digitsWorkload(): Promise<Workload> {
   await chooseBackend('wasm');
   const { topology } = modelSpecOf({
@@ -33,7 +33,7 @@ export async function digitsWorkload(): Promise<Workload> {
       data: { kind: 'digits', path: null, ...SAMPLES, labelsPerPeer: null },
       batch: 2,
       rate: 0.01,
-      // Dense ones have 6,400, sparse ones some hundreds.
+      // Dense updates have 6,400 bytes, and sparse ones a few hundred.
       frameBytes: 1_280,
     },
   };

@@ -5,23 +5,23 @@ import { type Random, seededRandom } from '../../src/support/random.ts';
 import { drawFaults, upTimeMs } from './random-faults.ts';
 import type { Subject } from './workload.ts';
 
-/** Small ones come often: what a round costs grows with the square of its peers, and most that can go wrong takes two or three. */
+/** Swarm sizes, biased toward small ones: cost is quadratic in the size, and most bugs need only two or three peers. */
 const SIZES = [2, 2, 2, 3, 3, 3, 4, 5];
-/** Rounds of every peer while anything may happen, and after that. */
+/** The rounds per peer during the phase with faults, and during the calm phase after it. */
 const FAULTY_ROUNDS = 16;
 const CALM_ROUNDS = 8;
-/** One in so many swarms is of two that take this many times the rounds: who was away then lacks so much that it is merged. */
+/** One in this many swarms has two peers and `QUICK_PACE` times the rounds, so that catch-up has to merge updates. */
 const QUICK_ONE_IN = 20;
 const QUICK_PACE = 5;
-/** The least time for all to come back and catch up before the run ends. */
+/** The minimum time for all peers to return and catch up before the run ends. */
 const LEAST_CALM_MS = 6_000;
-/** Rounds of all peers that a log holds: no fewer than pass while a replica is fetched, or nobody ever catches up; no more than a run has. */
+/** Update log sizes, in rounds. A log must outlast a snapshot transfer, or no peer could ever catch up. */
 const LOG_ROUNDS = [5, 5, 8, 50];
-/** A slow link carries so many updates a second, or up to so many more. */
+/** A slow link carries `SLOW_UPDATES` updates per second, plus a random amount up to `SLOW_UPDATES_RANGE`. */
 const SLOW_UPDATES = 31.25;
 const SLOW_UPDATES_RANGE = 312.5;
 
-/** The swarm of a seed, and what befalls it: equal seeds draw the same. */
+/** Generates a swarm and its fault schedule deterministically from a seed. */
 export function drawSwarm(seed: number, { topology, data, batch, rate, frameBytes }: Subject): TrainerSwarmInit {
   const random = seededRandom(`campaign ${seed}`);
   const isQuick = random.fork('pace').below(QUICK_ONE_IN) === 0;
@@ -34,7 +34,7 @@ export function drawSwarm(seed: number, { topology, data, batch, rate, frameByte
   const quietMs = Math.max(LEAST_CALM_MS, CALM_ROUNDS * roundMs);
   const everyMs = calmMs / (2 + random.below(12));
   const faults = drawFaults(random, { peers, late, calmMs, everyMs });
-  // As many as they take who are up, so that it is not over before.
+  // Set the sample limit from the peers' total uptime, so that the run does not finish early.
   const rounds = upTimeMs(faults, peers, calmMs + quietMs) / roundMs;
   const samplesPerRound = batch * exchange.localSteps;
   const checked = manifestSchema.parse({
@@ -57,11 +57,11 @@ export function drawSwarm(seed: number, { topology, data, batch, rate, frameByte
     compression: { enabled: false, density: 1, levels: null },
     evaluation: { everySamples: Math.ceil((samplesPerRound * rounds) / 3), samples: 1 },
     target: { metric: 'accuracy', value: 1, replicaBytes: null },
-    // At the pace of one peer alone, and with some waits as long as a stalled peer is waited for, it is over by then.
+    // Enough time for a single peer to finish alone, plus a few stall timeouts.
     limits: { samples: samplesPerRound * Math.ceil(rounds), seconds: (2 * (calmMs + quietMs)) / 1000 + 120 },
     backend: null,
   } satisfies Manifest);
-  // The one that all swarms share, so that it is looked into once.
+  // Reuse the same topology object in all swarms, so that it is parsed only once.
   const manifest = { ...checked, model: { ...checked.model, topology } };
   const slowestLink = SLOW_UPDATES * frameBytes;
   const logUpdates = pace * (peers + late) * pick(random, LOG_ROUNDS);

@@ -4,8 +4,8 @@ import { decodeReceiverMessage } from '../../protocols/updates/messages.ts';
 import { overlap, type Scope } from '../../protocols/updates/scope.ts';
 
 /**
- * Watches the feeds that one peer opens: no two at a time may bring updates of the same peer, the next one opens after the
- * close of the one before is acknowledged (protocols/updates/README.md). Tells `found` where it is otherwise.
+ * Checks that a peer never has two open feeds that carry the same peer's updates. A new feed may only open once the
+ * previous one's close is acknowledged (see protocols/updates/README.md). Violations are passed to `found`.
  */
 export function watchFeeds(network: Network, found: (problem: string) => void): void {
   const owned = new Map<Channel, Scope>();
@@ -15,7 +15,7 @@ export function watchFeeds(network: Network, found: (problem: string) => void): 
     if (message.kind !== 'subscribe') return;
     for (const [{ remote }, scope] of owned) {
       if (overlap(scope, message.scope, network.self)) {
-        found(`${network.self} has feeds from ${remote} and ${channel.remote} of the same peer at a time`);
+        found(`${network.self} has overlapping feeds from ${remote} and ${channel.remote}`);
       }
     }
     owned.set(channel, message.scope);
@@ -38,7 +38,7 @@ function watchChannel(
   const { send, messages, abort } = channel;
   channel.send = (...pieces) => {
     subscribed(channel, pieces[0]!);
-    // What follows the first message is of another kind.
+    // Only the first message is a subscription.
     channel.send = send;
     return send.call(channel, ...pieces);
   };
@@ -49,7 +49,7 @@ function watchChannel(
       ended(channel);
       throw error;
     }
-    // Not where the reader stops before the source has closed.
+    // Not reached if the reader stops before the source closes, so the feed then still counts as open.
     ended(channel);
   };
   channel.abort = () => {

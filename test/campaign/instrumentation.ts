@@ -6,9 +6,9 @@ import { AuditedReplica, type CheckpointNote } from './audited-replica.ts';
 import type { PeerSight } from './checker.ts';
 import { watchFeeds } from './feed-watch.ts';
 
-/** Puts parts with books into the peers of a simulation. */
+/** Installs audited replicas and feed checks in the peers of a simulation. */
 export class Instrumentation implements PeerWatch {
-  /** What was found wrong as it happened. */
+  /** The violations found during the run. */
   readonly findings: string[] = [];
   readonly #checkpoints = new Map<PeerName, CheckpointNote[]>();
 
@@ -22,7 +22,7 @@ export class Instrumentation implements PeerWatch {
     watchFeeds(network, (problem) => this.#found(problem));
   }
 
-  /** Nothing while no process of the peer runs, or has loaded its replica. */
+  /** Returns an empty list if the peer is not running or has not loaded its replica yet. */
   sightOf({ name, replica }: VirtualPeer): readonly PeerSight[] {
     return replica instanceof AuditedReplica ? [{ name, replica }] : [];
   }

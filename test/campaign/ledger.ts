@@ -1,15 +1,12 @@
 import type { Delta } from '../../src/sum/delta.ts';
 
-/** One rounding of float32, relative. */
+/** The relative error of one float32 rounding. */
 const ROUNDING = 2 ** -23;
 
-/**
- * One peer's account of its learning, an entry a parameter, in the order in which things happened: `steps taken =
- * published + residual + damped`. What ought to be residual is kept here, in float64.
- */
+/** Tracks in float64 what a peer's residual should be, from `steps taken = published + residual + damped`. */
 export class Ledger {
   readonly residual: Float64Array;
-  /** The largest that each entry ever was: what its roundings are measured by. */
+  /** The largest magnitude that each entry has had, which bounds its rounding error. */
   readonly #peaks: Float64Array;
   #entries = 1;
 
@@ -18,7 +15,7 @@ export class Ledger {
     this.#peaks = new Float64Array(size);
   }
 
-  /** Of a step, where `scale` is -1 the optimizer's latest. */
+  /** Adds `scale * values` to the expected residual. */
   add(values: Float32Array | Float64Array, scale: number): void {
     this.#entries++;
     for (let i = 0; i < values.length; i++) this.#enter(i, values[i]! * scale);
@@ -31,12 +28,12 @@ export class Ledger {
     }
   }
 
-  /** Damped: all that is residual is dropped. */
+  /** Records that the whole residual was discarded. */
   clear(): void {
     this.residual.fill(0);
   }
 
-  /** Index of an entry that differs from what is residual by more than roundings can explain, or -1. */
+  /** Returns the first index at which `residual` differs by more than rounding error, or -1. */
   mismatch(residual: Float32Array): number {
     for (let i = 0; i < residual.length; i++) {
       const allowed = this.#entries * ROUNDING * Math.max(this.#peaks[i]!, Math.abs(residual[i]!));

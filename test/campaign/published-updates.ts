@@ -9,11 +9,11 @@ export interface PublishedUpdate {
   readonly from: number;
   readonly to: number;
   readonly delta: Delta;
-  /** The hash that it carries. */
+  /** The cumulative fingerprint attached to the update, if any. */
   readonly fingerprint: Fingerprint | null;
 }
 
-/** Every update of a simulated swarm, noted as it was published: what all that its peers hold is judged by. */
+/** Records every update published in a simulated swarm, as the ground truth for the checkers. */
 export class PublishedUpdates {
   readonly #layout: Layout;
   readonly #unit: number;
@@ -42,7 +42,7 @@ export class PublishedUpdates {
     return this.#origins.get(origin) ?? [];
   }
 
-  /** Start plus every update that a vector covers, each once: added up here, not by the code that is judged. */
+  /** The initial weights plus every update that a version vector covers, computed independently of the tested code. */
   sum(start: Int32Array, vector: Iterable<readonly [OriginKey, number]>): Int32Array {
     const sum = start.slice();
     for (const [origin, sequence] of vector) {

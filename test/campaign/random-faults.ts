@@ -2,34 +2,34 @@ import type { Fault } from '../../runner/simulator/faults.ts';
 import type { Random } from '../../src/support/random.ts';
 
 export interface RandomFaultInit {
-  /** Planned peers, up from the start. */
+  /** The number of planned peers, which run from the start. */
   readonly peers: number;
-  /** Further ones, that come late. */
+  /** The number of extra peers that join late. */
   readonly late: number;
-  /** Until then anything may befall the swarm; afterwards all are joined, and all come back. */
+  /** When faults stop. All partitions then heal and all peers return. */
   readonly calmMs: number;
   /** Mean time between two faults. */
   readonly everyMs: number;
 }
 
-/** All have met by then: who never reaches the one peer that it knows gives up, as it should. */
+/** Faults start after all peers have connected, because a peer that cannot reach its bootstrap peer rightly fails. */
 const FIRST_AT_MS = 2_000;
-/** Between the end of all faults and the last return: the others have met again by then. */
+/** The delay between healing the network and restarting the last peers, so that the others have reconnected. */
 const RETURN_AFTER_MS = 500;
-/** So many are up at any time: whoever comes back finds somebody. */
+/** The minimum number of running peers, so that a restarting peer has someone to join. */
 const LEAST_UP = 2;
 
-/** One in so many swarms is in two halves until all is calm: longer than most logs reach. */
+/** One in this many swarms is split in half for the whole fault phase, which is longer than most update logs cover. */
 const SPLIT_ONE_IN = 5;
-/** A slow peer takes up to so many times the usual. */
+/** The largest slowdown factor of a peer. */
 const MAX_SLOWNESS = 5;
 
-/** What a peer may suffer, and how often of a hundred faults; the rest is crashes and returns. */
+/** The percentage of faults of each kind. The rest are crashes and restarts. */
 const SHARES = { part: 25, block: 15, disconnect: 10, slow: 8, 'freeze-disk': 6 };
 
 /**
- * A fault schedule, drawn at random: crashes, returns, late joiners, partitions of both kinds, lost connections, slow peers,
- * disks that stop writing.
+ * Draws a random fault schedule: crashes, restarts, late joiners, two-way and one-way partitions, dropped connections,
+ * slow peers and frozen disks.
  */
 export function drawFaults(random: Random, { peers, late, calmMs, everyMs }: RandomFaultInit): Fault[] {
   const faults: Fault[] = [];
@@ -41,7 +41,9 @@ export function drawFaults(random: Random, { peers, late, calmMs, everyMs }: Ran
   const some = () => up.flatMap((_, index) => (random.below(2) === 1 ? [index] : []));
   const next = (atMs: number) => atMs + everyMs * (0.1 + 1.8 * random.uniform());
   for (let atMs = next(FIRST_AT_MS); atMs < calmMs; atMs = next(atMs)) {
-    const [peer, other, kind] = [random.below(up.length), random.below(up.length), drawKind(random)];
+    const peer = random.below(up.length);
+    const other = random.below(up.length);
+    const kind = drawKind(random);
     if (kind === 'part' || kind === 'block') {
       if (isSplit) continue;
       if (parted) faults.push(...joined(atMs));
@@ -84,7 +86,7 @@ function drawKind(random: Random): keyof typeof SHARES | 'crash or start' {
   return 'crash or start';
 }
 
-/** Time that all peers together are up until `endMs`. */
+/** The total uptime of all peers until `endMs`. */
 export function upTimeMs(faults: readonly Fault[], peers: number, endMs: number): number {
   let upMs = peers * endMs;
   for (const { kind, atMs } of faults) {

@@ -1,15 +1,15 @@
 import type { OriginKey } from '../../src/sum/origin.ts';
 import type { VersionVector } from '../../src/sum/version-vector.ts';
 
-/** What an update that comes back from this peer's past ought to do to `residual`. */
+/** The expected effect on the residual when a peer receives one of its own earlier updates. */
 export type Effect = 'taken out whole' | 'shrinks' | 'none';
 
-/** Which updates of a peer's past may be in its `residual` still; outlives its processes by way of checkpoints. */
+/** Tracks which of a peer's earlier updates may still be in its residual. Checkpoints carry it across restarts. */
 export class ReturnedLedger {
   readonly #givenUp: Set<OriginKey>;
   readonly #putBack: Set<string>;
   readonly #returned: Set<string>;
-  /** Where the checkpoint stood that this process goes on from; null where it began anew, or nothing is left of it. */
+  /** The version vector of the restored checkpoint. Null after a fresh start, or once the residual was discarded. */
   #restoredAt: VersionVector | null;
 
   constructor(former: ReturnedLedger | null = null, restoredAt: VersionVector | null = null) {
@@ -19,13 +19,13 @@ export class ReturnedLedger {
     this.#restoredAt = restoredAt;
   }
 
-  /** Updates of `origin` beyond `above`, `count` of them, went back into `residual`; the rest of them is none of it. */
+  /** Records that `origin` was abandoned, and that its `count` updates after `above` went back into the residual. */
   gaveUp(origin: OriginKey, above: number, count: number): void {
     this.#givenUp.add(origin);
     for (let sequence = above + 1; sequence <= above + count; sequence++) this.#putBack.add(`${origin} ${sequence}`);
   }
 
-  /** The effect of an update that comes back, which it has once. */
+  /** The effect of a returned update. Each update has an effect at most once. */
   comesBack(origin: OriginKey, sequence: number): Effect {
     const key = `${origin} ${sequence}`;
     if (this.#putBack.delete(key)) return 'taken out whole';
@@ -35,7 +35,7 @@ export class ReturnedLedger {
     return 'shrinks';
   }
 
-  /** Nothing of the past is residual any more. */
+  /** Records that the residual holds no earlier updates anymore. */
   clear(): void {
     this.#givenUp.clear();
     this.#putBack.clear();

@@ -4,7 +4,7 @@ import type { EvaluationSamples } from '../../src/data/evaluation-samples.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import type { Workload } from './workload.ts';
 
-/** Two tensors of 48 and 6 entries: as few as show what partitions, tensors and sparse positions do. */
+/** Two tensors with 48 and 6 entries: just enough to exercise partitions, tensor boundaries and sparse positions. */
 const model = modelSpecOf({
   class_name: 'Sequential',
   config: {
@@ -15,13 +15,13 @@ const model = modelSpecOf({
   },
 });
 
-/** Of the training set: an epoch is longer than any peer's run. */
+/** The size of the training set. One epoch is longer than any peer's run. */
 const SAMPLES = 512;
-/** Entries of one gradient that are not zero. */
+/** The number of nonzero entries per gradient. */
 const ENTRIES = 6;
 const MAX_VALUE = 64;
 
-/** Samples that are nothing but their number. */
+/** Creates samples whose only feature is their index. */
 const numbered = (count: number): Split => ({
   count,
   labels: new Int32Array(count),
@@ -41,8 +41,8 @@ const oneSample: Minibatch = { count: 1, inputs: new Float32Array(1), targets: n
 const samples: EvaluationSamples = { whole: oneSample, standIn: oneSample };
 
 /**
- * In the place of a gradient, sparse integers that follow from the number of the minibatch's first sample: all of a peer but its
- * mathematics, at some microseconds a step. Half of the entries are among the first eight, so that peers push the same ones.
+ * A fake backend that takes microseconds per step. Its gradients are sparse integers derived from the index of the
+ * minibatch's first sample. Half of the entries fall in the first eight positions, so that peers' updates overlap.
  */
 const compute: Compute = {
   backend: 'cpu',
@@ -76,7 +76,7 @@ export const syntheticWorkload: Workload = {
   },
 };
 
-/** MurmurHash3's 32-bit finaliser (Appleby 2011). */
+/** MurmurHash3's 32-bit finalizer (Appleby 2011). */
 function scrambled(key: number): number {
   let h = key | 0;
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);

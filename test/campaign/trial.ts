@@ -9,18 +9,18 @@ import type { Checker, Ending, Sight } from './checker.ts';
 import { Instrumentation } from './instrumentation.ts';
 import { PublishedUpdates } from './published-updates.ts';
 
-/** Between two looks at a swarm, in virtual time. */
+/** The virtual time between invariant checks. */
 const LOOK_EVERY_MS = 2_000;
-/** A swarm that has not ended so long after its own limit never will. */
+/** A swarm that runs this long past its time limit counts as hung. */
 const GRACE_MS = 120_000;
 
-/** Something that must hold, and did not. */
+/** A violated invariant. */
 export interface Violation {
   readonly checker: string;
   readonly problem: string;
 }
 
-/** Runs a simulated swarm under the eyes of checkers; tells what they found, each kind of thing once. */
+/** Simulates a swarm and returns the first violation that each checker found. */
 export async function attempt(
   components: VirtualSwarmComponents,
   init: TrainerSwarmInit,

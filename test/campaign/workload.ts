@@ -2,18 +2,18 @@ import type { VirtualSwarmComponents } from '../../runner/simulator/trainer-swar
 import type { Manifest } from '../../src/manifest.ts';
 import type { Topology } from '../../src/models/model-spec.ts';
 
-/** What a campaign's swarms train. */
+/** The model and data that a campaign's swarms train. */
 export interface Subject {
   readonly topology: Topology;
   readonly data: Manifest['data'];
   readonly batch: number;
-  /** Learning rate, or null for one of some fixed-point units. */
+  /** The learning rate, or null to draw one of a few fixed-point units. */
   readonly rate: number | null;
-  /** Of an update, about; links and logs are drawn to match. */
+  /** The approximate size of an update. Link speeds and log sizes are scaled to it. */
   readonly frameBytes: number;
 }
 
-/** The same, and what computes it. */
+/** A subject and the components that compute it. */
 export interface Workload {
   readonly components: VirtualSwarmComponents;
   readonly subject: Subject;

@@ -1,10 +1,10 @@
 /*
- * Scores an exported replica with nothing of ours but its file: reads safetensors and IDX, computes in plain loops.
+ * Evaluates an exported model without any Murmuration code. It reads safetensors and IDX files and uses plain loops.
  *
  *     evaluate model.safetensors t10k-images-idx3-ubyte t10k-labels-idx1-ubyte
  *
- * Knows chains as LeNet-300-100 and LeNet-5 are: convolutions without padding or activation, each followed by 2 x 2 max
- * pooling; then dense layers with ReLU, the last without. Prints the share of images whose largest output is the label.
+ * Supports models like LeNet-300-100 and LeNet-5: convolutions without padding or activation, each followed by 2 x 2 max
+ * pooling; then dense layers with ReLU, the last without. Prints the accuracy.
  */
 #include <stdint.h>
 #include <stdio.h>
@@ -42,7 +42,7 @@ static uint32_t big_endian(const char *at) {
   return (uint32_t)bytes[0] << 24 | (uint32_t)bytes[1] << 16 | (uint32_t)bytes[2] << 8 | bytes[3];
 }
 
-/* Finds `kind`_`number`/`part` in the header; false where the model has no such tensor. */
+/* Finds `kind`_`number`/`part` in the header; returns false if the model has no such tensor. */
 static int find(const char *kind, int number, const char *part, Tensor *tensor) {
   char key[64];
   snprintf(key, sizeof key, "\"%s_%d/%s\":", kind, number, part);
@@ -58,7 +58,7 @@ static int find(const char *kind, int number, const char *part, Tensor *tensor) 
   return 1;
 }
 
-/* [side, side, channels] to [side', side', filters], with the largest of each four. */
+/* Convolution and 2 x 2 max pooling, from [side, side, channels] to [side', side', filters]. */
 static float *convolve(const float *image, int *side, Tensor kernel, Tensor bias) {
   int size = kernel.shape[0], channels = kernel.shape[2], filters = kernel.shape[3];
   int pooled = (*side - size + 1) / 2;

@@ -21,7 +21,7 @@ const input = (...shape: number[]) => ({
   config: { batch_input_shape: [null, ...shape] },
 });
 
-/** Small ones of the shapes of LeNet-300-100 and LeNet-5. */
+/** Small versions of LeNet-300-100 and LeNet-5. */
 const models = {
   'dense layers': [input(784), dense(30, 'relu'), dense(20, 'relu'), dense(10)],
   convolutions: [
@@ -43,7 +43,7 @@ beforeAll(async () => {
 });
 afterAll(() => rm(folder, { recursive: true }));
 
-/** The program, compiled; null where there is no C compiler. */
+/** Compiles the program and returns its path, or null if there is no C compiler. */
 function compiled(): string | null {
   const program = join(folder, 'evaluate');
   try {
@@ -55,7 +55,7 @@ function compiled(): string | null {
   }
 }
 
-describe('a program in C that shares nothing with ours finds the accuracy that murmur evaluate tells, for', () => {
+describe('an independent C program gets the same accuracy as murmur evaluate for', () => {
   test.for(Object.entries(models))('%s', async ([name, layers], { skip }) => {
     const program = compiled();
     if (program === null) return skip('there is no C compiler (cc) here');

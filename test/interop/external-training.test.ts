@@ -19,7 +19,7 @@ const python = process.env['MURMUR_PYTHON'] ?? 'python3';
 const hasTorch = spawnSync(python, ['-c', 'import torch']).status === 0;
 const external = fileURLToPath(new URL('../../runner/compare/external', import.meta.url));
 
-/** The loss of a process's first minibatches at the start, as `train.py` has network and data. */
+/** A script that prints the initial loss of a process's first minibatches, using the model and data of `train.py`. */
 const losses = `
 import json, sys
 from pathlib import Path
@@ -51,8 +51,8 @@ function scenarioOf(model: string) {
   });
 }
 
-describe.skipIf(!hasTorch)('a run that PyTorch makes', () => {
-  test('begins as that of peers does, with the same samples', async () => {
+describe.skipIf(!hasTorch)('the PyTorch baseline', () => {
+  test('starts from the same weights and samples as the peers', async () => {
     const manifest = await manifestOf(scenarioOf('lenet-5'), folder);
     await writeJob(folder, manifest, { system: 'ddp', addresses: ['127.0.0.1'], port: 1 });
     const { status, stdout, stderr } = spawnSync(python, ['-c', losses, external, folder], { encoding: 'utf8' });
@@ -69,7 +69,7 @@ describe.skipIf(!hasTorch)('a run that PyTorch makes', () => {
     const start = new Float32Array((await readFile(join(folder, 'start.f32'))).buffer.slice(0, 4 * layout.size));
     const compute = await createCompute({ topology: manifest.model.topology, backend: 'wasm' });
     const gradient = new Float32Array(layout.size);
-    // More than an epoch: the next one has another order.
+    // Cover more than one epoch, because each epoch has a different order.
     for (const theirs of JSON.parse(stdout) as number[]) {
       expect(await compute.gradient(start, minibatches.next(), gradient)).toBeCloseTo(theirs, 4);
     }
@@ -77,7 +77,7 @@ describe.skipIf(!hasTorch)('a run that PyTorch makes', () => {
 });
 
 test.skipIf(!hasTorch)(
-  'PowerSGD adds up a network of more than a megabyte, which PyTorch would send in several parts',
+  'PowerSGD trains a model over 1 MB, which DDP would split into several buckets by default',
   async () => {
     const manifest = await manifestOf(scenarioOf('lenet-5'), folder);
     const init = { system: 'powersgd', manifest, folder, places: null, sentBy: null } as const;
@@ -86,7 +86,7 @@ test.skipIf(!hasTorch)(
   },
 );
 
-test('a network that PyTorch does not know is refused, and so is a task', async () => {
+test('rejects unsupported models and tasks', async () => {
   const write = async (change: object) => {
     const manifest = { ...(await manifestOf(scenarioOf('mlp-100'), folder)), ...change };
     return writeJob(folder, manifest, { system: 'ddp', addresses: [], port: 1 });

@@ -44,9 +44,9 @@ afterAll(() => rm(folder, { recursive: true }));
 interface Case {
   readonly network: Pick<Network, 'toJSON'>;
   readonly usage: Usage;
-  /** A sample or more as people have them. */
+  /** One or more samples in their raw form. */
   readonly raw: Uint8Array;
-  /** The same as the network takes them. */
+  /** The same samples as model inputs. */
   readonly inputs: () => Float32Array;
 }
 
@@ -73,12 +73,12 @@ const cases: Record<'pictures' | 'text', Case> = {
   },
 };
 
-describe('PyTorch computes what we do, from nothing but an exported file, of', () => {
+describe('PyTorch reproduces our outputs from the exported file of', () => {
   test.for(Object.entries(cases))('%s', async ([kind, { network, usage, raw, inputs }], { skip }) => {
     if (!hasTorch) return skip(`${python} has no torch and safetensors: name one that does with MURMUR_PYTHON`);
     const { topology, layout } = modelSpecOf(network.toJSON());
     const random = seededRandom(kind);
-    // Biases, gains and statistics are as if learned, too.
+    // Perturb all parameters, so that biases, gains and statistics are not at their initial values.
     const parameters = initialParameters(layout, random).map((entry) => entry + 0.2 * random.uniform());
     const tensors = layout.tensors.map(({ offset, size }) => parameters.slice(offset, offset + size));
     const container = { model: { name: kind, topology }, fingerprint: '0123456789abcdef', tensors, usage };

@@ -1,7 +1,7 @@
-"""Reads networks that `murmur export --to safetensors` wrote, with nothing but the file, and asks them about raw data.
+"""Runs inference on raw data with a model from `murmur export --to safetensors`, using only the exported file.
 
-python torch_networks.py pictures FILE PIXELS   pixels in bytes, picture after picture
-python torch_networks.py text FILE TEXT         a text as long as the network sees
+python torch_networks.py pictures FILE PIXELS   one byte per pixel, image after image
+python torch_networks.py text FILE TEXT         a text as long as the model's context
 
 Prints the outputs as JSON, and the name of the likeliest one of the first sample.
 """
@@ -39,7 +39,7 @@ def pictures(content, scaling):
 
 
 def convolutions(weights, x):
-    """Two convolutions with batch norm, the second one with a way round it."""
+    """Two convolutions with batch norm, the second with a skip connection."""
 
     def normed(x, number):
         x = F.conv2d(x, weights[f"conv2d_{number}/kernel"].permute(3, 2, 0, 1), padding="same")
@@ -51,13 +51,13 @@ def convolutions(weights, x):
 
     x = F.relu(normed(x, 1))
     x = F.max_pool2d(F.relu(x + normed(x, 2)), 2)
-    # Channels last, as the dense kernel has its rows.
+    # Channels last, to match the rows of the dense weight matrix.
     x = x.permute(0, 2, 3, 1).flatten(1)
     return x @ weights["dense_1/kernel"] + weights["dense_1/bias"]
 
 
 def transformer(weights, tokens, heads):
-    """GPT-2's blocks without biases; the last layer is the first one's table."""
+    """GPT-2's blocks without biases; the output layer is tied to the embedding."""
     table = weights["embedding_1/embeddings"]
     x = table[tokens] + weights["position_embedding_1/embeddings"]
 

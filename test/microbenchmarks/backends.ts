@@ -1,7 +1,8 @@
 /**
- * What a gradient step costs on one backend, parameters in, loss and gradient out: the medians of the whole process's processor
- * time, which says more than a clock on a shared machine, and of the time that passes; and resident memory. Run with
- * `npx tsx test/microbenchmarks/backends.ts native 2`: the backend, without which it takes the best present, and threads for `native`.
+ * Measures one gradient step on a backend: median CPU time (more reliable on a shared machine), median wall time and
+ * resident memory. The backend defaults to the best available; the thread count applies to `native`.
+ *
+ * Usage: npx tsx test/microbenchmarks/backends.ts [BACKEND] [THREADS]
  */
 import { setTensorFlowEnvironment } from '../../peer/machine/tensorflow-home.ts';
 import type { BackendName } from '../../src/compute/compute.ts';
@@ -27,7 +28,7 @@ async function measure(name: string, count: number, steps: number): Promise<void
   }
   const residentMb = process.memoryUsage.rss() / 1e6;
   console.log(
-    `${name} batch ${count}: processor ${median(timesMs).toFixed(2)} ms, in ${median(passedMs).toFixed(2)} ms, resident ${residentMb.toFixed(0)} MB`,
+    `${name} batch ${count}: CPU ${median(timesMs).toFixed(2)} ms, wall ${median(passedMs).toFixed(2)} ms, resident ${residentMb.toFixed(0)} MB`,
   );
 }
 

@@ -1,8 +1,8 @@
 /**
- * What an update costs its sender and its receivers beside one plain copy of the dense float32 partition that it stands
- * for: LeNet-300-100, one partition of four at 1 %. Copy and work take turns; the figure is the median over the turns
- * of the ratio. The bits that it takes are counted beside the entropy bound of independent positions and signs,
- * `H(d) / d + 1` an entry at density `d`.
+ * Measures the cost of encoding and decoding an update, relative to one copy of the dense float32 partition. The update
+ * is one of four partitions of LeNet-300-100 at 1% density. Copies and codec calls alternate, and the median ratio is
+ * reported. Sizes are compared with the entropy bound for independent positions and signs, which is `H(d) / d + 1` bits
+ * per entry at density `d`.
  */
 import { decodeFrame, decodeUpdate, encodeFrame, type Frame } from '../../protocols/updates/frame.ts';
 import { denseFp32Code } from '../../src/codecs/dense-fp32.ts';
@@ -20,11 +20,11 @@ import { interleaved, median, type Row } from './report.ts';
 const DENSITY = 0.01;
 const PARTITIONS = 4;
 const ROUNDS = 200;
-/** A turn of microseconds is repeated to outlast the clock's grain. */
+/** Each timed operation is repeated, because one takes less than the clock's resolution. */
 const REPEATS = 10;
 const unit = 2 ** -24;
 const { layout } = modelSpecOf(topologyOf('lenet-300-100').topology);
-/** The last one holds the borders of all tensors. */
+/** The last partition contains all tensor boundaries. */
 const partition = PARTITIONS - 1;
 const range = partitionRange(partition, PARTITIONS, layout.size);
 const context = { layout, range, unit };
@@ -48,9 +48,11 @@ export function codecRows(): Row[] {
     };
   };
   return [
-    beside('encodeOverMemcpy', 'select 1 % and code it', () => signMagnitudeCode.encode(residual, select(), context)),
+    beside('encodeOverMemcpy', 'select the top 1 % and encode it', () =>
+      signMagnitudeCode.encode(residual, select(), context),
+    ),
     beside('decodeOverMemcpy', 'read, decode and apply it', apply(sparse, signMagnitudeCode.id)),
-    beside(null, 'code the partition as dense-fp32', () => denseFp32Code.encode(residual, null, context)),
+    beside(null, 'encode the partition as dense-fp32', () => denseFp32Code.encode(residual, null, context)),
     beside(null, 'read, decode and apply that', apply(dense, denseFp32Code.id)),
   ];
 }
@@ -74,7 +76,7 @@ function frameOf({ magnitudes, payload }: EncodedDelta, code: number): Frame {
 
 /** Densities from the sparsest to the densest that a run may use. */
 const DENSITIES = [0.001, 0.003, 0.01, 0.03, 0.1, 0.25];
-/** Long enough for the count and the parameter before the entries to weigh nothing at any of them. */
+/** Long enough that the header is negligible at every density. */
 const LONG_RANGE = 2 ** 21;
 
 export function entropyRows(): Row[] {
@@ -101,7 +103,7 @@ function positionRow(density: number): Row {
   return against('positionBitsOverEntropy', what, bits, chosen.length / LONG_RANGE);
 }
 
-/** A frame of about 1 kB: as many entries of the partition as that takes. */
+/** Measures a complete frame of about 1 kB. */
 function frameRow(): Row {
   const positions = new Selector(layout.size).select(residual, range, 815, random, null);
   const bytes = encodeFrame(
@@ -115,5 +117,10 @@ function frameRow(): Row {
 function against(figure: Row['figure'], what: string, bits: number, density: number): Row {
   const ofPositions = -(density * Math.log2(density) + (1 - density) * Math.log2(1 - density)) / density;
   const bound = ofPositions + 1;
-  return { figure, what, ratio: bits / bound, measured: `${bits.toFixed(3)} bits an entry, bound ${bound.toFixed(3)}` };
+  return {
+    figure,
+    what,
+    ratio: bits / bound,
+    measured: `${bits.toFixed(3)} bits per entry, bound ${bound.toFixed(3)}`,
+  };
 }

@@ -1,6 +1,6 @@
 /** Two nodes, one of which can send the other a set of frames. */
 export interface Pair {
-  /** Resolves when all of them have arrived. */
+  /** Sends the frames and resolves once all have arrived. */
   transfer(): Promise<void>;
   stop(): Promise<void>;
 }
@@ -10,7 +10,7 @@ export class Countdown {
   #left = 0;
   #complete = () => {};
 
-  /** Resolves when `bytes` more have passed. */
+  /** Resolves once `bytes` more bytes have arrived. */
   start(bytes: number): Promise<void> {
     this.#left = bytes;
     return new Promise((resolve) => {

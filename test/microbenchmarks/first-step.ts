@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { PeerEvent } from '../../peer/events/events.ts';
 
-/** How long `npm start` takes until its peers take their first step: the middle of nine starts, in a clone that is built. */
+/** Measures the time from `npm start` to the first training step in a built clone, as the median of nine starts. */
 const STARTS = 9;
 
 async function secondsToFirstStep(): Promise<number> {
@@ -22,7 +22,7 @@ async function secondsToFirstStep(): Promise<number> {
       if (started !== undefined) return (started.atMs - beganMs) / 1000;
     }
   } finally {
-    // All that it has started, too.
+    // Kill the whole process group.
     process.kill(-run.pid!, 'SIGKILL');
     await rm(folder, { recursive: true, force: true, maxRetries: 5 });
   }

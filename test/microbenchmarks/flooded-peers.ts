@@ -10,9 +10,10 @@ import { testManifest } from '../support/manifest.ts';
 import { flood } from '../support/strangers.ts';
 
 /**
- * How much longer the rounds of two peers take while strangers without their key open 200 connections a second to one of them:
+ * Measures how much the rounds of two peers slow down while clients without the swarm key open 200 connections per
+ * second to one of them.
  *
- *     npm run build && npx tsx test/microbenchmarks/flooded-peers.ts
+ * Usage: npm run build && npx tsx test/microbenchmarks/flooded-peers.ts
  */
 const WATCHED_MS = 5_000;
 const TURNS = 4;
@@ -25,7 +26,7 @@ await writeFile(manifest, JSON.stringify(run));
 const env = { ...process.env, MURMUR_KEY: randomBytes(32).toString('hex') };
 const rounds = new Map<ChildProcess, number>();
 
-/** Its address, once it listens. */
+/** Starts a peer and resolves with its address once it is listening. */
 function start(shard: number, ...join: string[]): Promise<string> {
   const args = [
     'peer',
@@ -63,7 +64,8 @@ async function roundsWithin(ms: number): Promise<number> {
 const address = await start(0);
 await start(1, '--join', address);
 await sleep(WATCHED_MS);
-let [calm, flooded] = [0, 0];
+let calm = 0;
+let flooded = 0;
 for (let turn = 0; turn < TURNS; turn++) {
   calm += await roundsWithin(WATCHED_MS);
   const strangers = flood(Number(/tcp\/(\d+)/.exec(address)![1]));

@@ -1,8 +1,8 @@
 /**
- * Goodput of the `updates` protocol beside that of a bare libp2p stream with the same encryption and multiplexer, both
- * between two nodes of this process over the loopback device, so that the time is that of both ends. Transfers take
- * turns, and so does who goes first; the figure is the ratio of their lower quartiles, as a transfer is long enough for
- * others on the machine to get into most. Only frames count as goodput.
+ * Compares the goodput of the `updates` protocol with a bare libp2p stream that uses the same encryption and
+ * multiplexer. Both ends run in this process over loopback, so the time covers sender and receiver. The transfers
+ * alternate, and the ratio of their lower quartiles is reported because other load disturbs most transfers. Only frame
+ * bytes count as goodput.
  */
 import { rawPair } from './raw-pair.ts';
 import { lowerQuartile, type Row } from './report.ts';

@@ -1,6 +1,8 @@
 /**
- * Every figure of the bench as a ratio to something measured in the same run, so that it says as much on a slow or busy
- * machine: `npm run bench`, and `npm run bench -- --json` for one line of JSON behind the table. About two minutes.
+ * Runs the microbenchmarks, which takes about two minutes. Each result is a ratio to a baseline measured in the same
+ * run, so it is comparable across machines.
+ *
+ * Usage: npm run bench [-- --json]
  */
 import '../../src/support/polyfill.ts';
 import { useKernelThreads } from '../../src/compute/kernel-set.ts';
@@ -12,7 +14,7 @@ import { stockRows } from './stock.ts';
 import { tensorCoderRows } from './tensor-coders.ts';
 import { compareWithTorch } from './torch.ts';
 
-// Whatever it is compared with has one.
+// All baselines are single-threaded.
 useKernelThreads(1);
 const rows: Row[] = [];
 for (const part of [codecRows, entropyRows, tensorCoderRows, goodputRows, stockRows, nativeRows]) {

@@ -1,7 +1,7 @@
 /**
- * Our compute on `wasm` beside native TensorFlow held to one thread, which is what `wasm` has: the same model, batch and
- * parameters, gradients in turns, the figure being the median over the turns of the ratio. Null where the native
- * backend is not installed, or the zoo lacks the model.
+ * Compares our `wasm` backend with native TensorFlow, both on one thread. Gradient steps on the same model and batch
+ * alternate, and the median ratio is reported. The ratio is null if TensorFlow is not installed or the zoo lacks the
+ * model.
  */
 import { setTensorFlowEnvironment, tensorflowFolder } from '../../peer/machine/tensorflow-home.ts';
 import type { BackendName, Compute } from '../../src/compute/compute.ts';
@@ -14,7 +14,7 @@ import { compareSteps } from './steps.ts';
 const BATCH = 64;
 
 export async function nativeRows(): Promise<Row[]> {
-  // Read by the library as it starts.
+  // TensorFlow reads these variables when it loads.
   for (const name of ['TF_NUM_INTRAOP_THREADS', 'TF_NUM_INTEROP_THREADS', 'OMP_NUM_THREADS']) process.env[name] = '1';
   setTensorFlowEnvironment();
   return [

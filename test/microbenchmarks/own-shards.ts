@@ -9,34 +9,35 @@ import type { Summary } from '../../runner/summary/summary.ts';
 import { ownShards, setFlags, writeOwnShards } from '../support/own-shards.ts';
 
 /**
- * What it costs that no sample leaves its peer: four peers with two labels each, beside the same samples dealt out to them. Real
- * peers, two minutes a seed on two cores.
+ * Measures the cost of non-IID data: four real peers with two labels each, against the same samples split evenly. Takes
+ * two minutes per seed on two cores.
  *
- *     npm run study:own-shards [-- --seeds 3]
+ * Usage: npm run study:own-shards [-- --seeds 3]
  */
 const { values } = parseArgs({ options: { seeds: { type: 'string', default: '3' } } });
 const murmur = fileURLToPath(new URL('../../dist/bin/murmur.js', import.meta.url));
-/** Never reached: both train on as many samples. */
+/** An unreachable target makes both runs train on the same number of samples. */
 const own = { ...ownShards, 'target.value': 1 };
 const { 'data.testPath': shared, ...rest } = own;
-const dealt = { ...rest, 'data.shards': 'split', 'data.path': shared };
+const iid = { ...rest, 'data.shards': 'split', 'data.path': shared };
 
 for (let seed = 1; seed <= Number(values.seeds); seed++) {
   const folder = await mkdtemp(join(tmpdir(), 'murmur-own-shards-'));
   try {
     await writeOwnShards(folder, seed);
-    const [unlike, alike] = [await accuracy(folder, seed, own), await accuracy(folder, seed, dealt)];
-    console.log(`seed ${seed}: ${percent(unlike)} with two labels each, ${percent(alike)} dealt out`);
+    const skewed = await accuracy(folder, seed, own);
+    const even = await accuracy(folder, seed, iid);
+    console.log(`seed ${seed}: ${percent(skewed)} with two labels each, ${percent(even)} split evenly`);
   } finally {
     await rm(folder, { recursive: true });
   }
 }
 
-/** Of the median peer, once all samples are used up. */
+/** The median final accuracy of a run. */
 async function accuracy(folder: string, seed: number, sets: Parameters<typeof setFlags>[0]): Promise<number> {
   const args = [murmur, 'run', 'quickstart', '--json', '--seed', `${seed}`, '--set', 'control=null', ...setFlags(sets)];
   const output = await new Promise<string>((resolve, reject) => {
-    // It ends with 3, for the target is not reached.
+    // Exit status 3 is expected, because the target is not reached.
     execFile(process.execPath, args, { cwd: folder }, (error, stdout, stderr) =>
       error === null || error.code === 3 ? resolve(stdout) : reject(new Error(stderr)),
     );

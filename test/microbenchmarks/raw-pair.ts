@@ -9,7 +9,7 @@ import { Countdown, type Pair } from './countdown.ts';
 
 const PROTOCOL = '/bench/raw/1';
 
-/** A bare libp2p stream between two nodes: chunks as long as the frames, one a call, held back by `drain`. */
+/** A bare libp2p stream between two nodes. It writes one frame-sized chunk per call, with backpressure. */
 export async function rawPair(frameBytes: number, frames: number): Promise<Pair> {
   const [server, client] = await Promise.all([rawNode(['/ip4/127.0.0.1/tcp/0']), rawNode([])]);
   const frame = new Uint8Array(frameBytes).fill(1);

@@ -1,4 +1,4 @@
-/** The figures of the bench by the names under which its JSON gives them. */
+/** The keys of the benchmark results in the JSON output. */
 export const figures = [
   'wasmStockOverOurs',
   'lenet300OverNative',
@@ -13,14 +13,14 @@ export const figures = [
 ] as const;
 
 export interface Row {
-  /** Null for a line that stands beside a figure. */
+  /** Null for a row that appears only in the table. */
   readonly figure: (typeof figures)[number] | null;
   readonly what: string;
-  /** To something measured in the same run; null where a part is not installed. */
+  /** The ratio to a baseline from the same run, or null if a dependency is not installed. */
   readonly ratio: number | null;
   readonly atLeast?: number;
   readonly atMost?: number;
-  /** What the ratio is made of. */
+  /** The raw measurements behind the ratio. */
   readonly measured: string;
 }
 
@@ -37,7 +37,7 @@ export function printTable(rows: readonly Row[]): void {
   }
 }
 
-/** One line; null for what could not be measured. */
+/** Prints the results as one line of JSON, with null for anything that could not be measured. */
 export function printJson(rows: readonly Row[], others: Readonly<Record<string, unknown>>): void {
   const ratioOf = (name: string) => rows.find(({ figure }) => figure === name)?.ratio ?? null;
   console.log(JSON.stringify({ ...Object.fromEntries(figures.map((name) => [name, ratioOf(name)])), ...others }));
@@ -47,12 +47,12 @@ export function median(values: readonly number[]): number {
   return [...values].sort((a, b) => a - b)[values.length >> 1]!;
 }
 
-/** What a time is at quiet moments: others on the machine only ever add to it. */
+/** Estimates the time on a quiet machine, since other load can only add to a measurement. */
 export function lowerQuartile(values: readonly number[]): number {
   return [...values].sort((a, b) => a - b)[values.length >> 2]!;
 }
 
-/** Runs the actions in turn, `rounds` times, and gives the microseconds that each took in each round. */
+/** Runs the actions alternately for `rounds` rounds, and returns the microseconds that each took per round. */
 export function interleaved(actions: readonly (() => void)[], rounds: number, repeats: number): number[][] {
   const micros: number[][] = actions.map(() => []);
   for (let round = -Math.ceil(rounds / 5); round < rounds; round++) {

@@ -11,24 +11,24 @@ import { median } from './report.ts';
 
 const WARM_UP_STEPS = 10;
 
-/** One gradient: parameters in, loss and gradient out. */
+/** Computes one gradient into `into` and returns the loss. */
 export type Step = (parameters: Float32Array, batch: Minibatch, into: Float32Array) => Promise<number>;
 
-/** A step, and what is to be done before it, untimed. */
+/** A step to time, with its untimed setup. */
 export interface Contestant {
   readonly step: Step;
   readonly prepare?: () => void;
 }
 
 export interface Comparison {
-  /** Medians over the rounds. */
+  /** The median times across rounds. */
   readonly oneMs: number;
   readonly otherMs: number;
-  /** Median over the rounds of the quotient of both. */
+  /** The median ratio of the two times. */
   readonly oneOverOther: number;
 }
 
-/** Times two ways to take the same step, in turns. */
+/** Times two implementations of the same step, alternating between them. */
 export async function compareSteps(
   topology: unknown,
   [one, other]: readonly [Contestant, Contestant],
@@ -62,11 +62,11 @@ export async function compareSteps(
   };
 }
 
-/** The gradient of a network of the zoo on a backend, the best one where it is null, with samples drawn by chance. */
+/** Returns a gradient step of a zoo model on random samples. A null `backend` selects the best available. */
 export async function zooStep(name: string, count: number, backend: BackendName | null): Promise<() => Promise<void>> {
   const { topology } = topologyOf(name);
   const { inputShape, outputShape } = modelSpecOf(topology);
-  // A network that says something at every place is a language model.
+  // A model with an output at every position is a language model.
   const isText = outputShape.length > 1;
   const task = taskOf({ name: isText ? 'next-token' : 'classification' });
   const compute = await createCompute({ topology, task, backend, tensorflowFolder: tensorflowFolder() });

@@ -1,7 +1,7 @@
 /**
- * What our compute saves over stock TensorFlow.js on the `wasm` backend, a training step at a time: parameters in, loss
- * and gradient out. Stock and ours take turns, the kernels being swapped between them, and the figure is the median over
- * the turns of the ratio. Of dense networks only: stock TensorFlow.js cannot train a convolution on this backend.
+ * Compares a training step of ours with stock TensorFlow.js on the `wasm` backend. The two alternate, swapping kernels
+ * in between, and the median ratio is reported. Only dense models are measured, because stock TensorFlow.js cannot
+ * train convolutions on this backend.
  */
 import '@tensorflow/tfjs-backend-wasm';
 import {
@@ -57,7 +57,7 @@ async function stockRow(
   };
 }
 
-/** A step as TensorFlow.js' own documentation would write it. */
+/** A training step written as in the TensorFlow.js documentation. */
 async function stockStep({ layout }: Compute, topology: unknown): Promise<Step> {
   const model = await layersModel(topology);
   const variables = model.trainableWeights.map((weight) => weight.read() as Variable);
@@ -79,7 +79,7 @@ async function stockStep({ layout }: Compute, topology: unknown): Promise<Step> 
     });
 }
 
-/** Those of ours that a network of dense layers uses. */
+/** Our kernels that a model of dense layers uses. */
 function denseKernels(): KernelConfig[] {
   return [BatchMatMul, _FusedMatMul, Identity, Sum].map((name) => getKernel(name, 'wasm'));
 }

@@ -1,7 +1,7 @@
 /**
- * What the codes of a small replica cost beside one plain copy of the kernel in float32, and how many bytes they take
- * beside the entropy of its entries drawn each for itself: 784x300 with 3 % kept and 8 levels, in patches as training
- * leaves them.
+ * Measures the entropy coders for compressed models: time relative to one float32 copy, and size relative to the
+ * entropy of independent entries. The input is a 784x300 weight matrix at 3% density with 8 levels, clustered as after
+ * training.
  */
 
 import type { TensorCoder } from '../../src/compression/tensor-coders/tensor-coder.ts';
@@ -19,8 +19,8 @@ export function tensorCoderRows(): Row[] {
   return tensorCoders.flatMap((coder) => {
     const bytes = coder.encode(codes, context);
     return [
-      beside(`write a kernel with ${coder.name}`, () => coder.encode(codes, context)),
-      beside(`read it with ${coder.name}`, () => coder.decode(bytes, context)),
+      beside(`encode a weight matrix with ${coder.name}`, () => coder.encode(codes, context)),
+      beside(`decode it with ${coder.name}`, () => coder.decode(bytes, context)),
       againstEntropy(coder, bytes.length),
     ];
   });
@@ -28,7 +28,8 @@ export function tensorCoderRows(): Row[] {
 
 function beside(what: string, action: () => void): Row {
   const [copies, works] = interleaved([() => copy.set(kernel), action], ROUNDS, 1) as [number[], number[]];
-  const [copied, worked] = [lowerQuartile(copies), lowerQuartile(works)];
+  const copied = lowerQuartile(copies);
+  const worked = lowerQuartile(works);
   const measured = `${(worked / 1000).toFixed(1)} ms, copy ${copied.toFixed(1)} us`;
   return { figure: null, what, ratio: worked / copied, measured };
 }

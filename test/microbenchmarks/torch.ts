@@ -1,6 +1,6 @@
 /**
- * Our compute beside PyTorch on one thread: the same networks and minibatches, steps in turns, by processor time. The figure is the
- * median over the turns of the ratio.
+ * Compares our backends with PyTorch on one thread, by CPU time. Steps on the same models and batch sizes alternate,
+ * and the median ratio is reported.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { createInterface } from 'node:readline';
@@ -11,10 +11,10 @@ import type { Row } from './report.ts';
 import { median } from './report.ts';
 import { zooStep } from './steps.ts';
 
-/** Steps are untimed for so long, and so many at least: JavaScript is compiled while it runs. */
+/** The minimum untimed warm-up, which lets the JIT compiler finish. */
 const WARM_UP = { ms: 2000, steps: 3 };
 
-/** With how many samples, how many turns, and what is asked of the native and of the portable kernels. */
+/** For each model: the batch size, the number of turns, and the limits for the native and portable kernels. */
 const networks = {
   'lenet-300-100': { batch: 64, turns: 100, native: 1.2, portable: 2.5 },
   'lenet-5': { batch: 64, turns: 20, native: 1.2, portable: 3 },
@@ -26,7 +26,7 @@ const kernels = { native: 'native', portable: 'wasm' } as const satisfies Record
 
 export type StepOverTorch = Record<NetworkName, { native: number | null; portable: number | null }>;
 
-/** Null where Python has no PyTorch. `MURMUR_PYTHON` names another Python. */
+/** The ratios are null if PyTorch is not installed. `MURMUR_PYTHON` selects the interpreter. */
 export async function compareWithTorch(): Promise<{ rows: Row[]; ratios: StepOverTorch | null }> {
   const python = process.env['MURMUR_PYTHON'] ?? 'python3';
   if (spawnSync(python, ['-c', 'import torch']).status !== 0) return { rows: [], ratios: null };

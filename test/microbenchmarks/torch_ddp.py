@@ -1,4 +1,4 @@
-"""LeNet-300-100 on MNIST to an accuracy, in PyTorch: one process, or several with DistributedDataParallel (docs/benchmarks.md).
+"""Trains LeNet-300-100 on MNIST to a target accuracy in PyTorch, in one process or with DistributedDataParallel.
 
 python torch_ddp.py FOLDER --processes 4
 """
@@ -63,9 +63,9 @@ def train(rank: int, o: argparse.Namespace) -> None:
 
 if __name__ == "__main__":
     options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    options.add_argument("folder", type=Path, help="with MNIST's four files")
+    options.add_argument("folder", type=Path, help="folder with the four MNIST files")
     options.add_argument("--processes", type=int, default=1)
-    options.add_argument("--batch", type=int, default=64, help="samples of a process")
+    options.add_argument("--batch", type=int, default=64, help="batch size per process")
     options.add_argument("--rate", type=float, default=0.1)
     options.add_argument("--target", type=float, default=0.975)
     options.add_argument("--every", type=int, default=100, help="steps between two evaluations")

@@ -1,6 +1,6 @@
-"""Training steps of networks of the zoo in PyTorch, on one thread.
+"""Times training steps of zoo models in PyTorch, on one thread.
 
-Reads a network's name and a number of samples a line, takes one step, and prints its processor time in milliseconds.
+For each input line with a model name and a batch size, takes one step and prints its CPU time in milliseconds.
 """
 
 import sys

@@ -1,4 +1,4 @@
-"""A small transformer under a model of the exchange: how far a swarm is behind one process (docs/algorithm.md, Lookahead).
+"""Simulates the exchange on a small transformer, to compare a swarm with a single process (see docs/algorithm.md).
 
 python transformer_exchange.py TEXT --peers 1 --batch 48 --steps 2000 --rate 0.01 --momentum 0.95      one process
 python transformer_exchange.py TEXT                           four peers with half as many steps, all entries, roughly
@@ -20,7 +20,7 @@ STATES, MIXED, SEGMENT = 256, 128, 128
 
 
 class Transformer:
-    """Pre-norm, without biases, the last layer tied to the embedding; one flat vector for each peer."""
+    """A pre-norm transformer with tied embeddings and no biases. Each peer's weights are one flat vector."""
 
     def __init__(self, vocabulary: int):
         block = [
@@ -48,7 +48,7 @@ class Transformer:
         return torch.cat([part.flatten() for part in parts])
 
     def loss(self, weights: Tensor, tokens: Tensor) -> Tensor:
-        """Mean of each peer; `tokens` is [peers, sequences, CONTEXT + 1]."""
+        """Returns each peer's mean loss. `tokens` is [peers, sequences, CONTEXT + 1]."""
         peers, count = tokens.shape[:2]
         inputs, wanted = tokens[..., :-1], tokens[..., 1:]
         parts = iter(part.view(peers, *shape) for part, (_, shape) in zip(weights.split(self.sizes, 1), self.tensors))
@@ -64,12 +64,12 @@ class Transformer:
             seen = F.scaled_dot_product_attention(*mixed, is_causal=True).transpose(1, 2)
             state = state + seen.reshape(peers, -1, WIDTH) @ next(parts)
             state = state + F.gelu(norm(state) @ next(parts)) @ next(parts)
-        told = (norm(state) @ table.transpose(1, 2)).view(-1, self.vocabulary)
-        return F.cross_entropy(told, wanted.flatten(), reduction="none").view(peers, -1).mean(1)
+        logits = (norm(state) @ table.transpose(1, 2)).view(-1, self.vocabulary)
+        return F.cross_entropy(logits, wanted.flatten(), reduction="none").view(peers, -1).mean(1)
 
 
 def orthogonal(matrix: Tensor) -> Tensor:
-    """Newton and Schulz' iteration with Jordan's coefficients."""
+    """The Newton-Schulz iteration with Jordan's coefficients."""
     tall = matrix.shape[-2] > matrix.shape[-1]
     x = matrix.mT if tall else matrix
     x = x / (x.norm(dim=(-2, -1), keepdim=True) + 1e-30)
@@ -80,7 +80,7 @@ def orthogonal(matrix: Tensor) -> Tensor:
 
 
 class Optimizer:
-    """Muon for kernels, AdamW for the rest; a state for each peer."""
+    """Muon for weight matrices and AdamW for the rest, with separate state per peer."""
 
     def __init__(self, net: Transformer, peers: int, momentum: float):
         self.net, self.steps, self.momentum = net, 0, momentum
@@ -106,7 +106,7 @@ class Optimizer:
 
 
 class Trellis:
-    """One bit for `per_bit` numbers: the signs that come nearest, by Viterbi's algorithm."""
+    """Trellis-coded quantization at one bit per `per_bit` values, using the Viterbi algorithm."""
 
     def __init__(self, per_bit: int):
         self.per_bit = per_bit
@@ -140,18 +140,18 @@ def hadamard() -> Tensor:
     return matrix / math.sqrt(MIXED)
 
 
-def roughly(pending: Tensor, trellis: Trellis, mixer: Tensor, seed: int) -> Tensor:
-    size = pending.shape[1]
-    pending = F.pad(pending, (0, -size % MIXED))
-    flips = torch.randint(2, pending.shape, generator=torch.Generator().manual_seed(seed)) * 2.0 - 1
-    mixed = (mixer @ (pending * flips).view(len(pending), MIXED, -1)).flatten(1)
+def roughly(residual: Tensor, trellis: Trellis, mixer: Tensor, seed: int) -> Tensor:
+    size = residual.shape[1]
+    residual = F.pad(residual, (0, -size % MIXED))
+    flips = torch.randint(2, residual.shape, generator=torch.Generator().manual_seed(seed)) * 2.0 - 1
+    mixed = (mixer @ (residual * flips).view(len(residual), MIXED, -1)).flatten(1)
     signs = trellis.nearest(mixed)
     picture = signs * (signs * mixed).mean(1, keepdim=True)
-    return ((mixer @ picture.view(len(pending), MIXED, -1)).flatten(1) * flips)[:, :size]
+    return ((mixer @ picture.view(len(residual), MIXED, -1)).flatten(1) * flips)[:, :size]
 
 
 def bits_of(density: float) -> float:
-    """Of the places and signs, for each entry there is."""
+    """The entropy of positions and signs, in bits per weight."""
     return density * (1 - math.log2(density)) - (1 - density) * math.log2(1 - density)
 
 
@@ -163,14 +163,14 @@ def density_of(bits: float) -> float:
     return low
 
 
-def largest(pending: Tensor, density: float, net: Transformer) -> Tensor:
-    """A sign for each of the largest entries, and one magnitude a tensor."""
-    update = torch.zeros_like(pending)
-    for entries, told in zip(pending, update):
+def largest(residual: Tensor, density: float, net: Transformer) -> Tensor:
+    """Top-k sparsification with one sign per entry and one magnitude per tensor."""
+    update = torch.zeros_like(residual)
+    for entries, sent in zip(residual, update):
         chosen = entries.abs().topk(int(net.size * density), sorted=False).indices
         tensor, count = net.tensor_of[chosen], len(net.sizes)
         sums = torch.zeros(count).index_add_(0, tensor, entries[chosen].abs())
-        told[chosen] = entries[chosen].sign() * (sums / tensor.bincount(minlength=count).clamp(min=1))[tensor]
+        sent[chosen] = entries[chosen].sign() * (sums / tensor.bincount(minlength=count).clamp(min=1))[tensor]
     return update
 
 
@@ -188,12 +188,12 @@ def run(o: argparse.Namespace) -> None:
     learned, held_out = text.split([int(0.9 * len(text)), len(text) - int(0.9 * len(text))])
     net, shards = Transformer(len(index)), learned.chunk(o.peers)
     randoms = [torch.Generator().manual_seed(1000 * o.seed + peer) for peer in range(o.peers)]
-    optimizer, pending = Optimizer(net, o.peers, o.momentum), torch.zeros(o.peers, net.size)
+    optimizer, residual = Optimizer(net, o.peers, o.momentum), torch.zeros(o.peers, net.size)
     shared, ahead, warmup = (net.start(o.seed).double() / UNIT).round(), 1 if o.peers == 1 else o.lookahead, o.steps // 40
     bits = 32 * o.local_steps / o.ratio
     trellis, mixer = Trellis(max(1, round(1 / bits))), hadamard()
     for turn in range(o.steps // o.local_steps):
-        weights = (shared * UNIT).float() + ahead * pending
+        weights = (shared * UNIT).float() + ahead * residual
         for step in range(turn * o.local_steps, (turn + 1) * o.local_steps):
             starts = [torch.randint(len(part) - CONTEXT, (o.batch, 1), generator=r) for part, r in zip(shards, randoms)]
             tokens = torch.stack([part[start + torch.arange(CONTEXT + 1)] for part, start in zip(shards, starts)])
@@ -203,15 +203,15 @@ def run(o: argparse.Namespace) -> None:
             late = max(0, step - warmup) / (o.steps - warmup)
             rate = o.rate * min((step + 1) / warmup, 0.01 + 0.99 * (1 + math.cos(math.pi * late)) / 2)
             moved = optimizer.step(weights, gradient, rate, o.kernel_rate * rate) / o.peers
-            pending, weights = pending - moved, weights - ahead * moved
+            residual, weights = residual - moved, weights - ahead * moved
         if o.code == "everything" or o.peers == 1:
-            update = pending
+            update = residual
         elif o.code == "largest":
-            update = largest(pending, density_of(bits), net)
+            update = largest(residual, density_of(bits), net)
         else:
-            update = roughly(pending, trellis, mixer, turn)
+            update = roughly(residual, trellis, mixer, turn)
         update = (update / UNIT).round()
-        shared, pending = shared + update.double().sum(0), pending - update * UNIT
+        shared, residual = shared + update.double().sum(0), residual - update * UNIT
     print(f"{o.steps} steps, {o.peers} peers, {o.code}, seed {o.seed}: loss {validate(net, (shared * UNIT).float(), held_out):.4f}")
 
 
@@ -221,13 +221,13 @@ if __name__ == "__main__":
     options.add_argument("text", help="the characters of Tiny Shakespeare, or any other text")
     options.add_argument("--code", choices=("roughly", "largest", "everything"), default="roughly")
     options.add_argument("--peers", type=int, default=4)
-    options.add_argument("--batch", type=int, default=24, help="sequences that a peer takes a step")
+    options.add_argument("--batch", type=int, default=24, help="sequences per peer and step")
     options.add_argument("--steps", type=int, default=1000)
-    options.add_argument("--local-steps", type=int, default=8, help="of a round")
-    options.add_argument("--ratio", type=float, default=2000, help="bytes of float32 from each to all after each step, over those sent")
+    options.add_argument("--local-steps", type=int, default=8, help="steps per round")
+    options.add_argument("--ratio", type=float, default=2000, help="compression ratio relative to dense all-to-all")
     options.add_argument("--rate", type=float, default=0.03)
     options.add_argument("--momentum", type=float, default=0.9, help="of kernels")
-    options.add_argument("--lookahead", type=float, default=1.4, help="times what a peer has not sent")
-    options.add_argument("--kernel-rate", type=float, default=1, help="factor on the rate of kernels")
+    options.add_argument("--lookahead", type=float, default=1.4, help="multiplier for the residual")
+    options.add_argument("--kernel-rate", type=float, default=1, help="learning rate multiplier for weight matrices")
     options.add_argument("--seed", type=int, default=0)
     run(options.parse_args())

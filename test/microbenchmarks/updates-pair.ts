@@ -10,10 +10,12 @@ import { layoutOf } from '../support/layouts.ts';
 import { Countdown, type Pair } from './countdown.ts';
 
 const LOG_BYTES = 2 ** 28;
-/** As in a peer with frames of these sizes. */
+/** The window that a peer uses for frames of these sizes. */
 const WINDOW_BYTES = 2 ** 20;
 
-/** The `updates` protocol between two nodes: frames go into the log of one, and the feed of the other takes each at once. */
+/**
+ * The `updates` protocol between two nodes. One appends frames to its log, and the other's feed consumes them at once.
+ */
 export async function updatesPair(frameBytes: number, frames: number): Promise<Pair> {
   const server = await createLibp2pNetwork({ listen: ['/ip4/127.0.0.1/tcp/0'] });
   const client = await createLibp2pNetwork({ listen: [] });
@@ -64,6 +66,6 @@ export async function updatesPair(frameBytes: number, frames: number): Promise<P
   };
 }
 
-function unexpected(...told: readonly unknown[]): never {
-  throw new Error(told.join(': '));
+function unexpected(...details: readonly unknown[]): never {
+  throw new Error(details.join(': '));
 }

@@ -15,14 +15,14 @@ import { nodeDisk } from '../../src/support/disk.ts';
 import { seededRandom } from '../../src/support/random.ts';
 
 /**
- * What pruners and quantizers do to a trained replica at one blow, with no training after it: accuracy on the whole test
- * set, in percent. Quantizers get what the layer-adaptive pruner leaves (Han et al., Deep Compression, ICLR 2016, figure 6).
+ * Measures the test accuracy of one-shot pruning and quantization, without fine-tuning. Quantizers are applied after
+ * the layer-adaptive pruner, as in Han et al., Deep Compression, ICLR 2016, figure 6.
  *
- *     npm run study:compression -- --file FILE.mur --data FOLDER
+ * Usage: npm run study:compression -- --file FILE.mur --data FOLDER
  */
 const DENSITIES = [0.3, 0.2, 0.1, 0.05, 0.03];
 const LEVELS = [4, 8, 16, 32, 64];
-/** Of what quantizers get. */
+/** The density to which the model is pruned before quantization. */
 const PRUNED_TO = 0.1;
 
 const { values } = parseArgs({
@@ -35,7 +35,7 @@ const kernels = layout.tensors.filter(({ role }) => role === 'kernel');
 const { whole } = evaluationSamples(await loadTestSet(values.data, 1, nodeDisk, '--data'), 1, seededRandom(0));
 const compute = await createCompute({ topology: container.model.topology, backend: 'wasm' });
 
-/** The parameters with every kernel changed; biases stay. */
+/** Returns a copy of the parameters with `change` applied to every weight matrix. Biases are unchanged. */
 function changed(parameters: Float32Array, change: (kernel: Float32Array, index: number) => Float32Array) {
   const all = parameters.slice();
   for (const [index, { offset, size }] of kernels.entries()) {
@@ -81,10 +81,10 @@ async function percent(parameters: Float32Array): Promise<string> {
   return (100 * (await compute.evaluate(parameters, whole)).accuracy!).toFixed(2);
 }
 
-console.log(`As it is: ${await percent(trained)} %\n`);
-await printTable('kept of all kernels', DENSITIES, [...pruners.values()], pruned);
+console.log(`Uncompressed: ${await percent(trained)} %\n`);
+await printTable('density', DENSITIES, [...pruners.values()], pruned);
 const small = pruned(layerAdaptivePruner, PRUNED_TO);
-await printTable('values a kernel', LEVELS, [...quantizers.values()], (quantizer, levels) =>
+await printTable('levels', LEVELS, [...quantizers.values()], (quantizer, levels) =>
   quantized(small, quantizer, levels),
 );
 compute.dispose();

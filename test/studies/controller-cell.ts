@@ -11,16 +11,16 @@ import { digitsDataset } from '../../src/data/builtin/digits.ts';
 import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
 import { seededRandom } from '../../src/support/random.ts';
 
-/** A swarm on a network: 784-32-10 on digits, batch 16, four peers that take 20 ms a step. */
+/** One simulated run: a 784-32-10 model on digits, batch size 16, and four peers that take 20 ms per step. */
 export interface Cell {
-  /** Of each peer's uplink; 30 to 40 ms lie between two peers. */
+  /** The speed of each peer's uplink in Mbit/s. Latency is 30 to 40 ms. */
   readonly mbits: number;
   readonly exchange: StudyExchange;
   readonly seed: number;
-  /** Where it ends: the accuracy that more than half of the peers confirm, or after so many seconds. */
+  /** The run stops when more than half of the peers confirm this accuracy, or after `seconds`. */
   readonly target: number;
   readonly seconds: number;
-  /** From some moment after the first round's start, about, the uplinks are others. */
+  /** Changes the uplink speed about this long after training starts. */
   readonly relink?: { readonly atSeconds: number; readonly mbits: number };
 }
 
@@ -29,13 +29,13 @@ export type StudyExchange = NonNullable<ScenarioDefinition['exchange']>;
 const PEERS = 4;
 const BATCH = 16;
 const STEP_MS = 20;
-/** Swarm samples between two evaluations of a peer: 0.4 s of virtual time. */
+/** The swarm samples between two evaluations of a peer, which is 0.4 s of virtual time. */
 const EVALUATION_SAMPLES = 20 * BATCH * PEERS;
 const TEST_SAMPLES = 500;
 const dataset = digitsDataset({ seed: 1, train: 6000, test: TEST_SAMPLES });
 const samples = evaluationSamples(dataset, TEST_SAMPLES, seededRandom(1));
 
-/** All peers' events, times in seconds from the first round's start. */
+/** Runs a cell and returns all events, with times relative to the start of training. */
 export async function runCell({ mbits, exchange, seed, target, seconds, relink }: Cell): Promise<readonly PeerEvent[]> {
   await chooseBackend('wasm');
   const definition: ScenarioDefinition = {
@@ -71,10 +71,10 @@ function linkOf(mbits: number): LinkSettings {
   return { latencyMs: 30, jitterMs: 10, bytesPerSecond: (mbits * 1e6) / 8 };
 }
 
-/** Evaluations, of all peers, over whose mean the accuracy is judged: two rounds of the swarm. */
+/** The number of recent evaluations that are averaged: two per peer. */
 const JUDGED = 2 * PEERS;
 
-/** Seconds until the mean accuracy of the peers' latest evaluations reached `target`; null where it did not. */
+/** The seconds until the mean of the latest evaluations reached `target`, or null if it never did. */
 export function secondsToTarget(events: readonly PeerEvent[], target: number): number | null {
   const scores: number[] = [];
   for (const event of events) {
@@ -88,9 +88,9 @@ export function secondsToTarget(events: readonly PeerEvent[], target: number): n
   return null;
 }
 
-/** Over so long a controller that tries whether the link carries more has gone up and down once. */
+/** The averaging window, long enough for one cycle of the controller probing for more bandwidth. */
 const AVERAGED_SECONDS = 5;
-/** A setting has settled where what its steps tell, averaged, stays within this factor of its median from then on. */
+/** A setting has settled once its averaged send fraction stays within this factor of its median. */
 const SETTLED_WITHIN = 2;
 
 /** Seconds from `changeSeconds` until the last peer's setting has settled. */
@@ -98,7 +98,7 @@ export function settledSeconds(events: readonly PeerEvent[], changeSeconds: numb
   const names = new Set(events.map(({ peer }) => peer));
   const settled = [...names].map((name) => {
     const tuned = events.flatMap((event) => (event.type === 'tuned' && event.peer === name ? [event] : []));
-    // Each second's: the share of all entries that a step tells.
+    // The fraction of all weights sent per step, sampled once per second.
     const telling: number[] = [];
     for (let second = changeSeconds; 1000 * second < tuned.at(-1)!.atMs; second++) {
       const { density, partitions, localSteps } = tuned.findLast(({ atMs }) => atMs <= 1000 * second) ?? tuned[0]!;

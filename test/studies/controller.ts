@@ -3,16 +3,17 @@ import { parseArgs } from 'node:util';
 import { runCell, type StudyExchange, secondsToTarget, settledSeconds } from './controller-cell.ts';
 
 /**
- * Virtual seconds to a target accuracy, `auto` against a grid of fixed settings on three networks; and how soon `auto`
- * has settled after an uplink has changed tenfold. The whole grid is run on the first seed, its best four and `auto` on all: with
- * three instead of twelve, chance moves what comes out by a tenth.
+ * Compares `exchange: 'auto'` with a grid of fixed settings at three link speeds, by virtual time to a target accuracy.
+ * Also measures how quickly `auto` settles after a tenfold change in uplink speed. The whole grid runs on the first
+ * seed; its best four settings and `auto` run on all seeds. With three seeds instead of twelve, the results vary by
+ * about 10%.
  *
- *     npm run study:controller -- [--seeds N] [--uplink MBITS]
+ * Usage: npm run study:controller -- [--seeds N] [--uplink MBITS]
  */
 const TARGET = 0.88;
 const FINALISTS = 4;
 const LIMIT_SECONDS = 25;
-/** Of the uplinks: nothing bounds the first, all of the richest setting passes the second, two thirds of it the third. */
+/** Uplink speeds: effectively unlimited, just enough for the heaviest setting, and two thirds of that setting. */
 const NETWORKS_MBITS = [100, 0.5, 0.05];
 const CHANGES_MBITS = [
   [0.5, 0.05],
@@ -30,18 +31,18 @@ const grid = [1, 4, 16].flatMap((localSteps) =>
 interface Contestant {
   readonly label: string;
   readonly exchange: StudyExchange;
-  /** A run each. */
+  /** The time to target of each run. */
   readonly seconds: readonly number[];
 }
 
 const mean = (all: readonly number[]) => all.reduce((sum, each) => sum + each, 0) / all.length;
 const byTime = (one: Contestant, other: Contestant) => mean(one.seconds) - mean(other.seconds);
 
-/** Runs a setting on the seeds that it has not yet had. */
+/** Runs a setting on the seeds that it has not been run on yet. */
 async function run(mbits: number, former: Contestant, upTo: readonly number[]): Promise<Contestant> {
   const seconds = [...former.seconds];
   for (const seed of upTo.slice(seconds.length)) {
-    // The votes that end a run are noisier than the mean: a little above the target it has passed that, too.
+    // The votes that stop a run are noisier than the mean accuracy, so aim slightly above the target.
     const until = { target: TARGET + 0.015, seconds: LIMIT_SECONDS };
     const events = await runCell({ mbits, exchange: former.exchange, seed, ...until });
     seconds.push(secondsToTarget(events, TARGET) ?? LIMIT_SECONDS);
@@ -63,11 +64,9 @@ for (const mbits of networks) {
   for (const contestant of first.slice(0, FINALISTS)) finalists.push(await run(mbits, contestant, seeds));
   const best = finalists.sort(byTime)[0]!;
   const auto = await run(mbits, { label: 'auto', exchange: 'auto', seconds: [] }, seeds);
-  const [fixed, ours, worst] = [best, auto, first.at(-1)!].map(({ seconds }) => mean(seconds)) as [
-    number,
-    number,
-    number,
-  ];
+  const fixed = mean(best.seconds);
+  const ours = mean(auto.seconds);
+  const worst = mean(first.at(-1)!.seconds);
   const cells = [`${mbits} Mbit/s`, best.label, fixed.toFixed(2), ours.toFixed(2), (ours / fixed).toFixed(2)];
   console.log(`| ${cells.join(' | ')} | ${worst >= LIMIT_SECONDS ? `over ${LIMIT_SECONDS}` : worst.toFixed(1)} |`);
 }

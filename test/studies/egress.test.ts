@@ -6,7 +6,7 @@ const progress = (peer: string, atMs: number, bytesSent: number) =>
 const finishing = (peer: string, atMs: number) =>
   ({ type: 'finishing', peer, atMs: SETTLING_MS + atMs }) as unknown as EgressEvent;
 
-test('the egress of a peer is what it sent between two words: the first after settling, the last before anybody finished', () => {
+test('egress is measured from the end of startup until the first peer finishes', () => {
   const events = [
     progress('a', -SETTLING_MS, 0),
     progress('b', 500 - SETTLING_MS, 0),
@@ -20,6 +20,6 @@ test('the egress of a peer is what it sent between two words: the first after se
   expect(egressOf(events)).toEqual([400, 500]);
 });
 
-test('who spoke once has no egress', () => {
+test('a peer with a single progress event has no egress', () => {
   expect(egressOf([progress('b', -SETTLING_MS, 0), progress('a', 1000, 500)])).toEqual([]);
 });

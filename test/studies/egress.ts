@@ -1,13 +1,13 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 
-/** What the egress of a run is computed from. */
+/** The events from which egress is computed. */
 export type EgressEvent = Extract<PeerEvent, { type: 'progress' | 'finishing' }>;
 
-/** Peers that have just met still look for their neighbors: until they have found them, some relay for many. */
+/** The startup period to ignore. Until peers have found their neighbors, some of them relay for many others. */
 export const SETTLING_MS = 10_000;
 
-/** What each peer sent a second, from its first word of progress after settling to its last before anybody finished. */
+/** Each peer's bytes sent per second, from the end of the startup period until the first peer finishes. */
 export function egressOf(events: readonly EgressEvent[]): number[] {
   const endMs = events.find(({ type }) => type === 'finishing')?.atMs ?? Number.POSITIVE_INFINITY;
   const startMs = SETTLING_MS + (events.find(({ type }) => type === 'progress')?.atMs ?? 0);
@@ -19,7 +19,8 @@ export function egressOf(events: readonly EgressEvent[]): number[] {
     course.push({ atMs: event.atMs, bytesSent: event.progress.bytesSent });
   }
   return [...courses.values()].flatMap((course) => {
-    const [first, last] = [course[0]!, course.at(-1)!];
+    const first = course[0]!;
+    const last = course.at(-1)!;
     return last.atMs > first.atMs ? [(1000 * (last.bytesSent - first.bytesSent)) / (last.atMs - first.atMs)] : [];
   });
 }

@@ -4,9 +4,9 @@ import { findDataset } from '../benchmarks/local-datasets.ts';
 import { accuracyOfCell, type Cell } from './mnist-cell.ts';
 
 /**
- * The table of docs/algorithm.md, Lookahead: too little falls visibly, `auto` is near the best.
+ * Measures accuracy for different lookahead values. Too little lookahead costs accuracy, and `auto` is near the best.
  *
- *     npm run study:lookahead -- --data FOLDER [--peers 4|16] [--seed N]
+ * Usage: npm run study:lookahead -- --data FOLDER [--peers 4|16] [--seed N]
  */
 type Row = Omit<Cell, 'lookahead' | 'seed'> & { readonly lookaheads: readonly Cell['lookahead'][] };
 
@@ -36,6 +36,6 @@ for (const { lookaheads, ...row } of rows.filter(({ peers }) => String(peers) ==
     const accuracy = await accuracyOfCell({ ...row, lookahead, seed: Number(values.seed) }, values.data ?? '');
     cells.push(`${lookahead}: ${(100 * accuracy).toFixed(2)}`);
   }
-  const shards = labelsPerPeer === null ? '' : `, ${labelsPerPeer} labels a peer`;
+  const shards = labelsPerPeer === null ? '' : `, ${labelsPerPeer} labels per peer`;
   console.log(`n ${peers}, H ${localSteps}, p ${partitions}, delay ${delayRounds}${shards} | ${cells.join(', ')}`);
 }

@@ -4,7 +4,7 @@ import { sampleRun } from '../runner/report/sample-run.ts';
 import { memoryDrawing, memoryPage } from './memory-page.ts';
 
 test('the page has the command, a table over time and the slopes of what was measured', async () => {
-  // A peer of the sample run grows by 1 MB every 1.2 s from 201 MB on, its log by 4 kB.
+  // In the sample run, memory starts at 201 MB and grows by 1 MB every 1.2 s. The log grows by 4 kB.
   const page = memoryPage(await sampleRun(), 30, 'npm run study', 'Node, cores');
   expect(page).toContain('npm run study\n');
   const rows = page.split('\n').filter((line) => line.startsWith('| '));
@@ -14,7 +14,7 @@ test('the page has the command, a table over time and the slopes of what was mea
   expect(rows[11]).toBe('| peer 1 | 3000.0 ± 0.0 | 2988.0 ± 0.0 | 0.0 ± 0.0 | 0.0 ± 0.0 | 12.0 ± 0.0 |');
 });
 
-test('the drawing stands alone, with three lines a peer', async () => {
+test('the plot is a standalone SVG with three lines per peer', async () => {
   const drawing = memoryDrawing(await sampleRun());
   expect(drawing).toMatch(/^<svg xmlns="http:\/\/www.w3.org\/2000\/svg" style="background: #fff/);
   const { document } = parseHTML(`<html><body>${drawing}</body></html>`);

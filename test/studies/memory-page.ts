@@ -6,22 +6,22 @@ import { formatCount } from '../../src/support/format.ts';
 import { standAlone, table } from './page-parts.ts';
 import { trendOf } from './trend.ts';
 
-/** Until here memory may grow: libraries load, code is compiled, heaps and the allocator's pools find their size. */
+/** Memory may grow during this warm-up, while libraries load, code is compiled and heaps reach their size. */
 const WARM_UP_SECONDS = 600;
-/** Of a run too short for that. */
+/** The fraction of a short run that counts as warm-up instead. */
 const WARM_UP_SHARE = 1 / 3;
-/** Rows of the table: every so many minutes of an hour. */
+/** The number of time intervals in the table. */
 const ROWS = 6;
 
 const measures: readonly (readonly [name: string, value: FootprintValue])[] = [
   ['resident', ({ memory }) => memory?.rssBytes],
-  ['resident less the log', ({ memory, logBytes }) => (memory === null ? undefined : memory.rssBytes - logBytes)],
+  ['resident minus log', ({ memory, logBytes }) => (memory === null ? undefined : memory.rssBytes - logBytes)],
   ['heap', ({ memory }) => memory?.heapUsedBytes],
   ['buffers', ({ memory }) => memory?.externalBytes],
   ['log', ({ logBytes }) => logBytes],
 ];
 
-/** What was measured as a page in Markdown; `command` is what makes it anew, `machine` where it ran. */
+/** Formats the results as Markdown, including the `command` that reproduces them and the `machine` they ran on. */
 export function memoryPage(run: FinishedRun, seconds: number, command: string, machine: string): string {
   const { manifest, summary, metrics } = run;
   const peers = metrics.peers.map(({ index }) => peerLabel(index));
@@ -29,39 +29,38 @@ export function memoryPage(run: FinishedRun, seconds: number, command: string, m
   const fromSeconds = warmUpSeconds(seconds);
   return `# Memory over time
 
-${peers.length} real peers, \`${manifest.name}\` with a constant rate and a target out of reach, for
-${minutes(seconds)} minutes: ${formatCount(samples)} samples, ${formatCount(summary.samplesPerSecond)} a second. ${machine}. Made by
+${peers.length} real peers trained \`${manifest.name}\` for ${minutes(seconds)} minutes with a constant learning rate:
+${formatCount(samples)} samples, ${formatCount(summary.samplesPerSecond)} per second. ${machine}. To reproduce:
 
 \`\`\`
 ${command}
 \`\`\`
 
-![Resident memory, heap and log of each peer, by time](memory.svg)
+![Resident memory, heap and update log of each peer over time](memory.svg)
 
-*Resident* is the process with all its threads, *heap* and *buffers* what V8 counts for the network thread, *log* the
-updates held to serve others, which is bounded and grows until it is full: what must be flat is what is resident less
-the log.
+*Resident* covers the whole process. *Heap* and *buffers* are V8's counts for the network thread. *Log* is the update
+log, which grows until it reaches its limit. Resident memory minus the log should stay flat.
 
 ## In MB: ${measures.map(([name]) => name).join(' / ')}
 
 ${table(['minute', ...peers], rowsOf(run, seconds))}
 
-## Slope after the first ${minutes(fromSeconds)} minutes, in MB an hour
+## Slope after the first ${minutes(fromSeconds)} minutes, in MB per hour
 
-Least squares through the means of 25 spans, with the slope's standard error.
+A least-squares fit to the means of 25 intervals, with its standard error.
 
 ${table(['peer', ...measures.map(([name]) => name)], slopesOf(run, fromSeconds, seconds))}
 `;
 }
 
-/** The curves as an SVG that stands alone. */
+/** Renders the memory curves as a standalone SVG. */
 export function memoryDrawing(run: FinishedRun): string {
   const course = (value: FootprintValue) => (peer: FinishedRun['metrics']['peers'][number]) =>
     footprintCourse(run, peer, value);
   const once = (name: string) => (index: number) => (index === 0 ? name : null);
   const figure = curvesFigure({
-    title: 'Memory of each peer, by time',
-    description: 'Resident memory, heap in use and log of updates of each peer',
+    title: 'Memory of each peer over time',
+    description: 'Resident memory, used heap and update log of each peer',
     legend: [],
     x: runTime,
     y: bytes('memory'),
@@ -89,7 +88,7 @@ export function memoryDrawing(run: FinishedRun): string {
   return standAlone(figure);
 }
 
-/** What was read last until each time; in the first row, what was read first. */
+/** One row per time, with the latest reading up to that time. The first row has the first reading. */
 function rowsOf(run: FinishedRun, seconds: number): string[][] {
   const times = Array.from({ length: ROWS + 1 }, (_, row) => (row * seconds) / ROWS);
   return times.map((time, row) => {

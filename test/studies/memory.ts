@@ -16,9 +16,9 @@ import { findDataset } from '../benchmarks/local-datasets.ts';
 import { memoryDrawing, memoryPage } from './memory-page.ts';
 
 /**
- * Whether a long run's memory stays flat: four real peers, built as they are shipped; writes memory.md and memory.svg.
+ * Checks that memory stays flat in a long run of four real peers. Writes memory.md and memory.svg.
  *
- *     npm run study:memory -- --data FOLDER [--minutes 60] [--out FOLDER]
+ * Usage: npm run study:memory -- --data FOLDER [--minutes 60] [--out FOLDER]
  */
 const { values } = parseArgs({
   options: {
@@ -31,7 +31,7 @@ const seconds = 60 * Number(values.minutes);
 const scenario = resolveScenario({
   ...mnist,
   data: { kind: 'mnist', path: values.data ?? null },
-  // How many samples there will be is not known, and the exchange must not calm down before the end.
+  // Use a constant learning rate: the sample count is unknown, and traffic must not taper off before the end.
   training: { ...mnist.training, learningRate: 0.1, schedule: 'constant' },
   target: { value: 1 },
   limits: { samples: 1e12, seconds },

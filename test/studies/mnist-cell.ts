@@ -8,14 +8,17 @@ import { loadDataset } from '../../src/data/load.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
 import { seededRandom } from '../../src/support/random.ts';
 
-/** One setting of the table in docs/algorithm.md, Lookahead: 784-100-10 on MNIST, batch 32, density 1 %, rate cut tenfold for the last quarter. */
+/**
+ * One run of the lookahead study: a 784-100-10 model on MNIST, batch size 32, density 1%, and the learning rate divided
+ * by 10 for the last quarter.
+ */
 export interface Cell {
   readonly peers: number;
   readonly localSteps: number;
   readonly partitions: number;
   /** Rounds between an update's publication and its application elsewhere. */
   readonly delayRounds: number;
-  /** Local steps of each peer. */
+  /** The number of local steps per peer. */
   readonly steps: number;
   readonly labelsPerPeer: number | null;
   readonly lookahead: 'auto' | 'recent' | number;
@@ -26,13 +29,13 @@ export interface Cell {
 const STEP_MS = 10;
 const BATCH = 32;
 
-/** Runs a cell on the simulated network and virtual time; returns the median accuracy of S on the whole test set. */
+/** Simulates a cell and returns the median accuracy of the shared weights on the whole test set. */
 export async function accuracyOfCell(cell: Cell, mnistFolder: string): Promise<number> {
   const manifest = await manifestOf(resolveScenario(definitionOf(cell, mnistFolder)), process.cwd());
   const dataset = await loadDataset(manifest.data, cell.seed, { disk: nodeDisk, cacheFolder: dataCacheFolder() });
   const samples = evaluationSamples(dataset, 1, seededRandom(cell.seed));
   const compute = await createCompute({ topology: manifest.model.topology, backend: 'wasm' });
-  // Applied at the first round that starts after its arrival: half a round later on average.
+  // An update is applied at the start of the next round after it arrives, which adds half a round on average.
   const latencyRounds = Math.max(0, cell.delayRounds - 1.5);
   const link = { latencyMs: 1 + latencyRounds * cell.localSteps * STEP_MS };
   const model = { stepMs: STEP_MS, evaluationMs: 0 };
@@ -48,7 +51,7 @@ export async function accuracyOfCell(cell: Cell, mnistFolder: string): Promise<n
 function definitionOf(cell: Cell, path: string): ScenarioDefinition {
   const { seed, peers, localSteps, partitions, lookahead, labelsPerPeer } = cell;
   const samples = peers * cell.steps * BATCH;
-  // A delay of one round means that every update is applied before the next round starts: the bound sees to it.
+  // A staleness bound of 1 guarantees that every update is applied before the next round starts.
   const staleness = cell.delayRounds === 1 ? 1 : 1_000;
   return {
     name: 'study',
@@ -58,7 +61,7 @@ function definitionOf(cell: Cell, path: string): ScenarioDefinition {
     data: { kind: 'mnist', path, labelsPerPeer },
     training: { batchSize: BATCH, learningRate: 0.1, momentum: 0.9, schedule: 'step' },
     exchange: { localSteps, partitions, density: 0.01, warmup: [0.25, 0.06, 0.015], lookahead, staleness },
-    // Only the end counts.
+    // Evaluate only at the end.
     evaluation: { everySamples: 2 * samples },
     target: { value: 1 },
     limits: { samples, seconds: 86_400 },

@@ -5,9 +5,9 @@ import { findDataset } from '../benchmarks/local-datasets.ts';
 import { type Attack, attacks, runPoisoned } from './poisoned-swarm.ts';
 
 /**
- * The table of docs/algorithm.md, Untrusted peers: what two of seven peers that poison do to the model, trusted and not.
+ * Measures how much two malicious peers out of seven damage the model, with and without `exchange.untrusted`.
  *
- *     npm run study:poison -- --data FOLDER [--seed N]
+ * Usage: npm run study:poison -- --data FOLDER [--seed N]
  */
 const { values } = parseArgs({
   options: { data: { type: 'string', default: findDataset('mnist') }, seed: { type: 'string', default: '0' } },
@@ -27,12 +27,11 @@ const show = async (poisoners: number, attack: Attack, since: number) => {
     const outcome = await runPoisoned({ ...swarm, poisoners, attack, since, untrusted }, dataCacheFolder()).catch(
       () => null,
     );
-    const expelled = outcome?.expelled.length ? ` (${outcome.expelled.join(', ')} out)` : '';
+    const expelled = outcome?.expelled.length ? ` (${outcome.expelled.join(', ')} expelled)` : '';
     outcomes.push(outcome === null ? 'diverged' : percent(outcome.accuracy) + expelled);
   }
-  console.log(
-    `${poisoners} of 7 ${poisoners === 0 ? '' : `${attack}, from ${percent(since)} on `}| trusted ${outcomes.join(' | untrusted ')}`,
-  );
+  const label = poisoners === 0 ? '' : `${attack}, from ${percent(since)} on `;
+  console.log(`${poisoners} of 7 ${label}| trusted ${outcomes.join(' | untrusted ')}`);
 };
 await show(0, 'turned round', 0);
 for (const attack of Object.keys(attacks) as Attack[]) await show(2, attack, 0);

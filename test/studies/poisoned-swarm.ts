@@ -13,7 +13,7 @@ import { loadDataset } from '../../src/data/load.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
 
-/** What a hostile peer makes of each entry that it would tell if it were honest. */
+/** How a malicious peer transforms each value of its honest update. */
 export const attacks = {
   'turned round': (value: number) => -value,
   'ten times as long': (value: number) => 10 * value,
@@ -24,33 +24,33 @@ export type Attack = keyof typeof attacks;
 
 export interface PoisonedSwarm {
   readonly peers: number;
-  /** The last ones. */
+  /** The number of malicious peers, which have the highest indices. */
   readonly poisoners: number;
   readonly attack: Attack;
-  /** Share of the run after which they begin. */
+  /** The fraction of the run after which the attack starts. */
   readonly since: number;
   readonly untrusted: boolean;
   readonly topology: 'direct' | 'gossip';
   readonly seed: number;
   readonly samples: number;
   readonly data: NonNullable<ScenarioDefinition['data']>;
-  /** Null takes the fastest. */
+  /** Null selects the fastest backend. */
   readonly backend: BackendName | null;
 }
 
 export interface PoisonedOutcome {
-  /** Of the median honest peer's S, on the whole test set. */
+  /** The median accuracy of the honest peers' shared weights on the whole test set. */
   readonly accuracy: number;
-  /** Names of those that more than half of the peers voted out. */
+  /** The peers that were expelled by majority vote. */
   readonly expelled: readonly string[];
-  /** Whether all honest peers ended with the same bits. */
+  /** Whether all honest peers ended with bit-identical shared weights. */
   readonly areEqual: boolean;
 }
 
 const BATCH = 32;
 const STEP_MS = 10;
 
-/** Runs a swarm in which some peers send updates that are to spoil the model, on virtual time. */
+/** Simulates a swarm in which some peers send poisoned updates. */
 export async function runPoisoned(swarm: PoisonedSwarm, cacheFolder: string): Promise<PoisonedOutcome> {
   const name = 'poisoned';
   strategies.set(name, {
@@ -69,10 +69,12 @@ export async function runPoisoned(swarm: PoisonedSwarm, cacheFolder: string): Pr
     const link = { latencyMs: 1 };
     const { reports, events } = await runVirtualSwarm({ compute, dataset, samples }, { manifest, link, model });
     const honest = reports.slice(0, swarm.peers - swarm.poisoners);
-    const told = events.flatMap((event) => (event.type === 'warning' && event.code === 'PEER_EXPELLED' ? [event] : []));
+    const warnings = events.flatMap((event) =>
+      event.type === 'warning' && event.code === 'PEER_EXPELLED' ? [event] : [],
+    );
     return {
       accuracy: honest.map(({ accuracy }) => accuracy!).sort((a, b) => a - b)[honest.length >> 1]!,
-      expelled: [...new Set(told.map(({ message }) => /peer-\d+/.exec(message)![0]))].sort(),
+      expelled: [...new Set(warnings.map(({ message }) => /peer-\d+/.exec(message)![0]))].sort(),
       areEqual: new Set(honest.map(({ fingerprint }) => fingerprint)).size === 1,
     };
   } finally {
@@ -93,14 +95,14 @@ function definitionOf(
     data,
     training: { batchSize: BATCH, schedule: 'step' },
     exchange: { strategy, staleness: 1, untrusted, topology } as ScenarioDefinition['exchange'],
-    // Only the end counts.
+    // Evaluate only at the end.
     evaluation: { everySamples: 2 * samples },
     target: { value: 1 },
     limits: { samples, seconds: 86_400 },
   };
 }
 
-/** Learns like an honest peer, and tells something else. */
+/** A publisher that trains honestly but sends manipulated updates. */
 function poisoner(components: PublisherComponents, { attack, since, samples, peers, seed }: PoisonedSwarm) {
   const { config, replica, phase } = components;
   const { layout } = config;
@@ -109,16 +111,16 @@ function poisoner(components: PublisherComponents, { attack, since, samples, pee
   const roundsBefore = (since * samples) / (peers * BATCH * config.exchange.localSteps);
   let rounds = 0;
   return new PartitionPublisher({ ...components, guard: undefined }, async (part) => {
-    const told = await honest(part);
-    if (rounds++ < roundsBefore) return told;
-    const { positions, values } = told.delta;
+    const update = await honest(part);
+    if (rounds++ < roundsBefore) return update;
+    const { positions, values } = update.delta;
     const hostile = new Float32Array(replica.size);
     positions!.forEach((position, i) => {
       hostile[position] = attacks[attack](values[i]! * replica.unit, random);
     });
     const context = { layout, range: part.range, unit: replica.unit };
     const coded = signMagnitudeCode.encode(hostile, positions, context);
-    // What is told leaves `residual`: afterwards that is to be as if it had been the truth.
+    // Publishing subtracts the sent update from the residual. Compensate, as if the honest update had been sent.
     positions!.forEach((position, i) => {
       replica.residual[position]! += (coded.delta.values[i]! - values[i]!) * replica.unit;
     });

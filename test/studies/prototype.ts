@@ -4,9 +4,10 @@ import { findDataset } from '../benchmarks/local-datasets.ts';
 import { accuracyOfCell } from './mnist-cell.ts';
 
 /**
- * The setting that the NumPy model of the exchange is compared at: 4 peers, H = 4, p = 4, c = 2, 2,000 steps.
+ * Runs the setting used to compare with the NumPy prototype: 4 peers, 4 local steps, 4 partitions, lookahead 2 and
+ * 2,000 steps.
  *
- *     npm run study:prototype -- --data FOLDER [--seeds 3]
+ * Usage: npm run study:prototype -- --data FOLDER [--seeds 3]
  */
 const { values } = parseArgs({
   options: { data: { type: 'string', default: findDataset('mnist') }, seeds: { type: 'string', default: '3' } },

@@ -19,39 +19,39 @@ import { type EgressEvent, egressOf } from './egress.ts';
 import { SpreadWatch } from './spread-watch.ts';
 import { synchronousAccuracy } from './synchronous.ts';
 
-/** What one size of swarm measured. Rates are means over the peers, by virtual time since the first peer listened. */
+/** The results for one swarm size. Rates are means across peers, in virtual time since the first peer started. */
 export interface ScaleRow {
   readonly peers: number;
-  /** Of each peer. */
+  /** The mean number of rounds per peer. */
   readonly rounds: number;
   readonly swarmSamples: number;
   readonly sentBytesPerSecond: number;
   readonly receivedBytesPerSecond: number;
-  /** What each peer sent from its first round until the first one finished, over its budget. */
+  /** Each peer's send rate during training, as a fraction of its budget. */
   readonly egress: { readonly min: number; readonly median: number; readonly max: number };
   readonly connections: number;
-  /** Medians over the peers, of updates when they are applied, the time in `residual` included. */
+  /** The median staleness across peers, including the time that a value spends in the residual. */
   readonly ageSeconds: { readonly p50: number; readonly p99: number };
-  /** From an update's publication until every peer has applied it; the median of those watched. */
+  /** The median number of rounds from an update's publication until every peer has applied it. */
   readonly spreadRounds: number;
-  /** Of S, on `TEST_SAMPLES`. */
+  /** The accuracy of the shared weights on `TEST_SAMPLES` samples. */
   readonly accuracy: number;
-  /** Of synchronous dense training on as many samples. */
+  /** The accuracy of synchronous dense training on the same number of samples. */
   readonly denseAccuracy: number;
-  /** Whether all ended with one fingerprint. */
+  /** Whether all peers ended with the same fingerprint. */
   readonly equal: boolean;
-  /** Updates of others applied, by all peers together. */
+  /** The total number of remote updates that peers applied. */
   readonly deliveries: number;
   readonly wallSeconds: number;
   readonly cpuSeconds: number;
-  /** Of this process until then, which runs the sizes one after the other. */
+  /** The peak so far of this process, which runs all swarm sizes in turn. */
   readonly peakRssBytes: number;
 }
 
-/** Enough for accuracies near 80 % to differ by no more than half a point by chance. */
+/** Enough samples that an accuracy near 80% varies by at most half a point by chance. */
 const TEST_SAMPLES = 10_000;
 
-/** Runs `gossip-scale` with so many peers until they have trained so many rounds of its first setting, all told. */
+/** Simulates `gossip-scale` until the swarm has trained on `rounds` rounds' worth of samples at the initial setting. */
 export async function runScaleCell(peers: number, rounds: number): Promise<ScaleRow> {
   await chooseBackend('wasm');
   const { data, training, exchange, evaluation, limits, simulation, seed } = resolveScenario(gossipScale);
@@ -59,7 +59,7 @@ export async function runScaleCell(peers: number, rounds: number): Promise<Scale
   const scenario = resolveScenario({
     ...gossipScale,
     peers,
-    // What hundreds of peers each judge of themselves is not looked at.
+    // Keep the peers' own evaluations small, because the study does not use them.
     data: { ...data, test: evaluation.samples },
     evaluation: { ...evaluation, everySamples: eachSamples },
     limits: { ...limits, samples: eachSamples },
@@ -75,10 +75,13 @@ export async function runScaleCell(peers: number, rounds: number): Promise<Scale
   const watch = new SpreadWatch();
   const networks: Network[] = [];
   const events: EgressEvent[] = [];
-  let [firstMs, lastMs, connections] = [Number.POSITIVE_INFINITY, 0, 0];
+  let firstMs = Number.POSITIVE_INFINITY;
+  let lastMs = 0;
+  let connections = 0;
   try {
     await trainers.load(manifest);
-    const [startMs, startCpu] = [systemClock.nowMs(), process.cpuUsage()];
+    const startMs = systemClock.nowMs();
+    const startCpu = process.cpuUsage();
     const { reports, replicas } = await runVirtualPeers(trainers.create, {
       config: swarmConfigOf(manifest),
       link: virtualLinks(simulation.links),

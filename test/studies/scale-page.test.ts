@@ -30,7 +30,7 @@ test('the page has the command and a row for each size in all tables', () => {
   expect(page).toContain('| 16 | 1,000,000 | 10 s | 10 µs | 6.3 ms | 100,000 | 20 s | 300 MB |');
 });
 
-test('every drawing that the page shows is there, and stands alone', () => {
+test('every plot on the page exists as a standalone SVG', () => {
   const page = scalePage(rows, 'npm run study', 'Node, cores');
   const drawings = scaleDrawings(rows);
   expect([...page.matchAll(/\]\((.*)\)/g)].map(([, file]) => file)).toEqual([...drawings.keys()]);

@@ -5,7 +5,7 @@ import { formatBytes, formatCount } from '../../src/support/format.ts';
 import { standAlone, table } from './page-parts.ts';
 import type { ScaleRow } from './scale-cell.ts';
 
-/** One quantity by the number of peers; several values of it have a name each. */
+/** A plot of one or more series against the number of peers. */
 interface Drawing {
   readonly file: string;
   readonly title: string;
@@ -19,8 +19,8 @@ const plain = (name: string): Quantity => ({ name, units: [[1, '']] });
 const drawings: readonly Drawing[] = [
   {
     file: 'scale-traffic.svg',
-    title: 'Bytes a second of each peer',
-    y: bytes('bytes a second'),
+    title: 'Traffic per peer',
+    y: bytes('bytes per second'),
     series: [
       { name: 'sent', value: (row) => row.sentBytesPerSecond },
       { name: 'received', value: (row) => row.receivedBytesPerSecond },
@@ -28,7 +28,7 @@ const drawings: readonly Drawing[] = [
   },
   {
     file: 'scale-age.svg',
-    title: 'Age of updates when they are applied',
+    title: 'Update staleness',
     y: age,
     series: [
       { name: 'p50', value: (row) => row.ageSeconds.p50 },
@@ -43,7 +43,7 @@ const drawings: readonly Drawing[] = [
   },
   {
     file: 'scale-accuracy.svg',
-    title: 'Accuracy at equal samples of the swarm',
+    title: 'Accuracy after the same number of samples',
     y: scoreIn('accuracy'),
     series: [
       { name: 'swarm', value: (row) => row.accuracy },
@@ -52,8 +52,8 @@ const drawings: readonly Drawing[] = [
   },
   {
     file: 'scale-speed.svg',
-    title: 'Deliveries a second of CPU',
-    y: plain('deliveries a second of CPU'),
+    title: 'Deliveries per CPU second',
+    y: plain('deliveries per CPU second'),
     series: [{ name: null, value: (row) => row.deliveries / row.cpuSeconds }],
   },
   {
@@ -64,13 +64,13 @@ const drawings: readonly Drawing[] = [
   },
 ];
 
-/** What was measured as a page in Markdown; `command` is what makes it anew, `machine` where it ran. */
+/** Formats the results as Markdown, including the `command` that reproduces them and the `machine` they ran on. */
 export function scalePage(rows: readonly ScaleRow[], command: string, machine: string): string {
   return `# Scale
 
-\`gossip-scale\` simulated with ${rows.map(({ peers }) => formatCount(peers)).join(', ')} peers. Each may send 30 kB/s, and its
-controller sets local steps, partitions and density; a step takes a quarter of a second, a way 20 to 40 ms; direct up to 16 peers and
-by gossip beyond. ${machine}. Made by
+\`gossip-scale\` simulated with ${rows.map(({ peers }) => formatCount(peers)).join(', ')} peers. Each peer may send
+30 kB/s, and its controller sets local steps, partitions and density. A step takes 250 ms and latency is 20 to 40 ms.
+Up to 16 peers connect directly; larger swarms use gossip. ${machine}. To reproduce:
 
 \`\`\`
 ${command}
@@ -101,24 +101,28 @@ ${table(
   ]),
 )}
 
-*Samples*: at each peer those of 200 rounds of four batches of 8; where the controller makes rounds longer, the rounds are fewer, not the samples.
-*Egress / budget*: of the median peer (of the least and the most), from ten seconds after the first round until the first peer finished; 4 and 16 peers
-say all that they learn for less. *Everywhere after*: from an
-update's publication until the last peer has applied it, the median of those watched one after the other, in rounds of four steps.
-*Accuracy*: of the shared model, on 10,000 samples. *Synchronous dense*: the same shards, batches, rate and samples, with a step of
-all peers together after each minibatch, uncompressed. *Equal*: all peers ended with one fingerprint. Sent and received are means
-over the peers, by virtual time from the first peer's start to the last one's end, statuses, the start and the last one's lingering included.
+- *Samples*: the equivalent of 200 rounds of four batches of 8. Longer rounds mean fewer rounds, not more samples.
+- *Egress / budget*: the median peer (and the range), from ten seconds after the first round until the first peer
+  finished. Swarms of 4 and 16 peers do not need their whole budget.
+- *Everywhere after*: the median time from an update's publication until the last peer applied it, in rounds of four
+  steps.
+- *Accuracy*: the shared model on 10,000 samples.
+- *Synchronous dense*: the same shards, batches, learning rate and samples, with uncompressed gradients averaged after
+  every minibatch.
+- *Equal*: all peers ended with the same fingerprint.
+- *Sent* and *received*: means across peers over the whole run in virtual time, including status messages, startup and
+  shutdown.
 
-What the simulation itself takes, meeting and last evaluations included. CPU time tells more than wall time where the machine has
-other work:
+The cost of the simulation itself, including startup and final evaluations. On a busy machine, CPU time is more
+reliable than wall time:
 
 ${table(
   [
     'peers',
     'deliveries',
     'CPU',
-    'CPU a delivery',
-    'CPU a round of a peer',
+    'CPU per delivery',
+    'CPU per peer and round',
     'deliveries / s of CPU',
     'wall',
     'peak memory',
@@ -139,7 +143,7 @@ ${drawings.map(({ file, title }) => `![${title}, by the number of peers](${file}
 `;
 }
 
-/** The page's drawings, by the names of their files. */
+/** The page's SVG plots, by file name. */
 export function scaleDrawings(rows: readonly ScaleRow[]): ReadonlyMap<string, string> {
   return new Map(drawings.map((drawing) => [drawing.file, drawn(drawing, rows)]));
 }

@@ -7,10 +7,10 @@ import { runScaleCell, type ScaleRow } from './scale-cell.ts';
 import { scaleDrawings, scalePage } from './scale-page.ts';
 
 /**
- * What becomes of a swarm's egress, ages and accuracy as it grows, and what its simulation takes; writes scale.md and its
- * drawings anew after each size, so that a run that is cut short leaves what it has. Runs what `npm run build` has built.
+ * Measures egress, staleness, accuracy and simulation cost as a swarm grows. Rewrites scale.md and its plots after each
+ * size, so that an interrupted study keeps its results. Requires `npm run build`.
  *
- *     npm run study:scale -- [--peers 4,16,64,256,1024] [--rounds 200] [--out FOLDER]
+ * Usage: npm run study:scale -- [--peers 4,16,64,256,1024] [--rounds 200] [--out FOLDER]
  */
 const { values } = parseArgs({
   options: {

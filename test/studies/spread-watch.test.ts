@@ -7,7 +7,7 @@ import { SpreadWatch } from './spread-watch.ts';
 
 const origin = 'peer-0/0000000000000001';
 
-test('an update counts as everywhere once the last peer has applied it, one update after the other', async () => {
+test('measures the time until the last peer has applied an update, one update at a time', async () => {
   const clock = new VirtualClock();
   const vectors = [new VersionVector(), new VersionVector()];
   const peers = vectors.map((taken) => ({ taken }) as unknown as VirtualPeer);

@@ -3,10 +3,10 @@ import { spread } from '../../runner/summary/summary.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 
-/** Between two looks at who has the update that is watched. */
+/** How often to check whether all peers have the tracked update. */
 const LOOK_MS = 50;
 
-/** Watches one update after the other until every peer of a simulation has applied it. */
+/** Measures how long updates take to reach every peer of a simulation, tracking one update at a time. */
 export class SpreadWatch {
   readonly #published = new Map<OriginKey, number>();
   #watched: { readonly origin: OriginKey; readonly sequence: number; readonly sinceMs: number } | null = null;
@@ -28,7 +28,7 @@ export class SpreadWatch {
     this.#watched ??= { origin, sequence, sinceMs: this.#clock!.nowMs() };
   }
 
-  /** Of all that were watched; NaN where none has come everywhere. */
+  /** The median time to reach all peers, or NaN if no tracked update did. */
   medianMs(): number {
     return spread(this.#tookMs)?.median ?? Number.NaN;
   }

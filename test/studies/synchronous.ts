@@ -8,9 +8,8 @@ import { initialParameters } from '../../src/models/initial-parameters.ts';
 import { seededRandom } from '../../src/support/random.ts';
 
 /**
- * What a swarm is measured against: synchronous training, in which every step takes one minibatch of each peer and the mean
- * of all gradients, uncompressed. Start, shards, rate, schedule, momentum and number of samples are the manifest's.
- * Returns the accuracy on the whole test set.
+ * The baseline for a swarm: synchronous training that averages one uncompressed gradient per peer at every step, with
+ * the manifest's initial weights, shards and hyperparameters. Returns the accuracy on the whole test set.
  */
 export async function synchronousAccuracy(components: VirtualSwarmComponents, manifest: Manifest): Promise<number> {
   const { compute, dataset, samples } = components;
@@ -24,8 +23,9 @@ export async function synchronousAccuracy(components: VirtualSwarmComponents, ma
   });
   const schedule = new Schedule(manifest);
   const weights = initialParameters(compute.layout, random.fork('start'));
-  const [velocity, gradient] = [new Float32Array(weights.length), new Float32Array(weights.length)];
-  // The mean over one large minibatch is the mean of the means over its parts.
+  const velocity = new Float32Array(weights.length);
+  const gradient = new Float32Array(weights.length);
+  // The gradient of one combined minibatch equals the mean of the peers' gradients.
   const whole = {
     count: peers * batch,
     inputs: new Float32Array(peers * batch * size),

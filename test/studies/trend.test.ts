@@ -10,11 +10,11 @@ test('a straight line is found exactly', () => {
   expect(trend.standardError).toBeCloseTo(0, 10);
 });
 
-test('the slope of a noisy course lies within three of its standard errors', () => {
+test('the slope of a noisy series is within three standard errors', () => {
   const random = seededRandom('trend');
   for (const slope of [0, 0.01, -0.02]) {
     let drift = 0;
-    // Each reading leans on the one before, as memory does.
+    // Consecutive readings are correlated, as memory readings are.
     const noise = () => {
       drift = 0.9 * drift + 10 * (random.uniform() - 0.5);
       return drift;
@@ -25,7 +25,7 @@ test('the slope of a noisy course lies within three of its standard errors', () 
   }
 });
 
-test('too little gives none', () => {
+test('too few points give no trend', () => {
   expect(trendOf([])).toBeNull();
   expect(trendOf(course(() => 1).slice(0, 2))).toBeNull();
   expect(trendOf([{ x: 5, y: 1 }])).toBeNull();

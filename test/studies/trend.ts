@@ -1,18 +1,17 @@
 import type { Point } from '../../runner/report/curves.ts';
 
-/** A straight line through a course: its slope a unit of x, and the slope's standard error. */
+/** The slope of a linear fit, and its standard error. */
 export interface Trend {
   readonly slope: number;
   readonly standardError: number;
 }
 
-/** Parts of the course whose means stand for it. */
+/** The number of intervals that are averaged before fitting. */
 const BLOCKS = 25;
 
 /**
- * Least squares through the means of 25 spans of equal length: neighboring readings of one process depend on one another, and
- * taken one by one they would make the standard error look far smaller than it is. Null of fewer than three spans
- * with points in them.
+ * Fits a line to the means of equal intervals. Consecutive readings are correlated, so fitting them directly would
+ * underestimate the standard error. Returns null if fewer than three intervals have points.
  */
 export function trendOf(points: readonly Point[]): Trend | null {
   const means = blockMeans(points);

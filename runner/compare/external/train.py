@@ -139,7 +139,9 @@ def hivemind_optimizer(
         batch_size_per_step=job["batch"],
         target_batch_size=SAMPLES_PER_AVERAGE,
         optimizer=optimizer,
-        scheduler=lambda own: LambdaLR(own, lambda turn: rates[min(turn * SAMPLES_PER_AVERAGE // per_step, len(rates) - 1)]),
+        scheduler=lambda own: LambdaLR(
+            own, lambda turn: rates[min(turn * SAMPLES_PER_AVERAGE // per_step, len(rates) - 1)]
+        ),
         use_local_updates=True,
         matchmaking_time=5.0,
         averaging_timeout=10.0,

@@ -35,7 +35,7 @@ function figure(
   const name = `${metric[0]!.toUpperCase()}${metric.slice(1)}`;
   return curvesFigure({
     title: `${name} vs. ${by}`,
-    description: `${name} of each peer's shared weights on held-out samples, and the median across peers, against ${by}`,
+    description: `Held-out ${metric} of each peer's shared weights, and the median across peers, against ${by}`,
     legend: peerLegend(run, stroke('solid', 'median across peers')),
     x,
     y: scoreIn(metric),

@@ -4,23 +4,23 @@ import { comparisonOf, system } from './runs.ts';
 
 const comparison = comparisonOf(system('fast', [10, 11, 9, 10.4, 9.6]), system('slow', [20, null, 18, null, 19]));
 
-test('the table says what was reached, how surely, and what was missed', () => {
+test('the table shows times, confidence intervals and misses', () => {
   expect(comparisonRows(comparison)).toEqual([
     ['fast', '5', '0', '10.0 s', expect.stringMatching(/^\d.\d\d s to 1\d.\d s$/), '10 kB', '1,000', '95.00 %'],
     ['slow', '5', '2', '–', '–', '–', '–', expect.stringMatching(/^9\d.\d\d %$/)],
   ]);
 });
 
-test('the page has the verdict, every figure with a bar or a curve a system, and asks for nothing', () => {
+test('the page has the verdict and all figures, and no external resources', () => {
   const page = comparisonPage([comparison]);
   expect(page).toContain('Only fast reached accuracy 95.00 %');
   for (const title of [
     'Time to target',
     'Bytes sent to target',
     'Statistical efficiency: samples to target',
-    'Hardware efficiency: samples a second',
-    'Accuracy by time',
-    'Accuracy by bytes sent by the swarm',
+    'Hardware efficiency: samples per second',
+    'Accuracy vs. time',
+    'Accuracy vs. bytes sent',
   ]) {
     expect(page).toContain(`<h2>${title}</h2>`);
   }

@@ -4,19 +4,19 @@ import { requireSuited, suitedMethods, withMethod } from '../../../runner/compar
 
 const lenet = (...set: string[]) => scenarioOf('pruned-lenet-300-100', { set: ['data.kind=digits', ...set] });
 
-test("methods of different kinds go together, in the place of the scenario's own", async () => {
+test("methods of different kinds combine and replace the scenario's own", async () => {
   const { compression, structure } = withMethod(await lenet(), 'global + ternary+hashed');
   expect(compression).toEqual({ enabled: true, density: 0.06, levels: 8, pruner: 'global', quantizer: 'ternary' });
   expect(structure).toBe('hashed');
 });
 
-test('methods are compared at a size with the parts that they name, and not at a loss', async () => {
+test('a size goal keeps the named methods, and a loss goal is rejected', async () => {
   const { compression } = withMethod(await lenet('compression.goal=10kB'), 'rice');
   expect(compression).toMatchObject({ goal: '10kB', pruner: 'layer-adaptive', quantizer: 'k-means', coder: 'rice' });
-  await expect(suitedMethods(await lenet('compression.goal=1 point'), '.')).rejects.toThrow(/compare at a size/);
+  await expect(suitedMethods(await lenet('compression.goal=1 point'), '.')).rejects.toThrow(/use a file size/);
 });
 
-test('a student takes half the steps of its peer, and thin kernels a quarter of the rate', async () => {
+test('distillation takes half the steps, and low-rank layers a quarter of the learning rate', async () => {
   const scenario = await lenet('limits.samples=25600');
   expect(withMethod(scenario, 'distillation').compression.distillation).toBe(50);
   expect(withMethod(scenario, 'low-rank').training.learningRate).toBe(0.075);
@@ -31,7 +31,7 @@ test.each([
   await expect(requireSuited(await lenet(), name, '.')).rejects.toThrow(message);
 });
 
-test('a table has the methods that make a difference to its network', async () => {
+test('only the methods that apply to the model are listed', async () => {
   const dense = await suitedMethods(await lenet(), '.');
   const convolutional = await suitedMethods(await lenet('model=lenet-5', 'training.l1=0'), '.');
   expect(dense[0]).toBe('layer-adaptive');

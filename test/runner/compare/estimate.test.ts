@@ -1,26 +1,26 @@
 import { expect, test } from 'vitest';
 import { isSettled, trimmedMean } from '../../../runner/compare/estimate.ts';
 
-test('drops the fastest and the slowest run, and says how sure the mean of the others is', () => {
+test('drops the fastest and slowest run, and gives a confidence interval for the rest', () => {
   const estimate = trimmedMean([10, 1, 2, 3, 4, 5, 6, 7, 8, 9])!;
-  // By hand: the ends count as 2 and 9, their variance is 66.5 / 9, and t is 2.365 with seven degrees of freedom.
+  // The ends are winsorized to 2 and 9, the variance is 66.5 / 9, and t is 2.365 for 7 degrees of freedom.
   expect(estimate.mean).toBe(5.5);
   expect(estimate.high! - estimate.mean).toBeCloseTo((2.365 * Math.sqrt(10 * (66.5 / 9))) / 8, 9);
   expect(estimate.mean - estimate.low!).toBeCloseTo(estimate.high! - estimate.mean, 9);
 });
 
-test('one miss of five is dropped, and two leave no mean', () => {
+test('one miss in five runs is dropped, and two misses leave no mean', () => {
   expect(trimmedMean([3, Infinity, 1, 2, 4])!.mean).toBe(3);
   expect(trimmedMean([3, Infinity, 1, 2, Infinity])).toBeNull();
 });
 
-test('two misses settle that there is no mean of five, whatever follows', () => {
+test('two misses in five runs make further runs pointless', () => {
   expect(isSettled([3, Infinity], 5)).toBe(false);
   expect(isSettled([Infinity, 3, Infinity], 5)).toBe(true);
   expect(isSettled([Infinity, Infinity], 4)).toBe(false);
 });
 
-test('of few runs none is dropped', () => {
+test('no run is dropped if there are only a few', () => {
   expect(trimmedMean([1, 3])).toMatchObject({ mean: 2 });
   expect(trimmedMean([1, 2, Infinity])).toBeNull();
   expect(trimmedMean([7])).toEqual({ mean: 7, low: null, high: null });

@@ -8,7 +8,7 @@ const search = { metric: 'accuracy', seed: 1 } as const;
 
 const runOf = (seconds: number) => system('partial', [seconds]).runs[0]!;
 
-/** Time grows with the distance from a setting that is the best. */
+/** A fake run whose time grows with the distance from the best setting. */
 const secondsOf = ({ localSteps, partitions, density }: ExchangeSetting) =>
   1 + Math.abs(Math.log2(localSteps / 16)) + Math.abs(Math.log2(partitions)) + Math.abs(Math.log2(density / 0.05));
 
@@ -20,7 +20,7 @@ test('the search tries each setting once, and finds the best of 144 with a third
   expect(fastest(trials!, 'accuracy').setting).toEqual({ localSteps: 16, partitions: 1, density: 0.05 });
 });
 
-test('it ends when all have been tried, and where a run is interrupted', async () => {
+test('the search stops when all settings were tried or a run is interrupted', async () => {
   const run = runOf(1);
   const all = await exchangeTrials(given, { ...search, trials: MOST_TRIALS }, async () => run);
   expect(all).toHaveLength(6 * 4 * 6);

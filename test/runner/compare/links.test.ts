@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { parseLinks } from '../../../runner/compare/links.ts';
 
-test('rates are written as tc has them', () => {
+test('link speeds use the units of tc', () => {
   expect(parseLinks('10mbit, 1.5GBIT,512kbit')).toEqual([
     { name: '10mbit', mbits: 10 },
     { name: '1.5gbit', mbits: 1500 },

@@ -1,7 +1,7 @@
 import type { ComparedRun } from '../../../runner/compare/compared-run.ts';
 import type { Comparison, System } from '../../../runner/compare/systems.ts';
 
-/** A system whose runs took so many seconds each; null missed the target. */
+/** Builds a system from the times of its runs. Null is a run that missed the target. */
 export function system(name: string, times: readonly (number | null)[]): System {
   const runs = times.map((seconds, index): ComparedRun => {
     const reached = seconds !== null;

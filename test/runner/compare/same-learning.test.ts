@@ -7,14 +7,14 @@ import { testManifest } from '../../support/manifest.ts';
 
 const LIMIT_SECONDS = 600;
 
-/** A system behind a line, on a seed. */
+/** Identifies a run by system, link and seed. */
 function place(line: string, seed: number, strategy = 'all-reduce', simulation: object = {}) {
   const manifest = testManifest({ exchange: { strategy }, limits: { seconds: LIMIT_SECONDS } });
   const scenario = { mode: 'simulated', simulation: simulationSchema.parse(simulation) } as Scenario;
   return { scenario, manifest: { ...manifest, seed }, out: `${line}/${strategy}` };
 }
 
-/** One that took so many seconds, and ended with its target or without. */
+/** Builds a run with the given duration that reached or missed its target. */
 function run(seed: number, end: number, reached = true): ComparedRun {
   const samples = 1000 * seed;
   return {
@@ -31,7 +31,7 @@ function run(seed: number, end: number, reached = true): ComparedRun {
   };
 }
 
-test('a run elsewhere takes as much longer as that of another seed does', () => {
+test('a run is extrapolated with the slowdown measured on another seed', () => {
   const learning = new SameLearning();
   learning.add(place('fast', 1), run(1, 10));
   learning.add(place('fast', 2), run(2, 20));
@@ -46,7 +46,7 @@ test('a run elsewhere takes as much longer as that of another seed does', () => 
   expect(learning.follow(place('slow', 3), run(1, 30))).toBeNull();
 });
 
-test('one that would take longer than the limit misses its target', () => {
+test('an extrapolated run that exceeds the time limit misses its target', () => {
   const learning = new SameLearning();
   learning.add(place('fast', 1), run(1, 10));
   learning.add(place('fast', 2), run(2, 20));
@@ -54,7 +54,7 @@ test('one that would take longer than the limit misses its target', () => {
   expect(learning.follow(place('slow', 2), run(1, 500))).toMatchObject(missed);
 });
 
-test('one that a limit ended says nothing of other lines, and neither do runs that depend on time', () => {
+test('runs that hit the time limit or depend on timing are not extrapolated', () => {
   const learning = new SameLearning();
   learning.add(place('slow', 1), run(1, 30));
   learning.add(place('slow', 2), run(2, LIMIT_SECONDS, false));

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { machinesWith, parseSteps } from '../../../runner/compare/step-times.ts';
 import { simulationSchema } from '../../../scenarios/simulation.ts';
 
-test('times of a step have a unit', () => {
+test('step times are parsed with their unit', () => {
   expect(parseSteps('5ms, 0.5S')).toEqual([
     { name: '5ms', ms: 5 },
     { name: '0.5s', ms: 500 },
@@ -13,7 +13,7 @@ test.each(['', '5', '0ms', '-1ms', '5ms,', '5min'])('%j is refused with an examp
   expect(() => parseSteps(text)).toThrow(/^--steps: expected times such as 50ms.*--steps 5ms,50ms/);
 });
 
-test('a machine that is ten times slower takes ten times as long for an evaluation, too', () => {
+test('the evaluation time scales with the step time', () => {
   const simulation = simulationSchema.parse({ step: { ms: 5, spread: 0.1 }, evaluationMs: 30 });
   const [slower] = parseSteps('50ms');
   expect(machinesWith(slower!, simulation)).toEqual({ step: { ms: 50, spread: 0.1, slowness: 1 }, evaluationMs: 300 });

@@ -5,19 +5,23 @@ import { comparisonOf, system } from './runs.ts';
 describe('the verdict', () => {
   test.each([
     [
-      'a winner, by how much, and how sure that is',
+      'a winner, with its speedup and interval',
       [system('slow', [20, 22, 18, 21, 19]), system('fast', [10, 11, 9, 10.4, 9.6])],
       /^fast won: it reached accuracy 95.00 % 2.0\d times as fast as slow \(95 % interval (1.9|2.0)\d to 2.\d\d\).$/,
     ],
     [
-      'no winner where the interval holds both',
+      'no winner if the interval includes 1',
       [system('one', [10, 20, 10, 20, 11]), system('other', [20, 10, 21, 10, 11])],
-      /^one reached .* times as fast as other, but the 95 % interval 0.\d\d to \d.\d\d does not allow saying that it is faster.$/,
+      /^one reached .* times as fast as other, but the difference is not significant \(95 % interval 0.\d\d to \d.\d\d\).$/,
     ],
-    ['too few runs', [system('one', [10]), system('other', [20])], /2.00 times as fast .* too few runs .* chance/],
-    ['the only one that arrived', [system('one', [10, 11]), system('other', [20, null])], /^Only one reached/],
-    ['nobody that arrived', [system('one', [null]), system('other', [null])], /^No system reached/],
-    ['nobody to compare with', [system('one', [10, 11])], /no other to compare it with/],
+    ['too few runs', [system('one', [10]), system('other', [20])], /2.00 times as fast .* so few runs .* chance/],
+    [
+      'the only system that reached the target',
+      [system('one', [10, 11]), system('other', [20, null])],
+      /^Only one reached/,
+    ],
+    ['no system if none reached the target', [system('one', [null]), system('other', [null])], /^No system reached/],
+    ['a single system', [system('one', [10, 11])], /No other system was compared/],
   ])('names %s', (_, systems, text) => {
     expect(verdict(comparisonOf(...systems))).toMatch(text);
   });
@@ -56,7 +60,7 @@ test('the result has the keys that programs read, and counts misses', () => {
   });
 });
 
-test('no interval of a time reaches below zero', () => {
+test('the confidence interval of a time is never negative', () => {
   const [{ timeToTargetSeconds }] = comparisonJson(comparisonOf(system('one', [21, 27]))).systems as [never];
   expect(timeToTargetSeconds).toEqual({ mean: 24, low: 0, high: expect.closeTo(24 + 12.706 * 3) });
 });

@@ -3,13 +3,13 @@ import { hostsOfPeers, splitPort } from '../../../runner/launch/hosts-file.ts';
 import { failureOf } from '../../support/failures.ts';
 
 test.each([
-  ['a host a line', 'a\nb\n', 2, 'a b'],
+  ['one host per line', 'a\nb\n', 2, 'a b'],
   ['as many on each as fit', 'a\nb\n', 5, 'a a a b b'],
   ['more hosts than peers', 'a\nb\nc\nd', 2, 'a b'],
   ['comments, blanks, and the line ends of Windows', '# all\r\n\r\n a # first\r\nme@b\r\n', 2, 'a me@b'],
   ['Open MPI', 'a slots=2 max_slots=4\nb slots = 1\n', 3, 'a a b'],
   ['MPICH', 'a:2\n10.0.0.2:1\n', 3, 'a a 10.0.0.2'],
-  ['PBS, a line a peer', 'a\na\nb\nb\n', 3, 'a a b'],
+  ['PBS, one line per peer', 'a\na\nb\nb\n', 3, 'a a b'],
   ['IPv6', '[fd00::1]:2\nfd00::2\n', 3, 'fd00::1 fd00::1 fd00::2'],
   ['a user with slots', 'me@a:2\nb:64', 3, 'me@a me@a b'],
   ['a user with the ssh port', 'me@a:22\nme@b:22', 4, 'me@a:22 me@a:22 me@b:22 me@b:22'],
@@ -28,17 +28,17 @@ test.each([
 });
 
 test.each([
-  ['too little room', 'a:1\nb:1', /hosts has room for 2 peers, and the run has 3; add hosts or slots/],
-  ['nothing', '# none\n', /hosts names no host/],
-  ['an option of ssh', 'a\n-oProxyCommand=x', /line 2 of hosts is no host: -oProxyCommand=x/],
-  ['something else', 'a b c', /line 1 of hosts is no host/],
+  ['too little room', 'a:1\nb:1', /hosts has slots for 2 peers, but the run needs 3; add hosts or slots/],
+  ['nothing', '# none\n', /hosts lists no hosts/],
+  ['an option of ssh', 'a\n-oProxyCommand=x', /line 2 of hosts is not a valid host: -oProxyCommand=x/],
+  ['something else', 'a b c', /line 1 of hosts is not a valid host/],
   ['a number that may be a port or slots', 'a:22', /is ambiguous: a:22; write a port=22 or a slots=22/],
   ['two users', 'me@a username=you', /gives two values for user/],
   ['a port out of range', 'a port=70000', /invalid value for port/],
   ['slots that are no number', 'a slots=many', /invalid value for slots/],
   ['a user that is an option of ssh', 'a username=-v', /invalid user name/],
   ['a login setting of another tool', 'a ansible_port=2222', /unknown setting ansible_port/],
-  ['both a port and slots after colons', 'a:22:4', /is no host/],
+  ['both a port and slots after colons', 'a:22:4', /is not a valid host/],
 ])('refused: %s', async (_, text, message) => {
   expect((await failureOf(() => hostsOfPeers(text, 'hosts', 3), 'CONFIG_INVALID')).message).toMatch(message);
 });

@@ -29,7 +29,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(home, { recursive: true }));
 
-/** Makes `script` the stand-in for ssh. It runs on this machine, and gets the remote command as `$4`. */
+/** Uses `script` as a fake ssh. It runs locally and gets the remote command as `$4`. */
 function loginWith(script: string): Promise<void> {
   const exports = `export HOME=${quoted(home)} TMPDIR=${quoted(join(remote, '..'))}`;
   return writeFile(join(home, 'ssh'), `${exports}\n${script}\n`);

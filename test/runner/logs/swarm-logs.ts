@@ -2,7 +2,7 @@ import { resolveScenario } from '../../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../../scenarios/manifest.ts';
 
 export const START_MS = Date.UTC(2026, 2, 1, 12);
-/** Parameters of `mlp-100`. */
+/** The parameter count of `mlp-100`. */
 const PARAMETERS = 79_510;
 
 export const manifest = await manifestOf(
@@ -19,26 +19,26 @@ export const manifest = await manifestOf(
 export interface ToldPeer {
   readonly name: string;
   readonly shard: number;
-  /** By how much its clock is ahead. */
+  /** How far the peer's clock is ahead. */
   readonly aheadMs?: number;
   readonly ages?: { readonly p50: number; readonly p99: number };
 }
 
-interface Telling {
+interface LogOptions {
   readonly startMs?: number;
-  /** Peers of an older version tell no such figures. */
+  /** Whether peers report clock offsets, which older logs lack. */
   readonly leads?: boolean;
   readonly parameters?: number;
-  /** Digest of the manifest that they ran with. */
+  /** The digest of the manifest that the peers used. */
   readonly digest?: string;
 }
 
 const last = { rounds: 100, samples: 10_000, accuracy: 0.92, latentAccuracy: 0.92, bytesSent: 900, bytesReceived: 900 };
 
-/** The log of each of a swarm's peers, which all reach the target after 9 s and end after 12 s. */
+/** Builds one log per peer. All peers reach the target after 9 s and exit after 12 s. */
 export function swarmLogs(
   peers: readonly ToldPeer[],
-  { startMs = START_MS, leads = true, parameters, digest }: Telling = {},
+  { startMs = START_MS, leads = true, parameters, digest }: LogOptions = {},
 ) {
   return peers.map(({ name, shard, aheadMs = 0, ages = { p50: 0.2, p99: 0.9 } }) => {
     const others = peers.filter((peer) => peer.name !== name);

@@ -11,7 +11,7 @@ const browser = findBrowser();
 const name =
   browser === null ? 'the report in a browser (skipped: no Chromium on the path)' : 'the report in a browser';
 
-/** Of every drawing that is shown: its title, how many of its strokes and areas can be seen, and how wide it is. */
+/** A script that returns each visible plot's title, number of visible marks and width. */
 const DRAWINGS = `[...document.querySelectorAll('svg.chart')].filter((svg) => svg.checkVisibility()).map((svg) => ({
   title: svg.getAttribute('aria-label'),
   marks: [...svg.querySelectorAll('[aria-label=line] path, [aria-label=area] path, [aria-label=bar] rect')]

@@ -18,7 +18,7 @@ function drawn(curves: Curve[]) {
   return parseHTML(`<html><body>${renderFigure(figure, narrow)}</body></html>`).document;
 }
 
-/** Of the labels beside the curves: text, and pixels from the top. */
+/** Returns the text and vertical position of each curve label. */
 function labels(document: ReturnType<typeof drawn>): [string, number][] {
   const shift = (element: { getAttribute(name: string): string | null }) =>
     Number(/,([-\d.]+)\)/.exec(element.getAttribute('transform')!)![1]);
@@ -26,7 +26,7 @@ function labels(document: ReturnType<typeof drawn>): [string, number][] {
   return groups.map((group) => [group.textContent!, shift(group) + shift(group.querySelector('text')!)]);
 }
 
-test('names stand beside their curves, in their order, and clear of one another', () => {
+test('labels appear next to their curves, in order and without overlapping', () => {
   const places = labels(drawn([curve('low', 10), curve('high', 100), curve('also low', 10.5), curve('low too', 9.5)]));
   expect(places.map(([label]) => label)).toEqual(['high', 'also low', 'low', 'low too']);
   for (let next = 1; next < places.length; next++) {
@@ -34,13 +34,13 @@ test('names stand beside their curves, in their order, and clear of one another'
   }
 });
 
-test('too many names are left to the legend', () => {
+test('labels are omitted if there are too many', () => {
   const many = Array.from({ length: 9 }, (_, index) => curve(`peer ${index}`, 10 * index));
   expect(labels(drawn(many))).toEqual([]);
   expect(drawn(many).querySelectorAll('g[aria-label="line"]')).toHaveLength(9);
 });
 
-test('a long curve is thinned to what a screen shows, its last point kept', () => {
+test('a long curve is subsampled and keeps its last point', () => {
   const path = drawn([curve('long', 100, 10_000)])
     .querySelector('g[aria-label="line"] path')!
     .getAttribute('d')!;
@@ -48,7 +48,7 @@ test('a long curve is thinned to what a screen shows, its last point kept', () =
   expect(path).toMatch(/L288,/);
 });
 
-test('without a point there is no figure', () => {
+test('a figure without points is not rendered', () => {
   const y = bytes('memory');
   const figure = curvesFigure({ title: 't', description: 'd', legend: [], x: runTime, y, curves: [], yFrom: 0 });
   expect(renderFigure(figure, narrow)).toBeNull();

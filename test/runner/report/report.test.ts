@@ -7,7 +7,7 @@ import { sampleRun } from './sample-run.ts';
 const parsed = (html: string) => parseHTML(html).document;
 
 describe('the report', () => {
-  test('has its plots with a line a peer, the target, a table of the peers, and the facts', async () => {
+  test('has plots with one line per peer and the target, a peer table, and the summary', async () => {
     const document = parsed(renderReport(await sampleRun()));
     const drawn = (where: string) => [...document.querySelectorAll(`${where} svg.chart`)];
     const lines = drawn('.wide-only').map((chart) => [
@@ -16,29 +16,29 @@ describe('the report', () => {
       /target 95.00 %/.test(chart.textContent!),
     ]);
     expect(lines).toEqual([
-      ['Accuracy of the shared replica, by time', 5, true],
-      ['Accuracy of the shared replica, by bytes sent by the swarm', 5, true],
-      ['Accuracy of the shared replica, by samples', 5, true],
-      ['Bytes sent, by time', 5, false],
-      ['Bytes sent by the swarm, by kind and time', 0, false],
-      ['Bytes sent by each peer, by kind', 0, false],
-      ['Age of updates when applied, by time', 10, false],
-      ['Samples a second, by time', 5, false],
-      ['Resident memory of each process, by time', 4, false],
-      ['Memory of each network thread, by time', 12, false],
+      ['Accuracy vs. time', 5, true],
+      ['Accuracy vs. bytes sent', 5, true],
+      ['Accuracy vs. samples', 5, true],
+      ['Bytes sent over time', 5, false],
+      ['Traffic by category over time', 0, false],
+      ['Traffic by category and peer', 0, false],
+      ['Update staleness over time', 10, false],
+      ['Throughput over time', 5, false],
+      ['Resident memory over time', 4, false],
+      ['Network thread memory over time', 12, false],
     ]);
     const titles = (charts: ReturnType<typeof drawn>) => charts.map((chart) => chart.getAttribute('aria-label'));
     expect(titles(drawn('.narrow-only'))).toEqual(titles(drawn('.wide-only')));
     expect(document.querySelectorAll('tbody tr')).toHaveLength(4);
     expect(document.querySelector('h1')!.textContent).toContain('reached its target in 23.6 s');
-    expect(document.querySelector('dl')!.textContent).toContain('equal on all peers');
+    expect(document.querySelector('.results + dl')!.textContent).toContain('equal on all peers');
   });
 
-  test('of a run for a loss has its plots, and no word of an accuracy', async () => {
+  test('plots the loss and never mentions accuracy if the target is a loss', async () => {
     const run = await sampleRun(4, { metric: 'loss', value: 1.88 });
     const document = parsed(renderReport(run));
     const [first] = document.querySelectorAll('.wide-only svg.chart');
-    expect(first!.getAttribute('aria-label')).toBe('Loss of the shared replica, by time');
+    expect(first!.getAttribute('aria-label')).toBe('Loss vs. time');
     expect(first!.textContent).toContain('target 1.88');
     const ticks = [...first!.querySelectorAll('g[aria-label="y-axis tick label"] text')].map((tick) =>
       Number(tick.textContent),
@@ -47,13 +47,11 @@ describe('the report', () => {
     expect(Math.max(...ticks)).toBeLessThanOrEqual(4);
     expect(Math.max(...ticks)).toBeGreaterThan(3);
     expect([...document.querySelectorAll('th')].map((cell) => cell.textContent)).toContain('loss');
-    expect(document.querySelector('dl')!.textContent).toContain(
-      '23.6 s to loss 1.88final loss1.79 (median; 1.79 to 1.79)',
-    );
+    expect(document.querySelector('dl')!.textContent).toContain('final loss1.79time to target23.6 s to loss 1.88');
     expect(document.body.textContent).not.toMatch(/accuracy|latent/i);
   });
 
-  test('shows what controllers chose, where there are any', async () => {
+  test("plots the controllers' settings only if they are adaptive", async () => {
     const run = await sampleRun();
     const { exchange } = run.manifest;
     for (const [index, peer] of run.metrics.peers.entries()) {
@@ -67,18 +65,18 @@ describe('the report', () => {
     const of = (control: 'auto' | 'fixed') =>
       parsed(
         renderReport({ ...run, manifest: { ...run.manifest, exchange: { ...exchange, control } } }),
-      ).querySelectorAll('.wide-only svg.chart[aria-label^="What the controllers"] g[aria-label="line"] path');
+      ).querySelectorAll('.wide-only svg.chart[aria-label^="Adaptive compression"] g[aria-label="line"] path');
     expect(of('auto')).toHaveLength(4);
     expect(of('fixed')).toHaveLength(0);
   });
 
-  test('needs nothing from outside: no address, no script', async () => {
+  test('has no scripts or external resources', async () => {
     const html = renderReport(await sampleRun());
     expect(html).not.toMatch(/https?:|\/\/[a-z]|@import|url\((?!#)/i);
     expect(html).not.toMatch(/<(script|link|img|iframe)|\ssrc=/i);
   });
 
-  test('shows text that comes from elsewhere as text', async () => {
+  test('escapes untrusted text', async () => {
     const run = await sampleRun();
     const evil = `<script>alert("1")</script>&'`;
     for (const peer of run.metrics.peers) peer.name = evil;
@@ -93,7 +91,7 @@ describe('the report', () => {
     expect(parsed(html).querySelector('h1')!.textContent).toContain(evil);
   });
 
-  test('of a run that measured nothing says so', async () => {
+  test('says so if nothing was measured', async () => {
     const run = await sampleRun();
     for (const peer of run.metrics.peers) peer.evaluations.points.length = peer.course.points.length = 0;
     const peers = run.summary.peers.map((peer) => ({ ...peer, sentByKind: null }));
@@ -103,15 +101,15 @@ describe('the report', () => {
     expect(html).toContain('missed its target');
   });
 
-  test('says what each kind of byte came to', async () => {
+  test('shows the total of each traffic category', async () => {
     const text = parsed(renderReport(await sampleRun())).body.textContent!;
-    expect(text).toContain('entries: positions and signs 1.44 MB, 64.3 %');
-    expect(text).toContain("updates' heads 160 kB, 7.1 %");
-    expect(text).toContain('Noise and yamux 400 kB, 17.9 %');
-    expect(text).not.toContain('replica transfer');
+    expect(text).toContain('update payloads 1.44 MB, 64.3 %');
+    expect(text).toContain('update headers 160 kB, 7.1 %');
+    expect(text).toContain('encryption and multiplexing 400 kB, 17.9 %');
+    expect(text).not.toContain('snapshots');
   });
 
-  test('of a run whose peers told no footprint has all the rest', async () => {
+  test('renders the other plots if peers reported no footprint', async () => {
     const run = await sampleRun();
     for (const { course } of run.metrics.peers) {
       course.points.splice(0, course.points.length, ...course.points.map((point) => ({ ...point, footprint: null })));
@@ -121,13 +119,13 @@ describe('the report', () => {
     expect(html.match(/Nothing was measured/g)).toHaveLength(4);
   });
 
-  test('tells any number of peers apart', async () => {
+  test('gives every peer its own color', async () => {
     expect(new Set(peerColors(40)).size).toBe(40);
     const legends = parsed(renderReport(await sampleRun(12))).querySelectorAll('figure .legend');
     expect(legends[0]!.querySelectorAll('li')).toHaveLength(12 + 1);
   });
 
-  test('of many peers shows their median and ends', async () => {
+  test('shows the median and range for a large swarm', async () => {
     const document = parsed(renderReport(await sampleRun(64)));
     const paths = [...document.querySelectorAll('.wide-only svg.chart')].map(
       (chart) => chart.querySelectorAll('g[aria-label="line"] path').length,

@@ -6,8 +6,8 @@ import { manifestOf } from '../../../scenarios/manifest.ts';
 const unsent = { updates: 0, credit: 0, replica: 0, status: 0, hello: 0, upkeep: 0, transport: 0 };
 
 /**
- * A run as its events would tell it: four peers that learn to 97 % in half a minute or, where the target is a loss, to one of 1.77
- * with nothing that could be called an accuracy.
+ * A sample run built from synthetic events. Four peers reach 97% accuracy in half a minute or, if the target is a
+ * loss, a loss of 1.77 with no accuracy.
  */
 export async function sampleRun(peers = 4, target: ScenarioDefinition['target'] = { value: 0.95 }) {
   const manifest = await manifestOf(

@@ -2,10 +2,10 @@ import { existsSync } from 'node:fs';
 import { afterEach, describe, expect, test } from 'vitest';
 import type { BlockingCalls } from '../../../runner/simulator/blocking-calls.ts';
 
-/** Threads are plain JavaScript, so that both sides are tested as they were built. */
+/** Worker threads need plain JavaScript, so the test uses the built files. */
 const built = (file: string) => new URL(`../../../dist/runner/simulator/${file}.js`, import.meta.url);
 
-/** The body of the answering thread. */
+/** The source of the worker thread. */
 const body = `
 import { answerCalls } from '${built('answer-calls')}';
 import { workerData } from 'node:worker_threads';
@@ -34,16 +34,17 @@ async function blockingCalls(): Promise<BlockingCalls> {
 const call = (method: string, argument: unknown = null, dueMs = 0) => ({ method, argument, dueMs });
 
 describe.skipIf(!existsSync(built('blocking-calls')))('blocking calls (built by npm run build)', () => {
-  test('are answered while this thread stands still, each with its own answer, in any order', async () => {
+  test("return each call's own answer, in any order", async () => {
     const calls = await blockingCalls();
-    const [first, second] = [calls.ask(call('keep', 'first')), calls.ask(call('keep', 'second'))];
+    const first = calls.ask(call('keep', 'first'));
+    const second = calls.ask(call('keep', 'second'));
     expect([calls.answerTo(second), calls.answerTo(first)]).toEqual(['second', 'first']);
     expect(await calls.eventualAnswerTo(calls.ask(call('keep', 'third')))).toBe('third');
   });
 
-  test('what is due first is answered first', async () => {
+  test('are handled in order of their deadlines', async () => {
     const calls = await blockingCalls();
-    // Until all have been asked the thread has something else to do.
+    // Keep the thread busy until all calls have been sent.
     calls.answerTo(calls.ask(call('order')));
     calls.ask(call('idle', 200));
     const asked = [30, 10, 20, 10].map((dueMs, index) => calls.ask(call('keep', `${dueMs} ${index}`, dueMs)));
@@ -51,13 +52,13 @@ describe.skipIf(!existsSync(built('blocking-calls')))('blocking calls (built by 
     expect(calls.answerTo(calls.ask(call('order')))).toEqual(['10 1', '10 3', '20 2', '30 0']);
   });
 
-  test('throw what the other side threw, which serves on', async () => {
+  test("rethrow the handler's error, and the thread keeps serving", async () => {
     const calls = await blockingCalls();
     expect(() => calls.answerTo(calls.ask(call('refuse')))).toThrow(/not that/);
     expect(calls.answerTo(calls.ask(call('keep', 'still here')))).toBe('still here');
   });
 
-  test('nobody waits for a thread that has ended, now or later', async () => {
+  test('throw instead of blocking once the thread has exited', async () => {
     const calls = await blockingCalls();
     for (const method of ['exit', 'keep']) expect(() => calls.answerTo(calls.ask(call(method)))).toThrow(/status 3/);
     await expect(calls.eventualAnswerTo(calls.ask(call('keep')))).rejects.toThrow(/status 3/);

@@ -3,8 +3,9 @@ import { FramePacker, FrameUnpacker } from '../../../runner/simulator/packed-fra
 
 const frame = (origin: string, ...bytes: number[]) => ({ origin, bytes: Uint8Array.from(bytes) });
 
-test('what is unpacked is what was packed; an origin is told once', () => {
-  const [packer, unpacker] = [new FramePacker(), new FrameUnpacker()];
+test('frames survive a round trip, and each origin is sent once', () => {
+  const packer = new FramePacker();
+  const unpacker = new FrameUnpacker();
   const batches = [
     [frame('a/1', 1, 2, 3), frame('b/1'), frame('a/1', 4)],
     [],
@@ -15,7 +16,7 @@ test('what is unpacked is what was packed; an origin is told once', () => {
   expect(packed.map((each) => unpacker.unpack(each))).toEqual(batches);
 });
 
-test('a large frame goes to all threads in one piece of memory', () => {
+test('all threads share one copy of a large frame', () => {
   const large = { origin: 'a/1', bytes: new Uint8Array(2 ** 17).fill(7) };
   const batch = [frame('b/1', 1), large, frame('c/1', 2, 3)];
   const packed = [new FramePacker(), new FramePacker()].map((packer) => packer.pack(batch));

@@ -10,7 +10,7 @@ import { seededRandom } from '../../../src/support/random.ts';
 import { fourPeers, prepared, samplesOf } from '../../simulation/small-swarm.ts';
 import { testManifest } from '../../support/manifest.ts';
 
-/** A thread's body is plain JavaScript, so that it is tested as it was built. */
+/** Worker threads need plain JavaScript, so the test uses the built file. */
 const built = new URL('../../../dist/runner/simulator/remote-trainers.js', import.meta.url);
 
 const started: RemoteTrainers[] = [];
@@ -23,7 +23,7 @@ async function remoteTrainers(): Promise<RemoteTrainers> {
   return trainers;
 }
 
-/** All that a run leaves, in a form whose differences can be read. */
+/** All results of a run, in a form that gives readable diffs. */
 const tracesOf = ({ events, reports, survivors, replicas }: VirtualSwarmResult) => ({
   events: events.map((event) => JSON.stringify(event)),
   reports,
@@ -32,7 +32,7 @@ const tracesOf = ({ events, reports, survivors, replicas }: VirtualSwarmResult) 
 });
 
 describe.skipIf(!existsSync(built))('trainers in a thread (built by npm run build)', () => {
-  test('a swarm does what it does in one thread, to the byte, a crash and a return included', async () => {
+  test('give byte-identical results to a single thread, including a crash and a restart', async () => {
     const { manifest, compute } = await prepared({
       ...fourPeers,
       name: 'distant',
@@ -45,7 +45,7 @@ describe.skipIf(!existsSync(built))('trainers in a thread (built by npm run buil
       link: { latencyMs: 5, jitterMs: 20 },
       model: { stepMs: 40, evaluationMs: 5, spread: 0.2 },
       checkpointSeconds: 1,
-      // So few that the one that comes back needs another's replica, beside its checkpoint.
+      // A small log forces the restarted peer to fetch a snapshot in addition to its checkpoint.
       logBytes: 105_000,
       faults: [
         { kind: 'freeze-disk', peer: 3, atMs: 1_500 },
@@ -68,10 +68,10 @@ describe.skipIf(!existsSync(built))('trainers in a thread (built by npm run buil
     );
   });
 
-  test('what goes wrong comes back with its code and fields', async () => {
+  test('errors keep their code and fields', async () => {
     const trainers = await remoteTrainers();
     const loading = trainers.load(testManifest({ data: { kind: 'mnist', path: 'no-such-folder' } }));
-    // The error is of the built module's class: its failure is what crosses over.
+    // The error's class comes from the built module, so compare its `failure` instead.
     const { failure } = (await loading.catch((error: unknown) => error)) as { failure: { code: string } };
     expect(failure).toMatchObject({ code: 'DATA_MISSING', path: expect.stringContaining('no-such-folder') });
   });

@@ -3,7 +3,7 @@ import { shareEvaluations } from '../../../runner/simulator/shared-evaluation.ts
 import type { Compute } from '../../../src/compute/compute.ts';
 import type { Minibatch } from '../../../src/data/dataset.ts';
 
-/** Counts its evaluations, and tells the first parameter as the accuracy. */
+/** A fake backend that counts evaluations and returns the first parameter as the accuracy. */
 function computeOf() {
   let evaluations = 0;
   const compute = {
@@ -29,7 +29,7 @@ test('equal parameters are evaluated once on the same samples', async () => {
   expect(evaluations()).toBe(7);
 });
 
-test('parameters that are changed afterwards are others', async () => {
+test('parameters that are mutated afterward are evaluated again', async () => {
   const { shared } = computeOf();
   const parameters = Float32Array.of(0.5);
   await shared.evaluate(parameters, few);

@@ -4,7 +4,7 @@ import { sharedStatuses } from '../../../runner/simulator/shared-statuses.ts';
 import { failureOf } from '../../support/failures.ts';
 import { statusOf } from '../../support/status.ts';
 
-test('the bytes that many get are read once, others anew, and all as ever', () => {
+test('the same bytes are decoded once, with the same result as without the cache', () => {
   const read = sharedStatuses();
   const bytes = encodeStatus(statusOf('a', { samples: 8 }));
   expect(read(bytes, 'a')).toEqual(decodeStatus(bytes, 'a'));
@@ -14,7 +14,7 @@ test('the bytes that many get are read once, others anew, and all as ever', () =
   expect(read(others, 'a')).toEqual(decodeStatus(others, 'a'));
 });
 
-test('wrong bytes are refused by everyone who gets them', async () => {
+test('invalid bytes are rejected on every call', async () => {
   const read = sharedStatuses();
   const wrong = Uint8Array.of(1, 2, 3);
   for (let time = 0; time < 2; time++) await failureOf(() => read(wrong, 'a'), 'MESSAGE_INVALID');

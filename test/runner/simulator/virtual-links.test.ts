@@ -4,7 +4,7 @@ import { simulationSchema } from '../../../scenarios/simulation.ts';
 
 const linksOf = (links: object) => virtualLinks(simulationSchema.parse({ links }).links);
 
-test('lists and tables are dealt to the peers in turn', () => {
+test('lists and tables are assigned to peers round-robin', () => {
   const { lineOf, pathOf } = linksOf({
     uplinkMbits: [40, 20, 10],
     downlinkMbits: 100,
@@ -21,7 +21,7 @@ test('lists and tables are dealt to the peers in turn', () => {
   expect(pathOf('peer-2', 'peer-4')).toMatchObject({ latencyMs: 1 });
 });
 
-test('without a section peers have a gigabit, half a millisecond, and nothing that goes wrong', () => {
+test('links default to 1 Gbit/s, 0.5 ms of latency and no faults', () => {
   const { lineOf, pathOf } = linksOf({});
   expect(lineOf('peer-7')).toEqual({ bytesPerSecond: 125_000_000 });
   expect(pathOf('peer-1', 'peer-7')).toEqual({ latencyMs: 0.5, jitterMs: 0, overtakingMs: 0, corruption: 0 });

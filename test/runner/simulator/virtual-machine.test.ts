@@ -4,14 +4,14 @@ import { seededRandom } from '../../../src/support/random.ts';
 
 const model = { stepMs: 10, evaluationMs: 100 };
 
-test('takes a fixed time for each step where none is spread, and as much more as it is slower', () => {
+test('without spread, each step takes the mean time multiplied by the slowness', () => {
   const machine = new VirtualMachine({ ...model, slowness: [1, 5] }, 3, seededRandom(1));
   expect([machine.stepsMs(4), machine.evaluationMs()]).toEqual([200, 500]);
   machine.slowness = 1;
   expect([machine.stepsMs(4), machine.evaluationMs()]).toEqual([40, 100]);
 });
 
-test('spreads steps around their mean as told, by its seed', () => {
+test('step times have the configured spread and depend on the seed', () => {
   const times = (seed: number) => {
     const machine = new VirtualMachine({ ...model, spread: 0.5 }, 0, seededRandom(seed));
     return Array.from({ length: 20_000 }, () => machine.stepsMs(1));

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { EventFeed } from '../../../runner/sinks/event-feed.ts';
 import { testManifest } from '../../support/manifest.ts';
 
-test('who asks for events and does not read them is let go', async () => {
+test('a client that does not read its events is disconnected', async () => {
   const feed = new EventFeed(testManifest());
   const server = createServer((_, response) => feed.serve(response));
   await once(server.listen(0, '127.0.0.1'), 'listening');

@@ -19,7 +19,7 @@ async function shownFor(milliseconds: number, terminal: { isTTY?: boolean; colum
 }
 
 describe('live progress', () => {
-  test('is one line a peer and one for the swarm', async () => {
+  test('has one line per peer and one for the swarm', async () => {
     const { manifest, metrics } = await sampleRun();
     const lines = progressLines(manifest, metrics, 34).map(stripVTControlCharacters);
     expect(lines).toHaveLength(1 + 4 + 1);
@@ -39,7 +39,7 @@ describe('live progress', () => {
     );
   });
 
-  test('of a run for a loss tells that', async () => {
+  test('shows the loss if the target is a loss', async () => {
     const { manifest, metrics } = await sampleRun(4, { metric: 'loss', value: 1.88 });
     const lines = progressLines(manifest, metrics, 34).map(stripVTControlCharacters);
     expect(lines[0]).toMatch(/ samples\/s +train loss +loss +sent /);
@@ -47,7 +47,7 @@ describe('live progress', () => {
     expect(lines.at(-1)).toMatch(/median 1\.79, target 1\.88 {2}reached$/);
   });
 
-  test('of many peers is their median and ends, with how many are in which state', async () => {
+  test('summarizes a large swarm by median, range and state counts', async () => {
     const { manifest, metrics } = await sampleRun(64);
     for (const peer of metrics.peers.slice(0, 10)) peer.report = null;
     const lines = progressLines(manifest, metrics, 34).map(stripVTControlCharacters);
@@ -62,7 +62,7 @@ describe('live progress', () => {
   test.each([
     ['few', 4],
     ['many', 1024],
-  ])('keeps the columns of %s peers apart and under their headings, whatever is in them', async (_many, peers) => {
+  ])('keeps the columns aligned for %s peers, even with large values', async (_many, peers) => {
     const { manifest, metrics } = await sampleRun(peers);
     for (const peer of metrics.peers) {
       const ages = { p50: 3599 - peer.index, p99: 7199 };
@@ -78,7 +78,7 @@ describe('live progress', () => {
       'train loss',
       'accuracy',
       'sent',
-      'age p50',
+      'staleness',
       'state',
     ]);
     expect(cells(rows[0]!).slice(1, 2)).toEqual(['12,345,678']);
@@ -86,7 +86,7 @@ describe('live progress', () => {
     expect(rows[0]!.indexOf('12,345,678') + 10).toBe(heading!.indexOf('round') + 5);
   });
 
-  test('needs 80 columns, also for the swarm', async () => {
+  test('fits in 80 columns, including the swarm line', async () => {
     const { manifest, metrics } = await sampleRun();
     for (const peer of metrics.peers) {
       peer.report = null;
@@ -103,7 +103,7 @@ describe('live progress', () => {
     ]);
   });
 
-  test('tells the speed of a run that was over before its first progress', async () => {
+  test('shows the throughput of a run that finished before its first progress event', async () => {
     const { manifest, metrics } = await sampleRun();
     for (const peer of metrics.peers) {
       peer.progress = null;
@@ -113,7 +113,7 @@ describe('live progress', () => {
     expect(first!.split(/\s{2,}/).slice(2, 4)).toEqual(['500', '50,000']);
   });
 
-  test('is drawn over in place on a terminal, within its width', async () => {
+  test('is redrawn in place on a terminal, within its width', async () => {
     const written = await shownFor(600, { isTTY: true, columns: 40 });
     expect(written).toHaveLength(1 + 2 + 1);
     const lines = written[1]!.split('\n').length - 1;
@@ -122,7 +122,7 @@ describe('live progress', () => {
     for (const line of stripVTControlCharacters(written[2]!).split('\n')) expect(line.length).toBeLessThan(40);
   });
 
-  test('says a line above what is drawn, which stays', async () => {
+  test('prints a permanent line above the table', async () => {
     const { manifest, metrics, startedAtMs } = await sampleRun();
     const clock = new VirtualClock(startedAtMs);
     const written: string[] = [];
@@ -136,9 +136,10 @@ describe('live progress', () => {
     expect(written.at(-1)).not.toContain('\x1b[6A');
   });
 
-  test('tells the time of the run, whatever clock it is drawn by', async () => {
+  test("shows the run's time, not that of the redraw clock", async () => {
     const { manifest, metrics, startedAtMs } = await sampleRun();
-    const [clock, time] = [new VirtualClock(), new VirtualClock(startedAtMs + 7_000)];
+    const clock = new VirtualClock();
+    const time = new VirtualClock(startedAtMs + 7_000);
     const written: string[] = [];
     const run = { manifest, metrics, startedAtMs, time };
     const view = new LiveView({ write: (text) => written.push(text) }, clock, run);
@@ -147,7 +148,7 @@ describe('live progress', () => {
     expect(written.at(-1)).toMatch(/^swarm {2}7\.00 s /m);
   });
 
-  test('is plain lines every few seconds in a pipe, and ends', async () => {
+  test('prints plain lines every few seconds to a pipe, until it is stopped', async () => {
     const written = await shownFor(12_000, {});
     expect(written).toHaveLength(1 + 2 + 1);
     expect(written.slice(1).join('')).not.toContain('\x1b');

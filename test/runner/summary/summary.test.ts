@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import type { PeerReport } from '../../../peer/events/events.ts';
 import { appliedShare, RunMetrics } from '../../../runner/sinks/run-metrics.ts';
@@ -60,7 +61,7 @@ const progress = (swarmSamples: number, published: number, applied: object, byte
   progress: { samples: swarmSamples / 3, swarmSamples, published, applied, bytesSent, updateAgeSeconds: null },
 });
 
-test('an event of a kind that is not known here changes nothing but the name', async () => {
+test("an unknown event type changes only the peer's name", async () => {
   const { say, metrics, summary } = await swarm();
   const before = JSON.stringify(summary());
   say(0, 60_000, { type: 'from-the-future', anything: 1 });
@@ -69,7 +70,7 @@ test('an event of a kind that is not known here changes nothing but the name', a
 });
 
 describe('the summary', () => {
-  test('of nothing knows nothing', async () => {
+  test('has null values before any event', async () => {
     const { summary } = await swarm();
     expect(summary()).toMatchObject({
       converged: false,
@@ -92,7 +93,7 @@ describe('the summary', () => {
     });
   });
 
-  test('takes the moment when more than half of the peers had seen the target', async () => {
+  test('times the target by when more than half of the peers reached it', async () => {
     const { say, finish, summary } = await swarm();
     say(2, 60_000, { type: 'converged', swarmSamples: 500, bytesSent: 100 });
     expect(summary().converged).toBe(false);
@@ -103,7 +104,7 @@ describe('the summary', () => {
     expect(summary()).toMatchObject({ timeToTargetSeconds: 11.5, samplesToTarget: 520, bytes: { sentToTarget: 330 } });
   });
 
-  test('takes the latest bytes of a peer that never saw it', async () => {
+  test('uses the latest byte count of a peer that never reached the target', async () => {
     const { say, summary } = await swarm();
     say(0, 60_000, { type: 'converged', swarmSamples: 500, bytesSent: 100 });
     say(1, 60_000, { type: 'converged', swarmSamples: 500, bytesSent: 100 });
@@ -111,7 +112,7 @@ describe('the summary', () => {
     expect(summary().bytes).toMatchObject({ sentToTarget: 277, wireSent: 77 });
   });
 
-  test('compares the wire with float32 all-to-all exchange of the same steps', async () => {
+  test('compares the bytes sent with a float32 all-to-all exchange of the same steps', async () => {
     const { say, finish, summary } = await swarm();
     for (const index of [0, 1, 2]) {
       say(index, 51_000, {
@@ -129,7 +130,7 @@ describe('the summary', () => {
     expect(summary().backend).toBe('wasm');
   });
 
-  test('counts samples from the first round to the last, not loading and lingering', async () => {
+  test('excludes loading and shutdown from the throughput', async () => {
     const { say, finish, summary } = await swarm();
     for (const index of [0, 1, 2]) {
       say(index, 60_000 + index, { type: 'started', members: 3 });
@@ -141,7 +142,7 @@ describe('the summary', () => {
     expect(summary().samplesPerSecond).toBe(30);
   });
 
-  test('calls vectors equal where all are, and fingerprints where vectors are', async () => {
+  test('compares version vectors, and fingerprints among equal vectors', async () => {
     const cases: [Partial<PeerReport>, object][] = [
       [{}, { vectorsEqual: true, fingerprintsEqual: true }],
       [{ vector: { 'b/1': 8, 'a/1': 8 } }, { vectorsEqual: true }],
@@ -191,7 +192,7 @@ describe('the summary', () => {
     });
   });
 
-  test('does not count a peer as lost that was started again', async () => {
+  test('does not count a restarted peer as lost', async () => {
     const { say, metrics, summary } = await swarm();
     metrics.exited(1, { code: 1, signal: null });
     expect(summary().peers[1]!.ending).toBe('lost');
@@ -199,7 +200,7 @@ describe('the summary', () => {
     expect(summary().peers[1]!.ending).toBeNull();
   });
 
-  test('tells who left early with fewer updates, which is no difference', async () => {
+  test('lists a peer that left early without reporting a mismatch', async () => {
     const { say, finish, summary } = await swarm();
     say(0, 55_000, { type: 'listening', manifest: null, shard: 0, addresses: [] });
     finish(0, { vector: { 'a/1': 3, 'b/1': 2 }, fingerprint: 'f1', accuracy: 0.3 });
@@ -212,12 +213,12 @@ describe('the summary', () => {
       'applied updates': 'equal on the 2 that stayed to the end',
       'shared weights': 'equal on the 2 that stayed to the end',
     });
-    // What it alone has is missing from the others.
+    // The peer that left has an update that the others lack.
     finish(0, { vector: { 'a/1': 9 }, fingerprint: 'f1' });
     expect(summary()).toMatchObject({ vectorsEqual: false, fingerprintsEqual: true });
   });
 
-  test('takes a peer that left when the others had finished for one that stayed', async () => {
+  test('counts a peer that left after the others stopped training as finished', async () => {
     const { say, finish, summary } = await swarm();
     say(1, 80_000, { type: 'finishing', reason: 'target' });
     say(1, 80_100, { type: 'member', member: 'a', state: 'left' });
@@ -231,7 +232,7 @@ describe('the summary', () => {
     });
   });
 
-  test('tells bytes by kind and memory, of the swarm only where every peer told', async () => {
+  test('reports traffic by category and memory, with swarm totals only if every peer reported', async () => {
     const kinds = { credit: 10, replica: 0, status: 20, hello: 5, upkeep: 5, transport: 60 };
     const footprint = (rssBytes: number) => ({
       sentByKind: { updates: 900, ...kinds },
@@ -256,7 +257,7 @@ describe('the summary', () => {
     expect(summary().bytes.byKind).toMatchObject({ entries: 1800, heads: 900, transport: 180 });
   });
 
-  test("has the final scores in the target's metric, and an accuracy only where there is one", async () => {
+  test("reports final scores in the target's metric, and an accuracy only if the task has one", async () => {
     const { finish, summary } = await swarm('partial', { metric: 'error', value: 20 });
     for (const index of [0, 1, 2]) {
       finish(index, { accuracy: null, latentAccuracy: null, loss: 0.5, error: 10 * (index + 1) });
@@ -276,7 +277,7 @@ describe('the summary', () => {
     expect(classifiers.summary()).toMatchObject({ finalScore: { median: 0.9 }, finalAccuracy: { median: 0.9 } });
   });
 
-  test('gives each peer the share of the others that it has applied at the end', async () => {
+  test("reports the fraction of other peers' updates that each peer applied", async () => {
     const { finish, summary } = await swarm();
     finish(0, { published: 10, applied: { b: 20, c: 15 } });
     finish(1, { published: 20, applied: { a: 10, c: 30 } });
@@ -284,14 +285,14 @@ describe('the summary', () => {
     expect(summary().peers.map((peer) => peer.appliedShare)).toEqual([35 / 50, 1, 5 / 30]);
   });
 
-  test('keeps the least share while running, after the first 5 % of the samples', async () => {
+  test('tracks the lowest applied fraction after the first 5% of the samples', async () => {
     const { say, summary } = await swarm();
     say(0, 60_000, progress(10, 10, {}));
     say(1, 60_100, progress(49, 10, {}));
     expect(summary().appliedShareWhileRunning).toBeNull();
     say(2, 60_200, progress(50, 10, { a: 9, b: 10 }));
     expect(summary().appliedShareWhileRunning).toBe(19 / 20);
-    // b's last word is that it published 10, so that 12 of its updates are no more than all of them.
+    // b last reported 10 published updates, so 12 applied updates are capped at 10.
     say(0, 60_300, progress(60, 20, { b: 12, c: 10 }));
     expect(summary().appliedShareWhileRunning).toBe(19 / 20);
     say(1, 60_400, progress(70, 20, { a: 14, c: 10 }));
@@ -305,7 +306,7 @@ test('the median of an even number is the mean of the middle two', () => {
   expect(spread([])).toBeNull();
 });
 
-test('nothing published is no share', () => {
+test('the applied fraction is null if nothing was published', () => {
   expect(appliedShare('a', {}, [{ name: 'a', published: 5 }])).toBeNull();
 });
 
@@ -316,6 +317,24 @@ test('a regression reports its mean absolute error in the units of the target co
   const summary = summarize({ ...manifest, task: { name: 'regression' } }, metrics, startedAtMs);
   expect(summary.finalMeanAbsoluteError).toEqual({ median: 43.21, min: 43.21, max: 43.21 });
   expect(finalLines(summary, null)).toContainEqual(['mean absolute error', '43.2 in the units of the target column']);
+});
+
+test('the final lines start with the score, the time, the bytes and the output files', async () => {
+  const { summary } = await sampleRun();
+  const peers = summary.peers.map((peer, index) => ({
+    ...peer,
+    ending: index === 0 ? ('left' as const) : peer.ending,
+    file: `/elsewhere/${index}.mur`,
+    replicaBytes: 2000,
+  }));
+  const lines = finalLines({ ...summary, peers }, null, { modelFolder: 'models', reportFile: 'report.html' });
+  const labels = lines.slice(0, 5).map(([label]) => label);
+  expect(labels).toEqual(['final accuracy', 'time to target', 'bytes sent', 'model', 'report']);
+  // Peer 0 left early, so the model of a peer that finished is shown.
+  expect(lines).toContainEqual(['model', `${join('models', '1.mur')} (2 kB)`]);
+  expect(finalLines({ ...summary, peers }, null)).toContainEqual(['model', '/elsewhere/1.mur (2 kB)']);
+  const unsaved = peers.map((peer) => ({ ...peer, file: null }));
+  expect(Object.fromEntries(finalLines({ ...summary, peers: unsaved }, null))).not.toHaveProperty('model');
 });
 
 test('a simulated peer that stops because it diverged is lost', async () => {

@@ -11,14 +11,14 @@ const footprint = {
   memory: null,
 };
 
-test('updates are told apart into entries and heads by their shares in what was published', () => {
+test('update traffic is divided into payload and headers by the ratio in published frames', () => {
   const others = { credit: 1, replica: 2, status: 3, hello: 4, upkeep: 5, transport: 6 };
   expect(wireBytes(footprint)).toEqual({ entries: 750, heads: 250, ...others });
   const silent = { ...footprint, publishedBytes: 0, publishedPayloadBytes: 0 };
   expect(wireBytes(silent)).toEqual({ entries: 0, heads: 1000, ...others });
 });
 
-test('the kinds of several peers add up, of none to nothing', () => {
+test('categories are summed across peers, and are zero for no peers', () => {
   expect(addWireBytes([wireBytes(footprint), wireBytes(footprint)])).toMatchObject({ entries: 1500, transport: 12 });
   expect(addWireBytes([])).toEqual(Object.fromEntries(Object.keys(wireKinds).map((kind) => [kind, 0])));
 });
