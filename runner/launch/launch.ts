@@ -76,7 +76,7 @@ export async function launch(components: LaunchComponents, init: LaunchInit): Pr
     await launched.run();
     const files = init.hosts.map((_, shard) => logOf(staging, shard)).filter((file) => existsSync(file));
     if (files.length === 0) throw nothingStarted(init, components.interrupt);
-    const reported = await reportRun(init.manifest, files, init.out);
+    const reported = await reportRun(init.manifest, files, init.out, REPLICAS);
     await rename(join(staging, REPLICAS), join(dirname(reported.reportFile), REPLICAS));
     return { ...reported, hasFailed: !launched.hasFinishedPeer || !launched.hasModel };
   } catch (error) {
