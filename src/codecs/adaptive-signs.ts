@@ -5,20 +5,20 @@ import { countBits, gapsOf, readPositions } from './gaps.ts';
 import { type Signs, signCode } from './sign-code.ts';
 import { type CodeContext, invalidUpdate } from './update-code.ts';
 
-/** Entries that a byte stands for at the most, so that what is received bounds what is allocated for it. */
+/** Payloads are padded to at most this many entries per byte, so the payload size limits the decoder's allocation. */
 const MOST_PER_BYTE = 4;
-/** Bits that tell how many binary digits a gap has, and the highest number for more digits than they can tell. */
+/** A gap's bit length is coded in `LENGTH_BITS` bits. The value `LONG` is an escape for longer gaps. */
 const LENGTH_BITS = 4;
 const LONG = 15;
-/** Columns with a count of their own; those of wider tensors share them. */
+/** Number of columns with their own sign statistics. Wider tensors share them between columns. */
 const COLUMNS = 1024;
-/** Most that a column's entries so far may speak for one sign. */
+/** A column's running sign count is clamped to plus or minus this value. */
 const MOST_BIAS = 4;
 
 /**
- * Signs and shared magnitudes in an adaptive arithmetic code: a tenth fewer bytes than `signMagnitudeCode` from some
- * hundred entries on. Large entries lie close together (in the rows of inputs that were active, and in small tensors),
- * and those of one column, which is a unit, mostly have one sign.
+ * A sign codec that uses adaptive arithmetic coding. For updates of a few hundred entries or more, it is about 10%
+ * smaller than `signMagnitudeCodec`. It exploits two patterns: large entries cluster (in the rows of active inputs, and
+ * in small tensors), and entries in one column (one output unit) tend to have the same sign.
  */
 export const adaptiveSignsCode = signCode(4, 'adaptive-signs', { write, read });
 
@@ -45,9 +45,9 @@ function read(payload: Uint8Array, { layout, range }: CodeContext): Signs {
   const decoder = new RangeDecoder(payload.subarray(0, end));
   const count = codeNumber(decoder, 0, countBits(range));
   const least = Math.ceil(count / MOST_PER_BYTE);
-  if (payload.length < least) throw invalidUpdate('payload', 'ends early');
+  if (payload.length < least) throw invalidUpdate('payload', 'is truncated');
   if (payload.length > Math.max(least, end)) throw invalidUpdate('payload', 'has trailing bytes');
-  if (count > range.high - range.low) throw invalidUpdate('payload', 'has more entries than its range');
+  if (count > range.high - range.low) throw invalidUpdate('payload', 'has more entries than its partition');
   const values = new Int32Array(count);
   const model = new EntryModel(layout, count, range.high - range.low);
   const readGap = () => model.codeGap(decoder, 0);
@@ -58,23 +58,23 @@ function read(payload: Uint8Array, { layout, range }: CodeContext): Signs {
   return { positions, values };
 }
 
-/** Codes the lowest `bits` bits of `value`, the lowest eight last. */
+/** Codes the lowest `bits` bits of `value`, most significant byte first. */
 function codeNumber(coder: BitCoder, value: number, bits: number): number {
   if (bits <= 8) return coder.codePlain(value, bits);
   const above = codeNumber(coder, value >>> 8, bits - 8);
   return 256 * above + coder.codePlain(value & 255, 8);
 }
 
-/** Predicts the entries of an update, each from those before it. */
+/** The probability model that predicts each entry of an update from the previous entries. */
 class EntryModel {
   readonly #layout: TensorLayout;
   readonly #lengths = new AdaptiveBits((LONG + 1) << LENGTH_BITS);
   readonly #seconds = new AdaptiveBits(32);
   readonly #signs = new AdaptiveBits(2 * MOST_BIAS + 1);
-  /** Binary digits that gaps had lately: a sliding mean, in 256ths. */
+  /** Moving average of the bit length of recent gaps, in units of 1/256. */
   #lately: number;
   #tensor: Placed | null = null;
-  /** How many more entries fell than rose, per column of the tensor. */
+  /** For each column of the current tensor, the number of negative entries minus the number of positive ones. */
   readonly #biases = new Int8Array(COLUMNS);
 
   constructor(layout: TensorLayout, count: number, length: number) {
@@ -82,7 +82,7 @@ class EntryModel {
     this.#lately = 256 * (32 - Math.clz32(length / (count + 1)));
   }
 
-  /** Codes a gap by the number of its binary digits, the second digit, and the others as they are. */
+  /** Codes a gap. Its bit length and second-highest bit are modeled, and the remaining bits are stored raw. */
   codeGap(coder: BitCoder, gap: number): number {
     const least = 31 - Math.clz32(gap + 1);
     const context = Math.min(LONG, this.#lately >> 8) << LENGTH_BITS;
@@ -96,7 +96,7 @@ class EntryModel {
     return head + codeNumber(coder, (gap + 1) & ((1 << others) - 1), others) - 1;
   }
 
-  /** Codes whether the entry at `position` falls. */
+  /** Codes the sign of the entry at `position`: 1 for negative, 0 for positive. */
   codeSign(coder: BitCoder, falls: number, position: number): number {
     const { offset, shape } = this.#tensorOf(position);
     const column = ((position - offset) % shape.at(-1)!) % COLUMNS;

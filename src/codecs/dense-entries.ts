@@ -2,8 +2,8 @@ import type { Range } from '../sum/delta.ts';
 import { areFinite, requireFinite } from '../sum/fixed-point.ts';
 
 /**
- * A stretch of `residual` as a dense code tells it: a copy, in which entries that are not among `positions`, where these are given, are zero.
- * Throws TRAINING_DIVERGED.
+ * Copies a range of `residual` for a dense codec. If `positions` is given, all other entries are zero. Throws
+ * TRAINING_DIVERGED if an entry is not finite.
  */
 export function denseEntries(
   residual: Float32Array,

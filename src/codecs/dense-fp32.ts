@@ -5,8 +5,8 @@ import { denseEntries } from './dense-entries.ts';
 import { type CodeContext, type EncodedDelta, invalidUpdate, type UpdateCode } from './update-code.ts';
 
 /**
- * The whole range in little-endian float32, uncompressed: the control that sends everything. Positions, where given,
- * zero the entries that are not among them.
+ * Stores the whole range as uncompressed little-endian float32, for use as a baseline. If `positions` is given, all
+ * other entries are zero.
  */
 export const denseFp32Code: UpdateCode = {
   id: 2,
@@ -19,11 +19,13 @@ export const denseFp32Code: UpdateCode = {
   },
 
   decode({ magnitudes, payload }: EncodedDelta, { range, unit }: CodeContext): Delta {
-    if (magnitudes.length > 0) throw invalidUpdate('magnitudes', 'do not belong to this code');
+    if (magnitudes.length > 0) throw invalidUpdate('magnitudes', 'must be empty for this codec');
     const memory = entriesOfBytes(payload);
     const entries = memory && new Float32Array(memory);
-    if (entries?.length !== range.high - range.low) throw invalidUpdate('payload', 'is not as long as its range');
-    if (!areFinite(entries)) throw invalidUpdate('payload', 'holds a number that is not finite');
+    if (entries?.length !== range.high - range.low) {
+      throw invalidUpdate('payload', 'has the wrong length for its partition');
+    }
+    if (!areFinite(entries)) throw invalidUpdate('payload', 'contains NaN or infinity');
     return { positions: null, offset: range.low, values: fixedPointValues(entries, unit) };
   },
 };

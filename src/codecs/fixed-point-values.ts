@@ -5,12 +5,13 @@ import { fixedPointValue, MAX_MAGNITUDE, requireFinite } from '../sum/fixed-poin
 import { countBits, everyPosition, gapsOf, readCount, readPositions } from './gaps.ts';
 import { type CodeContext, type EncodedDelta, invalidUpdate, type UpdateCode } from './update-code.ts';
 
-/** Bits of a value's amount, 1 to `MAX_MAGNITUDE`. */
+/** Bits used to store an absolute value, which ranges from 1 to `MAX_MAGNITUDE`. */
 const AMOUNT_BITS = 29;
 
 /**
- * A value of its own for every entry: what a sum of several updates has, whose entries took the magnitudes of one or a few
- * of them. The amounts are listed once; an entry tells the place of its own in the list, beside gap and sign.
+ * A sparse codec that stores an exact value for each entry. It is used for sums of several updates, which contain few
+ * distinct absolute values ("amounts"). The payload lists each amount once, and each entry has a gap, a sign and an
+ * index into that list.
  */
 export const fixedPointValuesCode: UpdateCode = {
   id: 3,
@@ -28,12 +29,12 @@ export const fixedPointValuesCode: UpdateCode = {
   },
 
   decode({ magnitudes, payload }: EncodedDelta, { range }: CodeContext): Delta {
-    if (magnitudes.length > 0) throw invalidUpdate('magnitudes', 'are not used by this code');
+    if (magnitudes.length > 0) throw invalidUpdate('magnitudes', 'must be empty for this codec');
     return { ...readValues(payload, range), offset: range.low };
   },
 };
 
-/** The payload for `values`, none of them zero and none above `MAX_MAGNITUDE` either way, at ascending `positions`. */
+/** Encodes `values` at ascending `positions`. Each value must be nonzero and within ±`MAX_MAGNITUDE`. */
 export function writeValues(positions: Uint32Array, values: Int32Array, range: Range): Uint8Array {
   const amounts = Uint32Array.from(new Set(values.map(Math.abs))).sort();
   const places = new Map(Array.from(amounts, (amount, place) => [amount, place]));
@@ -64,22 +65,26 @@ function readValues(payload: Uint8Array, range: Range): { positions: Uint32Array
   const positions = readPositions(count, range, readGap, (i) => {
     const sign = 1 - 2 * reader.read(1);
     const amount = amounts[reader.readLong(placeBits)];
-    if (amount === undefined) throw invalidUpdate('payload', 'names an amount that is not listed');
+    if (amount === undefined) throw invalidUpdate('payload', 'has an index past the end of its value table');
     values[i] = sign * amount;
   });
   reader.finish();
   return { positions, values };
 }
 
-/** The list of amounts, ascending. */
+/** Reads the table of distinct absolute values, which must be in ascending order. */
 function readAmounts(reader: BitReader, count: number, range: Range): Int32Array {
   const length = reader.readLong(countBits(range));
-  if (length < 1 || length > count) throw invalidUpdate('payload', 'lists more amounts than entries, or none');
-  if (AMOUNT_BITS * length > reader.remaining) throw invalidUpdate('payload', 'ends early');
+  if (length < 1 || length > count) {
+    throw invalidUpdate('payload', 'has a value table that is empty or longer than the entry count');
+  }
+  if (AMOUNT_BITS * length > reader.remaining) throw invalidUpdate('payload', 'is truncated');
   const amounts = new Int32Array(length);
   for (let place = 0, above = 0; place < length; place++) {
     const amount = reader.readLong(AMOUNT_BITS);
-    if (amount <= above || amount > MAX_MAGNITUDE) throw invalidUpdate('payload', 'lists an amount out of bounds');
+    if (amount <= above || amount > MAX_MAGNITUDE) {
+      throw invalidUpdate('payload', 'has a table value that is out of order or out of bounds');
+    }
     amounts[place] = amount;
     above = amount;
   }

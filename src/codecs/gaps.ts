@@ -2,20 +2,22 @@ import type { BitReader } from '../entropy-coding/bits.ts';
 import type { Range } from '../sum/delta.ts';
 import { invalidUpdate } from './update-code.ts';
 
-/** Bits that tell how many of a range's entries there are. */
+/** Returns the number of bits needed to store an entry count for the range. */
 export function countBits({ low, high }: Range): number {
   return 32 - Math.clz32(high - low);
 }
 
-/** Reads how many entries follow, each of two bits at least: so the bytes received bound what is allocated for them. */
+/**
+ * Reads the entry count. Each entry takes at least two bits, so the payload size limits how much the caller allocates.
+ */
 export function readCount(reader: BitReader, range: Range): number {
   const count = reader.readLong(countBits(range));
-  if (count > range.high - range.low) throw invalidUpdate('payload', 'has more entries than its range');
-  if (2 * count > reader.remaining) throw invalidUpdate('payload', 'ends early');
+  if (count > range.high - range.low) throw invalidUpdate('payload', 'has more entries than its partition');
+  if (2 * count > reader.remaining) throw invalidUpdate('payload', 'is truncated');
   return count;
 }
 
-/** Entries skipped before each position, since the one before or the start of the range. */
+/** Converts ascending positions to gaps: the number of entries skipped before each position. */
 export function gapsOf(positions: Uint32Array, range: Range): Uint32Array {
   const gaps = new Uint32Array(positions.length);
   for (let i = 0, next = range.low; i < gaps.length; i++) {
@@ -25,13 +27,13 @@ export function gapsOf(positions: Uint32Array, range: Range): Uint32Array {
   return gaps;
 }
 
-/** Reads one gap, given what all that are still to come may add up to. */
+/** Reads one gap. `slack` is the largest possible sum of all remaining gaps. */
 type ReadGap = (slack: number) => number;
 
 /**
- * The positions behind `count` gaps, no more than the range has entries.
+ * Reads `count` gaps and converts them to positions. `count` must not exceed the length of the range.
  *
- * @param readRest reads what follows the gap of the entry at `position`, the `index`-th
+ * @param readRest called after each gap to read the rest of that entry, such as its sign
  */
 export function readPositions(
   count: number,
@@ -44,7 +46,7 @@ export function readPositions(
   for (let i = 0, next = low; i < count; i++) {
     const gap = readGap(slack);
     slack -= gap;
-    if (slack < 0) throw invalidUpdate('payload', 'has a position outside its range');
+    if (slack < 0) throw invalidUpdate('payload', 'has a position that is out of range');
     positions[i] = next + gap;
     next += gap + 1;
     readRest(i, positions[i]!);

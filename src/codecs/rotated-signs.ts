@@ -6,18 +6,20 @@ import { flip, hadamard, MIXED, paddedLength } from './rotation.ts';
 import { MAX_PER_BIT, nearestSigns, signsOf } from './trellis.ts';
 import { type CodeContext, type EncodedDelta, invalidUpdate, type UpdateCode } from './update-code.ts';
 
-/** The code's number. */
+/** The wire ID of the trellis codec. */
 export const ROTATED_SIGNS = 5;
 
-/** `MIXED` of them add up at one entry. */
+/** The inverse transform adds up to `HADAMARD_SIZE` steps in one entry, and the total must stay within bounds. */
 const MAX_STEP = MAX_MAGNITUDE / MIXED;
-/** Entries that the code's seed is made of. */
+/** Number of entries hashed to derive the rotation seed. */
 const SEEDING = 16;
 
 /**
- * A rough picture of all entries in less than a bit each: a random rotation makes them alike, and a trellis finds the signs that come
- * nearest. It is another rotation each time, so that what is lost once is told later.
- * @param perBit entries that one bit stands for; whoever reads finds the number in the payload
+ * The trellis codec: sends a sketch of all entries at less than one bit each. A random rotation gives the entries a
+ * similar distribution, and trellis-coded quantization (trellis.ts) then finds the closest sign vector. Each update
+ * uses a different rotation, so later updates correct the error of earlier ones.
+ *
+ * @param perBit number of entries per bit; the decoder reads it from the payload
  */
 export function rotatedSigns(perBit: number): UpdateCode {
   return {
@@ -45,22 +47,23 @@ function encode(residual: Float32Array, perBit: number, context: CodeContext) {
   return codedPicture({ perBit, seed, bits, likeness }, context);
 }
 
-/** What an encoder has found, wherever the entries lie. */
+/** The result of trellis-coded quantization, computed on either the host or a device. */
 export interface Picture {
   readonly perBit: number;
-  /** Of the rotation. */
+  /** The seed of the random rotation. */
   readonly seed: number;
-  /** A byte for each; `codedLength` tells how many. */
+  /** The trellis path, one bit per byte. Its length is `codedLength(count, perBit) / perBit`. */
   readonly bits: Uint8Array;
-  /** The sum of the products of the rotated entries with their signs. */
+  /** The dot product of the rotated entries with their quantized signs. */
   readonly likeness: number;
 }
 
+/** Serializes a sketch, and returns it with the delta that receivers will decode from it. */
 export function codedPicture({ perBit, seed, bits, likeness }: Picture, context: CodeContext) {
   const signs = new Float32Array(bits.length * perBit);
   signsOf(bits, perBit, signs);
   requireFinite(likeness);
-  // Both ways through the transform: its factor twice.
+  // The forward and inverse transforms are both unnormalized, so divide by their combined gain.
   const mean = likeness / MIXED / Math.max(1, signs.length);
   const { unit } = context;
   const step = Math.max(1, Math.min(MAX_STEP, fixedPointValue(mean, unit)));
@@ -77,15 +80,15 @@ export function codedPicture({ perBit, seed, bits, likeness }: Picture, context:
 function decode({ magnitudes, payload }: EncodedDelta, context: CodeContext): Delta {
   const { low, high } = context.range;
   const [step] = magnitudes;
-  if (magnitudes.length !== 1) throw invalidUpdate('magnitudes', 'must be one');
-  if (!isMagnitude(step!) || step! > MAX_STEP) throw invalidUpdate('magnitudes', 'hold one out of bounds');
+  if (magnitudes.length !== 1) throw invalidUpdate('magnitudes', 'must contain exactly one value');
+  if (!isMagnitude(step!) || step! > MAX_STEP) throw invalidUpdate('magnitudes', 'contain a value out of bounds');
   const reader = new BitReader(payload);
   const perBit = reader.read(8);
-  if (perBit < 1 || perBit > MAX_PER_BIT) throw invalidUpdate('payload', 'has a rate that no peer writes');
+  if (perBit < 1 || perBit > MAX_PER_BIT) throw invalidUpdate('payload', 'has an unsupported bit rate');
   const seed = reader.readLong(32);
   const length = codedLength(high - low, perBit);
   if (payload.length !== 5 + Math.ceil(length / perBit / 8)) {
-    throw invalidUpdate('payload', 'is not as long as its range');
+    throw invalidUpdate('payload', 'has the wrong length for its partition');
   }
   const bits = new Uint8Array(length / perBit);
   for (let group = 0; group < bits.length; group++) bits[group] = reader.read(1);
@@ -95,7 +98,7 @@ function decode({ magnitudes, payload }: EncodedDelta, context: CodeContext): De
   return deltaOf(signs, { step: step!, seed }, context);
 }
 
-/** What the signs stand for, in integers alone, so that all peers add the same. */
+/** Undoes the rotation and scales by the step. All values are integers, so every peer gets the same delta. */
 function deltaOf(signs: Float32Array, { step, seed }: { step: number; seed: number }, { range }: CodeContext): Delta {
   const count = range.high - range.low;
   const mixed = signs.subarray(0, paddedLength(count));
@@ -106,12 +109,12 @@ function deltaOf(signs: Float32Array, { step, seed }: { step: number; seed: numb
   return { positions: null, offset: range.low, values };
 }
 
-/** Whole rows, and whole groups of a bit each. */
+/** Pads `count` to a multiple of the Hadamard size, then to a multiple of `perBit`. */
 export function codedLength(count: number, perBit: number): number {
   return perBit * Math.ceil(paddedLength(count) / perBit);
 }
 
-/** Another one for each update, and the same for the same entries. */
+/** Derives the rotation seed from the entries, so it is deterministic but differs between updates. */
 function seedOf(entries: Float32Array): number {
   const bits = new Uint32Array(
     Float32Array.from({ length: SEEDING }, (_, i) => entries[Math.floor((i * entries.length) / SEEDING)] ?? 0).buffer,

@@ -1,19 +1,20 @@
 import { mixedBits } from '../support/random.ts';
 
-/** Entries that are mixed with each other: a power of two. */
+/** Size of the Hadamard transform: the number of entries mixed with each other. Must be a power of two. */
 export const MIXED = 128;
 
-/** Bits of a hash that serve as signs. */
+/** Number of random signs taken from each hash. */
 const SIGNS = 16;
 
-/** Length of the whole rows that hold `length` entries. */
+/** Rounds `length` up to a multiple of `HADAMARD_SIZE`. */
 export function paddedLength(length: number): number {
   return MIXED * Math.ceil(length / MIXED);
 }
 
 /**
- * Walsh and Hadamard's transform, in place and without its factor: twice gives `MIXED` times the input. Entries that are mixed lie
- * far apart, `length / MIXED` from each other, so that all mixtures are alike. Exact on small integers.
+ * Unnormalized in-place Walsh-Hadamard transform. Applying it twice multiplies the input by `HADAMARD_SIZE`. It mixes
+ * entries that are `length / HADAMARD_SIZE` apart, so that all outputs have a similar distribution. The result is exact
+ * for small integers.
  */
 export function hadamard(values: Float32Array): void {
   const width = values.length / MIXED;
@@ -29,7 +30,7 @@ export function hadamard(values: Float32Array): void {
   }
 }
 
-/** Turns about half of the values round: which ones, the seed says. */
+/** Negates a pseudorandom half of the values, chosen by `seed`. */
 export function flip(values: Float32Array, seed: number): void {
   for (let from = 0; from < values.length; from += SIGNS) {
     const signs = mixedBits(seed, from / SIGNS);

@@ -4,26 +4,28 @@ import type { TensorLayout } from '../sum/tensor-layout.ts';
 import { everyPosition } from './gaps.ts';
 import { type CodeContext, type EncodedDelta, invalidUpdate, type UpdateCode } from './update-code.ts';
 
-/** Which entries an update changes, and which way. */
+/** The positions that an update changes, and the direction of each change. */
 export interface Signs {
-  /** Absolute, ascending. */
+  /** Ascending indices into the flat parameter vector. */
   readonly positions: Uint32Array;
-  /** Less than zero where the entry falls; 1 or -1 where they were read. */
+  /** Negative for entries that decrease. `SignPayload.read` returns only 1 and -1. */
   readonly values: Int32Array;
 }
 
-/** A way to write positions and signs, for `signCode`. */
+/** A serialization of positions and signs, used by `signCodec`. */
 export interface SignPayload {
   write(signs: Signs, context: CodeContext): Uint8Array;
-  /** Throws MESSAGE_INVALID; takes no more memory than a small multiple of the payload's. */
+  /** Throws MESSAGE_INVALID for a malformed payload. Allocates at most a small multiple of the payload size. */
   read(payload: Uint8Array, context: CodeContext): Signs;
 }
 
 /**
- * A sign per entry, one magnitude per tensor touched: the mean of `|x|` over its entries, at least one unit. With error
- * feedback the kept entries are nearly equal, so that little is lost, and what is lost stays residual (EF-signSGD:
- * Karimireddy et al., ICML 2019, there per whole gradient). Codes that differ in their payload alone give the same
- * delta.
+ * Creates a codec that sends one sign per entry and one magnitude per tensor. The magnitude is the mean `|x|` of the
+ * tensor's selected entries, and at least one unit.
+ *
+ * With error feedback the top-k entries have nearly equal magnitudes, so the quantization error is small, and it stays
+ * in the residual (EF-signSGD: Karimireddy et al., ICML 2019, which uses one magnitude for the whole gradient). All
+ * sign codecs produce the same delta and differ only in the payload.
  */
 export function signCode(id: number, name: string, payload: SignPayload): UpdateCode {
   return {
@@ -37,7 +39,7 @@ export function signCode(id: number, name: string, payload: SignPayload): Update
   };
 }
 
-/** The delta of `signCode`, and the magnitudes in it. */
+/** Quantizes the selected entries to signs and per-tensor magnitudes, without serializing them. */
 export function quantized(
   residual: Float32Array,
   selected: Uint32Array | null,
@@ -65,16 +67,16 @@ function withMagnitudes(
   for (let first = 0; first < positions.length; touched++) {
     const last = endOfTensor(positions, first, layout);
     const magnitude = magnitudes[touched];
-    if (magnitude === undefined) throw invalidUpdate('magnitudes', 'are fewer than the tensors touched');
-    if (!isMagnitude(magnitude)) throw invalidUpdate('magnitudes', 'hold one out of bounds');
+    if (magnitude === undefined) throw invalidUpdate('magnitudes', 'are fewer than the tensors in the update');
+    if (!isMagnitude(magnitude)) throw invalidUpdate('magnitudes', 'contain a value out of bounds');
     for (let i = first; i < last; i++) values[i]! *= magnitude;
     first = last;
   }
-  if (touched < magnitudes.length) throw invalidUpdate('magnitudes', 'are more than the tensors touched');
+  if (touched < magnitudes.length) throw invalidUpdate('magnitudes', 'outnumber the tensors in the update');
   return { positions, offset: range.low, values };
 }
 
-/** Index behind the last of the positions from `first` on that lie in the same tensor as `positions[first]`. */
+/** Returns the exclusive end of the run of positions that are in the same tensor as `positions[first]`. */
 function endOfTensor(positions: Uint32Array, first: number, layout: TensorLayout): number {
   const { offset, size } = layout.tensors.find((slot) => positions[first]! < slot.offset + slot.size)!;
   let last = first + 1;
@@ -82,7 +84,7 @@ function endOfTensor(positions: Uint32Array, first: number, layout: TensorLayout
   return last;
 }
 
-/** Mean of `|residual|` at `positions[first]` to `positions[last - 1]`, in units of the fixed point. */
+/** Returns the mean of `|residual|` over `positions[first]` to `positions[last - 1]`, in fixed-point units. */
 function sharedMagnitude(residual: Float32Array, positions: Uint32Array, first: number, last: number, unit: number) {
   let sum = 0;
   for (let i = first; i < last; i++) sum += Math.abs(residual[positions[i]!]!);

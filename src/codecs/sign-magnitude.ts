@@ -5,12 +5,12 @@ import { type Signs, signCode } from './sign-code.ts';
 import type { CodeContext } from './update-code.ts';
 
 /**
- * Signs and shared magnitudes in one bit stream: the count of entries, in as many bits as the range's length takes, then
- * per entry the gap to its predecessor in Rice code and the sign.
+ * A sign codec that writes a plain bit stream. The stream starts with the number of entries, in as many bits as the
+ * range's length needs. Each entry then has a Rice-coded gap from the previous position, and a sign bit.
  */
 export const signMagnitudeCode = signCode(1, 'sign-magnitude', { write, read });
 
-/** Bytes of an entry at first: a hundredth of all take about one each. */
+/** Initial buffer size per entry, in bytes. At 1% density an entry takes about one byte. */
 const ENTRY_BYTES = 2;
 
 function write({ positions, values }: Signs, { range }: CodeContext): Uint8Array {

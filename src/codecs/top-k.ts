@@ -1,53 +1,54 @@
 import type { Range } from '../sum/delta.ts';
 import type { Random } from '../support/random.ts';
 
-/** Fewest entries sampled for a threshold; ranges up to this length need no sample. */
+/** Minimum sample size for estimating the threshold. Ranges up to this length are selected exactly. */
 const MIN_SAMPLE = 2048;
-/** Share of a long range that is sampled, as in DGC. */
+/** Fraction of a long range that is sampled, as in Deep Gradient Compression. */
 const SAMPLE_SHARE = 0.01;
-/** A count from this share of the wanted one on is taken as it comes: another scan would cost more than it gains. */
+/** A scan that finds at least this fraction of k is accepted, because another scan would cost more than it gains. */
 const ACCEPTED_SHARE = 0.8;
-/** Times that a threshold found too high is lowered before every entry becomes a candidate. */
+/** How many times the threshold is lowered before falling back to exact selection. */
 const MAX_ADAPTATIONS = 4;
-/** Entries that the scan tests at once. */
+/** Number of entries that the scan tests at once. */
 const BLOCK = 8;
-/** The smallest float32 magnitude but zero. */
+/** The smallest positive float32. */
 const ANY_MAGNITUDE = 2 ** -149;
-/** All bits of a float32 but its sign: as integers they are in the order of the magnitudes, NaN above all. */
+/** Masks off the sign of a float32. The remaining bits sort as integers by magnitude, with NaN above all numbers. */
 const MAGNITUDE_BITS = 0x7fffffff;
 
 /**
- * Chooses the largest entries of a stretch of `residual` by a sampled threshold (Lin et al., Deep Gradient
- * Compression, ICLR 2018, section 3.1): a strided sample from a random start gives the threshold, one scan the
- * candidates. Where DGC accepts up to 1.3 times the wanted count, an excess is here cut to it exactly, which costs
- * little as the candidates are few.
+ * Approximate top-k selection by magnitude, using a sampled threshold (Lin et al., Deep Gradient Compression, ICLR
+ * 2018, section 3.1). A strided sample with a random start estimates the threshold, and one scan collects the
+ * candidates. The paper accepts up to 1.3k entries. This implementation trims any excess to exactly k, which is cheap
+ * because there are few candidates.
  */
 export class Selector {
   readonly #positions: Uint32Array;
   readonly #magnitudes: Float32Array;
 
-  /** @param size the most entries that a range may have */
+  /** @param size the length of the longest range that will be passed to `select` */
   constructor(size: number) {
     this.#positions = new Uint32Array(size);
     this.#magnitudes = new Float32Array(size);
   }
 
   /**
-   * Positions (absolute, ascending) of about the `wanted` entries of largest magnitude: all that are not zero where
-   * these are `wanted` or fewer, else 0.8 to 1 times `wanted` of them, none smaller than one left out. Zeros, NaN and
-   * entries whose `mask` is 0 never compete; of equals at the threshold those of lower position win.
-   * The array returned is scratch, overwritten by the next call.
+   * Returns the ascending indices of the top-k entries of `residual` within `range`, with k = `wanted`.
    *
-   * @param mask one byte per entry of `residual`, or null
+   * If at most k entries are eligible, all are returned. Otherwise the result has 0.8k to k entries, and no omitted
+   * entry is larger than a selected one. Zeros, NaNs and masked entries are never selected. Ties go to the lower index.
+   * The next call overwrites the returned array.
+   *
+   * @param mask one byte per entry of `residual`, where 0 excludes the entry; null excludes none
    */
   select(residual: Float32Array, range: Range, wanted: number, random: Random, mask: Uint8Array | null): Uint32Array {
     const length = range.high - range.low;
-    if (length > this.#positions.length) throw new RangeError('the range is longer than the selector');
+    if (length > this.#positions.length) throw new RangeError('the range is longer than the top-k buffer');
     if (wanted < 1) return this.#positions.subarray(0, 0);
     if (length <= MIN_SAMPLE || wanted >= length) return this.#largest(residual, range, wanted, ANY_MAGNITUDE, mask);
 
     const sampled = this.#sample(residual, range, random, mask);
-    // One standard deviation above what the sample is expected to hold of the wanted entries.
+    // Aim one standard deviation above the expected number of top-k entries in the sample.
     const expected = (wanted * sampled) / length;
     let rank = Math.ceil(expected + Math.sqrt(expected));
     for (let adaptation = 0; adaptation <= MAX_ADAPTATIONS && rank <= sampled; adaptation++, rank *= 2) {
@@ -63,10 +64,10 @@ export class Selector {
     return this.#largest(residual, range, wanted, ANY_MAGNITUDE, mask);
   }
 
-  /** Fills the first magnitudes with a sample of the range, entries that do not compete as zeros; tells how many. */
+  /** Writes a sample of the range to `#magnitudes`, with 0 for ineligible entries. Returns the sample size. */
   #sample(residual: Float32Array, { low, high }: Range, random: Random, mask: Uint8Array | null): number {
     const target = Math.max(MIN_SAMPLE, SAMPLE_SHARE * (high - low));
-    // Odd, so that it does not walk along a few columns of a matrix whose rows are a power of two long.
+    // An odd stride avoids sampling only a few columns of a matrix whose width is a power of two.
     const stride = Math.floor((high - low) / target) | 1;
     let sampled = 0;
     for (let i = low + random.below(stride); i < high; i += stride) {
@@ -77,12 +78,12 @@ export class Selector {
     return sampled;
   }
 
-  /** The `wanted` largest among the entries that reach `threshold`. */
+  /** Returns the exact top-k among the entries whose magnitude is at least `threshold`. */
   #largest(residual: Float32Array, range: Range, wanted: number, threshold: number, mask: Uint8Array | null) {
     return this.#cut(residual, this.#gather(residual, range, threshold, mask), wanted);
   }
 
-  /** Fills the first positions with the entries that reach `threshold`, ascending; tells how many. */
+  /** Writes the indices of entries with a magnitude of at least `threshold` to `#positions`. Returns their count. */
   #gather(residual: Float32Array, { low, high }: Range, threshold: number, mask: Uint8Array | null): number {
     const positions = this.#positions;
     const bits = new Int32Array(residual.buffer, residual.byteOffset, residual.length);
@@ -97,7 +98,7 @@ export class Selector {
     return count;
   }
 
-  /** Cuts the first `count` positions down to the `wanted` largest of their entries. */
+  /** Trims the first `count` candidates in `#positions` to the `wanted` largest. */
   #cut(residual: Float32Array, count: number, wanted: number): Uint32Array {
     const positions = this.#positions;
     if (count <= wanted) return positions.subarray(0, count);
@@ -118,9 +119,9 @@ export class Selector {
 }
 
 /**
- * Start of the first block, counted from `from`, in which the bits of a magnitude reach `least`; where there is none, of
- * the last and shorter one. Most blocks hold none, and one test tells: of differences that are all negative the sign bit
- * is left in common.
+ * Skips blocks whose magnitudes are all below `least` (given as float32 bits). Returns the start of the first other
+ * block, or of the final partial block. Most blocks are skipped, and each needs only one branch: the AND of the
+ * differences is negative only if all of them are.
  */
 function nextReaching(least: number, bits: Int32Array, from: number, high: number): number {
   let i = from;
@@ -134,12 +135,12 @@ function nextReaching(least: number, bits: Int32Array, from: number, high: numbe
   return i;
 }
 
-/** Negative where the magnitude is below the one of bits `least`. */
+/** Returns a negative number if the magnitude is below `least`. Both arguments are float32 bit patterns. */
 function below(bits: number, least: number): number {
   return (bits & MAGNITUDE_BITS) - least;
 }
 
-/** Whether more than `count` entries compete; stops at the first too many. */
+/** Returns whether more than `count` entries are eligible, stopping the scan as soon as they are. */
 function moreThan(count: number, residual: Float32Array, { low, high }: Range, mask: Uint8Array | null): boolean {
   let competing = 0;
   for (let i = low; i < high && competing <= count; i++) {
@@ -149,8 +150,8 @@ function moreThan(count: number, residual: Float32Array, { low, high }: Range, m
 }
 
 /**
- * The `rank`-th largest (from 1) of the first `length` values, none of them NaN, which end up in another order
- * (Hoare's quickselect, pivot the median of three).
+ * Returns the `rank`-th largest (1-based) of the first `length` values, using Hoare's quickselect with a
+ * median-of-three pivot. Reorders `values`, which must not contain NaN.
  */
 export function nthLargest(values: Float32Array, length: number, rank: number): number {
   const target = rank - 1;

@@ -1,28 +1,29 @@
 import { mixedBits } from '../support/random.ts';
 
-/** States of the encoder. Four times as many make a picture 4 % better, and take four times as long. */
+/** Number of trellis states. Four times as many improve the sketch by 4% and take four times as long. */
 export const STATES = 64;
 const HALF = STATES / 2;
-/** Groups whose choices are held at a time. Their scores stay below 2^29. */
+/** Number of groups per Viterbi traceback. This keeps path scores below 2^29. */
 const SEGMENT = 512;
-/** Integers are compared without a branch, so values become such, up to this size. */
+/** Values are scaled to integers up to this size, because integers can be compared without branching. */
 const LARGEST = 2 ** 15 - 1;
-/** Of a state that cannot be. */
+/** The score of an unreachable state. */
 const NEVER = -(2 ** 30);
-/** Numbers whose signed sums are made beforehand. */
+/** Signed sums are precomputed for blocks of this many values. */
 const PART = 4;
 
-/** The most numbers that one bit stands for; a pattern has 32 signs. */
+/** The most values that one bit can encode. It must fit in a pattern, which holds 32 signs. */
 export const MAX_PER_BIT = 24;
 
-/** For each state, the signs that follow it where the next bit is 0: a 1 turns them all round. */
+/** The sign pattern that each state emits for a 0 bit. A 1 bit emits the negated pattern. */
 export const patterns = Int32Array.from({ length: STATES }, (_, state) => mixedBits(0, state));
 
 /**
- * Trellis-coded quantization (Marcellin and Fischer, 1990) at less than a bit a number: of all rows of signs that its
- * states can make, the one that is most like `values`, by Viterbi's algorithm.
- * @param perBit numbers that one bit stands for; the length of `values` is a multiple
- * @returns a byte for each bit
+ * Trellis-coded quantization (Marcellin and Fischer, 1990) at less than one bit per value. Uses the Viterbi algorithm
+ * to find the path whose signs correlate best with `values`.
+ *
+ * @param perBit number of values per bit; must divide the length of `values`
+ * @returns the bits of the path, one per byte
  */
 export function nearestSigns(values: Float32Array, perBit: number): Uint8Array {
   const groups = values.length / perBit;
@@ -49,7 +50,7 @@ export function nearestSigns(values: Float32Array, perBit: number): Uint8Array {
   return bits;
 }
 
-/** Fills `signs` with 1 and -1 as the bits say, `perBit` for each. */
+/** Decodes a trellis path: fills `signs` with `perBit` values of 1 or -1 for each bit. */
 export function signsOf(bits: Uint8Array, perBit: number, signs: Float32Array): void {
   let state = 0;
   for (let group = 0, i = 0; group < bits.length; group++) {
@@ -60,7 +61,10 @@ export function signsOf(bits: Uint8Array, perBit: number, signs: Float32Array): 
   }
 }
 
-/** Two states lead to each new one, and the better one counts; `choices` tells by 1 where that is the upper one. */
+/**
+ * One Viterbi step. Each state keeps the better of its two predecessors, and `choices` records 1 if that was the
+ * higher-numbered one.
+ */
 function advance(scores: Int32Array, next: Int32Array, sums: Int32Array, choices: Uint8Array, at: number): void {
   for (let low = 0; low < HALF; low++) {
     const a = scores[low]!;
@@ -84,15 +88,15 @@ function best(scores: Int32Array): number {
   return state;
 }
 
-/** The sums of a group's numbers with the signs that each state gives them. */
+/** Computes the dot product of a group of values with the sign pattern of every state. */
 class SignedSums {
   readonly #values: Float32Array;
   readonly #scale: number;
   readonly #perBit: number;
   readonly #parts: number;
-  /** All sums of each part, one after the other. */
+  /** The sum of each block of values under every combination of signs, stored block by block. */
   readonly #table: Int32Array;
-  /** Per part and state, the place in the table. */
+  /** The index into the table for each block and state. */
   readonly #places: Uint8Array;
   readonly #sums = new Int32Array(STATES);
 

@@ -2,7 +2,7 @@ import type { Delta, Range } from '../sum/delta.ts';
 import type { TensorLayout } from '../sum/tensor-layout.ts';
 import { MurmurError } from '../support/errors.ts';
 
-/** What both ends of a code know beforehand: the layout of the run's model, the partition, and the fixed point's unit. */
+/** What the encoder and decoder both have in advance: the tensor layout, the partition and the fixed-point unit. */
 export interface CodeContext {
   readonly layout: TensorLayout;
   readonly range: Range;
@@ -10,25 +10,29 @@ export interface CodeContext {
   readonly unit: number;
 }
 
-/** A coded part of `residual`. */
+/** The encoded form of one update. */
 export interface EncodedDelta {
-  /** One fixed-point magnitude per tensor touched, in layout order; empty where the code needs none. */
+  /** Fixed-point scale factors, such as one per tensor in the update, in layout order. Empty if the codec uses none. */
   readonly magnitudes: readonly number[];
   readonly payload: Uint8Array;
 }
 
 /**
- * A way to write updates. The contract, tested over all codes: `decode(encode(x).encoded)` equals `encode(x).delta`
- * to the bit, so that the sender subtracts exactly what every receiver adds; and `decode` of any other bytes either
- * gives a delta inside the range or throws MESSAGE_INVALID, in bounded memory.
+ * Compresses updates for the wire. Every codec is tested against this contract:
+ *
+ * - `decode(encode(x).encoded)` is bit-identical to `encode(x).delta`, so the sender subtracts from its residual
+ * exactly what every receiver adds.
+ * - For any other input, `decode` uses bounded memory and either returns a delta inside the range or throws
+ * MESSAGE_INVALID.
  */
 export interface UpdateCode {
-  /** Its number on the wire. */
+  /** Identifies the codec on the wire. */
   readonly id: number;
   readonly name: string;
   /**
-   * Quantizes the entries of `residual` at `positions` (absolute, ascending, inside the range; null takes the whole
-   * range) to fixed point and codes them.
+   * Quantizes the entries of `residual` at `positions` to fixed point and encodes them.
+   *
+   * @param positions ascending indices into `residual`, all inside the range; null selects the whole range
    */
   encode(
     residual: Float32Array,
@@ -38,7 +42,7 @@ export interface UpdateCode {
   decode(encoded: EncodedDelta, context: CodeContext): Delta;
 }
 
-/** What decoding throws on coded updates that no encoder writes. */
+/** Creates the error that a decoder throws for a malformed update. */
 export function invalidUpdate(field: 'code' | 'magnitudes' | 'payload', problem: string): MurmurError {
   return new MurmurError({ code: 'MESSAGE_INVALID', message: 'update', field, problem });
 }

@@ -6,7 +6,7 @@ import { rotatedSigns } from './rotated-signs.ts';
 import { signMagnitudeCode } from './sign-magnitude.ts';
 import { invalidUpdate, type UpdateCode } from './update-code.ts';
 
-/** Every code that a peer reads. A number once given is never given to another code. */
+/** All codecs that a peer can decode. Codec IDs are part of the wire format and must never be reused. */
 export const updateCodes: readonly UpdateCode[] = [
   signMagnitudeCode,
   denseFp32Code,
@@ -16,9 +16,9 @@ export const updateCodes: readonly UpdateCode[] = [
   denseInt32Code,
 ];
 
-/** The code of a number on the wire; throws MESSAGE_INVALID where there is none. */
+/** Returns the codec with the given wire ID. Throws MESSAGE_INVALID if the ID is unknown. */
 export function updateCode(id: number): UpdateCode {
   const code = updateCodes.find((each) => each.id === id);
-  if (code === undefined) throw invalidUpdate('code', 'is not known here');
+  if (code === undefined) throw invalidUpdate('code', 'is not a known codec ID');
   return code;
 }

@@ -1,8 +1,8 @@
-/** The share of the past in the means of slopes, and of their squares. */
+/** The decay rates of the first and second moments (Adam's beta1 and beta2). */
 const MEAN_MEMORY = 0.9;
 const SQUARE_MEMORY = 0.99;
 
-/** Tells numbers that learn by gradient how far to go: in units of their usual slope, as Adam does. */
+/** Adam-style gradient normalization for a few learned scalars, such as thresholds and step sizes. */
 export class Slopes {
   readonly #means: Float64Array;
   readonly #squares: Float64Array;
@@ -12,7 +12,7 @@ export class Slopes {
     this.#squares = new Float64Array(count);
   }
 
-  /** Takes the slope of one of them; what it returns is between -1 and 1 but for sudden changes. */
+  /** Records one scalar's gradient and returns its normalized step, which is within ±1 except after sudden changes. */
   taken(index: number, slope: number): number {
     this.#means[index] = MEAN_MEMORY * this.#means[index]! + (1 - MEAN_MEMORY) * slope;
     this.#squares[index] = SQUARE_MEMORY * this.#squares[index]! + (1 - SQUARE_MEMORY) * slope ** 2;

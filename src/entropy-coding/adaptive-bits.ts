@@ -1,13 +1,11 @@
 import { type BitCoder, CERTAIN } from './range-coder.ts';
 
-/** Sums that reach this are halved: so a probability of 16 bits tells them apart, and what is old weighs less. */
+/** Counts are halved when their sum reaches this limit, which suits 16-bit probabilities and discounts old data. */
 const MOST = 2 ** 15;
 
-/**
- * Bits predicted from how often each of several contexts had ones and zeros: the least that adapts, where speed counts.
- */
+/** A fast, minimal adaptive model that predicts a bit from the counts of ones and zeros in its context. */
 export class AdaptiveBits {
-  /** Twice the counts, and one: what Krichevsky and Trofimov begin with. */
+  /** Stored as 2 * count + 1, which gives the Krichevsky-Trofimov estimator. */
   readonly #ones: Uint16Array;
   readonly #zeros: Uint16Array;
 
@@ -16,7 +14,7 @@ export class AdaptiveBits {
     this.#zeros = new Uint16Array(contexts).fill(1);
   }
 
-  /** As `BitCoder.code`. */
+  /** Codes a bit like `BitCoder.code`, and updates the counts of its context. */
   code(coder: BitCoder, bit: number, context: number): number {
     const ones = this.#ones[context]!;
     const zeros = this.#zeros[context]!;
@@ -31,8 +29,8 @@ export class AdaptiveBits {
   }
 
   /**
-   * Codes the lowest `bits` bits of `value`, each in the light of those above it, with the 2^bits contexts from `first`
-   * on.
+   * Codes the lowest `bits` bits of `value`, each conditioned on the higher bits. Uses 2^bits contexts, starting at
+   * `first`.
    */
   codeTree(coder: BitCoder, value: number, bits: number, first: number): number {
     let node = 1;

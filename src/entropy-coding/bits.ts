@@ -1,9 +1,9 @@
 import { invalidCode } from './invalid-code.ts';
 
-/** The most bits that one call writes or reads: with up to 7 held back they fit 31 bits, a small integer in V8. */
+/** The most bits per read or write. Together with up to 7 buffered bits they fit in 31 bits, a small integer in V8. */
 export const MAX_BITS_PER_CALL = 24;
 
-/** Writes bits, the most significant first, into a buffer that grows. */
+/** Writes bits to a growable buffer, most significant bit first. */
 export class BitWriter {
   #bytes: Uint8Array;
   #length = 0;
@@ -11,12 +11,12 @@ export class BitWriter {
   #held = 0;
   #heldBits = 0;
 
-  /** @param capacity bytes to begin with */
+  /** @param capacity the initial buffer size in bytes */
   constructor(capacity: number) {
     this.#bytes = new Uint8Array(Math.max(capacity, 8));
   }
 
-  /** Writes the lowest `bits` (0 to 24) bits of `value`, which has no others set. */
+  /** Writes `value` in `bits` bits (0 to 24). The value must fit. */
   write(value: number, bits: number): void {
     let held = (this.#held << bits) | value;
     let heldBits = this.#heldBits + bits;
@@ -43,7 +43,7 @@ export class BitWriter {
     this.write(value % 2 ** MAX_BITS_PER_CALL, Math.min(bits, MAX_BITS_PER_CALL));
   }
 
-  /** The bytes written, the last one filled up with zeros, in a buffer of their own. */
+  /** Pads the last byte with zeros and returns a copy of the bytes written. */
   finish(): Uint8Array {
     if (this.#heldBits > 0) this.write(0, 8 - this.#heldBits);
     return this.#bytes.slice(0, this.#length);
@@ -56,11 +56,11 @@ export class BitWriter {
   }
 }
 
-/** Reads what a `BitWriter` wrote. Every method throws MESSAGE_INVALID rather than read past the end. */
+/** Reads the output of a `BitWriter`. Reading past the end throws MESSAGE_INVALID. */
 export class BitReader {
   readonly #bytes: Uint8Array;
   #next = 0;
-  /** The `#heldBits` highest bits (0 to 32) are to be read next; the others are zero. */
+  /** The highest `#heldBits` bits (0 to 32) of `#held` are read next. Its other bits are zero. */
   #held = 0;
   #heldBits = 0;
 
@@ -68,7 +68,7 @@ export class BitReader {
     this.#bytes = bytes;
   }
 
-  /** Bits not yet read, padding included. */
+  /** The number of unread bits, including padding. */
   get remaining(): number {
     return this.#heldBits + 8 * (this.#bytes.length - this.#next);
   }
@@ -76,7 +76,7 @@ export class BitReader {
   /** Reads `bits` (0 to 24) bits. */
   read(bits: number): number {
     if (this.#heldBits < bits) this.#refill();
-    if (this.#heldBits < bits) throw invalidCode('ends early');
+    if (this.#heldBits < bits) throw invalidCode('is truncated');
     if (bits === 0) return 0;
     const value = this.#held >>> (32 - bits);
     this.#held <<= bits;
@@ -84,22 +84,22 @@ export class BitReader {
     return value;
   }
 
-  /** Reads zeros up to a one, and tells how many. More than `limit` are refused. */
+  /** Reads zeros up to and including a one, and returns the number of zeros. Throws if there are more than `limit`. */
   readUnary(limit: number): number {
     let zeros = 0;
     while (this.#held === 0) {
       zeros += this.#heldBits;
       this.#heldBits = 0;
       this.#refill();
-      if (this.#heldBits === 0) throw invalidCode('ends early');
-      if (zeros > limit) throw invalidCode('has a run beyond its bound');
+      if (this.#heldBits === 0) throw invalidCode('is truncated');
+      if (zeros > limit) throw invalidCode('has a unary code that is too long');
     }
     const run = Math.clz32(this.#held);
-    // Two shifts, as a shift by 32 is one by 0.
+    // Shift twice, because JavaScript treats a shift by 32 as a shift by 0.
     this.#held = (this.#held << run) << 1;
     this.#heldBits -= run + 1;
     zeros += run;
-    if (zeros > limit) throw invalidCode('has a run beyond its bound');
+    if (zeros > limit) throw invalidCode('has a unary code that is too long');
     return zeros;
   }
 
@@ -109,10 +109,10 @@ export class BitReader {
     return this.read(bits - MAX_BITS_PER_CALL) * 2 ** MAX_BITS_PER_CALL + this.read(MAX_BITS_PER_CALL);
   }
 
-  /** Refuses anything behind the last bit read but the zeros that fill up its byte: a message has one form only. */
+  /** Throws if anything other than zero padding remains, so that each message has only one valid encoding. */
   finish(): void {
     if (this.remaining >= 8) throw invalidCode('has trailing bytes');
-    if (this.#held !== 0) throw invalidCode('has padding that is not zero');
+    if (this.#held !== 0) throw invalidCode('has nonzero padding');
   }
 
   #refill(): void {

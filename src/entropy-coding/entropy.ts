@@ -1,16 +1,16 @@
-/** Shannon's bound in bits for so many independent symbols, of which each occurs `counts` times. */
+/** Returns the total Shannon entropy, in bits, of `symbols` independent symbols with the histogram `counts`. */
 export function entropyBits(counts: Uint32Array, symbols: number): number {
   let bits = 0;
   for (const count of counts) if (count > 0) bits += count * Math.log2(symbols / count);
   return bits;
 }
 
-/** Bits that an entry's place and sign take where a share of all has one. */
+/** Returns the entropy of one entry's position and sign, in bits, for a sparse update with density `share`. */
 export function placedSignBits(share: number): number {
   return 1 + Math.log2(1 / share) + (share < 1 ? ((share - 1) / share) * Math.log2(1 - share) : 0);
 }
 
-/** How often each byte occurs. */
+/** Returns the histogram of the byte values. */
 export function countsOf(codes: Uint8Array): Uint32Array {
   const counts = new Uint32Array(256);
   for (const code of codes) counts[code]!++;

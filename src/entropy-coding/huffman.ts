@@ -2,15 +2,15 @@ import type { BitReader, BitWriter } from './bits.ts';
 import { invalidCode } from './invalid-code.ts';
 
 /**
- * Longest code of a symbol, so that a length differs by little from the one before and a code is written in one call.
- * It binds only where a symbol is rarer than one in 10,000, and then costs next to nothing.
+ * The longest Huffman code, in bits. The limit keeps the length table small and lets each code be written in one call.
+ * It only affects symbols rarer than 1 in 10,000, and its cost is negligible.
  */
 export const MAX_CODE_LENGTH = 15;
 
 /**
- * Lengths of the best prefix code for symbols that occur `counts` times, none longer than `MAX_CODE_LENGTH`; 0 where a
- * symbol never occurs. By packages of coins (Larmore, Hirschberg: A fast algorithm for optimal length-limited Huffman
- * codes, 1990): the cheapest 2n - 2 items of the last list, each taken apart, count how long every code is.
+ * Returns the optimal code length for each symbol, at most `MAX_CODE_LENGTH`, or 0 for a symbol whose count is 0. Uses
+ * the package-merge algorithm (Larmore and Hirschberg, A fast algorithm for optimal length-limited Huffman codes,
+ * 1990): a symbol's length is the number of times it appears in the 2n - 2 lightest items of the final list.
  */
 export function codeLengths(counts: Uint32Array): Uint8Array {
   const lengths = new Uint8Array(counts.length);
@@ -22,16 +22,19 @@ export function codeLengths(counts: Uint32Array): Uint8Array {
   let items = leaves;
   for (let level = 1; level < MAX_CODE_LENGTH; level++) {
     const packages = Array.from({ length: items.length >> 1 }, (_, pair) => {
-      const [one, other] = [items[2 * pair]!, items[2 * pair + 1]!];
+      const one = items[2 * pair]!;
+      const other = items[2 * pair + 1]!;
       return { weight: one.weight + other.weight, symbols: [...one.symbols, ...other.symbols] };
     });
     items = [...leaves, ...packages].sort((one, other) => one.weight - other.weight);
   }
-  for (const { symbols } of items.slice(0, 2 * leaves.length - 2)) for (const symbol of symbols) lengths[symbol]!++;
+  for (const { symbols } of items.slice(0, 2 * leaves.length - 2)) {
+    for (const symbol of symbols) lengths[symbol]!++;
+  }
   return lengths;
 }
 
-/** Writes symbols, after a table of the lengths of their codes: those give the codes (canonical Huffman codes). */
+/** Writes symbols in a canonical Huffman code, preceded by the table of code lengths that defines it. */
 export class HuffmanWriter {
   readonly #writer: BitWriter;
   readonly #lengths: Uint8Array;
@@ -55,12 +58,14 @@ export class HuffmanWriter {
   }
 }
 
-/** Reads what a `HuffmanWriter` of as many symbols wrote; throws MESSAGE_INVALID on a table or a code that is none. */
+/**
+ * Reads the output of a `HuffmanWriter` with the same alphabet size. Throws MESSAGE_INVALID for a bad table or code.
+ */
 export class HuffmanReader {
   readonly #reader: BitReader;
-  /** Symbols in the order of their codes. */
+  /** The symbols, sorted by their codes. */
   readonly #symbols: Uint16Array;
-  /** How many codes there are of each length. */
+  /** The number of codes of each length. */
   readonly #ofLength = new Uint16Array(MAX_CODE_LENGTH + 1);
 
   constructor(reader: BitReader, symbols: number) {
@@ -68,13 +73,13 @@ export class HuffmanReader {
     const lengths = readLengths(reader, symbols);
     for (const length of lengths) if (length > 0) this.#ofLength[length]!++;
     const taken = this.#ofLength.reduce((sum, count, length) => sum + count * 2 ** (MAX_CODE_LENGTH - length), 0);
-    if (taken > 2 ** MAX_CODE_LENGTH) throw invalidCode('has a table of more codes than there can be');
+    if (taken > 2 ** MAX_CODE_LENGTH) throw invalidCode('has a Huffman table with too many codes');
     const order = Array.from(lengths.keys()).filter((symbol) => lengths[symbol]! > 0);
     this.#symbols = Uint16Array.from(order.sort((one, other) => lengths[one]! - lengths[other]! || one - other));
   }
 
   read(): number {
-    // `above` is how far the code lies above the first one of its length, `before` how many symbols have shorter ones.
+    // `above` is the code's offset from the first code of this length. `before` counts symbols with shorter codes.
     for (let length = 1, above = 0, before = 0; length <= MAX_CODE_LENGTH; length++) {
       above = 2 * above + this.#reader.read(1);
       const count = this.#ofLength[length]!;
@@ -82,11 +87,11 @@ export class HuffmanReader {
       above -= count;
       before += count;
     }
-    throw invalidCode('has a code that is not in its table');
+    throw invalidCode('has a code that is not in its Huffman table');
   }
 }
 
-/** Each length as its difference from the one before: neighbors are about equally frequent. */
+/** Delta-codes the lengths, because neighboring symbols have similar frequencies. */
 function writeLengths(writer: BitWriter, lengths: Uint8Array): void {
   let before = 0;
   for (const length of lengths) {
@@ -101,7 +106,7 @@ function readLengths(reader: BitReader, symbols: number): Uint8Array {
   return new Uint8Array(symbols).map(() => {
     const folded = reader.readUnary(2 * MAX_CODE_LENGTH);
     length += folded % 2 === 1 ? (folded + 1) / 2 : -folded / 2;
-    if (length < 0 || length > MAX_CODE_LENGTH) throw invalidCode('has a length of a code out of bounds');
+    if (length < 0 || length > MAX_CODE_LENGTH) throw invalidCode('has a Huffman code length out of bounds');
     return length;
   });
 }

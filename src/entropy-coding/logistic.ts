@@ -1,14 +1,13 @@
 import { CERTAIN } from './range-coder.ts';
 
-/** Logarithms, and with them log-odds, are integers in units of this part of a nat. */
+/** Logarithms and log-odds are fixed-point integers, and this value represents one nat. */
 export const NAT = 256;
 
-/** Log-odds beyond which a probability of 16 bits says no more. */
+/** Log-odds are clamped to this magnitude, at which a 16-bit probability saturates. */
 const MOST = Math.ceil(NAT * 11.1);
 const MANTISSA = 1024;
 
-// The tables are made by additions, multiplications and divisions alone, which are rounded alike on every machine;
-// `Math.exp` and `Math.log` need not be.
+// The tables use only basic arithmetic, which rounds identically on every machine. `Math.exp` and `Math.log` may not.
 const logOfMantissa = Int16Array.from({ length: MANTISSA }, (_, i) => Math.round(NAT * ln(1 + i / MANTISSA)));
 const logOfOctave = Int16Array.from({ length: 32 }, (_, octave) => Math.round(NAT * octave * ln(2)));
 const probabilities = Uint16Array.from({ length: 2 * MOST + 1 }, (_, i) => {
@@ -16,20 +15,20 @@ const probabilities = Uint16Array.from({ length: 2 * MOST + 1 }, (_, i) => {
   return Math.max(1, Math.min(CERTAIN - 1, Math.round(probability)));
 });
 
-/** `NAT * ln(value)` for an integer from 1 to 2^31 - 1, to within one. */
+/** Returns `NAT * ln(value)`, accurate to within 1, for an integer from 1 to 2^31 - 1. */
 export function logOf(value: number): number {
   const octave = 31 - Math.clz32(value);
-  // The ten bits behind the leading one.
+  // Keep the leading one and the next ten bits.
   const mantissa = octave > 10 ? value >>> (octave - 10) : value << (10 - octave);
   return logOfOctave[octave]! + logOfMantissa[mantissa - MANTISSA]!;
 }
 
-/** The probability, out of `CERTAIN`, of what has these log-odds: never none, never all. */
+/** The sigmoid function: converts log-odds to a probability from 1 to `PROBABILITY_SCALE - 1`. */
 export function probabilityOf(logOdds: number): number {
   return probabilities[Math.max(0, Math.min(2 * MOST, logOdds + MOST))]!;
 }
 
-/** Natural logarithm of a number from 1 to 2, by the series of the inverse hyperbolic tangent. */
+/** Returns the natural logarithm of a number from 1 to 2, using the series for atanh. */
 function ln(value: number): number {
   const ratio = (value - 1) / (value + 1);
   let sum = 0;
@@ -38,7 +37,7 @@ function ln(value: number): number {
 }
 
 function exp(value: number): number {
-  // Halved ten times for the series, and squared as often.
+  // Evaluate the series at value / 2^10, where it converges quickly, then square the result ten times.
   const small = value / 1024;
   let sum = 1;
   for (let term = small, n = 2; n < 12; term *= small / n, n++) sum += term;

@@ -1,32 +1,32 @@
 import { probabilityOf } from './logistic.ts';
 import { type BitCoder, PROBABILITY_BITS } from './range-coder.ts';
 
-/** Weights are integers out of this many. */
+/** The fixed-point representation of a mixing weight of 1. */
 const ONE = 2 ** 20;
 
 /**
- * Predicts bits from several opinions, each as log-odds, and learns online which of them are worth how much: one
- * step of logistic regression a bit (as Mahoney's PAQ does: Adaptive weighing of context models, 2005).
+ * Combines several log-odds predictions of a bit into one. The mixing weights are learned online, with one step of
+ * logistic regression per bit (as in PAQ: Mahoney, Adaptive weighing of context models, 2005).
  */
 export class Mixer {
-  /** What the next bit's log-odds are by each opinion, in units of `NAT`; between -2^13 and 2^13. */
+  /** The log-odds of the next bit from each predictor, in units of 1/`NAT` nats and within ±2^13. Set by the caller. */
   readonly opinions: Int32Array;
   readonly #weights: Int32Array;
   readonly #shift: number;
 
   /**
-   * @param weights of each opinion at first
+   * @param weights the initial weight of each predictor
    * @param slowness the learning rate is 2^-slowness
-   * @param sets of weights, each learned for itself
+   * @param sets the number of independently learned weight vectors
    */
   constructor(weights: readonly number[], slowness: number, sets = 1) {
     this.opinions = new Int32Array(weights.length);
     this.#weights = new Int32Array(sets * weights.length).map((_, i) => Math.round(ONE * weights[i % weights.length]!));
-    // A weight moves by rate * opinion / NAT * error / CERTAIN, and is counted in units of 2^-20.
+    // The weight update is learningRate * (input / NAT) * (error / PROBABILITY_SCALE), in units of 2^-20.
     this.#shift = slowness + 8 + PROBABILITY_BITS - 20;
   }
 
-  /** Codes a bit with what its opinions say (`BitCoder.code`), and learns from it. */
+  /** Codes a bit with the mixed prediction, like `BitCoder.code`, and then updates the weights. */
   code(coder: BitCoder, bit: number, set = 0): number {
     const { opinions } = this;
     const weights = this.#weights;

@@ -1,36 +1,36 @@
 import { invalidCode } from './invalid-code.ts';
 
-/** Probabilities are integers out of this many: 1 to `CERTAIN - 1`. */
+/** Probabilities are fixed-point integers from 1 to `PROBABILITY_SCALE - 1`. */
 export const PROBABILITY_BITS = 16;
 export const CERTAIN = 2 ** PROBABILITY_BITS;
 
-/** Below this the range takes in another byte, so that a probability's grain stays small beside it. */
+/** The range is renormalized by one byte when it falls below this value, which keeps rounding errors small. */
 const LEAST_RANGE = 2 ** 24;
 const WORD = 2 ** 32;
 
 /**
- * One end of an arithmetic code. Encoder and decoder answer the same call, so that one walk over the data, with one
- * model that predicts them, serves both: what was written is read by the very steps that wrote it.
+ * An arithmetic encoder or decoder. Both have the same interface, so one function and one probability model can do both
+ * the encoding and the decoding.
  */
 export interface BitCoder {
   /**
-   * Codes a bit of which `probability` / `CERTAIN` says how likely it is a one. An encoder writes `bit` and returns it; a
-   * decoder returns the bit that it reads, whatever `bit` is.
+   * Codes a bit that is 1 with probability `probability / PROBABILITY_SCALE`. An encoder writes `bit` and returns it. A
+   * decoder ignores `bit` and returns the bit that it reads.
    */
   code(bit: number, probability: number): number;
-  /** Codes a `value` of up to 8 bits, any of which is as likely as the others. */
+  /** Codes a uniformly distributed value of up to 8 bits. */
   codePlain(value: number, bits: number): number;
 }
 
 /**
- * Writes bits at their cost of `-log2 p` each: an interval of integers shrinks by every bit to the part that is the
- * bit's, and its leading bytes leave as they settle (range coding: Martin, 1979). All in integers, hence alike on every
- * machine.
+ * A binary range encoder (Martin, 1979), which spends `-log2 p` bits on a bit of probability p. Each bit narrows an
+ * interval, and the interval's leading bytes are written as it shrinks. It uses only integer arithmetic, so the output
+ * is the same on every machine.
  */
 export class RangeEncoder implements BitCoder {
   #bytes = new Uint8Array(256);
   #length = 0;
-  /** The interval is `#low` to `#low + #range`, in units of the last byte of a word that begins behind `#bytes`. */
+  /** The interval is [`#low`, `#low + #range`), within the 32-bit word that follows the bytes already written. */
   #low = 0;
   #range = WORD - 1;
 
@@ -56,7 +56,7 @@ export class RangeEncoder implements BitCoder {
     return value;
   }
 
-  /** The bytes written, in a buffer of their own: as few as name the interval, where zeros follow for ever. */
+  /** Returns a copy of the shortest byte string that identifies the interval. The decoder pads it with zeros. */
   finish(): Uint8Array {
     let word = roundest(this.#low, this.#range);
     if (word >= WORD) {
@@ -68,7 +68,7 @@ export class RangeEncoder implements BitCoder {
     return this.#bytes.slice(0, this.#length);
   }
 
-  /** Hands over the bytes that the interval no longer leaves open. */
+  /** Writes the leading bytes of the interval and rescales it. */
   #settle(): void {
     while (this.#range < LEAST_RANGE) {
       this.#push(Math.floor(this.#low / LEAST_RANGE));
@@ -79,7 +79,7 @@ export class RangeEncoder implements BitCoder {
 
   #carry(): void {
     this.#low %= WORD;
-    // The interval never leaves what it was at first, so that some byte takes the carry.
+    // The interval stays inside the initial one, so the carry never runs past the first byte.
     for (let i = this.#length - 1; ++this.#bytes[i]! > 255; i--);
   }
 
@@ -93,11 +93,11 @@ export class RangeEncoder implements BitCoder {
   }
 }
 
-/** Reads what a `RangeEncoder` wrote. Any bytes read as some bits; `finish` refuses those that no encoder writes. */
+/** Reads the output of a `RangeEncoder`. Malformed input decodes to arbitrary bits, so always call `finish`. */
 export class RangeDecoder implements BitCoder {
   readonly #bytes: Uint8Array;
   #next = 4;
-  /** The four bytes before `#next`, and how far they lie above the interval's lower end. */
+  /** `#word` holds the four bytes before `#next`. `#offset` is its distance from the lower end of the interval. */
   #word: number;
   #offset: number;
   #range = WORD - 1;
@@ -106,7 +106,7 @@ export class RangeDecoder implements BitCoder {
     this.#bytes = bytes;
     this.#word = [0, 1, 2, 3].reduce((word, i) => word * 256 + (bytes[i] ?? 0), 0);
     this.#offset = this.#word;
-    if (this.#offset >= this.#range) throw invalidCode('begins outside the interval');
+    if (this.#offset >= this.#range) throw invalidCode('starts with an invalid range coder state');
   }
 
   code(_bit: number, probability: number): number {
@@ -131,12 +131,13 @@ export class RangeDecoder implements BitCoder {
     return value;
   }
 
-  /** Refuses all but the one form that the encoder gives to the bits read. */
+  /** Throws MESSAGE_INVALID unless the input is exactly what the encoder would write for the decoded bits. */
   finish(): void {
     if (this.#bytes.length > this.#next) throw invalidCode('has trailing bytes');
-    if (this.#bytes.at(-1) === 0) throw invalidCode('has a zero behind its end');
-    if (roundest(this.#word - this.#offset, this.#range) !== this.#word)
-      throw invalidCode('has an end of another form');
+    if (this.#bytes.at(-1) === 0) throw invalidCode('has a trailing zero byte');
+    if (roundest(this.#word - this.#offset, this.#range) !== this.#word) {
+      throw invalidCode('has a non-canonical ending');
+    }
   }
 
   #refill(): void {
@@ -150,13 +151,13 @@ export class RangeDecoder implements BitCoder {
   }
 }
 
-/** The part of `range` that a one takes: at least 1, and less than all, as the range is 2^24 at least. */
+/** Returns the width of the subinterval for a 1 bit. Since `range` is at least 2^24, neither subinterval is empty. */
 function partOf(range: number, probability: number): number {
-  // Exact: 48 bits at the most.
+  // The product has at most 48 bits, so it is exact.
   return Math.floor((range * probability) / CERTAIN);
 }
 
-/** The number in [low, low + range) that ends in the most zero bytes; of equals the lowest. */
+/** Returns the number in [low, low + range) with the most trailing zero bytes, or the lowest such number. */
 function roundest(low: number, range: number): number {
   for (let grain = WORD; ; grain /= 256) {
     const word = Math.ceil(low / grain) * grain;

@@ -1,34 +1,41 @@
 import { type BitReader, type BitWriter, MAX_BITS_PER_CALL } from './bits.ts';
 import { invalidCode } from './invalid-code.ts';
 
-/** Largest Rice parameter: a remainder is written in one call, with one bit of the unary part beside it. */
+/** The largest Rice parameter. It lets the remainder and the unary stop bit be written in one call. */
 const MAX_PARAMETER = MAX_BITS_PER_CALL - 1;
-/** A quotient from here on is not told in unary: behind a dense group the next gap may be a million. */
+/**
+ * A gap whose quotient reaches this limit is stored raw, because a gap after a dense cluster can be in the millions.
+ */
 const MOST_ZEROS = 24;
 const PLAIN_BITS = 32;
-/** Gaps that are remembered at the most: then half of them are forgotten. */
+/** The running sum and count are halved when the count reaches this many gaps. */
 const MOST_GAPS = 32;
-/** For geometric gaps the best parameter has as many digits as this much of their mean, their ends counted (Kiely, JPL IPN Progress Report 42-159, 2004). */
+/**
+ * For geometrically distributed gaps, the best parameter is the bit length of this factor times (mean gap + 1). See
+ * Kiely, JPL IPN Progress Report 42-159, 2004.
+ */
 const SHARE_OF_MEAN = 0.481;
 
 /**
- * The gaps lately, from which writer and reader alike choose the Rice parameter of the next one: what is chosen lies in
- * groups, for which no one parameter is best (as in LOCO-I: Weinberger et al., IEEE Transactions on Image Processing 9(8),
- * 2000, section III-C).
+ * Adapts the Rice parameter to recent gaps, identically in the writer and the reader. Selected positions form clusters,
+ * so no fixed parameter works well (as in LOCO-I: Weinberger et al., IEEE Transactions on Image Processing 9(8), 2000,
+ * section III-C).
  */
 export class LateGaps {
   #gaps = MOST_GAPS / 2;
   #sum: number;
-  /** For the next gap. */
+  /** The Rice parameter for the next gap. */
   parameter: number;
 
-  /** Where `count` places among `entries` are taken; where none are, no gap follows. */
+  /** Starts from the mean gap of `count` positions spread over `entries` entries. */
   constructor(entries: number, count: number) {
     this.#sum = this.#gaps * Math.floor((entries - count) / Math.max(1, count));
     this.parameter = this.#best();
   }
 
-  /** One gap of millions must not spoil the parameter for hundreds of short ones: it counts as the least that is not told in unary. */
+  /**
+   * Records a gap. Very long gaps are clamped, so that one outlier does not skew the parameter for hundreds of gaps.
+   */
   add(gap: number): void {
     this.#sum += Math.min(gap, MOST_ZEROS * 2 ** this.parameter);
     if (++this.#gaps === MOST_GAPS) {
@@ -43,7 +50,7 @@ export class LateGaps {
   }
 }
 
-/** Writes `gap`, below 2^32: its quotient by `2^parameter` in unary, then the remainder. */
+/** Writes a gap below 2^32: the quotient `gap >> parameter` in unary, then the remainder in binary. */
 export function writeRice(writer: BitWriter, gap: number, late: LateGaps): void {
   const { parameter } = late;
   const quotient = gap >>> parameter;
@@ -60,14 +67,16 @@ export function writeRice(writer: BitWriter, gap: number, late: LateGaps): void 
   late.add(gap);
 }
 
-/** Reads a gap; throws MESSAGE_INVALID where it exceeds `largest`, or is not as `writeRice` writes it. */
+/**
+ * Reads a gap. Throws MESSAGE_INVALID if it exceeds `largest` or is not encoded the way `writeRice` would encode it.
+ */
 export function readRice(reader: BitReader, late: LateGaps, largest: number): number {
   const { parameter } = late;
   const zeros = reader.readUnary(MOST_ZEROS);
   const isPlain = zeros === MOST_ZEROS;
   const gap = isPlain ? reader.readLong(PLAIN_BITS) : zeros * 2 ** parameter + reader.read(parameter);
-  if (gap > largest) throw invalidCode('has a position outside its range');
-  if (isPlain && gap >>> parameter < MOST_ZEROS) throw invalidCode('has a short gap in the form of a long one');
+  if (gap > largest) throw invalidCode('has a position that is out of range');
+  if (isPlain && gap >>> parameter < MOST_ZEROS) throw invalidCode('uses the escape code for a short gap');
   late.add(gap);
   return gap;
 }

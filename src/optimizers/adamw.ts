@@ -3,21 +3,18 @@ import { adamStep, type Places } from '../compute/vectors.ts';
 import type { Layout, TensorSlot } from '../models/layout.ts';
 import { decays, type Optimizer, type OptimizerSettings, type StepInput } from './optimizer.ts';
 
-/** Where a manifest says none. Below the usual 0.999: a run of a few thousand steps has no time for a longer memory. */
+/** Lower than the usual 0.999, which averages over too long a window for runs of a few thousand steps. */
 export const DEFAULT_BETA2 = 0.99;
 export const EPSILON = 1e-8;
 
-/**
- * AdamW (Loshchilov, Hutter, Decoupled weight decay regularization, ICLR 2019): each entry moves by about the rate, however
- * large its gradients are. `momentum` is the first beta.
- */
+/** AdamW (Loshchilov and Hutter, Decoupled weight decay regularization, ICLR 2019). The `momentum` setting is beta1. */
 export class AdamW implements Optimizer {
   readonly latest: Float32Array;
   readonly #layout: Layout;
-  /** Of gradients, the late ones weighing most. */
+  /** The exponential moving average of the gradient (the first moment). */
   protected readonly mean: Float32Array;
   readonly #square: Float32Array;
-  /** One number. It counts to 2^24, and by then nothing depends on it any more. */
+  /** The step count. As a float32 it stops at 2^24, long after bias correction has stopped mattering. */
   readonly #steps = new Float32Array(1);
   protected readonly beta1: number;
   readonly #beta2: number;
@@ -40,15 +37,16 @@ export class AdamW implements Optimizer {
     for (const [index, slot] of this.#layout.tensors.entries()) this.move(slot, input, into, kept?.[index] ?? null);
   }
 
-  /** The step of one tensor; of all its entries where `places` is null. */
+  /** Updates the entries of one tensor at `places`, or all of its entries if `places` is null. */
   protected move({ role, ...slot }: TensorSlot, input: StepInput, into: Float32Array, places: Places): void {
     const { beta1 } = this;
-    const [beta2, steps] = [this.#beta2, this.#steps[0]!];
+    const beta2 = this.#beta2;
+    const steps = this.#steps[0]!;
     const numbers = {
       clip: input.clip,
       beta1,
       beta2,
-      // Both averages began at zero, and are too small by these at first.
+      // Bias correction for the two moving averages.
       rate: input.rate / (1 - beta1 ** steps),
       root: 1 / Math.sqrt(1 - beta2 ** steps),
       epsilon: EPSILON,
@@ -65,7 +63,7 @@ export class AdamW implements Optimizer {
     adamStep(of(into), vectors, numbers, places);
   }
 
-  /** Masking gains nothing here: an entry's next steps are as long with little momentum as with much. */
+  /** AdamW skips momentum masking. Its steps are normalized, so clearing the momentum would not shorten them. */
   published(): void {}
 
   rest(mask: Uint8Array): void {
@@ -79,7 +77,10 @@ export class AdamW implements Optimizer {
   }
 }
 
-/** A tensor's part of a vector; places count from the vector's beginning, and ask for all of it. */
+/**
+ * Returns a function that slices one tensor out of a flat vector. If `places` is given, the function returns the whole
+ * vector, because `places` holds absolute indices.
+ */
 export function partOf(
   { offset, size }: Pick<TensorSlot, 'offset' | 'size'>,
   places: Places,

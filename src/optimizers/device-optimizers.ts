@@ -7,27 +7,27 @@ import { decays, type OptimizerSettings } from './optimizer.ts';
 
 type Core = typeof core;
 
-/** As `StepInput`, of vectors that lie on a device. */
+/** The equivalent of `StepInput` for tensors on a device. */
 export interface DeviceStepInput {
   readonly gradient: Tensor;
   readonly clip: Tensor;
   readonly weights: Tensor;
   readonly rate: number;
-  /** As `Optimizer.state`. */
+  /** The same vectors as `Optimizer.state`, in the same order. */
   readonly state: readonly Tensor[];
 }
 
-/** An optimizer whose vectors lie on a device, in operations of TensorFlow.js. To be called in a `tidy`. */
+/** An optimizer built from TensorFlow.js operations, whose state stays on the device. Call `step` inside `tidy`. */
 export interface DeviceOptimizer {
-  /** What is to be subtracted, then the new state. */
+  /** Returns the step to subtract from the weights, followed by the new state. */
   step(core: Core, input: DeviceStepInput): [step: Tensor, ...state: Tensor[]];
-  /** Whether what a sparse publication sends is to be forgotten: see `Optimizer.published`. */
+  /** Whether to clear the momentum of entries sent in a sparse update. See `Optimizer.published`. */
   readonly forgetsWhatIsSent: boolean;
 }
 
 export type CreateDeviceOptimizer = (layout: Layout, settings: OptimizerSettings) => DeviceOptimizer;
 
-/** SGD with momentum, ahead of itself where it is Nesterov's. */
+/** SGD with classical or Nesterov momentum. */
 export function deviceSgd(isAhead: boolean): CreateDeviceOptimizer {
   return (layout, { momentum, weightDecay: decay = 0 }) => {
     const decaying = constantOf(layout, ({ role }) => (decays(role) ? decay : 0));
@@ -44,7 +44,7 @@ export function deviceSgd(isAhead: boolean): CreateDeviceOptimizer {
   };
 }
 
-/** AdamW, or Muon, which has kernels go another way. */
+/** AdamW, or Muon if `isMuon` is set. The two differ only in how they update weight matrices. */
 export function deviceAdam(isMuon: boolean): CreateDeviceOptimizer {
   return (layout, { momentum, beta2 = DEFAULT_BETA2, weightDecay: decay = 0 }) => {
     const isDirected = ({ role }: Pick<TensorSlot, 'role'>) => isMuon && role === 'kernel';
@@ -61,10 +61,11 @@ export function deviceAdam(isMuon: boolean): CreateDeviceOptimizer {
           squares: add(mul(squares, beta2), mul(mul(square(mul(gradient, clip)), squared(core)), 1 - beta2)),
           steps: add(steps, 1),
         };
-        // Both averages began at zero, and are too small by these at first.
-        const [lacking, lackingSquares] = [momentum, beta2].map((beta) => sub(1, pow(beta, next.steps)));
-        const length = add(div(sqrt(next.squares), sqrt(lackingSquares!)), EPSILON);
-        const step = div(next.mean, mul(length, lacking!));
+        // Bias correction for the two moving averages.
+        const meanCorrection = sub(1, pow(momentum, next.steps));
+        const squaresCorrection = sub(1, pow(beta2, next.steps));
+        const length = add(div(sqrt(next.squares), sqrt(squaresCorrection)), EPSILON);
+        const step = div(next.mean, mul(length, meanCorrection));
         const ahead = isMuon ? add(mul(next.mean, momentum), fresh) : null;
         const parts = layout.tensors.map((slot) =>
           isDirected(slot) ? directed(core, ahead!, slot) : core.slice(step, slot.offset, slot.size),
@@ -76,16 +77,17 @@ export function deviceAdam(isMuon: boolean): CreateDeviceOptimizer {
   };
 }
 
-/** The direction of a kernel's step, or those of the kernels that lie side by side in it. */
+/** Returns the Muon direction for one tensor. Fused matrices, such as QKV, are orthogonalized separately. */
 function directed(core: Core, whole: Tensor, { offset, shape, size, kernels = 1 }: TensorSlot): Tensor {
   const width = shape.at(-1)!;
-  const [rows, columns] = [size / width, width / kernels];
+  const rows = size / width;
+  const columns = width / kernels;
   const matrix = core.reshape(core.slice(whole, offset, size), [rows, width]);
   const directions = core.split(matrix, kernels, 1).map((each) => orthogonalised(core, each as Tensor2D));
   return core.reshape(core.mul(core.concat(directions, 1), stepLength(rows, columns)), [size]);
 }
 
-/** A vector with one number for each tensor's entries, which stays on the device. */
+/** Returns a getter for a flat vector filled with one value per tensor. It is uploaded once and kept on the device. */
 function constantOf(
   layout: Layout,
   numberOf: (slot: TensorSlot) => number,

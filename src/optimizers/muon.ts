@@ -8,23 +8,28 @@ import type { OptimizerSettings, StepInput } from './optimizer.ts';
 const require = createRequire(import.meta.url);
 type Core = typeof import('@tensorflow/tfjs-core');
 
-/** Jordan's quintic: five rounds bring all singular values near 1, from 0.7 to 1.2. */
+/** Five iterations of Jordan's quintic polynomial bring all singular values to between 0.7 and 1.2. */
 const ROUNDS = 5;
-const [A, B, C] = [3.4445, -4.775, 2.0315];
-/** What nothing is divided by instead of 0. */
+const A = 3.4445;
+const B = -4.775;
+const C = 2.0315;
+/** A lower bound on the norm, to avoid division by zero. */
 const SMALLEST = 1e-30;
-/** Makes an entry's mean step as long as AdamW's, so that one rate suits both (Liu et al., Muon is scalable, 2025). */
+/**
+ * Returns the scale that matches Muon's RMS step to AdamW's, so both can share a learning rate (Liu et al., Muon is
+ * scalable, 2025).
+ */
 export function stepLength(rows: number, columns: number): number {
   return 0.2 * Math.sqrt(Math.max(rows, columns));
 }
 
 /**
- * Muon (Jordan et al., 2024): a kernel's step is its momentum with all singular values made equal, so that what few samples
- * tell is learned as fast as what most do. Embeddings, biases and norms go as AdamW has them. Its products of matrices run on
- * the current backend of TensorFlow.js.
+ * Muon (Jordan et al., 2024). The step for a weight matrix is its orthogonalized momentum, so rare directions are
+ * learned as fast as common ones. Embeddings, biases and normalization layers use AdamW. Matrix products run on the
+ * current TensorFlow.js backend.
  */
 export class Muon extends AdamW {
-  /** The mean of the gradients as it is about to be, then the direction of the step. */
+  /** Holds the Nesterov momentum, which is then orthogonalized in place to give the step direction. */
   readonly #direction: Float32Array;
 
   constructor(layout: Layout, settings: OptimizerSettings) {
@@ -40,11 +45,13 @@ export class Muon extends AdamW {
     }
     const { clip, rate } = input;
     const of = partOf(slot, places);
-    const [direction, gradient, weights] = [this.#direction, input.gradient, input.weights].map(of) as Vectors;
+    const direction = of(this.#direction);
+    const gradient = of(input.gradient);
+    const weights = of(input.weights);
     const matrix = this.#direction.subarray(offset, offset + size);
     if (places !== null) matrix.fill(0);
     meanAhead(direction, { mean: of(this.mean), gradient }, { clip, beta1: this.beta1 }, places);
-    // A convolution's filters are its columns.
+    // A convolution is treated as a matrix with one column per filter.
     const width = shape.at(-1)!;
     const columns = width / kernels;
     for (let kernel = 0; kernel < kernels; kernel++) orthogonalise(matrix, kernel * columns, columns, width);
@@ -54,11 +61,9 @@ export class Muon extends AdamW {
   }
 }
 
-type Vectors = [Float32Array, Float32Array, Float32Array];
-
-/** Puts what `orthogonalised` makes of some columns of a matrix in their place, from the column `first` on. */
+/** Orthogonalizes `columns` columns of a matrix in place, starting at column `first`. */
 function orthogonalise(whole: Float32Array, first: number, columns: number, width: number): void {
-  // Loaded by now wherever a network is trained. All commands know the optimizers' names, and start without it.
+  // Load TensorFlow.js lazily. Every command imports this file for the optimizer names, but only training needs it.
   const core: Core = require('@tensorflow/tfjs-core');
   const rows = whole.length / width;
   const isWhole = columns === width;
@@ -67,7 +72,7 @@ function orthogonalise(whole: Float32Array, first: number, columns: number, widt
     const start = row * width + first;
     matrix.set(whole.subarray(start, start + columns), row * columns);
   }
-  // `tidy` would look for tensors in each entry of what it returns.
+  // Do not return the array from `tidy`, which would search each of its elements for tensors.
   let direction = matrix;
   core.tidy(() => {
     direction = orthogonalised(core, core.tensor2d(matrix, [rows, columns])).dataSync<'float32'>();
@@ -79,8 +84,8 @@ function orthogonalise(whole: Float32Array, first: number, columns: number, widt
 }
 
 /**
- * The matrix whose rows or columns are nearly orthogonal, and nearest to the given one (Newton and Schulz' iteration). A backend may
- * have a kernel for it.
+ * Approximates the nearest semi-orthogonal matrix by Newton-Schulz iteration. Uses the backend's fused kernel if it has
+ * one.
  */
 export function orthogonalised(core: Core, given: Tensor2D): Tensor2D {
   if (core.getKernel('Orthogonalise', core.getBackend())) {

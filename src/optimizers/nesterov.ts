@@ -3,7 +3,7 @@ import type { Layout } from '../models/layout.ts';
 import type { OptimizerSettings, StepInput } from './optimizer.ts';
 import { Sgd } from './sgd.ts';
 
-/** SGD with Nesterov's momentum, in the form of Sutskever et al. (ICML 2013): a step goes where momentum will lead next. */
+/** SGD with Nesterov momentum, in the formulation of Sutskever et al. (ICML 2013). */
 export class Nesterov extends Sgd {
   readonly #latest: Float32Array;
 

@@ -2,53 +2,52 @@ import type { Kept } from '../compute/vectors.ts';
 import type { Layout, Role } from '../models/layout.ts';
 import type { Delta } from '../sum/delta.ts';
 
-/** What an optimizer makes a step of. */
+/** The inputs to one optimizer step. */
 export interface StepInput {
-  /** May be written over. */
+  /** The optimizer may overwrite this array. */
   readonly gradient: Float32Array;
-  /** The gradient counts so many times: less than once where it is longer than `training.clipNorm`. */
+  /** The gradient clipping factor: below 1 if the gradient norm exceeds `training.clipNorm`, otherwise 1. */
   readonly clip: number;
-  /** Where the gradient was taken. */
+  /** The weights at which the gradient was computed. */
   readonly weights: Float32Array;
-  /** Learning rate, contribution factor included. */
+  /** The learning rate, already multiplied by the contribution factor. */
   readonly rate: number;
 }
 
-/** Turns gradients into steps. Nothing of it is sent: peers learn of a step by what it left in `residual`. */
+/**
+ * Converts gradients to weight updates. Optimizer state is local: peers receive only what a step adds to the residual.
+ */
 export interface Optimizer {
   /**
-   * Adds one step to `into`, against the gradient.
+   * Applies one descent step to `into`.
    *
-   * @param kept the entries that learn; the others were told to `rest`, and stay as they are
+   * @param kept the trainable entries; all others must have been passed to `clearPruned` and are left unchanged
    */
   step(input: StepInput, into: Float32Array, kept: Kept): void;
-  /** The step taken last, as it was subtracted; 0 where nothing learns. */
+  /** The most recent step, as subtracted from `into`. It is 0 for entries that are not trainable. */
   readonly latest: Float32Array;
-  /** After a sparse publication: SGD must not push what was sent the same way again (docs/algorithm.md, Steps). */
+  /** Called after a sparse update is published, so that SGD can clear the momentum of the entries that were sent. */
   published(delta: Delta): void;
-  /** Forgets the entries whose `mask` is 0: they are pruned. */
+  /** Clears the state of pruned entries, whose `mask` is 0. */
   rest(mask: Uint8Array): void;
-  /** Forgets everything. */
+  /** Clears all state. */
   reset(): void;
-  /**
-   * All that a later process needs to go on, in vectors whose lengths never change. A checkpoint holds them one after the
-   * other, and they are written over when it is restored.
-   */
+  /** The optimizer state, as fixed-length vectors. A checkpoint stores them in order and restores them in place. */
   readonly state: readonly Float32Array[];
 }
 
-/** What the manifest's `training` says to an optimizer. */
+/** The optimizer's settings, from the manifest's `training` section. */
 export interface OptimizerSettings {
   readonly momentum: number;
-  /** Left out: nothing decays. */
+  /** Defaults to 0. */
   readonly weightDecay?: number | undefined;
-  /** Left out: the optimizer's own. */
+  /** Defaults to `DEFAULT_BETA2`. Used by AdamW and Muon. */
   readonly beta2?: number | undefined;
 }
 
 export type CreateOptimizer = (layout: Layout, settings: OptimizerSettings) => Optimizer;
 
-/** Whether weight decay acts on tensors of this role. Biases and gains are few, and have no reason to be small. */
+/** Returns whether weight decay applies to tensors with this role. Biases and normalization gains are exempt. */
 export function decays(role: Role): boolean {
   return role === 'kernel' || role === 'embedding';
 }

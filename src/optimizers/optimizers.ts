@@ -9,24 +9,26 @@ import { Sgd } from './sgd.ts';
 
 export interface OptimizerKind {
   readonly create: CreateOptimizer;
-  /** The same on a device; left out by one that works in the process' own memory alone. */
+  /** Creates the on-device version. Omitted for optimizers that run only in host memory. */
   readonly onDevice?: CreateDeviceOptimizer;
-  /** Euclidean length of the longest usual step at a rate of 1, for so many parameters; left out, that of one that moves each by the rate. */
+  /**
+   * Returns the largest typical L2 norm of a step at learning rate 1. If omitted, each parameter is assumed to move by
+   * the learning rate.
+   */
   readonly longestStep?: (training: Manifest['training'], parameters: number) => number;
-  /** What `training` is where a scenario names this optimizer and says no more. */
+  /** The default `training` settings for this optimizer. */
   readonly defaults: Partial<Manifest['training']> & { readonly learningRate: number };
 }
 
-/** Where a manifest names none. */
 export const DEFAULT_OPTIMIZER = 'sgd';
 
-/** Momentum adds up gradients, each of which `clipNorm` bounds: where it does not, few are longer than 1. */
+/** Momentum sums gradients whose norm is at most `clipNorm`. Without clipping, the norm is assumed to be at most 1. */
 const summedGradients: NonNullable<OptimizerKind['longestStep']> = ({ clipNorm, momentum }) =>
   (clipNorm ?? 1) / (1 - momentum);
 
 const forTransformers = { weightDecay: 0.1, warmup: 0.05, clipNorm: 1 };
 
-/** All optimizers, by the name that `training.optimizer` gives. */
+/** All optimizers, keyed by their `training.optimizer` name. */
 export const optimizers = new Map<string, OptimizerKind>([
   [
     DEFAULT_OPTIMIZER,
@@ -64,7 +66,7 @@ export const optimizers = new Map<string, OptimizerKind>([
   ],
 ]);
 
-/** The optimizer that a manifest's `training` names. Throws CONFIG_INVALID where there is none of that name. */
+/** Looks up `training.optimizer`. Throws CONFIG_INVALID if the name is unknown. */
 export function optimizerOf({ optimizer }: { readonly optimizer?: string | undefined }): OptimizerKind {
   return registered(optimizers, optimizer ?? DEFAULT_OPTIMIZER, 'training.optimizer');
 }

@@ -5,8 +5,8 @@ import type { Delta } from '../sum/delta.ts';
 import { decays, type Optimizer, type OptimizerSettings, type StepInput } from './optimizer.ts';
 
 /**
- * SGD with momentum. Momentum acts before anything is selected and sent (momentum correction, Lin et al., ICLR 2018,
- * section 3.1).
+ * SGD with momentum. Momentum is applied before top-k selection (momentum correction: Lin et al., ICLR 2018, section
+ * 3.1).
  */
 export class Sgd implements Optimizer {
   protected readonly velocity: Float32Array;
@@ -35,7 +35,7 @@ export class Sgd implements Optimizer {
     for (const places of kept ?? [null]) momentumStep(into, { velocity, gradient }, { momentum, rate }, places);
   }
 
-  /** Weight decay is a part of the gradient here, and goes into momentum. Clipping does not shorten it. */
+  /** Adds weight decay to the gradient, so it enters the momentum. Dividing by `clip` exempts it from clipping. */
   protected pull({ gradient, clip, weights }: StepInput): void {
     if (this.#decay === 0) return;
     const decay = this.#decay / clip;
@@ -45,7 +45,7 @@ export class Sgd implements Optimizer {
     }
   }
 
-  /** Momentum factor masking (Lin et al., section 3.2). */
+  /** Clears the momentum of the entries that were sent (momentum factor masking: Lin et al., section 3.2). */
   published({ positions, offset, values }: Delta): void {
     const { velocity } = this;
     for (let k = 0; k < values.length; k++) velocity[positions === null ? offset + k : positions[k]!] = 0;

@@ -2,7 +2,7 @@ import type * as core from '@tensorflow/tfjs-core';
 import type { Scores } from './metrics.ts';
 import type { Misfit, Task, TaskKind, TaskSettings } from './task.ts';
 
-/** To say which of some classes a sample is of. A target is the number of its class, and the outputs are logits, one for each class. */
+/** Single-label classification. Each target is a class index, and the model outputs one logit per class. */
 export const classification: TaskKind = {
   settings: ['labelSmoothing', 'classWeights'],
 
@@ -18,19 +18,22 @@ export const classification: TaskKind = {
   },
 };
 
-/** The first target that is the number of no output. */
+/** Describes the first target that is not a valid class index, or returns null if all are valid. */
 export function strayClass(targets: Float32Array, outputs: number, name: string): Misfit | null {
   const classes = outputs / targets.length;
   for (let row = 0; row < targets.length; row++) {
     const target = targets[row]!;
     if (target >= 0 && target < classes && Number.isInteger(target)) continue;
-    const problem = `${name} ${target} where the model has ${classes} outputs`;
+    const problem = `${name} ${target} is out of range for a model with ${classes} outputs`;
     return { problem, hint: `use a model with one output for each ${name} of the data set` };
   }
   return null;
 }
 
-/** Mean softmax cross-entropy in nats, and its gradient: (softmax - wanted) / count, where `wanted` is one-hot but for the smoothing. */
+/**
+ * Returns the mean softmax cross-entropy in nats. If `gradient` is given, fills it with (softmax - target) / count,
+ * using one-hot targets with label smoothing.
+ */
 export function softmaxCrossEntropy(
   logits: Float32Array,
   targets: Float32Array,
@@ -66,7 +69,7 @@ export function softmaxCrossEntropy(
   return loss / count;
 }
 
-/** The same in operations of TensorFlow.js. */
+/** Computes `softmaxCrossEntropy` with TensorFlow.js operations. */
 export function crossEntropyOn(
   tensorflow: typeof core,
   logits: core.Tensor,
@@ -82,7 +85,7 @@ export function crossEntropyOn(
   return mean(classWeights === undefined ? missed : mul(missed, gather(tensor1d([...classWeights]), numbers)));
 }
 
-/** A row is right where its logit is largest at the target; the first of equal ones counts. */
+/** Sums the loss and counts correct and incorrect argmax predictions. Ties go to the lowest class index. */
 export function scoreClasses(logits: Float32Array, targets: Float32Array): Required<Scores> {
   const classes = logits.length / targets.length;
   let correct = 0;

@@ -1,7 +1,7 @@
 import { crossEntropyOn, scoreClasses, softmaxCrossEntropy, strayClass } from './classification.ts';
 import type { Task, TaskKind } from './task.ts';
 
-/** To say at every place of a text which token comes next. Outputs are logits, one for each token that there is, place after place. */
+/** Next-token prediction (language modeling). The model outputs logits over the vocabulary at every position. */
 export const nextToken: TaskKind = {
   settings: ['labelSmoothing'],
 

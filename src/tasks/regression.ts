@@ -1,6 +1,6 @@
 import type { Task, TaskKind } from './task.ts';
 
-/** To say one or more numbers of a sample. An output is for each number, in the scale of the targets. */
+/** Regression with mean squared error. The model has one output per target, on the same scale as the targets. */
 export const regression: TaskKind = {
   settings: ['scale'],
 
@@ -13,19 +13,20 @@ export const regression: TaskKind = {
 
       scores(outputs, targets) {
         let error = 0;
-        for (let i = 0; i < targets.length; i++)
+        for (let i = 0; i < targets.length; i++) {
           error += Math.abs(outputs[i]! - targets[i]!) * scale[i % scale.length]!;
+        }
         return { loss: meanSquaredError(outputs, targets) * targets.length, error };
       },
 
       misfit(targets, outputs) {
         if (outputs !== targets.length) {
-          const problem = `${outputs / targets.length} outputs for each number`;
-          return { problem, hint: 'use a model with one output for each number that it is to say' };
+          const problem = `the model has ${outputs / targets.length} outputs per target`;
+          return { problem, hint: 'use a model with one output for each value to predict' };
         }
         for (let i = 0; i < targets.length; i++) {
           if (Number.isFinite(targets[i])) continue;
-          return { problem: `number ${targets[i]} among the targets`, hint: 'leave out samples that lack theirs' };
+          return { problem: `a target is ${targets[i]}`, hint: 'remove samples with missing or infinite targets' };
         }
         return null;
       },
@@ -33,7 +34,7 @@ export const regression: TaskKind = {
   },
 };
 
-/** Over all numbers, and its gradient: 2 (output - target) / count. */
+/** Returns the mean squared error. If `gradient` is given, fills it with 2 * (output - target) / count. */
 function meanSquaredError(outputs: Float32Array, targets: Float32Array, gradient?: Float32Array): number {
   const count = targets.length;
   let loss = 0;

@@ -1,14 +1,17 @@
 import type { Task } from './task.ts';
 
-/** Outputs are divided by it, so that a teacher also tells which wrong answers are near. */
+/** The distillation temperature. Softer outputs show the student which wrong classes the teacher finds plausible. */
 const TEMPERATURE = 2;
 
 /**
- * The loss of a network that is to answer as a teacher does (Hinton, Vinyals, Dean, Distilling the Knowledge in a Neural Network, 2015,
- * section 2). It is the task's own loss less its tangent at the teacher's outputs, in which the targets cancel out. Of classes that leaves the
- * Kullback-Leibler divergence, and of a regression the squared distance. The square of the temperature keeps gradients as large as they were.
+ * Returns the knowledge distillation loss for a batch (Hinton, Vinyals and Dean, Distilling the Knowledge in a Neural
+ * Network, 2015, section 2).
  *
- * Samples that no teacher has seen keep the task's loss.
+ * The loss is the task loss minus its linearization at the teacher's outputs, so the targets cancel out. This gives the
+ * KL divergence for classification and the squared distance for regression. Multiplying by the squared temperature
+ * preserves the gradient scale.
+ *
+ * A batch without teacher outputs uses the plain task loss.
  */
 export function withSoftTargets(
   task: Task,

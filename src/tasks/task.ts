@@ -4,20 +4,20 @@ import type { MetricName, Scores } from './metrics.ts';
 export type TaskName = 'classification' | 'labels' | 'next-token' | 'regression';
 
 /**
- * What a network is trained for. Each task is defined in a file of this folder, and `tasks.ts` has a line for it. Targets say what is
- * right, in one or more numbers a sample. Outputs are the network's, as many for each target, one after the other.
+ * A training objective: a loss function and its metrics. Tasks are registered in tasks.ts. Each sample has one or more
+ * targets, and the flat `outputs` array has the same number of values for each target.
  */
 export interface Task {
   readonly name: TaskName;
-  /** What it is scored by. The first is meant where a run does not say. */
+  /** The metrics that the task reports. The first is the default. */
   readonly metrics: readonly [MetricName, ...MetricName[]];
-  /** The mean loss over the targets. Where `gradient` is given (shaped as `outputs`), writes d(mean loss)/d(outputs) over it. */
+  /** Returns the mean loss over the targets. If `gradient` is given, overwrites it with d(mean loss)/d(outputs). */
   loss(outputs: Float32Array, targets: Float32Array, gradient?: Float32Array): number;
-  /** The same loss where the outputs lie on a device, in operations that TensorFlow.js can differentiate. */
+  /** Computes the same loss on a device, with differentiable TensorFlow.js operations. */
   lossOn(tensorflow: typeof core, outputs: core.Tensor, targets: core.Tensor1D): core.Tensor;
-  /** Each metric summed over the targets, so that a large set can be scored in pieces: divided by their number it is the set's. */
+  /** Returns each metric summed over the targets, so that batches can be added up before taking the mean. */
   scores(outputs: Float32Array, targets: Float32Array): Scores;
-  /** Why no model of so many outputs can be trained for these targets; null where one can. */
+  /** Checks the targets against the number of model outputs. Returns the mismatch, or null if they are compatible. */
   misfit(targets: Float32Array, outputs: number): Misfit | null;
 }
 
@@ -26,17 +26,17 @@ export interface Misfit {
   readonly hint: string;
 }
 
-/** What a run may say of its task beside the name. */
+/** The optional settings of a task. */
 export interface TaskSettings {
-  /** Share of each target that is spread over all classes, so that a network does not strive for certainty. */
+  /** The fraction of each target's probability that is spread evenly over all classes. */
   readonly labelSmoothing?: number | undefined;
-  /** How much a sample of each class counts in the loss; 1 for all where left out. */
+  /** The loss weight of each class. Defaults to 1 for every class. */
   readonly classWeights?: readonly number[] | undefined;
-  /** What one of each target column is in the user's units; 1 where left out. */
+  /** For each target column, the factor that converts normalized values to the original units. Defaults to 1. */
   readonly scale?: readonly number[] | undefined;
 }
 
-/** Makes a task, given those of the settings that it knows. */
+/** A task factory and the settings that it accepts. */
 export interface TaskKind {
   readonly settings: readonly (keyof TaskSettings)[];
   create(settings: TaskSettings): Task;

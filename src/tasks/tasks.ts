@@ -14,7 +14,7 @@ export const tasks = new Map<string, TaskKind>([
   ['regression', regression],
 ] satisfies [TaskName, TaskKind][]);
 
-/** A task of the given name and settings; plain classification where left out. Throws CONFIG_INVALID where it knows no such name or setting. */
+/** Creates a task, by default classification. Throws CONFIG_INVALID for an unknown name or an unsupported setting. */
 export function taskOf({
   name = 'classification',
   ...settings
@@ -23,8 +23,8 @@ export function taskOf({
   for (const [key, value] of Object.entries(settings)) {
     if (value === undefined || (kind.settings as readonly string[]).includes(key)) continue;
     const takes = [...tasks].filter(([, each]) => (each.settings as readonly string[]).includes(key));
-    const problem = `does not go with ${name}`;
-    const hint = `leave it out, or set task.name to ${takes.map(([other]) => other).join(' or ')}`;
+    const problem = `is not supported by the ${name} task`;
+    const hint = `remove it, or set task.name to ${takes.map(([other]) => other).join(' or ')}`;
     throw new MurmurError({ code: 'CONFIG_INVALID', field: `task.${key}`, problem, hint });
   }
   return kind.create(settings);

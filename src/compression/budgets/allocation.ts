@@ -1,20 +1,20 @@
-/** One way to store a tensor. */
+/** One candidate compression of a tensor. */
 export interface Choice {
   readonly bytes: number;
-  /** What the network loses where this tensor alone is stored so; in any unit, never negative. */
+  /** The drop in score if only this tensor is compressed. It can be in any unit and is never negative. */
   readonly loss: number;
 }
 
-/** Losses are counted in so many parts of what is allowed, each rounded up, so that a tensor is taken to lose a thousandth of it too much at the most. */
+/** Losses are rounded up to multiples of `allowed / PARTS`, which overestimates each by at most 0.1% of the budget. */
 const PARTS = 1000;
 
 /**
- * For every tensor the place of one of its choices, so that all together take the fewest bytes while their losses add up to
- * no more than `allowed`: the rule of DeepSZ (Jin et al., HPDC 2019), a knapsack filled by dynamic programming. The first
- * choice of each tensor has no loss.
+ * Returns the index of one choice per tensor, minimizing the total bytes while the losses sum to at most `allowed`.
+ * This knapsack problem is solved by dynamic programming, as in DeepSZ (Jin et al., HPDC 2019). The first choice of
+ * each tensor must have zero loss.
  */
 export function allocate(tensors: readonly (readonly Choice[])[], allowed: number): readonly number[] {
-  // Of the tensors so far, by the parts that they may lose together.
+  // The minimum total size of the tensors processed so far, for each loss budget.
   let fewest = new Float64Array(PARTS + 1);
   const chosen = tensors.map((choices) => {
     const before = fewest;
@@ -40,7 +40,7 @@ export function allocate(tensors: readonly (readonly Choice[])[], allowed: numbe
   return allocation;
 }
 
-/** Beyond `PARTS` where it is more than all may lose. */
+/** Converts a loss to budget units. The result exceeds `PARTS` if the loss exceeds `allowed`. */
 function partsOf(loss: number, allowed: number): number {
   return loss === 0 ? 0 : Math.ceil((PARTS * loss) / allowed);
 }

@@ -1,23 +1,23 @@
 import type { Choice } from './allocation.ts';
 
-/** A network whose tensors are to be stored in few bytes. */
+/** The problem of choosing a compression for each tensor, within an allowed drop in score. */
 export interface BudgetProblem {
-  /** The ways to store each tensor: the one that it has, which loses nothing, and smaller ones. */
+  /** The candidates for each tensor. The first is the unchanged tensor, with zero loss. */
   readonly tensors: readonly (readonly Choice[])[];
-  /** What the network may lose. */
+  /** The allowed drop in the model's score. */
   readonly allowed: number;
-  /** The largest sum of the tensors' own losses to begin with: estimates may be too high. */
+  /** The initial bound on the sum of per-tensor losses. It can exceed `allowed` because that sum may overestimate. */
   readonly mostEstimated: number;
-  /** Tries the network with these choices, and tells what it loses. */
+  /** Evaluates the model with the given choices and returns its drop in score. */
   readonly lossWith: (places: readonly number[]) => Promise<number>;
-  /** How often a search may do so that does not end by itself. */
+  /** The maximum number of trials for an open-ended search. */
   readonly trials: number;
 }
 
-/** Chooses how each tensor is stored, so that all together take few bytes and the network loses no more than is allowed. */
+/** A search strategy that minimizes the file size while keeping the drop in score within the limit. */
 export interface BudgetSearch {
   readonly name: string;
-  /** For each tensor the place of its choice: the first where nothing can be saved. */
+  /** Returns the index of the chosen candidate for each tensor. All indices are 0 if nothing can be saved. */
   search(problem: BudgetProblem): Promise<readonly number[]>;
 }
 

@@ -4,12 +4,12 @@ import { learnedController } from './controller.ts';
 import { errorBoundSearch } from './error-bound.ts';
 import { geneticSearch } from './genetic.ts';
 
-/** All searches, by the name that `murmur shrink --search` takes. */
+/** All searches, keyed by their `murmur shrink --search` name. */
 export const budgetSearches = new Map<string, BudgetSearch>(
   [errorBoundSearch, geneticSearch, learnedController].map((search) => [search.name, search]),
 );
 
-/** Throws CONFIG_INVALID where there is none of that name. */
+/** Looks up a search. Throws CONFIG_INVALID if the name is unknown. */
 export function budgetSearchOf(name = errorBoundSearch.name): BudgetSearch {
   return registered(budgetSearches, name, '--search');
 }

@@ -2,17 +2,17 @@ import { seededRandom } from '../../support/random.ts';
 import { type BudgetSearch, bytesOf } from './budget-search.ts';
 import { errorBoundSearch } from './error-bound.ts';
 
-/** How likely each tensor's choice is at first that the error bound has found, as a logarithm over the others'. */
+/** The initial logit of each choice made by the error-bound search. All other logits start at 0. */
 const FIRST_LEAN = 3;
 const RATE = 0.5;
-/** The share of the past in what is usually gained. */
+/** The decay rate of the reward baseline. */
 const MEMORY = 0.8;
-/** The worst that a trial may count for. */
+/** Rewards are clamped to this minimum. */
 const WORST = -1;
 
 /**
- * A controller that learns which choices pay, from what its own trials gain (REINFORCE, as in Zoph, Le, Neural Architecture Search with
- * Reinforcement Learning, ICLR 2017). It has no more than a preference for each choice of each tensor.
+ * Learns a softmax policy over each tensor's choices with REINFORCE (as in Zoph and Le, Neural Architecture Search with
+ * Reinforcement Learning, ICLR 2017). The policy is a plain table of logits.
  */
 export const learnedController: BudgetSearch = {
   name: 'controller',
@@ -50,7 +50,7 @@ function softmax(leanings: readonly number[]): number[] {
   return weights.map((weight) => weight / sum);
 }
 
-/** The place where the sum of the chances goes beyond `at`. */
+/** Samples an index from a distribution, given a uniform random number `at`. */
 function drawn(chances: readonly number[], at: number): number {
   let sum = 0;
   const place = chances.findIndex((chance) => {

@@ -1,13 +1,17 @@
 import { allocate } from './allocation.ts';
 import type { BudgetSearch } from './budget-search.ts';
 
-/** What tensors lose together can be more than the sum: then they are allowed less of it, down to this share. */
+/**
+ * If the measured loss is too high, the bound shrinks by `BACKOFF` until it reaches this fraction of the allowed loss.
+ */
 const LEAST = 1 / 64;
 const LESS = 0.7;
-/** So often the gap is halved between what was too much and what was not. */
+/** The number of bisection steps between the last bound that failed and the first that passed. */
 const HALVINGS = 3;
 
-/** Adds up what tensors lose on their own, and fills the bound exactly (Jin et al., DeepSZ, HPDC 2019). */
+/**
+ * Treats per-tensor losses as additive, and searches for the largest bound that passes (Jin et al., DeepSZ, HPDC 2019).
+ */
 export const errorBoundSearch: BudgetSearch = {
   name: 'error-bound',
   async search({ tensors, allowed, mostEstimated, lossWith }) {
@@ -27,8 +31,12 @@ export const errorBoundSearch: BudgetSearch = {
     for (let halving = 0; halving < HALVINGS; halving++) {
       const middle = (bound + tooMuch) / 2;
       const places = await tried(middle);
-      if (places === null) tooMuch = middle;
-      else [best, bound] = [places, middle];
+      if (places === null) {
+        tooMuch = middle;
+      } else {
+        best = places;
+        bound = middle;
+      }
     }
     return best;
   },

@@ -3,12 +3,12 @@ import { seededRandom } from '../../support/random.ts';
 import { type BudgetSearch, bytesOf } from './budget-search.ts';
 import { errorBoundSearch } from './error-bound.ts';
 
-/** Children that are made in vain for one that is worth a trial. */
+/** The search stops after this many consecutive candidates that are not worth evaluating. */
 const MOST_IN_VAIN = 200;
 
 /**
- * Crosses and changes what the error bound has found. Losses of several tensors seldom add up exactly, and here only what all lose
- * together counts.
+ * Refines the result of the error-bound search by crossover and mutation. Per-tensor losses are rarely exactly
+ * additive, so this search uses only the measured loss of the whole model.
  */
 export const geneticSearch: BudgetSearch = {
   name: 'genetic',
@@ -17,18 +17,19 @@ export const geneticSearch: BudgetSearch = {
     const random = seededRandom(1).fork('genetic');
     let best = await errorBoundSearch.search(problem);
     const lengths = tensors.map((choices) => choices.length);
-    // By their bytes, and more where they lose too much.
+    // Fitness is the size in bytes, with a penalty for exceeding the allowed loss. Lower is better.
     const population = new Population<number>(lengths, random, (one, other) => one < other);
     population.add(best, bytesOf(problem, best));
     for (let trial = 0, inVain = 0; trial < trials && inVain < MOST_IN_VAIN; ) {
       const places = population.child();
       const bytes = bytesOf(problem, places);
-      // It could not be the best one.
+      // Skip candidates that were already evaluated or are no smaller than the best.
       if (bytes >= bytesOf(problem, best) || population.knows(places)) {
         inVain++;
         continue;
       }
-      [trial, inVain] = [trial + 1, 0];
+      trial++;
+      inVain = 0;
       const loss = await lossWith(places);
       if (loss <= allowed) best = places;
       population.add(places, bytes * Math.max(1, loss / allowed) ** 2);

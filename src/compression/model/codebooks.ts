@@ -6,30 +6,30 @@ import { hasWindows, SharedWindows } from '../quantizers/shared-windows.ts';
 import type { CodedTensor } from './coded-tensor.ts';
 
 /**
- * What is few and acts on much has more values than a large kernel: biases, gains and embeddings, which are never pruned, convolutions that
- * are whole, and kernels of fewer entries than this.
+ * Small but sensitive tensors get at least `FINE_LEVELS` codebook values. These are biases, gains, embeddings, unpruned
+ * convolutions, and weight tensors with fewer than `SMALL_TENSOR_SIZE` entries.
  */
 const FINE_LEVELS = 16;
 const SMALL_KERNEL = 4_000;
-/** Every sample passes an embedding first. Where all of them are no more than this share of a network, their values cost little. */
+/** Embeddings affect every later layer, so they get a larger codebook if they are a small fraction of the model. */
 const EMBEDDING_LEVELS = 96;
 const FEW_EMBEDDINGS = 0.05;
 
 export interface CodebookSettings {
   readonly quantizer: Quantizer;
-  /** Values in a large kernel. */
+  /** The codebook size for large weight tensors. */
   readonly levels: number;
-  /** The kernels that may be pruned. */
+  /** The weight tensors that may be pruned. */
   readonly prunable: readonly TensorSlot[];
 }
 
-/** The few values that the tensors of a small replica have, from the first renewal on. */
+/** The codebooks of all tensors in a model. They are empty until the first `refresh`. */
 export class Codebooks {
   readonly #slots: readonly TensorSlot[];
   readonly #settings: CodebookSettings;
-  /** By the place of a tensor in the layout, as all below. */
+  /** The codebook of each tensor. This array and the maps below are indexed by the tensor's position in the layout. */
   #values: readonly Float32Array[] = [];
-  /** Of codebooks that learn by gradient. */
+  /** Codebooks that are trained by gradient descent. */
   readonly #learned = new Map<number, LearnedValues>();
   readonly #windows = new Map<number, SharedWindows>();
   readonly #embeddingLevels: number;
@@ -40,15 +40,16 @@ export class Codebooks {
     this.#embeddingLevels = embedded <= FEW_EMBEDDINGS * size ? EMBEDDING_LEVELS : FINE_LEVELS;
     this.#settings = settings;
     if (!settings.quantizer.sharesWindows) return;
-    for (const [index, slot] of tensors.entries())
+    for (const [index, slot] of tensors.entries()) {
       if (hasWindows(slot)) this.#windows.set(index, new SharedWindows(slot));
+    }
   }
 
   get isEmpty(): boolean {
     return this.#values.length === 0;
   }
 
-  /** @param kept per tensor, the places in the whole vector of what is not pruned */
+  /** Refits the codebooks to the shared weights. `kept` lists each tensor's unpruned indices in the flat vector. */
   renew(shared: Float32Array, kept: readonly Uint32Array[]): void {
     const { quantizer, levels } = this.#settings;
     const isFirst = this.isEmpty;
@@ -70,7 +71,7 @@ export class Codebooks {
     });
   }
 
-  /** Takes a gradient, and the weights before they got their values. */
+  /** Updates the learned codebooks, given the unquantized weights and their gradient. */
   learn(weights: Float32Array, gradient: Float32Array, kept: readonly Uint32Array[]): void {
     if (this.#learned.size === 0) return;
     for (const [index, values] of this.#learned) values.learn(weights, gradient, kept[index]!);
@@ -80,7 +81,7 @@ export class Codebooks {
     });
   }
 
-  /** Writes what is kept of the parameters over `into`, with its values. */
+  /** Quantizes the unpruned parameters and writes them to `into`. */
   write(parameters: Float32Array, kept: readonly Uint32Array[], into: Float32Array): void {
     for (const [index, slot] of this.#slots.entries()) {
       const entries = this.#sharedEntries(index, parameters);
@@ -98,7 +99,7 @@ export class Codebooks {
     });
   }
 
-  /** A tensor's entries, each as the mean of those that it shares a value with. */
+  /** Returns a tensor's entries, with each clustered convolution window replaced by its cluster mean. */
   #sharedEntries(index: number, parameters: Float32Array): Float32Array {
     const entries = entriesOf(this.#slots[index]!, parameters);
     const windows = this.#windows.get(index);
@@ -109,7 +110,7 @@ export class Codebooks {
   }
 }
 
-/** Of a tensor that begins at `offset` in the whole vector, of which the places are. */
+/** Writes the nearest codebook value at each of `places`, which are flat-vector indices of a tensor at `offset`. */
 const writeNearest = nativeLoop(
   'writeNearest',
   (into: Float32Array, entries: Float32Array, codebook: Float32Array, places: Uint32Array, offset: number): void => {
@@ -117,7 +118,7 @@ const writeNearest = nativeLoop(
   },
 );
 
-/** A view. */
+/** Returns a view of one tensor in the flat vector. */
 function entriesOf({ offset, size }: TensorSlot, parameters: Float32Array): Float32Array {
   return parameters.subarray(offset, offset + size);
 }

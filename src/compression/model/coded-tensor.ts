@@ -1,20 +1,20 @@
 import type { Layout } from '../../models/layout.ts';
 
-/** The most different values of a tensor: a code is a byte, of which 0 stands for what is pruned. */
+/** The largest codebook size. A code is one byte, and code 0 means pruned. */
 export const MAX_LEVELS = 255;
 
-/** A tensor of a replica as it is shipped: few values, or plain float32 where its peer does not compress. */
+/** A tensor as saved in a model file: either quantized or plain float32. */
 export type ShippedTensor = CodedTensor | Float32Array;
 
-/** One tensor of a small replica: few different values, and for each entry which of them it has. */
+/** A quantized tensor: a codebook, and a code for each entry. */
 export interface CodedTensor {
-  /** One per entry, row after row: 0 where it is pruned, else 1 + the place of its value in `codebook`. */
+  /** One code per entry, in row-major order: 0 if pruned, otherwise 1 + the index into `codebook`. */
   readonly codes: Uint8Array;
-  /** Ascending, each exact in 16 bits of floating point, at most `MAX_LEVELS` of them. */
+  /** At most `MAX_LEVELS` ascending values, each exactly representable as float16. */
   readonly codebook: Float32Array;
 }
 
-/** Writes the values of a layout's tensors over `into`, the flat vector: what was pruned is zero. */
+/** Decodes the tensors into the flat vector `into`. Pruned entries become zero. */
 export function restoreTensors(tensors: readonly ShippedTensor[], layout: Layout, into: Float32Array): void {
   for (const [index, { offset, size }] of layout.tensors.entries()) {
     const tensor = tensors[index]!;

@@ -13,59 +13,65 @@ import type { ShippedTensor } from './coded-tensor.ts';
 import { densityFor, fileBytes } from './file-size.ts';
 import type { ReplicaBudget, ReplicaCompressor } from './replica-compressor.ts';
 
-/** Pruning goes from here to here, as shares of a run: a network must know something first, and have time to mend after. */
+/** Pruning starts and ends at these fractions of the run, leaving time to train before it and to recover after it. */
 export const PRUNE_FROM = 0.25;
 export const PRUNE_TO = 0.6;
-/** From here on the replica has few values, too. */
+/** Quantization-aware training starts at this fraction of the run. */
 export const QUANTIZE_FROM = 0.7;
-/** Masks and codebooks are made anew so often in a run: each costs about as much as a gradient step. */
+/** The number of mask and codebook refreshes over a whole run. Each costs about as much as a training step. */
 const RENEWALS = 150;
-/** An entry goes below so much of the threshold, and comes back above so much: else those beside it would flap. */
+/**
+ * Hysteresis for the mask: a weight is pruned below the first multiple of the threshold and restored above the second.
+ */
 const LEAVES_BELOW = 0.9;
 const RETURNS_ABOVE = 1.1;
 /**
- * From this density on what is pruned learns on, through its mask, so that it can grow back: it takes no more of the wire than in an
- * unpruned run. Where less is kept its gradients would swamp everything, for they never stop pushing (docs/algorithm.md, Small replicas).
+ * At this density or higher, pruned weights keep training (straight-through) so that they can regrow. This uses no more
+ * bandwidth than an unpruned run. At lower densities their gradients, which never shrink, would dominate the updates.
+ * See docs/algorithm.md.
  */
 const REGROWS_FROM = 0.2;
 /**
- * Convolutions are kept whole where they are no more than this of all that is kept: each of their entries acts at every place of
- * a picture.
+ * Convolutions are not pruned if they make up at most this fraction of the kept weights, because each of their weights
+ * affects every position of an image.
  */
 const CONVOLUTIONS_SHARE = 1 / 3;
-/** With a number of bytes in the place of a density, the file is measured at every so many renewals, and so much of them is left free. */
+/** With a size goal, the file is measured once per `MEASURED_EVERY` refreshes, aiming `SIZE_MARGIN` below the goal. */
 const MEASURED_EVERY = 6;
 const SPARE = 0.02;
-/** It may keep so many times more or less from one measurement to the next. */
+/** The largest factor by which one measurement can change the density. */
 const MOST_CHANGE = 1.5;
-/** From here on a file that has less than so much free is trimmed at once: entries leave below ever more of the threshold, in these steps. */
+/**
+ * From this fraction of the run, a file within `MIN_SIZE_MARGIN` of its goal (or above it) is trimmed immediately, by
+ * raising the pruning cutoff in increments of `TRIMMING_STEP`.
+ */
 const TRIMMED_FROM = 0.9;
 const LEAST_SPARE = 0.01;
 const TRIMMING_STEP = 0.02;
 
 /**
- * A replica of few entries with few values. Gradual magnitude pruning by a cubic schedule (Zhu, Gupta, To prune, or not to
- * prune, 2017), with entries that may come back (Guo et al., Dynamic Network Surgery, 2016); then codebooks by k-means,
- * trained through (Han et al., Deep Compression, 2016).
+ * Prunes and quantizes a model during training. It applies gradual pruning on a cubic schedule (Zhu and Gupta, To
+ * prune, or not to prune, 2017) with regrowth (Guo et al., Dynamic Network Surgery, 2016), followed by
+ * quantization-aware training with codebooks (Han et al., Deep Compression, 2016).
  */
 export class CompressedModel implements ReplicaCompressor {
   readonly #layout: Layout;
   readonly #budget: ReplicaBudget;
-  /** Kernels that may be pruned. */
+  /** The weight tensors that may be pruned. */
   readonly #prunable: readonly TensorSlot[];
-  /** Share of their entries that is left in the end. */
+  /** The target density of the prunable tensors. */
   #density: number;
   readonly #pruner: Pruner;
-  /** Null where entries are worth their magnitude. */
+  /** Null for magnitude pruning. */
   readonly #judge: Judge | null;
   readonly #quantizer: Quantizer;
-  /** Null where weights have all values. */
+  /** Null if codebook quantization is disabled. */
   readonly #codebooks: Codebooks | null;
   readonly #regularizer: Regularizer;
   readonly #mask: Uint8Array;
-  /** Places in the whole vector of what is kept, tensor by tensor. */
+  /** For each tensor, the flat-vector indices of its unpruned weights. */
   #kept: readonly Uint32Array[];
-  /** What the weights of the next gradient are made of. */
+  /** The uncompressed weights from the most recent `compress` call. */
   #latent: Float32Array | null = null;
   #isPruned = false;
   #renewedAt = -1;
@@ -131,7 +137,7 @@ export class CompressedModel implements ReplicaCompressor {
     if (this.#quantizer.round) for (const tensor of this.#tensorsOf(into)) this.#quantizer.round(tensor, true);
   }
 
-  /** What is kept, with the values of the codebooks where there are some. */
+  /** Applies the pruning mask, and the codebooks if there are any. */
   #restrict(parameters: Float32Array, into: Float32Array): void {
     const codebooks = this.#codebooks?.isEmpty === false ? this.#codebooks : null;
     if (!this.#isPruned && codebooks === null) {
@@ -178,12 +184,12 @@ export class CompressedModel implements ReplicaCompressor {
     return new Codebooks(this.#layout, { quantizer: this.#quantizer, levels, prunable: this.#prunable });
   }
 
-  /** Views. */
+  /** Splits a flat vector into one view per tensor. */
   #tensorsOf(values: Float32Array): Float32Array[] {
     return this.#layout.tensors.map(({ offset, size }) => values.subarray(offset, offset + size));
   }
 
-  /** Keeps more or less from now on, as the file has room. */
+  /** Measures the file size and adjusts the target density toward the size goal. */
   #reachSize(shared: Float32Array): void {
     const { bytes } = this.#budget;
     if (bytes === undefined || !this.#isPruned) return;
@@ -191,7 +197,7 @@ export class CompressedModel implements ReplicaCompressor {
     this.#density = Math.min(1, this.#density * Math.max(1 / MOST_CHANGE, Math.min(MOST_CHANGE, change)));
   }
 
-  /** Masks follow a lower density late, since entries a little below the threshold stay. */
+  /** Prunes until the file fits. Hysteresis would otherwise make the mask lag behind a reduced density. */
   #trim(shared: Float32Array): void {
     const { bytes } = this.#budget;
     if (bytes === undefined || !this.#isPruned) return;
@@ -207,9 +213,9 @@ export class CompressedModel implements ReplicaCompressor {
     const values = kernels.map(({ offset, size }) => worths.subarray(offset, offset + size));
     const thresholds = this.#pruner.thresholds(values, density);
     for (const [k, { offset, size }] of kernels.entries()) {
-      // Who begins late, or again, prunes as the others have by now: all that is below the threshold.
-      const [below, above] = this.#isPruned ? [leavesBelow, RETURNS_ABOVE] : [1, 1];
-      const [leaves, returns] = [below * thresholds[k]!, above * thresholds[k]!];
+      // The first pruning uses no hysteresis, so a peer that joins late or restarts gets a mask like the others'.
+      const leaves = (this.#isPruned ? leavesBelow : 1) * thresholds[k]!;
+      const returns = (this.#isPruned ? RETURNS_ABOVE : 1) * thresholds[k]!;
       for (let i = offset; i < offset + size; i++) {
         const worth = Math.abs(worths[i]!);
         if (worth < leaves) this.#mask[i] = 0;
@@ -245,7 +251,7 @@ function isConvolution({ role, shape }: TensorSlot): boolean {
   return role === 'kernel' && shape.length > 2;
 }
 
-/** It has few entries, of which each acts on a whole channel. */
+/** Depthwise kernels are never pruned: they have few weights, and each affects a whole channel. */
 function isDepthwise({ name }: TensorSlot): boolean {
   return name.endsWith('/depthwise_kernel');
 }
@@ -254,7 +260,7 @@ function entriesOf(kernels: readonly TensorSlot[]): number {
   return kernels.reduce((entries, { size }) => entries + size, 0);
 }
 
-/** Share of the kernels' entries that is kept: from all of them to `density`, quickly at first. */
+/** The cubic pruning schedule: density falls from 1 to `density`, fastest at the start. */
 function densityAt(progress: number, density: number): number {
   const left = 1 - Math.min(1, (progress - PRUNE_FROM) / (PRUNE_TO - PRUNE_FROM));
   return density + (1 - density) * left ** 3;

@@ -4,7 +4,7 @@ import { compresses } from './budget.ts';
 import { CompressedModel } from './compressed-model.ts';
 import type { ReplicaBudget, ReplicaCompressor } from './replica-compressor.ts';
 
-/** The compressor for a budget; null keeps every parameter as it is. */
+/** Creates the compressor for a budget. A null budget gives one that leaves the weights unchanged. */
 export function createCompressor(layout: Layout, budget: ReplicaBudget | null): ReplicaCompressor {
   return compresses(budget) ? new CompressedModel(layout, budget) : wholeReplica(layout, budget);
 }

@@ -5,23 +5,24 @@ import type { Passing } from '../pruners/pruner.ts';
 import { CompensatedRounding } from '../quantizers/compensated-rounding.ts';
 import { SecondMoments } from '../quantizers/second-moments.ts';
 
-/** Of more inputs, or outputs, it would take too long to say how they go together. */
+/** Second moments are too slow to compute for layers with more inputs or outputs than this. */
 const LONGEST_SIDE = 1024;
-/** Minibatches whose gradients are looked at, and the most samples of each. */
+/** The number of batches used to estimate curvature, and their maximum size. */
 const GRADIENTS = 32;
 const LARGEST_BATCH = 128;
 
-/** A trained network, and samples that show how its loss is curved. */
+/** A trained model and the calibration samples used to estimate the curvature of its loss. */
 export interface CurvatureSource {
   readonly model: Pick<Compute, 'gradient'>;
   readonly samples: Minibatch;
-  /** What the layer of a tensor is given for some samples. */
+  /** Returns the input activations of a tensor's layer for a few samples. */
   readonly passing: Passing;
 }
 
 /**
- * How to round each of these kernels. The curvature of the loss is taken to be a product of two parts: how a kernel's inputs go together,
- * and how the gradients of its outputs do. Where its inputs cannot be seen, its gradients tell of them, too.
+ * Builds an error-compensated rounder for each weight tensor. The Hessian is approximated as the Kronecker product of
+ * the second moments of the layer's inputs and of its output gradients. If the inputs are not available, their moments
+ * are estimated from the weight gradients too.
  */
 export async function roundingsOf(
   kernels: readonly TensorSlot[],

@@ -7,7 +7,7 @@ import type { ShippedTensor } from './coded-tensor.ts';
 import { CompressedModel, PRUNE_FROM } from './compressed-model.ts';
 import type { Student } from './replica-compressor.ts';
 
-/** How far a weight moves in the first steps, as a share of the root mean square of the teacher's kernels. */
+/** The initial learning rate, as a fraction of the RMS of the teacher's weights. */
 const RATE = 0.05;
 const MOMENTUM = 0.9;
 
@@ -15,13 +15,14 @@ export interface DistillationComponents {
   readonly model: Pick<Compute, 'layout' | 'gradient'> & {
     layerInputs(tensor: TensorSlot, parameters: Float32Array): Promise<LayerInputs>;
   };
-  /** The next minibatch, with what the teacher says of it. */
+  /** Returns the next batch, including the teacher's outputs for it. */
   readonly lesson: () => Promise<Minibatch>;
 }
 
 /**
- * A small replica that has learned to answer as the whole one does (`withSoftTargets`). It begins as a copy of the teacher, and is pruned and
- * quantized as in a run. Its steps stay its own: a teacher that moved with its student would diverge.
+ * Distills the teacher into a compressed student (see `withSoftTargets`). The student starts as a copy of the teacher
+ * and follows the usual pruning and quantization schedule. Its updates are not shared, because training would diverge
+ * if they also moved the teacher.
  */
 export async function distil(
   { model, lesson }: DistillationComponents,
@@ -32,7 +33,8 @@ export async function distil(
   const student = new CompressedModel(layout, budget);
   const optimizer = new AdamW(layout, { momentum: MOMENTUM });
   const latent = teacher.slice();
-  const [weights, gradient] = [new Float32Array(layout.size), new Float32Array(layout.size)];
+  const weights = new Float32Array(layout.size);
+  const gradient = new Float32Array(layout.size);
   const rate = RATE * usualWeight(teacher, layout.tensors);
   for (let step = 0; step < steps; step++) {
     const progress = PRUNE_FROM + ((1 - PRUNE_FROM) * (step + 1)) / steps;
@@ -50,7 +52,8 @@ export async function distil(
 }
 
 function usualWeight(parameters: Float32Array, tensors: readonly TensorSlot[]): number {
-  let [sum, count] = [0, 0];
+  let sum = 0;
+  let count = 0;
   for (const { role, offset, size } of tensors) {
     if (role !== 'kernel') continue;
     sum += squares(parameters.subarray(offset, offset + size), null);

@@ -3,13 +3,13 @@ import type { Layout } from '../../models/layout.ts';
 import { codersNamed, shortestCode } from '../tensor-coders/tensor-coders.ts';
 import type { ShippedTensor } from './coded-tensor.ts';
 
-/** Of what is not pruned, a value takes about so many bits. */
+/** Approximate bits per parameter in tensors that are never pruned, such as biases. */
 const FINE_BITS = 4;
 
-/** The file's head, and names of layers. */
+/** Approximate size of the file header, including the topology. */
 const HEAD_BYTES = 120;
 
-/** About what a file with these tensors takes. */
+/** Estimates the size of a `.mur` file with these tensors. */
 export function fileBytes(tensors: readonly ShippedTensor[], { tensors: slots }: Layout, coder?: string): number {
   const coders = codersNamed(coder);
   return tensors.reduce((sum, tensor, index) => {
@@ -20,14 +20,15 @@ export function fileBytes(tensors: readonly ShippedTensor[], { tensors: slots }:
   }, HEAD_BYTES);
 }
 
-/** The share of all kernels' entries with which a file takes about so many bytes, before anything is known of the network. */
+/** Estimates, before training, the weight density at which the file will take `bytes` bytes. */
 export function densityFor(bytes: number, { tensors }: Layout, levels: number | null): number {
   const entries = (isKernel: boolean) =>
     tensors.reduce((sum, { role, size }) => sum + ((role === 'kernel') === isKernel ? size : 0), 0);
   const left = 8 * (bytes - HEAD_BYTES) - FINE_BITS * entries(false);
   const bitsOf = (density: number) =>
     density * entries(true) * (placedSignBits(density) - 1 + (levels === null ? 32 : Math.log2(levels)));
-  let [low, high] = [1e-5, 1];
+  let low = 1e-5;
+  let high = 1;
   for (let i = 0; i < 30; i++) {
     const middle = Math.sqrt(low * high);
     if (bitsOf(middle) < left) low = middle;

@@ -4,10 +4,10 @@ import { isMadeKernel } from '../../models/layers/reparameterized-weights.ts';
 import { type ModelNode, modelSpecOf, specifyGraph, type Topology } from '../../models/model-spec.ts';
 import type { ShippedTensor } from './coded-tensor.ts';
 
-/** A network as a file holds it. */
+/** A model's topology and tensors, as saved in a file. */
 export interface StoredNetwork {
   readonly topology: Topology;
-  /** One for each of the topology's layout. */
+  /** The tensors, in layout order. */
   readonly tensors: readonly ShippedTensor[];
 }
 
@@ -15,31 +15,33 @@ interface StoredLayer extends GraphLayer {
   readonly tensors: readonly ShippedTensor[];
 }
 
-/** What a batch norm does once its statistics are known: a factor and a shift for each channel. */
+/** A batch norm at inference time: a scale and a shift per channel. */
 interface Affine {
   readonly factors: Float32Array;
   readonly shifts: Float32Array;
 }
 
-/** Their last kernel has a column for each channel that they give, and their bias comes behind it. */
+/** Layers that a batch norm can be folded into. Their last weight tensor has one column per output channel. */
 const COLUMNS = ['Dense', 'Conv2D', 'DepthwiseConv2D', 'SeparableConv2D'];
 
 /**
- * A trained network without its batch norms, which gives the same but for rounding. Each norm goes into the kernel and the bias before it.
- * Where that kernel has few values, of which factors would make many, and where others take its output, too, a convolution of single
- * pixels does what the norm did, with two numbers a channel in the place of four.
+ * Folds each batch norm into the weights and bias of the preceding layer. Outputs are unchanged apart from rounding.
+ *
+ * Folding is not possible if those weights are quantized (scaling would break the codebook) or if another layer also
+ * uses the output. The batch norm then becomes a 1x1 depthwise convolution, with two parameters per channel instead of
+ * four.
  */
 export function foldNorms(network: StoredNetwork): StoredNetwork {
   const { nodes, inputShape, layout } = modelSpecOf(network.topology);
   if (!layout.tensors.some(({ role }) => role === 'statistic')) return network;
   const input = { className: 'InputLayer', config: { batch_input_shape: [null, ...inputShape] }, inputs: [] };
   const layers: StoredLayer[] = [{ ...input, tensors: [] }];
-  /** Where each node's output comes from now. */
+  /** For each original node, the index of the new layer that produces its output. */
   const places: number[] = [];
   for (const node of nodes) {
     const { className, name, config, outputShape } = node;
     const inputs = node.inputs.map((at) => (at === -1 ? 0 : places[at]!));
-    // Borrowed ones are another layer's.
+    // Tied weights are stored with the layer that owns them.
     const tensors = 'tied_to' in config ? [] : node.variables.map((at) => network.tensors[at]!);
     if (className !== 'BatchNormalization') {
       places.push(layers.push({ className, config: { ...config, name }, inputs, tensors }) - 1);
@@ -47,8 +49,11 @@ export function foldNorms(network: StoredNetwork): StoredNetwork {
     }
     let at = inputs[0]!;
     const affine = affineOf(config, tensors);
-    if (isOnlyTaker(node, nodes) && takesFactors(layers[at]!)) layers[at] = withFactors(layers[at]!, affine);
-    else for (const layer of pixelwise(affine, outputShape)) at = layers.push({ ...layer, inputs: [at] }) - 1;
+    if (isOnlyTaker(node, nodes) && takesFactors(layers[at]!)) {
+      layers[at] = withFactors(layers[at]!, affine);
+    } else {
+      for (const layer of pixelwise(affine, outputShape)) at = layers.push({ ...layer, inputs: [at] }) - 1;
+    }
     places.push(at);
   }
   return { topology: specifyGraph(layers).topology, tensors: layers.flatMap((layer) => layer.tensors) };
@@ -67,7 +72,7 @@ function affineOf(config: ModelNode['config'], tensors: readonly ShippedTensor[]
   return { factors, shifts: means.map((mean, i) => (biases?.[i] ?? 0) - mean * factors[i]!) };
 }
 
-/** Whether nobody else needs the output, or the kernel, of the layer before. */
+/** Returns whether no other layer uses the output or the weights of this node's input layer. */
 function isOnlyTaker({ inputs: [from] }: ModelNode, nodes: readonly ModelNode[]): boolean {
   const before = nodes[from!];
   const borrows = (other: ModelNode) =>
@@ -91,7 +96,7 @@ function withFactors(layer: StoredLayer, { factors, shifts }: Affine): StoredLay
   return { ...layer, config: { ...layer.config, use_bias: true }, tensors: [...tensors, kernel, shifted] };
 }
 
-/** A factor and a shift for each channel, as a convolution, which takes pictures: others are made into one, and back. */
+/** Expresses a per-channel affine transform as a 1x1 depthwise convolution, with reshapes for non-image inputs. */
 function pixelwise({ factors, shifts }: Affine, shape: readonly number[]): Omit<StoredLayer, 'inputs'>[] {
   const convolution = { className: 'DepthwiseConv2D', config: { kernel_size: 1 }, tensors: [factors, shifts] };
   if (shape.length === 3) return [convolution];

@@ -2,61 +2,67 @@ import type { Kept } from '../../compute/vectors.ts';
 import type { Passing } from '../pruners/pruner.ts';
 import type { ShippedTensor } from './coded-tensor.ts';
 
-/** How small a peer keeps its own replica. */
+/** The settings that control how a peer compresses its own model. */
 export interface ReplicaBudget {
-  /** That the file may take: density is then found while the network trains. Left out, it is as given. */
+  /** The target file size. If set, the density is adjusted during training to meet it. */
   readonly bytes?: number | undefined;
-  /** What the network may lose when its file is made small in the end. Left out, its tensors are as they have been trained. */
+  /** The score that post-training compression may give up. If omitted, the weights are saved as trained. */
   readonly loss?: number | undefined;
-  /** What is shipped in the place of this replica, once it has learned from it. With a `loss`, its size is searched for. */
+  /**
+   * A student to distill from this model and save in its place. If `loss` is set, the student's size is searched for.
+   */
   readonly student?: Student | undefined;
-  /** Share of all kernels' entries that is left in the end; 1 prunes nothing. */
+  /** The fraction of weights that remain after pruning. 1 disables pruning. */
   readonly density: number;
-  /** Different values in a kernel; null leaves all as they are. */
+  /** The codebook size per weight tensor. Null disables codebook quantization. */
   readonly levels: number | null;
-  /** Of `pruners`, `quantizers`, `regularizers` and `tensorCoders`; left out, the usual ones. */
+  /** Optional names from `pruners`, `quantizers`, `regularizers` and `tensorCoders`. */
   readonly pruner?: string | undefined;
   readonly quantizer?: string | undefined;
   readonly regularizer?: string | undefined;
   readonly coder?: string | undefined;
 }
 
-/** A small replica that learns from a whole one, in so many steps. */
+/** The compression budget and number of training steps for a distilled model. */
 export interface Student {
   readonly budget: ReplicaBudget;
   readonly steps: number;
 }
 
 /**
- * How a peer keeps its own replica small: pruning masks and codebooks, private to the peer. Parameters are the flat
- * vector of a layout, in float32; `progress` is the share of the run's samples that the swarm has seen, in [0, 1].
+ * Prunes and quantizes a peer's model during training. The masks and codebooks are local to the peer. Parameters are
+ * flat float32 vectors, and `progress` is the fraction of the run's samples that the swarm has trained on, from 0 to 1.
  */
 export interface ReplicaCompressor {
-  /** Writes the codes of tensors; left out, whichever makes them shortest. */
+  /** The entropy coder for the model file. By default each tensor uses the one with the shortest output. */
   readonly coder?: string | undefined;
-  /** See `ReplicaBudget`. */
+  /** See `CompressionBudget`. */
   readonly loss?: number | undefined;
   readonly student?: Student | undefined;
-  /** Changes the weights that a gradient is taken at, where a pruner learns by that. */
+  /** Adds noise to the weights before the forward pass, if the pruner needs it. */
   disturb(weights: Float32Array): void;
-  /** Told every gradient, and the weights that it was taken at: pruners may judge by them. */
+  /**
+   * Called with each gradient and the weights it was computed at, to update importance scores and learned codebooks.
+   */
   learn(weights: Float32Array, gradient: Float32Array): void;
-  /** Adds to a gradient what pulls kernels to zero, by `factor`. */
+  /** Adds the gradient of the sparsity regularizer, scaled by `factor`. */
   penalize(gradient: Float32Array, weights: Float32Array, factor: number): void;
-  /** Shows the network to a pruner that judges by what passes through it, before masks are made anew. */
+  /** Lets an activation-based pruner collect layer inputs. Call it before `refresh`. */
   observe(shared: Float32Array, passing: Passing): Promise<void>;
-  /** Whether masks or codebooks are old by now. */
+  /** Returns whether the masks and codebooks are due for a refresh. */
   isDue(progress: number): boolean;
-  /** Makes them anew from the shared sum, which all peers have alike: so do their masks nearly agree, without a word. */
+  /** Recomputes masks and codebooks from the shared weights, so that peers get similar masks without communicating. */
   renew(shared: Float32Array, progress: number): void;
-  /** Writes the compressed replica's values over `into` (same length as `parameters`, of which those pruned are not read). */
+  /** Writes the pruned and quantized weights to `into`. Pruned entries of `parameters` are not read. */
   compress(parameters: Float32Array, into: Float32Array): void;
-  /** What is not pruned. */
+  /** Returns the indices of the unpruned weights. */
   kept(): Kept;
-  /** What learns, and competes for the wire: what is kept or, where that is much, everything. */
+  /**
+   * Returns the indices that are trained and eligible for top-k: the unpruned weights, or all weights at high density.
+   */
   learning(): Kept;
-  /** The same, one byte per parameter, 0 where it does not learn; null where everything does. */
+  /** Returns `trainable()` as a mask with one byte per parameter, or null if all parameters are trainable. */
   learningMask(): Uint8Array | null;
-  /** What would be shipped of the parameters, as a container holds it: few values, also before it is trained with them. */
+  /** Returns the tensors to save. They are quantized even if quantization-aware training has not started yet. */
   tensors(parameters: Float32Array): readonly ShippedTensor[];
 }

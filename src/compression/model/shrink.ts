@@ -11,50 +11,54 @@ import { shortestCode } from '../tensor-coders/tensor-coders.ts';
 import { type CodedTensor, restoreTensors, type ShippedTensor } from './coded-tensor.ts';
 import { type CurvatureSource, roundingsOf } from './curvature.ts';
 
-/** What a kernel may keep of the entries that it has, and different values that any tensor may have: the dearest first. */
+/** Candidate fractions of a weight matrix's nonzero entries to keep, and candidate codebook sizes, largest first. */
 const SHARES = [1, 0.8, 0.65, 0.5, 0.4, 0.3, 0.2, 0.15, 0.1, 0.07, 0.05, 0.03];
 const LEVELS = [64, 32, 16, 12, 8, 6, 5, 4, 3];
-/** A kernel that has all values gets multiples of a step instead: shares of its entries' root mean square. */
+/** Candidate step sizes for uniform quantization of float weights, as multiples of the weights' RMS. */
 const STEPS = [0.06, 0.12, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 1, 1.15, 1.3];
-/** Of the one trial of a tensor: coarse enough that the loss tells. */
+/** Settings for the single trial used to estimate a tensor's sensitivity. They are coarse enough to affect accuracy. */
 const TRIED_LEVELS = 4;
 const TRIED_STEP = 0.8;
-/** A tensor that seems to lose less was lucky. */
+/** The minimum accuracy drop assumed for a trial. Anything smaller is measurement noise. */
 const LEAST_RISE = 1e-5;
-/** Their own losses may add up to more than the network loses: together tensors are allowed so many times the loss at first. */
+/** Per-tensor drops can overestimate the combined drop, so the search starts with this multiple of the allowed drop. */
 const MOST_ESTIMATED = 8;
 
-/** Up to so many multiply-adds every way to store a tensor is tried: there are hundreds. Else each tensor is tried once. */
+/**
+ * If one evaluation takes at most this many multiply-adds, all of the hundreds of candidates are evaluated. Otherwise
+ * each tensor gets a single trial.
+ */
 const MOST_TRIED = 2 ** 34;
-/** A search that does not end by itself takes about so many multiply-adds, and trials in these bounds. */
+/** The multiply-add budget of an open-ended search, and the bounds on its number of trials. */
 const SEARCHED = 2 ** 41;
-const [FEWEST_TRIALS, MOST_TRIALS] = [32, 256];
+const FEWEST_TRIALS = 32;
+const MOST_TRIALS = 256;
 
-/** Differences of two accuracies, of which exactly what is allowed must not count as more. */
+/** Floating-point tolerance, so that a drop exactly equal to the limit is accepted. */
 const ROUNDING = 1e-9;
 
 export interface ShrinkInit extends CurvatureSource {
   readonly layout: Layout;
-  /** Accuracy that may be lost, as a share of all samples. */
+  /** The allowed drop in accuracy, as a fraction of all samples. */
   readonly loss: number;
-  /** Accuracy of a network with these parameters, the flat vector. */
+  /** Evaluates the model's accuracy with the given flat parameter vector. */
   readonly accuracyOf: (parameters: Float32Array) => Promise<number>;
-  /** Multiply-adds that this takes. */
+  /** The cost of one `accuracyOf` call, in multiply-adds. */
   readonly trialCost: number;
-  /** Of `budgetSearches`; left out, the quickest. */
+  /** The name of a search in `budgetSearches`. Defaults to the fastest. */
   readonly search?: string | undefined;
 }
 
 interface TriedTensor extends Choice {
   readonly tensor: ShippedTensor;
-  /** The same, but that its errors make up for each other. It takes a while, and is made only where it is chosen. */
+  /** Returns the tensor with error-compensated rounding. This is slow, so it runs only for chosen candidates. */
   readonly compensated?: () => CodedTensor;
 }
 
 /**
- * A trained replica in fewer bytes, with no training after it: density and values of each tensor are chosen by what the
- * network loses with each, so that all together lose no more than was allowed on the samples that it is judged by: on
- * others it may be a little more. Where nothing can be saved the tensors are returned as they were.
+ * Post-training compression. Chooses each tensor's density and quantization so that accuracy on the evaluation samples
+ * drops by at most `init.loss`. The drop on other samples may be slightly larger. Returns the original tensors if
+ * nothing can be saved.
  */
 export async function shrink(tensors: readonly ShippedTensor[], init: ShrinkInit): Promise<readonly ShippedTensor[]> {
   const { layout, accuracyOf } = init;
@@ -97,10 +101,10 @@ export async function shrink(tensors: readonly ShippedTensor[], init: ShrinkInit
   return stored(places);
 }
 
-/** What the network loses with a tensor in the place of the one that it has. */
+/** Returns the accuracy drop caused by replacing one tensor with a compressed version. */
 type LossWith = (smaller: CodedTensor) => Promise<number>;
 
-/** Near its minimum a loss rises with the square of what is changed: one trial tells about all others. */
+/** Estimates a tensor's accuracy drop from one trial, assuming that it is proportional to the squared weight error. */
 async function estimate(values: Float32Array, rounding: Trial['rounding'], measured: LossWith): Promise<LossWith> {
   const step = TRIED_STEP * rootMeanSquare(values);
   const trial = rounding ? inEvenSteps(values, step) : coded(values, TRIED_LEVELS);
@@ -118,14 +122,14 @@ function squaresBetween(values: Float32Array, { codes, codebook }: CodedTensor):
 interface Trial {
   readonly values: Float32Array;
   readonly shares: readonly number[];
-  /** Of a kernel that has all values. */
+  /** Set only for weights that are not yet quantized. */
   readonly rounding: CompensatedRounding | undefined;
   readonly allowed: number;
   readonly lossWith: LossWith;
   readonly bytesOf: (tensor: ShippedTensor) => number;
 }
 
-/** A tensor as it is, and in all smaller ways that lose no more than is allowed. */
+/** Returns the original tensor, followed by the smaller candidates whose accuracy drop is within the limit. */
 async function choicesOf(
   tensor: ShippedTensor,
   { values, shares, rounding, allowed, lossWith, bytesOf }: Trial,
@@ -143,20 +147,21 @@ async function choicesOf(
       if (bytes >= choices[0]!.bytes) continue;
       isAnySmaller = true;
       const loss = await lossWith(smaller);
-      // With fewer values it loses more.
+      // Coarser quantization would lose even more accuracy.
       if (loss > allowed) break;
       let made: CodedTensor | undefined;
       const compensated = () => (made ??= inEvenSteps(kept, fineness * length, rounding));
       choices.push({ tensor: smaller, bytes, loss, ...(rounding && { compensated }) });
     }
-    // And with fewer entries.
+    // No candidate at this density was accurate enough, so skip the lower densities.
     if (isAnySmaller && choices.length === before) break;
   }
   return choices;
 }
 
 function rootMeanSquare(values: Float32Array): number {
-  let [sum, count] = [0, 0];
+  let sum = 0;
+  let count = 0;
   for (const value of values) {
     if (value === 0) continue;
     sum += value ** 2;
@@ -165,14 +170,17 @@ function rootMeanSquare(values: Float32Array): number {
   return count === 0 ? 0 : Math.sqrt(sum / count);
 }
 
-/** Some samples are recognized by chance. What a tensor loses grows with the square of what is changed, up to what it may lose. */
+/**
+ * Guards against candidates that scored well by chance. Each drop is raised to a floor proportional to the candidate's
+ * squared weight error, with the largest error mapped to `allowed`.
+ */
 function withoutLuck(choices: readonly TriedTensor[], values: Float32Array, allowed: number): TriedTensor[] {
   const squares = choices.map(({ tensor }) => (tensor instanceof Float32Array ? 0 : squaresBetween(values, tensor)));
   const most = Math.max(Number.MIN_VALUE, ...squares);
   return choices.map((choice, i) => ({ ...choice, loss: Math.max(choice.loss, (allowed * squares[i]!) / most) }));
 }
 
-/** This share of the entries that are not zero, the others zero. */
+/** Magnitude pruning: keeps the largest `share` of the nonzero entries and zeroes the rest. */
 function largest(values: Float32Array, share: number): Float32Array {
   if (share === 1) return values;
   const density = (share * values.reduce((count, value) => count + (value === 0 ? 0 : 1), 0)) / values.length;
@@ -186,14 +194,14 @@ function coded(values: Float32Array, levels: number): CodedTensor {
   return { codes: Uint8Array.from(values, (value) => (value === 0 ? 0 : 1 + nearest(codebook, value))), codebook };
 }
 
-/** What a container needs for it. */
+/** Returns the size of the tensor's codebook and data in a `.mur` file. */
 function exactBytes(tensor: ShippedTensor, shape: readonly number[]): number {
   if (tensor instanceof Float32Array) return tensor.byteLength;
   const { codes, codebook } = tensor;
   return 2 * codebook.length + shortestCode(codes, { shape, levels: codebook.length }).payload.length;
 }
 
-/** About that: coders come near the entropy, and take ten times as long to say. */
+/** Estimates the size from the entropy. The coders come close to it, but running them takes ten times as long. */
 function aboutBytes(tensor: ShippedTensor): number {
   if (tensor instanceof Float32Array) return tensor.byteLength;
   return 2 * tensor.codebook.length + entropyBits(countsOf(tensor.codes), tensor.codes.length) / 8;

@@ -1,25 +1,30 @@
-/** Students are looked for down to this share of the bytes to beat. */
+/** The smallest student size to consider, as a fraction of the size without distillation. */
 const LEAST_SHARE = 1 / 8;
-/** Always as many, so that all peers are done at about the same time. */
+/** The number of trials is fixed so that all peers finish at about the same time. */
 const TRIALS = 3;
 
 /**
- * The smallest of a few students that is good enough, by bisection of the logarithm of its size; null where none is.
+ * Searches for the smallest acceptable student by bisecting its size on a log scale. Returns null if every trial fails.
  *
- * @param bytes what a file takes without a student
- * @param trial teaches one of a size, and gives null where it loses too much
+ * @param bytes the file size without distillation
+ * @param trial trains a student of the given size, and returns null if its score is too low
  */
 export async function smallestStudent<T>(
   bytes: number,
   trial: (bytes: number) => Promise<T | null>,
 ): Promise<T | null> {
-  let [low, high] = [LEAST_SHARE * bytes, bytes];
+  let low = LEAST_SHARE * bytes;
+  let high = bytes;
   let smallest: T | null = null;
   for (let count = 0; count < TRIALS; count++) {
     const middle = Math.round(Math.sqrt(low * high));
     const student = await trial(middle);
-    if (student === null) low = middle;
-    else [high, smallest] = [middle, student];
+    if (student === null) {
+      low = middle;
+    } else {
+      high = middle;
+      smallest = student;
+    }
   }
   return smallest;
 }

@@ -2,7 +2,7 @@ import type { Layout, TensorSlot } from '../../models/layout.ts';
 import { evenPruner, globalPruner } from './magnitude.ts';
 import type { Judge, Pruner } from './pruner.ts';
 
-/** Whole filters of each kernel, those whose weights are smallest (Li et al., Pruning Filters for Efficient ConvNets, ICLR 2017). */
+/** Prunes the filters with the smallest L1 norm (Li et al., Pruning Filters for Efficient ConvNets, ICLR 2017). */
 export const filterPruner: Pruner = {
   name: 'filters',
   thresholds: evenPruner.thresholds,
@@ -15,8 +15,8 @@ export const filterPruner: Pruner = {
 };
 
 /**
- * Whole filters, those that a batch norm scales least (Liu et al., Learning Efficient Convolutional Networks through Network Slimming, ICCV
- * 2017). The last kernel, which has no norm, goes last.
+ * Prunes the filters with the smallest batch norm scale (Liu et al., Learning Efficient Convolutional Networks through
+ * Network Slimming, ICCV 2017). The output layer has no batch norm and is pruned last.
  */
 export const scalePruner: Pruner = {
   name: 'batch-norm-scales',
@@ -31,11 +31,11 @@ export const scalePruner: Pruner = {
   lacking(layout) {
     const kernels = kernelsOf(layout).slice(0, -1);
     const bare = kernels.find((kernel) => scalesOf(layout, kernel) === null || !isMeasured(layout, kernel));
-    return kernels.length === 0 || bare ? `a batch norm behind ${(bare ?? kernelsOf(layout)[0])?.name}` : null;
+    return kernels.length === 0 || bare ? `a batch norm after ${(bare ?? kernelsOf(layout)[0])?.name}` : null;
   },
 };
 
-/** What each filter of a kernel is worth; `filterOf` tells which of the `filters` an entry belongs to. */
+/** Returns one importance score per filter of a tensor. `filterOf` maps an entry's index to its filter. */
 type FilterWorths = (
   parameters: Float32Array,
   kernel: TensorSlot,
@@ -44,8 +44,9 @@ type FilterWorths = (
 ) => Float64Array;
 
 /**
- * All entries of a filter are worth the same. A filter is a column of its kernel; in the last one, whose columns are what the network tells,
- * it is a row, which goes with what the layer before no longer gives.
+ * Creates a scorer that gives all weights of a filter the same score. A filter is a column of the weight matrix. The
+ * output layer's columns are the model's outputs, so that layer is pruned by rows, which match the previous layer's
+ * filters.
  */
 export function judgeOfFilters(layout: Layout, worthsOf: FilterWorths): Judge {
   const kernels = kernelsOf(layout);
@@ -67,7 +68,7 @@ export function kernelsOf({ tensors }: Layout): readonly TensorSlot[] {
   return tensors.filter(({ role }) => role === 'kernel');
 }
 
-/** What lies between a kernel and the next one. */
+/** Returns the tensors between this weight tensor and the next, such as biases and normalization parameters. */
 function behind({ tensors }: Layout, kernel: TensorSlot): readonly TensorSlot[] {
   const rest = tensors.slice(tensors.findIndex(({ offset }) => offset === kernel.offset) + 1);
   const next = rest.findIndex(({ role }) => role === 'kernel');
@@ -78,7 +79,7 @@ function scalesOf(layout: Layout, kernel: TensorSlot): TensorSlot | null {
   return behind(layout, kernel).find(({ role, size }) => role === 'gain' && size === kernel.shape.at(-1)) ?? null;
 }
 
-/** Batch norms measure, unlike others. */
+/** Detects a batch norm by its running statistics, which other normalization layers do not have. */
 function isMeasured(layout: Layout, kernel: TensorSlot): boolean {
   return behind(layout, kernel).some(({ role }) => role === 'statistic');
 }

@@ -2,19 +2,19 @@ import { nativeLoop } from '../../compute/native-loop.ts';
 import { evenPruner, globalPruner } from './magnitude.ts';
 import type { Pruner } from './pruner.ts';
 
-/** Gradients further back than about so many count for little: what a weight is worth changes while a network learns. */
+/** The averaging window in steps. It is limited because a weight's importance changes during training. */
 const MEMORY = 1_000;
 
 /**
- * What the loss rises by without a weight, by the diagonal of its Hessian: half its curvature times the weight's square (LeCun, Denker,
- * Solla, Optimal Brain Damage, NIPS 1989). The mean square of its gradients, Fisher's information, stands in for the curvature. The root of
- * that orders weights alike.
+ * Optimal Brain Damage (LeCun, Denker and Solla, NIPS 1989) estimates the loss increase from removing a weight as half
+ * the Hessian diagonal times the squared weight. The mean squared gradient (Fisher information) approximates the
+ * diagonal. The score is the square root of this estimate, which gives the same ranking.
  */
 export const damagePruner: Pruner = {
   name: 'optimal-brain-damage',
   thresholds: globalPruner.thresholds,
   createJudge({ size }) {
-    // Alike until there is a gradient: whoever has none yet prunes by magnitude.
+    // Starting at 1 makes this magnitude pruning until the first gradient arrives.
     const squares = new Float32Array(size).fill(1);
     let gradients = 0;
     return {
@@ -33,8 +33,9 @@ const followSquares = nativeLoop('followSquares', (means: Float32Array, values: 
 });
 
 /**
- * Keeps what moves away from zero, whatever its size: the sum of weight times gradient, negated, over the run (Sanh, Wolf, Rush, Movement
- * Pruning, NeurIPS 2020). Weights that are pruned have stopped moving. Whoever has no gradient yet prunes by magnitude.
+ * Movement pruning (Sanh, Wolf and Rush, NeurIPS 2020) keeps the weights that move away from zero, regardless of their
+ * size. The score is the sum of -weight * gradient over the run, so it stops changing once a weight is pruned. Before
+ * the first gradient, weights are pruned by magnitude.
  */
 export const movementPruner: Pruner = {
   name: 'movement',
@@ -52,7 +53,7 @@ export const movementPruner: Pruner = {
         for (const { offset, size } of tensors) {
           const own = movements.subarray(offset, offset + size);
           const deviation = Math.sqrt(own.reduce((sum, value) => sum + value ** 2, 0) / size) || 1;
-          // In the same order, and above zero, where a share more or less is a step of the same size for all.
+          // The exponential preserves the order and makes scores positive, with a uniform hysteresis margin.
           for (let i = 0; i < size; i++) into[offset + i] = Math.exp(Math.max(-40, Math.min(40, own[i]! / deviation)));
         }
       },

@@ -3,18 +3,18 @@ import { Slopes } from '../slopes.ts';
 import { globalPruner } from './magnitude.ts';
 import type { Pruner } from './pruner.ts';
 
-/** How far what is learned goes at a time, as a logarithm. */
+/** The learning rate for the logarithms of thresholds and variances. */
 const STEP = 0.01;
-/** Weights that learn more than their value do so by turns, one in so many after each minibatch: all at a time would take longer than the gradient. */
+/** Each step processes one in this many weights, in rotation. Processing all would be slower than the backward pass. */
 const TURNS = 16;
 
-/** How steeply a weight near a threshold vanishes, over the threshold. */
+/** The steepness of the soft threshold, relative to the threshold's value. */
 const STEEPNESS = 10;
 
 /**
- * A threshold for each kernel, which learns by gradient as weights do (Manessi et al., Automated Pruning for Deep Neural Network Compression,
- * ICPR 2018). What is left of a weight `w` beyond a threshold `t` is `w - t + t * logistic(steepness * (w - t))`, and falls
- * smoothly to 0 below it. The density says how high all thresholds are; learned is how they differ.
+ * Learns a threshold for each tensor by gradient descent (Manessi et al., Automated Pruning for Deep Neural Network
+ * Compression, ICPR 2018). A weight `w` above the threshold `t` becomes `w - t + t * sigmoid(steepness * (w - t))`, and
+ * falls smoothly to 0 below it. Only the ratios between thresholds are learned. The target density sets their scale.
  */
 export const thresholdPruner: Pruner = {
   name: 'learned-thresholds',
@@ -56,19 +56,21 @@ function deviationOf(values: Float32Array): number {
   return Math.sqrt(values.reduce((sum, value) => sum + value ** 2, 0) / values.length);
 }
 
-/** Of the approximation to the divergence from a log-uniform prior. */
-const [K1, K2, K3] = [0.63576, 1.8732, 1.48695];
-/** How strongly a weight may become uncertain for its own sake: one over the samples of a usual training set. */
+/** Constants of the paper's approximation to the KL divergence from a log-uniform prior. */
+const K1 = 0.63576;
+const K2 = 1.8732;
+const K3 = 1.48695;
+/** The weight of the KL term: one divided by the size of a typical training set. */
 const PRIOR = 1 / 50_000;
-/** The share of the past in the mean square of a slope. */
+/** The decay rate of the moving average of squared gradients. */
 const MEMORY = 0.99;
 const FIRST_LOG_VARIANCE = -10;
 const MOST_LOG_VARIANCE = 0;
 
 /**
- * Each weight learns how much noise it bears, and those with the most noise for their size go (Molchanov, Ashukha, Vetrov, Variational Dropout
- * Sparsifies Deep Neural Networks, ICML 2017). Gradients are taken with that noise, one draw for a minibatch; it has only
- * two values, which is cheaper, and the same variance.
+ * Learns a noise variance for each weight, and prunes the weights with the lowest signal-to-noise ratio (Molchanov,
+ * Ashukha and Vetrov, Variational Dropout Sparsifies Deep Neural Networks, ICML 2017). Noise is drawn once per batch.
+ * It uses random signs, which are cheaper than Gaussian noise of the same variance.
  */
 export const variationalPruner: Pruner = {
   name: 'variational-dropout',

@@ -1,46 +1,49 @@
 import type { Pruner } from './pruner.ts';
 
-/** Entries of a kernel whose magnitudes are alike. */
+/** One bin of a tensor's histogram of magnitudes. */
 interface Bin {
-  /** The smallest magnitude that belongs here. */
+  /** The lower edge of the bin. */
   readonly least: number;
   readonly count: number;
-  /** Entries with larger magnitudes, half of this bin's included. */
+  /** The number of entries in higher bins, plus half of the entries in this bin. */
   readonly rank: number;
-  /** Mean square of these entries. */
+  /** The mean square of the entries in this bin. */
   readonly energy: number;
-  /** Sum of the squares of these and all larger ones. */
+  /** The sum of squares of the entries in this bin and all higher bins. */
   readonly energyFrom: number;
 }
 
-/** What an entry of a kernel is worth, by its magnitude and its place among the others: the least go first. */
+/** Scores the weights in one bin. The lowest scores are pruned first. */
 type Worth = (bin: Bin, kernel: Magnitudes) => number;
 
-/** Of all entries of a kernel. */
+/** Statistics of the magnitudes in a whole tensor. */
 interface Magnitudes {
   readonly entries: number;
   readonly mean: number;
   readonly meanSquare: number;
 }
 
-/** The same share of every kernel. */
+/** Prunes every tensor to the same density. */
 export const evenPruner = prunerBy('even', ({ rank }, { entries }) => -rank / entries);
 
-/** One threshold for all. */
+/** Global magnitude pruning, with one threshold for all tensors. */
 export const globalPruner = prunerBy('global', ({ energy }) => energy);
 
-/** One threshold for all, in units of each kernel's standard deviation (Han et al., Deep Compression, ICLR 2016). */
+/** Uses one threshold, in units of each tensor's standard deviation (Han et al., Deep Compression, ICLR 2016). */
 export const deviationPruner = prunerBy('by-deviation', ({ energy }, { meanSquare }) => energy / meanSquare);
 
-/** The mean magnitude of a kernel and so many of its standard deviations, as many for each (Guo et al., Dynamic Network Surgery, NIPS 2016). */
+/**
+ * Sets each tensor's threshold to its mean magnitude plus a common multiple of its standard deviation (Guo et al.,
+ * Dynamic Network Surgery, NIPS 2016).
+ */
 export const surgeryPruner = prunerBy('dynamic-surgery', ({ energy }, { mean, meanSquare }) => {
   const deviation = Math.sqrt(Math.max(0, meanSquare - mean ** 2));
   return (Math.sqrt(energy) - mean) / (deviation || 1);
 });
 
 /**
- * An entry's energy over that of all entries of its kernel that are no smaller: what the kernel would lose with it of what
- * it would have left (Lee et al., Layer-adaptive Sparsity for the Magnitude-based Pruning, ICLR 2021, section 2.2).
+ * LAMP: scores a weight by its square divided by the sum of squares of all weights in its tensor that are at least as
+ * large (Lee et al., Layer-adaptive Sparsity for the Magnitude-based Pruning, ICLR 2021, section 2.2).
  */
 export const layerAdaptivePruner = prunerBy('layer-adaptive', ({ energy, energyFrom }) => energy / energyFrom);
 
@@ -56,7 +59,7 @@ function prunerBy(name: string, worth: Worth): Pruner {
         return each.map((bin) => ({ kernel, bin, worth: worth(bin, magnitudes) }));
       });
       ranked.sort((one, other) => other.worth - one.worth);
-      // At the least the largest of each kernel.
+      // Always keep the highest bin of each tensor.
       const thresholds = bins.map((each) => each[0]?.least ?? 0);
       let left = density * kernels.reduce((sum, kernel) => sum + kernel.length, 0);
       for (const { kernel, bin } of ranked) {
@@ -69,11 +72,11 @@ function prunerBy(name: string, worth: Worth): Pruner {
   };
 }
 
-/** Bits of a float32 magnitude that tell bins apart: the exponent and 7 of the fraction, so that a bin spans less than 0.8 %. */
+/** Bins use a float32's 8 exponent bits and top 7 fraction bits, so each spans less than 0.8% of its value. */
 const BIN_BITS = 15;
 const DROPPED_BITS = 31 - BIN_BITS;
 
-/** The bins that have entries, largest first; zeros are in none. One pass over the kernel in the place of a sort. */
+/** Returns the nonempty bins, highest first, ignoring zeros. A histogram needs one pass and avoids a sort. */
 function binsOf(kernel: Float32Array): readonly Bin[] {
   const bits = new Uint32Array(kernel.buffer, kernel.byteOffset, kernel.length);
   const counts = new Uint32Array(2 ** BIN_BITS);

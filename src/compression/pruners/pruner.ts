@@ -2,32 +2,33 @@ import type { LayerInputs } from '../../compute/compute.ts';
 import type { Layout, TensorSlot } from '../../models/layout.ts';
 
 /**
- * Chooses what a small replica keeps: of its kernels the entries that are worth most. Pruners differ in what an entry is worth, and in how
- * they weigh the entries of one kernel against those of another.
+ * Selects which weights to keep. Pruners differ in how they score a weight's importance and in how they divide the
+ * overall density between tensors.
  */
 export interface Pruner {
   readonly name: string;
   /**
-   * For each kernel the worth from which on its entries are kept, so that about a share `density` of the entries of
-   * all kernels is. No kernel is left without any. What an entry is worth is the magnitude of its number here.
+   * Returns an importance threshold for each tensor, so that about a fraction `density` of all weights is kept. Every
+   * tensor keeps at least one weight. A weight's importance is the magnitude of its value in `kernels`.
    */
   thresholds(kernels: readonly Float32Array[], density: number): number[];
-  /** Tells what entries are worth; left out where that is their own magnitude. */
+  /** Creates the importance scorer. If omitted, a weight's importance is its magnitude. */
   readonly createJudge?: (layout: Layout) => Judge;
-  /** What a network with this layout lacks for the pruner; null where it lacks nothing. Left out, all networks will do. */
+  /** Describes what this pruner requires but the model lacks, or returns null. If omitted, all models are supported. */
   readonly lacking?: (layout: Layout) => string | null;
 }
 
-/** What the layer of a kernel is given for a few samples. */
+/** Returns the input activations of a tensor's layer for a few samples. */
 export type Passing = (kernel: TensorSlot) => Promise<LayerInputs>;
 
+/** Computes the importance scores that a pruner compares with its thresholds. */
 export interface Judge {
-  /** Changes the weights that the next gradient is taken at; left out, they stay. */
+  /** Adds noise to the weights before the forward pass. */
   disturb?(weights: Float32Array): void;
-  /** Told every gradient of the peer, and the weights that it was taken at. */
+  /** Called with each local gradient and the weights it was computed at. */
   learn(weights: Float32Array, gradient: Float32Array): void;
-  /** Shown the network before it is asked what entries are worth; left out, it need not see it. */
+  /** Collects layer activations. It is called before `writeScores`. */
   observe?(parameters: Float32Array, passing: Passing): Promise<void>;
-  /** Writes over `into` what each of the parameters is worth, 0 or more. */
+  /** Writes one score per parameter to `into`. A score's magnitude is the parameter's importance. */
   writeWorths(parameters: Float32Array, into: Float32Array): void;
 }

@@ -6,7 +6,7 @@ import { deviationPruner, evenPruner, globalPruner, layerAdaptivePruner, surgery
 import type { Pruner } from './pruner.ts';
 import { thinetPruner } from './thinet.ts';
 
-/** All pruners, by the name that `compression.pruner` gives. */
+/** All pruners, keyed by their `compression.pruner` name. */
 export const pruners = new Map<string, Pruner>(
   [
     layerAdaptivePruner,
@@ -24,10 +24,9 @@ export const pruners = new Map<string, Pruner>(
   ].map((pruner) => [pruner.name, pruner]),
 );
 
-/** Where a manifest names none. */
 export const DEFAULT_PRUNER = layerAdaptivePruner.name;
 
-/** Throws CONFIG_INVALID where there is none of that name. */
+/** Looks up a pruner. Throws CONFIG_INVALID if the name is unknown. */
 export function prunerOf(name = DEFAULT_PRUNER): Pruner {
   return registered(pruners, name, 'compression.pruner');
 }

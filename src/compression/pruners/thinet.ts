@@ -5,24 +5,25 @@ import { judgeOfFilters, kernelsOf } from './filters.ts';
 import { evenPruner } from './magnitude.ts';
 import type { Pruner } from './pruner.ts';
 
-/** Outputs of the next layer by which filters are judged, drawn from all of its places. */
+/** The number of randomly sampled outputs of the next layer that are used to score filters. */
 const OUTPUTS = 256;
 
 /**
- * Whole filters, those that the next layer misses least (Luo, Wu, Lin, ThiNet, ICCV 2017, section 3.2). What an output of that layer is made of
- * has a part from each filter; those go first whose parts add up to the least, together with those that have gone.
+ * Prunes the filters whose removal changes the next layer's outputs least (Luo, Wu and Lin, ThiNet, ICCV 2017, section
+ * 3.2). Each output is a sum of per-filter contributions, and filters are removed greedily to keep the total removed
+ * contribution small.
  */
 export const thinetPruner: Pruner = {
   name: 'thinet',
   thresholds: evenPruner.thresholds,
   createJudge(layout) {
     const kernels = kernelsOf(layout);
-    /** Of the filters of each kernel but the last. */
+    /** The filter scores of every layer except the last. */
     const worths = new Map<TensorSlot, Float64Array>();
     const judge = judgeOfFilters(layout, (_, kernel, __, filters) => {
       const own = worths.get(kernel);
       if (own !== undefined) return own;
-      // The last kernel: a row is worth what the filter is that it takes.
+      // In the output layer, each row gets the score of the filter that feeds it.
       const before = worths.get(kernels.at(-2)!);
       return Float64Array.from({ length: filters }, (_, row) => before?.[row % before.length] ?? 1);
     });
@@ -42,17 +43,17 @@ export const thinetPruner: Pruner = {
     const kernels = kernelsOf(layout);
     const alone = kernels.slice(0, -1).find((kernel, place) => !takes(kernels[place + 1]!, kernel));
     if (kernels.length > 1 && !alone) return null;
-    return `a dense or convolution layer that takes what ${(alone ?? kernels[0])?.name ?? 'another'} gives`;
+    return `a dense or convolution layer that consumes the output of ${(alone ?? kernels[0])?.name ?? 'another layer'}`;
   },
 };
 
-/** Whether all inputs of a kernel can be those that another one gives, also where pictures lie flat between them. */
+/** Returns whether `next` can take all of its inputs from the outputs of `kernel`, possibly after flattening. */
 function takes(next: TensorSlot, kernel: TensorSlot): boolean {
   const isPlain = [next, kernel].every(({ name }) => /^(dense|conv2d)_\d+\/kernel$/.test(name));
   return isPlain && next.shape.at(-2)! % kernel.shape.at(-1)! === 0;
 }
 
-/** For some outputs of a layer, row after row, what each filter of the layer before adds to them. */
+/** Samples outputs of a layer, and returns each previous-layer filter's contribution to each of them. */
 export function partsOf(
   { count, shape, values }: LayerInputs,
   { shape: kernelShape, weights }: Pick<TensorSlot, 'shape'> & { readonly weights: Float32Array },
@@ -63,8 +64,10 @@ export function partsOf(
   const [rows, columns] = shape.length > 2 ? (shape as [number, number]) : [1, values.length / count / inputs];
   return Array.from({ length: OUTPUTS }, (_, output) => {
     const draw = (below: number, nth: number) => (mixedBits(output, nth) >>> 0) % below;
-    const [sample, unit] = [draw(count, 0), draw(units, 1)];
-    const [top, left] = [draw(rows - height + 1, 2), draw(columns - width + 1, 3)];
+    const sample = draw(count, 0);
+    const unit = draw(units, 1);
+    const top = draw(rows - height + 1, 2);
+    const left = draw(columns - width + 1, 3);
     const parts = new Float64Array(filters);
     for (let y = 0; y < height; y++) {
       for (let x = 0; x < width; x++) {
@@ -77,7 +80,9 @@ export function partsOf(
   });
 }
 
-/** When each filter leaves, from just above 0 for the first to 1 for the last: always the one that changes the outputs least. */
+/**
+ * Greedily removes the filter that changes the outputs least. Returns each filter's rank, from 1/n (first) to 1 (last).
+ */
 export function orderOfLeaving(parts: readonly Float64Array[]): Float64Array {
   const filters = parts[0]!.length;
   const order = new Float64Array(filters);

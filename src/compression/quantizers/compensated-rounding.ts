@@ -1,35 +1,35 @@
 import type { SecondMoments } from './second-moments.ts';
 
-/** Added to each square, as a share of their mean: what is seldom seen must not take all errors. */
+/** Added to the diagonal as a fraction of its mean, so that rarely active inputs do not absorb all of the error. */
 const DAMPING = 0.1;
 
-/** Rounds an entry of a kernel: its new value, given the one that it would best have. */
+/** Quantizes the weight at index `place`, given its error-compensated value. */
 export type Round = (value: number, place: number) => number;
 
-/** Of the rows of a kernel, or of its columns. */
+/** The rounding order and error propagation for either the rows or the columns of a weight matrix. */
 interface Turns {
-  /** In which they are rounded, from the last one here to the first. */
+  /** The row or column indices. They are rounded from last to first. */
   readonly order: Uint32Array;
-  /** For each of that order, how much of its error each one before it takes on; null where none does. */
+  /** For each position in `order`, the fraction of its error passed to each earlier position. Null if none is. */
   readonly shares: Float64Array | null;
 }
 
 /**
- * Rounds a kernel so that the loss changes little. What an input's weights lose, those of other inputs make up for, as far as the inputs go
- * together (Frantar et al., GPTQ, ICLR 2023, section 3). So do the weights of other outputs, as far as their gradients go together
- * (Tseng, Sun, De Sa, Model-Preserving Adaptive Rounding, 2025).
+ * Rounds a weight matrix while minimizing the change in loss. Each rounding error is compensated by adjusting the
+ * weights of correlated inputs (Frantar et al., GPTQ, ICLR 2023, section 3) and of outputs with correlated gradients
+ * (Tseng, Sun and De Sa, Model-Preserving Adaptive Rounding, 2025).
  */
 export class CompensatedRounding {
   readonly #rows: Turns;
   readonly #columns: Turns;
 
-  /** Of either side, how many there are where nothing more is known. */
+  /** Each argument is the second moments of that dimension, or just its size if they are unavailable. */
   constructor(inputs: SecondMoments | number, outputs: SecondMoments | number) {
     this.#rows = turnsOf(inputs);
     this.#columns = turnsOf(outputs);
   }
 
-  /** Calls `round` once for each entry. */
+  /** Rounds `kernel` in place, calling `round` once per entry. */
   round(kernel: Float32Array, round: Round): void {
     const { order, shares } = this.#rows;
     const width = this.#columns.order.length;
@@ -41,7 +41,8 @@ export class CompensatedRounding {
       for (let i = 0; i < width; i++) errors[i] = kernel[from + i]! - rounded[i]!;
       kernel.set(rounded, from);
       for (let other = 0; shares !== null && other < turn; other++) {
-        const [share, to] = [shares[turn * order.length + other]!, order[other]! * width];
+        const share = shares[turn * order.length + other]!;
+        const to = order[other]! * width;
         for (let i = 0; i < width; i++) wanted[to + i]! += share * errors[i]!;
       }
     }
@@ -50,7 +51,8 @@ export class CompensatedRounding {
   #roundRow(wanted: Float64Array, from: number, round: Round): Float64Array {
     const { order, shares } = this.#columns;
     const { length } = order;
-    const [rounded, taken] = [new Float64Array(length), new Float64Array(length)];
+    const rounded = new Float64Array(length);
+    const taken = new Float64Array(length);
     for (let turn = length - 1; turn >= 0; turn--) {
       const place = from + order[turn]!;
       const value = round(wanted[place]! + taken[turn]!, place);
@@ -64,8 +66,9 @@ export class CompensatedRounding {
 }
 
 /**
- * The factors L D L' of the moments, of which L has the shares. Nothing makes up for what is rounded last. So that is what counts least: each
- * pivot is the smallest one that is left.
+ * Computes a pivoted LDL' factorization of the moments, in which L holds the error propagation coefficients. The error
+ * of the last weight rounded cannot be compensated, so each step picks the smallest remaining pivot to put the least
+ * important weight last.
  */
 function turnsOf(moments: SecondMoments | number): Turns {
   if (typeof moments === 'number') return { order: new Uint32Array(moments).map((_, i) => i), shares: null };

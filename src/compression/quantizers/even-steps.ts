@@ -1,23 +1,23 @@
 import type { CodedTensor } from '../model/coded-tensor.ts';
 import type { CompensatedRounding } from './compensated-rounding.ts';
 
-/** Steps on either side of zero. */
+/** The number of quantization levels on each side of zero. */
 const MOST = 127;
-/** Significant bits of a step: so that its multiples are exact in 16 bits of floating point. */
+/** The step is rounded to this many significant bits, so that all of its multiples are exact in float16. */
 const STEP_BITS = 4;
 
 /**
- * A kernel whose entries are multiples of one step, and zero where they are nearest to that. Few of them are far from zero, so that a code takes
- * less for them than for as many values by k-means that err as much.
+ * Rounds each weight to a multiple of one step size. Most weights end up at or near zero, so the result entropy-codes
+ * to fewer bytes than k-means with the same error.
  *
- * @param length of a step, about
+ * @param length the approximate step size
  */
 export function inEvenSteps(kernel: Float32Array, length: number, compensated?: CompensatedRounding): CodedTensor {
   const grain = 2 ** (Math.floor(Math.log2(length)) - STEP_BITS + 1);
   const step = grain * Math.round(length / grain);
   const multiples = new Int8Array(kernel.length);
   const round = (value: number, place: number) => {
-    // What is pruned stays so.
+    // Pruned weights stay zero.
     const multiple = kernel[place] === 0 ? 0 : Math.max(-MOST, Math.min(MOST, Math.round(value / step)));
     multiples[place] = multiple;
     return multiple * step;

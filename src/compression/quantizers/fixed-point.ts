@@ -1,6 +1,6 @@
 import type { Quantizer } from './quantizer.ts';
 
-/** Equal steps around zero up to the largest magnitude: what 8-bit inference uses (Vanhoucke et al., 2011). */
+/** Symmetric uniform quantization up to the largest magnitude, as used for 8-bit inference (Vanhoucke et al., 2011). */
 export const uniformQuantizer: Quantizer = {
   name: 'uniform',
   codebook(values, levels) {
@@ -10,7 +10,9 @@ export const uniformQuantizer: Quantizer = {
   },
 };
 
-/** Signed powers of two down from the largest magnitude: a shift in the place of a product. */
+/**
+ * Quantizes to signed powers of two, starting at the largest magnitude. Hardware can multiply by these with a shift.
+ */
 export const powerOfTwoQuantizer: Quantizer = {
   name: 'powers-of-two',
   codebook(values, levels) {
@@ -20,16 +22,21 @@ export const powerOfTwoQuantizer: Quantizer = {
   },
 };
 
-/** One magnitude with both signs: the mean, which errs least (Rastegari et al., XNOR-Net, ECCV 2016). */
+/**
+ * Quantizes to plus or minus the mean magnitude, which minimizes squared error (Rastegari et al., XNOR-Net, ECCV 2016).
+ */
 export const binaryQuantizer: Quantizer = {
   name: 'binary',
   codebook: (values, levels) => withSigns(meanMagnitude(values, 0), levels),
 };
 
-/** In `ternaryQuantizer` what is below so many times the mean magnitude becomes 0. */
+/** The ternary quantizer treats weights below this multiple of the mean magnitude as zero. */
 const DEAD_ZONE = 0.7;
 
-/** Zero, and the mean magnitude of what is not near it with both signs (Li et al., Ternary Weight Networks, 2016). */
+/**
+ * Quantizes to zero and plus or minus the mean magnitude of the larger weights (Li et al., Ternary Weight Networks,
+ * 2016).
+ */
 export const ternaryQuantizer: Quantizer = {
   name: 'ternary',
   codebook(values, levels) {
@@ -42,9 +49,10 @@ function withSigns(magnitude: number, levels: number): Float32Array {
   return different(levels < 2 ? [0] : [-magnitude, magnitude]);
 }
 
-/** Of those that are larger than `above`, or of all where none is. */
+/** Returns the mean of the magnitudes greater than `above`, or `above` itself if there are none. */
 function meanMagnitude(values: Float32Array, above: number): number {
-  let [sum, count] = [0, 0];
+  let sum = 0;
+  let count = 0;
   for (const value of values) {
     const magnitude = Math.abs(value);
     if (magnitude <= above) continue;
@@ -60,7 +68,7 @@ function largest(values: Float32Array): number {
   return most;
 }
 
-/** As float32 has them, each once, ascending: tiny ones may become equal. */
+/** Rounds to float32, sorts, and removes duplicates. Tiny values can become equal when rounded. */
 export function different(values: readonly number[]): Float32Array {
   return Float32Array.from(new Set(values.map((value) => Math.fround(value) + 0))).sort();
 }

@@ -1,24 +1,25 @@
 import type { Random } from '../../support/random.ts';
 import type { Quantizer } from './quantizer.ts';
 
-/** Lloyd's iterations from a fresh start; hardly anything moves after these. */
+/** Lloyd iterations for a new codebook. The centroids barely move after this many. */
 const FRESH_SWEEPS = 30;
 
-/** From a former codebook on, which is nearly right. */
+/** Lloyd iterations when starting from the previous codebook. */
 const REFINING_SWEEPS = 2;
 
-/** Where the centroids of k-means begin (Han et al., Deep Compression, ICLR 2016, section 3.1). */
+/** Chooses the initial k-means centroids (Han et al., Deep Compression, ICLR 2016, section 3.1). */
 type Start = (sorted: Float32Array, levels: number) => Float32Array;
 
-/** Equal steps from the smallest value to the largest: large weights are few, and keep centroids of their own. */
+/** K-means with evenly spaced initial centroids, which lets the few large weights keep their own centroids. */
 export const linearKMeans = kMeansFrom('k-means', evenSteps);
 
 function evenSteps(sorted: Float32Array, levels: number): Float32Array {
-  const [least, most] = [sorted[0]!, sorted.at(-1)!];
+  const least = sorted[0]!;
+  const most = sorted.at(-1)!;
   return Float32Array.from({ length: levels }, (_, k) => least + ((k + 0.5) * (most - least)) / levels);
 }
 
-/** The means of equal intervals of what is not pruned (Tung, Mori, CLIP-Q, CVPR 2018): one iteration from even steps. */
+/** CLIP-Q (Tung and Mori, CVPR 2018): splits the unpruned weights into equal-width intervals and uses their means. */
 export const intervalMeans: Quantizer = {
   name: 'clip-q',
   codebook(values, levels) {
@@ -27,12 +28,12 @@ export const intervalMeans: Quantizer = {
   },
 };
 
-/** Equal steps of the cumulative distribution. */
+/** K-means with initial centroids at evenly spaced quantiles. */
 export const densityKMeans = kMeansFrom('k-means-by-density', (sorted, levels) =>
   Float32Array.from({ length: levels }, (_, k) => sorted[Math.floor(((k + 0.5) * sorted.length) / levels)]!),
 );
 
-/** Values drawn at random (Forgy). */
+/** K-means with randomly chosen weights as the initial centroids (Forgy initialization). */
 export function forgyKMeans(random: Random): Quantizer {
   return kMeansFrom('k-means-at-random', (sorted, levels) =>
     Float32Array.from({ length: levels }, () => sorted[random.below(sorted.length)]!).sort(),
@@ -53,21 +54,22 @@ function kMeansFrom(name: string, start: Start): Quantizer {
   };
 }
 
-/** The different ones among values in their order, where there are `most` at the most; else null, which is found out soon. */
+/** Returns the distinct values of a sorted array, or null if there are more than `most`. */
 function fewDifferent(sorted: Float32Array, most: number): Float32Array | null {
   const different: number[] = [];
   for (const value of sorted) {
     if (value === different.at(-1)) continue;
     if (different.length === most) return null;
-    // No negative zero.
+    // Adding 0 converts -0 to 0.
     different.push(value + 0);
   }
   return Float32Array.from(different);
 }
 
 /**
- * Lloyd's iterations over `sorted` (ascending) from an ascending codebook on. Centroids that nothing is nearest to stay where
- * they are: weights that grow may find them. With sums kept over the sorted values a sweep costs a search a centroid.
+ * Runs Lloyd's algorithm on `sorted`, starting from `codebook`. Both must be ascending. An empty cluster keeps its
+ * centroid, because weights may later grow toward it. With prefix sums, an iteration costs one binary search per
+ * centroid.
  */
 export function refine(sorted: Float32Array, codebook: Float32Array, sweeps: number): Float32Array {
   const sums = new Float64Array(sorted.length + 1);
@@ -77,7 +79,8 @@ export function refine(sorted: Float32Array, codebook: Float32Array, sweeps: num
     let from = 0;
     const next = centroids.map((centroid, k) => {
       const edge = k + 1 < centroids.length ? (centroid + centroids[k + 1]!) / 2 : Number.POSITIVE_INFINITY;
-      const [first, end] = [from, firstAbove(sorted, edge, from)];
+      const first = from;
+      const end = firstAbove(sorted, edge, from);
       from = end;
       return end > first ? (sums[end]! - sums[first]!) / (end - first) : centroid;
     });
@@ -88,9 +91,10 @@ export function refine(sorted: Float32Array, codebook: Float32Array, sweeps: num
   return Float32Array.from(new Set(centroids)).sort();
 }
 
-/** Index of the first value above `edge`, from `from` on. */
+/** Returns the index of the first value greater than `edge`, searching from index `from`. */
 function firstAbove(sorted: Float32Array, edge: number, from: number): number {
-  let [low, high] = [from, sorted.length];
+  let low = from;
+  let high = sorted.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (sorted[middle]! > edge) high = middle;

@@ -2,10 +2,12 @@ import { Slopes } from '../slopes.ts';
 import { different } from './fixed-point.ts';
 import type { LearnedValues, Quantizer } from './quantizer.ts';
 
-/** How far the length goes after a minibatch, as a logarithm. */
+/** The learning rate for the logarithm of the step size. */
 const STEP = 0.01;
 
-/** Even steps around zero, whose length learns by gradient (Esser et al., Learned Step Size Quantization, ICLR 2020). */
+/**
+ * Symmetric uniform quantization with a learned step size (Esser et al., Learned Step Size Quantization, ICLR 2020).
+ */
 export const learnedSteps: Quantizer = {
   name: 'learned-steps',
   codebook: (values, levels) => grid(firstStep(values, levels), levels),
@@ -29,7 +31,7 @@ export const learnedSteps: Quantizer = {
   },
 };
 
-/** Steps on either side of zero. */
+/** Returns the number of quantization levels on each side of zero. */
 function reach(levels: number): number {
   return Math.max(1, (levels - 1) >> 1);
 }

@@ -1,33 +1,37 @@
 import { toHalf } from '../../entropy-coding/half.ts';
 import type { Layout } from '../../models/layout.ts';
 
-/** Chooses the few values that the entries of a tensor may have in a small replica. */
+/** Chooses a codebook: the small set of values that a tensor's weights are rounded to. */
 export interface Quantizer {
   readonly name: string;
-  /** What a network lacks that this one needs; null where nothing. */
+  /** Describes what this quantizer requires but the model lacks, or returns null if the model is supported. */
   readonly lacking?: (layout: Layout) => string | null;
-  /** From 1 to `levels` values, ascending and different, that stand for `values` (at least one, in any order). */
+  /** Fits 1 to `levels` distinct ascending values to `values`, which must not be empty and can be in any order. */
   codebook(values: Float32Array, levels: number): Float32Array;
-  /** The same where the values have changed a little since there was a former one; left out, it is made anew. */
+  /** Refines the previous codebook after the values have changed slightly. If omitted, `codebook` is used. */
   renewed?(values: Float32Array, levels: number, former: Float32Array): Float32Array;
-  /** Values that learn by gradient from now on; left out, they only follow the weights. */
+  /** Creates a codebook that is trained by gradient descent. If omitted, codebooks are refitted to the weights. */
   createLearned?(values: Float32Array, levels: number): LearnedValues;
-  /** Has windows of convolutions that are nearly alike share their values (`SharedWindows`). */
+  /** Whether similar convolution windows share their weights. See `SharedWindows`. */
   readonly sharesWindows?: true;
-  /** Of one with more values than a codebook holds: changes each entry to the nearest of them or, by chance, to one of the two beside it. */
+  /**
+   * Rounds the entries in place, to the nearest level or stochastically. Defined only by quantizers that have too many
+   * levels for a codebook.
+   */
   round?(entries: Float32Array, byChance: boolean): void;
 }
 
 export interface LearnedValues {
-  /** As they are now, ascending. */
+  /** The current values, in ascending order. */
   readonly codebook: Float32Array;
-  /** Takes a gradient, the weights before they got these values, and the places of both that have them. */
+  /** Takes one gradient step. `weights` are unquantized, and `places` lists the indices that use this codebook. */
   learn(weights: Float32Array, gradient: Float32Array, places: Uint32Array): void;
 }
 
-/** The place in an ascending codebook of the value nearest to `value`. */
+/** Returns the index of the value nearest to `value` in an ascending codebook. */
 export function nearest(codebook: Float32Array, value: number): number {
-  let [low, high] = [0, codebook.length - 1];
+  let low = 0;
+  let high = codebook.length - 1;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (value > (codebook[middle]! + codebook[middle + 1]!) / 2) low = middle + 1;
@@ -36,7 +40,7 @@ export function nearest(codebook: Float32Array, value: number): number {
   return low;
 }
 
-/** The codebook as a container holds it, which is what is to be trained and judged with: in 16 bits, each value once. */
+/** Rounds a codebook to float16 and removes duplicates, so that training uses the same values as the saved file. */
 export function halves(codebook: Float32Array): Float32Array {
   return Float32Array.from(new Set(codebook.map((value) => toHalf(value) + 0)));
 }

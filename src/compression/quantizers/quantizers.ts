@@ -7,7 +7,7 @@ import type { Quantizer } from './quantizer.ts';
 import { clusteredKernels } from './shared-windows.ts';
 import { sixteenBitQuantizer } from './sixteen-bits.ts';
 
-/** All quantizers, by the name that `compression.quantizer` gives. */
+/** All quantizers, keyed by their `compression.quantizer` name. */
 export const quantizers = new Map<string, Quantizer>(
   [
     linearKMeans,
@@ -24,10 +24,9 @@ export const quantizers = new Map<string, Quantizer>(
   ].map((quantizer) => [quantizer.name, quantizer]),
 );
 
-/** Where a manifest names none. */
 export const DEFAULT_QUANTIZER = linearKMeans.name;
 
-/** Throws CONFIG_INVALID where there is none of that name. */
+/** Looks up a quantizer. Throws CONFIG_INVALID if the name is unknown. */
 export function quantizerOf(name = DEFAULT_QUANTIZER): Quantizer {
   return registered(quantizers, name, 'compression.quantizer');
 }

@@ -1,13 +1,13 @@
 import { nativeLoop } from '../../compute/native-loop.ts';
 
-/** Multiply-adds that may be spent on them: as many vectors are read as that allows. */
+/** The multiply-add budget for one matrix. Vectors beyond this budget are ignored. */
 const MOST_PRODUCTS = 2 ** 32;
 
-/** How the entries of many vectors go together: the sum of the products of each two. */
+/** Accumulates the outer products of many vectors: an unnormalized second-moment matrix. */
 export class SecondMoments {
-  /** Entries of a vector. */
+  /** The length of each vector. */
   readonly size: number;
-  /** The lower half of a square, row after row. */
+  /** The row-major `size` x `size` matrix. Only the lower triangle is filled. */
   readonly sums: Float64Array;
   #room: number;
 
@@ -17,7 +17,7 @@ export class SecondMoments {
     this.#room = Math.ceil(MOST_PRODUCTS / size ** 2);
   }
 
-  /** Takes in the rows of a matrix. */
+  /** Adds each row of `matrix` as one vector. */
   addRows(matrix: Float32Array): this {
     const rows = Math.min(this.#room, matrix.length / this.size);
     this.#room -= rows;

@@ -2,25 +2,25 @@ import type { Layout, TensorSlot } from '../../models/layout.ts';
 import { linearKMeans } from './k-means.ts';
 import type { Quantizer } from './quantizer.ts';
 
-/** The most different windows of a convolution, and how many are to share each at the least. */
+/** The maximum number of clusters per convolution, and the minimum average number of windows per cluster. */
 const MOST_CENTROIDS = 256;
 const LEAST_SHARERS = 8;
-/** A convolution of fewer windows has little to save. */
+/** Convolutions with fewer windows are not worth clustering. */
 const LEAST_WINDOWS = 256;
-/** Iterations from a fresh start, and from windows that are nearly right. */
+/** The number of k-means iterations for the first fit and for later refinements. */
 const FRESH_SWEEPS = 10;
 const REFINING_SWEEPS = 2;
 
-/** Other tensors have values by k-means. */
+/** Clusters the windows of convolutions (see `SharedWindows`), and quantizes other tensors with k-means. */
 export const clusteredKernels: Quantizer = {
   ...linearKMeans,
   name: 'clustered-kernels',
   sharesWindows: true,
   lacking: ({ tensors }: Layout) =>
-    tensors.some(hasWindows) ? null : `a convolution of ${LEAST_WINDOWS} windows or more`,
+    tensors.some(hasWindows) ? null : `a convolution with at least ${LEAST_WINDOWS} channel-filter pairs`,
 };
 
-/** Whether a tensor is a convolution's kernel of windows that may be alike. */
+/** Returns whether the tensor is a convolution kernel with enough windows to cluster. */
 export function hasWindows({ role, name, shape }: TensorSlot): boolean {
   const [height, width, channels, filters] = shape as [number, number, number, number];
   const isWhole = role === 'kernel' && shape.length === 4 && !name.endsWith('/depthwise_kernel');
@@ -28,15 +28,16 @@ export function hasWindows({ role, name, shape }: TensorSlot): boolean {
 }
 
 /**
- * The windows of a convolution, from one channel to one filter, in clusters that are each as their mean (Son et al., Clustering Convolutional
- * Kernels, ECCV 2018, section 3.1). Which cluster a window is in changes with `renew` alone.
+ * Clusters a convolution's windows and replaces each with its cluster mean (Son et al., Clustering Convolutional
+ * Kernels, ECCV 2018, section 3.1). A window is the 2D kernel that connects one input channel to one filter. Cluster
+ * assignments change only in `refresh`.
  */
 export class SharedWindows {
   readonly #rows: number;
   readonly #columns: number;
-  /** Of each column, the cluster. */
+  /** The cluster of each window. The kernel is viewed as a matrix with one window per column. */
   readonly #clusters: Uint16Array;
-  /** Row after row, as a kernel has its columns. */
+  /** A row-major matrix with one centroid per column. */
   #centroids: Float32Array;
   readonly #count: number;
   #isFresh = true;
@@ -49,7 +50,7 @@ export class SharedWindows {
     this.#centroids = new Float32Array(this.#rows * this.#count);
   }
 
-  /** Finds the clusters anew, from where they were. */
+  /** Runs k-means, starting from the previous centroids if there are any. */
   renew(kernel: Float32Array): void {
     if (this.#isFresh) this.#centroids = this.#everySoManyth(kernel);
     for (let sweep = this.#isFresh ? FRESH_SWEEPS : REFINING_SWEEPS; sweep > 0; sweep--) {
@@ -59,7 +60,7 @@ export class SharedWindows {
     this.#isFresh = false;
   }
 
-  /** Writes the means of all clusters of `kernel` over `into`. */
+  /** Writes `kernel` to `into` with each window replaced by its cluster mean. */
   share(kernel: Float32Array, into: Float32Array): void {
     const means = this.#means(kernel);
     for (let row = 0, at = 0; row < this.#rows; row++) {
@@ -70,7 +71,8 @@ export class SharedWindows {
 
   #everySoManyth(kernel: Float32Array): Float32Array {
     return this.#centroids.map((_, i) => {
-      const [row, cluster] = [Math.floor(i / this.#count), i % this.#count];
+      const row = Math.floor(i / this.#count);
+      const cluster = i % this.#count;
       return kernel[row * this.#columns + Math.floor(((cluster + 0.5) * this.#columns) / this.#count)]!;
     });
   }
@@ -93,7 +95,7 @@ export class SharedWindows {
     }
   }
 
-  /** Clusters that no window is in stay where they are. */
+  /** Returns the mean of each cluster. An empty cluster keeps its centroid. */
   #means(kernel: Float32Array): Float32Array {
     const members = new Uint32Array(this.#count);
     for (const cluster of this.#clusters) members[cluster]!++;

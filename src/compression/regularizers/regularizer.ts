@@ -1,12 +1,12 @@
 import type { TensorSlot } from '../../models/layout.ts';
 
-/** Pulls weights to zero while they learn, until they are of so little use that they are pruned. */
+/** A sparsity penalty that pulls weights toward zero during training, so that they can be pruned. */
 export interface Regularizer {
   readonly name: string;
   /**
-   * Adds to the gradient what pulls a kernel's weights. A small weight on its own feels `factor`.
+   * Adds the penalty's gradient for one weight tensor. A single small weight gets a gradient of magnitude `factor`.
    *
-   * @param weights where the gradient was taken; what is pruned there is zero, and not pulled
+   * @param weights the weights at which the gradient was computed; pruned weights are zero and are not penalized
    */
   pull(gradient: Float32Array, weights: Float32Array, kernel: TensorSlot, factor: number): void;
 }

@@ -3,7 +3,7 @@ import type { Layout } from '../../models/layout.ts';
 import { registered } from '../../support/registered.ts';
 import type { Regularizer } from './regularizer.ts';
 
-/** All weights alike. */
+/** The L1 penalty, which pulls all weights toward zero equally. */
 const l1: Regularizer = {
   name: 'l1',
   pull(gradient, weights, { offset, size }, factor) {
@@ -16,13 +16,14 @@ const addSigns = nativeLoop('addSigns', (into: Float32Array, weights: Float32Arr
 });
 
 /**
- * Small weights toward zero and large ones away from it, so that few are left to do the work: the squared sum of magnitudes over the sum
- * of squares (Yang, Wen, Li, DeepHoyer, ICLR 2020), its gradient scaled to that of L1 at zero.
+ * The Hoyer-Square penalty, (L1 norm / L2 norm)^2, which pushes small weights toward zero and large ones away from it
+ * (Yang, Wen and Li, DeepHoyer, ICLR 2020). Its gradient is scaled to match that of L1 near zero.
  */
 const hoyerSquare: Regularizer = {
   name: 'hoyer-square',
   pull(gradient, weights, { offset, size }, factor) {
-    let [sum, squares] = [0, 0];
+    let sum = 0;
+    let squares = 0;
     for (let i = offset; i < offset + size; i++) {
       sum += Math.abs(weights[i]!);
       squares += weights[i]! ** 2;
@@ -35,7 +36,10 @@ const hoyerSquare: Regularizer = {
   },
 };
 
-/** All of a filter, a column of its kernel, together (Wen et al., Learning Structured Sparsity in Deep Neural Networks, NIPS 2016). */
+/**
+ * Group lasso with one group per filter, which is a column of the weight matrix (Wen et al., Learning Structured
+ * Sparsity in Deep Neural Networks, NIPS 2016).
+ */
 const groupLasso: Regularizer = {
   name: 'group-lasso',
   pull(gradient, weights, { offset, size, shape }, factor) {
@@ -43,7 +47,7 @@ const groupLasso: Regularizer = {
     const squares = new Float64Array(columns);
     const kernel = weights.subarray(offset, offset + size);
     addColumnSquares(squares, kernel);
-    // The norm of a larger group counts for more: a filter of equal weights feels what each would feel on its own.
+    // Scale by the square root of the group size, so that a filter of equal weights gets the same gradient as with L1.
     const pulls = squares.map((sum) => (sum === 0 ? 0 : factor * Math.sqrt(size / columns / sum)));
     addScaledColumns(gradient.subarray(offset, offset + size), kernel, pulls);
   },
@@ -60,20 +64,19 @@ const addScaledColumns = nativeLoop(
   },
 );
 
-/** All regularizers, by the name that `compression.regularizer` gives. */
+/** All regularizers, keyed by their `compression.regularizer` name. */
 export const regularizers = new Map<string, Regularizer>(
   [l1, hoyerSquare, groupLasso].map((regularizer) => [regularizer.name, regularizer]),
 );
 
-/** Where a manifest names none. */
 export const DEFAULT_REGULARIZER = l1.name;
 
-/** Throws CONFIG_INVALID where there is none of that name. */
+/** Looks up a regularizer. Throws CONFIG_INVALID if the name is unknown. */
 export function regularizerOf(name = DEFAULT_REGULARIZER): Regularizer {
   return registered(regularizers, name, 'compression.regularizer');
 }
 
-/** Lets a regularizer pull at all kernels. */
+/** Adds the regularizer's gradient for every weight matrix and convolution kernel. */
 export function penalize(
   regularizer: Regularizer,
   gradient: Float32Array,

@@ -9,8 +9,8 @@ import { ALL, densityOf, survey, type TensorStatistics } from './tensor-statisti
 import { ValueModel } from './value-model.ts';
 
 /**
- * Adaptive arithmetic coding: every entry is predicted from those before it, unit after unit, and costs as many bits as
- * it was unlikely. Three bytes ahead tell what the models begin with. One walk serves both ways.
+ * Context-adaptive arithmetic coding. Each entry is predicted from the previous entries, one output unit at a time. A
+ * header of up to three bytes initializes the probability models. Encoding and decoding share `codeTensor`.
  */
 export const contextCoder: TensorCoder = {
   id: 3,
@@ -31,18 +31,18 @@ export const contextCoder: TensorCoder = {
   },
 };
 
-/** Codes all entries of `codes`, which a decoder overwrites; `known` is what an encoder knows of them beforehand. */
+/** Encodes `codes`, or decodes into it. `known` holds the encoder's statistics and is ignored when decoding. */
 export function codeTensor(coder: BitCoder, codes: Uint8Array, context: TensorContext, known: TensorStatistics): void {
   if (codes.length === 0) return;
   const columns = context.shape.at(-1) ?? 1;
   const rows = codes.length / columns;
   const density = coder.codePlain(known.density, 8);
   if (density === 0) return;
-  if (context.levels === 0) throw invalidCode('has survivors where there are no values');
+  if (context.levels === 0) throw invalidCode('has unpruned weights but an empty codebook');
   const side = rows > 1 ? coder.codePlain(known.side, 8) : 0;
-  if (side > 0 && rows % (side * side) !== 0) throw invalidCode('names a picture that does not fit');
+  if (side > 0 && rows % (side * side) !== 0) throw invalidCode('has an image size that does not fit the tensor');
   const negatives = context.levels > 1 ? coder.codePlain(known.negatives, 8) : 0;
-  if (negatives > context.levels) throw invalidCode('has more values below zero than values');
+  if (negatives > context.levels) throw invalidCode('has more negative values than its codebook holds');
 
   const grid = new Grid(rows, side);
   const neighborContext = new NeighborContext(rows, grid);

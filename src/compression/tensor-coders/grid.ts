@@ -1,25 +1,24 @@
-/** The largest picture that a coder looks for: its side takes a byte. */
+/** The largest image side length that a coder considers. It is stored in one byte. */
 const MAX_SIDE = 255;
 
-/** Steps to neighbors, [right, down, weight] each: what an entry tells of those around it. */
+/** A list of neighbor offsets and their weights, each as [right, down, weight]. */
 export type Stencil = readonly (readonly [number, number, number])[];
 
 /**
- * What lies beside what in a tensor's column: its rows are the pixels of a square picture, line after line, with one or
- * more channels at each. So are the inputs of a layer behind a picture and of one behind a convolution, and so are
- * kernels of convolutions themselves.
+ * Interprets a tensor's rows as the pixels of a square image, in row-major order with channels last. This fits
+ * convolution kernels, and dense layers whose input is a flattened image or feature map.
  */
 export class Grid {
   readonly #side: number;
   readonly #channels: number;
 
-  /** @param side pixels of a line; 0 where rows have no order, and `side * side` divides `rows` otherwise */
+  /** @param side the image's side length, whose square must divide `rows`; 0 if the rows have no spatial structure */
   constructor(rows: number, side: number) {
     this.#side = side;
     this.#channels = side === 0 ? rows : rows / (side * side);
   }
 
-  /** Adds `times` the stencil's weights to the entries of `into` around `row`, as far as the picture goes. */
+  /** Adds the stencil's weights, multiplied by `times`, to the neighbors of `row` that are inside the image. */
   spread(row: number, stencil: Stencil, times: number, into: Int32Array): void {
     const side = this.#side;
     const pixel = Math.floor(row / this.#channels);
@@ -28,13 +27,14 @@ export class Grid {
     for (const [right, down, weight] of stencil) {
       const x = column + right;
       const y = line + down;
-      if (x >= 0 && x < side && y >= 0 && y < side)
+      if (x >= 0 && x < side && y >= 0 && y < side) {
         into[row + (down * side + right) * this.#channels]! += times * weight;
+      }
     }
   }
 }
 
-/** Sides that the pictures of a column of `rows` may have, smallest first. */
+/** Returns the possible image side lengths for a tensor with `rows` rows, in ascending order. */
 export function sidesOf(rows: number): number[] {
   const sides = Array.from({ length: Math.min(MAX_SIDE, Math.floor(Math.sqrt(rows))) }, (_, i) => i + 1);
   return sides.filter((side) => side > 1 && rows % (side * side) === 0);

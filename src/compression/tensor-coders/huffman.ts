@@ -5,9 +5,9 @@ import { readSurvivors, survivorsOf, writeSurvivors } from './survivors.ts';
 import type { TensorCoder } from './tensor-coder.ts';
 
 /**
- * Gaps and places in Huffman codes, as in Deep Compression (Han et al., ICLR 2016, section 4). Long gaps share a code by
- * their three leading bits, and the others follow it as they are, as distances do in Deflate: there a gap has five bits
- * and fillers, which at 2 % take more than the gaps.
+ * Huffman-codes the gaps and codebook indices, as in Deep Compression (Han et al., ICLR 2016, section 4). Long gaps are
+ * coded like Deflate distances: a symbol for the three leading bits, then the other bits raw. The paper uses 5-bit gaps
+ * with filler entries instead, but at 2% density the fillers cost more than the gaps.
  */
 export const huffmanCoder: TensorCoder = {
   id: 2,
@@ -34,17 +34,17 @@ export const huffmanCoder: TensorCoder = {
       return (largest) => {
         const gapClass = code.read();
         const gap = leastOf(gapClass) + reader.readLong(plainBits(gapClass));
-        if (gap > largest) throw invalidCode('has a position outside its range');
+        if (gap > largest) throw invalidCode('has a position that is out of range');
         return gap;
       };
     });
   },
 };
 
-/** Classes that the gaps of `count` survivors among `entries` may have. */
+/** Returns the number of gap classes needed for `count` unpruned weights among `entries`. */
 const classesOf = (entries: number, count: number) => 1 + classOf(entries - count);
 
-/** Up to 7 every gap is its own class; from there on a doubling has four. */
+/** Returns a gap's Huffman symbol. Gaps up to 7 have one each, and larger gaps have four per power of two. */
 function classOf(gap: number): number {
   const bits = Math.max(0, 29 - Math.clz32(gap));
   return 4 * bits + (gap >>> bits);

@@ -1,6 +1,6 @@
 import type { Grid, Stencil } from './grid.ts';
 
-/** Neighbors behind an entry in the order of coding, weighed by how alike they are. */
+/** The neighbors that are coded after an entry, weighted by how strongly they correlate with it. */
 const SIMILAR: Stencil = [
   [1, 0, 8],
   [0, 1, 8],
@@ -13,16 +13,16 @@ const SIMILAR: Stencil = [
   [2, 1, 1],
   [-2, 1, 1],
 ];
-/** The same neighbors in three rings, each with a digit of its own in a context's number. */
+/** The same neighbors grouped into three rings by distance. Each ring's count is one digit of the context number. */
 const RINGS: Stencil = SIMILAR.map(([right, down]) => [right, down, [1, 4, 16][ringOf(right, down)]!]);
-/** One above the largest number that `RINGS` add up to: 2 + 2 * 4 + 6 * 16. */
+/** One more than the largest context number, which is 2 + 2 * 4 + 6 * 16. */
 export const RING_CONTEXTS = 107;
 
-/** What the survivors of a column tell of the entries behind them: weights of one unit change smoothly over a picture. */
+/** Summarizes each entry's already coded neighbors in a column. A unit's weights vary smoothly across an image. */
 export class NeighborContext {
-  /** Per row: how many survivors there are in each ring, as one number below `RING_CONTEXTS`. */
+  /** For each row, the counts of unpruned neighbors per ring, packed into a number below `RING_CONTEXTS`. */
   readonly rings: Int32Array;
-  /** Per row: the sum of the neighbors' values, with sign, weighed. */
+  /** For each row, the weighted sum of its neighbors' signed values. */
   readonly pull: Int32Array;
   readonly #grid: Grid;
 
@@ -32,7 +32,7 @@ export class NeighborContext {
     this.#grid = grid;
   }
 
-  /** @param value signed, and larger for what is farther from zero */
+  /** Records an unpruned entry. `value` is its signed distance from zero, in codebook steps. */
   add(row: number, value: number): void {
     this.#grid.spread(row, RINGS, 1, this.rings);
     this.#grid.spread(row, SIMILAR, value, this.pull);

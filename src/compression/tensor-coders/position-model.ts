@@ -5,7 +5,7 @@ import { Ratios } from '../../entropy-coding/ratios.ts';
 import type { Grid, Stencil } from './grid.ts';
 import { type NeighborContext, RING_CONTEXTS } from './neighbor-context.ts';
 
-/** Rows are as dense as those beside them: an entry counts for its neighbors' rows, too. */
+/** Neighboring pixels have similar densities, so an unpruned weight also counts toward its neighbors' rows. */
 const NEARBY: Stencil = [
   [0, -1, 128],
   [-1, 0, 128],
@@ -17,35 +17,38 @@ const NEARBY: Stencil = [
   [1, 1, 64],
 ];
 const OWN = 192;
-/** Every row begins with the density of the whole tensor, as if survivors of this weight were known: less than one. */
+/** The strength of the prior that starts each row at the tensor's overall density. It is worth less than one weight. */
 const PRIOR = 384;
-/** Columns after which all before weigh half, so that the sums of their weights stay in 31 bits. */
+/** Counts are halved after this many columns to keep them within 31 bits. */
 const MOST_COLUMNS = 2 ** 17;
-/** Degrees of the neighbors' pull that are told apart. */
+/** The number of buckets for the magnitude of `NeighborContext.weightedSum`. */
 const PULLS = 16;
 
 /**
- * Which entries of a tensor survive, column after column. The log-odds of each are mixed of four opinions: how dense
- * its row is (an input that matters does so for many units), and by how much survivors are more frequent than that in
- * this column (some units have many inputs), with as many neighbors, and where the neighbors pull as strongly.
+ * Predicts which weights are unpruned, column by column. It mixes four predictions:
+ *
+ * - the density of the row, since an important input matters to many units
+ * - the relative density of the column, since some units use many inputs
+ * - the number of unpruned neighbors
+ * - the magnitude of the neighbors' weighted sum
  */
 export class PositionModel {
   readonly #neighborContext: NeighborContext;
   readonly #grid: Grid;
-  /** Per row: weights of the survivors in it and beside it. */
+  /** For each row, the weighted count of unpruned entries in it and its neighbors. */
   readonly #taken: Int32Array;
-  /** Per row: weights of all entries of a column in it and beside it. */
+  /** For each row, the weighted count that one column would add if nothing were pruned. */
   readonly #reach: Int32Array;
-  /** Weight of the pruned entries that go with `PRIOR`. */
+  /** The prior count of pruned entries. `PRIOR` is the prior count of unpruned ones. */
   readonly #below: number;
   #columns = -1;
-  /** Of the current column alone. */
+  /** Observed versus expected unpruned entries in the current column. */
   readonly #column = new Ratios(1, CERTAIN / 2);
   readonly #rings = new Ratios(RING_CONTEXTS, CERTAIN / 2);
   readonly #pulls = new Ratios(PULLS, CERTAIN / 2);
   readonly #mixer = new Mixer([0, 0.9, 0.6, 0.7, 0.5], 9);
 
-  /** @param density probability, out of `CERTAIN`, that an entry survives */
+  /** @param density the probability that an entry is unpruned, scaled by `PROBABILITY_SCALE` */
   constructor(rows: number, grid: Grid, neighborContext: NeighborContext, density: number) {
     this.#neighborContext = neighborContext;
     this.#grid = grid;
@@ -62,7 +65,7 @@ export class PositionModel {
     for (let row = 0; row < this.#taken.length; row++) this.#taken[row]! >>= 1;
   }
 
-  /** Codes whether the entry of the current column in `row` survives; returns 1 if so. */
+  /** Codes whether the entry at `row` of the current column is unpruned, and returns 1 if it is. */
   code(coder: BitCoder, kept: number, row: number): number {
     const ring = this.#neighborContext.rings[row]!;
     const pull = Math.min(PULLS - 1, (3 * Math.abs(this.#neighborContext.pull[row]!)) >> 3);
@@ -89,7 +92,7 @@ export class PositionModel {
 
   #logOddsOf(row: number): number {
     const taken = this.#taken[row]!;
-    // Neighbors of this very column count already, so that more may be taken than there was.
+    // The count includes neighbors in the current column, so it can exceed the total for completed columns.
     const left = Math.max(0, this.#reach[row]! * this.#columns - taken);
     return logOf(taken + PRIOR) - logOf(left + this.#below);
   }

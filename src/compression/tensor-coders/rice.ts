@@ -3,7 +3,10 @@ import { LateGaps, readRice, writeRice } from '../../entropy-coding/rice.ts';
 import { readSurvivors, survivorsOf, writeSurvivors } from './survivors.ts';
 import type { TensorCoder } from './tensor-coder.ts';
 
-/** Gaps in Rice codes, places in Huffman codes: no table is needed, and where survivors lie in groups they take less than gaps in Huffman codes. */
+/**
+ * Rice-codes the gaps and Huffman-codes the codebook indices. The gaps need no table, and they take fewer bytes than
+ * Huffman-coded gaps if the unpruned weights form clusters.
+ */
 export const riceCoder: TensorCoder = {
   id: 1,
   name: 'rice',

@@ -6,21 +6,21 @@ import { Ratios } from '../../entropy-coding/ratios.ts';
 import { entriesOf } from './survivors.ts';
 import type { TensorCoder, TensorContext } from './tensor-coder.ts';
 
-/** How many entries survive. */
+/** Header values for whether none, some or all of the entries are unpruned. */
 const NONE = 0;
 const SOME = 1;
 const EVERY = 2;
 
-/** How large weights are where an entry lies, in degrees of a sixth of a nat. */
+/** The expected log magnitude of an entry is quantized into `BUCKETS` buckets, each one sixth of a nat wide. */
 const DEGREES = 8;
 const DEGREES_PER_NAT = 6;
-/** What one entry counts in the sums of its row and column, and how many usual ones these begin with. */
+/** The fixed-point count of one entry. Each row and column starts with a prior of eight average entries. */
 const ENTRY = 256;
 const PRIOR = 8 * ENTRY;
 
 /**
- * Units and their inputs differ in how large their weights are. So each entry is predicted from how often its value came where the
- * weights of row and column, as far as they are known, were as large.
+ * Arithmetic coding conditioned on scale. Rows and columns of a weight matrix differ in magnitude, so each entry is
+ * predicted from earlier entries whose row and column had a similar running magnitude.
  */
 export const scalesCoder: TensorCoder = {
   id: 5,
@@ -46,13 +46,13 @@ function survivalOf(codes: Uint8Array): number {
   return codes.some((code) => code > 0) ? SOME : NONE;
 }
 
-/** Codes all entries of `codes`, which a decoder overwrites. */
+/** Encodes `codes`, or decodes into it. */
 function codeEntries(coder: BitCoder, codes: Uint8Array, { shape, levels }: TensorContext, known: number): void {
   if (codes.length === 0) return;
   const survival = coder.codePlain(known, 2);
   if (survival === NONE) return;
-  if (survival > EVERY) throw invalidCode('has another share of survivors than none, some or all');
-  if (levels === 0) throw invalidCode('has survivors where there are no values');
+  if (survival > EVERY) throw invalidCode('has an invalid sparsity flag');
+  if (levels === 0) throw invalidCode('has unpruned weights but an empty codebook');
   const columns = shape.at(-1) ?? 1;
   const scales = new Scales(codes.length / columns, columns);
   const survivors = new AdaptiveBits(DEGREES);
@@ -67,11 +67,11 @@ function codeEntries(coder: BitCoder, codes: Uint8Array, { shape, levels }: Tens
   }
 }
 
-/** How large the entries of each row and column are, beside all of them. */
+/** Tracks the magnitude of each row and column relative to the whole tensor. */
 class Scales {
   readonly #rows: Ratios;
   readonly #columns: Ratios;
-  /** Of all entries so far, and how many these are; both begin with one. */
+  /** The sum of magnitudes and the number of entries seen so far. Both start at 1. */
   #sum = 1;
   #count = 1;
 
@@ -95,7 +95,7 @@ class Scales {
   }
 }
 
-/** Codes of survivors, bit after bit from the highest, as often as they came at each degree. */
+/** Codes an unpruned weight's code bit by bit, most significant first, with separate counts for each scale bucket. */
 class CodeTree {
   readonly #levels: number;
   readonly #bits: number;
@@ -110,7 +110,7 @@ class CodeTree {
   code(coder: BitCoder, code: number, degree: number): number {
     let node = 1;
     for (let bit = this.#bits - 1; bit >= 0; bit--) {
-      // The first code with a one here may be beyond the last.
+      // Skip the bit if a 1 would put the code past the end of the codebook.
       const isOpen = ((2 * node + 1) << bit) - (1 << this.#bits) < this.#levels;
       const context = (degree << this.#bits) + node;
       node = 2 * node + (isOpen ? this.#model.code(coder, ((code - 1) >>> bit) & 1, context) : 0);

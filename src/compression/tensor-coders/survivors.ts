@@ -3,11 +3,11 @@ import { HuffmanReader, HuffmanWriter } from '../../entropy-coding/huffman.ts';
 import { invalidCode } from '../../entropy-coding/invalid-code.ts';
 import type { TensorContext } from './tensor-coder.ts';
 
-/** A tensor's codes as a list of what is not pruned. */
+/** A sparse representation of a tensor: the list of its unpruned weights. */
 export interface Survivors {
-  /** Pruned entries between each survivor and the one before it, or the tensor's start. */
+  /** The number of pruned entries between each unpruned weight and the previous one, or the start of the tensor. */
   readonly gaps: Uint32Array;
-  /** Places of their values in the codebook, from 0 on. */
+  /** The zero-based codebook index of each unpruned weight. */
   readonly places: Uint8Array;
 }
 
@@ -26,12 +26,12 @@ export function survivorsOf(codes: Uint8Array): Survivors {
   return { gaps, places };
 }
 
-/** Bits that tell how many of `entries` there are. */
+/** Returns the number of bits needed to store a count of up to `entries`. */
 const countBits = (entries: number) => 32 - Math.clz32(entries);
 
 /**
- * The frame that the coders of gaps share: the count of survivors; their gaps, unless nothing is pruned; then their
- * places in canonical Huffman codes.
+ * Writes the layout shared by the Rice and Huffman coders: the number of unpruned weights, their gaps (omitted if
+ * nothing is pruned), and their Huffman-coded codebook indices.
  */
 export function writeSurvivors(
   writer: BitWriter,
@@ -52,9 +52,9 @@ export function writeSurvivors(
 }
 
 /**
- * The codes of what `writeSurvivors` wrote.
+ * Decodes the output of `writeSurvivors` into one code per entry.
  *
- * @param gapReader gives what reads a gap of `largest` at the most, and throws MESSAGE_INVALID beyond it
+ * @param gapReader returns a function that reads one gap and throws MESSAGE_INVALID if it exceeds `largest`
  */
 export function readSurvivors(
   reader: BitReader,
@@ -64,8 +64,8 @@ export function readSurvivors(
   const entries = entriesOf(context);
   const codes = new Uint8Array(entries);
   const count = reader.readLong(countBits(entries));
-  if (count > entries) throw invalidCode('has more survivors than entries');
-  if (count > 0 && context.levels < 1) throw invalidCode('has survivors where there are no values');
+  if (count > entries) throw invalidCode('has more unpruned weights than the tensor has entries');
+  if (count > 0 && context.levels < 1) throw invalidCode('has unpruned weights but an empty codebook');
   if (count === entries) {
     codes.fill(1);
   } else if (count > 0) {

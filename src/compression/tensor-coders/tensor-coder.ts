@@ -1,20 +1,20 @@
-/** What both ends of a coder know beforehand. */
+/** What the encoder and decoder both have in advance. */
 export interface TensorContext {
-  /** Entries are coded row after row; the last dimension is that of a layer's outputs. */
+  /** The shape of the row-major tensor. The last dimension is the layer's outputs. */
   readonly shape: readonly number[];
-  /** Values in the tensor's codebook: codes lie in [0, levels]. */
+  /** The codebook size. Codes range from 0 to `levels`. */
   readonly levels: number;
 }
 
 /**
- * A lossless way to write the codes of a tensor (see `CodedTensor`) in few bytes. The contract, tested over all coders:
- * `decode(encode(x))` equals x; any other bytes give codes within bounds or throw MESSAGE_INVALID, in bounded memory.
+ * Losslessly compresses the codes of a `CodedTensor`. Every coder is tested against this contract: `decode(encode(x))`
+ * equals x, and any other input either decodes to valid codes or throws MESSAGE_INVALID, using bounded memory.
  */
 export interface TensorCoder {
-  /** Its number in a container. */
+  /** Identifies the coder in a `.mur` file. */
   readonly id: number;
   readonly name: string;
-  /** Whether a tensor has what this one is made for; left out, every tensor has. */
+  /** Returns whether the coder is worth trying on this tensor. If omitted, it is always tried. */
   suits?(codes: Uint8Array, context: TensorContext): boolean;
   encode(codes: Uint8Array, context: TensorContext): Uint8Array;
   decode(bytes: Uint8Array, context: TensorContext): Uint8Array;

@@ -7,22 +7,22 @@ import { scalesCoder } from './scales.ts';
 import type { TensorCoder, TensorContext } from './tensor-coder.ts';
 import { windowsCoder } from './windows.ts';
 
-/** Those for any tensor. */
+/** The coders that work for any tensor. */
 const generalCoders: readonly TensorCoder[] = [riceCoder, huffmanCoder, contextCoder, scalesCoder];
 
-/** Every coder that a container may name. A number once given is never given to another coder. */
+/** All coders that a `.mur` file can use. Coder IDs are part of the file format and must never be reused. */
 export const tensorCoders: readonly TensorCoder[] = [...generalCoders, windowsCoder];
 
-/** By the name that `compression.coder` gives. */
+/** The selectable coders, keyed by their `compression.coder` name. */
 export const codersByName = new Map(generalCoders.map((coder) => [coder.name, coder]));
 
-/** The coders of that name: all of them where none is given. Throws CONFIG_INVALID where there is none. */
+/** Returns the named coder, or all coders if `name` is omitted. Throws CONFIG_INVALID if the name is unknown. */
 export function codersNamed(name?: string): readonly TensorCoder[] {
   if (name === undefined) return tensorCoders;
   return [registered(codersByName, name, 'compression.coder')];
 }
 
-/** The shortest code of a tensor's codes, and the coder that wrote it. */
+/** Encodes a tensor with every suitable coder, and returns the shortest payload and its coder. */
 export function shortestCode(
   codes: Uint8Array,
   context: TensorContext,
@@ -33,9 +33,9 @@ export function shortestCode(
   return written.reduce((one, other) => (other.payload.length < one.payload.length ? other : one));
 }
 
-/** The coder of a number in a container; throws MESSAGE_INVALID where there is none. */
+/** Returns the coder with the given ID. Throws MESSAGE_INVALID if the ID is unknown. */
 export function tensorCoder(id: number): TensorCoder {
   const coder = tensorCoders.find((each) => each.id === id);
-  if (coder === undefined) throw invalidCode('is of a coder not known here');
+  if (coder === undefined) throw invalidCode('uses an entropy coder unknown to this version');
   return coder;
 }

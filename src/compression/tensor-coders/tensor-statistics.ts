@@ -4,28 +4,31 @@ import { MAX_LEVELS } from '../model/coded-tensor.ts';
 import { sidesOf } from './grid.ts';
 import type { TensorContext } from './tensor-coder.ts';
 
-/** What a coder finds out about a tensor beforehand and tells in three bytes. */
+/** Statistics that the encoder computes in advance and stores in a header of up to three bytes. */
 export interface TensorStatistics {
-  /** How many entries survive: 0 for none, `ALL`, or a degree between them. */
+  /** The quantized density: 0 if all entries are pruned, `ALL` if none are, otherwise a value for `densityOf`. */
   readonly density: number;
-  /** Lines and columns of the picture that the rows are (see `Grid`); 0 where they have no order. */
+  /** The side length of the image that the rows form (see `Grid`), or 0 if they have no spatial structure. */
   readonly side: number;
-  /** Values of the codebook below zero. */
+  /** The number of negative codebook values. */
   readonly negatives: number;
 }
 
 export const ALL = 255;
 
-/** The probability, out of `CERTAIN`, that an entry survives; `degree` lies between 0 and `ALL`. */
+/** Converts a quantized density between 0 and `ALL` to a probability scaled by `PROBABILITY_SCALE`. */
 export function densityOf(degree: number): number {
-  // From 2^-16 to 1 - 2^-16, each step 9 % in the odds.
+  // The probabilities range from 2^-16 to 1 - 2^-16, and each step changes the odds by 9%.
   return probabilityOf(22 * (degree - 128));
 }
 
-/** A correlation of fewer standard deviations may be chance: one of some dozens is the highest. */
+/**
+ * The minimum significance of a correlation, in standard deviations. It is high because dozens of candidates are
+ * tested.
+ */
 const LEAST_DEVIATIONS = 4;
 
-/** Surveys the codes of a tensor. */
+/** Computes the header statistics of a tensor. */
 export function survey(codes: Uint8Array, { shape, levels }: TensorContext): TensorStatistics {
   const counts = countsOf(codes);
   const survivors = codes.length - counts[0]!;
@@ -40,7 +43,7 @@ export function survey(codes: Uint8Array, { shape, levels }: TensorContext): Ten
   return { density, side: best.side, negatives: best.negatives };
 }
 
-/** Where zero most likely is, by the counts alone: the values on both sides of it are the most frequent. */
+/** Estimates where zero lies in the codebook, as the point between the most frequent pair of adjacent codes. */
 function betweenPeaks(counts: Uint32Array, levels: number): number {
   let best = levels >> 1;
   for (let cut = 1; cut < levels; cut++) {
@@ -56,11 +59,12 @@ function degreeOf(share: number): number {
 }
 
 /**
- * Where to cut the codebook in two so that neighbors in a picture of this side lie most often on the same side of the
- * cut, and how many standard deviations that is above chance. Weights change smoothly, so the cut is at zero.
+ * Finds the codebook split at which neighboring pixels, in an image of this size, most often fall on the same side.
+ * Also returns how many standard deviations above chance that agreement is. Weights vary smoothly across an image, so
+ * the split estimates where zero lies.
  */
 function likeness(codes: Uint8Array, columns: number, side: number, levels: number) {
-  // Pairs of neighbors by the lower and by the higher of their codes.
+  // Histograms of the lower and the higher code of each pair of neighbors.
   const lower = new Uint32Array(MAX_LEVELS + 1);
   const higher = new Uint32Array(MAX_LEVELS + 1);
   let pairs = 0;
@@ -85,7 +89,7 @@ function likeness(codes: Uint8Array, columns: number, side: number, levels: numb
     both += higher[cut]!;
     either += lower[cut]!;
     const below = (both + either) / (2 * pairs);
-    // Of two independent neighbors; what is beyond that is twice their covariance.
+    // Subtract the agreement expected of independent neighbors. The excess is twice their covariance.
     const excess = both + pairs - either - pairs * (below * below + (1 - below) * (1 - below));
     const deviations = excess / (2 * below * (1 - below) * Math.sqrt(pairs));
     if (deviations > best.deviations) best = { negatives: cut, deviations };

@@ -5,19 +5,18 @@ import type { BitCoder } from '../../entropy-coding/range-coder.ts';
 import { Ratios } from '../../entropy-coding/ratios.ts';
 import type { NeighborContext } from './neighbor-context.ts';
 
-/** What one bit counts in the sums of its contexts, so that priors may be parts of it. */
+/** The fixed-point count of one observed bit, which allows fractional priors. */
 const BIT = 1024;
-/** Degrees of pull to either side that are told apart. */
+/** The number of buckets for each sign of `NeighborContext.weightedSum`. */
 const PULLS = 16;
-/** Steps away from zero that are coded one by one: few values lie farther, and the longest way takes bounded time. */
+/** Distances from zero are coded in unary up to this limit, which bounds the time per value. Few values are larger. */
 const STEPS = 16;
 const FAR_BITS = 8;
 const DEGREES = 8;
 
 /**
- * Which value of the codebook a survivor has: first on which side of zero, then step by step how far from it.
- * Neighbors in a picture pull to their own side, the more the larger they are, and units differ in how large their
- * weights are.
+ * Predicts the codebook index of an unpruned weight: first its sign, then its distance from zero in unary. It exploits
+ * two patterns: a weight tends to share the sign of large neighboring weights, and output units differ in scale.
  */
 export class ValueModel {
   readonly #neighborContext: NeighborContext;
@@ -31,10 +30,10 @@ export class ValueModel {
   readonly #stepsOfUnit = new Ratios(DEGREES * STEPS, 5 * BIT);
   readonly #step = new Mixer([0.1, 0.5, 0.4, 0.4], 5, STEPS);
   readonly #far = new AdaptiveBits(2 ** FAR_BITS);
-  /** How far from zero the last values of the column lay: a sliding mean, in sixteenths of a step. */
+  /** A moving average of the distance from zero in the current column, in sixteenths of a codebook step. */
   #lately = 0;
 
-  /** @param negatives values of the codebook below zero */
+  /** @param negatives the number of negative codebook values */
   constructor(neighborContext: NeighborContext, levels: number, negatives: number) {
     this.#neighborContext = neighborContext;
     this.#levels = levels;
@@ -45,7 +44,9 @@ export class ValueModel {
     this.#lately = 0;
   }
 
-  /** Codes the `code` (1 to `levels`) of a survivor in `row` of the current column, and returns it. */
+  /**
+   * Encodes or decodes the code (1 to `levels`) of the unpruned weight at `row` of the current column, and returns it.
+   */
   code(coder: BitCoder, code: number, row: number): number {
     const pull = this.#neighborContext.pull[row]!;
     const positive = this.#codeSide(coder, code > this.#negatives ? 1 : 0, pull);
@@ -63,7 +64,7 @@ export class ValueModel {
     return positive === 1 ? this.#negatives + 1 + taken : this.#negatives - taken;
   }
 
-  /** A code as a number that grows with the distance from zero, for `NeighborContext`. */
+  /** Converts a code to its signed distance from zero, for `NeighborContext`. */
   valueOf(code: number): number {
     return code > this.#negatives ? code - this.#negatives : code - this.#negatives - 1;
   }
@@ -80,7 +81,7 @@ export class ValueModel {
     return coded;
   }
 
-  /** Codes whether a value lies farther from zero than `step` steps. */
+  /** Codes whether the value is more than `step` steps from zero. */
   #codeStep(coder: BitCoder, farther: number, step: number, side: number, degree: number, size: number): number {
     const { opinions } = this.#step;
     opinions[0] = this.#steps.log(step);
@@ -88,7 +89,8 @@ export class ValueModel {
     opinions[2] = this.#stepsOfUnit.log(DEGREES * step + size);
     opinions[3] = this.#stepsOfSide.log(2 * step + side);
     const coded = this.#step.code(coder, farther, step);
-    const [ones, zeros] = [BIT * coded, BIT * (1 - coded)];
+    const ones = BIT * coded;
+    const zeros = BIT * (1 - coded);
     this.#steps.add(step, ones, zeros);
     this.#stepsPulled.add(DEGREES * step + degree, ones, zeros);
     this.#stepsOfUnit.add(DEGREES * step + size, ones, zeros);

@@ -6,12 +6,13 @@ import { entriesOf } from './survivors.ts';
 import type { TensorCoder, TensorContext } from './tensor-coder.ts';
 import { survey } from './tensor-statistics.ts';
 
-/** Where windows come so often each, on average, their places are worth a look. */
+/** This coder is tried only if each distinct window occurs at least this many times on average. */
 const LEAST_TIMES = 2;
 
 /**
- * For convolutions whose windows, from one channel to one filter, are few different ones: these once, then which of them each is (Son et al.,
- * Clustering Convolutional Kernels, ECCV 2018, section 3).
+ * Dictionary coding for convolutions with few distinct windows (the 2D kernel from one channel to one filter). Stores
+ * each distinct window once, then an index for each occurrence (Son et al., Clustering Convolutional Kernels, ECCV
+ * 2018, section 3).
  */
 export const windowsCoder: TensorCoder = {
   id: 4,
@@ -46,19 +47,20 @@ export const windowsCoder: TensorCoder = {
     if (codes.length > 0) {
       const places = new Uint32Array(codes.length / rows);
       const count = codeCount(decoder, 0);
-      if (count > places.length) throw invalidCode('has more windows than there are');
+      if (count > places.length) throw invalidCode('has more dictionary windows than the tensor has windows');
       const windows = new Uint8Array(rows * count);
       codeTensor(decoder, windows, dictionaryOf(context, count), { density: 0, side: 0, negatives: 0 });
       codePlaces(decoder, places, count);
-      for (let row = 0, at = 0; row < rows; row++)
+      for (let row = 0, at = 0; row < rows; row++) {
         for (const place of places) codes[at++] = windows[row * count + place]!;
+      }
     }
     decoder.finish();
     return codes;
   },
 };
 
-/** Entries of a window; those of a tensor that is none of a convolution stand alone. */
+/** Returns the number of entries in a window, which is 1 if the tensor is not a convolution kernel. */
 function rowsOf({ shape }: TensorContext): number {
   return shape.slice(0, -2).reduce((product, side) => product * side, 1);
 }
@@ -67,7 +69,7 @@ function dictionaryOf({ shape, levels }: TensorContext, count: number): TensorCo
   return { shape: [...shape.slice(0, -2), count], levels };
 }
 
-/** How many different ones there are, and the place of each window among them, in the order in which they come first. */
+/** Numbers the distinct windows in order of first appearance. Returns their count and each window's number. */
 function differentWindows(codes: Uint8Array, context: TensorContext): { count: number; places: Uint32Array } {
   const columns = codes.length / rowsOf(context);
   const known = new Map<string, number>();
@@ -81,7 +83,7 @@ function differentWindows(codes: Uint8Array, context: TensorContext): { count: n
   return { count: known.size, places };
 }
 
-/** How many bits its highest place has, then that place. */
+/** Codes the dictionary size as the bit length of `count - 1`, followed by those bits. */
 function codeCount(coder: BitCoder, count: number): number {
   const bits = coder.codePlain(bitsFor(count), 5);
   let last = 0;
@@ -91,13 +93,13 @@ function codeCount(coder: BitCoder, count: number): number {
 
 const bitsFor = (count: number) => 32 - Math.clz32(Math.max(0, count - 1));
 
-/** Overwrites `places` where it decodes. */
+/** Encodes the dictionary indices in `places`, or decodes into it. */
 function codePlaces(coder: BitCoder, places: Uint32Array, count: number): void {
   const bits = bitsFor(count);
   const model = new AdaptiveBits(2 ** bits);
   for (let i = 0; i < places.length; i++) {
     const place = model.codeTree(coder, places[i]!, bits, 0);
-    if (place >= count) throw invalidCode('names a window that there is not');
+    if (place >= count) throw invalidCode('has a window index outside its dictionary');
     places[i] = place;
   }
 }

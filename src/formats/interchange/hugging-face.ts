@@ -9,7 +9,7 @@ const MAX_JSON_BYTES = 2 ** 23;
 const MAX_FOLDER_ENTRIES = 1000;
 
 const CONFIG_FILES = ['config.json', 'adapter_config.json', 'model_index.json'];
-/** What Transformers, timm, PEFT and Diffusers name their files, apart from safetensors. */
+/** Other file names used by Transformers, timm, PEFT and Diffusers, apart from safetensors files. */
 const OTHER_FILES =
   /^(pytorch_model.*\.bin|adapter_model\.bin|tf_model\.h5|flax_model\.msgpack|.*\.index\.json|(generation_|tokenizer_)?config\.json|tokenizer\.json)$/;
 /** Causal masks and position indices, which older checkpoints store beside the parameters. */
@@ -24,9 +24,9 @@ const headerSchema = z
 type Header = z.output<typeof headerSchema>;
 
 /**
- * Throws CONFIG_INVALID if `path` is the folder of a Hugging Face model or one of its files. Only configs and headers are read.
+ * Throws CONFIG_INVALID if `path` is a Hugging Face model folder or a file in one. Reads only configs and headers.
  *
- * @param field the scenario's field that names the path
+ * @param field the scenario field that contains the path
  */
 export async function refuseHuggingFaceModel(disk: Disk, path: string, field: 'model' | 'start'): Promise<void> {
   const found = await findModel(disk, path);
@@ -36,7 +36,7 @@ export async function refuseHuggingFaceModel(disk: Disk, path: string, field: 'm
   const kind = architecture === null ? '' : ` (${architecture})`;
   const size =
     parameters > MAX_PARAMETERS
-      ? `, and it is too large: ${millions(parameters)} parameters, where the limit is ${millions(MAX_PARAMETERS)}`
+      ? `, and it is too large: ${millions(parameters)} parameters, but the limit is ${millions(MAX_PARAMETERS)}`
       : '';
   const sources =
     field === 'start' ? 'start from random weights, a .mur file' : 'use a built-in model, one defined in the scenario';
@@ -44,7 +44,7 @@ export async function refuseHuggingFaceModel(disk: Disk, path: string, field: 'm
     code: 'CONFIG_INVALID',
     field,
     problem: `${path} is a Hugging Face model${kind}; Murmuration does not read such models${size}`,
-    hint: `${sources} or the model.json of TensorFlow.js`,
+    hint: `${sources} or a TensorFlow.js model.json`,
   });
 }
 
@@ -92,7 +92,7 @@ function parametersIn({ __metadata__: _, ...tensors }: Header): number {
     .reduce((sum, [, { shape }]) => sum + shape.reduce((product, side) => product * side, 1), 0);
 }
 
-// What cannot be read is not recognized here. The reader of the format then explains what is wrong with it.
+// The helpers below return null for unreadable files, so that the format's own reader can report the error.
 
 async function namesIn(disk: Disk, folder: string): Promise<string[] | null> {
   const entries = await disk.list(folder, MAX_FOLDER_ENTRIES).catch(() => null);

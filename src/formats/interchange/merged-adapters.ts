@@ -1,7 +1,7 @@
 import type { GraphLayer } from '../../models/layer-graph.ts';
 import { graphOf, modelSpecOf, specifyGraph, type Topology } from '../../models/model-spec.ts';
 
-/** A network in which low-rank adapters are part of the kernels that they were learned beside: others have no such layer. */
+/** Merges LoRA adapters into their base weights, so that other frameworks can load the model as plain layers. */
 export function mergedAdapters(
   topology: Topology,
   parameters: Float32Array,
@@ -18,10 +18,8 @@ export function mergedAdapters(
   const all = new Float32Array(merged.layout.size);
   for (const { name, shape, offset } of merged.layout.tensors) {
     all.set(valuesOf(name)!, offset);
-    const [down, up] = [
-      valuesOf(name.replace(/kernel$/, 'lora_kernel_a')),
-      valuesOf(name.replace(/kernel$/, 'lora_kernel_b')),
-    ];
+    const down = valuesOf(name.replace(/kernel$/, 'lora_kernel_a'));
+    const up = valuesOf(name.replace(/kernel$/, 'lora_kernel_b'));
     if (down === undefined || up === undefined || !name.endsWith('/kernel')) continue;
     const [inputs, units] = shape as [number, number];
     const rank = down.length / inputs;

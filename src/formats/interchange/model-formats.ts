@@ -2,20 +2,22 @@ import type { Layout } from '../../models/layout.ts';
 import { MAGIC } from '../mur/format.ts';
 import { namesOf } from './read-safetensors.ts';
 
-/** How much of a file `modelFormatOf` wants to see. */
+/** The number of leading bytes that `modelFormatOf` needs. */
 export const HEAD_BYTES = 128;
 
-/** What can be read here. */
+/** The formats that Murmuration can read. */
 type ReadableFormat = 'mur' | 'layers-model' | 'safetensors';
 
-/** A model that must be converted first. */
+/** Describes a model file that must be converted before use. */
 interface ForeignFormat {
-  /** "is a Keras model" */
+  /** For example, "is a Keras model". */
   readonly problem: string;
   readonly hint: string;
 }
 
-/** A format of others: what it is called, by which name or first bytes (in Latin-1) it is known, and what to do with it. */
+/**
+ * An unsupported format: its name, its file extensions, a test of its first bytes (as Latin-1), and how to convert it.
+ */
 interface Known {
   readonly what: string;
   readonly named: RegExp;
@@ -37,9 +39,9 @@ const known: readonly Known[] = [
     hint: (path) => conversion(path, 'keras_keras'),
   },
   {
-    what: 'a PyTorch model or another pickle of Python',
+    what: 'a PyTorch model or another Python pickle',
     named: /\.(pt|pth|ckpt|pkl)$/i,
-    // Archives of today, and what was written before them.
+    // Matches both the current zip format and the legacy raw pickle.
     begins: (head) => /^[^/]+\/(data\.pkl|\.)/.test(firstInZip(head)) || /^\x80[^ -\xff]/.test(head),
     hint: rewriting,
   },
@@ -62,31 +64,31 @@ const known: readonly Known[] = [
     hint: rewriting,
   },
   {
-    what: 'a file of NumPy',
+    what: 'a NumPy file',
     named: /\.np[yz]$/i,
     begins: (head) => head.startsWith('\x93NUMPY') || /^[^/]+\.npy/.test(firstInZip(head)),
     hint: rewriting,
   },
   {
-    what: 'weights without their model',
+    what: 'a weights file without a model definition',
     named: /\.bin$/i,
     begins: () => false,
-    hint: () => 'name the model.json that lies beside them',
+    hint: () => 'pass the model.json in the same folder instead',
   },
 ];
 
 /**
- * What a model's file is by its content, and by its name where the content says nothing.
+ * Detects the format of a model file from its contents, falling back to its extension.
  *
- * @param head its first `HEAD_BYTES`
- * @param wanted the model that its weights are for
+ * @param head the first `HEAD_BYTES` of the file
+ * @param wanted the layout of the model being trained, used in conversion hints
  */
 export function modelFormatOf(path: string, head: Uint8Array, wanted: Layout): ReadableFormat | ForeignFormat {
   const text = Buffer.from(head).toString('latin1');
   if (MAGIC.every((byte, at) => head[at] === byte)) return 'mur';
-  // The header's length in eight bytes, of which a sane one uses four.
+  // Safetensors starts with an 8-byte header length, whose upper four bytes are zero in practice.
   if (text.slice(4, 9) === '\0\0\0\0{') return 'safetensors';
-  // After the mark of an encoding, and in one of 16 bits.
+  // Match JSON with or without a byte order mark, in UTF-8 or UTF-16.
   if (/^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)?\s*\{/.test(text.replaceAll('\0', ''))) return 'layers-model';
   const format = known.find(({ begins }) => begins(text)) ?? known.find(({ named }) => named.test(path));
   if (format) return { problem: `is ${format.what}`, hint: format.hint(path, wanted) };
@@ -94,23 +96,23 @@ export function modelFormatOf(path: string, head: Uint8Array, wanted: Layout): R
   return /\.safetensors$/i.test(path) ? 'safetensors' : 'mur';
 }
 
-/** The name of the first file in a zip archive; nothing for any other file. */
+/** Returns text that starts with the first file name in a zip archive, or '' if the file is not a zip archive. */
 function firstInZip(head: string): string {
   return head.startsWith('PK\x03\x04') ? head.slice(30) : '';
 }
 
-/** The command that makes a `model.json` of a Keras model. */
+/** Returns a hint with the command that converts a Keras model to a `model.json`. */
 export function conversion(path: string, inputFormat: 'keras' | 'keras_keras' | 'keras_saved_model'): string {
   const folder = `${path.replace(/\.\w+$/, '')}-tfjs`;
   const flags = `--input_format=${inputFormat} --output_format=tfjs_layers_model`;
   return `run tensorflowjs_converter ${flags} ${quoted(path)} ${quoted(folder)} and start from ${folder}/model.json`;
 }
 
-/** As a shell takes it for one word. */
+/** Quotes a shell argument if needed. */
 function quoted(text: string): string {
   return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
 function rewriting(_path: string, { tensors }: Layout): string {
-  return `save its weights in the safetensors format, named and laid out as ${namesOf(tensors)}`;
+  return `save the weights as safetensors, with these names and shapes: ${namesOf(tensors)}`;
 }

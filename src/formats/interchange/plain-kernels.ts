@@ -1,7 +1,7 @@
 import { isMadeKernel, wholeKernel, withPlainKernel } from '../../models/layers/reparameterized-weights.ts';
 import { graphOf, modelSpecOf, specifyGraph, type Topology } from '../../models/model-spec.ts';
 
-/** A network whose kernels are what they are made of, multiplied out: others do not know how. */
+/** Replaces reparameterized weights (such as weight norm) with the plain weights they compute, for export. */
 export function plainKernels(
   topology: Topology,
   parameters: Float32Array,

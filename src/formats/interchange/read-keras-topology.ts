@@ -2,17 +2,17 @@ import * as z from 'zod';
 import { type GraphLayer, withoutLayers } from '../../models/layer-graph.ts';
 import { graphOf } from '../../models/model-spec.ts';
 
-/** A model as Keras 2, Keras 3 or TensorFlow.js has written it down. */
+/** A model architecture saved by Keras 2, Keras 3 or TensorFlow.js. */
 export interface KerasTopology {
-  /** In the form that `specifyGraph` takes. */
+  /** The layers, converted for `specifyGraph`. */
   readonly graph: readonly GraphLayer[];
-  /** All layers behind the input, as the model has them. */
+  /** The layers after the input layer, with their original names and configs. */
   readonly layers: readonly GraphLayer[];
-  /** What acted on its training and is no part of it any more, in words. */
+  /** Training-only features that the import dropped, such as "dropout" or "noise". */
   readonly trainedWith: readonly string[];
 }
 
-/** Layers that pass on what they get, but in training, and that are none of ours. */
+/** Unsupported layers that can be dropped because they do nothing at inference time. */
 const trainingOnly: ReadonlyMap<string, string> = new Map([
   ['SpatialDropout2D', 'dropout'],
   ['AlphaDropout', 'dropout'],
@@ -23,11 +23,11 @@ const trainingOnly: ReadonlyMap<string, string> = new Map([
 
 const record = z.record(z.string(), z.unknown());
 const layerSchema = z.looseObject({ class_name: z.string(), config: record });
-/** A tensor as Keras 3 names it, as a wire of Keras 2. */
+/** Converts a Keras 3 tensor reference to the Keras 2 form. */
 const tensorSchema = z
   .object({ config: z.object({ keras_history: z.tuple([z.string(), z.number(), z.number()]) }) })
   .transform(({ config }) => [...config.keras_history, {}]);
-/** One use of a layer: Keras 3 writes down the call, Keras 2 the wires alone. */
+/** One call of a layer. Keras 3 records the call's arguments, and Keras 2 records only the input tensors. */
 const useSchema = z.union([
   z.object({ args: z.array(z.unknown()), kwargs: record }).transform(({ args, kwargs }) =>
     [...args, ...Object.values(kwargs)].flat().flatMap((given) => {
@@ -40,20 +40,19 @@ const useSchema = z.union([
 const wiredSchema = layerSchema.extend({ inbound_nodes: z.array(useSchema).optional() });
 const configSchema = z.looseObject({
   layers: z.array(wiredSchema),
-  // Keras 3 does not wrap a single one.
+  // Keras 3 does not wrap a single output in a list.
   output_layers: z.union([z.tuple([z.string()], z.unknown()).transform((wire) => [wire]), z.unknown()]).optional(),
 });
 const modelSchema = z.object({
   class_name: z.string(),
-  // Early versions of Keras give a chain's layers and nothing else.
+  // Early versions of Keras store a Sequential model as a bare list of layers.
   config: z.union([z.array(z.unknown()).transform((layers) => ({ layers })), z.unknown()]).pipe(configSchema),
 });
 
 /**
- * Reads what `modelTopology` holds in a `model.json`. Initializers do not matter where weights are given, nor do regularizers, data
- * types and the size of batches.
+ * Parses the `modelTopology` of a `model.json`. Initializers, regularizers, dtypes and the batch size are ignored.
  *
- * @throws ZodError where it is no model, CONFIG_INVALID where its layers form no graph
+ * @throws ZodError if the value is not a model, or CONFIG_INVALID if its layers do not form a valid graph
  */
 export function readKerasTopology(modelTopology: unknown): KerasTopology {
   const { model_config = modelTopology } = record.parse(modelTopology);
@@ -64,7 +63,7 @@ export function readKerasTopology(modelTopology: unknown): KerasTopology {
   const first = graph[0]!;
   const batchShape = first.config['batch_shape'] ?? first.config['batch_input_shape'] ?? config['build_input_shape'];
   const shape = Array.isArray(batchShape) ? [null, ...batchShape.slice(1)] : batchShape;
-  // Without it, what stands first tells what is wrong.
+  // If the shape is missing, leave it unset so that validation of the first layer reports the error.
   const placed = { ...first, config: { ...first.config, ...(shape !== undefined && { batch_input_shape: shape }) } };
   const hasInput = first.className === 'InputLayer';
   const layers = hasInput ? graph.slice(1) : graph;
@@ -83,7 +82,7 @@ function isRegularizer(key: string): boolean {
   return key.endsWith('_regularizer');
 }
 
-/** The layer as TensorFlow.js names it and its settings. */
+/** Converts a layer's class name and config to their TensorFlow.js equivalents. */
 function inTensorFlowJs({ className, config, inputs }: GraphLayer): GraphLayer {
   const settings = Object.fromEntries(Object.entries(config).filter(([key]) => !isRegularizer(key)));
   const { negative_slope: slope, max_value, threshold } = settings;

@@ -7,32 +7,33 @@ import { isFailure, MurmurError } from '../../support/errors.ts';
 import { type KerasTopology, readKerasTopology } from './read-keras-topology.ts';
 import { Weights, weightsManifestSchema } from './read-weights.ts';
 
-/** A model of a thousand layers takes less than 1 MB, and the largest tokenizer that may stand beside it 64 MB. */
+/** A 1,000-layer topology takes under 1 MB, but the file may also embed a tokenizer of up to 64 MB. */
 const MAX_JSON_BYTES = 2 ** 26;
-/** Of all files together. */
+/** The limit on the combined size of all weight files. */
 const MAX_WEIGHT_BYTES = 4 * MAX_PARAMETERS;
 
-/** A model and its weights, as a file of another program has them. */
+/** A model imported from another framework's format. */
 export interface ForeignModel {
   readonly topology: Topology;
-  /** One per tensor of the model's layout, in its order. */
+  /** The model's tensors, in layout order. */
   readonly tensors: readonly Float32Array[];
-  /** What its reader should know, a sentence each. */
+  /** Notes to show the user. Each is a sentence without its subject, the model file. */
   readonly remarks: readonly string[];
 }
 
 const weightsSchema = z.looseObject({ weightsManifest: weightsManifestSchema });
 
 /**
- * Reads what `LayersModel.save` of TensorFlow.js or the converter from Keras wrote: a `model.json`, its weights beside it.
+ * Reads a `model.json` and its weight files, as written by TensorFlow.js `LayersModel.save` or the Keras converter.
  *
- * @throws FILE_INVALID, also for a model that cannot be trained here
+ * @throws FILE_INVALID if the files are malformed or the model is not supported
  */
 export function readLayersModel(disk: Disk, path: string): Promise<ForeignModel> {
   return explained(path, async () => {
     const { json, keras, spec } = await readLayers(disk, path);
-    if (!('weightsManifest' in json))
-      throw invalid(path, 'names no weights', 'save the whole model, not its layers alone');
+    if (!('weightsManifest' in json)) {
+      throw invalid(path, 'lists no weights', 'save the whole model, not only its architecture');
+    }
     const { weightsManifest } = weightsSchema.parse(json);
     const bytes = await readFiles(
       disk,
@@ -49,15 +50,15 @@ export function readLayersModel(disk: Disk, path: string): Promise<ForeignModel>
       remarks:
         keras.trainedWith.length === 0
           ? []
-          : [`was trained with ${keras.trainedWith.join(' and ')}, and goes on without`],
+          : [`was trained with ${keras.trainedWith.join(' and ')}, which this run will not apply`],
     };
   });
 }
 
 /**
- * Reads the layers alone: of a `model.json`, or of what `to_json` of Keras and `toJSON` of TensorFlow.js give.
+ * Reads only the architecture, from a `model.json` or the output of Keras `to_json` or TensorFlow.js `toJSON`.
  *
- * @throws FILE_INVALID, also for a model that cannot be trained here
+ * @throws FILE_INVALID if the file is malformed or the model is not supported
  */
 export function readTopology(disk: Disk, path: string): Promise<Topology> {
   return explained(path, async () => (await readLayers(disk, path)).spec.topology);
@@ -65,7 +66,7 @@ export function readTopology(disk: Disk, path: string): Promise<Topology> {
 
 async function readLayers(disk: Disk, path: string) {
   const parsed = JSON.parse(decodeText(await readFile(disk, path, MAX_JSON_BYTES)) ?? '');
-  // `toJSON` gives a text, which is then often written as one once more.
+  // `toJSON` returns a string, which users often JSON-encode a second time.
   const json = typeof parsed === 'string' ? JSON.parse(parsed) : parsed;
   if (json?.format === 'graph-model' || json?.modelTopology?.node) throw graphModel(path);
   const modelTopology = json?.modelTopology ?? (json?.class_name ? json : null);
@@ -74,7 +75,7 @@ async function readLayers(disk: Disk, path: string) {
   return { json, keras, spec: specifyGraph(keras.graph) };
 }
 
-/** What `read` gives, or why this file is not read. */
+/** Runs `read` and converts any error to FILE_INVALID. */
 async function explained<T>(path: string, read: () => Promise<T>): Promise<T> {
   try {
     return await read();
@@ -89,11 +90,11 @@ async function explained<T>(path: string, read: () => Promise<T>): Promise<T> {
 }
 
 async function readFile(disk: Disk, file: string, maxBytes: number): Promise<Uint8Array> {
-  // The disk speaks of data sets.
+  // Replace the disk's error, which is worded for data sets.
   const content = await disk.read(file, maxBytes).catch((error: unknown) => {
-    throw isFailure(error) ? invalid(file, `cannot be read, or has more than ${maxBytes} bytes`) : error;
+    throw isFailure(error) ? invalid(file, `is unreadable or larger than ${maxBytes} bytes`) : error;
   });
-  if (content === null) throw invalid(file, 'is not there');
+  if (content === null) throw invalid(file, 'does not exist');
   return content;
 }
 
@@ -101,8 +102,10 @@ async function readFiles(disk: Disk, folder: string, paths: readonly string[]): 
   const files: Uint8Array[] = [];
   let left = MAX_WEIGHT_BYTES;
   for (const name of paths) {
-    // A model from elsewhere must not make weights of whatever lies on this machine.
-    if (isAbsolute(name) || normalize(name).startsWith('..')) throw invalid(name, 'does not lie beside the model.json');
+    // An untrusted model must not be able to load arbitrary local files as weights.
+    if (isAbsolute(name) || normalize(name).startsWith('..')) {
+      throw invalid(name, 'is outside the folder that contains model.json');
+    }
     const file = await readFile(disk, join(folder, name), left);
     left -= file.length;
     files.push(file);
@@ -110,7 +113,7 @@ async function readFiles(disk: Disk, folder: string, paths: readonly string[]): 
   return Buffer.concat(files);
 }
 
-/** The weights in the order of the model's layout. */
+/** Reads the weights in layout order and checks their shapes. */
 async function tensorsOf(spec: ModelSpec, keras: KerasTopology, weights: Weights): Promise<Float32Array[]> {
   const names = spec.nodes.map(({ name }) => name);
   const slots = spec.layout.tensors;
@@ -120,16 +123,18 @@ async function tensorsOf(spec: ModelSpec, keras: KerasTopology, weights: Weights
     const number = index - slots.findIndex((slot) => slot.name.startsWith(`${layer}/`));
     const stored = storedName(keras, names.indexOf(layer), { variable, number }, weights.names);
     const found = weights.shapeOf(stored);
-    if (found.join() !== shape.join())
-      throw new Error(`${stored} has the shape [${found}], and [${shape}] is the layer's`);
+    if (found.join() !== shape.join()) {
+      throw new Error(`${stored} has shape [${found}], but the layer expects [${shape}]`);
+    }
     tensors.push(await weights.read(stored));
   }
   return tensors;
 }
 
 /**
- * What the file calls a variable of the layer at `index`: `dense_5/kernel`, with the model's name before it or not. From a `.keras` file it is
- * `layers/dense_1/vars/0`, where layers have their class' name and count from there, whatever they are called.
+ * Finds the stored name of a variable of the layer at `index`. This is usually `dense_5/kernel`, optionally prefixed
+ * with the model name. Models converted from `.keras` files use `layers/dense_1/vars/0`, which numbers layers by class
+ * and ignores their names.
  */
 function storedName(
   { layers }: KerasTopology,
@@ -145,28 +150,28 @@ function storedName(
     : `${config['name']}/${variable}`;
   const found = names.filter((name) => name === wanted || name.endsWith(`/${wanted}`));
   if (found.length === 1) return found[0]!;
-  throw new Error(found.length === 0 ? `there are no weights ${wanted}` : `several weights are called ${wanted}`);
+  throw new Error(found.length === 0 ? `the tensor ${wanted} is missing` : `several tensors are named ${wanted}`);
 }
 
 function problemOf(error: unknown): string {
   if (!(error instanceof z.ZodError)) return String(error instanceof Error ? error.message : error).split('\n')[0]!;
   const [issue] = error.issues;
-  return `${issue!.path.join('.') || 'the whole'}: ${issue!.message}`;
+  return `${issue!.path.join('.') || 'top level'}: ${issue!.message}`;
 }
 
 function graphModel(path: string): MurmurError {
-  const hint = 'convert the Keras model that it was made of, with --output_format=tfjs_layers_model';
-  return invalid(path, 'is a graph model, which can only predict', hint);
+  const hint = 'convert the original Keras model with --output_format=tfjs_layers_model';
+  return invalid(path, 'is a graph model, which cannot be trained', hint);
 }
 
 function withoutTopology(path: string): MurmurError {
-  return invalid(path, 'names no layers', 'save the whole model, not its weights alone, and convert that');
+  return invalid(path, 'lists no layers', 'save the whole model, not only its weights, and convert it again');
 }
 
 function invalid(
   file: string,
   problem: string,
-  hint = 'name a model.json of TensorFlow.js, with its weights beside it',
+  hint = 'pass a TensorFlow.js model.json with its weight files in the same folder',
 ) {
   return new MurmurError({ code: 'FILE_INVALID', file, field: 'model', problem, hint });
 }

@@ -13,18 +13,18 @@ const specSchema = z.object({
     ])
     .optional(),
 });
-/** The list of weights in a `model.json`: where their files are, and how they lie in them. */
+/** The `weightsManifest` of a `model.json`: the weight files and the tensors that they contain. */
 export const weightsManifestSchema = z.array(z.object({ paths: z.array(z.string()), weights: z.array(specSchema) }));
 
 type WeightSpec = z.infer<typeof specSchema>;
 
 const BYTES = { float32: 4, int32: 4, bool: 1, uint8: 1, uint16: 2, float16: 2 };
 
-/** Weights by name, each decoded when it is wanted. */
+/** The tensors of a TensorFlow.js model, looked up by name and decoded on demand. */
 export class Weights {
   readonly #places = new Map<string, { readonly spec: WeightSpec; readonly bytes: Uint8Array }>();
 
-  /** Throws `RangeError` where there are more or fewer bytes than the weights take. */
+  /** Throws `RangeError` if the length of `bytes` does not match `specs`. */
   constructor(specs: readonly WeightSpec[], bytes: Uint8Array) {
     let end = 0;
     for (const spec of specs) {
@@ -32,7 +32,9 @@ export class Weights {
       end += spec.shape.reduce((product, side) => product * side, BYTES[(spec.quantization ?? spec).dtype]);
       this.#places.set(spec.name, { spec, bytes: bytes.subarray(from, end) });
     }
-    if (end !== bytes.length) throw new RangeError(`its weights take ${end} bytes, and ${bytes.length} are there`);
+    if (end !== bytes.length) {
+      throw new RangeError(`the weights need ${end} bytes, but the weight files contain ${bytes.length}`);
+    }
   }
 
   get names(): readonly string[] {
@@ -45,7 +47,7 @@ export class Weights {
 
   async read(name: string): Promise<Float32Array> {
     const { spec, bytes } = this.#places.get(name)!;
-    // Only for as long as it takes: peers choose their own backend.
+    // Switch to the CPU backend only temporarily, because each peer selects its own backend.
     return onBackend(await chooseBackend('cpu'), () => {
       const tensor = io.decodeWeights(new Uint8Array(bytes).buffer, [spec as io.WeightsManifestEntry])[name]!;
       const values = Float32Array.from(tensor.dataSync());

@@ -5,14 +5,14 @@ import { modelSpecOf } from '../../models/model-spec.ts';
 import type { TaskName } from '../../tasks/task.ts';
 import type { Container } from '../mur/container.ts';
 
-/** What an exported network says beside its weights, for whoever feeds it elsewhere. */
+/** Metadata saved with an exported model, so that other frameworks can prepare its inputs and read its outputs. */
 export interface UsageMetadata {
-  /** Its inputs, in words. */
+  /** A human-readable description of the input. */
   readonly input: string;
   readonly task: TaskName;
-  /** What its outputs are called, in their order; left out where a token is all that they stand for. */
+  /** The output names, in order. Omitted if the outputs are tokens. */
   readonly classes?: readonly string[];
-  /** How inputs are made, in numbers and names; a `tokenizer.json` stands beside it. */
+  /** The preprocessing parameters. A `tokenizer.json` is stored separately, in `tokenizer`. */
   readonly preparation: unknown;
   readonly tokenizer?: string;
 }
@@ -35,11 +35,15 @@ function inputText({ model }: Pick<Container, 'model'>, input: Preparation['inpu
   const { inputShape, outputShape } = modelSpecOf(model.topology);
   switch (input.kind) {
     case 'text':
-      return `numbers of ${inputShape[0]} tokens, each below ${outputShape.at(-1)}`;
+      return `${inputShape[0]} token IDs, each below ${outputShape.at(-1)}`;
     case 'table':
-      return 'columns in the order of the preparation: (value - mean) / deviation of a number, 1 for the category that a cell has, else 0; where a column has maxDeviations, the result is clipped to plus or minus max(10, ceil(1.5 * maxDeviations))';
+      return (
+        'columns in the order given in "preparation": numeric columns as (value - mean) / deviation, ' +
+        'categorical columns one-hot encoded; if a column has maxDeviations, ' +
+        'the result is clipped to plus or minus max(10, ceil(1.5 * maxDeviations))'
+      );
     case 'numbers':
-      return '(value - mean) / deviation, as the preparation has them';
+      return '(value - mean) / deviation, using the values in "preparation"';
     case 'pictures':
       return describeInput(inputShape);
   }

@@ -1,27 +1,28 @@
 import { modelSpecOf, type Topology } from '../../models/model-spec.ts';
 import { MurmurError } from '../../support/errors.ts';
 
-/** The name under which `model.json` looks for the entries beside itself. */
+/** The name of the weights file that `model.json` refers to. */
 export const WEIGHTS_FILE = 'weights.bin';
 
-/** What `tf.loadLayersModel` does not know. */
+/** Layers that `tf.loadLayersModel` does not support. */
 const unknownLayers = ['GroupNormalization', 'PositionEmbedding', 'MultiHeadAttention', 'TiedLogits'];
-/** It writes this one and cannot read it. */
+/** TensorFlow.js can save this activation but cannot load it. */
 const UNKNOWN_ACTIVATION = 'gelu_new';
 
 /**
- * The `model.json` of a model as `tf.loadLayersModel` reads it, its entries in `WEIGHTS_FILE`: the flat vector in float32. Its
- * outputs are logits, as in training.
+ * Returns a `model.json` for `tf.loadLayersModel`. The caller writes the flat float32 weights to `WEIGHTS_FILE`. The
+ * model outputs logits, as it does in training.
  *
- * @param userDefinedMetadata told where a loaded model has it, `getUserDefinedMetadata()`
- * @throws CONFIG_INVALID where TensorFlow.js lacks a layer
+ * @param userDefinedMetadata returned by `getUserDefinedMetadata()` on the loaded model
+ * @throws CONFIG_INVALID if TensorFlow.js does not support a layer
  */
 export function layersModelJson(topology: Topology, userDefinedMetadata: object): string {
   const { topology: modelTopology, layout, nodes } = modelSpecOf(topology);
   for (const { name, className, config } of nodes) {
-    if (unknownLayers.includes(className)) throw unknown(`has no ${className}, which ${name} is`);
-    if (config['activation'] === UNKNOWN_ACTIVATION)
-      throw unknown(`cannot read the activation ${UNKNOWN_ACTIVATION} of ${name}`);
+    if (unknownLayers.includes(className)) throw unknown(`has no ${className} layer, which ${name} needs`);
+    if (config['activation'] === UNKNOWN_ACTIVATION) {
+      throw unknown(`cannot load the activation ${UNKNOWN_ACTIVATION}, which ${name} uses`);
+    }
   }
   const weights = layout.tensors.map(({ name, shape }) => ({ name, shape, dtype: 'float32' }));
   const weightsManifest = [{ paths: [WEIGHTS_FILE], weights }];
@@ -35,6 +36,6 @@ export function layersModelJson(topology: Topology, userDefinedMetadata: object)
 }
 
 function unknown(problem: string): MurmurError {
-  const hint = 'use --to safetensors, which takes every layer';
+  const hint = 'use --to safetensors, which supports every layer';
   return new MurmurError({ code: 'CONFIG_INVALID', field: '--to tfjs', problem: `TensorFlow.js ${problem}`, hint });
 }

@@ -1,14 +1,14 @@
 import type { Layout } from '../../models/layout.ts';
 
-/** The data begins at a multiple of it, so that it can be mapped into memory as it lies. */
+/** The tensor data is aligned to this many bytes so that it can be memory-mapped. */
 const ALIGNMENT = 8;
 
 /**
- * A model's tensors in the safetensors format (github.com/huggingface/safetensors, "Format"): the length of a header in eight bytes,
- * the header in JSON, and the entries in float32, little-endian. Kernels are [inputs, outputs] and [height, width, channels,
- * filters], as TensorFlow has them; PyTorch has them the other way round.
+ * Serializes weights in the safetensors format (github.com/huggingface/safetensors): an 8-byte header length, a JSON
+ * header, and little-endian float32 data. Weights use TensorFlow's layouts, [inputs, outputs] and [height, width,
+ * channels, filters], so they must be transposed for PyTorch.
  *
- * @param metadata text by name, for whoever reads the file
+ * @param metadata stored in the header as `__metadata__`
  */
 export function encodeSafetensors(
   { tensors }: Layout,

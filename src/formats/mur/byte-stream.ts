@@ -1,16 +1,18 @@
 import { crc32 } from 'node:zlib';
 import { invalidContainer } from './format.ts';
 
-/** Memory for a piece before its first bytes have come: whoever announces gigabytes has to send them. */
+/**
+ * The initial buffer size of a read. The buffer grows only as data arrives, so a forged length cannot exhaust memory.
+ */
 const FIRST_CAPACITY = 2 ** 16;
 
 /**
- * Takes bytes from a file or socket, as many at a time as are wanted, and keeps their CRC-32. Beside what was asked for it
- * holds what the source gave last. Throws MESSAGE_INVALID where the source ends too early or too late.
+ * Reads exact numbers of bytes from a file or socket and tracks their CRC-32. Buffers at most one chunk ahead. Throws
+ * MESSAGE_INVALID if the source is too short or too long.
  */
 export class ByteStream {
   readonly #source: AsyncIterator<Uint8Array>;
-  /** Given by the source and not yet taken. */
+  /** The unread part of the last chunk. */
   #held: Uint8Array = new Uint8Array(0);
   #crc = 0;
   #taken = 0;
@@ -19,21 +21,21 @@ export class ByteStream {
     this.#source = source[Symbol.asyncIterator]();
   }
 
-  /** CRC-32 of all that was taken. */
+  /** The CRC-32 of all bytes read so far. */
   get crc(): number {
     return this.#crc;
   }
 
-  /** Bytes taken. */
+  /** The number of bytes read so far. */
   get taken(): number {
     return this.#taken;
   }
 
-  /** The next `length` bytes, in a buffer of their own. */
+  /** Reads the next `length` bytes into a new buffer. */
   async take(length: number): Promise<Uint8Array> {
     let bytes = new Uint8Array(Math.min(length, FIRST_CAPACITY));
     for (let end = 0; end < length; ) {
-      if (!(await this.#fill())) throw invalidContainer('length', `ends after ${this.#taken + end} bytes`);
+      if (!(await this.#fill())) throw invalidContainer('length', `is truncated after ${this.#taken + end} bytes`);
       const piece = this.#held.subarray(0, length - end);
       if (end + piece.length > bytes.length) {
         const larger = new Uint8Array(Math.min(length, 2 * (end + piece.length)));
@@ -53,7 +55,7 @@ export class ByteStream {
     return (await this.take(1))[0]!;
   }
 
-  /** A length of at most `largest`, in LEB128. */
+  /** Reads a LEB128 length. Throws if it exceeds `largest`. */
   async length(field: string, largest: number): Promise<number> {
     let value = 0;
     for (let scale = 1; scale <= largest; scale *= 128) {
@@ -62,20 +64,20 @@ export class ByteStream {
       if (value > largest) break;
       if (byte < 0x80) return value;
     }
-    throw invalidContainer(field, `is longer than the ${largest} bytes that it may have`);
+    throw invalidContainer(field, `exceeds the limit of ${largest} bytes`);
   }
 
-  /** Throws where the source has more. */
+  /** Throws if the source has unread data. */
   async end(): Promise<void> {
-    if (await this.#fill()) throw invalidContainer('length', `goes on after ${this.#taken} bytes`);
+    if (await this.#fill()) throw invalidContainer('length', `has unexpected data after ${this.#taken} bytes`);
   }
 
-  /** Lets the source go, read to its end or not. */
+  /** Closes the source, even if it has unread data. */
   async close(): Promise<void> {
     await this.#source.return?.();
   }
 
-  /** Whether anything is held, after waiting for it where need be. */
+  /** Waits for the next chunk if the buffer is empty. Returns false at the end of the source. */
   async #fill(): Promise<boolean> {
     while (this.#held.length === 0) {
       const next = await this.#source.next();

@@ -2,18 +2,18 @@ import { restoreTensors, type ShippedTensor } from '../../compression/model/code
 import { modelSpecOf, type Topology } from '../../models/model-spec.ts';
 import type { Usage } from './usage.ts';
 
-/** A replica as a peer ships it: what a `.mur` file holds. */
+/** A saved model: the contents of a `.mur` file. */
 export interface Container {
   readonly model: { readonly name: string; readonly topology: Topology };
-  /** Of the shared sum that it was made of, in hexadecimal. */
+  /** The fingerprint of the shared sum that the model was saved from, in hexadecimal. */
   readonly fingerprint: string;
-  /** One per tensor of the model's layout, in its order. */
+  /** The model's tensors, in layout order. */
   readonly tensors: readonly ShippedTensor[];
-  /** Left out where the shape of a sample tells it, or nobody knows. */
+  /** Omitted if it is unknown or can be inferred from the input shape. */
   readonly usage?: Usage;
 }
 
-/** The replica as one flat vector in its layout's order: what was pruned is zero. */
+/** Decodes the weights into one flat vector in layout order. Pruned weights are zero. */
 export function parametersOf({ model, tensors }: Container): Float32Array {
   const { layout } = modelSpecOf(model.topology);
   const parameters = new Float32Array(layout.size);

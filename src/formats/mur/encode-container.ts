@@ -13,8 +13,9 @@ import { inSixteenBits } from './sixteen-bits.ts';
 import { packUsage } from './usage.ts';
 
 /**
- * The bytes of a `.mur` file; README.md draws them. Each tensor's codes are written by the coder that makes them shortest, or by that of the
- * given name.
+ * Serializes a model as a `.mur` file. README.md in this folder specifies the format.
+ *
+ * @param coder the entropy coder to use; by default each tensor uses the one with the shortest output
  */
 export function encodeContainer(container: Container, coder?: string): Uint8Array {
   const coders = codersNamed(coder);
@@ -45,13 +46,13 @@ export function encodeContainer(container: Container, coder?: string): Uint8Arra
   return bytes;
 }
 
-/** Exact, in half the bytes where that can be. */
+/** Stores a float tensor losslessly: in 16-bit fixed point if possible, otherwise in float32. */
 function floatPieces(tensor: Float32Array): Uint8Array[] {
   const short = inSixteenBits(tensor);
   return short === null ? [Uint8Array.of(PLAIN), bytesOfEntries(tensor)] : [Uint8Array.of(SIXTEEN_BITS), short];
 }
 
-/** Coder, codebook, length of the codes, codes. */
+/** Stores a quantized tensor: the coder ID, the codebook, the payload length and the payload. */
 function codedPieces(
   { codes, codebook }: CodedTensor,
   { shape }: TensorSlot,
@@ -63,8 +64,10 @@ function codedPieces(
   head[0] = coder.id;
   head[1] = codebook.length;
   codebook.forEach((value, level) => {
-    // Whoever ships other values than it has scored must hear of it, not those who read them.
-    if (toHalf(value) !== value || value <= codebook[level - 1]!) throw new RangeError('no codebook of 16-bit values');
+    // Fail when saving rather than write weights that differ from the ones that were evaluated.
+    if (toHalf(value) !== value || value <= codebook[level - 1]!) {
+      throw new RangeError('a codebook must contain ascending float16 values');
+    }
     view.setUint16(2 + 2 * level, halfBits(value), true);
   });
   return [head, Uint8Array.from(leb128(payload.length)), payload];

@@ -2,18 +2,18 @@ import { countsOf, entropyBits } from '../../entropy-coding/entropy.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';
 import type { StoredContainer } from './read-container.ts';
 
-/** What a tensor takes in its file, and what it could take. */
+/** Size statistics for one tensor of a `.mur` file. */
 export interface TensorInspection {
   readonly name: string;
   readonly shape: readonly number[];
-  /** Share of its entries that are not pruned. */
+  /** The fraction of entries that are not pruned. */
   readonly density: number;
-  /** All that the file has of it, codebook included. */
+  /** The tensor's size in the file, including its codebook. */
   readonly bytes: number;
   readonly bitsPerEntry: number;
-  /** What its codes take at the least if each is written by itself (their order-0 entropy); null in float32. */
+  /** The order-0 entropy of the codes: their minimum size if coded independently. Null if there is no codebook. */
   readonly entropyBytes: number | null;
-  /** In its codebook; null in float32. */
+  /** The number of codebook values. Null if there is no codebook. */
   readonly values: number | null;
   readonly coder: string;
 }
@@ -24,12 +24,12 @@ export interface Inspection {
   readonly parameters: number;
   readonly density: number;
   readonly bytes: number;
-  /** Bytes of the model in float32 over those of the file. */
+  /** The compression ratio: the model's float32 size divided by the file size. */
   readonly ratio: number;
   readonly tensors: readonly TensorInspection[];
 }
 
-/** Tells where the bytes of a file are. */
+/** Returns a per-tensor breakdown of the file size. */
 export function inspect({ model, fingerprint, bytes, tensors, storage }: StoredContainer): Inspection {
   const { layout } = modelSpecOf(model.topology);
   let kept = 0;

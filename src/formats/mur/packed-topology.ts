@@ -3,13 +3,13 @@ import { MAX_LAYERS } from '../../models/layer-graph.ts';
 import { type ModelNode, type ModelSpec, modelSpecOf, specifyGraph, type Topology } from '../../models/model-spec.ts';
 import { invalidContainer } from './format.ts';
 
-/** Twice what the longest settings of a layer take, for as many layers as a model may have. */
+/** Allows twice the longest layer config for each of the maximum number of layers. */
 export const MAX_TOPOLOGY_BYTES = 128 * MAX_LAYERS;
 
 const FIRST_WORD = 0x80;
 /**
- * Pieces of topologies that are written as one byte each, from 0x80 on. They belong to the format: a new one may be added
- * behind the last, none changed. A piece comes before those that are part of it.
+ * Common JSON fragments, each stored as one byte starting at 0x80. This list is part of the file format: append to it,
+ * but never change an entry. A fragment must come before any fragment that it contains.
  */
 const words = [
   ',["Dense",{"units":',
@@ -53,15 +53,15 @@ const words = [
 ] as const;
 
 /**
- * A topology in few bytes: JSON of the input's shape and of each layer's class and settings, without those that `modelSpecOf`
- * puts back, and with the usual pieces of such a text as one byte each.
+ * Serializes a topology as compact JSON: the input shape, then each layer's class and settings. Default settings are
+ * omitted, and common fragments are replaced by single bytes.
  */
 export function packTopology(topology: Topology): Uint8Array {
   const { inputShape, nodes } = modelSpecOf(topology);
   const packed = nodes.map((node, place) => {
     const shapes = node.inputs.map((at) => (at === -1 ? inputShape : nodes[at]!.outputShape));
     const layer = [node.className, neededSettings(node, shapes)];
-    // Whose outputs it takes, counted back from itself; most layers take that of the one before.
+    // Inputs are stored as backward offsets. The usual case, the previous layer, is omitted.
     const back = node.inputs.map((at) => place - at);
     return back.join() === '1' ? layer : [...layer, back];
   });
@@ -72,21 +72,23 @@ export function packTopology(topology: Topology): Uint8Array {
   return new Uint8Array(Buffer.from(text, 'latin1'));
 }
 
-/** Reads what `packTopology` wrote. Throws MESSAGE_INVALID, and CONFIG_INVALID where it is no model for us. */
+/** Parses the output of `packTopology`. Throws MESSAGE_INVALID, or CONFIG_INVALID if the model is not supported. */
 export function unpackTopology(bytes: Uint8Array): ModelSpec {
   let text = '';
   for (const byte of bytes) {
     const word = byte < FIRST_WORD ? String.fromCharCode(byte) : words[byte - FIRST_WORD];
-    if (word === undefined) throw invalidContainer('topology', 'has a word that this version does not know');
+    if (word === undefined) throw invalidContainer('topology', 'uses an abbreviation unknown to this version');
     text += word;
   }
   const [shape, ...packed] = listOf(text);
   const input = { className: 'InputLayer', config: { batch_input_shape: [null, ...shapeOf(shape)] }, inputs: [] };
   const graph = packed.map((layer, place) => {
     const parsed = layerSchema.safeParse(layer);
-    if (!parsed.success) throw invalidContainer('topology', `has no layer in place ${place}`);
+    if (!parsed.success) throw invalidContainer('topology', `has an invalid layer at index ${place}`);
     const [className, config, back = [1]] = parsed.data;
-    if (back.some((steps) => steps > place + 1)) throw invalidContainer('topology', 'has a layer before its input');
+    if (back.some((steps) => steps > place + 1)) {
+      throw invalidContainer('topology', 'has a layer whose input does not exist');
+    }
     return { className, config, inputs: back.map((steps) => place + 1 - steps) };
   });
   return specifyGraph([input, ...graph]);
@@ -100,7 +102,7 @@ const layerSchema = z
 
 type Shapes = readonly (readonly number[])[];
 
-/** What remains of the settings without those that the layer has anyhow. */
+/** Returns the layer's settings without those that equal their defaults. */
 function neededSettings({ layer, config }: ModelNode, shapes: Shapes): object {
   const wanted = settled(layer, config, shapes);
   let needed = config;
@@ -111,7 +113,7 @@ function neededSettings({ layer, config }: ModelNode, shapes: Shapes): object {
   return needed;
 }
 
-/** The settings with their defaults, as JSON; null where one is missing that has none. */
+/** Returns the settings as JSON with defaults filled in, or null if a required setting is missing. */
 function settled(layer: ModelNode['layer'], settings: object, [shape, ...others]: Shapes): string | null {
   try {
     return JSON.stringify(layer.specify(settings, shape!, ...others).config);
@@ -124,15 +126,15 @@ function settled(layer: ModelNode['layer'], settings: object, [shape, ...others]
 function listOf(text: string): unknown[] {
   try {
     const value: unknown = JSON.parse(text);
-    // Before anything looks at the items: what is wrong with each of a hostile million would be told, too.
+    // Check the length first. Validation would otherwise report an issue for each item of a huge malicious list.
     if (Array.isArray(value) && value.length <= MAX_LAYERS) return value;
   } catch {
-    // Refused below.
+    // Fall through to the error below.
   }
-  throw invalidContainer('topology', 'is not that of a model');
+  throw invalidContainer('topology', 'is not a valid list of layers');
 }
 
 function shapeOf(value: unknown): unknown[] {
   if (Array.isArray(value) && value.length <= MAX_LAYERS) return value;
-  throw invalidContainer('topology', 'does not begin with a shape');
+  throw invalidContainer('topology', 'does not start with an input shape');
 }

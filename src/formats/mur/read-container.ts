@@ -21,28 +21,28 @@ import { MAX_TOPOLOGY_BYTES, unpackTopology } from './packed-topology.ts';
 import { fromSixteenBits, sixteenBitBytes } from './sixteen-bits.ts';
 import { MAX_USAGE_BYTES, unpackUsage } from './usage.ts';
 
-/** A container, and how it lay in its file. */
+/** The contents of a `.mur` file, with details of how they were stored. */
 export interface StoredContainer extends Container {
-  /** Of the whole file. */
+  /** The file size. */
   readonly bytes: number;
-  /** One per tensor. */
+  /** How each tensor was stored, in layout order. */
   readonly storage: readonly TensorStorage[];
 }
 
 export interface TensorStorage {
-  /** The name of the coder that wrote its codes, `float32` or `16-bit`. */
+  /** The name of the tensor's entropy coder, or `float32` or `16-bit`. */
   readonly coder: string;
-  /** All that the file has of it, its codebook included. */
+  /** The tensor's size in the file, including its codebook. */
   readonly bytes: number;
 }
 
 /**
- * Reads a container as it comes, tensor by tensor: no tensor takes memory before the model that names its shape is checked, nor
- * more than that shape allows.
+ * Reads a `.mur` file from a stream, one tensor at a time. The topology is validated before any tensor is allocated,
+ * and each allocation is limited by the tensor's shape.
  *
- * @param file the name that errors carry
- * @param source ends where the container does
- * @throws FILE_INVALID whatever the bytes are, and what `source` throws
+ * @param file the file name to use in errors
+ * @param source must contain nothing after the model
+ * @throws FILE_INVALID for any malformed input; errors from `source` are passed on
  */
 export async function readContainer(file: string, source: AsyncIterable<Uint8Array>): Promise<StoredContainer> {
   const stream = new ByteStream(source);
@@ -57,10 +57,10 @@ export async function readContainer(file: string, source: AsyncIterable<Uint8Arr
 
 async function read(stream: ByteStream): Promise<StoredContainer> {
   const magic = await stream.take(MAGIC.length);
-  if (magic.some((byte, at) => byte !== MAGIC[at])) throw invalidContainer('magic', 'is not that of a .mur file');
+  if (magic.some((byte, at) => byte !== MAGIC[at])) throw invalidContainer('magic', 'this is not a .mur file');
   const version = await stream.byte();
   if (version !== VERSION && version !== VERSION_WITH_USAGE) {
-    throw invalidContainer('version', `is ${version}, and ${VERSION} and ${VERSION_WITH_USAGE} are known`);
+    throw invalidContainer('version', `is ${version}, but only ${VERSION} and ${VERSION_WITH_USAGE} are supported`);
   }
   const name = textOf(await stream.take(await stream.length('model name', MAX_NAME_BYTES)));
   const spec = unpackTopology(await stream.take(await stream.length('topology', MAX_TOPOLOGY_BYTES)));
@@ -70,8 +70,9 @@ async function read(stream: ByteStream): Promise<StoredContainer> {
   const { tensors, storage } = await readTensors(stream, spec);
   const { crc } = stream;
   const checksum = await stream.take(CHECKSUM_BYTES);
-  if (new DataView(checksum.buffer).getUint32(0) !== crc)
-    throw invalidContainer('checksum', 'is not that of the bytes');
+  if (new DataView(checksum.buffer).getUint32(0) !== crc) {
+    throw invalidContainer('checksum', 'does not match the contents');
+  }
   await stream.end();
   const model = { name, topology: spec.topology };
   return { model, fingerprint, tensors, ...(usage && { usage }), bytes: stream.taken, storage };
@@ -83,7 +84,7 @@ async function readTensors(stream: ByteStream, { layout }: ModelSpec) {
   for (const slot of layout.tensors) {
     const before = stream.taken;
     const { tensor, coder } = await readTensor(stream, slot).catch((error) => {
-      // Streams and coders do not know whose bytes they read.
+      // Add the tensor's name, which errors from the stream and the coders lack.
       throw isFailure(error, 'MESSAGE_INVALID') ? invalidContainer(slot.name, problemOf(error)) : error;
     });
     tensors.push(tensor);
@@ -107,19 +108,20 @@ async function readTensor(stream: ByteStream, slot: TensorSlot) {
 
 function floatsOf(bytes: Uint8Array): Float32Array {
   const values = new Float32Array(bytes.buffer);
-  if (!values.every(Number.isFinite)) throw invalidContainer('values', 'holds what is no number');
+  if (!values.every(Number.isFinite)) throw invalidContainer('values', 'contains NaN or infinity');
   return values;
 }
 
-/** Sixteen bits each, ascending. */
+/** Reads a codebook of ascending float16 values. */
 function codebookOf(bytes: Uint8Array): Float32Array {
   const view = new DataView(bytes.buffer);
   const codebook = new Float32Array(bytes.length / 2);
   for (let level = 0; level < codebook.length; level++) {
     const value = halfValue(view.getUint16(2 * level, true));
-    if (Math.abs(value) > MAX_HALF) throw invalidContainer('codebook', 'has a codebook with what is no number');
-    if (level > 0 && value <= codebook[level - 1]!)
-      throw invalidContainer('codebook', 'has a codebook that does not ascend');
+    if (Math.abs(value) > MAX_HALF) throw invalidContainer('codebook', 'has NaN or infinity in its codebook');
+    if (level > 0 && value <= codebook[level - 1]!) {
+      throw invalidContainer('codebook', 'has a codebook that is not in ascending order');
+    }
     codebook[level] = value;
   }
   return codebook;
@@ -130,15 +132,15 @@ function textOf(bytes: Uint8Array): string {
     const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes);
     if (text !== '') return text;
   } catch {
-    // Refused below.
+    // Fall through to the error below.
   }
-  throw invalidContainer('model name', 'is no text');
+  throw invalidContainer('model name', 'is empty or not valid UTF-8');
 }
 
-/** The parts complain of messages, and of topologies as a manifest has them. */
+/** Converts a decoder's MESSAGE_INVALID or a topology's CONFIG_INVALID to FILE_INVALID. */
 function invalidFile(file: string, error: MurmurError): MurmurError {
   const where = 'field' in error.failure ? error.failure.field : 'content';
-  const hint = 'fetch it again, or have a peer of this version write it anew';
+  const hint = 'copy the file again, or save the model again with this version of Murmuration';
   return new MurmurError({ code: 'FILE_INVALID', file, field: where, problem: problemOf(error), hint });
 }
 

@@ -1,24 +1,25 @@
 import { invalidContainer } from './format.ts';
 
-/** Smaller tensors save little: they stay in the form that every release reads. */
+/** Smaller tensors would save little, so they stay in float32, which every release can read. */
 const LEAST_ENTRIES = 256;
 const MOST = 2 ** 15 - 1;
 const MANTISSA_BITS = 23;
 const EXPONENT_BIAS = 127;
 const HEAD_BYTES = 1;
 
-/** Of a tensor with so many entries. */
+/** Returns the size in bytes of a tensor stored in 16-bit fixed point. */
 export function sixteenBitBytes(entries: number): number {
   return HEAD_BYTES + 2 * entries;
 }
 
 /**
- * A tensor whose entries are whole multiples of one power of two, below 2^15 of them: its exponent, then the multiples, little-endian. Null where
- * they are not, or not worth it.
+ * Encodes a tensor losslessly in 16-bit fixed point: a shared exponent, then one little-endian int16 per entry. Returns
+ * null if the tensor is too small to benefit or cannot be represented exactly.
  */
 export function inSixteenBits(tensor: Float32Array): Uint8Array | null {
   if (tensor.length < LEAST_ENTRIES) return null;
-  let [most, exponent] = [0, Number.POSITIVE_INFINITY];
+  let most = 0;
+  let exponent = Number.POSITIVE_INFINITY;
   for (const value of tensor) {
     if (value === 0) continue;
     most = Math.max(most, Math.abs(value));
@@ -32,17 +33,17 @@ export function inSixteenBits(tensor: Float32Array): Uint8Array | null {
   return new Uint8Array(view.buffer);
 }
 
-/** Throws MESSAGE_INVALID where an entry is none of float32. */
+/** Decodes a 16-bit fixed-point tensor. Throws MESSAGE_INVALID if an entry overflows float32. */
 export function fromSixteenBits(bytes: Uint8Array): Float32Array {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const unit = 2 ** view.getInt8(0);
   const entries = new Float32Array((bytes.length - HEAD_BYTES) / 2);
   for (let i = 0; i < entries.length; i++) entries[i] = unit * view.getInt16(HEAD_BYTES + 2 * i, true);
-  if (!entries.every(Number.isFinite)) throw invalidContainer('values', 'holds what is no number');
+  if (!entries.every(Number.isFinite)) throw invalidContainer('values', 'contains NaN or infinity');
   return entries;
 }
 
-/** The exponent of the lowest bit that a number of float32 needs. */
+/** Returns the exponent of the lowest set bit of a float32. */
 function lowestBit(value: number): number {
   const bits = new Uint32Array(Float32Array.of(value).buffer)[0]!;
   const exponent = (bits >>> MANTISSA_BITS) & 0xff;

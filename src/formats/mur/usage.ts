@@ -4,52 +4,56 @@ import { type Preparation, preparationSchema } from '../../data/preparation.ts';
 import type { TaskName } from '../../tasks/task.ts';
 import { invalidContainer } from './format.ts';
 
-/** What it takes to ask a network about new data, without the run that it comes from. */
+/** The task and preprocessing that a saved model needs for inference. */
 export interface Usage {
   readonly task: TaskName;
   readonly preparation: Preparation;
 }
 
-/** Twice the largest `tokenizer.json` that is taken: each of its quotes is written as two characters. */
+/** Twice the size limit of a `tokenizer.json`, because escaping doubles each of its quotes. */
 export const MAX_USAGE_BYTES = 2 ** 26;
 /**
- * Characters outside texts cost a hundred times their own memory once each is a value, and Deflate makes a thousand of one byte. So many
- * are taken anyhow, and beyond them no more for each byte than tables of alike columns have.
+ * Limits on JSON characters outside strings, to guard against decompression bombs. Parsing can expand such characters
+ * 100 times in memory, and Deflate another 1,000 times. The limit is a fixed allowance plus an amount per compressed
+ * byte that is enough for a table with many similar columns.
  */
 const FREE_STRUCTURE = 2 ** 19;
 const STRUCTURE_PER_BYTE = 64;
 
-const [QUOTE, BACKSLASH] = [0x22, 0x5c];
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
 
 const schema = z.strictObject({
   task: z.enum(['classification', 'labels', 'next-token', 'regression']),
   preparation: preparationSchema,
 });
 
-/** JSON, deflated. */
+/** Serializes the usage section as deflated JSON. */
 export function packUsage({ task, preparation }: Usage): Uint8Array {
   const json = Buffer.from(JSON.stringify({ task, preparation }));
-  if (json.length > MAX_USAGE_BYTES) throw new RangeError(`names and tokens take ${json.length} bytes`);
+  if (json.length > MAX_USAGE_BYTES) {
+    throw new RangeError(`the names and tokens take ${json.length} bytes, but the limit is ${MAX_USAGE_BYTES}`);
+  }
   return deflateRawSync(json);
 }
 
-/** Reads what `packUsage` wrote. Throws MESSAGE_INVALID. */
+/** Parses the output of `packUsage`. Throws MESSAGE_INVALID. */
 export function unpackUsage(bytes: Uint8Array): Usage {
   const json = inflated(bytes);
   if (structureOf(json) > FREE_STRUCTURE + STRUCTURE_PER_BYTE * bytes.length) {
-    throw invalidContainer('usage', 'has more values than a data set does');
+    throw invalidContainer('usage', 'contains too many JSON values');
   }
   const parsed = schema.safeParse(parsedJson(json));
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
-  throw invalidContainer('usage', `${issue!.path.join('.') || 'the whole'}: ${issue!.message}`);
+  throw invalidContainer('usage', `${issue!.path.join('.') || 'top level'}: ${issue!.message}`);
 }
 
 function inflated(bytes: Uint8Array): Uint8Array {
   try {
     return inflateRawSync(bytes, { maxOutputLength: MAX_USAGE_BYTES });
   } catch (error) {
-    throw invalidContainer('usage', `cannot be unpacked (${(error as Error).message})`);
+    throw invalidContainer('usage', `cannot be decompressed (${(error as Error).message})`);
   }
 }
 
@@ -57,11 +61,11 @@ function parsedJson(json: Uint8Array): unknown {
   try {
     return JSON.parse(Buffer.from(json.buffer, json.byteOffset, json.length).toString());
   } catch {
-    throw invalidContainer('usage', 'is no JSON');
+    throw invalidContainer('usage', 'is not valid JSON');
   }
 }
 
-/** Characters outside texts. */
+/** Counts the JSON characters that are outside strings. */
 function structureOf(json: Uint8Array): number {
   let count = 0;
   let isText = false;
