@@ -1,6 +1,5 @@
 import { adaptiveSignsCode } from './adaptive-signs.ts';
-import { denseFp32Code } from './dense-fp32.ts';
-import { denseInt32Code } from './dense-int32.ts';
+import { denseFp32Code, denseInt32Code } from './dense.ts';
 import { fixedPointValuesCode } from './fixed-point-values.ts';
 import { rotatedSigns } from './rotated-signs.ts';
 import { signMagnitudeCode } from './sign-magnitude.ts';

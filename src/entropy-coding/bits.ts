@@ -1,4 +1,9 @@
-import { invalidCode } from './invalid-code.ts';
+import { MurmurError } from '../support/errors.ts';
+
+/** Creates the error that an entropy decoder throws for malformed input. */
+export function invalidCode(problem: string): MurmurError {
+  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'code', field: 'payload', problem });
+}
 
 /** The most bits per read or write. Together with up to 7 buffered bits they fit in 31 bits, a small integer in V8. */
 export const MAX_BITS_PER_CALL = 24;

@@ -1,4 +1,4 @@
-import { invalidCode } from './invalid-code.ts';
+import { invalidCode } from './bits.ts';
 
 /** Probabilities are fixed-point integers from 1 to `PROBABILITY_SCALE - 1`. */
 export const PROBABILITY_BITS = 16;

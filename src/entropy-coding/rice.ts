@@ -1,5 +1,4 @@
-import { type BitReader, type BitWriter, MAX_BITS_PER_CALL } from './bits.ts';
-import { invalidCode } from './invalid-code.ts';
+import { type BitReader, type BitWriter, invalidCode, MAX_BITS_PER_CALL } from './bits.ts';
 
 /** The largest Rice parameter. It lets the remainder and the unary stop bit be written in one call. */
 const MAX_PARAMETER = MAX_BITS_PER_CALL - 1;

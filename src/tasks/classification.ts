@@ -18,6 +18,22 @@ export const classification: TaskKind = {
   },
 };
 
+/** Next-token prediction (language modeling). The model outputs logits over the vocabulary at every position. */
+export const nextToken: TaskKind = {
+  settings: ['labelSmoothing'],
+
+  create(settings): Task {
+    return {
+      name: 'next-token',
+      metrics: ['loss', 'accuracy', 'error'],
+      loss: (logits, targets, gradient) => softmaxCrossEntropy(logits, targets, settings, gradient),
+      lossOn: (core, logits, targets) => crossEntropyOn(core, logits, targets, settings),
+      scores: scoreClasses,
+      misfit: (targets, outputs) => strayClass(targets, outputs, 'token'),
+    };
+  },
+};
+
 /** Describes the first target that is not a valid class index, or returns null if all are valid. */
 export function strayClass(targets: Float32Array, outputs: number, name: string): Misfit | null {
   const classes = outputs / targets.length;

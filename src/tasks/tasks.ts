@@ -1,8 +1,7 @@
 import { MurmurError } from '../support/errors.ts';
 import { registered } from '../support/registered.ts';
-import { classification } from './classification.ts';
+import { classification, nextToken } from './classification.ts';
 import { labels } from './labels.ts';
-import { nextToken } from './next-token.ts';
 import { regression } from './regression.ts';
 import type { Task, TaskKind, TaskName, TaskSettings } from './task.ts';
 

@@ -6,7 +6,7 @@ import { prunerOf } from '../pruners/pruners.ts';
 import type { Quantizer } from '../quantizers/quantizer.ts';
 import { quantizerOf } from '../quantizers/quantizers.ts';
 import { hasWindows } from '../quantizers/shared-windows.ts';
-import type { Regularizer } from '../regularizers/regularizer.ts';
+import type { Regularizer } from '../regularizers/regularizers.ts';
 import { penalize, regularizerOf } from '../regularizers/regularizers.ts';
 import { Codebooks } from './codebooks.ts';
 import type { ShippedTensor } from './coded-tensor.ts';
@@ -251,7 +251,7 @@ function isConvolution({ role, shape }: TensorSlot): boolean {
   return role === 'kernel' && shape.length > 2;
 }
 
-/** Depthwise kernels are never pruned: they have few weights, and each affects a whole channel. */
+/** Depthwise kernels are not pruned, because they have few weights, and each affects a whole channel. */
 function isDepthwise({ name }: TensorSlot): boolean {
   return name.endsWith('/depthwise_kernel');
 }

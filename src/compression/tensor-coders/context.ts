@@ -1,4 +1,4 @@
-import { invalidCode } from '../../entropy-coding/invalid-code.ts';
+import { invalidCode } from '../../entropy-coding/bits.ts';
 import { type BitCoder, RangeDecoder, RangeEncoder } from '../../entropy-coding/range-coder.ts';
 import { Grid } from './grid.ts';
 import { NeighborContext } from './neighbor-context.ts';

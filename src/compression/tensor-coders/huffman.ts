@@ -1,6 +1,5 @@
-import { BitReader, BitWriter } from '../../entropy-coding/bits.ts';
+import { BitReader, BitWriter, invalidCode } from '../../entropy-coding/bits.ts';
 import { HuffmanReader, HuffmanWriter } from '../../entropy-coding/huffman.ts';
-import { invalidCode } from '../../entropy-coding/invalid-code.ts';
 import { readSurvivors, survivorsOf, writeSurvivors } from './survivors.ts';
 import type { TensorCoder } from './tensor-coder.ts';
 

@@ -1,6 +1,6 @@
 import type { BitReader, BitWriter } from '../../entropy-coding/bits.ts';
+import { invalidCode } from '../../entropy-coding/bits.ts';
 import { HuffmanReader, HuffmanWriter } from '../../entropy-coding/huffman.ts';
-import { invalidCode } from '../../entropy-coding/invalid-code.ts';
 import type { TensorContext } from './tensor-coder.ts';
 
 /** A sparse representation of a tensor: the list of its unpruned weights. */

@@ -1,4 +1,4 @@
-import { invalidCode } from '../../entropy-coding/invalid-code.ts';
+import { invalidCode } from '../../entropy-coding/bits.ts';
 import { registered } from '../../support/registered.ts';
 import { contextCoder } from './context.ts';
 import { huffmanCoder } from './huffman.ts';

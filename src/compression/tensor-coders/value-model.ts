@@ -1,5 +1,5 @@
 import { AdaptiveBits } from '../../entropy-coding/adaptive-bits.ts';
-import { invalidCode } from '../../entropy-coding/invalid-code.ts';
+import { invalidCode } from '../../entropy-coding/bits.ts';
 import { Mixer } from '../../entropy-coding/mixer.ts';
 import type { BitCoder } from '../../entropy-coding/range-coder.ts';
 import { Ratios } from '../../entropy-coding/ratios.ts';

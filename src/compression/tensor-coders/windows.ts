@@ -1,5 +1,5 @@
 import { AdaptiveBits } from '../../entropy-coding/adaptive-bits.ts';
-import { invalidCode } from '../../entropy-coding/invalid-code.ts';
+import { invalidCode } from '../../entropy-coding/bits.ts';
 import { type BitCoder, RangeDecoder, RangeEncoder } from '../../entropy-coding/range-coder.ts';
 import { codeTensor } from './context.ts';
 import { entriesOf } from './survivors.ts';

@@ -17,7 +17,7 @@ export interface ForeignModel {
   readonly topology: Topology;
   /** The model's tensors, in layout order. */
   readonly tensors: readonly Float32Array[];
-  /** Notes to show the user. Each is a sentence without its subject, the model file. */
+  /** Notes for the user, written to follow the file name, such as "was trained with dropout". */
   readonly remarks: readonly string[];
 }
 

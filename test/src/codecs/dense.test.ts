@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { denseFp32Code } from '../../../src/codecs/dense-fp32.ts';
+import { denseFp32Code } from '../../../src/codecs/dense.ts';
 import { MAX_MAGNITUDE } from '../../../src/sum/fixed-point.ts';
 import { layoutOf } from '../../support/layouts.ts';
 
