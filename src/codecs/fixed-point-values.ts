@@ -1,5 +1,5 @@
 import { BitReader, BitWriter } from '../entropy-coding/bits.ts';
-import { LateGaps, readRice, writeRice } from '../entropy-coding/rice.ts';
+import { AdaptiveRice, readRice, writeRice } from '../entropy-coding/rice.ts';
 import type { Delta, Range } from '../sum/delta.ts';
 import { fixedPointValue, MAX_MAGNITUDE, requireFinite } from '../sum/fixed-point.ts';
 import { countBits, everyPosition, gapsOf, readCount, readPositions } from './gaps.ts';
@@ -37,19 +37,19 @@ export const fixedPointValuesCode: UpdateCode = {
 /** Encodes `values` at ascending `positions`. Each value must be nonzero and within ±`MAX_MAGNITUDE`. */
 export function writeValues(positions: Uint32Array, values: Int32Array, range: Range): Uint8Array {
   const amounts = Uint32Array.from(new Set(values.map(Math.abs))).sort();
-  const places = new Map(Array.from(amounts, (amount, place) => [amount, place]));
-  const placeBits = bitsOfPlace(amounts.length);
+  const indices = new Map(Array.from(amounts, (amount, index) => [amount, index]));
+  const indexBits = bitsPerIndex(amounts.length);
   const gaps = gapsOf(positions, range);
   const writer = new BitWriter(4 * (gaps.length + amounts.length) + 16);
   writer.writeLong(gaps.length, countBits(range));
   if (gaps.length === 0) return writer.finish();
   writer.writeLong(amounts.length, countBits(range));
   for (const amount of amounts) writer.writeLong(amount, AMOUNT_BITS);
-  const late = new LateGaps(range.high - range.low, gaps.length);
+  const rice = new AdaptiveRice(range.high - range.low, gaps.length);
   for (let i = 0; i < gaps.length; i++) {
-    writeRice(writer, gaps[i]!, late);
+    writeRice(writer, gaps[i]!, rice);
     writer.write(values[i]! < 0 ? 1 : 0, 1);
-    writer.writeLong(places.get(Math.abs(values[i]!))!, placeBits);
+    writer.writeLong(indices.get(Math.abs(values[i]!))!, indexBits);
   }
   return writer.finish();
 }
@@ -59,12 +59,12 @@ function readValues(payload: Uint8Array, range: Range): { positions: Uint32Array
   const count = readCount(reader, range);
   const values = new Int32Array(count);
   const amounts = count > 0 ? readAmounts(reader, count, range) : values;
-  const placeBits = bitsOfPlace(amounts.length);
-  const late = new LateGaps(range.high - range.low, count);
-  const readGap = (slack: number) => readRice(reader, late, slack);
+  const indexBits = bitsPerIndex(amounts.length);
+  const rice = new AdaptiveRice(range.high - range.low, count);
+  const readGap = (slack: number) => readRice(reader, rice, slack);
   const positions = readPositions(count, range, readGap, (i) => {
     const sign = 1 - 2 * reader.read(1);
-    const amount = amounts[reader.readLong(placeBits)];
+    const amount = amounts[reader.readLong(indexBits)];
     if (amount === undefined) throw invalidUpdate('payload', 'has an index past the end of its value table');
     values[i] = sign * amount;
   });
@@ -80,17 +80,17 @@ function readAmounts(reader: BitReader, count: number, range: Range): Int32Array
   }
   if (AMOUNT_BITS * length > reader.remaining) throw invalidUpdate('payload', 'is truncated');
   const amounts = new Int32Array(length);
-  for (let place = 0, above = 0; place < length; place++) {
+  for (let index = 0, previous = 0; index < length; index++) {
     const amount = reader.readLong(AMOUNT_BITS);
-    if (amount <= above || amount > MAX_MAGNITUDE) {
+    if (amount <= previous || amount > MAX_MAGNITUDE) {
       throw invalidUpdate('payload', 'has a table value that is out of order or out of bounds');
     }
-    amounts[place] = amount;
-    above = amount;
+    amounts[index] = amount;
+    previous = amount;
   }
   return amounts;
 }
 
-function bitsOfPlace(amounts: number): number {
+function bitsPerIndex(amounts: number): number {
   return amounts < 2 ? 0 : 32 - Math.clz32(amounts - 1);
 }

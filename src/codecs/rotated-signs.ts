@@ -12,7 +12,7 @@ export const ROTATED_SIGNS = 5;
 /** The inverse transform adds up to `HADAMARD_SIZE` steps in one entry, and the total must stay within bounds. */
 const MAX_STEP = MAX_MAGNITUDE / MIXED;
 /** Number of entries hashed to derive the rotation seed. */
-const SEEDING = 16;
+const SEED_ENTRIES = 16;
 
 /**
  * The trellis codec: sends a sketch of all entries at less than one bit each. A random rotation gives the entries a
@@ -117,7 +117,8 @@ export function codedLength(count: number, perBit: number): number {
 /** Derives the rotation seed from the entries, so it is deterministic but differs between updates. */
 function seedOf(entries: Float32Array): number {
   const bits = new Uint32Array(
-    Float32Array.from({ length: SEEDING }, (_, i) => entries[Math.floor((i * entries.length) / SEEDING)] ?? 0).buffer,
+    Float32Array.from({ length: SEED_ENTRIES }, (_, i) => entries[Math.floor((i * entries.length) / SEED_ENTRIES)] ?? 0)
+      .buffer,
   );
   return bits.reduce((seed, each) => mixedBits(seed, each), 0) >>> 0;
 }

@@ -27,12 +27,12 @@ export interface SignPayload {
  * in the residual (EF-signSGD: Karimireddy et al., ICML 2019, which uses one magnitude for the whole gradient). All
  * sign codecs produce the same delta and differ only in the payload.
  */
-export function signCode(id: number, name: string, payload: SignPayload): UpdateCode {
+export function signCodec(id: number, name: string, payload: SignPayload): UpdateCode {
   return {
     id,
     name,
     encode(residual, selected, context) {
-      const { magnitudes, delta } = quantized(residual, selected, context);
+      const { magnitudes, delta } = quantizeSigns(residual, selected, context);
       return { encoded: { magnitudes, payload: payload.write(delta, context) }, delta };
     },
     decode: (encoded, context) => withMagnitudes(payload.read(encoded.payload, context), encoded, context),
@@ -40,7 +40,7 @@ export function signCode(id: number, name: string, payload: SignPayload): Update
 }
 
 /** Quantizes the selected entries to signs and per-tensor magnitudes, without serializing them. */
-export function quantized(
+function quantizeSigns(
   residual: Float32Array,
   selected: Uint32Array | null,
   { layout, range, unit }: CodeContext,

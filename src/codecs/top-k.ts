@@ -4,9 +4,9 @@ import type { Random } from '../support/random.ts';
 /** Minimum sample size for estimating the threshold. Ranges up to this length are selected exactly. */
 const MIN_SAMPLE = 2048;
 /** Fraction of a long range that is sampled, as in Deep Gradient Compression. */
-const SAMPLE_SHARE = 0.01;
+const SAMPLE_FRACTION = 0.01;
 /** A scan that finds at least this fraction of k is accepted, because another scan would cost more than it gains. */
-const ACCEPTED_SHARE = 0.8;
+const ACCEPTED_FRACTION = 0.8;
 /** How many times the threshold is lowered before falling back to exact selection. */
 const MAX_ADAPTATIONS = 4;
 /** Number of entries that the scan tests at once. */
@@ -56,7 +56,7 @@ export class Selector {
       if (threshold === 0) break;
       const count = this.#gather(residual, range, threshold, mask);
       if (count >= wanted) return this.#cut(residual, count, wanted);
-      if (count >= ACCEPTED_SHARE * wanted) {
+      if (count >= ACCEPTED_FRACTION * wanted) {
         if (moreThan(wanted, residual, range, mask)) return this.#positions.subarray(0, count);
         break;
       }
@@ -66,14 +66,14 @@ export class Selector {
 
   /** Writes a sample of the range to `#magnitudes`, with 0 for ineligible entries. Returns the sample size. */
   #sample(residual: Float32Array, { low, high }: Range, random: Random, mask: Uint8Array | null): number {
-    const target = Math.max(MIN_SAMPLE, SAMPLE_SHARE * (high - low));
+    const target = Math.max(MIN_SAMPLE, SAMPLE_FRACTION * (high - low));
     // An odd stride avoids sampling only a few columns of a matrix whose width is a power of two.
     const stride = Math.floor((high - low) / target) | 1;
     let sampled = 0;
     for (let i = low + random.below(stride); i < high; i += stride) {
       const magnitude = Math.abs(residual[i]!);
-      const competes = magnitude > 0 && (mask === null || mask[i] !== 0);
-      this.#magnitudes[sampled++] = competes ? magnitude : 0;
+      const isEligible = magnitude > 0 && (mask === null || mask[i] !== 0);
+      this.#magnitudes[sampled++] = isEligible ? magnitude : 0;
     }
     return sampled;
   }
@@ -142,11 +142,11 @@ function below(bits: number, least: number): number {
 
 /** Returns whether more than `count` entries are eligible, stopping the scan as soon as they are. */
 function moreThan(count: number, residual: Float32Array, { low, high }: Range, mask: Uint8Array | null): boolean {
-  let competing = 0;
-  for (let i = low; i < high && competing <= count; i++) {
-    if (Math.abs(residual[i]!) > 0 && (mask === null || mask[i] !== 0)) competing++;
+  let eligible = 0;
+  for (let i = low; i < high && eligible <= count; i++) {
+    if (Math.abs(residual[i]!) > 0 && (mask === null || mask[i] !== 0)) eligible++;
   }
-  return competing > count;
+  return eligible > count;
 }
 
 /**

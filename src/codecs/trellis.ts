@@ -6,11 +6,11 @@ const HALF = STATES / 2;
 /** Number of groups per Viterbi traceback. This keeps path scores below 2^29. */
 const SEGMENT = 512;
 /** Values are scaled to integers up to this size, because integers can be compared without branching. */
-const LARGEST = 2 ** 15 - 1;
+const MAX_SCALED_VALUE = 2 ** 15 - 1;
 /** The score of an unreachable state. */
-const NEVER = -(2 ** 30);
+const UNREACHABLE = -(2 ** 30);
 /** Signed sums are precomputed for blocks of this many values. */
-const PART = 4;
+const BLOCK = 4;
 
 /** The most values that one bit can encode. It must fit in a pattern, which holds 32 signs. */
 export const MAX_PER_BIT = 24;
@@ -35,7 +35,7 @@ export function nearestSigns(values: Float32Array, perBit: number): Uint8Array {
   let state = 0;
   for (let from = 0; from < groups; from += SEGMENT) {
     const to = Math.min(groups, from + SEGMENT);
-    scores.fill(NEVER);
+    scores.fill(UNREACHABLE);
     scores[state] = 0;
     for (let group = from; group < to; group++) {
       advance(scores, next, sums.of(group), choices, (group - from) * STATES);
@@ -93,46 +93,46 @@ class SignedSums {
   readonly #values: Float32Array;
   readonly #scale: number;
   readonly #perBit: number;
-  readonly #parts: number;
+  readonly #blocks: number;
   /** The sum of each block of values under every combination of signs, stored block by block. */
   readonly #table: Int32Array;
   /** The index into the table for each block and state. */
-  readonly #places: Uint8Array;
+  readonly #indices: Uint8Array;
   readonly #sums = new Int32Array(STATES);
 
   constructor(values: Float32Array, perBit: number) {
     this.#values = values;
-    this.#scale = LARGEST / values.reduce((largest, value) => Math.max(largest, Math.abs(value)), 1e-30);
+    this.#scale = MAX_SCALED_VALUE / values.reduce((largest, value) => Math.max(largest, Math.abs(value)), 1e-30);
     this.#perBit = perBit;
-    this.#parts = Math.ceil(perBit / PART);
-    this.#table = new Int32Array(this.#parts << PART);
-    this.#places = Uint8Array.from({ length: this.#parts * STATES }, (_, i) => {
-      const part = Math.floor(i / STATES);
-      return (part << PART) + ((patterns[i % STATES]! >>> (part * PART)) & 15);
+    this.#blocks = Math.ceil(perBit / BLOCK);
+    this.#table = new Int32Array(this.#blocks << BLOCK);
+    this.#indices = Uint8Array.from({ length: this.#blocks * STATES }, (_, i) => {
+      const block = Math.floor(i / STATES);
+      return (block << BLOCK) + ((patterns[i % STATES]! >>> (block * BLOCK)) & 15);
     });
   }
 
   of(group: number): Int32Array {
     const sums = this.#sums;
     const table = this.#table;
-    const places = this.#places;
+    const indices = this.#indices;
     this.#tabulate(group * this.#perBit);
-    for (let state = 0; state < STATES; state++) sums[state] = table[places[state]!]!;
-    for (let part = 1; part < this.#parts; part++) {
-      const start = part * STATES;
-      for (let state = 0; state < STATES; state++) sums[state]! += table[places[start + state]!]!;
+    for (let state = 0; state < STATES; state++) sums[state] = table[indices[state]!]!;
+    for (let block = 1; block < this.#blocks; block++) {
+      const start = block * STATES;
+      for (let state = 0; state < STATES; state++) sums[state]! += table[indices[start + state]!]!;
     }
     return sums;
   }
 
   #tabulate(from: number): void {
     const table = this.#table;
-    for (let part = 0; part < this.#parts; part++) {
-      const start = part << PART;
-      const count = Math.min(PART, this.#perBit - part * PART);
+    for (let block = 0; block < this.#blocks; block++) {
+      const start = block << BLOCK;
+      const count = Math.min(BLOCK, this.#perBit - block * BLOCK);
       table[start] = 0;
-      for (let k = 0, filled = 1; k < PART; k++, filled *= 2) {
-        const value = k < count ? (this.#values[from + part * PART + k]! * this.#scale) | 0 : 0;
+      for (let k = 0, filled = 1; k < BLOCK; k++, filled *= 2) {
+        const value = k < count ? (this.#values[from + block * BLOCK + k]! * this.#scale) | 0 : 0;
         for (let signs = start; signs < start + filled; signs++) {
           const sum = table[signs]!;
           table[signs] = sum + value;

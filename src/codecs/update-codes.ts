@@ -17,7 +17,7 @@ export const updateCodes: readonly UpdateCode[] = [
 
 /** Returns the codec with the given wire ID. Throws MESSAGE_INVALID if the ID is unknown. */
 export function updateCode(id: number): UpdateCode {
-  const code = updateCodes.find((each) => each.id === id);
-  if (code === undefined) throw invalidUpdate('code', 'is not a known codec ID');
-  return code;
+  const codec = updateCodes.find((each) => each.id === id);
+  if (codec === undefined) throw invalidUpdate('code', 'is not a known codec ID');
+  return codec;
 }

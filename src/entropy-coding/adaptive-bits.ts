@@ -1,7 +1,7 @@
-import { type BitCoder, CERTAIN } from './range-coder.ts';
+import { type BitCoder, PROBABILITY_SCALE } from './range-coder.ts';
 
 /** Counts are halved when their sum reaches this limit, which suits 16-bit probabilities and discounts old data. */
-const MOST = 2 ** 15;
+const MAX_COUNT = 2 ** 15;
 
 /** A fast, minimal adaptive model that predicts a bit from the counts of ones and zeros in its context. */
 export class AdaptiveBits {
@@ -18,10 +18,10 @@ export class AdaptiveBits {
   code(coder: BitCoder, bit: number, context: number): number {
     const ones = this.#ones[context]!;
     const zeros = this.#zeros[context]!;
-    const coded = coder.code(bit, Math.floor((CERTAIN * ones) / (ones + zeros)));
+    const coded = coder.code(bit, Math.floor((PROBABILITY_SCALE * ones) / (ones + zeros)));
     if (coded === 1) this.#ones[context] = ones + 2;
     else this.#zeros[context] = zeros + 2;
-    if (ones + zeros >= MOST) {
+    if (ones + zeros >= MAX_COUNT) {
       this.#ones[context] = (ones >> 1) | 1;
       this.#zeros[context] = (zeros >> 1) | 1;
     }

@@ -11,7 +11,7 @@ export function placedSignBits(share: number): number {
 }
 
 /** Returns the histogram of the byte values. */
-export function countsOf(codes: Uint8Array): Uint32Array {
+export function histogramOf(codes: Uint8Array): Uint32Array {
   const counts = new Uint32Array(256);
   for (const code of codes) counts[code]!++;
   return counts;

@@ -1,18 +1,18 @@
-import { CERTAIN } from './range-coder.ts';
+import { PROBABILITY_SCALE } from './range-coder.ts';
 
 /** Logarithms and log-odds are fixed-point integers, and this value represents one nat. */
 export const NAT = 256;
 
 /** Log-odds are clamped to this magnitude, at which a 16-bit probability saturates. */
-const MOST = Math.ceil(NAT * 11.1);
+const MAX_LOG_ODDS = Math.ceil(NAT * 11.1);
 const MANTISSA = 1024;
 
 // The tables use only basic arithmetic, which rounds identically on every machine. `Math.exp` and `Math.log` may not.
 const logOfMantissa = Int16Array.from({ length: MANTISSA }, (_, i) => Math.round(NAT * ln(1 + i / MANTISSA)));
 const logOfOctave = Int16Array.from({ length: 32 }, (_, octave) => Math.round(NAT * octave * ln(2)));
-const probabilities = Uint16Array.from({ length: 2 * MOST + 1 }, (_, i) => {
-  const probability = CERTAIN / (1 + exp((MOST - i) / NAT));
-  return Math.max(1, Math.min(CERTAIN - 1, Math.round(probability)));
+const probabilities = Uint16Array.from({ length: 2 * MAX_LOG_ODDS + 1 }, (_, i) => {
+  const probability = PROBABILITY_SCALE / (1 + exp((MAX_LOG_ODDS - i) / NAT));
+  return Math.max(1, Math.min(PROBABILITY_SCALE - 1, Math.round(probability)));
 });
 
 /** Returns `NAT * ln(value)`, accurate to within 1, for an integer from 1 to 2^31 - 1. */
@@ -25,7 +25,7 @@ export function logOf(value: number): number {
 
 /** The sigmoid function: converts log-odds to a probability from 1 to `PROBABILITY_SCALE - 1`. */
 export function probabilityOf(logOdds: number): number {
-  return probabilities[Math.max(0, Math.min(2 * MOST, logOdds + MOST))]!;
+  return probabilities[Math.max(0, Math.min(2 * MAX_LOG_ODDS, logOdds + MAX_LOG_ODDS))]!;
 }
 
 /** Returns the natural logarithm of a number from 1 to 2, using the series for atanh. */

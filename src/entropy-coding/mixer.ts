@@ -10,7 +10,7 @@ const ONE = 2 ** 20;
  */
 export class Mixer {
   /** The log-odds of the next bit from each predictor, in units of 1/`NAT` nats and within ±2^13. Set by the caller. */
-  readonly opinions: Int32Array;
+  readonly predictions: Int32Array;
   readonly #weights: Int32Array;
   readonly #shift: number;
 
@@ -20,7 +20,7 @@ export class Mixer {
    * @param sets the number of independently learned weight vectors
    */
   constructor(weights: readonly number[], slowness: number, sets = 1) {
-    this.opinions = new Int32Array(weights.length);
+    this.predictions = new Int32Array(weights.length);
     this.#weights = new Int32Array(sets * weights.length).map((_, i) => Math.round(ONE * weights[i % weights.length]!));
     // The weight update is learningRate * (input / NAT) * (error / PROBABILITY_SCALE), in units of 2^-20.
     this.#shift = slowness + 8 + PROBABILITY_BITS - 20;
@@ -28,15 +28,15 @@ export class Mixer {
 
   /** Codes a bit with the mixed prediction, like `BitCoder.code`, and then updates the weights. */
   code(coder: BitCoder, bit: number, set = 0): number {
-    const { opinions } = this;
+    const { predictions } = this;
     const weights = this.#weights;
-    const first = set * opinions.length;
+    const first = set * predictions.length;
     let sum = 0;
-    for (let k = 0; k < opinions.length; k++) sum += weights[first + k]! * opinions[k]!;
+    for (let k = 0; k < predictions.length; k++) sum += weights[first + k]! * predictions[k]!;
     const probability = probabilityOf(Math.floor(sum / ONE));
     const coded = coder.code(bit, probability);
     const error = (coded << PROBABILITY_BITS) - probability;
-    for (let k = 0; k < opinions.length; k++) weights[first + k]! += (opinions[k]! * error) >> this.#shift;
+    for (let k = 0; k < predictions.length; k++) weights[first + k]! += (predictions[k]! * error) >> this.#shift;
     return coded;
   }
 }

@@ -2,10 +2,10 @@ import { invalidCode } from './bits.ts';
 
 /** Probabilities are fixed-point integers from 1 to `PROBABILITY_SCALE - 1`. */
 export const PROBABILITY_BITS = 16;
-export const CERTAIN = 2 ** PROBABILITY_BITS;
+export const PROBABILITY_SCALE = 2 ** PROBABILITY_BITS;
 
 /** The range is renormalized by one byte when it falls below this value, which keeps rounding errors small. */
-const LEAST_RANGE = 2 ** 24;
+const MIN_RANGE = 2 ** 24;
 const WORD = 2 ** 32;
 
 /**
@@ -43,7 +43,7 @@ export class RangeEncoder implements BitCoder {
       this.#range -= ones;
       if (this.#low >= WORD) this.#carry();
     }
-    if (this.#range < LEAST_RANGE) this.#settle();
+    if (this.#range < MIN_RANGE) this.#renormalize();
     return bit;
   }
 
@@ -52,27 +52,27 @@ export class RangeEncoder implements BitCoder {
     this.#low += value * part;
     if (this.#low >= WORD) this.#carry();
     this.#range = value + 1 === 1 << bits ? this.#range - value * part : part;
-    if (this.#range < LEAST_RANGE) this.#settle();
+    if (this.#range < MIN_RANGE) this.#renormalize();
     return value;
   }
 
   /** Returns a copy of the shortest byte string that identifies the interval. The decoder pads it with zeros. */
   finish(): Uint8Array {
-    let word = roundest(this.#low, this.#range);
+    let word = shortestInInterval(this.#low, this.#range);
     if (word >= WORD) {
       this.#carry();
       word -= WORD;
     }
-    for (; word > 0; word = (word % LEAST_RANGE) * 256) this.#push(Math.floor(word / LEAST_RANGE));
+    for (; word > 0; word = (word % MIN_RANGE) * 256) this.#push(Math.floor(word / MIN_RANGE));
     while (this.#length > 0 && this.#bytes[this.#length - 1] === 0) this.#length--;
     return this.#bytes.slice(0, this.#length);
   }
 
   /** Writes the leading bytes of the interval and rescales it. */
-  #settle(): void {
-    while (this.#range < LEAST_RANGE) {
-      this.#push(Math.floor(this.#low / LEAST_RANGE));
-      this.#low = (this.#low % LEAST_RANGE) * 256;
+  #renormalize(): void {
+    while (this.#range < MIN_RANGE) {
+      this.#push(Math.floor(this.#low / MIN_RANGE));
+      this.#low = (this.#low % MIN_RANGE) * 256;
       this.#range *= 256;
     }
   }
@@ -118,7 +118,7 @@ export class RangeDecoder implements BitCoder {
       this.#offset -= ones;
       this.#range -= ones;
     }
-    if (this.#range < LEAST_RANGE) this.#refill();
+    if (this.#range < MIN_RANGE) this.#refill();
     return bit;
   }
 
@@ -127,7 +127,7 @@ export class RangeDecoder implements BitCoder {
     const value = Math.min((1 << bits) - 1, Math.floor(this.#offset / part));
     this.#offset -= value * part;
     this.#range = value + 1 === 1 << bits ? this.#range - value * part : part;
-    if (this.#range < LEAST_RANGE) this.#refill();
+    if (this.#range < MIN_RANGE) this.#refill();
     return value;
   }
 
@@ -135,16 +135,16 @@ export class RangeDecoder implements BitCoder {
   finish(): void {
     if (this.#bytes.length > this.#next) throw invalidCode('has trailing bytes');
     if (this.#bytes.at(-1) === 0) throw invalidCode('has a trailing zero byte');
-    if (roundest(this.#word - this.#offset, this.#range) !== this.#word) {
+    if (shortestInInterval(this.#word - this.#offset, this.#range) !== this.#word) {
       throw invalidCode('has a non-canonical ending');
     }
   }
 
   #refill(): void {
-    while (this.#range < LEAST_RANGE) {
+    while (this.#range < MIN_RANGE) {
       const byte = this.#next < this.#bytes.length ? this.#bytes[this.#next]! : 0;
       this.#next++;
-      this.#word = (this.#word % LEAST_RANGE) * 256 + byte;
+      this.#word = (this.#word % MIN_RANGE) * 256 + byte;
       this.#offset = this.#offset * 256 + byte;
       this.#range *= 256;
     }
@@ -154,11 +154,11 @@ export class RangeDecoder implements BitCoder {
 /** Returns the width of the subinterval for a 1 bit. Since `range` is at least 2^24, neither subinterval is empty. */
 function partOf(range: number, probability: number): number {
   // The product has at most 48 bits, so it is exact.
-  return Math.floor((range * probability) / CERTAIN);
+  return Math.floor((range * probability) / PROBABILITY_SCALE);
 }
 
 /** Returns the number in [low, low + range) with the most trailing zero bytes, or the lowest such number. */
-function roundest(low: number, range: number): number {
+function shortestInInterval(low: number, range: number): number {
   for (let grain = WORD; ; grain /= 256) {
     const word = Math.ceil(low / grain) * grain;
     if (word < low + range) return word;

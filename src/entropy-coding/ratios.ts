@@ -1,7 +1,7 @@
 import { logOf } from './logistic.ts';
 
 /** Both sums are halved when either reaches this limit. That keeps them within 31 bits and discounts old data. */
-const MOST = 2 ** 29;
+const MAX_SUM = 2 ** 29;
 
 /**
  * Tracks a numerator and a denominator per context, and returns the log of their ratio. With counts of ones and zeros,
@@ -9,37 +9,37 @@ const MOST = 2 ** 29;
  * prediction.
  */
 export class Ratios {
-  readonly #above: Int32Array;
-  readonly #below: Int32Array;
+  readonly #numerators: Int32Array;
+  readonly #denominators: Int32Array;
   readonly #prior: number;
 
   /** @param prior the initial value of every sum, at least 1; larger values adapt more slowly */
   constructor(contexts: number, prior: number) {
-    this.#above = new Int32Array(contexts).fill(prior);
-    this.#below = new Int32Array(contexts).fill(prior);
+    this.#numerators = new Int32Array(contexts).fill(prior);
+    this.#denominators = new Int32Array(contexts).fill(prior);
     this.#prior = prior;
   }
 
   /** Resets a context to the prior. */
   reset(context: number): void {
-    this.#above[context] = this.#prior;
-    this.#below[context] = this.#prior;
+    this.#numerators[context] = this.#prior;
+    this.#denominators[context] = this.#prior;
   }
 
   /** Returns the log of the context's ratio, in units of 1/`NAT` nats. */
   log(context: number): number {
-    return logOf(this.#above[context]!) - logOf(this.#below[context]!);
+    return logOf(this.#numerators[context]!) - logOf(this.#denominators[context]!);
   }
 
   /** Adds to the numerator and denominator of a context, keeping both at 1 or more. */
-  add(context: number, above: number, below: number): void {
-    let over = Math.max(1, this.#above[context]! + above);
-    let under = Math.max(1, this.#below[context]! + below);
-    if (over >= MOST || under >= MOST) {
+  add(context: number, numerator: number, denominator: number): void {
+    let over = Math.max(1, this.#numerators[context]! + numerator);
+    let under = Math.max(1, this.#denominators[context]! + denominator);
+    if (over >= MAX_SUM || under >= MAX_SUM) {
       over = (over >> 1) + 1;
       under = (under >> 1) + 1;
     }
-    this.#above[context] = over;
-    this.#below[context] = under;
+    this.#numerators[context] = over;
+    this.#denominators[context] = under;
   }
 }

@@ -34,11 +34,12 @@ export class AdamW implements Optimizer {
 
   step(input: StepInput, into: Float32Array, kept: Kept): void {
     this.#steps[0]!++;
-    for (const [index, slot] of this.#layout.tensors.entries()) this.move(slot, input, into, kept?.[index] ?? null);
+    for (const [index, slot] of this.#layout.tensors.entries())
+      this.stepTensor(slot, input, into, kept?.[index] ?? null);
   }
 
   /** Updates the entries of one tensor at `places`, or all of its entries if `places` is null. */
-  protected move({ role, ...slot }: TensorSlot, input: StepInput, into: Float32Array, places: Places): void {
+  protected stepTensor({ role, ...slot }: TensorSlot, input: StepInput, into: Float32Array, places: Places): void {
     const { beta1 } = this;
     const beta2 = this.#beta2;
     const steps = this.#steps[0]!;

@@ -28,17 +28,17 @@ export interface DeviceOptimizer {
 export type CreateDeviceOptimizer = (layout: Layout, settings: OptimizerSettings) => DeviceOptimizer;
 
 /** SGD with classical or Nesterov momentum. */
-export function deviceSgd(isAhead: boolean): CreateDeviceOptimizer {
+export function deviceSgd(isNesterov: boolean): CreateDeviceOptimizer {
   return (layout, { momentum, weightDecay: decay = 0 }) => {
     const decaying = constantOf(layout, ({ role }) => (decays(role) ? decay : 0));
     return {
       forgetsWhatIsSent: true,
       step({ add, mul, ...core }, { gradient, clip, weights, rate, state: [velocity] }) {
         const clipped = mul(gradient, clip);
-        const pulled = decay === 0 ? clipped : add(clipped, mul(weights, decaying(core)));
-        const change = mul(pulled, rate);
+        const decayed = decay === 0 ? clipped : add(clipped, mul(weights, decaying(core)));
+        const change = mul(decayed, rate);
         const next = add(mul(velocity!, momentum), change);
-        return isAhead ? [add(mul(next, momentum), change), next] : [core.clone(next), next];
+        return isNesterov ? [add(mul(next, momentum), change), next] : [core.clone(next), next];
       },
     };
   };
@@ -47,8 +47,8 @@ export function deviceSgd(isAhead: boolean): CreateDeviceOptimizer {
 /** AdamW, or Muon if `isMuon` is set. The two differ only in how they update weight matrices. */
 export function deviceAdam(isMuon: boolean): CreateDeviceOptimizer {
   return (layout, { momentum, beta2 = DEFAULT_BETA2, weightDecay: decay = 0 }) => {
-    const isDirected = ({ role }: Pick<TensorSlot, 'role'>) => isMuon && role === 'kernel';
-    const squared = constantOf(layout, (slot) => (isDirected(slot) ? 0 : 1));
+    const usesMuon = ({ role }: Pick<TensorSlot, 'role'>) => isMuon && role === 'kernel';
+    const squared = constantOf(layout, (slot) => (usesMuon(slot) ? 0 : 1));
     const decaying = constantOf(layout, ({ role }) => (decays(role) ? decay : 0));
     return {
       forgetsWhatIsSent: false,
@@ -68,7 +68,7 @@ export function deviceAdam(isMuon: boolean): CreateDeviceOptimizer {
         const step = div(next.mean, mul(length, meanCorrection));
         const ahead = isMuon ? add(mul(next.mean, momentum), fresh) : null;
         const parts = layout.tensors.map((slot) =>
-          isDirected(slot) ? directed(core, ahead!, slot) : core.slice(step, slot.offset, slot.size),
+          usesMuon(slot) ? muonDirection(core, ahead!, slot) : core.slice(step, slot.offset, slot.size),
         );
         const whole = isMuon ? concat(parts) : step;
         return [mul(add(whole, mul(weights, decaying(core))), rate), next.mean, next.squares, next.steps];
@@ -78,7 +78,7 @@ export function deviceAdam(isMuon: boolean): CreateDeviceOptimizer {
 }
 
 /** Returns the Muon direction for one tensor. Fused matrices, such as QKV, are orthogonalized separately. */
-function directed(core: Core, whole: Tensor, { offset, shape, size, kernels = 1 }: TensorSlot): Tensor {
+function muonDirection(core: Core, whole: Tensor, { offset, shape, size, kernels = 1 }: TensorSlot): Tensor {
   const width = shape.at(-1)!;
   const rows = size / width;
   const columns = width / kernels;

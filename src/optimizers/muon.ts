@@ -9,12 +9,12 @@ const require = createRequire(import.meta.url);
 type Core = typeof import('@tensorflow/tfjs-core');
 
 /** Five iterations of Jordan's quintic polynomial bring all singular values to between 0.7 and 1.2. */
-const ROUNDS = 5;
+const ITERATIONS = 5;
 const A = 3.4445;
 const B = -4.775;
 const C = 2.0315;
 /** A lower bound on the norm, to avoid division by zero. */
-const SMALLEST = 1e-30;
+const MIN_NORM = 1e-30;
 /**
  * Returns the scale that matches Muon's RMS step to AdamW's, so both can share a learning rate (Liu et al., Muon is
  * scalable, 2025).
@@ -37,10 +37,10 @@ export class Muon extends AdamW {
     this.#direction = new Float32Array(layout.size);
   }
 
-  protected override move(slot: TensorSlot, input: StepInput, into: Float32Array, places: Places): void {
+  protected override stepTensor(slot: TensorSlot, input: StepInput, into: Float32Array, places: Places): void {
     const { role, shape, size, offset, kernels = 1 } = slot;
     if (role !== 'kernel') {
-      super.move(slot, input, into, places);
+      super.stepTensor(slot, input, into, places);
       return;
     }
     const { clip, rate } = input;
@@ -54,7 +54,7 @@ export class Muon extends AdamW {
     // A convolution is treated as a matrix with one column per filter.
     const width = shape.at(-1)!;
     const columns = width / kernels;
-    for (let kernel = 0; kernel < kernels; kernel++) orthogonalise(matrix, kernel * columns, columns, width);
+    for (let kernel = 0; kernel < kernels; kernel++) orthogonalizeColumns(matrix, kernel * columns, columns, width);
     const length = rate * stepLength(size / width, columns);
     const vectors = { latest: of(this.latest), direction, weights };
     directedStep(of(into), vectors, { length, decay: rate * this.decay }, places);
@@ -62,7 +62,7 @@ export class Muon extends AdamW {
 }
 
 /** Orthogonalizes `columns` columns of a matrix in place, starting at column `first`. */
-function orthogonalise(whole: Float32Array, first: number, columns: number, width: number): void {
+function orthogonalizeColumns(whole: Float32Array, first: number, columns: number, width: number): void {
   // Load TensorFlow.js lazily. Every command imports this file for the optimizer names, but only training needs it.
   const core: Core = require('@tensorflow/tfjs-core');
   const rows = whole.length / width;
@@ -91,12 +91,12 @@ export function orthogonalised(core: Core, given: Tensor2D): Tensor2D {
   if (core.getKernel('Orthogonalise', core.getBackend())) {
     return core
       .engine()
-      .runKernel('Orthogonalise', { x: given }, { rounds: ROUNDS, polynomial: [A, B, C] }) as Tensor2D;
+      .runKernel('Orthogonalise', { x: given }, { rounds: ITERATIONS, polynomial: [A, B, C] }) as Tensor2D;
   }
   const { add, div, matMul, maximum, mul, norm } = core;
   const isTall = given.shape[0] > given.shape[1];
-  let x = div<Tensor2D>(given, maximum(norm(given), SMALLEST));
-  for (let round = 0; round < ROUNDS; round++) {
+  let x = div<Tensor2D>(given, maximum(norm(given), MIN_NORM));
+  for (let round = 0; round < ITERATIONS; round++) {
     const gram = matMul(x, x, isTall, !isTall);
     const factor = add<Tensor2D>(mul(gram, B), mul(matMul(gram, gram), C));
     x = add(mul(x, A), isTall ? matMul(x, factor) : matMul(factor, x));

@@ -17,7 +17,7 @@ export class Nesterov extends Sgd {
   }
 
   override step(input: StepInput, into: Float32Array, kept: Kept): void {
-    this.pull(input);
+    this.addWeightDecay(input);
     const { velocity, momentum } = this;
     const latest = this.#latest;
     const { gradient } = input;

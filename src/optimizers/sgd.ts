@@ -28,7 +28,7 @@ export class Sgd implements Optimizer {
   }
 
   step(input: StepInput, into: Float32Array, kept: Kept): void {
-    this.pull(input);
+    this.addWeightDecay(input);
     const { velocity, momentum } = this;
     const { gradient } = input;
     const rate = input.rate * input.clip;
@@ -36,7 +36,7 @@ export class Sgd implements Optimizer {
   }
 
   /** Adds weight decay to the gradient, so it enters the momentum. Dividing by `clip` exempts it from clipping. */
-  protected pull({ gradient, clip, weights }: StepInput): void {
+  protected addWeightDecay({ gradient, clip, weights }: StepInput): void {
     if (this.#decay === 0) return;
     const decay = this.#decay / clip;
     for (const { role, offset, size } of this.#layout.tensors) {

@@ -1,6 +1,6 @@
 import type * as core from '@tensorflow/tfjs-core';
 import type { Scores } from './metrics.ts';
-import type { Misfit, Task, TaskKind, TaskSettings } from './task.ts';
+import type { TargetMismatch, Task, TaskKind, TaskSettings } from './task.ts';
 
 /** Single-label classification. Each target is a class index, and the model outputs one logit per class. */
 export const classification: TaskKind = {
@@ -13,7 +13,7 @@ export const classification: TaskKind = {
       loss: (logits, targets, gradient) => softmaxCrossEntropy(logits, targets, settings, gradient),
       lossOn: (core, logits, targets) => crossEntropyOn(core, logits, targets, settings),
       scores: scoreClasses,
-      misfit: (targets, outputs) => strayClass(targets, outputs, 'class'),
+      misfit: (targets, outputs) => findInvalidClass(targets, outputs, 'class'),
     };
   },
 };
@@ -29,13 +29,13 @@ export const nextToken: TaskKind = {
       loss: (logits, targets, gradient) => softmaxCrossEntropy(logits, targets, settings, gradient),
       lossOn: (core, logits, targets) => crossEntropyOn(core, logits, targets, settings),
       scores: scoreClasses,
-      misfit: (targets, outputs) => strayClass(targets, outputs, 'token'),
+      misfit: (targets, outputs) => findInvalidClass(targets, outputs, 'token'),
     };
   },
 };
 
 /** Describes the first target that is not a valid class index, or returns null if all are valid. */
-export function strayClass(targets: Float32Array, outputs: number, name: string): Misfit | null {
+function findInvalidClass(targets: Float32Array, outputs: number, name: string): TargetMismatch | null {
   const classes = outputs / targets.length;
   for (let row = 0; row < targets.length; row++) {
     const target = targets[row]!;
@@ -86,7 +86,7 @@ export function softmaxCrossEntropy(
 }
 
 /** Computes `softmaxCrossEntropy` with TensorFlow.js operations. */
-export function crossEntropyOn(
+function crossEntropyOn(
   tensorflow: typeof core,
   logits: core.Tensor,
   targets: core.Tensor1D,
@@ -97,8 +97,8 @@ export function crossEntropyOn(
   const classes = logits.size / targets.size;
   const certain = cast(equal(reshape(numbers, [-1, 1]), range(0, classes, 1, 'int32')), 'float32');
   const wanted = labelSmoothing === 0 ? certain : add(mul(certain, 1 - labelSmoothing), labelSmoothing / classes);
-  const missed = neg(sum(mul(wanted, logSoftmax(reshape(logits, [-1, classes]))), 1));
-  return mean(classWeights === undefined ? missed : mul(missed, gather(tensor1d([...classWeights]), numbers)));
+  const losses = neg(sum(mul(wanted, logSoftmax(reshape(logits, [-1, classes]))), 1));
+  return mean(classWeights === undefined ? losses : mul(losses, gather(tensor1d([...classWeights]), numbers)));
 }
 
 /** Sums the loss and counts correct and incorrect argmax predictions. Ties go to the lowest class index. */

@@ -39,9 +39,9 @@ function meanSquaredError(outputs: Float32Array, targets: Float32Array, gradient
   const count = targets.length;
   let loss = 0;
   for (let i = 0; i < count; i++) {
-    const missed = outputs[i]! - targets[i]!;
-    loss += missed * missed;
-    if (gradient) gradient[i] = (2 * missed) / count;
+    const difference = outputs[i]! - targets[i]!;
+    loss += difference * difference;
+    if (gradient) gradient[i] = (2 * difference) / count;
   }
   return loss / count;
 }

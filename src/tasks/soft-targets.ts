@@ -19,23 +19,23 @@ export function withSoftTargets(
 ): Pick<Task, 'loss' | 'lossOn'> {
   if (taught === undefined) return task;
   const teacher = softened(taught);
-  const slopes = new Float32Array(taught.length);
-  const least = task.loss(teacher, targets, slopes);
+  const teacherGradient = new Float32Array(taught.length);
+  const teacherLoss = task.loss(teacher, targets, teacherGradient);
   return {
     loss(outputs, _, gradient) {
       const student = softened(outputs);
-      let loss = task.loss(student, targets, gradient) - least;
+      let loss = task.loss(student, targets, gradient) - teacherLoss;
       for (let i = 0; i < student.length; i++) {
-        loss -= slopes[i]! * (student[i]! - teacher[i]!);
-        if (gradient) gradient[i] = TEMPERATURE * (gradient[i]! - slopes[i]!);
+        loss -= teacherGradient[i]! * (student[i]! - teacher[i]!);
+        if (gradient) gradient[i] = TEMPERATURE * (gradient[i]! - teacherGradient[i]!);
       }
       return TEMPERATURE ** 2 * loss;
     },
     lossOn(core, outputs, onDevice) {
       const { add, div, mul, sub, sum, tensor } = core;
       const student = div(outputs, TEMPERATURE);
-      const rise = sum(mul(tensor(slopes, outputs.shape), sub(student, tensor(teacher, outputs.shape))));
-      return mul(sub(task.lossOn(core, student, onDevice), add(rise, least)), TEMPERATURE ** 2);
+      const rise = sum(mul(tensor(teacherGradient, outputs.shape), sub(student, tensor(teacher, outputs.shape))));
+      return mul(sub(task.lossOn(core, student, onDevice), add(rise, teacherLoss)), TEMPERATURE ** 2);
     },
   };
 }

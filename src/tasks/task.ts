@@ -18,10 +18,10 @@ export interface Task {
   /** Returns each metric summed over the targets, so that batches can be added up before taking the mean. */
   scores(outputs: Float32Array, targets: Float32Array): Scores;
   /** Checks the targets against the number of model outputs. Returns the mismatch, or null if they are compatible. */
-  misfit(targets: Float32Array, outputs: number): Misfit | null;
+  misfit(targets: Float32Array, outputs: number): TargetMismatch | null;
 }
 
-export interface Misfit {
+export interface TargetMismatch {
   readonly problem: string;
   readonly hint: string;
 }

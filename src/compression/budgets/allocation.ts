@@ -15,16 +15,16 @@ const PARTS = 1000;
  */
 export function allocate(tensors: readonly (readonly Choice[])[], allowed: number): readonly number[] {
   // The minimum total size of the tensors processed so far, for each loss budget.
-  let fewest = new Float64Array(PARTS + 1);
+  let minBytes = new Float64Array(PARTS + 1);
   const chosen = tensors.map((choices) => {
-    const before = fewest;
+    const before = minBytes;
     const places = new Uint16Array(PARTS + 1);
-    fewest = new Float64Array(PARTS + 1).fill(Number.POSITIVE_INFINITY);
+    minBytes = new Float64Array(PARTS + 1).fill(Number.POSITIVE_INFINITY);
     for (const [place, { bytes, loss }] of choices.entries()) {
       const parts = partsOf(loss, allowed);
       for (let total = parts; total <= PARTS; total++) {
-        if (before[total - parts]! + bytes >= fewest[total]!) continue;
-        fewest[total] = before[total - parts]! + bytes;
+        if (before[total - parts]! + bytes >= minBytes[total]!) continue;
+        minBytes[total] = before[total - parts]! + bytes;
         places[total] = place;
       }
     }

@@ -7,7 +7,7 @@ export interface BudgetProblem {
   /** The allowed drop in the model's score. */
   readonly allowed: number;
   /** The initial bound on the sum of per-tensor losses. It can exceed `allowed` because that sum may overestimate. */
-  readonly mostEstimated: number;
+  readonly initialBound: number;
   /** Evaluates the model with the given choices and returns its drop in score. */
   readonly lossWith: (places: readonly number[]) => Promise<number>;
   /** The maximum number of trials for an open-ended search. */

@@ -3,12 +3,12 @@ import { type BudgetSearch, bytesOf } from './budget-search.ts';
 import { errorBoundSearch } from './error-bound.ts';
 
 /** The initial logit of each choice made by the error-bound search. All other logits start at 0. */
-const FIRST_LEAN = 3;
-const RATE = 0.5;
+const INITIAL_LOGIT = 3;
+const LEARNING_RATE = 0.5;
 /** The decay rate of the reward baseline. */
-const MEMORY = 0.8;
+const BASELINE_DECAY = 0.8;
 /** Rewards are clamped to this minimum. */
-const WORST = -1;
+const MIN_REWARD = -1;
 
 /**
  * Learns a softmax policy over each tensor's choices with REINFORCE (as in Zoph and Le, Neural Architecture Search with
@@ -21,41 +21,41 @@ export const learnedController: BudgetSearch = {
     const random = seededRandom(1).fork('controller');
     let best = await errorBoundSearch.search(problem);
     const before = bytesOf(problem, best);
-    const leanings = tensors.map((choices, index) =>
-      choices.map((_, place) => (place === best[index] ? FIRST_LEAN : 0)),
+    const logits = tensors.map((choices, index) =>
+      choices.map((_, place) => (place === best[index] ? INITIAL_LOGIT : 0)),
     );
-    let usual = 0;
+    let baseline = 0;
     for (let trial = 0; trial < trials; trial++) {
-      const chances = leanings.map(softmax);
-      const places = chances.map((each) => drawn(each, random.uniform()));
+      const probabilities = logits.map(softmax);
+      const places = probabilities.map((each) => sample(each, random.uniform()));
       const bytes = bytesOf(problem, places);
       const loss = await lossWith(places);
       if (loss <= allowed && bytes < bytesOf(problem, best)) best = places;
-      const gain = Math.max(WORST, 1 - bytes / before - Math.max(0, loss / allowed - 1));
-      for (const [index, each] of chances.entries()) {
+      const reward = Math.max(MIN_REWARD, 1 - bytes / before - Math.max(0, loss / allowed - 1));
+      for (const [index, each] of probabilities.entries()) {
         for (const [place, chance] of each.entries()) {
-          leanings[index]![place]! += RATE * (gain - usual) * ((place === places[index] ? 1 : 0) - chance);
+          logits[index]![place]! += LEARNING_RATE * (reward - baseline) * ((place === places[index] ? 1 : 0) - chance);
         }
       }
-      usual = MEMORY * usual + (1 - MEMORY) * gain;
+      baseline = BASELINE_DECAY * baseline + (1 - BASELINE_DECAY) * reward;
     }
     return best;
   },
 };
 
-function softmax(leanings: readonly number[]): number[] {
-  const most = Math.max(...leanings);
-  const weights = leanings.map((leaning) => Math.exp(leaning - most));
+function softmax(logits: readonly number[]): number[] {
+  const most = Math.max(...logits);
+  const weights = logits.map((logit) => Math.exp(logit - most));
   const sum = weights.reduce((one, other) => one + other, 0);
   return weights.map((weight) => weight / sum);
 }
 
 /** Samples an index from a distribution, given a uniform random number `at`. */
-function drawn(chances: readonly number[], at: number): number {
+function sample(probabilities: readonly number[], at: number): number {
   let sum = 0;
-  const place = chances.findIndex((chance) => {
-    sum += chance;
+  const place = probabilities.findIndex((probability) => {
+    sum += probability;
     return sum > at;
   });
-  return place === -1 ? chances.length - 1 : place;
+  return place === -1 ? probabilities.length - 1 : place;
 }

@@ -4,7 +4,7 @@ import { type BudgetSearch, bytesOf } from './budget-search.ts';
 import { errorBoundSearch } from './error-bound.ts';
 
 /** The search stops after this many consecutive candidates that are not worth evaluating. */
-const MOST_IN_VAIN = 200;
+const MAX_SKIPPED = 200;
 
 /**
  * Refines the result of the error-bound search by crossover and mutation. Per-tensor losses are rarely exactly
@@ -20,16 +20,16 @@ export const geneticSearch: BudgetSearch = {
     // Fitness is the size in bytes, with a penalty for exceeding the allowed loss. Lower is better.
     const population = new Population<number>(lengths, random, (one, other) => one < other);
     population.add(best, bytesOf(problem, best));
-    for (let trial = 0, inVain = 0; trial < trials && inVain < MOST_IN_VAIN; ) {
+    for (let trial = 0, skipped = 0; trial < trials && skipped < MAX_SKIPPED; ) {
       const places = population.child();
       const bytes = bytesOf(problem, places);
       // Skip candidates that were already evaluated or are no smaller than the best.
       if (bytes >= bytesOf(problem, best) || population.knows(places)) {
-        inVain++;
+        skipped++;
         continue;
       }
       trial++;
-      inVain = 0;
+      skipped = 0;
       const loss = await lossWith(places);
       if (loss <= allowed) best = places;
       population.add(places, bytes * Math.max(1, loss / allowed) ** 2);

@@ -3,44 +3,44 @@ import { modelSpecOf } from '../../models/model-spec.ts';
 import { damagePruner } from '../pruners/gradients.ts';
 import { quantizerOf } from '../quantizers/quantizers.ts';
 import { fileGoal } from './file-goal.ts';
-import type { ReplicaBudget } from './replica-compressor.ts';
+import type { CompressionBudget } from './replica-compressor.ts';
 
 /** The default number of distillation steps per student when the goal is an allowed drop in score. */
 const STUDENT_STEPS = 500;
 /** Distillation is off by default above this many multiply-adds per sample, because it would add minutes to the run. */
-const MOST_TAUGHT = 2 ** 22;
+const MAX_DISTILLED_MULTIPLY_ADDS = 2 ** 22;
 
 type Compressed = Pick<Manifest, 'compression' | 'model'>;
 
 /** Returns the budget for the peer that trains `shard`, or null if compression is disabled. Throws CONFIG_INVALID. */
-export function budgetOf({ compression, model }: Compressed, shard: number): ReplicaBudget | null {
-  const dealt = <T>(value: T | readonly T[]) => (Array.isArray(value) ? value[shard % value.length] : value) as T;
+export function budgetOf({ compression, model }: Compressed, shard: number): CompressionBudget | null {
+  const forShard = <T>(value: T | readonly T[]) => (Array.isArray(value) ? value[shard % value.length] : value) as T;
   const { enabled, goal, density, levels, pruner, quantizer, regularizer, coder, distillation } = compression;
   if (!enabled) return null;
-  const aim = goal === undefined ? null : fileGoal(dealt(goal));
+  const aim = goal === undefined ? null : fileGoal(forShard(goal));
   const best = aim === null ? {} : bestMethod(model);
   const small = {
-    density: dealt(density),
-    levels: dealt(levels),
-    pruner: dealt(pruner) ?? best.pruner,
-    quantizer: dealt(quantizer) ?? best.quantizer,
-    regularizer: dealt(regularizer),
-    coder: dealt(coder),
+    density: forShard(density),
+    levels: forShard(levels),
+    pruner: forShard(pruner) ?? best.pruner,
+    quantizer: forShard(quantizer) ?? best.quantizer,
+    regularizer: forShard(regularizer),
+    coder: forShard(coder),
   };
   const whole = { density: 1, levels: null, coder: small.coder };
   // The allowed drop is measured against the uncompressed model, so train without compression.
   if (aim !== null && 'loss' in aim) {
     const isSized = quantizerOf(small.quantizer).round === undefined;
-    const steps = isSized ? (dealt(distillation) ?? usualSteps({ compression, model })) : 0;
+    const steps = isSized ? (forShard(distillation) ?? defaultSteps({ compression, model })) : 0;
     return { ...whole, ...aim, ...(steps > 0 && { student: { budget: small, steps } }) };
   }
   const budget = { ...small, ...aim };
-  const steps = dealt(distillation);
+  const steps = forShard(distillation);
   return steps && compresses(budget) ? { ...whole, student: { budget, steps } } : budget;
 }
 
 /** Returns whether the budget prunes or quantizes the model during training. */
-export function compresses(budget: ReplicaBudget | null): budget is ReplicaBudget {
+export function compresses(budget: CompressionBudget | null): budget is CompressionBudget {
   if (budget === null) return false;
   const { bytes, density, levels, quantizer } = budget;
   return bytes !== undefined || density < 1 || levels !== null || quantizerOf(quantizer).round !== undefined;
@@ -56,7 +56,7 @@ export function mostLoss({ compression: { enabled, goal = [] } }: Pick<Manifest,
  * Returns the methods that were most accurate at equal file size (docs/compression.md). For color images these are the
  * defaults.
  */
-function bestMethod({ topology }: Manifest['model']): Pick<ReplicaBudget, 'pruner' | 'quantizer'> {
+function bestMethod({ topology }: Manifest['model']): Pick<CompressionBudget, 'pruner' | 'quantizer'> {
   const [, , channels] = modelSpecOf(topology).inputShape;
   return channels === 3 ? {} : { pruner: damagePruner.name, quantizer: 'clip-q' };
 }
@@ -64,7 +64,7 @@ function bestMethod({ topology }: Manifest['model']): Pick<ReplicaBudget, 'prune
 /**
  * Returns the default distillation steps. It is 0 if any peer has a size goal, as that peer would finish much earlier.
  */
-function usualSteps({ compression, model }: Compressed): number {
+function defaultSteps({ compression, model }: Compressed): number {
   const areAlike = [compression.goal ?? []].flat().every((goal) => 'loss' in fileGoal(goal));
-  return areAlike && modelSpecOf(model.topology).multiplyAdds <= MOST_TAUGHT ? STUDENT_STEPS : 0;
+  return areAlike && modelSpecOf(model.topology).multiplyAdds <= MAX_DISTILLED_MULTIPLY_ADDS ? STUDENT_STEPS : 0;
 }

@@ -1,6 +1,6 @@
 import { nativeLoop } from '../../compute/native-loop.ts';
 import type { Layout, TensorSlot } from '../../models/layout.ts';
-import { halves, type LearnedValues, nearest, type Quantizer } from '../quantizers/quantizer.ts';
+import { type LearnedValues, nearest, type Quantizer, toHalfCodebook } from '../quantizers/quantizer.ts';
 import { quantizerOf } from '../quantizers/quantizers.ts';
 import { hasWindows, SharedWindows } from '../quantizers/shared-windows.ts';
 import type { CodedTensor } from './coded-tensor.ts';
@@ -10,7 +10,7 @@ import type { CodedTensor } from './coded-tensor.ts';
  * convolutions, and weight tensors with fewer than `SMALL_TENSOR_SIZE` entries.
  */
 const FINE_LEVELS = 16;
-const SMALL_KERNEL = 4_000;
+const SMALL_TENSOR_SIZE = 4_000;
 /** Embeddings affect every later layer, so they get a larger codebook if they are a small fraction of the model. */
 const EMBEDDING_LEVELS = 96;
 const FEW_EMBEDDINGS = 0.05;
@@ -50,24 +50,24 @@ export class Codebooks {
   }
 
   /** Refits the codebooks to the shared weights. `kept` lists each tensor's unpruned indices in the flat vector. */
-  renew(shared: Float32Array, kept: readonly Uint32Array[]): void {
+  refresh(shared: Float32Array, kept: readonly Uint32Array[]): void {
     const { quantizer, levels } = this.#settings;
     const isFirst = this.isEmpty;
     this.#values = this.#slots.map((slot, index) => {
-      this.#windows.get(index)?.renew(entriesOf(slot, shared));
+      this.#windows.get(index)?.refresh(entriesOf(slot, shared));
       const entries = this.#sharedEntries(index, shared);
       const places = kept[index]!;
       const values = new Float32Array(places.length);
       for (let k = 0; k < places.length; k++) values[k] = entries[places[k]! - slot.offset]!;
       if (values.length === 0) return values;
-      const isFine = slot.size < SMALL_KERNEL || !this.#settings.prunable.includes(slot);
+      const isFine = slot.size < SMALL_TENSOR_SIZE || !this.#settings.prunable.includes(slot);
       if (isFine) {
         const fine = slot.role === 'embedding' ? this.#embeddingLevels : FINE_LEVELS;
-        return renewed(quantizerOf(), values, Math.max(levels, fine), this.#values[index]);
+        return fitCodebook(quantizerOf(), values, Math.max(levels, fine), this.#values[index]);
       }
       if (isFirst && quantizer.createLearned) this.#learned.set(index, quantizer.createLearned(values, levels));
       const learned = this.#learned.get(index);
-      return learned ? halves(learned.codebook) : renewed(quantizer, values, levels, this.#values[index]);
+      return learned ? toHalfCodebook(learned.codebook) : fitCodebook(quantizer, values, levels, this.#values[index]);
     });
   }
 
@@ -77,7 +77,7 @@ export class Codebooks {
     for (const [index, values] of this.#learned) values.learn(weights, gradient, kept[index]!);
     this.#values = this.#values.map((values, index) => {
       const learned = this.#learned.get(index);
-      return learned === undefined ? values : halves(learned.codebook);
+      return learned === undefined ? values : toHalfCodebook(learned.codebook);
     });
   }
 
@@ -123,8 +123,13 @@ function entriesOf({ offset, size }: TensorSlot, parameters: Float32Array): Floa
   return parameters.subarray(offset, offset + size);
 }
 
-function renewed(quantizer: Quantizer, values: Float32Array, levels: number, former?: Float32Array): Float32Array {
-  return halves(
-    former && quantizer.renewed ? quantizer.renewed(values, levels, former) : quantizer.codebook(values, levels),
+function fitCodebook(
+  quantizer: Quantizer,
+  values: Float32Array,
+  levels: number,
+  previous?: Float32Array,
+): Float32Array {
+  return toHalfCodebook(
+    previous && quantizer.refit ? quantizer.refit(values, levels, previous) : quantizer.codebook(values, levels),
   );
 }

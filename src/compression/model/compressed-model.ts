@@ -1,7 +1,7 @@
 import { nativeLoop } from '../../compute/native-loop.ts';
 import type { Kept } from '../../compute/vectors.ts';
 import type { Layout, TensorSlot } from '../../models/layout.ts';
-import type { Judge, Passing, Pruner } from '../pruners/pruner.ts';
+import type { GetLayerInputs, ImportanceScorer, Pruner } from '../pruners/pruner.ts';
 import { prunerOf } from '../pruners/pruners.ts';
 import type { Quantizer } from '../quantizers/quantizer.ts';
 import { quantizerOf } from '../quantizers/quantizers.ts';
@@ -11,7 +11,7 @@ import { penalize, regularizerOf } from '../regularizers/regularizers.ts';
 import { Codebooks } from './codebooks.ts';
 import type { ShippedTensor } from './coded-tensor.ts';
 import { densityFor, fileBytes } from './file-size.ts';
-import type { ReplicaBudget, ReplicaCompressor } from './replica-compressor.ts';
+import type { CompressionBudget, ReplicaCompressor } from './replica-compressor.ts';
 
 /** Pruning starts and ends at these fractions of the run, leaving time to train before it and to recover after it. */
 export const PRUNE_FROM = 0.25;
@@ -19,12 +19,12 @@ export const PRUNE_TO = 0.6;
 /** Quantization-aware training starts at this fraction of the run. */
 export const QUANTIZE_FROM = 0.7;
 /** The number of mask and codebook refreshes over a whole run. Each costs about as much as a training step. */
-const RENEWALS = 150;
+const REFRESHES = 150;
 /**
  * Hysteresis for the mask: a weight is pruned below the first multiple of the threshold and restored above the second.
  */
-const LEAVES_BELOW = 0.9;
-const RETURNS_ABOVE = 1.1;
+const PRUNE_BELOW = 0.9;
+const RESTORE_ABOVE = 1.1;
 /**
  * At this density or higher, pruned weights keep training (straight-through) so that they can regrow. This uses no more
  * bandwidth than an unpruned run. At lower densities their gradients, which never shrink, would dominate the updates.
@@ -38,15 +38,15 @@ const REGROWS_FROM = 0.2;
 const CONVOLUTIONS_SHARE = 1 / 3;
 /** With a size goal, the file is measured once per `MEASURED_EVERY` refreshes, aiming `SIZE_MARGIN` below the goal. */
 const MEASURED_EVERY = 6;
-const SPARE = 0.02;
+const SIZE_MARGIN = 0.02;
 /** The largest factor by which one measurement can change the density. */
-const MOST_CHANGE = 1.5;
+const MAX_DENSITY_CHANGE = 1.5;
 /**
  * From this fraction of the run, a file within `MIN_SIZE_MARGIN` of its goal (or above it) is trimmed immediately, by
  * raising the pruning cutoff in increments of `TRIMMING_STEP`.
  */
 const TRIMMED_FROM = 0.9;
-const LEAST_SPARE = 0.01;
+const MIN_SIZE_MARGIN = 0.01;
 const TRIMMING_STEP = 0.02;
 
 /**
@@ -56,14 +56,14 @@ const TRIMMING_STEP = 0.02;
  */
 export class CompressedModel implements ReplicaCompressor {
   readonly #layout: Layout;
-  readonly #budget: ReplicaBudget;
+  readonly #budget: CompressionBudget;
   /** The weight tensors that may be pruned. */
   readonly #prunable: readonly TensorSlot[];
   /** The target density of the prunable tensors. */
   #density: number;
   readonly #pruner: Pruner;
   /** Null for magnitude pruning. */
-  readonly #judge: Judge | null;
+  readonly #scorer: ImportanceScorer | null;
   readonly #quantizer: Quantizer;
   /** Null if codebook quantization is disabled. */
   readonly #codebooks: Codebooks | null;
@@ -72,17 +72,17 @@ export class CompressedModel implements ReplicaCompressor {
   /** For each tensor, the flat-vector indices of its unpruned weights. */
   #kept: readonly Uint32Array[];
   /** The uncompressed weights from the most recent `compress` call. */
-  #latent: Float32Array | null = null;
+  #localWeights: Float32Array | null = null;
   #isPruned = false;
-  #renewedAt = -1;
+  #refreshedAt = -1;
 
-  constructor(layout: Layout, given: ReplicaBudget) {
+  constructor(layout: Layout, given: CompressionBudget) {
     const { bytes, levels } = given;
     const budget = bytes === undefined ? given : { ...given, density: densityFor(bytes, layout, levels) };
     this.#layout = layout;
     this.#budget = budget;
     this.#pruner = prunerOf(budget.pruner);
-    this.#judge = this.#pruner.createJudge?.(layout) ?? null;
+    this.#scorer = this.#pruner.createScorer?.(layout) ?? null;
     this.#quantizer = quantizerOf(budget.quantizer);
     this.#regularizer = regularizerOf(budget.regularizer);
     const sharesWindows = (slot: TensorSlot) => this.#quantizer.sharesWindows === true && hasWindows(slot);
@@ -103,36 +103,36 @@ export class CompressedModel implements ReplicaCompressor {
   }
 
   disturb(weights: Float32Array): void {
-    this.#judge?.disturb?.(weights);
+    this.#scorer?.addNoise?.(weights);
   }
 
   learn(weights: Float32Array, gradient: Float32Array): void {
-    this.#judge?.learn(weights, gradient);
-    if (this.#latent !== null) this.#codebooks?.learn(this.#latent, gradient, this.#kept);
+    this.#scorer?.learn(weights, gradient);
+    if (this.#localWeights !== null) this.#codebooks?.learn(this.#localWeights, gradient, this.#kept);
   }
 
   penalize(gradient: Float32Array, weights: Float32Array, factor: number): void {
     penalize(this.#regularizer, gradient, weights, { layout: this.#layout, factor });
   }
 
-  async observe(shared: Float32Array, passing: Passing): Promise<void> {
-    if (this.#budget.density < 1) await this.#judge?.observe?.(shared, passing);
+  async observe(shared: Float32Array, layerInputs: GetLayerInputs): Promise<void> {
+    if (this.#budget.density < 1) await this.#scorer?.observe?.(shared, layerInputs);
   }
 
   isDue(progress: number): boolean {
-    return progress >= PRUNE_FROM && Math.floor(progress * RENEWALS) > this.#renewedAt;
+    return progress >= PRUNE_FROM && Math.floor(progress * REFRESHES) > this.#refreshedAt;
   }
 
   renew(shared: Float32Array, progress: number): void {
-    this.#renewedAt = Math.floor(progress * RENEWALS);
-    if (progress >= PRUNE_TO && this.#renewedAt % MEASURED_EVERY === 0) this.#reachSize(shared);
+    this.#refreshedAt = Math.floor(progress * REFRESHES);
+    if (progress >= PRUNE_TO && this.#refreshedAt % MEASURED_EVERY === 0) this.#reachSize(shared);
     if (this.#budget.density < 1) this.#prune(shared, densityAt(progress, this.#density));
-    if (progress >= QUANTIZE_FROM) this.#codebooks?.renew(shared, this.#kept);
+    if (progress >= QUANTIZE_FROM) this.#codebooks?.refresh(shared, this.#kept);
     if (progress >= TRIMMED_FROM) this.#trim(shared);
   }
 
   compress(parameters: Float32Array, into: Float32Array): void {
-    this.#latent = parameters;
+    this.#localWeights = parameters;
     this.#restrict(parameters, into);
     if (this.#quantizer.round) for (const tensor of this.#tensorsOf(into)) this.#quantizer.round(tensor, true);
   }
@@ -168,7 +168,7 @@ export class CompressedModel implements ReplicaCompressor {
   tensors(parameters: Float32Array): readonly ShippedTensor[] {
     const codebooks = this.#codebooks?.isEmpty === false ? this.#codebooks : this.#createCodebooks();
     if (codebooks !== null) {
-      if (codebooks.isEmpty) codebooks.renew(parameters, this.#kept);
+      if (codebooks.isEmpty) codebooks.refresh(parameters, this.#kept);
       return codebooks.coded(parameters, this.#kept);
     }
     const values = new Float32Array(parameters.length);
@@ -193,44 +193,44 @@ export class CompressedModel implements ReplicaCompressor {
   #reachSize(shared: Float32Array): void {
     const { bytes } = this.#budget;
     if (bytes === undefined || !this.#isPruned) return;
-    const change = ((1 - SPARE) * bytes) / fileBytes(this.tensors(shared), this.#layout, this.coder);
-    this.#density = Math.min(1, this.#density * Math.max(1 / MOST_CHANGE, Math.min(MOST_CHANGE, change)));
+    const change = ((1 - SIZE_MARGIN) * bytes) / fileBytes(this.tensors(shared), this.#layout, this.coder);
+    this.#density = Math.min(1, this.#density * Math.max(1 / MAX_DENSITY_CHANGE, Math.min(MAX_DENSITY_CHANGE, change)));
   }
 
   /** Prunes until the file fits. Hysteresis would otherwise make the mask lag behind a reduced density. */
   #trim(shared: Float32Array): void {
     const { bytes } = this.#budget;
     if (bytes === undefined || !this.#isPruned) return;
-    for (let below = LEAVES_BELOW + TRIMMING_STEP; below < RETURNS_ABOVE; below += TRIMMING_STEP) {
-      if (fileBytes(this.tensors(shared), this.#layout, this.coder) <= (1 - LEAST_SPARE) * bytes) return;
+    for (let below = PRUNE_BELOW + TRIMMING_STEP; below < RESTORE_ABOVE; below += TRIMMING_STEP) {
+      if (fileBytes(this.tensors(shared), this.#layout, this.coder) <= (1 - MIN_SIZE_MARGIN) * bytes) return;
       this.#prune(shared, this.#density, below);
     }
   }
 
-  #prune(shared: Float32Array, density: number, leavesBelow = LEAVES_BELOW): void {
+  #prune(shared: Float32Array, density: number, pruneBelow = PRUNE_BELOW): void {
     const kernels = this.#prunable;
-    const worths = this.#worthsOf(shared);
-    const values = kernels.map(({ offset, size }) => worths.subarray(offset, offset + size));
+    const scores = this.#scoresOf(shared);
+    const values = kernels.map(({ offset, size }) => scores.subarray(offset, offset + size));
     const thresholds = this.#pruner.thresholds(values, density);
     for (const [k, { offset, size }] of kernels.entries()) {
       // The first pruning uses no hysteresis, so a peer that joins late or restarts gets a mask like the others'.
-      const leaves = (this.#isPruned ? leavesBelow : 1) * thresholds[k]!;
-      const returns = (this.#isPruned ? RETURNS_ABOVE : 1) * thresholds[k]!;
+      const pruneCutoff = (this.#isPruned ? pruneBelow : 1) * thresholds[k]!;
+      const restoreCutoff = (this.#isPruned ? RESTORE_ABOVE : 1) * thresholds[k]!;
       for (let i = offset; i < offset + size; i++) {
-        const worth = Math.abs(worths[i]!);
-        if (worth < leaves) this.#mask[i] = 0;
-        else if (worth > returns) this.#mask[i] = 1;
+        const score = Math.abs(scores[i]!);
+        if (score < pruneCutoff) this.#mask[i] = 0;
+        else if (score > restoreCutoff) this.#mask[i] = 1;
       }
     }
     this.#isPruned = true;
     this.#kept = this.#keptByTensor();
   }
 
-  #worthsOf(shared: Float32Array): Float32Array {
-    if (this.#judge === null) return shared;
-    const worths = new Float32Array(shared.length);
-    this.#judge.writeWorths(shared, worths);
-    return worths;
+  #scoresOf(shared: Float32Array): Float32Array {
+    if (this.#scorer === null) return shared;
+    const scores = new Float32Array(shared.length);
+    this.#scorer.writeScores(shared, scores);
+    return scores;
   }
 
   #keptByTensor(): readonly Uint32Array[] {

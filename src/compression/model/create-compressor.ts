@@ -2,14 +2,14 @@ import type { Layout } from '../../models/layout.ts';
 import { penalize, regularizerOf } from '../regularizers/regularizers.ts';
 import { compresses } from './budget.ts';
 import { CompressedModel } from './compressed-model.ts';
-import type { ReplicaBudget, ReplicaCompressor } from './replica-compressor.ts';
+import type { CompressionBudget, ReplicaCompressor } from './replica-compressor.ts';
 
 /** Creates the compressor for a budget. A null budget gives one that leaves the weights unchanged. */
-export function createCompressor(layout: Layout, budget: ReplicaBudget | null): ReplicaCompressor {
-  return compresses(budget) ? new CompressedModel(layout, budget) : wholeReplica(layout, budget);
+export function createCompressor(layout: Layout, budget: CompressionBudget | null): ReplicaCompressor {
+  return compresses(budget) ? new CompressedModel(layout, budget) : identityCompressor(layout, budget);
 }
 
-function wholeReplica(layout: Layout, budget: ReplicaBudget | null): ReplicaCompressor {
+function identityCompressor(layout: Layout, budget: CompressionBudget | null): ReplicaCompressor {
   const regularizer = regularizerOf(budget?.student?.budget.regularizer);
   return {
     coder: budget?.coder,

@@ -1,22 +1,22 @@
 import type { Compute } from '../../compute/compute.ts';
 import type { Minibatch } from '../../data/dataset.ts';
 import type { TensorSlot } from '../../models/layout.ts';
-import type { Passing } from '../pruners/pruner.ts';
+import type { GetLayerInputs } from '../pruners/pruner.ts';
 import { CompensatedRounding } from '../quantizers/compensated-rounding.ts';
 import { SecondMoments } from '../quantizers/second-moments.ts';
 
 /** Second moments are too slow to compute for layers with more inputs or outputs than this. */
-const LONGEST_SIDE = 1024;
+const MAX_DIMENSION = 1024;
 /** The number of batches used to estimate curvature, and their maximum size. */
-const GRADIENTS = 32;
-const LARGEST_BATCH = 128;
+const BATCHES = 32;
+const MAX_BATCH_SIZE = 128;
 
 /** A trained model and the calibration samples used to estimate the curvature of its loss. */
 export interface CurvatureSource {
   readonly model: Pick<Compute, 'gradient'>;
   readonly samples: Minibatch;
   /** Returns the input activations of a tensor's layer for a few samples. */
-  readonly passing: Passing;
+  readonly passing: GetLayerInputs;
 }
 
 /**
@@ -30,7 +30,7 @@ export async function roundingsOf(
   { model, samples, passing }: CurvatureSource,
 ): Promise<Map<TensorSlot, CompensatedRounding>> {
   if (kernels.length === 0) return new Map();
-  const sideOf = (size: number) => (size <= LONGEST_SIDE ? new SecondMoments(size) : size);
+  const sideOf = (size: number) => (size <= MAX_DIMENSION ? new SecondMoments(size) : size);
   const sides = kernels.map((slot) => {
     const columns = slot.shape.at(-1)!;
     return { slot, inputs: sideOf(slot.size / columns), outputs: sideOf(columns) };
@@ -55,8 +55,8 @@ function takesLayerInputs({ name, shape }: TensorSlot): boolean {
 }
 
 function minibatchesOf({ count: all, inputs, targets }: Minibatch): Minibatch[] {
-  const length = Math.min(GRADIENTS, all);
-  const count = Math.min(LARGEST_BATCH, Math.floor(all / length));
+  const length = Math.min(BATCHES, all);
+  const count = Math.min(MAX_BATCH_SIZE, Math.floor(all / length));
   return Array.from({ length }, (_, batch) => {
     const partOf = (values: Float32Array) => {
       const size = (count * values.length) / all;

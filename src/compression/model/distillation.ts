@@ -8,7 +8,7 @@ import { CompressedModel, PRUNE_FROM } from './compressed-model.ts';
 import type { Student } from './replica-compressor.ts';
 
 /** The initial learning rate, as a fraction of the RMS of the teacher's weights. */
-const RATE = 0.05;
+const RELATIVE_LEARNING_RATE = 0.05;
 const MOMENTUM = 0.9;
 
 export interface DistillationComponents {
@@ -32,26 +32,26 @@ export async function distil(
   const { layout } = model;
   const student = new CompressedModel(layout, budget);
   const optimizer = new AdamW(layout, { momentum: MOMENTUM });
-  const latent = teacher.slice();
+  const localWeights = teacher.slice();
   const weights = new Float32Array(layout.size);
   const gradient = new Float32Array(layout.size);
-  const rate = RATE * usualWeight(teacher, layout.tensors);
+  const rate = RELATIVE_LEARNING_RATE * weightRms(teacher, layout.tensors);
   for (let step = 0; step < steps; step++) {
     const progress = PRUNE_FROM + ((1 - PRUNE_FROM) * (step + 1)) / steps;
     if (student.isDue(progress)) {
-      await student.observe(latent, (tensor) => model.layerInputs(tensor, latent));
-      student.renew(latent, progress);
+      await student.observe(localWeights, (tensor) => model.layerInputs(tensor, localWeights));
+      student.renew(localWeights, progress);
     }
-    student.compress(latent, weights);
+    student.compress(localWeights, weights);
     student.disturb(weights);
     await model.gradient(weights, await lesson(), gradient);
     student.learn(weights, gradient);
-    optimizer.step({ gradient, clip: 1, weights, rate: rate * (1 - step / steps) }, latent, student.learning());
+    optimizer.step({ gradient, clip: 1, weights, rate: rate * (1 - step / steps) }, localWeights, student.learning());
   }
-  return student.tensors(latent);
+  return student.tensors(localWeights);
 }
 
-function usualWeight(parameters: Float32Array, tensors: readonly TensorSlot[]): number {
+function weightRms(parameters: Float32Array, tensors: readonly TensorSlot[]): number {
   let sum = 0;
   let count = 0;
   for (const { role, offset, size } of tensors) {

@@ -5,7 +5,7 @@ import { type ModelNode, modelSpecOf, specifyGraph, type Topology } from '../../
 import type { ShippedTensor } from './coded-tensor.ts';
 
 /** A model's topology and tensors, as saved in a file. */
-export interface StoredNetwork {
+export interface StoredModel {
   readonly topology: Topology;
   /** The tensors, in layout order. */
   readonly tensors: readonly ShippedTensor[];
@@ -22,7 +22,7 @@ interface Affine {
 }
 
 /** Layers that a batch norm can be folded into. Their last weight tensor has one column per output channel. */
-const COLUMNS = ['Dense', 'Conv2D', 'DepthwiseConv2D', 'SeparableConv2D'];
+const FOLDABLE_LAYERS = ['Dense', 'Conv2D', 'DepthwiseConv2D', 'SeparableConv2D'];
 
 /**
  * Folds each batch norm into the weights and bias of the preceding layer. Outputs are unchanged apart from rounding.
@@ -31,9 +31,9 @@ const COLUMNS = ['Dense', 'Conv2D', 'DepthwiseConv2D', 'SeparableConv2D'];
  * uses the output. The batch norm then becomes a 1x1 depthwise convolution, with two parameters per channel instead of
  * four.
  */
-export function foldNorms(network: StoredNetwork): StoredNetwork {
-  const { nodes, inputShape, layout } = modelSpecOf(network.topology);
-  if (!layout.tensors.some(({ role }) => role === 'statistic')) return network;
+export function foldNorms(model: StoredModel): StoredModel {
+  const { nodes, inputShape, layout } = modelSpecOf(model.topology);
+  if (!layout.tensors.some(({ role }) => role === 'statistic')) return model;
   const input = { className: 'InputLayer', config: { batch_input_shape: [null, ...inputShape] }, inputs: [] };
   const layers: StoredLayer[] = [{ ...input, tensors: [] }];
   /** For each original node, the index of the new layer that produces its output. */
@@ -42,15 +42,15 @@ export function foldNorms(network: StoredNetwork): StoredNetwork {
     const { className, name, config, outputShape } = node;
     const inputs = node.inputs.map((at) => (at === -1 ? 0 : places[at]!));
     // Tied weights are stored with the layer that owns them.
-    const tensors = 'tied_to' in config ? [] : node.variables.map((at) => network.tensors[at]!);
+    const tensors = 'tied_to' in config ? [] : node.variables.map((at) => model.tensors[at]!);
     if (className !== 'BatchNormalization') {
       places.push(layers.push({ className, config: { ...config, name }, inputs, tensors }) - 1);
       continue;
     }
     let at = inputs[0]!;
     const affine = affineOf(config, tensors);
-    if (isOnlyTaker(node, nodes) && takesFactors(layers[at]!)) {
-      layers[at] = withFactors(layers[at]!, affine);
+    if (isOnlyConsumer(node, nodes) && canFoldInto(layers[at]!)) {
+      layers[at] = foldInto(layers[at]!, affine);
     } else {
       for (const layer of pixelwise(affine, outputShape)) at = layers.push({ ...layer, inputs: [at] }) - 1;
     }
@@ -73,21 +73,23 @@ function affineOf(config: ModelNode['config'], tensors: readonly ShippedTensor[]
 }
 
 /** Returns whether no other layer uses the output or the weights of this node's input layer. */
-function isOnlyTaker({ inputs: [from] }: ModelNode, nodes: readonly ModelNode[]): boolean {
+function isOnlyConsumer({ inputs: [from] }: ModelNode, nodes: readonly ModelNode[]): boolean {
   const before = nodes[from!];
-  const borrows = (other: ModelNode) =>
+  const sharesWeights = (other: ModelNode) =>
     other !== before && other.variables.some((at) => before!.variables.includes(at));
   return (
-    before !== undefined && !nodes.some(borrows) && nodes.filter(({ inputs }) => inputs.includes(from!)).length === 1
+    before !== undefined &&
+    !nodes.some(sharesWeights) &&
+    nodes.filter(({ inputs }) => inputs.includes(from!)).length === 1
   );
 }
 
-function takesFactors({ className, config, tensors }: StoredLayer): boolean {
+function canFoldInto({ className, config, tensors }: StoredLayer): boolean {
   const isPlain = config['activation'] === 'linear' && config['lora_rank'] === undefined && !isMadeKernel(config);
-  return COLUMNS.includes(className) && isPlain && tensors.every((tensor) => tensor instanceof Float32Array);
+  return FOLDABLE_LAYERS.includes(className) && isPlain && tensors.every((tensor) => tensor instanceof Float32Array);
 }
 
-function withFactors(layer: StoredLayer, { factors, shifts }: Affine): StoredLayer {
+function foldInto(layer: StoredLayer, { factors, shifts }: Affine): StoredLayer {
   const channels = factors.length;
   const tensors = [...(layer.tensors as readonly Float32Array[])];
   const bias = layer.config['use_bias'] === true ? tensors.pop()! : new Float32Array(channels);

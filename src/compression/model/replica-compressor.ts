@@ -1,9 +1,9 @@
 import type { Kept } from '../../compute/vectors.ts';
-import type { Passing } from '../pruners/pruner.ts';
+import type { GetLayerInputs } from '../pruners/pruner.ts';
 import type { ShippedTensor } from './coded-tensor.ts';
 
 /** The settings that control how a peer compresses its own model. */
-export interface ReplicaBudget {
+export interface CompressionBudget {
   /** The target file size. If set, the density is adjusted during training to meet it. */
   readonly bytes?: number | undefined;
   /** The score that post-training compression may give up. If omitted, the weights are saved as trained. */
@@ -25,7 +25,7 @@ export interface ReplicaBudget {
 
 /** The compression budget and number of training steps for a distilled model. */
 export interface Student {
-  readonly budget: ReplicaBudget;
+  readonly budget: CompressionBudget;
   readonly steps: number;
 }
 
@@ -48,7 +48,7 @@ export interface ReplicaCompressor {
   /** Adds the gradient of the sparsity regularizer, scaled by `factor`. */
   penalize(gradient: Float32Array, weights: Float32Array, factor: number): void;
   /** Lets an activation-based pruner collect layer inputs. Call it before `refresh`. */
-  observe(shared: Float32Array, passing: Passing): Promise<void>;
+  observe(shared: Float32Array, layerInputs: GetLayerInputs): Promise<void>;
   /** Returns whether the masks and codebooks are due for a refresh. */
   isDue(progress: number): boolean;
   /** Recomputes masks and codebooks from the shared weights, so that peers get similar masks without communicating. */

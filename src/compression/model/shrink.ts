@@ -1,18 +1,18 @@
-import { countsOf, entropyBits } from '../../entropy-coding/entropy.ts';
+import { entropyBits, histogramOf } from '../../entropy-coding/entropy.ts';
 import type { Layout } from '../../models/layout.ts';
 import type { Choice } from '../budgets/allocation.ts';
 import { budgetSearchOf } from '../budgets/budget-searches.ts';
 import { evenPruner } from '../pruners/magnitude.ts';
 import type { CompensatedRounding } from '../quantizers/compensated-rounding.ts';
-import { inEvenSteps } from '../quantizers/even-steps.ts';
+import { quantizeUniform } from '../quantizers/even-steps.ts';
 import { linearKMeans } from '../quantizers/k-means.ts';
-import { halves, nearest } from '../quantizers/quantizer.ts';
+import { nearest, toHalfCodebook } from '../quantizers/quantizer.ts';
 import { shortestCode } from '../tensor-coders/tensor-coders.ts';
 import { type CodedTensor, restoreTensors, type ShippedTensor } from './coded-tensor.ts';
 import { type CurvatureSource, roundingsOf } from './curvature.ts';
 
 /** Candidate fractions of a weight matrix's nonzero entries to keep, and candidate codebook sizes, largest first. */
-const SHARES = [1, 0.8, 0.65, 0.5, 0.4, 0.3, 0.2, 0.15, 0.1, 0.07, 0.05, 0.03];
+const KEPT_FRACTIONS = [1, 0.8, 0.65, 0.5, 0.4, 0.3, 0.2, 0.15, 0.1, 0.07, 0.05, 0.03];
 const LEVELS = [64, 32, 16, 12, 8, 6, 5, 4, 3];
 /** Candidate step sizes for uniform quantization of float weights, as multiples of the weights' RMS. */
 const STEPS = [0.06, 0.12, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 1, 1.15, 1.3];
@@ -20,19 +20,19 @@ const STEPS = [0.06, 0.12, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 1, 1.15, 1.3]
 const TRIED_LEVELS = 4;
 const TRIED_STEP = 0.8;
 /** The minimum accuracy drop assumed for a trial. Anything smaller is measurement noise. */
-const LEAST_RISE = 1e-5;
+const MIN_DROP = 1e-5;
 /** Per-tensor drops can overestimate the combined drop, so the search starts with this multiple of the allowed drop. */
-const MOST_ESTIMATED = 8;
+const INITIAL_BOUND_FACTOR = 8;
 
 /**
  * If one evaluation takes at most this many multiply-adds, all of the hundreds of candidates are evaluated. Otherwise
  * each tensor gets a single trial.
  */
-const MOST_TRIED = 2 ** 34;
+const MAX_EXHAUSTIVE_COST = 2 ** 34;
 /** The multiply-add budget of an open-ended search, and the bounds on its number of trials. */
-const SEARCHED = 2 ** 41;
-const FEWEST_TRIALS = 32;
-const MOST_TRIALS = 256;
+const SEARCH_BUDGET = 2 ** 41;
+const MIN_TRIALS = 32;
+const MAX_TRIALS = 256;
 
 /** Floating-point tolerance, so that a drop exactly equal to the limit is accepted. */
 const ROUNDING = 1e-9;
@@ -49,7 +49,7 @@ export interface ShrinkInit extends CurvatureSource {
   readonly search?: string | undefined;
 }
 
-interface TriedTensor extends Choice {
+interface Candidate extends Choice {
   readonly tensor: ShippedTensor;
   /** Returns the tensor with error-compensated rounding. This is slow, so it runs only for chosen candidates. */
   readonly compensated?: () => CodedTensor;
@@ -71,32 +71,32 @@ export async function shrink(tensors: readonly ShippedTensor[], init: ShrinkInit
     restoreTensors(others, layout, changed);
     return Math.max(0, accuracy - (await accuracyOf(changed)));
   };
-  const triesOnce = init.trialCost > MOST_TRIED;
-  const most = MOST_ESTIMATED * loss;
+  const triesOnce = init.trialCost > MAX_EXHAUSTIVE_COST;
+  const most = INITIAL_BOUND_FACTOR * loss;
   const whole = layout.tensors.filter(
     ({ role }, index) => ['kernel', 'embedding'].includes(role) && tensors[index] instanceof Float32Array,
   );
   const roundings = await roundingsOf(whole, trained, init);
-  const tried: TriedTensor[][] = [];
+  const tried: Candidate[][] = [];
   for (const [index, slot] of layout.tensors.entries()) {
     const values = trained.subarray(slot.offset, slot.offset + slot.size);
     const rounding = roundings.get(slot);
-    const shares = slot.role === 'kernel' && !rounding ? SHARES : [1];
+    const shares = slot.role === 'kernel' && !rounding ? KEPT_FRACTIONS : [1];
     const measured = (smaller: CodedTensor) => lossOf(tensors.with(index, smaller));
     const lossWith = triesOnce ? await estimate(values, rounding, measured) : measured;
-    const bytesOf = triesOnce ? aboutBytes : (tensor: ShippedTensor) => exactBytes(tensor, slot.shape);
+    const bytesOf = triesOnce ? estimatedBytes : (tensor: ShippedTensor) => exactBytes(tensor, slot.shape);
     const allowed = triesOnce ? most : loss;
     const choices = await choicesOf(tensors[index]!, { values, shares, rounding, allowed, lossWith, bytesOf });
-    tried.push(triesOnce ? choices : withoutLuck(choices, values, loss));
+    tried.push(triesOnce ? choices : withLossFloor(choices, values, loss));
   }
   const stored = (places: readonly number[]) =>
     places.map((place, index) => tried[index]![place]!).map(({ tensor, compensated }) => compensated?.() ?? tensor);
   const places = await budgetSearchOf(init.search).search({
     tensors: tried,
     allowed: loss,
-    mostEstimated: most,
+    initialBound: most,
     lossWith: (places) => lossOf(stored(places)),
-    trials: Math.max(FEWEST_TRIALS, Math.min(MOST_TRIALS, Math.floor(SEARCHED / init.trialCost))),
+    trials: Math.max(MIN_TRIALS, Math.min(MAX_TRIALS, Math.floor(SEARCH_BUDGET / init.trialCost))),
   });
   return stored(places);
 }
@@ -107,13 +107,13 @@ type LossWith = (smaller: CodedTensor) => Promise<number>;
 /** Estimates a tensor's accuracy drop from one trial, assuming that it is proportional to the squared weight error. */
 async function estimate(values: Float32Array, rounding: Trial['rounding'], measured: LossWith): Promise<LossWith> {
   const step = TRIED_STEP * rootMeanSquare(values);
-  const trial = rounding ? inEvenSteps(values, step) : coded(values, TRIED_LEVELS);
-  const rise = Math.max(LEAST_RISE, await measured(rounding ? inEvenSteps(values, step, rounding) : trial));
-  const perSquare = rise / Math.max(Number.MIN_VALUE, squaresBetween(values, trial));
-  return async (smaller) => perSquare * squaresBetween(values, smaller);
+  const trial = rounding ? quantizeUniform(values, step) : quantizeKMeans(values, TRIED_LEVELS);
+  const drop = Math.max(MIN_DROP, await measured(rounding ? quantizeUniform(values, step, rounding) : trial));
+  const perSquare = drop / Math.max(Number.MIN_VALUE, squaredError(values, trial));
+  return async (smaller) => perSquare * squaredError(values, smaller);
 }
 
-function squaresBetween(values: Float32Array, { codes, codebook }: CodedTensor): number {
+function squaredError(values: Float32Array, { codes, codebook }: CodedTensor): number {
   let sum = 0;
   for (let i = 0; i < values.length; i++) sum += (values[i]! - (codes[i] === 0 ? 0 : codebook[codes[i]! - 1]!)) ** 2;
   return sum;
@@ -133,16 +133,16 @@ interface Trial {
 async function choicesOf(
   tensor: ShippedTensor,
   { values, shares, rounding, allowed, lossWith, bytesOf }: Trial,
-): Promise<TriedTensor[]> {
-  const choices: TriedTensor[] = [{ tensor, bytes: bytesOf(tensor), loss: 0 }];
+): Promise<Candidate[]> {
+  const choices: Candidate[] = [{ tensor, bytes: bytesOf(tensor), loss: 0 }];
   for (const share of shares) {
     const before = choices.length;
-    const kept = largest(values, share);
+    const kept = pruneByMagnitude(values, share);
     let isAnySmaller = false;
     const length = rootMeanSquare(kept);
     if (length === 0) break;
     for (const fineness of rounding ? STEPS : LEVELS) {
-      const smaller = rounding ? inEvenSteps(kept, fineness * length) : coded(kept, fineness);
+      const smaller = rounding ? quantizeUniform(kept, fineness * length) : quantizeKMeans(kept, fineness);
       const bytes = bytesOf(smaller);
       if (bytes >= choices[0]!.bytes) continue;
       isAnySmaller = true;
@@ -150,7 +150,7 @@ async function choicesOf(
       // Coarser quantization would lose even more accuracy.
       if (loss > allowed) break;
       let made: CodedTensor | undefined;
-      const compensated = () => (made ??= inEvenSteps(kept, fineness * length, rounding));
+      const compensated = () => (made ??= quantizeUniform(kept, fineness * length, rounding));
       choices.push({ tensor: smaller, bytes, loss, ...(rounding && { compensated }) });
     }
     // No candidate at this density was accurate enough, so skip the lower densities.
@@ -174,23 +174,23 @@ function rootMeanSquare(values: Float32Array): number {
  * Guards against candidates that scored well by chance. Each drop is raised to a floor proportional to the candidate's
  * squared weight error, with the largest error mapped to `allowed`.
  */
-function withoutLuck(choices: readonly TriedTensor[], values: Float32Array, allowed: number): TriedTensor[] {
-  const squares = choices.map(({ tensor }) => (tensor instanceof Float32Array ? 0 : squaresBetween(values, tensor)));
+function withLossFloor(choices: readonly Candidate[], values: Float32Array, allowed: number): Candidate[] {
+  const squares = choices.map(({ tensor }) => (tensor instanceof Float32Array ? 0 : squaredError(values, tensor)));
   const most = Math.max(Number.MIN_VALUE, ...squares);
   return choices.map((choice, i) => ({ ...choice, loss: Math.max(choice.loss, (allowed * squares[i]!) / most) }));
 }
 
 /** Magnitude pruning: keeps the largest `share` of the nonzero entries and zeroes the rest. */
-function largest(values: Float32Array, share: number): Float32Array {
+function pruneByMagnitude(values: Float32Array, share: number): Float32Array {
   if (share === 1) return values;
   const density = (share * values.reduce((count, value) => count + (value === 0 ? 0 : 1), 0)) / values.length;
   const [threshold] = evenPruner.thresholds([values], density);
   return values.map((value) => (Math.abs(value) < threshold! ? 0 : value));
 }
 
-function coded(values: Float32Array, levels: number): CodedTensor {
+function quantizeKMeans(values: Float32Array, levels: number): CodedTensor {
   const kept = values.filter((value) => value !== 0);
-  const codebook = kept.length === 0 ? kept : halves(linearKMeans.codebook(kept, levels));
+  const codebook = kept.length === 0 ? kept : toHalfCodebook(linearKMeans.codebook(kept, levels));
   return { codes: Uint8Array.from(values, (value) => (value === 0 ? 0 : 1 + nearest(codebook, value))), codebook };
 }
 
@@ -202,7 +202,7 @@ function exactBytes(tensor: ShippedTensor, shape: readonly number[]): number {
 }
 
 /** Estimates the size from the entropy. The coders come close to it, but running them takes ten times as long. */
-function aboutBytes(tensor: ShippedTensor): number {
+function estimatedBytes(tensor: ShippedTensor): number {
   if (tensor instanceof Float32Array) return tensor.byteLength;
-  return 2 * tensor.codebook.length + entropyBits(countsOf(tensor.codes), tensor.codes.length) / 8;
+  return 2 * tensor.codebook.length + entropyBits(histogramOf(tensor.codes), tensor.codes.length) / 8;
 }

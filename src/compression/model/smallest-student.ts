@@ -1,5 +1,5 @@
 /** The smallest student size to consider, as a fraction of the size without distillation. */
-const LEAST_SHARE = 1 / 8;
+const MIN_FRACTION = 1 / 8;
 /** The number of trials is fixed so that all peers finish at about the same time. */
 const TRIALS = 3;
 
@@ -13,7 +13,7 @@ export async function smallestStudent<T>(
   bytes: number,
   trial: (bytes: number) => Promise<T | null>,
 ): Promise<T | null> {
-  let low = LEAST_SHARE * bytes;
+  let low = MIN_FRACTION * bytes;
   let high = bytes;
   let smallest: T | null = null;
   for (let count = 0; count < TRIALS; count++) {

@@ -3,7 +3,7 @@ import { evenPruner, globalPruner } from './magnitude.ts';
 import type { Pruner } from './pruner.ts';
 
 /** The averaging window in steps. It is limited because a weight's importance changes during training. */
-const MEMORY = 1_000;
+const WINDOW = 1_000;
 
 /**
  * Optimal Brain Damage (LeCun, Denker and Solla, NIPS 1989) estimates the loss increase from removing a weight as half
@@ -13,15 +13,15 @@ const MEMORY = 1_000;
 export const damagePruner: Pruner = {
   name: 'optimal-brain-damage',
   thresholds: globalPruner.thresholds,
-  createJudge({ size }) {
+  createScorer({ size }) {
     // Starting at 1 makes this magnitude pruning until the first gradient arrives.
     const squares = new Float32Array(size).fill(1);
     let gradients = 0;
     return {
       learn(_, gradient) {
-        followSquares(squares, gradient, 1 / Math.min(++gradients, MEMORY));
+        followSquares(squares, gradient, 1 / Math.min(++gradients, WINDOW));
       },
-      writeWorths(parameters, into) {
+      writeScores(parameters, into) {
         for (let i = 0; i < size; i++) into[i] = Math.abs(parameters[i]!) * Math.sqrt(squares[i]!);
       },
     };
@@ -40,7 +40,7 @@ const followSquares = nativeLoop('followSquares', (means: Float32Array, values: 
 export const movementPruner: Pruner = {
   name: 'movement',
   thresholds: evenPruner.thresholds,
-  createJudge({ size, tensors }) {
+  createScorer({ size, tensors }) {
     const movements = new Float32Array(size);
     let hasLearned = false;
     return {
@@ -48,7 +48,7 @@ export const movementPruner: Pruner = {
         hasLearned = true;
         for (let i = 0; i < size; i++) movements[i]! -= weights[i]! * gradient[i]!;
       },
-      writeWorths(parameters, into) {
+      writeScores(parameters, into) {
         if (!hasLearned) return into.set(parameters);
         for (const { offset, size } of tensors) {
           const own = movements.subarray(offset, offset + size);

@@ -14,7 +14,7 @@ interface Bin {
 }
 
 /** Scores the weights in one bin. The lowest scores are pruned first. */
-type Worth = (bin: Bin, kernel: Magnitudes) => number;
+type Score = (bin: Bin, kernel: Magnitudes) => number;
 
 /** Statistics of the magnitudes in a whole tensor. */
 interface Magnitudes {
@@ -47,7 +47,7 @@ export const surgeryPruner = prunerBy('dynamic-surgery', ({ energy }, { mean, me
  */
 export const layerAdaptivePruner = prunerBy('layer-adaptive', ({ energy, energyFrom }) => energy / energyFrom);
 
-function prunerBy(name: string, worth: Worth): Pruner {
+function prunerBy(name: string, score: Score): Pruner {
   return {
     name,
     thresholds(kernels, density) {
@@ -56,7 +56,7 @@ function prunerBy(name: string, worth: Worth): Pruner {
         const entries = kernels[kernel]!.length;
         const mean = each.reduce((sum, { count, energy }) => sum + count * Math.sqrt(energy), 0) / entries;
         const magnitudes = { entries, mean, meanSquare: (each.at(-1)?.energyFrom ?? 0) / entries };
-        return each.map((bin) => ({ kernel, bin, worth: worth(bin, magnitudes) }));
+        return each.map((bin) => ({ kernel, bin, worth: score(bin, magnitudes) }));
       });
       ranked.sort((one, other) => other.worth - one.worth);
       // Always keep the highest bin of each tensor.

@@ -13,22 +13,22 @@ export interface Pruner {
    */
   thresholds(kernels: readonly Float32Array[], density: number): number[];
   /** Creates the importance scorer. If omitted, a weight's importance is its magnitude. */
-  readonly createJudge?: (layout: Layout) => Judge;
+  readonly createScorer?: (layout: Layout) => ImportanceScorer;
   /** Describes what this pruner requires but the model lacks, or returns null. If omitted, all models are supported. */
   readonly lacking?: (layout: Layout) => string | null;
 }
 
 /** Returns the input activations of a tensor's layer for a few samples. */
-export type Passing = (kernel: TensorSlot) => Promise<LayerInputs>;
+export type GetLayerInputs = (kernel: TensorSlot) => Promise<LayerInputs>;
 
 /** Computes the importance scores that a pruner compares with its thresholds. */
-export interface Judge {
+export interface ImportanceScorer {
   /** Adds noise to the weights before the forward pass. */
-  disturb?(weights: Float32Array): void;
+  addNoise?(weights: Float32Array): void;
   /** Called with each local gradient and the weights it was computed at. */
   learn(weights: Float32Array, gradient: Float32Array): void;
   /** Collects layer activations. It is called before `writeScores`. */
-  observe?(parameters: Float32Array, passing: Passing): Promise<void>;
+  observe?(parameters: Float32Array, layerInputs: GetLayerInputs): Promise<void>;
   /** Writes one score per parameter to `into`. A score's magnitude is the parameter's importance. */
-  writeWorths(parameters: Float32Array, into: Float32Array): void;
+  writeScores(parameters: Float32Array, into: Float32Array): void;
 }

@@ -1,7 +1,7 @@
 import type { LayerInputs } from '../../compute/compute.ts';
 import type { TensorSlot } from '../../models/layout.ts';
 import { mixedBits } from '../../support/random.ts';
-import { judgeOfFilters, kernelsOf } from './filters.ts';
+import { filterScorer, kernelsOf } from './filters.ts';
 import { evenPruner } from './magnitude.ts';
 import type { Pruner } from './pruner.ts';
 
@@ -16,45 +16,48 @@ const OUTPUTS = 256;
 export const thinetPruner: Pruner = {
   name: 'thinet',
   thresholds: evenPruner.thresholds,
-  createJudge(layout) {
+  createScorer(layout) {
     const kernels = kernelsOf(layout);
     /** The filter scores of every layer except the last. */
-    const worths = new Map<TensorSlot, Float64Array>();
-    const judge = judgeOfFilters(layout, (_, kernel, __, filters) => {
-      const own = worths.get(kernel);
+    const scores = new Map<TensorSlot, Float64Array>();
+    const scorer = filterScorer(layout, (_, kernel, __, filters) => {
+      const own = scores.get(kernel);
       if (own !== undefined) return own;
       // In the output layer, each row gets the score of the filter that feeds it.
-      const before = worths.get(kernels.at(-2)!);
+      const before = scores.get(kernels.at(-2)!);
       return Float64Array.from({ length: filters }, (_, row) => before?.[row % before.length] ?? 1);
     });
     return {
-      ...judge,
-      async observe(parameters, passing) {
+      ...scorer,
+      async observe(parameters, layerInputs) {
         for (const [place, next] of kernels.entries()) {
           if (place === 0) continue;
           const kernel = kernels[place - 1]!;
           const weights = parameters.subarray(next.offset, next.offset + next.size);
-          worths.set(kernel, orderOfLeaving(partsOf(await passing(next), { ...next, weights }, kernel.shape.at(-1)!)));
+          scores.set(
+            kernel,
+            removalOrder(contributionsOf(await layerInputs(next), { ...next, weights }, kernel.shape.at(-1)!)),
+          );
         }
       },
     };
   },
   lacking(layout) {
     const kernels = kernelsOf(layout);
-    const alone = kernels.slice(0, -1).find((kernel, place) => !takes(kernels[place + 1]!, kernel));
+    const alone = kernels.slice(0, -1).find((kernel, place) => !consumes(kernels[place + 1]!, kernel));
     if (kernels.length > 1 && !alone) return null;
     return `a dense or convolution layer that consumes the output of ${(alone ?? kernels[0])?.name ?? 'another layer'}`;
   },
 };
 
 /** Returns whether `next` can take all of its inputs from the outputs of `kernel`, possibly after flattening. */
-function takes(next: TensorSlot, kernel: TensorSlot): boolean {
+function consumes(next: TensorSlot, kernel: TensorSlot): boolean {
   const isPlain = [next, kernel].every(({ name }) => /^(dense|conv2d)_\d+\/kernel$/.test(name));
   return isPlain && next.shape.at(-2)! % kernel.shape.at(-1)! === 0;
 }
 
 /** Samples outputs of a layer, and returns each previous-layer filter's contribution to each of them. */
-export function partsOf(
+export function contributionsOf(
   { count, shape, values }: LayerInputs,
   { shape: kernelShape, weights }: Pick<TensorSlot, 'shape'> & { readonly weights: Float32Array },
   filters: number,
@@ -83,7 +86,7 @@ export function partsOf(
 /**
  * Greedily removes the filter that changes the outputs least. Returns each filter's rank, from 1/n (first) to 1 (last).
  */
-export function orderOfLeaving(parts: readonly Float64Array[]): Float64Array {
+export function removalOrder(parts: readonly Float64Array[]): Float64Array {
   const filters = parts[0]!.length;
   const order = new Float64Array(filters);
   const squares = new Float64Array(filters);

@@ -7,7 +7,7 @@ const DAMPING = 0.1;
 export type Round = (value: number, place: number) => number;
 
 /** The rounding order and error propagation for either the rows or the columns of a weight matrix. */
-interface Turns {
+interface RoundingPlan {
   /** The row or column indices. They are rounded from last to first. */
   readonly order: Uint32Array;
   /** For each position in `order`, the fraction of its error passed to each earlier position. Null if none is. */
@@ -20,13 +20,13 @@ interface Turns {
  * (Tseng, Sun and De Sa, Model-Preserving Adaptive Rounding, 2025).
  */
 export class CompensatedRounding {
-  readonly #rows: Turns;
-  readonly #columns: Turns;
+  readonly #rows: RoundingPlan;
+  readonly #columns: RoundingPlan;
 
   /** Each argument is the second moments of that dimension, or just its size if they are unavailable. */
   constructor(inputs: SecondMoments | number, outputs: SecondMoments | number) {
-    this.#rows = turnsOf(inputs);
-    this.#columns = turnsOf(outputs);
+    this.#rows = planRounding(inputs);
+    this.#columns = planRounding(outputs);
   }
 
   /** Rounds `kernel` in place, calling `round` once per entry. */
@@ -70,7 +70,7 @@ export class CompensatedRounding {
  * of the last weight rounded cannot be compensated, so each step picks the smallest remaining pivot to put the least
  * important weight last.
  */
-function turnsOf(moments: SecondMoments | number): Turns {
+function planRounding(moments: SecondMoments | number): RoundingPlan {
   if (typeof moments === 'number') return { order: new Uint32Array(moments).map((_, i) => i), shares: null };
   const { size, sums } = moments;
   const order = new Uint32Array(size).map((_, i) => i);

@@ -2,7 +2,7 @@ import type { CodedTensor } from '../model/coded-tensor.ts';
 import type { CompensatedRounding } from './compensated-rounding.ts';
 
 /** The number of quantization levels on each side of zero. */
-const MOST = 127;
+const MAX_MULTIPLE = 127;
 /** The step is rounded to this many significant bits, so that all of its multiples are exact in float16. */
 const STEP_BITS = 4;
 
@@ -12,23 +12,24 @@ const STEP_BITS = 4;
  *
  * @param length the approximate step size
  */
-export function inEvenSteps(kernel: Float32Array, length: number, compensated?: CompensatedRounding): CodedTensor {
+export function quantizeUniform(kernel: Float32Array, length: number, compensated?: CompensatedRounding): CodedTensor {
   const grain = 2 ** (Math.floor(Math.log2(length)) - STEP_BITS + 1);
   const step = grain * Math.round(length / grain);
   const multiples = new Int8Array(kernel.length);
   const round = (value: number, place: number) => {
     // Pruned weights stay zero.
-    const multiple = kernel[place] === 0 ? 0 : Math.max(-MOST, Math.min(MOST, Math.round(value / step)));
+    const multiple =
+      kernel[place] === 0 ? 0 : Math.max(-MAX_MULTIPLE, Math.min(MAX_MULTIPLE, Math.round(value / step)));
     multiples[place] = multiple;
     return multiple * step;
   };
   if (compensated) compensated.round(kernel.slice(), round);
   else for (let i = 0; i < kernel.length; i++) round(kernel[i]!, i);
   const used = [...new Set(multiples)].filter((multiple) => multiple !== 0).sort((one, other) => one - other);
-  const codeOf = new Uint8Array(2 * MOST + 1);
-  for (const [place, multiple] of used.entries()) codeOf[MOST + multiple] = 1 + place;
+  const codeOf = new Uint8Array(2 * MAX_MULTIPLE + 1);
+  for (const [place, multiple] of used.entries()) codeOf[MAX_MULTIPLE + multiple] = 1 + place;
   return {
-    codes: Uint8Array.from(multiples, (multiple) => codeOf[MOST + multiple]!),
+    codes: Uint8Array.from(multiples, (multiple) => codeOf[MAX_MULTIPLE + multiple]!),
     codebook: Float32Array.from(used, (multiple) => multiple * step),
   };
 }

@@ -6,7 +6,9 @@ export const uniformQuantizer: Quantizer = {
   codebook(values, levels) {
     const most = largest(values);
     const steps = Math.max(1, (levels - 1) >> 1);
-    return different(Array.from({ length: 2 * steps + 1 }, (_, k) => ((k - steps) * most) / steps).slice(0, levels));
+    return sortedDistinct(
+      Array.from({ length: 2 * steps + 1 }, (_, k) => ((k - steps) * most) / steps).slice(0, levels),
+    );
   },
 };
 
@@ -18,7 +20,7 @@ export const powerOfTwoQuantizer: Quantizer = {
   codebook(values, levels) {
     const exponent = Math.round(Math.log2(largest(values) || 1));
     const magnitudes = Array.from({ length: Math.ceil(levels / 2) }, (_, k) => 2 ** (exponent - k));
-    return different([...magnitudes, ...magnitudes.map((magnitude) => -magnitude)].slice(0, levels));
+    return sortedDistinct([...magnitudes, ...magnitudes.map((magnitude) => -magnitude)].slice(0, levels));
   },
 };
 
@@ -41,12 +43,12 @@ export const ternaryQuantizer: Quantizer = {
   name: 'ternary',
   codebook(values, levels) {
     const magnitude = meanMagnitude(values, DEAD_ZONE * meanMagnitude(values, 0));
-    return levels < 3 ? withSigns(magnitude, levels) : different([-magnitude, 0, magnitude]);
+    return levels < 3 ? withSigns(magnitude, levels) : sortedDistinct([-magnitude, 0, magnitude]);
   },
 };
 
 function withSigns(magnitude: number, levels: number): Float32Array {
-  return different(levels < 2 ? [0] : [-magnitude, magnitude]);
+  return sortedDistinct(levels < 2 ? [0] : [-magnitude, magnitude]);
 }
 
 /** Returns the mean of the magnitudes greater than `above`, or `above` itself if there are none. */
@@ -69,6 +71,6 @@ function largest(values: Float32Array): number {
 }
 
 /** Rounds to float32, sorts, and removes duplicates. Tiny values can become equal when rounded. */
-export function different(values: readonly number[]): Float32Array {
+export function sortedDistinct(values: readonly number[]): Float32Array {
   return Float32Array.from(new Set(values.map((value) => Math.fround(value) + 0))).sort();
 }

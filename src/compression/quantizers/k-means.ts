@@ -8,7 +8,7 @@ const FRESH_SWEEPS = 30;
 const REFINING_SWEEPS = 2;
 
 /** Chooses the initial k-means centroids (Han et al., Deep Compression, ICLR 2016, section 3.1). */
-type Start = (sorted: Float32Array, levels: number) => Float32Array;
+type Initializer = (sorted: Float32Array, levels: number) => Float32Array;
 
 /** K-means with evenly spaced initial centroids, which lets the few large weights keep their own centroids. */
 export const linearKMeans = kMeansFrom('k-means', evenSteps);
@@ -24,7 +24,7 @@ export const intervalMeans: Quantizer = {
   name: 'clip-q',
   codebook(values, levels) {
     const sorted = values.slice().sort();
-    return fewDifferent(sorted, levels) ?? refine(sorted, evenSteps(sorted, levels), 1);
+    return distinctUpTo(sorted, levels) ?? refine(sorted, evenSteps(sorted, levels), 1);
   },
 };
 
@@ -40,30 +40,30 @@ export function forgyKMeans(random: Random): Quantizer {
   );
 }
 
-function kMeansFrom(name: string, start: Start): Quantizer {
+function kMeansFrom(name: string, start: Initializer): Quantizer {
   return {
     name,
     codebook(values, levels) {
       const sorted = values.slice().sort();
-      return fewDifferent(sorted, levels) ?? refine(sorted, start(sorted, levels), FRESH_SWEEPS);
+      return distinctUpTo(sorted, levels) ?? refine(sorted, start(sorted, levels), FRESH_SWEEPS);
     },
-    renewed(values, levels, former) {
-      if (former.length !== levels) return this.codebook(values, levels);
-      return refine(values.slice().sort(), former, REFINING_SWEEPS);
+    refit(values, levels, previous) {
+      if (previous.length !== levels) return this.codebook(values, levels);
+      return refine(values.slice().sort(), previous, REFINING_SWEEPS);
     },
   };
 }
 
 /** Returns the distinct values of a sorted array, or null if there are more than `most`. */
-function fewDifferent(sorted: Float32Array, most: number): Float32Array | null {
-  const different: number[] = [];
+function distinctUpTo(sorted: Float32Array, most: number): Float32Array | null {
+  const distinct: number[] = [];
   for (const value of sorted) {
-    if (value === different.at(-1)) continue;
-    if (different.length === most) return null;
+    if (value === distinct.at(-1)) continue;
+    if (distinct.length === most) return null;
     // Adding 0 converts -0 to 0.
-    different.push(value + 0);
+    distinct.push(value + 0);
   }
-  return Float32Array.from(different);
+  return Float32Array.from(distinct);
 }
 
 /**

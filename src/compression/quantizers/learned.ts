@@ -1,9 +1,9 @@
-import { Slopes } from '../slopes.ts';
-import { different } from './fixed-point.ts';
+import { GradientNormalizer } from '../slopes.ts';
+import { sortedDistinct } from './fixed-point.ts';
 import type { LearnedValues, Quantizer } from './quantizer.ts';
 
 /** The learning rate for the logarithm of the step size. */
-const STEP = 0.01;
+const LEARNING_RATE = 0.01;
 
 /**
  * Symmetric uniform quantization with a learned step size (Esser et al., Learned Step Size Quantization, ICLR 2020).
@@ -12,8 +12,8 @@ export const learnedSteps: Quantizer = {
   name: 'learned-steps',
   codebook: (values, levels) => grid(firstStep(values, levels), levels),
   createLearned(values, levels): LearnedValues {
-    const most = reach(levels);
-    const slopes = new Slopes(1);
+    const most = levelsPerSide(levels);
+    const normalizer = new GradientNormalizer(1);
     let step = firstStep(values, levels);
     return {
       get codebook() {
@@ -25,23 +25,23 @@ export const learnedSteps: Quantizer = {
           const exact = weights[i]! / step;
           slope += gradient[i]! * (Math.abs(exact) >= most ? Math.sign(exact) * most : Math.round(exact) - exact);
         }
-        step *= Math.exp(-STEP * slopes.taken(0, slope));
+        step *= Math.exp(-LEARNING_RATE * normalizer.normalize(0, slope));
       },
     };
   },
 };
 
 /** Returns the number of quantization levels on each side of zero. */
-function reach(levels: number): number {
+function levelsPerSide(levels: number): number {
   return Math.max(1, (levels - 1) >> 1);
 }
 
 function firstStep(values: Float32Array, levels: number): number {
   const mean = values.reduce((sum, value) => sum + Math.abs(value), 0) / values.length;
-  return (2 * mean) / Math.sqrt(reach(levels)) || 1;
+  return (2 * mean) / Math.sqrt(levelsPerSide(levels)) || 1;
 }
 
 function grid(step: number, levels: number): Float32Array {
-  const most = reach(levels);
-  return different(Array.from({ length: 2 * most + 1 }, (_, k) => (k - most) * step).slice(0, levels));
+  const most = levelsPerSide(levels);
+  return sortedDistinct(Array.from({ length: 2 * most + 1 }, (_, k) => (k - most) * step).slice(0, levels));
 }

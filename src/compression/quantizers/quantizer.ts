@@ -9,7 +9,7 @@ export interface Quantizer {
   /** Fits 1 to `levels` distinct ascending values to `values`, which must not be empty and can be in any order. */
   codebook(values: Float32Array, levels: number): Float32Array;
   /** Refines the previous codebook after the values have changed slightly. If omitted, `codebook` is used. */
-  renewed?(values: Float32Array, levels: number, former: Float32Array): Float32Array;
+  refit?(values: Float32Array, levels: number, previous: Float32Array): Float32Array;
   /** Creates a codebook that is trained by gradient descent. If omitted, codebooks are refitted to the weights. */
   createLearned?(values: Float32Array, levels: number): LearnedValues;
   /** Whether similar convolution windows share their weights. See `SharedWindows`. */
@@ -18,7 +18,7 @@ export interface Quantizer {
    * Rounds the entries in place, to the nearest level or stochastically. Defined only by quantizers that have too many
    * levels for a codebook.
    */
-  round?(entries: Float32Array, byChance: boolean): void;
+  round?(entries: Float32Array, stochastic: boolean): void;
 }
 
 export interface LearnedValues {
@@ -41,6 +41,6 @@ export function nearest(codebook: Float32Array, value: number): number {
 }
 
 /** Rounds a codebook to float16 and removes duplicates, so that training uses the same values as the saved file. */
-export function halves(codebook: Float32Array): Float32Array {
+export function toHalfCodebook(codebook: Float32Array): Float32Array {
   return Float32Array.from(new Set(codebook.map((value) => toHalf(value) + 0)));
 }

@@ -3,10 +3,10 @@ import { linearKMeans } from './k-means.ts';
 import type { Quantizer } from './quantizer.ts';
 
 /** The maximum number of clusters per convolution, and the minimum average number of windows per cluster. */
-const MOST_CENTROIDS = 256;
-const LEAST_SHARERS = 8;
+const MAX_CENTROIDS = 256;
+const MIN_CLUSTER_SIZE = 8;
 /** Convolutions with fewer windows are not worth clustering. */
-const LEAST_WINDOWS = 256;
+const MIN_WINDOWS = 256;
 /** The number of k-means iterations for the first fit and for later refinements. */
 const FRESH_SWEEPS = 10;
 const REFINING_SWEEPS = 2;
@@ -17,14 +17,14 @@ export const clusteredKernels: Quantizer = {
   name: 'clustered-kernels',
   sharesWindows: true,
   lacking: ({ tensors }: Layout) =>
-    tensors.some(hasWindows) ? null : `a convolution with at least ${LEAST_WINDOWS} channel-filter pairs`,
+    tensors.some(hasWindows) ? null : `a convolution with at least ${MIN_WINDOWS} channel-filter pairs`,
 };
 
 /** Returns whether the tensor is a convolution kernel with enough windows to cluster. */
 export function hasWindows({ role, name, shape }: TensorSlot): boolean {
   const [height, width, channels, filters] = shape as [number, number, number, number];
   const isWhole = role === 'kernel' && shape.length === 4 && !name.endsWith('/depthwise_kernel');
-  return isWhole && height * width > 1 && channels * filters >= LEAST_WINDOWS;
+  return isWhole && height * width > 1 && channels * filters >= MIN_WINDOWS;
 }
 
 /**
@@ -45,14 +45,14 @@ export class SharedWindows {
   constructor({ shape, size }: TensorSlot) {
     this.#rows = shape[0]! * shape[1]!;
     this.#columns = size / this.#rows;
-    this.#count = Math.min(MOST_CENTROIDS, Math.floor(this.#columns / LEAST_SHARERS));
+    this.#count = Math.min(MAX_CENTROIDS, Math.floor(this.#columns / MIN_CLUSTER_SIZE));
     this.#clusters = new Uint16Array(this.#columns);
     this.#centroids = new Float32Array(this.#rows * this.#count);
   }
 
   /** Runs k-means, starting from the previous centroids if there are any. */
-  renew(kernel: Float32Array): void {
-    if (this.#isFresh) this.#centroids = this.#everySoManyth(kernel);
+  refresh(kernel: Float32Array): void {
+    if (this.#isFresh) this.#centroids = this.#initialCentroids(kernel);
     for (let sweep = this.#isFresh ? FRESH_SWEEPS : REFINING_SWEEPS; sweep > 0; sweep--) {
       this.#assign(kernel);
       this.#centroids = this.#means(kernel);
@@ -69,7 +69,7 @@ export class SharedWindows {
     }
   }
 
-  #everySoManyth(kernel: Float32Array): Float32Array {
+  #initialCentroids(kernel: Float32Array): Float32Array {
     return this.#centroids.map((_, i) => {
       const row = Math.floor(i / this.#count);
       const cluster = i % this.#count;

@@ -10,13 +10,13 @@ export interface Regularizer {
    *
    * @param weights the weights at which the gradient was computed; pruned weights are zero and are not penalized
    */
-  pull(gradient: Float32Array, weights: Float32Array, kernel: TensorSlot, factor: number): void;
+  addGradient(gradient: Float32Array, weights: Float32Array, kernel: TensorSlot, factor: number): void;
 }
 
 /** The L1 penalty, which pulls all weights toward zero equally. */
 const l1: Regularizer = {
   name: 'l1',
-  pull(gradient, weights, { offset, size }, factor) {
+  addGradient(gradient, weights, { offset, size }, factor) {
     addSigns(gradient.subarray(offset, offset + size), weights.subarray(offset, offset + size), factor);
   },
 };
@@ -31,7 +31,7 @@ const addSigns = nativeLoop('addSigns', (into: Float32Array, weights: Float32Arr
  */
 const hoyerSquare: Regularizer = {
   name: 'hoyer-square',
-  pull(gradient, weights, { offset, size }, factor) {
+  addGradient(gradient, weights, { offset, size }, factor) {
     let sum = 0;
     let squares = 0;
     for (let i = offset; i < offset + size; i++) {
@@ -52,7 +52,7 @@ const hoyerSquare: Regularizer = {
  */
 const groupLasso: Regularizer = {
   name: 'group-lasso',
-  pull(gradient, weights, { offset, size, shape }, factor) {
+  addGradient(gradient, weights, { offset, size, shape }, factor) {
     const columns = shape.at(-1)!;
     const squares = new Float64Array(columns);
     const kernel = weights.subarray(offset, offset + size);
@@ -95,6 +95,6 @@ export function penalize(
 ): void {
   if (factor === 0) return;
   for (const slot of layout.tensors) {
-    if (slot.role === 'kernel') regularizer.pull(gradient, weights, slot, factor);
+    if (slot.role === 'kernel') regularizer.addGradient(gradient, weights, slot, factor);
   }
 }

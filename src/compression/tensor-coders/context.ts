@@ -5,7 +5,7 @@ import { NeighborContext } from './neighbor-context.ts';
 import { PositionModel } from './position-model.ts';
 import { entriesOf } from './survivors.ts';
 import type { TensorCoder, TensorContext } from './tensor-coder.ts';
-import { ALL, densityOf, survey, type TensorStatistics } from './tensor-statistics.ts';
+import { ALL, densityOf, statisticsOf, type TensorStatistics } from './tensor-statistics.ts';
 import { ValueModel } from './value-model.ts';
 
 /**
@@ -18,7 +18,7 @@ export const contextCoder: TensorCoder = {
 
   encode(codes, context) {
     const encoder = new RangeEncoder();
-    codeTensor(encoder, codes, context, survey(codes, context));
+    codeTensor(encoder, codes, context, statisticsOf(codes, context));
     return encoder.finish();
   },
 

@@ -23,24 +23,24 @@ export class NeighborContext {
   /** For each row, the counts of unpruned neighbors per ring, packed into a number below `RING_CONTEXTS`. */
   readonly rings: Int32Array;
   /** For each row, the weighted sum of its neighbors' signed values. */
-  readonly pull: Int32Array;
+  readonly weightedSum: Int32Array;
   readonly #grid: Grid;
 
   constructor(rows: number, grid: Grid) {
     this.rings = new Int32Array(rows);
-    this.pull = new Int32Array(rows);
+    this.weightedSum = new Int32Array(rows);
     this.#grid = grid;
   }
 
   /** Records an unpruned entry. `value` is its signed distance from zero, in codebook steps. */
   add(row: number, value: number): void {
     this.#grid.spread(row, RINGS, 1, this.rings);
-    this.#grid.spread(row, SIMILAR, value, this.pull);
+    this.#grid.spread(row, SIMILAR, value, this.weightedSum);
   }
 
   clear(): void {
     this.rings.fill(0);
-    this.pull.fill(0);
+    this.weightedSum.fill(0);
   }
 }
 

@@ -1,6 +1,6 @@
 import { logOf, NAT, probabilityOf } from '../../entropy-coding/logistic.ts';
 import { Mixer } from '../../entropy-coding/mixer.ts';
-import { type BitCoder, CERTAIN } from '../../entropy-coding/range-coder.ts';
+import { type BitCoder, PROBABILITY_SCALE } from '../../entropy-coding/range-coder.ts';
 import { Ratios } from '../../entropy-coding/ratios.ts';
 import type { Grid, Stencil } from './grid.ts';
 import { type NeighborContext, RING_CONTEXTS } from './neighbor-context.ts';
@@ -20,9 +20,9 @@ const OWN = 192;
 /** The strength of the prior that starts each row at the tensor's overall density. It is worth less than one weight. */
 const PRIOR = 384;
 /** Counts are halved after this many columns to keep them within 31 bits. */
-const MOST_COLUMNS = 2 ** 17;
+const MAX_COLUMNS = 2 ** 17;
 /** The number of buckets for the magnitude of `NeighborContext.weightedSum`. */
-const PULLS = 16;
+const SUM_BUCKETS = 16;
 
 /**
  * Predicts which weights are unpruned, column by column. It mixes four predictions:
@@ -43,16 +43,16 @@ export class PositionModel {
   readonly #below: number;
   #columns = -1;
   /** Observed versus expected unpruned entries in the current column. */
-  readonly #column = new Ratios(1, CERTAIN / 2);
-  readonly #rings = new Ratios(RING_CONTEXTS, CERTAIN / 2);
-  readonly #pulls = new Ratios(PULLS, CERTAIN / 2);
+  readonly #column = new Ratios(1, PROBABILITY_SCALE / 2);
+  readonly #rings = new Ratios(RING_CONTEXTS, PROBABILITY_SCALE / 2);
+  readonly #sums = new Ratios(SUM_BUCKETS, PROBABILITY_SCALE / 2);
   readonly #mixer = new Mixer([0, 0.9, 0.6, 0.7, 0.5], 9);
 
   /** @param density the probability that an entry is unpruned, scaled by `PROBABILITY_SCALE` */
   constructor(rows: number, grid: Grid, neighborContext: NeighborContext, density: number) {
     this.#neighborContext = neighborContext;
     this.#grid = grid;
-    this.#below = 1 + Math.floor((PRIOR * (CERTAIN - density)) / density);
+    this.#below = 1 + Math.floor((PRIOR * (PROBABILITY_SCALE - density)) / density);
     this.#taken = new Int32Array(rows);
     this.#reach = new Int32Array(rows).fill(OWN);
     for (let row = 0; row < rows; row++) grid.spread(row, NEARBY, 1, this.#reach);
@@ -60,7 +60,7 @@ export class PositionModel {
 
   startColumn(): void {
     this.#column.reset(0);
-    if (++this.#columns < MOST_COLUMNS) return;
+    if (++this.#columns < MAX_COLUMNS) return;
     this.#columns >>= 1;
     for (let row = 0; row < this.#taken.length; row++) this.#taken[row]! >>= 1;
   }
@@ -68,21 +68,21 @@ export class PositionModel {
   /** Codes whether the entry at `row` of the current column is unpruned, and returns 1 if it is. */
   code(coder: BitCoder, kept: number, row: number): number {
     const ring = this.#neighborContext.rings[row]!;
-    const pull = Math.min(PULLS - 1, (3 * Math.abs(this.#neighborContext.pull[row]!)) >> 3);
-    const { opinions } = this.#mixer;
+    const sumBucket = Math.min(SUM_BUCKETS - 1, (3 * Math.abs(this.#neighborContext.weightedSum[row]!)) >> 3);
+    const { predictions } = this.#mixer;
     const ofRow = this.#logOddsOf(row);
     const ofColumn = this.#column.log(0);
-    opinions[0] = NAT;
-    opinions[1] = ofRow;
-    opinions[2] = ofColumn;
-    opinions[3] = this.#rings.log(ring);
-    opinions[4] = this.#pulls.log(pull);
+    predictions[0] = NAT;
+    predictions[1] = ofRow;
+    predictions[2] = ofColumn;
+    predictions[3] = this.#rings.log(ring);
+    predictions[4] = this.#sums.log(sumBucket);
     const coded = this.#mixer.code(coder, kept);
-    const came = coded * CERTAIN;
-    this.#column.add(0, came, probabilityOf(ofRow));
+    const observed = coded * PROBABILITY_SCALE;
+    this.#column.add(0, observed, probabilityOf(ofRow));
     const expected = probabilityOf(ofRow + (ofColumn >> 1));
-    this.#rings.add(ring, came, expected);
-    this.#pulls.add(pull, came, expected);
+    this.#rings.add(ring, observed, expected);
+    this.#sums.add(sumBucket, observed, expected);
     if (coded === 1) {
       this.#taken[row]! += OWN;
       this.#grid.spread(row, NEARBY, 1, this.#taken);

@@ -1,5 +1,5 @@
 import { BitReader, BitWriter } from '../../entropy-coding/bits.ts';
-import { LateGaps, readRice, writeRice } from '../../entropy-coding/rice.ts';
+import { AdaptiveRice, readRice, writeRice } from '../../entropy-coding/rice.ts';
 import { readSurvivors, survivorsOf, writeSurvivors } from './survivors.ts';
 import type { TensorCoder } from './tensor-coder.ts';
 
@@ -14,16 +14,16 @@ export const riceCoder: TensorCoder = {
   encode(codes, context) {
     const writer = new BitWriter(codes.length >> 4);
     return writeSurvivors(writer, survivorsOf(codes), context, (gaps, entries) => {
-      const late = new LateGaps(entries, gaps.length);
-      for (const gap of gaps) writeRice(writer, gap, late);
+      const rice = new AdaptiveRice(entries, gaps.length);
+      for (const gap of gaps) writeRice(writer, gap, rice);
     });
   },
 
   decode(bytes, context) {
     const reader = new BitReader(bytes);
     return readSurvivors(reader, context, (entries, count) => {
-      const late = new LateGaps(entries, count);
-      return (largest) => readRice(reader, late, largest);
+      const rice = new AdaptiveRice(entries, count);
+      return (largest) => readRice(reader, rice, largest);
     });
   },
 };

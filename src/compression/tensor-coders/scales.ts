@@ -12,8 +12,8 @@ const SOME = 1;
 const EVERY = 2;
 
 /** The expected log magnitude of an entry is quantized into `BUCKETS` buckets, each one sixth of a nat wide. */
-const DEGREES = 8;
-const DEGREES_PER_NAT = 6;
+const BUCKETS = 8;
+const BUCKETS_PER_NAT = 6;
 /** The fixed-point count of one entry. Each row and column starts with a prior of eight average entries. */
 const ENTRY = 256;
 const PRIOR = 8 * ENTRY;
@@ -55,13 +55,13 @@ function codeEntries(coder: BitCoder, codes: Uint8Array, { shape, levels }: Tens
   if (levels === 0) throw invalidCode('has unpruned weights but an empty codebook');
   const columns = shape.at(-1) ?? 1;
   const scales = new Scales(codes.length / columns, columns);
-  const survivors = new AdaptiveBits(DEGREES);
+  const survivors = new AdaptiveBits(BUCKETS);
   const values = new CodeTree(levels);
   for (let row = 0, at = 0; row * columns < codes.length; row++) {
     for (let column = 0; column < columns; column++, at++) {
-      const degree = scales.degree(row, column);
-      const survives = survival === EVERY || survivors.code(coder, codes[at]! > 0 ? 1 : 0, degree) === 1;
-      codes[at] = survives ? values.code(coder, codes[at]!, degree) : 0;
+      const bucket = scales.bucket(row, column);
+      const survives = survival === EVERY || survivors.code(coder, codes[at]! > 0 ? 1 : 0, bucket) === 1;
+      codes[at] = survives ? values.code(coder, codes[at]!, bucket) : 0;
       scales.add(row, column, survives ? 1 + Math.abs(2 * codes[at]! - levels - 1) : 0);
     }
   }
@@ -80,10 +80,10 @@ class Scales {
     this.#columns = new Ratios(columns, PRIOR);
   }
 
-  degree(row: number, column: number): number {
+  bucket(row: number, column: number): number {
     const nats = this.#rows.log(row) + this.#columns.log(column);
-    const degree = DEGREES / 2 + Math.floor((DEGREES_PER_NAT * nats) / NAT + 0.5);
-    return Math.max(0, Math.min(DEGREES - 1, degree));
+    const bucket = BUCKETS / 2 + Math.floor((BUCKETS_PER_NAT * nats) / NAT + 0.5);
+    return Math.max(0, Math.min(BUCKETS - 1, bucket));
   }
 
   add(row: number, column: number, size: number): void {
@@ -104,15 +104,15 @@ class CodeTree {
   constructor(levels: number) {
     this.#levels = levels;
     this.#bits = 32 - Math.clz32(levels - 1);
-    this.#model = new AdaptiveBits(DEGREES << this.#bits);
+    this.#model = new AdaptiveBits(BUCKETS << this.#bits);
   }
 
-  code(coder: BitCoder, code: number, degree: number): number {
+  code(coder: BitCoder, code: number, bucket: number): number {
     let node = 1;
     for (let bit = this.#bits - 1; bit >= 0; bit--) {
       // Skip the bit if a 1 would put the code past the end of the codebook.
       const isOpen = ((2 * node + 1) << bit) - (1 << this.#bits) < this.#levels;
-      const context = (degree << this.#bits) + node;
+      const context = (bucket << this.#bits) + node;
       node = 2 * node + (isOpen ? this.#model.code(coder, ((code - 1) >>> bit) & 1, context) : 0);
     }
     return node - (1 << this.#bits) + 1;

@@ -1,4 +1,4 @@
-import { countsOf } from '../../entropy-coding/entropy.ts';
+import { histogramOf } from '../../entropy-coding/entropy.ts';
 import { probabilityOf } from '../../entropy-coding/logistic.ts';
 import { MAX_LEVELS } from '../model/coded-tensor.ts';
 import { sidesOf } from './grid.ts';
@@ -26,18 +26,18 @@ export function densityOf(degree: number): number {
  * The minimum significance of a correlation, in standard deviations. It is high because dozens of candidates are
  * tested.
  */
-const LEAST_DEVIATIONS = 4;
+const MIN_DEVIATIONS = 4;
 
 /** Computes the header statistics of a tensor. */
-export function survey(codes: Uint8Array, { shape, levels }: TensorContext): TensorStatistics {
-  const counts = countsOf(codes);
+export function statisticsOf(codes: Uint8Array, { shape, levels }: TensorContext): TensorStatistics {
+  const counts = histogramOf(codes);
   const survivors = codes.length - counts[0]!;
   if (survivors === 0) return { density: 0, side: 0, negatives: 0 };
-  const density = survivors === codes.length ? ALL : degreeOf(survivors / codes.length);
+  const density = survivors === codes.length ? ALL : quantizeDensity(survivors / codes.length);
   const columns = shape.at(-1) ?? 1;
-  let best = { side: 0, negatives: betweenPeaks(counts, levels), deviations: LEAST_DEVIATIONS };
+  let best = { side: 0, negatives: betweenPeaks(counts, levels), deviations: MIN_DEVIATIONS };
   for (const side of sidesOf(codes.length / columns)) {
-    const cut = likeness(codes, columns, side, levels);
+    const cut = neighborAgreement(codes, columns, side, levels);
     if (cut.deviations > best.deviations) best = { side, ...cut };
   }
   return { density, side: best.side, negatives: best.negatives };
@@ -52,7 +52,7 @@ function betweenPeaks(counts: Uint32Array, levels: number): number {
   return best;
 }
 
-function degreeOf(share: number): number {
+function quantizeDensity(share: number): number {
   let degree = 1;
   while (degree < ALL - 1 && densityOf(degree) < share * 2 ** 16) degree++;
   return degree;
@@ -63,7 +63,7 @@ function degreeOf(share: number): number {
  * Also returns how many standard deviations above chance that agreement is. Weights vary smoothly across an image, so
  * the split estimates where zero lies.
  */
-function likeness(codes: Uint8Array, columns: number, side: number, levels: number) {
+function neighborAgreement(codes: Uint8Array, columns: number, side: number, levels: number) {
   // Histograms of the lower and the higher code of each pair of neighbors.
   const lower = new Uint32Array(MAX_LEVELS + 1);
   const higher = new Uint32Array(MAX_LEVELS + 1);

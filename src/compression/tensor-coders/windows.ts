@@ -4,10 +4,10 @@ import { type BitCoder, RangeDecoder, RangeEncoder } from '../../entropy-coding/
 import { codeTensor } from './context.ts';
 import { entriesOf } from './survivors.ts';
 import type { TensorCoder, TensorContext } from './tensor-coder.ts';
-import { survey } from './tensor-statistics.ts';
+import { statisticsOf } from './tensor-statistics.ts';
 
 /** This coder is tried only if each distinct window occurs at least this many times on average. */
-const LEAST_TIMES = 2;
+const MIN_REPEATS = 2;
 
 /**
  * Dictionary coding for convolutions with few distinct windows (the 2D kernel from one channel to one filter). Stores
@@ -20,13 +20,13 @@ export const windowsCoder: TensorCoder = {
 
   suits(codes, context) {
     if (context.shape.length !== 4) return false;
-    return LEAST_TIMES * differentWindows(codes, context).count <= codes.length / rowsOf(context);
+    return MIN_REPEATS * distinctWindows(codes, context).count <= codes.length / rowsOf(context);
   },
 
   encode(codes, context) {
     const encoder = new RangeEncoder();
     if (codes.length === 0) return encoder.finish();
-    const { count, places } = differentWindows(codes, context);
+    const { count, places } = distinctWindows(codes, context);
     const windows = new Uint8Array(rowsOf(context) * count);
     places.forEach((place, column) => {
       for (let row = 0; row * count < windows.length; row++) {
@@ -35,8 +35,8 @@ export const windowsCoder: TensorCoder = {
     });
     codeCount(encoder, count);
     const dictionary = dictionaryOf(context, count);
-    codeTensor(encoder, windows, dictionary, survey(windows, dictionary));
-    codePlaces(encoder, places, count);
+    codeTensor(encoder, windows, dictionary, statisticsOf(windows, dictionary));
+    codeIndices(encoder, places, count);
     return encoder.finish();
   },
 
@@ -50,7 +50,7 @@ export const windowsCoder: TensorCoder = {
       if (count > places.length) throw invalidCode('has more dictionary windows than the tensor has windows');
       const windows = new Uint8Array(rows * count);
       codeTensor(decoder, windows, dictionaryOf(context, count), { density: 0, side: 0, negatives: 0 });
-      codePlaces(decoder, places, count);
+      codeIndices(decoder, places, count);
       for (let row = 0, at = 0; row < rows; row++) {
         for (const place of places) codes[at++] = windows[row * count + place]!;
       }
@@ -70,7 +70,7 @@ function dictionaryOf({ shape, levels }: TensorContext, count: number): TensorCo
 }
 
 /** Numbers the distinct windows in order of first appearance. Returns their count and each window's number. */
-function differentWindows(codes: Uint8Array, context: TensorContext): { count: number; places: Uint32Array } {
+function distinctWindows(codes: Uint8Array, context: TensorContext): { count: number; places: Uint32Array } {
   const columns = codes.length / rowsOf(context);
   const known = new Map<string, number>();
   const places = Uint32Array.from({ length: columns }, (_, column) => {
@@ -94,7 +94,7 @@ function codeCount(coder: BitCoder, count: number): number {
 const bitsFor = (count: number) => 32 - Math.clz32(Math.max(0, count - 1));
 
 /** Encodes the dictionary indices in `places`, or decodes into it. */
-function codePlaces(coder: BitCoder, places: Uint32Array, count: number): void {
+function codeIndices(coder: BitCoder, places: Uint32Array, count: number): void {
   const bits = bitsFor(count);
   const model = new AdaptiveBits(2 ** bits);
   for (let i = 0; i < places.length; i++) {

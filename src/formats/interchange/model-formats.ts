@@ -18,14 +18,14 @@ interface ForeignFormat {
 /**
  * An unsupported format: its name, its file extensions, a test of its first bytes (as Latin-1), and how to convert it.
  */
-interface Known {
+interface UnsupportedFormat {
   readonly what: string;
   readonly named: RegExp;
   readonly begins: (head: string) => boolean;
   readonly hint: (path: string, wanted: Layout) => string;
 }
 
-const known: readonly Known[] = [
+const unsupportedFormats: readonly UnsupportedFormat[] = [
   {
     what: 'a Keras model in HDF5',
     named: /\.(h5|hdf5)$/i,
@@ -43,31 +43,31 @@ const known: readonly Known[] = [
     named: /\.(pt|pth|ckpt|pkl)$/i,
     // Matches both the current zip format and the legacy raw pickle.
     begins: (head) => /^[^/]+\/(data\.pkl|\.)/.test(firstInZip(head)) || /^\x80[^ -\xff]/.test(head),
-    hint: rewriting,
+    hint: safetensorsHint,
   },
   {
     what: 'an ONNX model',
     named: /\.onnx$/i,
     begins: (head) => head[0] === '\x08' && head[2] === '\x12',
-    hint: rewriting,
+    hint: safetensorsHint,
   },
   {
     what: 'a GGUF model',
     named: /\.gguf$/i,
     begins: (head) => head.startsWith('GGUF'),
-    hint: rewriting,
+    hint: safetensorsHint,
   },
   {
     what: 'a TensorFlow Lite model',
     named: /\.tflite$/i,
     begins: (head) => head.slice(4, 8) === 'TFL3',
-    hint: rewriting,
+    hint: safetensorsHint,
   },
   {
     what: 'a NumPy file',
     named: /\.np[yz]$/i,
     begins: (head) => head.startsWith('\x93NUMPY') || /^[^/]+\.npy/.test(firstInZip(head)),
-    hint: rewriting,
+    hint: safetensorsHint,
   },
   {
     what: 'a weights file without a model definition',
@@ -90,7 +90,8 @@ export function modelFormatOf(path: string, head: Uint8Array, wanted: Layout): R
   if (text.slice(4, 9) === '\0\0\0\0{') return 'safetensors';
   // Match JSON with or without a byte order mark, in UTF-8 or UTF-16.
   if (/^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)?\s*\{/.test(text.replaceAll('\0', ''))) return 'layers-model';
-  const format = known.find(({ begins }) => begins(text)) ?? known.find(({ named }) => named.test(path));
+  const format =
+    unsupportedFormats.find(({ begins }) => begins(text)) ?? unsupportedFormats.find(({ named }) => named.test(path));
   if (format) return { problem: `is ${format.what}`, hint: format.hint(path, wanted) };
   if (/\.json$/i.test(path)) return 'layers-model';
   return /\.safetensors$/i.test(path) ? 'safetensors' : 'mur';
@@ -113,6 +114,6 @@ function quoted(text: string): string {
   return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-function rewriting(_path: string, { tensors }: Layout): string {
+function safetensorsHint(_path: string, { tensors }: Layout): string {
   return `save the weights as safetensors, with these names and shapes: ${namesOf(tensors)}`;
 }

@@ -21,8 +21,8 @@ export function plainKernels(
       const { offset, shape } = plain.layout.tensors[variable]!;
       const values = valuesAt(from[index]!);
       const length = config['weight_norm'] === true ? valuesAt(from.at(-1)!) : undefined;
-      const isMade = index === 0 && isMadeKernel(config);
-      all.set(isMade ? wholeKernel(config, shape, { kernel: values, length }) : values, offset);
+      const needsMaterializing = index === 0 && isMadeKernel(config);
+      all.set(needsMaterializing ? wholeKernel(config, shape, { kernel: values, length }) : values, offset);
     }
   }
   return { topology: plain.topology, parameters: all };

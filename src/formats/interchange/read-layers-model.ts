@@ -29,7 +29,7 @@ const weightsSchema = z.looseObject({ weightsManifest: weightsManifestSchema });
  * @throws FILE_INVALID if the files are malformed or the model is not supported
  */
 export function readLayersModel(disk: Disk, path: string): Promise<ForeignModel> {
-  return explained(path, async () => {
+  return withFileErrors(path, async () => {
     const { json, keras, spec } = await readLayers(disk, path);
     if (!('weightsManifest' in json)) {
       throw invalid(path, 'lists no weights', 'save the whole model, not only its architecture');
@@ -61,7 +61,7 @@ export function readLayersModel(disk: Disk, path: string): Promise<ForeignModel>
  * @throws FILE_INVALID if the file is malformed or the model is not supported
  */
 export function readTopology(disk: Disk, path: string): Promise<Topology> {
-  return explained(path, async () => (await readLayers(disk, path)).spec.topology);
+  return withFileErrors(path, async () => (await readLayers(disk, path)).spec.topology);
 }
 
 async function readLayers(disk: Disk, path: string) {
@@ -76,7 +76,7 @@ async function readLayers(disk: Disk, path: string) {
 }
 
 /** Runs `read` and converts any error to FILE_INVALID. */
-async function explained<T>(path: string, read: () => Promise<T>): Promise<T> {
+async function withFileErrors<T>(path: string, read: () => Promise<T>): Promise<T> {
   try {
     return await read();
   } catch (error) {

@@ -5,9 +5,9 @@ import { MurmurError } from '../../support/errors.ts';
 export const WEIGHTS_FILE = 'weights.bin';
 
 /** Layers that `tf.loadLayersModel` does not support. */
-const unknownLayers = ['GroupNormalization', 'PositionEmbedding', 'MultiHeadAttention', 'TiedLogits'];
+const unsupportedLayers = ['GroupNormalization', 'PositionEmbedding', 'MultiHeadAttention', 'TiedLogits'];
 /** TensorFlow.js can save this activation but cannot load it. */
-const UNKNOWN_ACTIVATION = 'gelu_new';
+const UNSUPPORTED_ACTIVATION = 'gelu_new';
 
 /**
  * Returns a `model.json` for `tf.loadLayersModel`. The caller writes the flat float32 weights to `WEIGHTS_FILE`. The
@@ -19,9 +19,9 @@ const UNKNOWN_ACTIVATION = 'gelu_new';
 export function layersModelJson(topology: Topology, userDefinedMetadata: object): string {
   const { topology: modelTopology, layout, nodes } = modelSpecOf(topology);
   for (const { name, className, config } of nodes) {
-    if (unknownLayers.includes(className)) throw unknown(`has no ${className} layer, which ${name} needs`);
-    if (config['activation'] === UNKNOWN_ACTIVATION) {
-      throw unknown(`cannot load the activation ${UNKNOWN_ACTIVATION}, which ${name} uses`);
+    if (unsupportedLayers.includes(className)) throw unsupported(`has no ${className} layer, which ${name} needs`);
+    if (config['activation'] === UNSUPPORTED_ACTIVATION) {
+      throw unsupported(`cannot load the activation ${UNSUPPORTED_ACTIVATION}, which ${name} uses`);
     }
   }
   const weights = layout.tensors.map(({ name, shape }) => ({ name, shape, dtype: 'float32' }));
@@ -35,7 +35,7 @@ export function layersModelJson(topology: Topology, userDefinedMetadata: object)
   });
 }
 
-function unknown(problem: string): MurmurError {
+function unsupported(problem: string): MurmurError {
   const hint = 'use --to safetensors, which supports every layer';
   return new MurmurError({ code: 'CONFIG_INVALID', field: '--to tfjs', problem: `TensorFlow.js ${problem}`, hint });
 }

@@ -7,9 +7,9 @@ import type { TensorSlot } from '../../models/layout.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';
 import { bytesOfEntries, leb128 } from '../../support/bytes.ts';
 import type { Container } from './container.ts';
-import { CHECKSUM_BYTES, MAGIC, PLAIN, SIXTEEN_BITS, VERSION, VERSION_WITH_USAGE } from './format.ts';
+import { CHECKSUM_BYTES, FIXED16_ID, FLOAT32_ID, MAGIC, VERSION, VERSION_WITH_USAGE } from './format.ts';
 import { packTopology } from './packed-topology.ts';
-import { inSixteenBits } from './sixteen-bits.ts';
+import { encodeFixed16 } from './sixteen-bits.ts';
 import { packUsage } from './usage.ts';
 
 /**
@@ -48,8 +48,8 @@ export function encodeContainer(container: Container, coder?: string): Uint8Arra
 
 /** Stores a float tensor losslessly: in 16-bit fixed point if possible, otherwise in float32. */
 function floatPieces(tensor: Float32Array): Uint8Array[] {
-  const short = inSixteenBits(tensor);
-  return short === null ? [Uint8Array.of(PLAIN), bytesOfEntries(tensor)] : [Uint8Array.of(SIXTEEN_BITS), short];
+  const short = encodeFixed16(tensor);
+  return short === null ? [Uint8Array.of(FLOAT32_ID), bytesOfEntries(tensor)] : [Uint8Array.of(FIXED16_ID), short];
 }
 
 /** Stores a quantized tensor: the coder ID, the codebook, the payload length and the payload. */

@@ -13,9 +13,9 @@ export const MAX_NAME_BYTES = 192;
 /** The file ends in a big-endian CRC-32. It detects every burst error of up to 32 bits, and misses 1 in 2^32 others. */
 export const CHECKSUM_BYTES = 4;
 /** Reserved coder ID that marks a float32 tensor. */
-export const PLAIN = 0xff;
+export const FLOAT32_ID = 0xff;
 /** Reserved coder ID that marks a 16-bit fixed-point tensor. */
-export const SIXTEEN_BITS = 0xfe;
+export const FIXED16_ID = 0xfe;
 /** Allowance for a coder's tables and state. */
 const MAX_CODER_HEAD_BYTES = 1024;
 

@@ -1,4 +1,4 @@
-import { countsOf, entropyBits } from '../../entropy-coding/entropy.ts';
+import { entropyBits, histogramOf } from '../../entropy-coding/entropy.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';
 import type { StoredContainer } from './read-container.ts';
 
@@ -36,7 +36,7 @@ export function inspect({ model, fingerprint, bytes, tensors, storage }: StoredC
   const inspections = layout.tensors.map(({ name, shape, size }, index): TensorInspection => {
     const tensor = tensors[index]!;
     const coded = !(tensor instanceof Float32Array);
-    const counts = coded ? countsOf(tensor.codes) : null;
+    const counts = coded ? histogramOf(tensor.codes) : null;
     const keptHere = coded ? size - counts![0]! : tensor.reduce((kept, value) => kept + (value === 0 ? 0 : 1), 0);
     kept += keptHere;
     return {

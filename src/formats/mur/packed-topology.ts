@@ -6,12 +6,12 @@ import { invalidContainer } from './format.ts';
 /** Allows twice the longest layer config for each of the maximum number of layers. */
 export const MAX_TOPOLOGY_BYTES = 128 * MAX_LAYERS;
 
-const FIRST_WORD = 0x80;
+const FIRST_FRAGMENT = 0x80;
 /**
  * Common JSON fragments, each stored as one byte starting at 0x80. This list is part of the file format: append to it,
  * but never change an entry. A fragment must come before any fragment that it contains.
  */
-const words = [
+const fragments = [
   ',["Dense",{"units":',
   ',["Conv2D",{"filters":',
   ',["MaxPooling2D",{}]',
@@ -66,8 +66,8 @@ export function packTopology(topology: Topology): Uint8Array {
     return back.join() === '1' ? layer : [...layer, back];
   });
   let text = JSON.stringify([inputShape, ...packed]);
-  words.forEach((word, index) => {
-    text = text.replaceAll(word, String.fromCharCode(FIRST_WORD + index));
+  fragments.forEach((fragment, index) => {
+    text = text.replaceAll(fragment, String.fromCharCode(FIRST_FRAGMENT + index));
   });
   return new Uint8Array(Buffer.from(text, 'latin1'));
 }
@@ -76,9 +76,9 @@ export function packTopology(topology: Topology): Uint8Array {
 export function unpackTopology(bytes: Uint8Array): ModelSpec {
   let text = '';
   for (const byte of bytes) {
-    const word = byte < FIRST_WORD ? String.fromCharCode(byte) : words[byte - FIRST_WORD];
-    if (word === undefined) throw invalidContainer('topology', 'uses an abbreviation unknown to this version');
-    text += word;
+    const fragment = byte < FIRST_FRAGMENT ? String.fromCharCode(byte) : fragments[byte - FIRST_FRAGMENT];
+    if (fragment === undefined) throw invalidContainer('topology', 'uses an abbreviation unknown to this version');
+    text += fragment;
   }
   const [shape, ...packed] = listOf(text);
   const input = { className: 'InputLayer', config: { batch_input_shape: [null, ...shapeOf(shape)] }, inputs: [] };
@@ -104,17 +104,17 @@ type Shapes = readonly (readonly number[])[];
 
 /** Returns the layer's settings without those that equal their defaults. */
 function neededSettings({ layer, config }: ModelNode, shapes: Shapes): object {
-  const wanted = settled(layer, config, shapes);
+  const wanted = withDefaults(layer, config, shapes);
   let needed = config;
   for (const key of Object.keys(config)) {
     const { [key]: _, ...others } = needed;
-    if (wanted === settled(layer, others, shapes)) needed = others;
+    if (wanted === withDefaults(layer, others, shapes)) needed = others;
   }
   return needed;
 }
 
 /** Returns the settings as JSON with defaults filled in, or null if a required setting is missing. */
-function settled(layer: ModelNode['layer'], settings: object, [shape, ...others]: Shapes): string | null {
+function withDefaults(layer: ModelNode['layer'], settings: object, [shape, ...others]: Shapes): string | null {
   try {
     return JSON.stringify(layer.specify(settings, shape!, ...others).config);
   } catch (error) {

@@ -8,17 +8,17 @@ import type { Container } from './container.ts';
 import {
   CHECKSUM_BYTES,
   FINGERPRINT_BYTES,
+  FIXED16_ID,
+  FLOAT32_ID,
   invalidContainer,
   MAGIC,
   MAX_NAME_BYTES,
   maxPayloadBytes,
-  PLAIN,
-  SIXTEEN_BITS,
   VERSION,
   VERSION_WITH_USAGE,
 } from './format.ts';
 import { MAX_TOPOLOGY_BYTES, unpackTopology } from './packed-topology.ts';
-import { fromSixteenBits, sixteenBitBytes } from './sixteen-bits.ts';
+import { decodeFixed16, fixed16Bytes } from './sixteen-bits.ts';
 import { MAX_USAGE_BYTES, unpackUsage } from './usage.ts';
 
 /** The contents of a `.mur` file, with details of how they were stored. */
@@ -95,9 +95,9 @@ async function readTensors(stream: ByteStream, { layout }: ModelSpec) {
 
 async function readTensor(stream: ByteStream, slot: TensorSlot) {
   const id = await stream.byte();
-  if (id === PLAIN) return { tensor: floatsOf(await stream.take(4 * slot.size)), coder: 'float32' };
-  if (id === SIXTEEN_BITS) {
-    return { tensor: fromSixteenBits(await stream.take(sixteenBitBytes(slot.size))), coder: '16-bit' };
+  if (id === FLOAT32_ID) return { tensor: floatsOf(await stream.take(4 * slot.size)), coder: 'float32' };
+  if (id === FIXED16_ID) {
+    return { tensor: decodeFixed16(await stream.take(fixed16Bytes(slot.size))), coder: '16-bit' };
   }
   const coder = tensorCoder(id);
   const levels = await stream.byte();

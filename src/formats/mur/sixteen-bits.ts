@@ -1,14 +1,14 @@
 import { invalidContainer } from './format.ts';
 
 /** Smaller tensors would save little, so they stay in float32, which every release can read. */
-const LEAST_ENTRIES = 256;
-const MOST = 2 ** 15 - 1;
+const MIN_ENTRIES = 256;
+const MAX_INT16 = 2 ** 15 - 1;
 const MANTISSA_BITS = 23;
 const EXPONENT_BIAS = 127;
 const HEAD_BYTES = 1;
 
 /** Returns the size in bytes of a tensor stored in 16-bit fixed point. */
-export function sixteenBitBytes(entries: number): number {
+export function fixed16Bytes(entries: number): number {
   return HEAD_BYTES + 2 * entries;
 }
 
@@ -16,25 +16,25 @@ export function sixteenBitBytes(entries: number): number {
  * Encodes a tensor losslessly in 16-bit fixed point: a shared exponent, then one little-endian int16 per entry. Returns
  * null if the tensor is too small to benefit or cannot be represented exactly.
  */
-export function inSixteenBits(tensor: Float32Array): Uint8Array | null {
-  if (tensor.length < LEAST_ENTRIES) return null;
+export function encodeFixed16(tensor: Float32Array): Uint8Array | null {
+  if (tensor.length < MIN_ENTRIES) return null;
   let most = 0;
   let exponent = Number.POSITIVE_INFINITY;
   for (const value of tensor) {
     if (value === 0) continue;
     most = Math.max(most, Math.abs(value));
     exponent = Math.min(exponent, lowestBit(value));
-    if (most > MOST * 2 ** exponent) return null;
+    if (most > MAX_INT16 * 2 ** exponent) return null;
   }
   if (most === 0 || exponent < -128) return null;
-  const view = new DataView(new ArrayBuffer(sixteenBitBytes(tensor.length)));
+  const view = new DataView(new ArrayBuffer(fixed16Bytes(tensor.length)));
   view.setInt8(0, exponent);
   tensor.forEach((value, i) => view.setInt16(HEAD_BYTES + 2 * i, value / 2 ** exponent, true));
   return new Uint8Array(view.buffer);
 }
 
 /** Decodes a 16-bit fixed-point tensor. Throws MESSAGE_INVALID if an entry overflows float32. */
-export function fromSixteenBits(bytes: Uint8Array): Float32Array {
+export function decodeFixed16(bytes: Uint8Array): Float32Array {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const unit = 2 ** view.getInt8(0);
   const entries = new Float32Array((bytes.length - HEAD_BYTES) / 2);

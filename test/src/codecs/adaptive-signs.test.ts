@@ -10,7 +10,9 @@ const layout = layoutOf([
 ]);
 const context = { layout, range: { low: 0, high: layout.size }, unit: 2 ** -24 };
 
-/** The largest entries of a step: those of inputs that were active, falling or rising with their unit. */
+/**
+ * Simulates a top-k update: the entries are in the rows of active inputs, and their signs depend on the output unit.
+ */
 function step() {
   const random = seededRandom('step');
   const units = Array.from({ length: 100 }, () => random.normal());
@@ -27,7 +29,7 @@ function step() {
   };
 }
 
-test('it says what sign-magnitude says, in fewer bytes', () => {
+test('decodes to the same delta as sign-magnitude, in fewer bytes', () => {
   const { residual, positions } = step();
   const plain = signMagnitudeCode.encode(residual, positions, context);
   const adaptive = adaptiveSignsCode.encode(residual, positions, context);
@@ -36,7 +38,7 @@ test('it says what sign-magnitude says, in fewer bytes', () => {
   expect(adaptive.encoded.payload.length).toBeLessThan(0.9 * plain.encoded.payload.length);
 });
 
-test('where nothing is to be learned it takes hardly more than the entropy', () => {
+test('stays close to the entropy on random input', () => {
   const random = seededRandom('entropy');
   const residual = new Float32Array(layout.size).map(() => random.normal());
   const positions = Uint32Array.from([...residual.keys()].filter(() => random.uniform() < 0.05));
@@ -46,11 +48,11 @@ test('where nothing is to be learned it takes hardly more than the entropy', () 
   expect((8 * payload.length) / positions.length).toBeLessThan(1.03 * entropy);
 });
 
-test('what is foreseeable still takes a byte for every four entries, and fewer are refused', () => {
+test('pads a payload to one byte per four entries, and rejects a shorter one', () => {
   const residual = new Float32Array(layout.size).fill(1);
   const { encoded, delta } = adaptiveSignsCode.encode(residual, null, context);
   expect(encoded.payload.length).toBe(layout.size / 4);
   expect(adaptiveSignsCode.decode(encoded, context)).toEqual(delta);
   const short = { ...encoded, payload: encoded.payload.subarray(0, -1) };
-  expect(() => adaptiveSignsCode.decode(short, context)).toThrow(/ends early/);
+  expect(() => adaptiveSignsCode.decode(short, context)).toThrow(/is truncated/);
 });

@@ -15,7 +15,7 @@ test('values travel as little-endian float32 and become the nearest fixed-point 
   expect(delta.offset).toBe(2);
 });
 
-test('positions zero the entries that are not among them', () => {
+test('entries outside the given positions are zero', () => {
   const { delta } = denseFp32Code.encode(Float32Array.of(0, 0, 1, 2, 3, 0), Uint32Array.of(3), context);
   expect([...delta.values]).toEqual([0, 2 ** 25, 0]);
 });
@@ -25,7 +25,7 @@ test('a step is bounded', () => {
   expect([...delta.values]).toEqual([MAX_MAGNITUDE, -MAX_MAGNITUDE, MAX_MAGNITUDE]);
 });
 
-test('magnitudes, other lengths and numbers that are not finite are refused', () => {
+test('magnitudes, other lengths and numbers that are not finite are rejected', () => {
   const payload = new Uint8Array(12);
   expect(() => denseFp32Code.decode({ magnitudes: [1], payload }, context)).toThrow(invalid);
   expect(() => denseFp32Code.decode({ magnitudes: [], payload: payload.subarray(1) }, context)).toThrow(invalid);

@@ -11,10 +11,11 @@ const context = {
   unit: 2 ** -24,
 };
 
-/** Share of the sum of squares that is no longer residual once an update has left. */
+/** Returns the fraction of the residual's energy that one update removes. */
 function toldOf(residual: Float32Array, perBit: number): number {
   const { delta } = rotatedSigns(perBit).encode(residual, null, context);
-  let [before, after] = [0, 0];
+  let before = 0;
+  let after = 0;
   residual.forEach((value, i) => {
     before += value ** 2;
     after += (value - delta.values[i]! * context.unit) ** 2;
@@ -22,9 +23,9 @@ function toldOf(residual: Float32Array, perBit: number): number {
   return 1 - after / before;
 }
 
-describe('rotated signs', () => {
-  // No code can tell more of Gaussian numbers than 1 - 2^(-2 bits).
-  test.each([1, 3, 8, 10, 24])('one bit for %i entries tells nearly as much as it can', (perBit) => {
+describe('the trellis codec', () => {
+  // By the rate-distortion bound, no codec can capture more than 1 - 2^(-2 * bits) of a Gaussian signal's energy.
+  test.each([1, 3, 8, 10, 24])('approaches the rate-distortion bound at one bit per %i entries', (perBit) => {
     const random = seededRandom(perBit);
     const told = toldOf(
       Float32Array.from({ length: size }, () => 1e-3 * random.normal()),
@@ -35,13 +36,13 @@ describe('rotated signs', () => {
     expect(told).toBeLessThan(1.01 * most);
   });
 
-  test('a few large entries are told as well as many alike', () => {
+  test('encodes a few large entries as well as many similar ones', () => {
     const residual = new Float32Array(size);
     for (let i = 0; i < size; i += 97) residual[i] = i % 2 === 0 ? 0.01 : -0.02;
     expect(toldOf(residual, 8)).toBeGreaterThan(0.12);
   });
 
-  test('what was lost is told by the updates that follow', () => {
+  test('corrects the quantization error in later updates', () => {
     const random = seededRandom('rest');
     const start = Float32Array.from({ length: size }, () => 1e-3 * random.normal());
     const residual = start.slice();
@@ -53,13 +54,13 @@ describe('rotated signs', () => {
     expect(power(residual)).toBeLessThan(0.03 * power(start));
   });
 
-  test('an update has one bit for so many entries, and a head', () => {
+  test('writes a header and one bit per group of entries', () => {
     const { encoded } = rotatedSigns(8).encode(new Float32Array(size).fill(1), null, context);
     expect(encoded.payload.length).toBe(5 + Math.ceil(size / MIXED) * (MIXED / 64));
   });
 });
 
-test('turned round and mixed twice, integers are as before, times the factor', () => {
+test('applying the rotation and its inverse scales integers by the Hadamard size', () => {
   const random = seededRandom('rotation');
   const values = Float32Array.from({ length: 3 * MIXED }, () => random.below(2001) - 1000);
   const mixed = values.slice();

@@ -12,17 +12,17 @@ const layout = layoutOf([
 const context = (low: number, high: number) => ({ layout, range: { low, high }, unit: 0.5 });
 const invalid = expect.objectContaining({ failure: expect.objectContaining({ code: 'MESSAGE_INVALID' }) });
 
-/** `length` values of which the first are `head`. */
+/** Returns `length` values that start with `head`. */
 function residualOf(...head: number[]): Float32Array {
   const residual = new Float32Array(layout.size);
   residual.set(head);
   return residual;
 }
 
-test('a tensor touched has one magnitude, the mean of its selected entries', () => {
+test('each tensor in an update has one magnitude: the mean of its selected entries', () => {
   const residual = residualOf(4, -2, 9, 9, 9, 9, -7, 1);
   const { encoded, delta } = signMagnitudeCode.encode(residual, Uint32Array.of(0, 1, 6, 7), context(0, 20));
-  // In halves: (4 + 2) / 2, then 7, then 1.
+  // In units of 0.5: (4 + 2) / 2, then 7, then 1.
   expect(encoded.magnitudes).toEqual([6, 14, 2]);
   expect([...delta.values]).toEqual([6, -6, -14, 2]);
 });
@@ -34,13 +34,13 @@ test('a magnitude is one unit at least, and bounded', () => {
   expect([...large.delta.values]).toEqual([-MAX_MAGNITUDE]);
 });
 
-test('nothing selected takes the bytes of a count', () => {
+test('an empty update contains only the count', () => {
   const { encoded, delta } = signMagnitudeCode.encode(residualOf(), new Uint32Array(0), context(0, 60_000));
   expect(encoded).toEqual({ magnitudes: [], payload: new Uint8Array(2) });
   expect(delta.values.length).toBe(0);
 });
 
-test('magnitudes must be as many as the tensors touched, and each within its bounds', () => {
+test('requires one in-bounds magnitude for each tensor in the update', () => {
   const { encoded } = signMagnitudeCode.encode(residualOf(1, 1, 1, 1, 1), Uint32Array.of(0, 4), context(0, 7));
   for (const magnitudes of [[2], [2, 2, 2], [2, 0], [2, 1.5], [2, MAX_MAGNITUDE + 1], [2, -2], []]) {
     expect(() => signMagnitudeCode.decode({ ...encoded, magnitudes }, context(0, 7))).toThrow(invalid);
@@ -49,13 +49,13 @@ test('magnitudes must be as many as the tensors touched, and each within its bou
   expect([...signMagnitudeCode.decode(bounds, context(0, 7)).values]).toEqual([1, MAX_MAGNITUDE]);
 });
 
-test('a count beyond the bytes received is refused before anything is allocated', () => {
+test('a count beyond the bytes received is rejected before anything is allocated', () => {
   // 16 bits for the count of a range of 65,535.
   const payload = Uint8Array.of(0xff, 0xff, 0, 0, 0);
-  expect(() => signMagnitudeCode.decode({ magnitudes: [1], payload }, context(0, 65_535))).toThrow(/ends early/);
+  expect(() => signMagnitudeCode.decode({ magnitudes: [1], payload }, context(0, 65_535))).toThrow(/is truncated/);
 });
 
-test('a count beyond the range is refused', () => {
+test('a count beyond the range is rejected', () => {
   const payload = Uint8Array.of(0xff, 0xff, 0xff);
   expect(() => signMagnitudeCode.decode({ magnitudes: [1], payload }, context(0, 4))).toThrow(/more entries/);
 });

@@ -5,7 +5,7 @@ import { seededRandom } from '../../../src/support/random.ts';
 
 const random = seededRandom('selection');
 
-/** `size` values of a distribution with heavy tails, a share `zeros` of them exactly zero. */
+/** Returns `size` heavy-tailed values, of which a fraction `zeros` are exactly zero. */
 function heavyTailed(size: number, zeros: number, seed: number): Float32Array {
   const draw = seededRandom(seed);
   return new Float32Array(size).map(() => (draw.uniform() < zeros ? 0 : draw.normal() ** 3));
@@ -16,7 +16,7 @@ function competitors(residual: Float32Array, low: number, high: number, mask: Ui
   return positions.filter((i) => Math.abs(residual[i]!) > 0 && mask?.[i] !== 0);
 }
 
-describe('any selection', () => {
+describe('a top-k selection', () => {
   const cases = fc.record({
     size: fc.oneof(fc.integer({ min: 1, max: 300 }), fc.integer({ min: 4000, max: 30_000 })),
     zeros: fc.constantFrom(0, 0.5, 0.99, 1),
@@ -27,11 +27,11 @@ describe('any selection', () => {
     seed: fc.nat(),
   });
 
-  test('is ascending, inside, large enough and holds the largest', () => {
+  test('is ascending, in range, large enough, and contains the largest entries', () => {
     fc.assert(
       fc.property(cases, ({ size, zeros, density, from, masked, levels, seed }) => {
         const residual = heavyTailed(size, zeros, seed);
-        // A few levels make ties, at the threshold above all.
+        // Using few distinct values produces ties, especially at the threshold.
         if (levels > 0)
           residual.forEach((x, i) => (residual[i] = Math.sign(x) * Math.min(levels, Math.ceil(Math.abs(x)))));
         const mask = masked ? new Uint8Array(size).map((_, i) => (i % 3 === 0 ? 1 : 0)) : null;
@@ -49,7 +49,7 @@ describe('any selection', () => {
         if (competing.length <= wanted) expect(selected.length).toBe(competing.length);
         else expect(selected.length).toBeGreaterThanOrEqual(0.8 * wanted);
 
-        // None selected is smaller than one left out: so its energy is that of an exact choice of as many.
+        // No selected entry is smaller than an omitted one, so the result is an exact top-k for its size.
         const exact = competing.map((i) => Math.abs(residual[i]!)).sort((a, b) => b - a);
         const chosen = [...selected].map((i) => Math.abs(residual[i]!)).sort((a, b) => b - a);
         expect(chosen).toEqual(exact.slice(0, chosen.length));
@@ -59,7 +59,7 @@ describe('any selection', () => {
   });
 });
 
-test('a sampled threshold keeps the energy of an exact choice of 0.8 times as many', () => {
+test('a sampled threshold keeps at least the energy of an exact top-0.8k', () => {
   const size = 266_610;
   const residual = heavyTailed(size, 0.2, 5);
   const squares = residual.map((x) => x * x).sort();
@@ -87,7 +87,7 @@ test('values that a strided sample misses are found nevertheless', () => {
   expect([...selected]).toEqual(Array.from({ length: 12 }, (_, i) => 40_000 + i));
 });
 
-test('as many as compete are all taken, whatever the sample says', () => {
+test('selects all eligible entries if there are only k, regardless of the sample', () => {
   const size = 20_000;
   const draw = seededRandom('all');
   const residual = new Float32Array(size);
@@ -117,13 +117,13 @@ test('ties at the threshold are capped', () => {
   expect(selected.length).toBe(200);
 });
 
-test('equal randomness selects equally', () => {
+test('the same seed gives the same selection', () => {
   const residual = heavyTailed(60_000, 0, 9);
   const select = () => [...new Selector(60_000).select(residual, { low: 5, high: 60_000 }, 600, seededRandom(1), null)];
   expect(select()).toEqual(select());
 });
 
-test('a range longer than the selector is a defect of the caller', () => {
+test('a range longer than the buffer throws', () => {
   expect(() => new Selector(3).select(new Float32Array(4), { low: 0, high: 4 }, 1, random, null)).toThrow(RangeError);
 });
 

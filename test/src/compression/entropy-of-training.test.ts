@@ -11,7 +11,7 @@ import { huffmanCoder } from '../../../src/compression/tensor-coders/huffman.ts'
 import { riceCoder } from '../../../src/compression/tensor-coders/rice.ts';
 import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
 import { Minibatches } from '../../../src/data/minibatches.ts';
-import { CERTAIN, RangeEncoder } from '../../../src/entropy-coding/range-coder.ts';
+import { PROBABILITY_SCALE, RangeEncoder } from '../../../src/entropy-coding/range-coder.ts';
 import { initialParameters } from '../../../src/models/initial-parameters.ts';
 import { topologyOf } from '../../../src/models/zoo.ts';
 import { seededRandom } from '../../../src/support/random.ts';
@@ -23,13 +23,13 @@ const mnist = datasetPath('mnist');
 const STEPS = 400;
 const PRUNED_AT = 300;
 const BATCH = 64;
-/** Of the last steps, which an update sums up. */
+/** The number of final steps that are summed into one update. */
 const UPDATE_STEPS = 4;
 const BUDGET = { density: 0.05, levels: 8 };
-/** Code lengths and counts, which weigh something in a small kernel. */
+/** Allowance for code tables and counts, which matter for a small tensor. */
 const TABLE_BYTES = 40;
 
-/** LeNet-300-100 after some steps on MNIST, with the codes of its kernels and what the last steps changed. */
+/** Trains LeNet-300-100 briefly on MNIST, and returns its quantized weights and its most recent update. */
 async function trained() {
   const { topology } = topologyOf('lenet-300-100');
   const compute = await createCompute({ topology, backend: 'wasm' });
@@ -40,7 +40,9 @@ async function trained() {
   const batches = new Minibatches(dataset, indices, BATCH, random.fork('batches'));
   const replica = new CompressedModel(layout, BUDGET);
   const latent = initialParameters(layout, random);
-  const [weights, gradient, residual] = [latent.slice(), latent.slice(), new Float32Array(latent.length)];
+  const weights = latent.slice();
+  const gradient = latent.slice();
+  const residual = new Float32Array(latent.length);
   for (let step = 0; step < STEPS; step++) {
     if (step === PRUNED_AT) replica.renew(latent, 1);
     replica.compress(latent, weights);
@@ -57,11 +59,11 @@ async function trained() {
   return { layout, kernels, residual };
 }
 
-/** Bytes at the least for what `write` writes by range coders: every bit at the cost that their models give it. */
+/** Returns the information content, in bytes, of everything that `write` passes to a range coder. */
 function foretold(write: () => void): number {
   let bits = 0;
   const code = vi.spyOn(RangeEncoder.prototype, 'code').mockImplementation((bit, probability) => {
-    bits -= Math.log2((bit === 1 ? probability : CERTAIN - probability) / CERTAIN);
+    bits -= Math.log2((bit === 1 ? probability : PROBABILITY_SCALE - probability) / PROBABILITY_SCALE);
     return bit;
   });
   const codePlain = vi.spyOn(RangeEncoder.prototype, 'codePlain').mockImplementation((value, plain) => {
@@ -74,18 +76,18 @@ function foretold(write: () => void): number {
   return bits / 8;
 }
 
-/** Bytes at the least where every entry is drawn for itself: which survive, and which values they have. */
+/** Returns the order-0 entropy of the mask and the codebook indices, in bytes. */
 function independentBytes(codes: Uint8Array): number {
   return entropyBytes(codes.map((code) => Math.min(1, code))) + entropyBytes(codes.filter((code) => code > 0));
 }
 
-describe.skipIf(!existsSync(mnist))('trained on MNIST (skipped where MURMUR_DATASETS has no mnist)', () => {
+describe.skipIf(!existsSync(mnist))('trained on MNIST (skipped unless MURMUR_DATASETS has mnist)', () => {
   let work: Awaited<ReturnType<typeof trained>>;
   beforeAll(async () => {
     work = await trained();
   });
 
-  it('kernels take hardly more than the entropy of what each coder foretells', () => {
+  it('each coder compresses weights to nearly the entropy of its model', () => {
     for (const { codes, context } of work.kernels) {
       const adaptive = () => contextCoder.encode(codes, context).length;
       expect(adaptive()).toBeLessThan(1.001 * foretold(adaptive) + 1);
@@ -95,7 +97,7 @@ describe.skipIf(!existsSync(mnist))('trained on MNIST (skipped where MURMUR_DATA
     }
   });
 
-  it('updates do, too', () => {
+  it('each codec compresses updates to nearly the entropy of its model', () => {
     const { layout, residual } = work;
     const range = { low: 0, high: layout.size };
     const positions = new Selector(layout.size).select(residual, range, 0.01 * layout.size, seededRandom(0), null);

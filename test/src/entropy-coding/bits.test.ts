@@ -21,7 +21,7 @@ const item = fc.oneof(
   fc.record({ kind: fc.constant('unary'), bits: fc.constant(0), value: fc.nat({ max: 200 }) }),
 );
 
-test('what is written is read again, and nothing is left', () => {
+test('bits round-trip with nothing left over', () => {
   fc.assert(
     fc.property(fc.array(item, { maxLength: 100 }), (items) => {
       const writer = new BitWriter(0);
@@ -53,20 +53,20 @@ test('the most significant bit comes first', () => {
   expect([...writer.finish()]).toEqual([0b10100111, 0b11000000]);
 });
 
-test('reading past the end is refused', () => {
+test('reading past the end is rejected', () => {
   expect(() => new BitReader(new Uint8Array(1)).read(9)).toThrow(invalid);
   expect(() => new BitReader(new Uint8Array(5)).readLong(41)).toThrow(invalid);
   expect(() => new BitReader(new Uint8Array(100)).readUnary(10_000)).toThrow(invalid);
 });
 
-test('a unary run beyond its limit is refused, one at the limit is read', () => {
+test('a unary run beyond its limit is rejected, one at the limit is read', () => {
   const bytes = new Uint8Array(40);
   bytes[39] = 1;
   expect(new BitReader(bytes).readUnary(319)).toBe(319);
   expect(() => new BitReader(bytes).readUnary(318)).toThrow(invalid);
 });
 
-test('trailing bytes and padding other than zeros are refused', () => {
+test('trailing bytes and padding other than zeros are rejected', () => {
   const padded = new BitReader(Uint8Array.of(0b10000001));
   padded.read(1);
   expect(() => padded.finish()).toThrow(invalid);

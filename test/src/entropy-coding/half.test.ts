@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { halfBits, halfValue, MAX_HALF, toHalf } from '../../../src/entropy-coding/half.ts';
 
-describe('halves', () => {
+describe('float16', () => {
   test.each([
     [0, 0],
     [-0, 0x8000],
@@ -13,20 +13,20 @@ describe('halves', () => {
     [MAX_HALF, 0x7bff],
     [1e9, 0x7bff],
     [-1e9, 0xfbff],
-    // Half-way between two: to the even one.
+    // Ties round to even.
     [1 + 2 ** -11, 0x3c00],
     [1 + 3 * 2 ** -11, 0x3c02],
   ])('%d is %i', (value, bits) => {
     expect(halfBits(value)).toBe(bits);
   });
 
-  test('every finite half is its own nearest', () => {
+  test('every finite value round-trips', () => {
     for (let bits = 0; bits < 0x10000; bits++) {
       if ((bits & 0x7c00) !== 0x7c00) expect(halfBits(halfValue(bits))).toBe(bits);
     }
   });
 
-  test('no other half is nearer', () => {
+  test('rounding picks the nearest value', () => {
     fc.assert(
       fc.property(fc.float({ min: -65_000, max: 65_000, noNaN: true }), (value) => {
         const near = toHalf(value);

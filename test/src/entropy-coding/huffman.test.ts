@@ -9,7 +9,7 @@ const histograms = fc.array(fc.oneof(fc.nat({ max: 3 }), fc.nat({ max: 1000 }), 
   maxLength: 60,
 });
 
-test('symbols are read as written, in the bits that their lengths foretell', () => {
+test('symbols round-trip in the number of bits given by their code lengths', () => {
   const texts = fc
     .integer({ min: 1, max: 200 })
     .chain((size) => fc.tuple(fc.constant(size), fc.array(fc.nat({ max: size - 1 }), { maxLength: 300 })));
@@ -28,8 +28,8 @@ test('symbols are read as written, in the bits that their lengths foretell', () 
   );
 });
 
-test('no prefix code is shorter: a length is within one bit of the information, all together within the best', () => {
-  // Depths of the tree that joins the two rarest again and again (Huffman, 1952), where none exceeds the limit.
+test('code lengths are optimal and within one bit of the entropy', () => {
+  // Compare with the classic algorithm (Huffman, 1952) if none of its lengths exceeds the limit.
   const best = (counts: readonly number[]): number => {
     const queue = counts.filter((count) => count > 0).sort((a, b) => a - b);
     let bits = queue.length === 1 ? queue[0]! : 0;
@@ -58,13 +58,13 @@ test('lengths are bounded and leave no code unused', () => {
       if (used.length > 1) expect(used.reduce((sum, length) => sum + 2 ** -length, 0)).toBe(1);
     }),
   );
-  // Fibonacci's numbers make the deepest trees.
+  // Fibonacci counts give the deepest trees.
   const fibonacci = [1, 1];
   while (fibonacci.length < 40) fibonacci.push(fibonacci.at(-1)! + fibonacci.at(-2)!);
   expect(Math.max(...codeLengths(Uint32Array.from(fibonacci)))).toBe(MAX_CODE_LENGTH);
 });
 
-test('any bits are refused or read as symbols', () => {
+test('arbitrary input is either rejected or decoded to valid symbols', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), fc.integer({ min: 1, max: 40 }), (bytes, size) => {
       try {

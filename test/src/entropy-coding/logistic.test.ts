@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { logOf, NAT, probabilityOf } from '../../../src/entropy-coding/logistic.ts';
-import { CERTAIN } from '../../../src/entropy-coding/range-coder.ts';
+import { PROBABILITY_SCALE } from '../../../src/entropy-coding/range-coder.ts';
 
-test('logarithms are right to within one, over all that they take', () => {
+test('logarithms are accurate to within one unit over the whole input range', () => {
   let worst = 0;
   for (let value = 1; value < 2 ** 31; value += 1 + Math.floor(value / 700)) {
     worst = Math.max(worst, Math.abs(logOf(value) - NAT * Math.log(value)));
@@ -11,11 +11,16 @@ test('logarithms are right to within one, over all that they take', () => {
   expect(worst).toBeLessThan(1.5);
 });
 
-test('log-odds give their probability, and never certainty', () => {
+test('log-odds convert to probabilities strictly between 0 and 1', () => {
   for (let odds = -2000; odds <= 2000; odds += 7) {
-    expect(Math.abs(probabilityOf(odds) - CERTAIN / (1 + Math.exp(-odds / NAT)))).toBeLessThan(0.6);
+    expect(Math.abs(probabilityOf(odds) - PROBABILITY_SCALE / (1 + Math.exp(-odds / NAT)))).toBeLessThan(0.6);
   }
-  expect([-(2 ** 31), -3000, 3000, 2 ** 31].map(probabilityOf)).toEqual([1, 1, CERTAIN - 1, CERTAIN - 1]);
+  expect([-(2 ** 31), -3000, 3000, 2 ** 31].map(probabilityOf)).toEqual([
+    1,
+    1,
+    PROBABILITY_SCALE - 1,
+    PROBABILITY_SCALE - 1,
+  ]);
 });
 
 test('the tables are the same on every machine', () => {

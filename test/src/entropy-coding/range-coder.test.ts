@@ -1,9 +1,12 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { CERTAIN, RangeDecoder, RangeEncoder } from '../../../src/entropy-coding/range-coder.ts';
+import { PROBABILITY_SCALE, RangeDecoder, RangeEncoder } from '../../../src/entropy-coding/range-coder.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 
-const probability = fc.oneof(fc.constantFrom(1, 2, CERTAIN / 2, CERTAIN - 1), fc.integer({ min: 1, max: CERTAIN - 1 }));
+const probability = fc.oneof(
+  fc.constantFrom(1, 2, PROBABILITY_SCALE / 2, PROBABILITY_SCALE - 1),
+  fc.integer({ min: 1, max: PROBABILITY_SCALE - 1 }),
+);
 const bits = fc.array(fc.tuple(fc.integer({ min: 0, max: 1 }), probability), { maxLength: 300 });
 
 function encoded(pairs: readonly (readonly [number, number])[]): Uint8Array {
@@ -12,7 +15,7 @@ function encoded(pairs: readonly (readonly [number, number])[]): Uint8Array {
   return encoder.finish();
 }
 
-/** The bits in `bytes`, or null where they are refused. */
+/** Decodes `bytes` to bits, or returns null if the input is rejected. */
 function decoded(bytes: Uint8Array, probabilities: readonly number[]): number[] | null {
   try {
     const decoder = new RangeDecoder(bytes);
@@ -25,7 +28,7 @@ function decoded(bytes: Uint8Array, probabilities: readonly number[]): number[] 
   }
 }
 
-test('bits are read as written, in no more than a byte above their information', () => {
+test('bits round-trip in at most one byte more than their information content', () => {
   fc.assert(
     fc.property(bits, (pairs) => {
       const bytes = encoded(pairs);
@@ -36,7 +39,7 @@ test('bits are read as written, in no more than a byte above their information',
         ),
       ).toEqual(pairs.map(([bit]) => bit));
       const information = pairs.reduce(
-        (sum, [bit, likely]) => sum - Math.log2((bit === 1 ? likely : CERTAIN - likely) / CERTAIN),
+        (sum, [bit, likely]) => sum - Math.log2((bit === 1 ? likely : PROBABILITY_SCALE - likely) / PROBABILITY_SCALE),
         0,
       );
       expect(bytes.length).toBeLessThan(1.0001 * (information / 8) + 1.1);
@@ -45,19 +48,19 @@ test('bits are read as written, in no more than a byte above their information',
   );
 });
 
-test('a run of carries goes through all bytes before it', () => {
-  // What is read from a long row of ones holds the interval close below its end, until the last bit takes it beyond.
+test('a carry propagates through a long run of bytes', () => {
+  // Bits decoded from a long run of ones keep the interval just below a boundary, until the last bit crosses it.
   const row = Uint8Array.of(0x7f, ...Array<number>(100).fill(0xff));
   const likely = Array<number>(800).fill(20_000);
   const decoder = new RangeDecoder(row);
   const read = likely.map((each) => decoder.code(0, each));
   const bytes = encoded(read.map((bit, i) => [bit, likely[i]!]));
-  // All that were full are zero by now, and go without saying.
+  // The carry turned every 0xff byte into zero, and trailing zeros are omitted.
   expect(bytes).toEqual(Uint8Array.of(0x80));
   expect(decoded(bytes, likely)).toEqual(read);
 });
 
-test('whatever is read has no other form', () => {
+test('every accepted input is the canonical encoding', () => {
   const mutated = fc.tuple(bits, fc.array(fc.nat({ max: 255 }), { maxLength: 6 }), fc.nat());
   let read = 0;
   fc.assert(

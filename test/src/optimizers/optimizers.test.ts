@@ -10,8 +10,9 @@ const layout = layoutOf([
 ]);
 
 /**
- * Weights after each step of PyTorch 2.16 from the same start with the same gradients: `clip_grad_norm_` at 6.5, a rate of
- * 0.1, and a weight decay of 0.1 for the kernel alone. The first gradient has a norm of 13, the others are short.
+ * Weights after each step in PyTorch 2.16, from the same initial weights and gradients, with `clip_grad_norm_` at 6.5,
+ * a learning rate of 0.1, and a weight decay of 0.1 on the weight matrix only. The first gradient has a norm of 13, and
+ * the others are small.
  */
 test.each([
   ['sgd', [0.84, -1.78, -0.1], [0.6576, -1.5642, -0.6], [0.586864, -1.554338, -1.1]],
@@ -30,7 +31,7 @@ test.each([
 describe('Muon', () => {
   beforeAll(() => chooseBackend('cpu'));
 
-  test('steps as it does in PyTorch, at the length of AdamW', () => {
+  test('matches PyTorch, scaled to the step size of AdamW', () => {
     const matrix = layoutOf([{ name: 'kernel', shape: [3, 2] }]);
     const muon = optimizerOf({ optimizer: 'muon' }).create(matrix, { momentum: 0.9, weightDecay: 0.1 });
     const weights = Float32Array.of(1, -2, 0.5, 0.3, -1, 0.2);
@@ -45,7 +46,7 @@ describe('Muon', () => {
     }
   });
 
-  test('all that does not multiply goes as in AdamW', () => {
+  test('uses AdamW for tensors other than weight matrices', () => {
     const vectors = layoutOf([{ name: 'bias', shape: [3] }]);
     const [moved, expected] = ['muon', 'adamw'].map((optimizer) => {
       const weights = new Float32Array(3);

@@ -4,7 +4,7 @@ import { Sgd } from '../../../src/optimizers/sgd.ts';
 import { vectorLayout } from '../../support/layouts.ts';
 import { stepInput } from '../../support/step-input.ts';
 
-test('momentum carries steps on', () => {
+test('momentum accumulates across steps', () => {
   const sgd = new Sgd(vectorLayout(2), { momentum: 0.5 });
   const into = new Float32Array(2);
   sgd.step(stepInput(Float32Array.of(1, -2), 0.5), into, null);
@@ -14,7 +14,7 @@ test('momentum carries steps on', () => {
   expect([...into]).toEqual([-1.25, 1.5]);
 });
 
-test('what is pruned rests: it neither learns nor goes on by itself', () => {
+test('pruned entries receive neither gradient nor momentum', () => {
   const sgd = new Sgd(vectorLayout(4), { momentum: 0.5 });
   const into = new Float32Array(4);
   sgd.step(stepInput(Float32Array.of(1, 1, 1, 1), 1), into, null);
@@ -24,7 +24,7 @@ test('what is pruned rests: it neither learns nor goes on by itself', () => {
   expect([...sgd.latest]).toEqual([1.5, 0, 1.5, 0]);
 });
 
-test.each([Sgd, Nesterov])('momentum of what was sent is masked, and of nothing else: %o', (Optimizer) => {
+test.each([Sgd, Nesterov])('momentum is cleared only for entries that were sent: %o', (Optimizer) => {
   const optimizer = new Optimizer(vectorLayout(4), { momentum: 0.5 });
   optimizer.step(stepInput(Float32Array.of(1, 2, 3, 4), 1), new Float32Array(4), null);
   optimizer.published({ positions: Uint32Array.of(1, 3), offset: 0, values: Int32Array.of(7, 0) });

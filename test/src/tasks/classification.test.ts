@@ -4,7 +4,7 @@ import { taskOf } from '../../../src/tasks/tasks.ts';
 const plain = taskOf();
 
 describe('the loss of a classifier', () => {
-  it('is ln(classes) where nothing is known', () => {
+  it('is ln(classes) for uniform logits', () => {
     expect(plain.loss(new Float32Array(20), Float32Array.of(3, 9))).toBeCloseTo(Math.log(10), 12);
   });
 
@@ -21,11 +21,11 @@ describe('the loss of a classifier', () => {
     [-0.375, 0.375, 0.25, -0.25].forEach((entry, i) => expect(gradient[i]).toBeCloseTo(entry, 6));
   });
 
-  it('is the mean over smoothed targets, and counts a sample as much as its class weighs', () => {
+  it('applies label smoothing and class weights', () => {
     const logits = Float32Array.of(0, Math.log(3), 0, 0);
     const { log } = Math;
     const smoothed = taskOf({ labelSmoothing: 0.2 });
-    // Of probabilities 1/4 and 3/4, and twice 1/2.
+    // The probabilities are 1/4 and 3/4 in the first row, and 1/2 each in the second.
     const losses = [0.9 * log(4) + 0.1 * log(4 / 3), log(2)] as const;
     expect(smoothed.loss(logits, Float32Array.of(0, 1))).toBeCloseTo((losses[0] + losses[1]) / 2, 6);
     const weighed = taskOf({ classWeights: [3, 0.5] });
@@ -33,7 +33,8 @@ describe('the loss of a classifier', () => {
   });
 
   it('is scored without smoothing and weights, so that runs can be compared', () => {
-    const [logits, targets] = [Float32Array.of(0, 2, 1, 0), Float32Array.of(0, 1)];
+    const logits = Float32Array.of(0, 2, 1, 0);
+    const targets = Float32Array.of(0, 1);
     const helped = taskOf({ labelSmoothing: 0.2, classWeights: [3, 0.5] });
     expect(helped.scores(logits, targets)).toEqual(plain.scores(logits, targets));
   });

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { reaches } from '../../../src/tasks/metrics.ts';
 import { taskOf } from '../../../src/tasks/tasks.ts';
 
-test('labels have the loss of each of them by itself, which stays finite', () => {
+test('the multi-label loss treats labels independently and stays finite', () => {
   const labels = taskOf({ name: 'labels' });
   // Probabilities 1/4, 3/4 and 1/2.
   const logits = Float32Array.of(-Math.log(3), Math.log(3), 0);
@@ -20,13 +20,13 @@ test('the error of a regression is in the units of its targets, column by column
   expect([loss, error]).toEqual([1 + 4 + 0 + 1, 10 + 200 + 0 + 100]);
 });
 
-test('a next token is scored at every place', () => {
+test('next-token prediction is scored at every position', () => {
   const text = taskOf({ name: 'next-token' });
   const scores = text.scores(Float32Array.of(0, 1, 0, 0, 2, 0), Float32Array.of(1, 0, 1));
   expect(scores).toMatchObject({ accuracy: 2, error: 1 });
 });
 
-test('a goal is reached from above or below, and not by what is unknown', () => {
+test('a goal respects the direction of its metric, and a missing score never reaches it', () => {
   const scores = { loss: 1.88, accuracy: 0.9, error: Number.NaN };
   expect(reaches(scores, { metric: 'accuracy', value: 0.9 })).toBe(true);
   expect(reaches(scores, { metric: 'accuracy', value: 0.91 })).toBe(false);

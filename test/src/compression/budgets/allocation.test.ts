@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { allocate, type Choice } from '../../../../src/compression/budgets/allocation.ts';
 
 const ALLOWED = 100;
-/** Whole parts of what is allowed, so that rounding plays no part. */
+/** Losses are whole budget units, so rounding has no effect. */
 const lossy = fc.record({ bytes: fc.integer({ min: 1, max: 1000 }), loss: fc.integer({ min: 0, max: 120 }) });
 const tensor = fc
   .tuple(fc.integer({ min: 1, max: 1000 }), fc.array(lossy, { maxLength: 4 }))
@@ -17,7 +17,7 @@ function sums(tensors: readonly (readonly Choice[])[], places: readonly number[]
   };
 }
 
-/** By trying them all. */
+/** Finds the minimum by exhaustive search. */
 function fewestBytes(tensors: readonly (readonly Choice[])[], allowed: number): number {
   const [first, ...rest] = tensors;
   if (first === undefined) return 0;
@@ -25,7 +25,7 @@ function fewestBytes(tensors: readonly (readonly Choice[])[], allowed: number): 
   return Math.min(...within.map(({ bytes, loss }) => bytes + fewestBytes(rest, allowed - loss)));
 }
 
-test('no other choices within the loss take fewer bytes', () => {
+test('finds the smallest allocation within the allowed loss', () => {
   fc.assert(
     fc.property(fc.array(tensor, { maxLength: 4 }), (tensors) => {
       const { bytes, loss } = sums(tensors, allocate(tensors, ALLOWED));

@@ -5,7 +5,7 @@ import { budgetSearches, budgetSearchOf } from '../../../../src/compression/budg
 
 const ALLOWED = 1;
 
-/** Each of a few tensors can be halved some times, at a loss that is its own. */
+/** A few tensors that can each be halved several times, with different losses. */
 const tensors = Array.from({ length: 6 }, (_, tensor): Choice[] =>
   Array.from({ length: 6 }, (_, halvings) => ({
     bytes: Math.round((1_000 * (tensor + 1)) / 2 ** halvings),
@@ -13,12 +13,12 @@ const tensors = Array.from({ length: 6 }, (_, tensor): Choice[] =>
   })),
 );
 
-/** Beyond the first two, each tensor that is changed makes all losses half as large again. */
+/** Each changed tensor after the first two increases all losses by half. */
 function problem(): BudgetProblem {
   return {
     tensors,
     allowed: ALLOWED,
-    mostEstimated: ALLOWED,
+    initialBound: ALLOWED,
     trials: 200,
     lossWith: async (places) => {
       const losses = places.map((place, tensor) => tensors[tensor]![place]!.loss);
@@ -28,7 +28,7 @@ function problem(): BudgetProblem {
   };
 }
 
-test.each([...budgetSearches.keys()])('%s stays within the loss, and finds the same twice', async (name) => {
+test.each([...budgetSearches.keys()])('%s stays within the allowed loss and is deterministic', async (name) => {
   const search = budgetSearchOf(name);
   const places = await search.search(problem());
   expect(await problem().lossWith(places)).toBeLessThanOrEqual(ALLOWED);
@@ -36,12 +36,12 @@ test.each([...budgetSearches.keys()])('%s stays within the loss, and finds the s
   expect(await search.search(problem())).toEqual(places);
 });
 
-test.each(['genetic', 'controller'])('%s saves more where losses do not add up', async (name) => {
+test.each(['genetic', 'controller'])('%s saves more if losses are not additive', async (name) => {
   const bytesWith = async (each: string) => bytesOf(problem(), await budgetSearchOf(each).search(problem()));
   expect(await bytesWith(name)).toBeLessThan(await bytesWith('error-bound'));
 });
 
-test('where every change loses too much, all tensors stay', async () => {
+test('leaves all tensors unchanged if every change loses too much', async () => {
   const hopeless = { ...problem(), lossWith: async (places: readonly number[]) => (places.some(Boolean) ? 9 : 0) };
   for (const { search } of budgetSearches.values()) expect(await search(hopeless)).toEqual([0, 0, 0, 0, 0, 0]);
 });

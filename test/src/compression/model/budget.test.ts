@@ -4,7 +4,7 @@ import type { Manifest } from '../../../../src/manifest.ts';
 import { topologyOf } from '../../../../src/models/zoo.ts';
 import { testManifest } from '../../../support/manifest.ts';
 
-test('budgets are dealt out to the shards by turns', () => {
+test('budgets are assigned to shards round-robin', () => {
   const compression = { enabled: true, density: [0.03, 1], levels: [8, 8, null] };
   const budgets = [0, 1, 2, 3].map((shard) => budgetOf(testManifest({ compression }), shard));
   expect(budgets).toEqual([
@@ -16,7 +16,7 @@ test('budgets are dealt out to the shards by turns', () => {
   expect(budgetOf(testManifest({ compression: { ...compression, enabled: false } }), 0)).toBeNull();
 });
 
-test('a peer with a student keeps its own replica whole', () => {
+test('a peer that distills a student trains without compression', () => {
   const compression = { enabled: true, density: 0.1, levels: 8, distillation: [50, 0] };
   const small = { density: 0.1, levels: 8 };
   expect([0, 1].map((shard) => budgetOf(testManifest({ compression }), shard))).toEqual([
@@ -30,7 +30,7 @@ function budgetFor(name: string, compression: Partial<Manifest['compression']>) 
   return budgetOf(testManifest({ model, compression: { enabled: true, ...compression } }), 0)!;
 }
 
-test('a size takes the method that measured best on such a network, but for the parts that are named', () => {
+test('a size goal selects the best measured methods unless they are set explicitly', () => {
   const goal = '10 kB';
   expect(budgetFor('lenet-5', { goal })).toMatchObject({
     bytes: 10_000,
@@ -47,7 +47,7 @@ test.each([
   ['lenet-5', { goal: ['1 point', '10 kB'] }, undefined],
   ['gpt-char', {}, undefined],
   ['gpt-char', { distillation: 70 }, 70],
-])('for a loss, %s with %j stays whole and has students of %s steps', (model, compression, steps) => {
+])('with a loss goal, %s with %j trains uncompressed and distills for %s steps', (model, compression, steps) => {
   const { student, ...own } = budgetFor(model, { goal: '1 point', ...compression });
   expect([own, student?.steps]).toEqual([{ density: 1, levels: null, loss: 0.01 }, steps]);
 });

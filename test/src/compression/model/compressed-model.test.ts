@@ -18,7 +18,7 @@ const shared = Float32Array.from({ length: layout.size }, () => random.normal())
 const isKernel = (index: number) =>
   layout.tensors.some(({ role, offset, size }) => role === 'kernel' && index >= offset && index < offset + size);
 
-/** One byte an entry, 0 where it is pruned. */
+/** Returns the pruning mask: one byte per entry, 0 if pruned. */
 function maskOf(replica: CompressedModel): Uint8Array {
   const kept = new Uint8Array(layout.size);
   for (const place of replica.kept()?.flatMap((places) => [...places]) ?? kept.keys()) kept[place] = 1;
@@ -30,8 +30,8 @@ function keptShare(replica: CompressedModel): number {
   return kernels.reduce((sum, kept) => sum + kept, 0) / kernels.length;
 }
 
-describe('a small replica', () => {
-  test('is whole for the first quarter of a run, then has fewer and fewer entries, never fewer biases', () => {
+describe('a compressed model', () => {
+  test('starts pruning after a quarter of the run and never prunes biases', () => {
     const replica = new CompressedModel(layout, { density: 0.1, levels: 4 });
     expect(replica.isDue(0.24)).toBe(false);
     expect(keptShare(replica)).toBe(1);
@@ -47,7 +47,7 @@ describe('a small replica', () => {
     expect(maskOf(replica).every((kept, index) => kept === 1 || isKernel(index))).toBe(true);
   });
 
-  test('keeps as much as a file of so many bytes has room for', () => {
+  test('keeps as many weights as the size goal allows', () => {
     const sizes = [700, 1200, 2400].map((bytes) => {
       const replica = new CompressedModel(layout, { bytes, density: 1, levels: 8 });
       for (let progress = 0.25; progress < 1; progress += 1 / 150) replica.renew(shared, progress);
@@ -61,17 +61,17 @@ describe('a small replica', () => {
     expect(sizes[2]).toBeLessThanOrEqual(2400);
   });
 
-  test('trims a file that grows when the run is nearly over', () => {
+  test('trims a file that grows near the end of the run', () => {
     const replica = new CompressedModel(layout, { bytes: 1200, density: 1, levels: 8, pruner: 'global' });
     for (let progress = 0.25; progress < 0.97; progress += 1 / 150) replica.renew(shared, progress);
-    // Entries come back, while those that they overtake stay a little below the threshold.
+    // Some weights regrow, while hysteresis keeps the weights that they overtake.
     const mask = maskOf(replica);
     const grown = shared.map((value, i) => (mask[i] === 0 && i % 15 === 0 ? 2 * Math.sign(value) + value : value));
     replica.renew(grown, 0.99);
     expect(fileBytes(replica.tensors(grown), layout)).toBeLessThanOrEqual(1200);
   });
 
-  test('has values that learn by the gradients taken with them', () => {
+  test('trains learned codebooks from the gradients', () => {
     const large = layoutOf([{ name: 'large/kernel', shape: [80, 60] }]);
     const values = shared.subarray(0, large.size);
     const replica = new CompressedModel(large, { density: 1, levels: 5, quantizer: 'learned-steps' });
@@ -82,7 +82,7 @@ describe('a small replica', () => {
       return Math.max(...weights);
     };
     const before = spread();
-    // The loss falls where the largest weights grow.
+    // The loss decreases as the largest weights grow.
     for (let step = 0; step < 50; step++)
       replica.learn(
         weights,
@@ -93,7 +93,7 @@ describe('a small replica', () => {
     expect(spread()).toBeGreaterThan(1.1 * before);
   });
 
-  test('takes an entry back that has grown, and none that only trembles', () => {
+  test('restores a pruned weight that has grown, but not one that only fluctuates', () => {
     const replica = new CompressedModel(layout, { density: 0.1, levels: null });
     replica.renew(shared, 0.7);
     const before = maskOf(replica).slice();
@@ -105,9 +105,10 @@ describe('a small replica', () => {
     expect(returned).toEqual([grown]);
   });
 
-  test('is trained with the values that it ships, once it has few', () => {
+  test('trains with the same quantized values that it saves', () => {
     const replica = new CompressedModel(layout, { density: 0.2, levels: 4 });
-    const [trained, shipped] = [new Float32Array(layout.size), new Float32Array(layout.size)];
+    const trained = new Float32Array(layout.size);
+    const shipped = new Float32Array(layout.size);
     replica.renew(shared, 0.65);
     replica.compress(shared, trained);
     expect(new Set(trained.subarray(0, 4_000)).size).toBeGreaterThan(100);
@@ -118,14 +119,14 @@ describe('a small replica', () => {
     expect(shipped).toEqual(trained);
   });
 
-  test('can be shipped small at any time', () => {
+  test('can be saved in compressed form at any time', () => {
     const replica = new CompressedModel(layout, { density: 0.2, levels: 4 });
     const [wide, bias] = replica.tensors(shared) as readonly CodedTensor[];
     expect([wide!.codebook.length, bias!.codebook.length]).toEqual([4, 16]);
     expect(wide!.codes.every((code) => code >= 1 && code <= 4)).toBe(true);
   });
 
-  test('keeps its values as they are where its budget says so', () => {
+  test('does not quantize if the budget has no levels', () => {
     const replica = new CompressedModel(layout, { density: 0.2, levels: null });
     replica.renew(shared, 0.9);
     const [wide] = replica.tensors(shared) as readonly Float32Array[];
@@ -134,7 +135,7 @@ describe('a small replica', () => {
     );
   });
 
-  test('has only what is kept learn where that is little, and everything where it is much', () => {
+  test('trains only unpruned weights at low density, and all weights at high density', () => {
     for (const density of [0.1, 0.3]) {
       const replica = new CompressedModel(layout, { density, levels: null });
       expect([replica.learning(), replica.learningMask()]).toEqual([null, null]);
@@ -144,7 +145,7 @@ describe('a small replica', () => {
     }
   });
 
-  test('keeps convolutions whole where they are few among what is left', () => {
+  test('does not prune convolutions that are a small part of the kept weights', () => {
     const picture = layoutOf([
       { name: 'convolution/kernel', shape: [3, 3, 4, 8] },
       { name: 'dense/kernel', shape: [100, 50] },
@@ -171,10 +172,11 @@ describe('a small replica', () => {
       }).toJSON(),
     );
     const values = Float32Array.from({ length: layout.size }, () => random.normal());
-    // The convolution of single pixels is more than a third of what is left, and pruned with the dense layer.
+    // The 1x1 convolution is more than a third of the kept weights, so it is pruned along with the dense layer.
     const replica = new CompressedModel(layout, { density: 0.03, levels: 4 });
     replica.renew(values, 0.9);
-    const [kept, tensors] = [replica.kept()!, replica.tensors(values) as readonly CodedTensor[]];
+    const kept = replica.kept()!;
+    const tensors = replica.tensors(values) as readonly CodedTensor[];
     for (const [index, { name, size }] of layout.tensors.entries()) {
       const isPruned = /pointwise_kernel|dense_1.kernel/.test(name);
       expect(kept[index]!.length < size, name).toBe(isPruned);
@@ -182,7 +184,7 @@ describe('a small replica', () => {
     }
   });
 
-  test('has more values in an embedding that is a small part of the network', () => {
+  test('uses a larger codebook for an embedding that is a small part of the model', () => {
     const valuesOf = (tokens: number) => {
       const text = layoutOf([
         { name: 'embedding/embeddings', shape: [tokens, 10] },
@@ -196,7 +198,7 @@ describe('a small replica', () => {
     expect(valuesOf(200)).toEqual([16, 8]);
   });
 
-  test('has sixteen values in large convolutions that are not pruned, however many they are', () => {
+  test('uses sixteen values for unpruned convolutions of any size', () => {
     const picture = layoutOf([
       { name: 'convolution/kernel', shape: [3, 3, 32, 16] },
       { name: 'dense/kernel', shape: [100, 50] },

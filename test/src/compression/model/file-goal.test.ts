@@ -12,11 +12,11 @@ test.each([
   ['1 point', { loss: 0.01 }],
   ['0.5%', { loss: 0.005 }],
   ['0.02 nats', { loss: 0.02 }],
-])('%s is read', (text, goal) => {
+])('parses %s', (text, goal) => {
   expect(fileGoal(text)).toEqual(goal);
 });
 
-test.each(['', '50', 'small', '0 kB', '-3 kB', '0 points', '0.2'])('"%s" is no goal', async (text) => {
+test.each(['', '50', 'small', '0 kB', '-3 kB', '0 points', '0.2'])('rejects "%s"', async (text) => {
   const refusal = await failureOf(() => fileGoal(text), 'CONFIG_INVALID');
   expect(refusal.message).toContain("'50 kB' or '0.2 points'");
 });

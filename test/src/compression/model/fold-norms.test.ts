@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
 import { restoreTensors, type ShippedTensor } from '../../../../src/compression/model/coded-tensor.ts';
 import { CompressedModel } from '../../../../src/compression/model/compressed-model.ts';
-import { foldNorms, type StoredNetwork } from '../../../../src/compression/model/fold-norms.ts';
+import { foldNorms, type StoredModel } from '../../../../src/compression/model/fold-norms.ts';
 import { createCompute } from '../../../../src/compute/tensorflow-compute.ts';
 import { encodeContainer } from '../../../../src/formats/mur/encode-container.ts';
 import { readContainer } from '../../../../src/formats/mur/read-container.ts';
@@ -15,7 +15,7 @@ import { seededRandom } from '../../../../src/support/random.ts';
 type Build = (layers: LayerCalls, x: NetworkNode) => NetworkNode;
 
 const picture = [6, 6, 3];
-/** After each kind of layer, and where nothing before it can take it in. */
+/** A batch norm after each layer type, including layers that it cannot be folded into. */
 const networks: Record<string, readonly [shape: readonly number[], Build]> = {
   'behind layers that can take it in': [
     picture,
@@ -60,14 +60,14 @@ const networks: Record<string, readonly [shape: readonly number[], Build]> = {
   ],
 };
 
-function stored(shape: readonly number[], build: Build, tensorsOf = wholeTensors): StoredNetwork {
+function stored(shape: readonly number[], build: Build, tensorsOf = wholeTensors): StoredModel {
   const { topology } = topologyOf(network(shape, build));
   const { layout } = modelSpecOf(topology);
   const random = seededRandom('norms');
   const parameters = new Float32Array(layout.size);
   for (const { offset, size, role, initializer } of layout.tensors) {
     for (let i = offset; i < offset + size; i++) {
-      // Variances are above zero.
+      // Variances must be positive.
       const value = initializer.mean + (initializer.deviation || 0.3) * random.normal();
       parameters[i] = role === 'statistic' ? Math.abs(value) + 0.1 : value;
     }
@@ -82,7 +82,7 @@ function wholeTensors(
   return tensors.map(({ offset, size }) => parameters.slice(offset, offset + size));
 }
 
-/** Kernels with few values; statistics as they are. */
+/** Quantizes the weights and leaves the running statistics unchanged. */
 function codedTensors(
   parameters: Float32Array,
   layout: ReturnType<typeof modelSpecOf>['layout'],
@@ -93,7 +93,7 @@ function codedTensors(
   );
 }
 
-async function outputsOf({ topology, tensors }: StoredNetwork): Promise<Float32Array> {
+async function outputsOf({ topology, tensors }: StoredModel): Promise<Float32Array> {
   const compute = await createCompute({ topology, backend: 'wasm' });
   const { inputShape, layout } = modelSpecOf(topology);
   const parameters = new Float32Array(layout.size);
@@ -105,18 +105,19 @@ async function outputsOf({ topology, tensors }: StoredNetwork): Promise<Float32A
   return compute.outputs(parameters, { count: 3, inputs });
 }
 
-const bytesOf = ({ topology, tensors }: StoredNetwork) =>
+const bytesOf = ({ topology, tensors }: StoredModel) =>
   encodeContainer({ model: { name: 'a model', topology }, fingerprint: '0123456789abcdef', tensors });
 
 test.each(
   Object.entries(networks).flatMap(([name, [shape, build]]) =>
     [wholeTensors, codedTensors].map((tensorsOf) => [name, tensorsOf.name, stored(shape, build, tensorsOf)] as const),
   ),
-)('a network with norms %s (%s) gives the same without them, also from its file', async (_name, _tensors, before) => {
+)('folding batch norms %s (%s) preserves the outputs, also after saving', async (_name, _tensors, before) => {
   const after = foldNorms(before);
   const { layout } = modelSpecOf(after.topology);
   expect(layout.tensors.some(({ role }) => role === 'statistic')).toBe(false);
-  const [expected, outputs] = [await outputsOf(before), await outputsOf(after)];
+  const expected = await outputsOf(before);
+  const outputs = await outputsOf(after);
   expect(Math.max(...expected.map(Math.abs))).toBeGreaterThan(0.05);
   const apart = outputs.map((value, i) => Math.abs(value - expected[i]!) / (1 + Math.abs(expected[i]!)));
   expect(Math.max(...apart)).toBeLessThan(1e-5);
@@ -124,7 +125,7 @@ test.each(
   expect({ topology: model.topology, tensors }).toEqual(after);
 });
 
-test('a residual network without norms takes fewer bytes, whole and of few values', () => {
+test('folding shrinks a ResNet, whether quantized or not', () => {
   const { topology } = topologyOf(residualNetwork([8, 8, 3], 10, 1));
   const { layout } = modelSpecOf(topology);
   const random = seededRandom('resnet');
@@ -135,7 +136,7 @@ test('a residual network without norms takes fewer bytes, whole and of few value
   }
 });
 
-test('a network without norms stays as it is', () => {
+test('a model without batch norms is unchanged', () => {
   const { topology } = topologyOf('mlp-100');
   const network = { topology, tensors: [] };
   expect(foldNorms(network)).toBe(network);

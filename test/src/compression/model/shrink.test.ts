@@ -39,21 +39,23 @@ function accuracyOfTensors(tensors: readonly ShippedTensor[]): Promise<number> {
   return accuracyOf(parameters);
 }
 
-test.each([0.004, 0.02])('at most %f of all samples are lost, and more allows for fewer bytes', async (loss) => {
+test.each([0.004, 0.02])('accuracy drops by at most %f, and a larger limit gives a smaller file', async (loss) => {
   const tensors = await shrink(container.tensors, { layout, loss, accuracyOf, trialCost: 1, ...curvature });
-  const [before, after] = [await accuracyOfTensors(container.tensors), await accuracyOfTensors(tensors)];
-  // In samples: two accuracies differ by a little more or less.
+  const before = await accuracyOfTensors(container.tensors);
+  const after = await accuracyOfTensors(tensors);
+  // Compare sample counts to avoid floating-point error.
   expect(Math.round(500 * (before - after))).toBeLessThanOrEqual(500 * loss);
   const ratio = encodeContainer(container).length / encodeContainer({ ...container, tensors }).length;
   expect(ratio).toBeGreaterThan(loss === 0.004 ? 1.2 : 2);
 });
 
-test('tensors that lose nothing on their own, and too much together, are made smaller all the same', async () => {
+test('still compresses tensors that lose nothing individually but too much together', async () => {
   const trained = new Float32Array(layout.size);
   restoreTensors(container.tensors, layout, trained);
   const changeOf = (parameters: Float32Array) =>
     layout.tensors.reduce((sum, { offset, size }) => {
-      let [squares, changed] = [0, 0];
+      let squares = 0;
+      let changed = 0;
       for (let i = offset; i < offset + size; i++) {
         squares += trained[i]! ** 2;
         changed += (trained[i]! - parameters[i]!) ** 2;
@@ -72,7 +74,7 @@ test('tensors that lose nothing on their own, and too much together, are made sm
   expect(ratio).toBeGreaterThan(2);
 });
 
-test('where every change loses all, no value changes', async () => {
+test('changes nothing if every change destroys the accuracy', async () => {
   const parameters = new Float32Array(layout.size);
   restoreTensors(container.tensors, layout, parameters);
   const isUnchanged = async (others: Float32Array) => (others.every((value, i) => value === parameters[i]) ? 1 : 0);

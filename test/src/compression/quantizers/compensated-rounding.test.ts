@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { CompensatedRounding } from '../../../../src/compression/quantizers/compensated-rounding.ts';
-import { inEvenSteps } from '../../../../src/compression/quantizers/even-steps.ts';
+import { quantizeUniform } from '../../../../src/compression/quantizers/even-steps.ts';
 import { SecondMoments } from '../../../../src/compression/quantizers/second-moments.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 
@@ -11,10 +11,10 @@ const alike = new SecondMoments(2).addRows(Float32Array.of(1, 1, -1, -1));
 test.each([
   ['input', new CompensatedRounding(alike, 1)],
   ['output', new CompensatedRounding(1, alike)],
-])('what one %s loses, another makes up for that always goes with it', (_, rounding) => {
+])('the rounding error of one %s is compensated by a perfectly correlated one', (_, rounding) => {
   const kernel = Float32Array.of(0.6, 0.6);
   rounding.round(kernel, Math.round);
-  // One by one they would become 1 and 1, and give 2 in the place of 1.2.
+  // Rounded independently they would be 1 and 1, which sum to 2 instead of 1.2.
   expect([...kernel]).toEqual([0, 1]);
 });
 
@@ -24,9 +24,9 @@ test('second moments are sums of products, of rows or of columns', () => {
   expect([...new SecondMoments(2).addColumns(matrix).sums]).toEqual([1 + 4 + 9, 0, 4 + 10 + 18, 16 + 25 + 36]);
 });
 
-test('where inputs and outputs both go together, both sides err less than either', () => {
+test('compensating both inputs and outputs beats compensating either alone', () => {
   const side = 12;
-  // All that counts is then the sum of all entries.
+  // With perfect correlation, only the sum of all entries matters.
   const same = new SecondMoments(side).addRows(new Float32Array(side).fill(1));
   const kernels = Array.from({ length: 100 }, () => Float32Array.from({ length: side ** 2 }, () => random.normal()));
   const errorOf = (rounding: CompensatedRounding) =>
@@ -39,8 +39,10 @@ test('where inputs and outputs both go together, both sides err less than either
   expect(errorOf(new CompensatedRounding(same, same))).toBeLessThan(0.3 * Math.min(...either));
 });
 
-test('a layer of mixed inputs gives nearly what it gave, in as few values', () => {
-  const [inputs, outputs, samples] = [24, 16, 400];
+test('a layer with correlated inputs keeps nearly the same outputs', () => {
+  const inputs = 24;
+  const outputs = 16;
+  const samples = 400;
   const mixture = Float32Array.from({ length: 6 * inputs }, () => random.normal());
   const values = new Float32Array(samples * inputs);
   for (let sample = 0; sample < samples; sample++) {
@@ -51,7 +53,7 @@ test('a layer of mixed inputs gives nearly what it gave, in as few values', () =
   }
   const kernel = Float32Array.from({ length: inputs * outputs }, () => random.normal());
   const errorOf = (rounding?: CompensatedRounding) => {
-    const { codes, codebook } = inEvenSteps(kernel, 0.7, rounding);
+    const { codes, codebook } = quantizeUniform(kernel, 0.7, rounding);
     expect(codebook.length).toBeLessThan(14);
     let error = 0;
     for (let sample = 0; sample < samples; sample++) {
@@ -72,9 +74,9 @@ test('a layer of mixed inputs gives nearly what it gave, in as few values', () =
   );
 });
 
-test('values are multiples of a step that 16 bits hold, and what is pruned stays so', () => {
+test('values are exact float16 multiples of the step, and pruned weights stay zero', () => {
   const kernel = Float32Array.from({ length: 500 }, (_, i) => (i % 3 === 0 ? 0 : 0.01 * random.normal()));
-  const { codes, codebook } = inEvenSteps(kernel, 0.0013);
+  const { codes, codebook } = quantizeUniform(kernel, 0.0013);
   expect(new Set([...codebook].map((value) => Math.abs(value / codebook.find((each) => each > 0)!) % 1))).toEqual(
     new Set([0]),
   );

@@ -6,7 +6,7 @@ const weights = Float32Array.from({ length: 200 }, (_, i) => Math.sin(i) + 0.1);
 const places = new Uint32Array(weights.length).map((_, i) => i);
 const steps = quantizers.get('learned-steps')!;
 
-test('even steps become as long as serves the loss', () => {
+test('the learned step size moves toward lower loss', () => {
   const values = steps.createLearned!(weights, 5);
   const errors = () => {
     const { codebook } = values;
@@ -18,7 +18,7 @@ test('even steps become as long as serves the loss', () => {
   expect(loss()).toBeLessThan(0.7 * before);
 });
 
-test.each([2, 3, 8, 255])('are ascending and different, %i at the most', (levels) => {
+test.each([2, 3, 8, 255])('the codebook has at most %i distinct ascending values', (levels) => {
   const { codebook } = steps.createLearned!(weights, levels);
   expect(codebook.length).toBeLessThanOrEqual(levels);
   expect(new Set(codebook).size).toBe(codebook.length);

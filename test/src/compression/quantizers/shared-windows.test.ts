@@ -9,7 +9,7 @@ import { layoutOf } from '../../../support/layouts.ts';
 const layout = layoutOf([{ name: 'convolution/kernel', shape: [2, 2, 32, 16] }]);
 const [slot] = layout.tensors;
 const random = seededRandom('windows');
-/** Each window is one of these two, and a little off. */
+/** Each window is one of these two, plus a little noise. */
 const kinds = [
   [1, 2, 3, 4],
   [-4, 0, -1, 2],
@@ -19,9 +19,9 @@ const kernel = Float32Array.from(
   (_, i) => kinds[(i % 512) % 2]![Math.floor(i / 512)]! + 0.01 * random.normal(),
 );
 
-test('windows that are nearly alike become their mean', () => {
+test('similar windows are replaced by their mean', () => {
   const windows = new SharedWindows(slot!);
-  windows.renew(kernel);
+  windows.refresh(kernel);
   const shared = new Float32Array(slot!.size);
   windows.share(kernel, shared);
   const different = new Set(
@@ -30,14 +30,14 @@ test('windows that are nearly alike become their mean', () => {
   expect(different.size).toBeGreaterThan(1);
   expect(different.size).toBeLessThanOrEqual(64);
   expect(Math.max(...shared.map((value, i) => Math.abs(value - kernel[i]!)))).toBeLessThan(0.1);
-  // The mean of all is kept, and so is what they do together.
+  // Clustering preserves the overall mean.
   const sum = (values: Float32Array) => values.reduce((total, value) => total + value, 0);
   expect(sum(shared)).toBeCloseTo(sum(kernel), 1);
 });
 
-test('they follow the weights between renewals', () => {
+test('cluster means track the weights between refreshes', () => {
   const windows = new SharedWindows(slot!);
-  windows.renew(kernel);
+  windows.refresh(kernel);
   const shared = new Float32Array(slot!.size);
   windows.share(
     kernel.map((value) => value + 1),
@@ -46,7 +46,7 @@ test('they follow the weights between renewals', () => {
   expect(Math.max(...shared.map((value, i) => Math.abs(value - 1 - kernel[i]!)))).toBeLessThan(0.1);
 });
 
-test('a file names each of them once', () => {
+test('a file stores each distinct window once', () => {
   const replica = new CompressedModel(layout, { density: 0.1, levels: 4, quantizer: 'clustered-kernels' });
   for (const progress of [0.6, 0.9]) replica.renew(kernel, progress);
   const [tensor] = replica.tensors(kernel);

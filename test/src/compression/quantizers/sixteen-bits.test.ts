@@ -1,23 +1,23 @@
 import { expect, test } from 'vitest';
 import { quantizers } from '../../../../src/compression/quantizers/quantizers.ts';
-import { inSixteenBits } from '../../../../src/formats/mur/sixteen-bits.ts';
+import { encodeFixed16 } from '../../../../src/formats/mur/sixteen-bits.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 
 const round = quantizers.get('16-bit')!.round!;
 const random = seededRandom(7);
 const weights = Float32Array.from({ length: 50_000 }, () => 0.1 * random.normal());
-/** The largest magnitude lies between 0.25 and 0.5, which 32,767 steps reach. */
+/** The largest magnitude is between 0.25 and 0.5, and must fit in 32,767 steps. */
 const STEP = 2 ** -16;
 
-test('a file has the nearest of 65,535 values, in two bytes each', () => {
+test('saved weights are rounded to the nearest of 65,535 values and take two bytes each', () => {
   const rounded = weights.slice();
   round(rounded, false);
   const errors = rounded.map((value, i) => Math.abs(value - weights[i]!));
   expect(Math.max(...errors)).toBeLessThanOrEqual(STEP / 2);
-  expect(inSixteenBits(rounded)).not.toBeNull();
+  expect(encodeFixed16(rounded)).not.toBeNull();
 });
 
-test('while a network trains chance keeps the mean, where the nearest value would not', () => {
+test('stochastic rounding preserves the mean during training', () => {
   const smaller = weights.map((weight) => Math.round(weight / STEP) * STEP + 0.25 * STEP);
   const meanError = (byChance: boolean) => {
     const rounded = smaller.slice();
@@ -28,7 +28,7 @@ test('while a network trains chance keeps the mean, where the nearest value woul
   expect(meanError(true)).toBeCloseTo(0, 2);
 });
 
-test('a tensor of zeros stays one', () => {
+test('a tensor of zeros is unchanged', () => {
   const zeros = new Float32Array(3);
   round(zeros, true);
   expect(zeros).toEqual(new Float32Array(3));

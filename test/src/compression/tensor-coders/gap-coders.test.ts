@@ -15,10 +15,10 @@ test.each([0.01, 0.03, 0.1, 0.3])(
   },
 );
 
-test('Huffman codes come close to the entropy of gaps and places, which is lower where survivors lie close together', () => {
+test('Huffman coding approaches the entropy of gaps and indices, which is lower for clustered weights', () => {
   const { codes, context } = pictureKernel(seededRandom('gaps'), 28, 300, 8, 0.03);
   const { gaps, places } = survivorsOf(codes);
-  // A gap is told by its three leading bits; the others are taken as they are.
+  // A gap's three leading bits are coded, and the others are stored raw.
   const others = gaps.map((gap) => Math.max(0, 29 - Math.clz32(gap)));
   const classes = Uint8Array.from(gaps, (gap, i) => 4 * others[i]! + (gap >>> others[i]!));
   const plainBytes = others.reduce((sum, bits) => sum + bits, 0) / 8;

@@ -6,7 +6,7 @@ import { entropyBytes, independentTensor } from '../../../support/coded-tensors.
 const LEVELS = 15;
 const SHAPE = [128, 512];
 
-test('where units differ in how large their weights are, entries take less than each by itself', () => {
+test('beats the order-0 entropy if units differ in scale', () => {
   const random = seededRandom('scales');
   const scales = Float64Array.from({ length: SHAPE[1]! }, () => Math.exp(0.5 * random.normal()));
   const codes = new Uint8Array(SHAPE[0]! * SHAPE[1]!).map((_, i) => {
@@ -17,7 +17,7 @@ test('where units differ in how large their weights are, entries take less than 
   expect(bytes.length).toBeLessThan(0.95 * entropyBytes(codes));
 });
 
-test('where nothing is to be learned, they take hardly more', () => {
+test('adds little overhead if there is no structure to exploit', () => {
   for (const density of [0.05, 0.5, 1]) {
     const { codes, context } = independentTensor(seededRandom('plain'), SHAPE, LEVELS, density);
     expect(scalesCoder.encode(codes, context).length).toBeLessThan(1.01 * entropyBytes(codes) + 16);

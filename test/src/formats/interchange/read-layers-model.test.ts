@@ -18,7 +18,7 @@ beforeAll(async () => {
     layers: [layers.dense({ units: 3, inputShape: [4], name: 'a' }), layers.dense({ units: 2 })],
   });
   weights = model.getWeights().map((weight) => [...weight.dataSync()]);
-  // As TensorFlow.js cuts the weights of a large model: into several files.
+  // TensorFlow.js splits the weights of a large model into several files.
   await model.save(
     io.withSaveHandler(async ({ modelTopology, weightSpecs, weightData }) => {
       const bytes = new Uint8Array(weightData as ArrayBuffer);
@@ -33,7 +33,7 @@ beforeAll(async () => {
       return { modelArtifactsInfo: { dateSaved: new Date(0), modelTopologyType: 'JSON' } };
     }),
   );
-  // `toJSON` of TensorFlow.js, `to_json` of Keras, and `json.dump` of the latter, which is a text already.
+  // The output of TensorFlow.js `toJSON`, of Keras `to_json`, and of `json.dump` applied to the `to_json` string.
   const layersAlone = JSON.parse(model.toJSON() as string);
   await writeFile(join(folder, 'layers.json'), JSON.stringify(layersAlone));
   await writeFile(join(folder, 'keras.json'), JSON.stringify(layersAlone.model_config ?? layersAlone));
@@ -46,28 +46,28 @@ afterAll(() => rm(folder, { recursive: true }));
 
 const read = (name: string) => readLayersModel(nodeDisk, join(folder, name));
 
-test('a model that TensorFlow.js has saved comes with its weights', async () => {
+test('reads a model saved by TensorFlow.js, with its weights', async () => {
   const { tensors } = await read('model.json');
   expect(tensors.map((tensor) => [...tensor])).toEqual(weights);
 });
 
-test('layers alone are read from whatever holds them, without their weights', async () => {
+test('reads only the architecture from each supported format', async () => {
   const { topology } = await read('model.json');
   for (const name of ['model.json', 'lost.json', 'layers.json', 'keras.json', 'twice.json']) {
     expect(await readTopology(nodeDisk, join(folder, name))).toEqual(topology);
   }
-  expect((await failureOf(read('layers.json'), 'FILE_INVALID')).message).toMatch(/names no weights/);
+  expect((await failureOf(read('layers.json'), 'FILE_INVALID')).message).toMatch(/lists no weights/);
 });
 
-describe('refused is', () => {
+describe('rejects', () => {
   test.each([
-    ['absent.json', 'absent.json', /is not there/],
-    ['lost.json', 'three.bin', /is not there/],
-    ['short.json', 'short.json', /take 92 bytes, and 50 are there/],
-    ['astray.json', '../two.bin', /does not lie beside/],
+    ['absent.json', 'absent.json', /does not exist/],
+    ['lost.json', 'three.bin', /does not exist/],
+    ['short.json', 'short.json', /need 92 bytes, but the weight files contain 50/],
+    ['astray.json', '../two.bin', /is outside the folder/],
     ['text.json', 'text.json', /cannot be read/],
-    ['other.json', 'other.json', /names no layers/],
-    ['graph.json', 'graph.json', /can only predict/],
+    ['other.json', 'other.json', /lists no layers/],
+    ['graph.json', 'graph.json', /graph model, which cannot be trained/],
   ])('%s', async (name, file, problem) => {
     const { failure, message } = await failureOf(read(name), 'FILE_INVALID');
     expect(failure).toMatchObject({
@@ -91,7 +91,7 @@ const input = (...shape: number[]): Layer => ({
 const plain = (class_name: string, config: object = {}): Layer => ({ class_name, config: { name: 'p', ...config } });
 const chain = (...list: Layer[]) => ({ class_name: 'Sequential', config: { name: 'sequential', layers: list } });
 
-/** As Keras 3 writes down the calls by which a model was made of its layers. */
+/** Describes a functional model's layer calls in the Keras 3 format. */
 function called(...list: Layer[]) {
   const wired = list.map((layer, at) => {
     const history = at > 0 && [list[at - 1]!.config['name'], 0, 0];
@@ -111,7 +111,7 @@ interface Stored {
   readonly quantization?: object;
 }
 
-/** A model as the converter from Keras writes it, its weights 0, 1, 2 and so on. */
+/** Writes a model as the Keras converter does, with the weights 0, 1, 2 and so on. */
 async function convert(model_config: object, stored: readonly Stored[], encode = (text: string) => Buffer.from(text)) {
   const entries = stored.reduce((sum, { shape }) => sum + shape.reduce((a, b) => a * b, 1), 0);
   const values = Array.from({ length: entries }, (_, i) => i);
@@ -126,7 +126,7 @@ async function convert(model_config: object, stored: readonly Stored[], encode =
 
 const flat = (tensors: readonly Float32Array[]) => tensors.map((tensor) => [...tensor]);
 
-describe('of Keras are read', () => {
+describe('reads from Keras', () => {
   const two = [dense('dense_4', 1, { activation: 'silu' }), dense('dense_5', 2, { activation: 'softmax' })];
   const behindOthers: Stored[] = [
     { name: 'sequential/dense_5/kernel', shape: [1, 2] },
@@ -136,14 +136,14 @@ describe('of Keras are read', () => {
   ];
   const expected = [[4, 5], [6], [0, 1], [2, 3]];
 
-  test('weights by the name of their layer, wherever they lie, and the layers as they are called here', async () => {
+  test('weights by layer name in any order, and renames the layers', async () => {
     const { tensors, topology, remarks } = await convert(chain(input(2), ...two), behindOthers);
     expect(flat(tensors)).toEqual(expected);
     expect(topology.config.layers.slice(1).map(({ config }) => config['activation'])).toEqual(['swish', 'linear']);
     expect(remarks).toEqual([]);
   });
 
-  test('models made by calls', async () => {
+  test('functional models', async () => {
     const { tensors, topology } = await convert(
       called(input(2), plain('LeakyReLU', { negative_slope: 0.1 }), ...two),
       behindOthers,
@@ -152,8 +152,8 @@ describe('of Keras are read', () => {
     expect(topology.config.layers[1]).toMatchObject({ class_name: 'LeakyReLU', config: { alpha: 0.1 } });
   });
 
-  test('weights of a .keras file, which count the layers of a class', async () => {
-    // The second one has the name under which the first one's weights would be looked for.
+  test('weights of a .keras file, which numbers layers by class', async () => {
+    // The second layer's name collides with the key under which the first layer's weights are stored.
     const named = chain(input(1), dense('dense_1', 1), dense('dense', 1));
     const stored = ['dense', 'dense_1'].flatMap((layer) => [
       { name: `layers/${layer}/vars/0`, shape: [1, 1] },
@@ -183,7 +183,7 @@ describe('of Keras are read', () => {
     expect(flat((await convert(chain(input(2), ...two), behindOthers, encode)).tensors)).toEqual(expected);
   });
 
-  test('without initializers, and what only training knows is told', async () => {
+  test('models with initializers and training-only features, and reports the dropped features', async () => {
     const kernel_initializer = { class_name: 'LecunNormal', config: { seed: null } };
     const kernel_regularizer = { class_name: 'L2', config: { l2: 0.01 } };
     const [first, last] = two as [Layer, Layer];
@@ -194,7 +194,7 @@ describe('of Keras are read', () => {
     );
     expect(flat(tensors)).toEqual(expected);
     expect(topology.config.layers.map(({ class_name }) => class_name)).toEqual(['InputLayer', 'Dense', 'Dense']);
-    expect(remarks).toEqual(['was trained with regularizers and noise, and goes on without']);
+    expect(remarks).toEqual(['was trained with regularizers and noise, which this run will not apply']);
   });
 
   test.each([
@@ -204,7 +204,7 @@ describe('of Keras are read', () => {
     [plain('Flatten', { data_format: 'channels_first' }), /layer p \(Flatten\): data_format/],
     [plain('Lambda', { name: 'own' }), /layer own of class Lambda cannot be trained yet/],
     [{ ...chain(dense('inner', 1)), name: 'nested' } as unknown as Layer, /layer sequential of class Sequential/],
-  ])('but not what cannot be trained on as it is: %j', async (layer, problem) => {
+  ])('but rejects unsupported layers: %j', async (layer, problem) => {
     const { failure } = await failureOf(convert(chain(input(2), layer, dense('last', 1)), []), 'FILE_INVALID');
     expect(failure).toMatchObject({
       problem: expect.stringMatching(problem),
@@ -212,11 +212,11 @@ describe('of Keras are read', () => {
     });
   });
 
-  test('but not with weights that are missing, or of another shape', async () => {
+  test('but rejects missing or misshapen weights', async () => {
     const model = chain(input(2), dense('a', 1, { use_bias: false }));
     for (const [name, shape, problem] of [
-      ['b/kernel', [2, 1], /no weights a\/kernel/],
-      ['a/kernel', [1, 2], /has the shape \[1,2\], and \[2,1\]/],
+      ['b/kernel', [2, 1], /tensor a\/kernel is missing/],
+      ['a/kernel', [1, 2], /has shape \[1,2\], but the layer expects \[2,1\]/],
     ] as const) {
       const { failure } = await failureOf(convert(model, [{ name, shape: [...shape] }]), 'FILE_INVALID');
       expect(failure).toMatchObject({ problem: expect.stringMatching(problem) });

@@ -39,14 +39,14 @@ function fileOf(header: unknown, data: Uint8Array, claimed?: bigint): Uint8Array
 const flat = (tensors: readonly Float32Array[]) => tensors.flatMap((tensor) => [...tensor]);
 
 describe('a safetensors file is read', () => {
-  test('as it is exported, and tells that activations were not compared', async () => {
+  test('as exported, with a note that activations were not checked', async () => {
     const { tensors, topology, remarks } = await read(encodeSafetensors(wanted.layout, parameters, { model: 'a' }));
     expect(flat(tensors)).toEqual([...parameters]);
     expect(topology).toEqual(wanted.topology);
-    expect(remarks).toEqual([expect.stringMatching(/activations/)]);
+    expect(remarks).toEqual([expect.stringMatching(/activation functions/)]);
   });
 
-  test('with the model that it says its weights are of', async () => {
+  test('with the topology in its metadata', async () => {
     const own = modelOf('sigmoid').topology;
     const bytes = encodeSafetensors(wanted.layout, parameters, { topology: JSON.stringify(own) });
     expect(await read(bytes)).toMatchObject({ topology: own, remarks: [] });
@@ -75,7 +75,7 @@ describe('a safetensors file is read', () => {
   });
 });
 
-describe('refused is a safetensors file', () => {
+describe('a safetensors file is rejected', () => {
   const kernel = { dtype: 'F32', shape: [2, 2], data_offsets: [0, 16] };
   const bias = { dtype: 'F32', shape: [2], data_offsets: [16, 24] };
   const both = (change: object) =>
@@ -86,13 +86,17 @@ describe('refused is a safetensors file', () => {
       fileOf({ 'fc.weight': kernel }, new Uint8Array(16)),
       /no tensor dense_1\/kernel; .*dense_1\/kernel \[2, 2\], dense_1\/bias \[2\]/,
     ],
-    ['of another shape', both({ shape: [4, 1] }), /shape \[4,1\], and \[2,2\]/],
-    ['of whole numbers', both({ dtype: 'I32' }), /is in I32, and known are F64, F32/],
-    ['with data past its end', both({ data_offsets: [16, 32] }), /does not lie where/],
-    ['with data before its beginning', both({ data_offsets: [-16, 0] }), /cannot|no safetensors/],
-    ['with a header past its end', fileOf({}, new Uint8Array(0), 2n ** 63n), /header claims 9223372036854775808/],
-    ['that is empty', new Uint8Array(0), /header claims 0/],
-    ['without a header in JSON', Buffer.concat([both({}).subarray(0, 8), Buffer.alloc(400)]), /no safetensors/],
+    ['of another shape', both({ shape: [4, 1] }), /shape \[4,1\], but the model expects \[2,2\]/],
+    ['of whole numbers', both({ dtype: 'I32' }), /has dtype I32, but only F64, F32/],
+    ['with data past its end', both({ data_offsets: [16, 32] }), /has invalid data offsets/],
+    ['with data before its beginning', both({ data_offsets: [-16, 0] }), /cannot|not a valid safetensors/],
+    ['with a header past its end', fileOf({}, new Uint8Array(0), 2n ** 63n), /header length of 9223372036854775808/],
+    ['that is empty', new Uint8Array(0), /header length of 0/],
+    [
+      'without a header in JSON',
+      Buffer.concat([both({}).subarray(0, 8), Buffer.alloc(400)]),
+      /not a valid safetensors/,
+    ],
   ])('%s', async (_name, bytes, problem) => {
     const { message } = await failureOf(read(bytes), 'FILE_INVALID');
     expect(message).toMatch(problem);

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { usageMetadata } from '../../../../src/formats/interchange/usage-metadata.ts';
 import { topologyOf } from '../../../../src/models/zoo.ts';
 
-test('an export says what its file does, and for a file that says nothing what the shape of a sample tells', () => {
+test('export metadata comes from the usage section, or else from the input shape', () => {
   const metadata = usageMetadata({ model: topologyOf('lenet-300-100') });
   expect(metadata).toMatchObject({
     input: expect.stringContaining('byte / 255'),
@@ -12,13 +12,13 @@ test('an export says what its file does, and for a file that says nothing what t
   });
 });
 
-test('a tokenizer.json stands by itself, as its library reads it', () => {
+test('a tokenizer.json is exported separately and unchanged', () => {
   const preparation = {
     input: { kind: 'text', tokens: { kind: 'tokenizer', json: '{"a":1}' } },
     outputs: null,
   } as const;
   expect(usageMetadata({ model: topologyOf('gpt-char'), usage: { task: 'next-token', preparation } })).toEqual({
-    input: 'numbers of 64 tokens, each below 65',
+    input: '64 token IDs, each below 65',
     task: 'next-token',
     preparation: { input: { kind: 'text', tokens: { kind: 'tokenizer' } }, outputs: null },
     tokenizer: '{"a":1}',

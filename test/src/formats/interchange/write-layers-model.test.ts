@@ -40,17 +40,17 @@ test.each([...readable, ['a network with adapters', adapted.toJSON()]] as [strin
   },
 );
 
-describe('what TensorFlow.js lacks is told with what to do:', () => {
+describe('a feature that TensorFlow.js lacks is reported with a hint:', () => {
   test.each([
     [
       'gpt-char',
       topologyOf('gpt-char').topology,
-      /no PositionEmbedding, which position_embedding_1 is; use --to safetensors/,
+      /no PositionEmbedding layer, which position_embedding_1 needs; use --to safetensors/,
     ],
     [
       'an activation',
       modelSpecOf(network([4], ({ Dense }, row) => Dense(row, { units: 2, activation: 'gelu_new' })).toJSON()).topology,
-      /the activation gelu_new of dense_1; /,
+      /the activation gelu_new, which dense_1 uses; /,
     ],
   ])('%s', async (_what, topology, message) => {
     const error = await failureOf(() => layersModelJson(topology, {}), 'CONFIG_INVALID');

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { encodeSafetensors } from '../../../../src/formats/interchange/write-safetensors.ts';
 import { layoutOf } from '../../../support/layouts.ts';
 
-test('a safetensors file has a header in JSON and the entries behind it, at a multiple of eight', () => {
+test('a safetensors file has a JSON header followed by 8-byte-aligned data', () => {
   const layout = layoutOf([
     { name: 'dense_1/kernel', shape: [2, 3] },
     { name: 'dense_1/bias', shape: [3] },

@@ -17,7 +17,7 @@ const sample = randomContainer(seededRandom('container'), 'mlp-100');
 const sampleBytes = encodeContainer(sample);
 
 describe('a container', () => {
-  test('comes back as it was, however its bytes are cut', async () => {
+  test('round-trips however the stream is chunked', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.string(),
@@ -37,7 +37,7 @@ describe('a container', () => {
     );
   });
 
-  test('is what the README draws', async () => {
+  test('matches the example in the README', async () => {
     const readme = readFileSync(new URL('../../../../src/formats/mur/README.md', import.meta.url), 'utf8');
     const drawn = Buffer.from(/^6d7572 .+$/m.exec(readme)![0].replaceAll(' ', ''), 'hex');
     const { model, tensors } = await read(drawn);
@@ -48,13 +48,13 @@ describe('a container', () => {
     ]);
   });
 
-  test('has all codes from one coder where that is asked for', async () => {
+  test('uses the requested coder for every tensor', async () => {
     const { storage, tensors } = await read(encodeContainer(sample, 'huffman'));
     expect(new Set(storage.map(({ coder }) => coder))).toEqual(new Set(['float32', 'huffman']));
     expect(tensors).toEqual(sample.tensors);
   });
 
-  test('has each tensor from the coder that makes it shortest, and says which', async () => {
+  test('uses and reports the shortest coder for each tensor', async () => {
     const { layout } = modelSpecOf(sample.model.topology);
     const { storage } = await read(sampleBytes);
     for (const [index, { shape }] of layout.tensors.entries()) {
@@ -73,7 +73,7 @@ describe('a container', () => {
     }
   });
 
-  test('is not written with a codebook that its reader would refuse, or change', () => {
+  test('cannot be written with a codebook that would not round-trip', () => {
     const { codes } = sample.tensors[0] as { codes: Uint8Array };
     for (const values of [[0.1], [1, 1], [1, 0.5], [70_000]]) {
       const tensors = sample.tensors.with(0, { codes, codebook: Float32Array.from(values) });
@@ -93,8 +93,8 @@ describe('a container', () => {
   });
 });
 
-describe('what is no container is refused with FILE_INVALID, which names the file and the part:', () => {
-  /** The sample with other bytes from `at` on, and the checksum made right. */
+describe('a malformed file is rejected with FILE_INVALID, naming the file and the part:', () => {
+  /** Returns the sample file with bytes replaced at `at` and the checksum corrected. */
   const changed = (at: number, ...values: number[]) => {
     const bytes = sampleBytes.slice();
     bytes.set(values, at);
@@ -103,24 +103,24 @@ describe('what is no container is refused with FILE_INVALID, which names the fil
   };
   const flipped = sampleBytes.slice();
   flipped[sampleBytes.length - 10]! ^= 1;
-  /** Behind magic, "mlp-100", topology and fingerprint. */
+  /** The offset after the signature, the name "mlp-100", the topology and the fingerprint. */
   const tensorAt = 4 + 8 + 1 + sampleBytes[12]! + 8;
 
   test.each<[string, Uint8Array, string, RegExp]>([
-    ['nothing', new Uint8Array(), 'length', /ends after 0 bytes/],
-    ['another format', changed(0, 0x50), 'magic', /not that of a .mur/],
-    ['a later version', changed(3, 4), 'version', /is 4, and 2 and 3 are known/],
-    ['a name without end', changed(4, 0xff, 0xff), 'model name', /longer than the 192 bytes/],
-    ['a name that is no text', changed(5, 0xff), 'model name', /no text/],
-    ['a broken topology', changed(13, 0x20, 0x20), 'topology', /not that of a model/],
-    ['an unknown coder', changed(tensorAt, 0), 'dense_1/kernel', /coder not known/],
+    ['nothing', new Uint8Array(), 'length', /is truncated after 0 bytes/],
+    ['another format', changed(0, 0x50), 'magic', /not a .mur file/],
+    ['a later version', changed(3, 4), 'version', /is 4, but only 2 and 3 are supported/],
+    ['a name without end', changed(4, 0xff, 0xff), 'model name', /exceeds the limit of 192 bytes/],
+    ['a name that is no text', changed(5, 0xff), 'model name', /not valid UTF-8/],
+    ['a broken topology', changed(13, 0x20, 0x20), 'topology', /not a valid list of layers/],
+    ['an unknown coder', changed(tensorAt, 0), 'dense_1/kernel', /coder unknown/],
     ['the codes of another coder', changed(tensorAt, (sampleBytes[tensorAt]! % 3) + 1), 'dense_1/kernel', /./],
     ['a codebook that does not ascend', changed(tensorAt + 2, 0, 0, 0, 0), 'dense_1/kernel', /ascend/],
-    ['a codebook with an infinity', changed(tensorAt + 16, 0, 0x7c), 'dense_1/kernel', /no number/],
-    ['codes without end', changed(tensorAt + 18, 0xff, 0xff, 0xff, 0x7f), 'dense_1/kernel', /longer than/],
-    ['a bit that has flipped', flipped, 'checksum', /not that of the bytes/],
-    ['one that was cut off', sampleBytes.subarray(0, -1), 'length', /ends after/],
-    ['more behind the end', new Uint8Array([...sampleBytes, 0]), 'length', /goes on after/],
+    ['a codebook with an infinity', changed(tensorAt + 16, 0, 0x7c), 'dense_1/kernel', /NaN or infinity/],
+    ['codes without end', changed(tensorAt + 18, 0xff, 0xff, 0xff, 0x7f), 'dense_1/kernel', /exceeds the limit/],
+    ['a bit that has flipped', flipped, 'checksum', /does not match the contents/],
+    ['one that was cut off', sampleBytes.subarray(0, -1), 'length', /is truncated after/],
+    ['more behind the end', new Uint8Array([...sampleBytes, 0]), 'length', /unexpected data after/],
   ])('%s', async (_what, bytes, field, problem) => {
     const { failure, message } = await failureOf(read(bytes), 'FILE_INVALID');
     expect(failure).toMatchObject({ file: 'a.mur', field, problem: expect.stringMatching(problem) });
@@ -128,7 +128,7 @@ describe('what is no container is refused with FILE_INVALID, which names the fil
   });
 });
 
-test('a source is let go, whether it is read to its end or not', async () => {
+test('the source is closed even if it is not fully read', async () => {
   let closed = 0;
   async function* source(bytes: Uint8Array) {
     try {

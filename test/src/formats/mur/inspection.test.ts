@@ -5,9 +5,9 @@ import { readContainer } from '../../../../src/formats/mur/read-container.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { inPieces, randomContainer } from '../../../support/containers.ts';
 
-test('an inspection tells of each tensor what it takes and what it could take', async () => {
+test('reports the size and entropy of each tensor', async () => {
   const random = randomContainer(seededRandom(1), 'mlp-100');
-  // A quarter pruned, the rest spread evenly over three values: two bits an entry, and not less.
+  // A quarter is pruned and the rest is spread evenly over three values, so the entropy is two bits per entry.
   const codes = Uint8Array.from({ length: 1000 }, (_, i) => i % 4);
   const output = { codes, codebook: Float32Array.of(-1, 0.5, 1) };
   const container = { ...random, tensors: random.tensors.with(2, output) };

@@ -11,7 +11,7 @@ const chain = (shape: readonly number[], ...layers: readonly (readonly [string, 
   return modelSpecOf({ class_name: 'Sequential', config: { layers: [input, ...others] } }).topology;
 };
 
-/** Each kind of layer as it is without settings, and with all of them other than that. */
+/** Each layer type, with default settings and with every setting changed. */
 const everything = chain(
   [24, 24, 3],
   ['Conv2D', { filters: 4, kernel_size: 3 }],
@@ -72,7 +72,7 @@ describe('a packed topology', () => {
     ['too many parameters', '[[65536],["Dense",{"units":65536}]]'],
     ['a list in a list in a list', `[${'['.repeat(30_000)}${']'.repeat(30_000)}]`],
     ['more layers than a model has', `[[784]${',1'.repeat(MAX_LAYERS)}]`],
-  ])('of %s is refused with a code', (_what, text) => {
+  ])('of %s is rejected with a code', (_what, text) => {
     const error = (() => {
       try {
         return unpackTopology(Buffer.from(text, 'latin1'));

@@ -37,7 +37,7 @@ const usages: Record<string, Usage> = {
   },
 };
 
-describe('a container has version 3 where it says how it is used:', () => {
+describe('a file with a usage section has version 3:', () => {
   test.each(Object.entries(usages))('%s', async (_name, usage) => {
     const bytes = encodeContainer({ ...sample, usage });
     expect(bytes[3]).toBe(3);
@@ -45,19 +45,19 @@ describe('a container has version 3 where it says how it is used:', () => {
     expect(read).toEqual({ ...sample, usage });
   });
 
-  test('else version 2, as ever', () => {
+  test('a file without one has version 2', () => {
     expect(encodeContainer(sample)[3]).toBe(2);
   });
 });
 
-describe('what is no usage is refused:', () => {
+describe('an invalid usage section is rejected:', () => {
   const packed = (value: unknown) => deflateRawSync(typeof value === 'string' ? value : JSON.stringify(value));
   const { pictures } = usages as { pictures: Usage };
   test.each<[string, Uint8Array, RegExp]>([
-    ['bytes that were not deflated', Uint8Array.of(7, 7, 7), /cannot be unpacked/],
-    ['more than it may have', packed(' '.repeat(2 ** 26 + 1)), /cannot be unpacked/],
-    ['a million values from a few bytes', packed(`[${'0,'.repeat(1e6)}0]`), /more values than/],
-    ['a text that is no JSON', packed('{"task":'), /no JSON/],
+    ['bytes that were not deflated', Uint8Array.of(7, 7, 7), /cannot be decompressed/],
+    ['more than it may have', packed(' '.repeat(2 ** 26 + 1)), /cannot be decompressed/],
+    ['a million values from a few bytes', packed(`[${'0,'.repeat(1e6)}0]`), /too many JSON values/],
+    ['a text that is no JSON', packed('{"task":'), /not valid JSON/],
     ['an unknown task', packed({ ...pictures, task: 'sing' }), /^task: /],
     [
       'an unknown kind of input',
@@ -75,6 +75,6 @@ describe('what is no usage is refused:', () => {
     const at = Buffer.from(bytes).indexOf(packUsage(pictures));
     bytes[at] = 0xff;
     const { message } = await failureOf(readContainer('a.mur', inPieces(bytes)), 'FILE_INVALID');
-    expect(message).toMatch(/^a.mur: usage: [^\n]+; fetch it again[^\n]+$/);
+    expect(message).toMatch(/^a.mur: usage: [^\n]+; copy the file again[^\n]+$/);
   });
 });
