@@ -202,7 +202,7 @@ describe('reads from Keras', () => {
     [dense('odd', 1, { activation: 'glu' }), /layer odd .*activation/],
     [plain('ReLU', { negative_slope: 0.1, threshold: 1 }), /layer p \(ReLU\)/],
     [plain('Flatten', { data_format: 'channels_first' }), /layer p \(Flatten\): data_format/],
-    [plain('Lambda', { name: 'own' }), /layer own of class Lambda cannot be trained yet/],
+    [plain('Lambda', { name: 'own' }), /layer own of class Lambda is not supported/],
     [{ ...chain(dense('inner', 1)), name: 'nested' } as unknown as Layer, /layer sequential of class Sequential/],
   ])('but rejects unsupported layers: %j', async (layer, problem) => {
     const { failure } = await failureOf(convert(chain(input(2), layer, dense('last', 1)), []), 'FILE_INVALID');
