@@ -1,13 +1,14 @@
 import { type Dataset, type Split, sampleSize } from './dataset.ts';
 
-/** Pixels that a picture is moved by at most, in each direction. */
+/** The maximum shift in each direction, in pixels. */
 const REACH = 4;
 const PLACES = 2 * REACH + 1;
 
 /**
- * The data set with pictures that are varied each time they are trained on: moved a little, and those in color turned round half of
- * the time (He et al., "Deep residual learning for image recognition", 2016, section 4.2). Letters and digits turned round would be
- * others. What comes in from beyond the edge is 0: black, or the mean color.
+ * Returns the data set with augmented training images. Each image is shifted randomly, and color images are also
+ * flipped horizontally half of the time (He et al., "Deep residual learning for image recognition", 2016, section 4.2).
+ * Grayscale images are not flipped, because they are often letters or digits. The padding is 0, which is black in
+ * grayscale images and the mean color in color images.
  */
 export function augmented(dataset: Dataset): Dataset {
   const [height = 1, width = 1, channels = 1] = dataset.sampleShape;

@@ -7,31 +7,31 @@ import type { FileSet, NamedPart } from './discovery/file-sets.ts';
 import type { FoundFile } from './discovery/folder-tree.ts';
 import type { ColumnTypes } from './tables/column-types.ts';
 
-/** Where samples come from: a kind of data. Each has a file of its own and a line in `data-sources.ts`. */
+/** A reader for one kind of data. Every source is registered in `data-sources.ts`. */
 export interface DataSource {
-  /** What `data.kind` calls it. */
+  /** The value of `data.kind` that selects this source. */
   readonly name: string;
-  /** How its files are known; null where its samples follow from the manifest alone, so that it takes no path. */
+  /** How to recognize the source's files. Null if the samples are generated, in which case no path is needed. */
   readonly files: FileForm | null;
-  /** The model of the zoo that is trained on it where a run names none. */
+  /** The default model from the zoo for this kind of data. */
   readonly model: string;
-  /** What its samples are for, whatever they are; left out where only a look at them tells. */
+  /** The task, if it is the same for all data of this kind. Undefined if it must be inferred from the data. */
   readonly task?: TaskName;
   /**
-   * What is known of its samples without a look at them; null, or left out, where that tells nothing.
+   * Returns the input and output shapes if they are known without reading the data, or else null.
    *
-   * @param isPublished whether they are those that `fetch` brings
+   * @param isPublished whether the data is the public data set that `fetch` downloads
    */
   shapes?(fields: DataFields, isPublished: boolean): Pick<Dataset, 'sampleShape' | 'outputShape'> | null;
-  /** Fills a folder with its files from where they are published; absent where they are nowhere. */
+  /** Downloads the data set into a folder. Undefined if the data set cannot be downloaded. */
   fetch?(folder: string, components: DownloadComponents, options: Partial<DownloadOptions>): Promise<void>;
   /** Throws CONFIG_INVALID, DATA_MISSING, DATA_CORRUPT. */
   open(fields: DataFields, surroundings: Surroundings): Promise<Dataset>;
-  /** Those of the manifest's options that it knows of; none where left out. */
+  /** The `data` options that this source supports. The default is none. */
   readonly options?: readonly (keyof DataOptions)[];
 }
 
-/** What some sources can be told beside the number of samples; see the manifest's `data`. */
+/** The fields of the manifest's `data` section that only some sources support. */
 export interface DataOptions {
   readonly target?: string | undefined;
   readonly columns?: ColumnTypes | undefined;
@@ -56,76 +56,82 @@ export const optionNames = [
   'classes',
 ] as const satisfies (keyof DataOptions)[];
 
-/** Options of a source whose samples mean the same wherever they lie, so that each peer can have its own. */
+/** The options of a source that needs no shared statistics, so that each peer can train on its own private files. */
 export const ownShardOptions = ['shards', 'testPath', 'classes'] as const satisfies (keyof DataOptions)[];
 
-/** What of a manifest's `data` says which samples there are. */
+/** The manifest fields that select the samples. */
 export interface DataFields extends SampleCounts, DataOptions {
-  /** What the run trains for, where it says so: whole numbers can be classes, or numbers to be said as such. */
+  /** The task, if the user set one. It decides whether integer targets are classes or regression targets. */
   readonly task?: string | undefined;
 }
 
-/** The manifest's fields that say which samples there are, and where. */
+/** The manifest fields that select the samples, plus the kind and location of the data. */
 export interface PlacedData extends DataFields {
   readonly kind: string;
   readonly path: string | null;
 }
 
-/** What a source may need beside its counts. */
+/** The context that a source needs to open a data set. */
 export interface Surroundings extends Dealing {
   readonly disk: Disk;
-  /** A file or folder of the user's, or the cache's folder for this kind. */
+  /** The user's file or folder, or the cache folder for this kind of data. */
   readonly place: string;
-  /** Its files, from the user's folder or the cache. Throws DATA_MISSING, CONFIG_INVALID. */
+  /** Finds the data set's files in the user's folder or the cache. Throws DATA_MISSING, CONFIG_INVALID. */
   findFiles(): Promise<FileSet>;
-  /** Of samples that only this peer has: those that all have, which tell what columns, classes and scales there are. */
+  /** When opening private data: the data set that all peers share, which defines the columns, classes and scaling. */
   readonly shared: Dataset | null;
 }
 
-/** How samples become those to train on and those to test on. */
+/** How samples are split into a training set and a test set. */
 export interface Dealing {
   readonly seed: number;
-  /** Whether some are held out where there are no others to test on. If not, all are for both. */
+  /** Whether to hold out test samples if the data has no test split. If false, both splits use all samples. */
   readonly holdsOut: boolean;
 }
 
-/** How the files of a source are named. */
+/** The file naming conventions of a source. */
 export interface FileForm {
-  /** For errors: "the four IDX files of MNIST". */
+  /** Describes the files in error messages, for example "the four IDX files of MNIST". */
   readonly description: string;
-  /** What a file of this name is; null for one of something else. */
+  /** Returns which part of a data set a file name denotes, or null if the file does not belong to this source. */
   partOf(name: string): NamedPart | null;
-  /** Whether these files, the first thousands of a folder or one that is named, are such a data set as a whole, however they are called. */
+  /**
+   * Whether the files together form a data set, regardless of naming conventions. `files` is either the one file that
+   * the user named or the first few thousand files of a folder.
+   */
   takes?(files: readonly FoundFile[]): boolean;
-  /** The parts without which there is no such data set, and the names under which they are published. */
+  /** Maps each required part to its usual file name. */
   readonly needed: Readonly<Record<string, string>>;
-  /** What to do where none of them is there. */
+  /** The hint to show if none of the files is found. */
   readonly hint: string;
 }
 
-/** How many samples to use, counted from the first; null takes all, or what a source that generates them makes unasked. */
+/** How many samples to use, from the start of each split. Null means all, or the default count for generated data. */
 export interface SampleCounts {
   readonly train: number | null;
   readonly test: number | null;
 }
 
-/** Samples to train on that are read where only those to test on are wanted: of tables and arrays, all tell what they mean. */
+/**
+ * Returns how many training samples to read when only the test set is needed. Tables and arrays need all of them
+ * (null), because the classes and the scaling are inferred from the training data.
+ */
 export function neededToTest({ task }: DataSource): number | null {
   return task === undefined ? null : 1;
 }
 
 /**
- * How many of the `present` samples of a split are used.
+ * Returns how many of a split's `present` samples to use.
  *
- * @param place where they are, as errors name it
- * @throws CONFIG_INVALID where there are fewer than asked for
+ * @param place the location of the samples, for error messages
+ * @throws CONFIG_INVALID if more samples are requested than exist
  */
 export function usedSamples(split: keyof SampleCounts, asked: number | null, present: number, place: string): number {
   if (asked === null || asked <= present) return asked ?? present;
   throw new MurmurError({
     code: 'CONFIG_INVALID',
     field: `data.${split}`,
-    problem: `${asked} samples are asked for and ${place} has ${present}`,
-    hint: `use at most ${present}, or null for all`,
+    problem: `${asked} samples were requested, but ${place} has only ${present}`,
+    hint: `use at most ${present}, or null to use all samples`,
   });
 }

@@ -23,7 +23,7 @@ const members = [
   ['arrays', arrays],
 ] as const;
 
-/** Every kind of data, by the name that `data.kind` gives it. */
+/** All data sources, keyed by `data.kind`. */
 export const dataSources = new Map<string, DataSource>(members);
 export type DataSourceName = (typeof members)[number][0];
 
@@ -32,17 +32,19 @@ export function dataSourceOf(kind: string): DataSource {
   return registered(dataSources, kind, 'data.kind');
 }
 
-/** Throws CONFIG_INVALID where a manifest's `data` has an option that its source knows nothing of. */
+/** Throws CONFIG_INVALID if the manifest's `data` section sets an option that its source does not support. */
 export function requireKnownOptions({ kind, ...data }: { readonly kind: string } & DataOptions): void {
   const { options = [] } = dataSourceOf(kind);
   for (const option of optionNames) {
     if (data[option] === undefined || options.includes(option)) continue;
-    const able = [...dataSources.values()].filter((source) => source.options?.includes(option));
+    const kinds = [...dataSources.values()]
+      .filter((source) => source.options?.includes(option))
+      .map(({ name }) => name);
     throw new MurmurError({
       code: 'CONFIG_INVALID',
       field: `data.${option}`,
-      problem: `means nothing where data.kind is ${kind}`,
-      hint: `leave it out${able.length > 0 ? `, or take data of the kind ${able.map(({ name }) => name).join(' or ')}` : ''}`,
+      problem: `this option is not supported when data.kind is ${kind}`,
+      hint: kinds.length > 0 ? `remove it, or set data.kind to ${kinds.join(' or ')}` : 'remove it',
     });
   }
 }

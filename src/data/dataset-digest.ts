@@ -1,18 +1,20 @@
 import { createHash } from 'node:crypto';
 import { type Dataset, sampleSize } from './dataset.ts';
 
-/** Samples of each split that are read for it, evenly spaced: photos take up to half a second each. */
+/**
+ * The number of evenly spaced samples hashed per split. It is small because decoding a photo can take half a second.
+ */
 const ROWS = 16;
 const DIGEST_CHARACTERS = 16;
 
 /**
- * A data set of files with its digest: of its size, all labels, and a few samples as a network gets them. So it is the same for
- * the same data in whatever files they came.
+ * Adds a digest to a data set that was read from files. The digest covers the sizes, all labels and a few preprocessed
+ * samples, so it does not depend on the file format.
  */
 export function withDigest(dataset: Omit<Dataset, 'digest'>): Dataset {
   const { targetSize, outputShape, train, test } = dataset;
   const size = sampleSize(dataset);
-  // Not its shape: a table's row and a grey picture may be the same numbers.
+  // Hash the size instead of the shape, because a table row and a grayscale image can hold the same values.
   const hash = createHash('sha256').update(JSON.stringify([size, outputShape, train.count, test.count]));
   const [row, targets] = [new Float32Array(size), new Float32Array(targetSize)];
   for (const split of [train, test]) {

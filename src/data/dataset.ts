@@ -3,38 +3,41 @@ import type { Preparation } from './preparation.ts';
 import type { ColumnSummary } from './tables/column-types.ts';
 import type { NumberColumn } from './tables/table-preparation.ts';
 
-/** Samples and what a network is to say of them, read one at a time so that a peer touches only those of its own shard. */
+/** The samples and targets of one split. Samples are read one at a time, so a peer reads only its own shard. */
 export interface Split {
   readonly count: number;
-  /** The class of each sample, where each has exactly one: known without reading the samples, so that shards can be dealt out by it. */
+  /**
+   * The class of each sample, or null if the task is not classification. Used to shard by label without reading
+   * samples.
+   */
   readonly labels: Int32Array | null;
-  /** Whether neighbors are parts of one text: a peer gets a passage of it, not windows from everywhere. */
+  /** Whether the samples are consecutive windows of one text. If so, each peer's shard is a contiguous passage. */
   readonly isText?: true;
   /**
-   * Writes sample `index` as float32, scaled or normalized as the data set does it, into `into` from `offset` on.
+   * Writes the preprocessed sample `index` into `into`, starting at `offset`.
    *
-   * @param draw 32 random bits by which a sample is varied in training; left out, it is as it is
+   * @param draw 32 random bits for data augmentation. If omitted, the sample is not augmented.
    */
   read(index: number, into: Float32Array, offset: number, draw?: number): void;
-  /** Writes what a network is to say of that sample, where this is not its label. */
+  /** Writes the targets of sample `index`. Defined only if the targets are not the entries of `labels`. */
   readTargets?(index: number, into: Float32Array, offset: number, draw?: number): void;
 }
 
 export interface Dataset {
   readonly name: string;
-  /** What a network is trained for on these samples, unless the run says otherwise. */
+  /** The default task for this data set. */
   readonly task: TaskName;
-  /** Shape of one sample as the data set stores it: [height, width] of grey pictures, [tokens] of text. */
+  /** The shape of one sample, for example [height, width] for grayscale images or [tokens] for text. */
   readonly sampleShape: readonly number[];
-  /** Numbers that say what is right of one sample: 1 for a class, one for each place of a text. */
+  /** The number of target values per sample, for example 1 for a class, or one per token for text. */
   readonly targetSize: number;
-  /** Shape of what a network gives for one sample: [classes], [tokens, vocabulary], [columns]. */
+  /** The shape of the model's output for one sample: [classes], [tokens, vocabulary] or [columns]. */
   readonly outputShape: readonly number[];
-  /** How samples are made of raw data; null where the shape of a sample tells it (see `describeInput`). */
+  /** How raw data is preprocessed. Null if the sample shape implies the preprocessing (see `describeInput`). */
   readonly preparation: Preparation | null;
-  /** By which peers notice that they hold different data; null where these follow from the manifest alone. */
+  /** A hash that lets peers detect that they hold different data. Null if the data is generated or private. */
   readonly digest: string | null;
-  /** What was understood of the files that may have been meant otherwise, and what was left out, a line each. */
+  /** One-line notes about what the reader guessed or skipped, for the user to check. */
   readonly notes?: readonly string[];
   /** Values that do not fit the training data, one message each. Shown to the user before training starts. */
   readonly warnings?: readonly string[];
@@ -44,34 +47,38 @@ export interface Dataset {
   readonly numericTarget?: NumberColumn;
   readonly train: Split;
   readonly test: Split;
-  /** What batch norms are measured on, where not all peers have the training samples. */
+  /**
+   * The samples used to calibrate batch norm statistics if the training samples are private. The default is `train`.
+   */
   readonly measured?: Split;
 }
 
-/** Samples side by side, as compute takes them. */
+/** A batch of samples in the layout that the compute backends expect. */
 export interface Minibatch {
   readonly count: number;
-  /** [count, sample size], row after row; tokens are whole numbers. */
+  /** Shape [count, sample size], row-major. Tokens are stored as their integer IDs. */
   readonly inputs: Float32Array;
-  /** [count, target size]; classes are whole numbers. */
+  /** Shape [count, target size]. Classes are stored as their integer indices. */
   readonly targets: Float32Array;
-  /** A teacher's outputs for these samples: a gradient leads to them instead of the targets. */
+  /**
+   * A teacher model's outputs for these samples, for distillation. If present, the loss uses them instead of `targets`.
+   */
   readonly taught?: Float32Array;
-  /** What chance has a part in takes its numbers from this; 0 where left out. */
+  /** The seed for random operations such as dropout. The default is 0. */
   readonly seed?: number;
 }
 
-/** Floats of one sample. */
+/** Returns the number of values in one sample. */
 export function sampleSize({ sampleShape }: Pick<Dataset, 'sampleShape'>): number {
   return sampleShape.reduce((product, side) => product * side, 1);
 }
 
-/** What a data set of pictures or rows that have one class each says beside its samples. */
+/** Returns the `Dataset` fields that all classification data sets have in common. */
 export function classesOf(classes: number): Pick<Dataset, 'task' | 'targetSize' | 'outputShape' | 'preparation'> {
   return { task: 'classification', targetSize: 1, outputShape: [classes], preparation: null };
 }
 
-/** Writes what a network is to say of sample `index`. */
+/** Writes the targets of sample `index` into `into`, starting at `offset`. */
 export function readTargets(split: Split, index: number, into: Float32Array, offset: number, draw?: number): void {
   if (split.readTargets) split.readTargets(index, into, offset, draw);
   else into[offset] = split.labels![index]!;

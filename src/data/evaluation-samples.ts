@@ -2,20 +2,20 @@ import type { Random } from '../support/random.ts';
 import { type Dataset, type Minibatch, readTargets, sampleSize } from './dataset.ts';
 
 /**
- * The whole test set, and a fixed random part of it that stands in while a run goes on. Peers of a simulation share it. Each is read when it is
- * first asked for: nobody has to wait for it before the first step.
+ * The whole test set, and a fixed random subset for evaluation during a run. Simulated peers share one instance. Both
+ * are read lazily, so that loading them does not delay the first training step.
  */
 export interface EvaluationSamples {
   readonly whole: Minibatch;
   readonly standIn: Minibatch;
 }
 
-/** Enough that two such sets would give a batch norm nearly the same. */
+/** The number of calibration samples. With this many, batch norm statistics barely depend on which ones are drawn. */
 const MEASURED = 1024;
 
 /**
- * Samples of the training set, from every part of it, on which a network's statistics are measured. Random within their parts, so that
- * they are not all of one class where classes take turns.
+ * Returns training samples for calibrating batch norm statistics. One sample is drawn at random from each equal slice
+ * of the data. A fixed stride could hit only one class if the classes alternate.
  */
 export function measuringSamples(dataset: Dataset, random: Random): Pick<Minibatch, 'count' | 'inputs'> {
   const { measured: train = dataset.train } = dataset;
@@ -28,7 +28,7 @@ export function measuringSamples(dataset: Dataset, random: Random): Pick<Minibat
   return { count, inputs };
 }
 
-/** Takes the test set in an order drawn from `random`, so that the stand-in samples are its beginning. */
+/** Shuffles the test set with `random`, and uses its first samples as the evaluation subset. */
 export function evaluationSamples(dataset: Dataset, standInCount: number, random: Random): EvaluationSamples {
   const { count } = dataset.test;
   const order = random.shuffle(Uint32Array.from({ length: count }, (_, index) => index));
@@ -46,7 +46,7 @@ export function evaluationSamples(dataset: Dataset, standInCount: number, random
   };
 }
 
-/** Some of the samples, by their places. */
+/** Returns a copy of the samples at the given indices. */
 export function pickSamples({ count, inputs, targets }: Minibatch, places: Uint32Array): Minibatch {
   const [size, targetSize] = [inputs.length / count, targets.length / count];
   const some = {

@@ -1,12 +1,13 @@
 import { seededRandom } from '../support/random.ts';
 import type { Dealing, SampleCounts } from './data-source.ts';
 
-/** Of so many samples that follow one another one is held out to test on, where there are no others for it. */
+/** If the data has no test split, one sample in each group of this many consecutive samples is held out for testing. */
 export const SAMPLES_PER_TEST = 5;
 
 /**
- * Says of each sample in turn whether it is held out: one of each five, drawn by the seed. So a file that is sorted by class has
- * each in both parts, and whoever reads its beginning alone finds the same.
+ * Returns a function that reports, for each sample in turn, whether it is held out. The seed picks one sample in each
+ * group of five. A file that is sorted by class therefore has every class in both splits, and reading only the start of
+ * a file gives the same assignment.
  */
 export function heldOut(seed: number): () => boolean {
   const random = seededRandom(seed).fork('samples to test on');
@@ -19,7 +20,7 @@ export function heldOut(seed: number): () => boolean {
   };
 }
 
-/** Deals out samples that are known by their number alone, no more than are wanted. */
+/** Splits the indices below `present` into training and test indices, up to the `wanted` counts. */
 export function dealSamples(
   present: number,
   { seed, holdsOut }: Dealing,

@@ -1,30 +1,32 @@
 import type { Preparation } from './preparation.ts';
 
 /**
- * Mean and standard deviation of each channel over CIFAR-10's training pixels, as shares of 255: computed from the files. All colored
- * pictures are scaled by them: those of photos hardly differ.
+ * The per-channel mean and standard deviation of CIFAR-10's training pixels, on a scale of 0 to 1. All color images are
+ * normalized with these values, because other photos have very similar statistics.
  */
 const CIFAR10_MEAN = [0.4914, 0.4822, 0.4465];
 const CIFAR10_DEVIATION = [0.247, 0.2435, 0.2616];
 const CIFAR10_SHAPE = [32, 32, 3];
 
-const GREY = 'grey levels row after row, from 0 (black) to 1 (white): byte / 255';
+const GREY = 'grayscale pixels in row-major order, from 0 (black) to 1 (white): byte / 255';
 const COLOR =
-  'red, green and blue of each pixel, row after row: (byte / 255 - mean) / deviation, ' +
-  `mean ${CIFAR10_MEAN.join(', ')}, deviation ${CIFAR10_DEVIATION.join(', ')}`;
+  'RGB pixels in row-major order: (byte / 255 - mean) / std, ' +
+  `with mean ${CIFAR10_MEAN.join(', ')} and std ${CIFAR10_DEVIATION.join(', ')}`;
 
 /**
- * In words for whoever feeds a model elsewhere: the numbers that it was trained on pictures with. The shape of a sample tells them;
- * where it fits two, both are told.
+ * Describes how images must be normalized for a model, for users who run the model in another framework. The
+ * normalization is inferred from the input shape. If the shape is ambiguous, both options are described.
  */
 export function describeInput(inputShape: readonly number[]): string {
   if (inputShape.length === 3 && inputShape[2] === 3) return COLOR;
   const size = (shape: readonly number[]) => shape.reduce((product, side) => product * side, 1);
   if (size(inputShape) !== size(CIFAR10_SHAPE)) return GREY;
-  return `trained on CIFAR-10: ${COLOR}; trained on grey pictures: ${GREY}`;
+  return `if trained on CIFAR-10: ${COLOR}; if trained on grayscale images: ${GREY}`;
 }
 
-/** By channel, what a network gets for each byte of a picture where `white` stands for white. */
+/**
+ * Returns one lookup table per channel that maps a byte to its normalized value. `white` is the byte value of white.
+ */
 export function numbersOfBytes(channels: number, white: number): Float32Array[] {
   const { mean, deviation } = scalingOf(channels);
   return mean.map((middle, channel) =>
@@ -32,7 +34,7 @@ export function numbersOfBytes(channels: number, white: number): Float32Array[] 
   );
 }
 
-/** What is needed to feed a network another picture. */
+/** Returns the preprocessing that a model file stores for image inputs. */
 export function picturePreparation(sampleShape: readonly number[], outputs: readonly string[]): Preparation {
   const [height = 1, width = 1, channels = 1] = sampleShape;
   return {
@@ -41,7 +43,7 @@ export function picturePreparation(sampleShape: readonly number[], outputs: read
   };
 }
 
-/** What is taken from each channel, as a share of white, and what the rest is divided by. */
+/** Returns the per-channel mean and standard deviation for normalizing pixels that range from 0 to 1. */
 export function scalingOf(channels: number): { mean: number[]; deviation: number[] } {
   return channels === 1 ? { mean: [0], deviation: [1] } : { mean: CIFAR10_MEAN, deviation: CIFAR10_DEVIATION };
 }

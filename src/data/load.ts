@@ -10,8 +10,8 @@ import { type FileSource, findFiles } from './discovery/find-files.ts';
 import { type OpenData, openOwnShard } from './own-shard.ts';
 
 /**
- * The data set that a manifest names. One of files without a path is read from `cacheFolder`, where `fetchDataset` has
- * put it.
+ * Loads the data set that a manifest specifies. If there is no path, files are read from `cacheFolder`, which
+ * `fetchDataset` fills.
  *
  * @throws CONFIG_INVALID, DATA_MISSING, DATA_CORRUPT
  */
@@ -32,11 +32,12 @@ export async function loadDataset(
 }
 
 /**
- * The data set by whose test samples a replica is judged.
+ * Loads a data set in order to evaluate a model on its test split.
  *
- * @param place as `kindsAt` takes it
- * @param field the flag or setting that names the place
- * @throws DATA_MISSING where the folder has not all files of any, CONFIG_INVALID where samples mean nothing without those that were trained on, and what reading them throws
+ * @param place the name of a generated data set, or a file or folder
+ * @param field the flag or scenario field that `place` came from, for error messages
+ * @throws DATA_MISSING if no complete data set is found, CONFIG_INVALID if the samples cannot be scaled without the
+ * training data, DATA_CORRUPT
  */
 export async function loadTestSet(place: string, seed: number, disk: Disk, field: string): Promise<Dataset> {
   const kinds = await kindsAt(place, disk, field);
@@ -46,20 +47,20 @@ export async function loadTestSet(place: string, seed: number, disk: Disk, field
   const load = (kind: string) => loadDataset({ kind, path, ...counts }, seed, { disk, cacheFolder: '' });
   const dataset = await firstReadable(kinds, load);
   if (['table', 'numbers'].includes(dataset.preparation?.input.kind ?? '')) {
-    const problem = `${place} holds numbers that are scaled by those that were trained on`;
-    const hint =
-      'murmur evaluate and murmur predict take such data for a model that was trained on it; murmur shrink does not';
+    const problem = `${place} holds tabular or numeric data, which can only be scaled with the training statistics`;
+    const hint = 'murmur shrink does not support such data; use murmur evaluate or murmur predict instead';
     throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
   }
   return dataset;
 }
 
 /**
- * The kinds of data that may lie at a place, the narrowest first: MNIST's files are named as those of any set in their format.
+ * Returns the kinds of data that match the files at a path, most specific first. For example, MNIST's files match both
+ * `mnist` and `idx`.
  *
- * @param place the name of a kind that is generated, or a folder or file of any other kind
- * @param field the flag or setting that names the place
- * @throws DATA_MISSING where there are not all files of any, CONFIG_INVALID where there are several data sets
+ * @param place the name of a generated data set, or a file or folder
+ * @param field the flag or scenario field that `place` came from, for error messages
+ * @throws DATA_MISSING if no complete data set is found, CONFIG_INVALID if several are found
  */
 export async function kindsAt(place: string, disk: Disk, field: string): Promise<string[]> {
   if (dataSources.get(place)?.files === null) return [place];
@@ -67,7 +68,7 @@ export async function kindsAt(place: string, disk: Disk, field: string): Promise
   return sources.map(({ name }) => name);
 }
 
-/** What `load` gives for the first kind that can read its files; where none can, throws what the first one did. */
+/** Tries `load` with each kind until one can parse the files. If none can, throws the first kind's error. */
 export async function firstReadable(
   kinds: readonly string[],
   load: (kind: string) => Promise<Dataset>,
@@ -81,16 +82,16 @@ export async function firstReadable(
   }
 }
 
-/** Whether a data set is neither generated nor in a folder of the user's. */
+/** Whether the data set comes from a download, as opposed to being generated or supplied by the user. */
 export function isDownloaded({ kind, path }: Pick<PlacedData, 'kind' | 'path'>): boolean {
   return path === null && dataSourceOf(kind).fetch !== undefined;
 }
 
 /**
- * Downloads what the cache lacks of a data set that is to be downloaded.
+ * Downloads the files that are missing from the cache. Does nothing for generated data or the user's own files.
  *
- * @param cacheFolder where downloads are kept between runs; a folder for each data set is made in it
- * @param options the mirrors are the data set's own homes unless given
+ * @param cacheFolder keeps downloads between runs, in one subfolder per data set
+ * @param options `mirrors` defaults to the data set's official URLs
  * @throws DATA_MISSING, DATA_CORRUPT
  */
 export async function fetchDataset(

@@ -2,19 +2,19 @@ import { MurmurError } from '../support/errors.ts';
 import { mixedBits, type Random } from '../support/random.ts';
 import { type Dataset, type Minibatch, readTargets, sampleSize } from './dataset.ts';
 
-/** What of a data set minibatches are drawn from. */
+/** The parts of a data set that are needed to draw minibatches. */
 export type Source = Pick<Dataset, 'train' | 'sampleShape' | 'targetSize'>;
 
 /**
- * An endless stream of minibatches from a shard: each epoch takes every sample once, in a new random order, and a
- * minibatch that reaches the end of one goes on in the next, so that all have `batch` samples.
+ * An endless stream of minibatches from a shard. Each epoch visits every sample once, in a new random order. A
+ * minibatch can span two epochs, so all minibatches have the same size.
  */
 export class Minibatches {
   readonly #source: Source;
   readonly #sampleSize: number;
   readonly #order: Uint32Array;
   readonly #random: Random;
-  /** Of all that chance decides about samples once they are chosen. */
+  /** The seed for augmentation and dropout. */
   readonly #seed: number;
   readonly #inputs: Float32Array;
   readonly #targets: Float32Array;
@@ -23,15 +23,15 @@ export class Minibatches {
   #drawn = 0;
 
   /**
-   * @param shard the indices to draw from; not changed
-   * @throws CONFIG_INVALID where the shard is empty
+   * @param shard the sample indices to draw from. The array is not modified.
+   * @throws CONFIG_INVALID if the shard is empty
    */
   constructor(source: Source, shard: Uint32Array, batch: number, random: Random) {
     if (shard.length === 0) {
       throw new MurmurError({
         code: 'CONFIG_INVALID',
         field: 'data.train',
-        problem: 'this peer has no samples',
+        problem: 'this peer has no training samples',
         hint: 'use more samples or fewer peers',
       });
     }
@@ -46,7 +46,7 @@ export class Minibatches {
     this.#targets = new Float32Array(batch * source.targetSize);
   }
 
-  /** The next minibatch. Its arrays are the same each time: it holds until the next call. */
+  /** Returns the next minibatch. Its arrays are reused, so they are only valid until the next call. */
   next(): Minibatch {
     const { train, targetSize } = this.#source;
     const [inputs, targets, count] = [this.#inputs, this.#targets, this.#batch];
@@ -60,7 +60,7 @@ export class Minibatches {
     return { count, inputs, targets, seed };
   }
 
-  /** Goes on as if so many samples more had been drawn. */
+  /** Skips the given number of samples, as if they had been drawn. */
   advance(samples: number): void {
     this.#drawn += samples;
     for (let left = samples; left > 0; ) {

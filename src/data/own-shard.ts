@@ -2,28 +2,28 @@ import { MurmurError } from '../support/errors.ts';
 import { type DataFields, type DataSource, neededToTest, type PlacedData, type Surroundings } from './data-source.ts';
 import type { Dataset, Split } from './dataset.ts';
 
-/** Opens the data at a path, which an error calls by the name of its field. */
+/** Opens the data at `path`. Errors name `field` as the setting that the path came from. */
 export type OpenData = (
   fields: DataFields,
   place: { readonly path: string | null; readonly field: string } & Pick<Surroundings, 'holdsOut' | 'shared'>,
 ) => Promise<Dataset>;
 
 /**
- * A data set whose training samples only this peer has. What it is scored by is a set that all have, where the manifest names one, else
- * this peer's own held-out part.
+ * Opens a data set whose training samples are private to this peer. The test split is the shared `data.testPath` if
+ * that is set, or else a held-out part of the private data.
  *
- * @throws CONFIG_INVALID where classes or shapes are not those of the run
+ * @throws CONFIG_INVALID if the classes or the sample shape differ from those of the run
  */
 export async function openOwnShard(data: PlacedData, source: DataSource, open: OpenData): Promise<Dataset> {
   const { path, testPath, classes } = data;
   const own = { path, field: 'data.path' };
   if (testPath === undefined) {
     if (source.task === undefined) {
-      const problem = `is left out, and each peer would scale its own ${source.name} alone`;
-      const hint = 'name a file that all peers have: it tells what there is to learn, and scores';
+      const problem = `this field is required for private ${source.name} data, so that all peers scale their inputs alike`;
+      const hint = 'set it to a file that every peer has, which then defines the classes, the scaling and the test set';
       throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.testPath', problem, hint });
     }
-    // That peers hold different data is the point of it.
+    // Private data differs between peers by design, so there is no digest to compare.
     return { ...withClasses(await open(data, { ...own, holdsOut: true, shared: null }), classes), digest: null };
   }
   const counts = { shards: undefined, train: neededToTest(source) };
@@ -31,24 +31,30 @@ export async function openOwnShard(data: PlacedData, source: DataSource, open: O
   const shared = withClasses(await open({ ...data, ...counts }, common), classes);
   const alone = withClasses(await open({ ...data, test: 1 }, { ...own, holdsOut: false, shared }), classes);
   if (shared.sampleShape.join() !== alone.sampleShape.join()) {
-    const problem = `has samples of ${shared.sampleShape.join('x')} numbers, and this peer's of ${alone.sampleShape.join('x')}`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.testPath', problem, hint: 'set data.size for both' });
+    const problem =
+      `the test samples have the shape ${shared.sampleShape.join('x')}, ` +
+      `but this peer's training samples have the shape ${alone.sampleShape.join('x')}`;
+    const hint = 'set data.size to resize both';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.testPath', problem, hint });
   }
   const warnings = [...new Set([...(alone.warnings ?? []), ...(shared.warnings ?? [])])];
   return { ...alone, warnings, test: shared.test, measured: shared.test, digest: shared.digest };
 }
 
 /**
- * Of samples that only this peer has: a class that is not among those of all.
+ * Returns the error for a class that appears in a peer's private data but not in the run's shared classes.
  *
- * @param field what names those of all
+ * @param field the scenario field that defines the shared classes
  */
 export function unknownClass(field: string, name: string, unknown: string, known: readonly string[]): MurmurError {
-  const problem = `${name} has the class ${unknown}, and all peers know ${known.join(', ')}`;
-  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: 'add it there, too' });
+  const problem = `${name} has the class ${unknown}, which is not one of the run's classes (${known.join(', ')})`;
+  const hint = `add the class to ${field}, or correct the label`;
+  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
 }
 
-/** The data set with the classes numbered as the run has them: a peer may have few of them, and would count those alone. */
+/**
+ * Renumbers the labels to match the run's class list, because a peer's own data may contain only some of the classes.
+ */
 function withClasses(dataset: Dataset, classes: readonly string[] | undefined): Dataset {
   const names = dataset.preparation?.outputs;
   if (classes === undefined || !names) return dataset;

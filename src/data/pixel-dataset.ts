@@ -3,20 +3,20 @@ import { withDigest } from './dataset-digest.ts';
 import { numbersOfBytes, picturePreparation } from './input-scaling.ts';
 import { whiteLevel } from './pixel-range.ts';
 
-/** Pictures in bytes, one after the other, and the class of each. */
+/** Concatenated 8-bit images and their labels. */
 export interface LabeledPixels {
-  /** The name that errors carry. */
+  /** The file name for error messages. */
   readonly file: string;
   readonly pixels: Uint8Array;
   readonly labels: Int32Array;
 }
 
 /**
- * A data set of pictures in bytes, scaled as all are.
+ * Builds a classification data set from 8-bit images, with the standard normalization.
  *
- * @param sampleShape [height, width] of grey pictures, [height, width, 3] of colored ones
- * @param classes their names
- * @throws DATA_CORRUPT where these are not bytes from black to white
+ * @param sampleShape [height, width] for grayscale images, or [height, width, 3] for color images
+ * @param classes the class names
+ * @throws DATA_CORRUPT if the pixels do not span the range from black to white
  */
 export function pixelDataset(
   name: string,
@@ -25,8 +25,8 @@ export function pixelDataset(
   train: LabeledPixels,
   test: LabeledPixels,
 ): Dataset {
-  const [one, other] = [train, test].map(({ file, pixels }) => ({ file, pixels: [pixels] }));
-  const numbers = numbersOfBytes(sampleShape[2] ?? 1, whiteLevel(one!, other!));
+  const white = whiteLevel({ file: train.file, pixels: [train.pixels] }, { file: test.file, pixels: [test.pixels] });
+  const numbers = numbersOfBytes(sampleShape[2] ?? 1, white);
   const size = sampleShape.reduce((product, side) => product * side, 1);
   const splitOf = ({ pixels, labels }: LabeledPixels): Split => ({
     count: labels.length,

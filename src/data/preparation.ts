@@ -5,7 +5,7 @@ import { tokensSchema } from './text/tokens.ts';
 
 const name = z.string().max(200);
 
-/** Pixels of a picture: (byte / 255 - mean) / deviation of each channel. */
+/** Image input. Each channel is normalized as (byte / 255 - mean) / deviation. */
 const picturesSchema = z.strictObject({
   kind: z.literal('pictures'),
   /** Height, width, channels. */
@@ -18,17 +18,19 @@ const picturesSchema = z.strictObject({
   background: z.int().min(0).max(255).optional(),
 });
 
-/** Numbers of tokens, as many as the network takes at a time. */
+/** Text input: a sequence of token IDs whose length is the model's context length. */
 const textSchema = z.strictObject({ kind: z.literal('text'), tokens: tokensSchema });
 
 const scaleSchema = z.strictObject({ mean: z.number(), deviation: z.number().positive() });
 
-/** How samples are made of what people have, and what a network's outputs are called: all that is needed to ask it about new data. */
+/** The preprocessing of a model's inputs and the names of its outputs. This is all that inference on raw data needs. */
 export const preparationSchema = z.strictObject({
   input: z.discriminatedUnion('kind', [picturesSchema, textSchema, tablePreparationSchema, numbersPreparationSchema]),
-  /** A name for each output: of classes, labels or columns; null where they have none. */
+  /** The name of each output (a class, label or column), or null if the outputs have no names. */
   outputs: z.array(name).max(65_536).nullable(),
-  /** Of outputs that say numbers: each is (value - mean) / deviation. Empty or left out where they do not. */
+  /**
+   * For regression: the model predicts (value - mean) / deviation for each output. Empty or omitted for other tasks.
+   */
   scale: z.array(scaleSchema).max(65_536).optional(),
 });
 

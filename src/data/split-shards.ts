@@ -2,26 +2,27 @@ import { MurmurError } from '../support/errors.ts';
 import type { Random } from '../support/random.ts';
 import type { Dataset, Split } from './dataset.ts';
 
-/** What of a split its shards depend on. */
+/** The parts of a split that sharding depends on. */
 export type Shardable = Pick<Split, 'count' | 'labels' | 'isText'>;
 
 export interface Sharding {
   readonly peers: number;
-  /** Whose shard, below `peers`. */
+  /** The index of the peer, from 0 to `peers - 1`. */
   readonly peer: number;
-  /** Different labels in a shard; null deals the samples evenly. */
+  /** The number of distinct labels per shard. Null means an IID split. */
   readonly labelsPerPeer: number | null;
-  /** The same stream at every peer. Only forked, so that how much was drawn from it does not matter. */
+  /** Must have the same seed on every peer. It is only forked, so earlier draws do not affect the result. */
   readonly random: Random;
 }
 
 /**
- * The samples of one peer. The shards of all peers partition the set: each sample belongs to one.
+ * Returns the sample indices of one peer's shard. Every sample belongs to exactly one shard.
  *
- * With `labelsPerPeer` no shard holds more different labels than that, as long as the peers together have room for every
- * label; else the set is sorted by label, cut and dealt (McMahan et al., AISTATS 2017, section 3), and a piece may hold two.
+ * With `labelsPerPeer`, each shard has at most that many distinct labels, provided that the peers together can cover
+ * every label. Otherwise the samples are sorted by label and cut into pieces that are assigned at random (McMahan et
+ * al., AISTATS 2017, section 3), and a piece may contain two labels.
  *
- * @throws CONFIG_INVALID where there are fewer samples than peers, or no classes to deal out by
+ * @throws CONFIG_INVALID if there are fewer samples than peers, or if `labelsPerPeer` is set for data without classes
  */
 export function shardIndices({ count, labels, isText }: Shardable, sharding: Sharding): Uint32Array {
   const { peers, labelsPerPeer } = sharding;
@@ -30,21 +31,22 @@ export function shardIndices({ count, labels, isText }: Shardable, sharding: Sha
       code: 'CONFIG_INVALID',
       field: 'data.train',
       problem: `${count} samples are too few for ${peers} peers`,
-      hint: 'use at least one sample a peer',
+      hint: 'use at least one sample per peer',
     });
   }
   const random = sharding.random.fork('shards');
   if (labelsPerPeer === null && isText) {
-    const [from, to] = [sharding.peer, sharding.peer + 1].map((peer) => Math.floor((peer * count) / peers));
-    return Uint32Array.from({ length: to! - from! }, (_, index) => from! + index);
+    const from = Math.floor((sharding.peer * count) / peers);
+    const to = Math.floor(((sharding.peer + 1) * count) / peers);
+    return Uint32Array.from({ length: to - from }, (_, index) => from + index);
   }
   if (labelsPerPeer === null) return dealEvenly(count, sharding, random);
   if (labels === null) {
     throw new MurmurError({
       code: 'CONFIG_INVALID',
       field: 'data.labelsPerPeer',
-      problem: 'is for samples that have one class each',
-      hint: 'leave it out: all peers get samples of all kinds',
+      problem: 'this option needs classification data, with one class per sample',
+      hint: 'remove it to split the samples evenly among the peers',
     });
   }
   const groups = groupByLabel(labels, random);
@@ -54,8 +56,8 @@ export function shardIndices({ count, labels, isText }: Shardable, sharding: Sha
 }
 
 /**
- * Total variation distance between the labels of a shard and those of the whole set: 0 where they are spread alike,
- * towards 1 where the shard has few of the set's labels. Samples without labels count as alike.
+ * Returns the total variation distance between the label distributions of a shard and of the whole data set. It is 0 if
+ * they are equal and approaches 1 if the shard has few of the labels. Data without labels gives 0.
  */
 export function labelSkew(labels: Int32Array | null, shard: Uint32Array, classes: number): number {
   if (labels === null) return 0;
@@ -66,26 +68,29 @@ export function labelSkew(labels: Int32Array | null, shard: Uint32Array, classes
 
 function countsOf(labels: Int32Array, classes: number): Float64Array {
   const counts = new Float64Array(classes);
-  // Without an iterator, which takes 20 ms until Node has compiled it.
+  // An indexed loop avoids an iterator, which costs 20 ms before Node has optimized it.
   for (let i = 0; i < labels.length; i++) counts[labels[i]!]!++;
   return counts;
 }
 
-/** Total variation distance between two sets of labels, told by how often each occurs. */
+/** Returns the total variation distance between two label histograms. */
 function distance(some: Float64Array, others: Float64Array): number {
   const total = (counts: Float64Array) => counts.reduce((sum, count) => sum + count, 0);
   const [inSome, inOthers] = [total(some), total(others)];
   return some.reduce((sum, count, label) => sum + Math.abs(count / inSome - others[label]! / inOthers), 0) / 2;
 }
 
-/** What a peer trains on. */
+/** The training samples of one peer. */
 export interface Shard {
   readonly indices: Uint32Array;
-  /** How far its labels are from those of all samples; see `labelSkew`. */
+  /** How much the shard's label distribution differs from that of the whole data set. See `labelSkew`. */
   readonly skew: number;
 }
 
-/** The peer's part of samples that all have or, where only this peer has them, all of them. Throws as `shardIndices` does. */
+/**
+ * Returns the peer's shard of a shared data set, or all samples if the data is private (`'own'`). Throws
+ * CONFIG_INVALID.
+ */
 export function shardOf(
   { train, outputShape }: Pick<Dataset, 'train' | 'outputShape'>,
   sharding: Sharding | 'own',
@@ -96,7 +101,7 @@ export function shardOf(
     return { indices, skew: labelSkew(train.labels, indices, classes) };
   }
   const indices = Uint32Array.from({ length: train.count }, (_, index) => index);
-  // What the others have is not known: all classes are taken to be as frequent.
+  // The other peers' labels are unknown, so assume that all classes are equally frequent overall.
   const even = new Float64Array(classes).fill(1);
   return { indices, skew: train.labels === null ? 0 : distance(countsOf(train.labels, classes), even) };
 }
@@ -106,7 +111,7 @@ function dealEvenly(samples: number, { peers, peer }: Sharding, random: Random):
   return slice(random.shuffle(all), peer, peers).slice();
 }
 
-/** The samples of each label that occurs, shuffled; the labels in random order. */
+/** Groups the sample indices by label, and shuffles both the groups and their contents. */
 function groupByLabel(labels: Int32Array, random: Random): Uint32Array[] {
   const counts = new Uint32Array(labels.reduce((highest, label) => Math.max(highest, label), 0) + 1);
   for (const label of labels) counts[label]!++;
@@ -121,8 +126,9 @@ function groupByLabel(labels: Int32Array, random: Random): Uint32Array[] {
 }
 
 /**
- * Into how many pieces to cut each label, `peers * labelsPerPeer` in all and as equal in size as can be (D'Hondt's
- * method); none where there is no room for every label or a piece would be empty.
+ * Returns how many pieces to cut each label's samples into. There are `peers * labelsPerPeer` pieces in total, as equal
+ * in size as possible (D'Hondt's method). Returns undefined if there are more labels than pieces, or if a piece would
+ * be empty.
  */
 function countPieces(groups: readonly Uint32Array[], peers: number, labelsPerPeer: number): Uint32Array | undefined {
   const total = peers * labelsPerPeer;
@@ -133,8 +139,11 @@ function countPieces(groups: readonly Uint32Array[], peers: number, labelsPerPee
     let size = 0;
     groups.forEach((group, at) => {
       const next = group.length / (pieces[at]! + 1);
-      // No peer takes two pieces of one label: they would count as one label.
-      if (pieces[at]! < peers && next >= 1 && next > size) [largest, size] = [at, next];
+      // A label has at most one piece per peer, because two pieces on one peer would count as a single label.
+      if (pieces[at]! < peers && next >= 1 && next > size) {
+        largest = at;
+        size = next;
+      }
     });
     if (largest === -1) return undefined;
     pieces[largest]!++;
@@ -142,7 +151,10 @@ function countPieces(groups: readonly Uint32Array[], peers: number, labelsPerPee
   return pieces;
 }
 
-/** Gives each label's pieces to different peers, those with the most room first (Gale and Ryser), ties at random. */
+/**
+ * Assigns each label's pieces to different peers, preferring those with the most free slots (Gale and Ryser). Ties are
+ * broken at random.
+ */
 function dealLabels(
   groups: readonly Uint32Array[],
   pieces: Uint32Array,
@@ -163,7 +175,7 @@ function dealLabels(
   return joined(mine);
 }
 
-/** Cuts the samples in order of their labels into equal pieces and deals those at random. */
+/** Sorts the samples by label, cuts them into equal pieces, and assigns the pieces to peers at random. */
 function dealSorted(
   groups: readonly Uint32Array[],
   samples: number,
@@ -171,14 +183,14 @@ function dealSorted(
   random: Random,
 ): Uint32Array {
   const sorted = joined(groups);
-  // Never more pieces than samples, so that none is empty.
+  // Limit the number of pieces so that no piece is empty.
   const piecesPerPeer = Math.min(labelsPerPeer!, Math.floor(samples / peers));
   const order = random.shuffle(Array.from({ length: piecesPerPeer * peers }, (_, piece) => piece));
   const mine = slice(order, peer, peers);
   return joined(mine.map((piece) => slice(sorted, piece, order.length)));
 }
 
-/** Part `part` of `parts` parts that differ by one in length at most. */
+/** Cuts `items` into `parts` slices whose lengths differ by at most one, and returns slice number `part`. */
 function slice<T extends Uint32Array | number[]>(items: T, part: number, parts: number): T {
   const edge = (at: number) => Math.floor((items.length * at) / parts);
   const [from, to] = [edge(part), edge(part + 1)];

@@ -5,32 +5,32 @@ import { taskOf } from '../tasks/tasks.ts';
 import type { PlacedData } from './data-source.ts';
 import type { Dataset } from './dataset.ts';
 
-/** What a run trains for on these data: what its manifest says or, where that says nothing, what the data are for. Throws CONFIG_INVALID. */
+/** Returns the task from the manifest, or by default the data set's task. Throws CONFIG_INVALID if the two conflict. */
 export function taskForData({ task }: Pick<Manifest, 'task'>, dataset: Dataset): Task {
   const { name = dataset.task, classWeights, ...settings } = task ?? {};
   if (name !== dataset.task) {
-    const problem = `${dataset.name} has what is right for ${dataset.task}, not for ${name}`;
-    throw unfit('task.name', problem, 'leave it out, or take other data');
+    const problem = `the ${dataset.name} data has targets for the task ${dataset.task}, not for ${name}`;
+    throw unfit('task.name', problem, 'remove task.name, or use other data');
   }
   const classes = dataset.outputShape.at(-1)!;
   if (Array.isArray(classWeights) && classWeights.length !== classes) {
-    const problem = `${classWeights.length} weights, and ${dataset.name} has ${classes} classes`;
-    throw unfit('task.classWeights', problem, 'give one for each class');
+    const problem = `${classWeights.length} weights were given, but the ${dataset.name} data has ${classes} classes`;
+    throw unfit('task.classWeights', problem, 'give one weight per class');
   }
   const weights = classWeights === 'balanced' ? balancedWeights(dataset, classes) : classWeights;
   const scale = name === 'regression' ? dataset.preparation?.scale?.map(({ deviation }) => deviation) : undefined;
   return taskOf({ name, ...settings, classWeights: weights, scale: scale?.length ? scale : undefined });
 }
 
-/** What of a manifest says which samples there are, and where. */
+/** Extracts the manifest fields that select and locate the data. */
 export function dataFieldsOf({ data, task }: Pick<Manifest, 'data' | 'task'>): PlacedData {
   return { ...data, task: task?.name };
 }
 
-/** By which all classes count alike, and a sample 1 on average. */
+/** Returns class weights that give every class the same total weight, with a mean sample weight of 1. */
 function balancedWeights({ name, train }: Dataset, classes: number): number[] {
   if (train.labels === null) {
-    throw unfit('task.classWeights', `${name} has no classes to balance`, 'leave it out');
+    throw unfit('task.classWeights', `the ${name} data has no classes to balance`, 'remove task.classWeights');
   }
   const counts = new Array<number>(classes).fill(0);
   for (const label of train.labels) counts[label]!++;

@@ -6,20 +6,23 @@ import { filePieces } from '../file-pieces.ts';
 import { readNpy, readNpyHeader } from './npy.ts';
 import { corrupt, elementBytes, isText, type NpyArray, type NpyHeader } from './npy-array.ts';
 
-/** Arrays of one file: more than any data set has, and few enough to look at each. */
+/** The maximum number of arrays read from one file. Real data sets have far fewer. */
 const MAX_ARRAYS = 256;
 
 /** Deflate cannot compress more than this, whatever a zip file's directory claims. */
 const MAX_DEFLATE_RATIO = 1032;
-/** An array may `always` have so many, and more in proportion to its file's bytes. Only nearly constant data compresses better. */
+/**
+ * An array may have `always` samples, or `perByte` samples per byte of its file if that is more. Only nearly constant
+ * data compresses better. `MAX_ELEMENTS` works in the same way.
+ */
 const MAX_SAMPLES = { always: 2 ** 19, perByte: 4 };
 const MAX_ELEMENTS = { always: 2 ** 23, perByte: 128 };
-/** One for the samples, and eight for a sample. */
+/** The sample axis plus up to eight dimensions per sample. */
 const MAX_DIMENSIONS = 9;
 
-/** An array whose numbers have not been read. */
+/** An array whose header has been read, but not its elements. */
 export interface StoredArray extends NpyHeader {
-  /** As its file calls it. */
+  /** The array's key in an .npz file, or the base name of an .npy file. */
   readonly name: string;
   /** Throws DATA_CORRUPT unless the file holds what the header claims, in a type that can be read. */
   validate(): void;
@@ -27,11 +30,11 @@ export interface StoredArray extends NpyHeader {
   read(count: number): Promise<NpyArray>;
 }
 
-/** The arrays of a file of NumPy's: one of `numpy.save`, or those of `numpy.savez`. Throws DATA_MISSING, DATA_CORRUPT. */
+/** Lists the arrays in an .npy or .npz file. Throws DATA_MISSING, DATA_CORRUPT. */
 export async function openArrays(disk: Disk, path: string, name: string): Promise<StoredArray[]> {
   const file = await disk.open(path);
   if (file === null)
-    throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: 'put the file back' });
+    throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: 'check that the file still exists' });
   const [first, second] = file.size < 2 ? [] : file.read(0, 2);
   if (first !== 0x50 || second !== 0x4b)
     return [
@@ -41,7 +44,7 @@ export async function openArrays(disk: Disk, path: string, name: string): Promis
     return await openZip(file);
   } catch (error) {
     if (error instanceof MurmurError || !(error instanceof Error)) throw error;
-    const problem = `cannot be unpacked (${error.message})`;
+    const problem = `the archive cannot be unpacked (${error.message})`;
     throw new MurmurError({
       code: 'DATA_CORRUPT',
       file: path,
@@ -65,7 +68,7 @@ async function openZip(file: LargeFile): Promise<StoredArray[]> {
   return arrays;
 }
 
-/** @param bytes of the array with its header, uncompressed */
+/** @param bytes the uncompressed size of the array, including its header */
 async function storedArray(
   { name, file, bytes, fileBytes }: { name: string; file: string; bytes: number; fileBytes: number },
   open: () => Promise<AsyncIterable<Uint8Array> | Iterable<Uint8Array>>,
@@ -79,16 +82,18 @@ async function storedArray(
   return { ...header, name, validate, read };
 }
 
-/** Makes sure that the time and memory that an array takes are in proportion to its file. */
+/** Checks that the time and memory needed to read an array are proportional to the size of its file. */
 function validateHeader(file: string, { shape, type }: NpyHeader, dataBytes: number, fileBytes: number): void {
   const width = elementBytes(file, type);
   if (shape.length > MAX_DIMENSIONS) {
-    throw corrupt(file, 'shape', `has ${shape.length} dimensions, but the limit is ${MAX_DIMENSIONS}`);
+    throw corrupt(file, 'shape', `the array has ${shape.length} dimensions, but the limit is ${MAX_DIMENSIONS}`);
   }
-  if (shape.slice(1).includes(0)) throw corrupt(file, 'shape', `is ${shape.join('x')}, so its samples are empty`);
+  if (shape.slice(1).includes(0)) throw corrupt(file, 'shape', `the shape ${shape.join('x')} has empty samples`);
   const elements = shape.reduce((product, side) => product * side, 1);
   const present = Math.floor(Math.min(dataBytes, fileBytes * MAX_DEFLATE_RATIO) / width);
-  if (present < elements) throw corrupt(file, 'elements', `are ${present} where the shape has ${elements}`);
+  if (present < elements) {
+    throw corrupt(file, 'elements', `the file holds ${present} values, but its shape needs ${elements}`);
+  }
   const samples = isText(type) ? elements : (shape[0] ?? 1);
   const exceeds = (count: number, { always, perByte }: typeof MAX_SAMPLES) =>
     count > Math.max(always, perByte * fileBytes);
@@ -97,7 +102,7 @@ function validateHeader(file: string, { shape, type }: NpyHeader, dataBytes: num
   throw corrupt(file, 'shape', problem, 'if the array really is that large, save it uncompressed with numpy.savez');
 }
 
-/** Gives yauzl the parts of a file that it asks for. */
+/** Adapts a `LargeFile` to yauzl's random access interface. */
 class FileReader extends yauzl.RandomAccessReader {
   readonly #file: LargeFile;
 

@@ -1,10 +1,10 @@
 import type { FileForm } from '../data-source.ts';
 
-/** What an array is for, as far as its name says. */
+/** The role of an array, as inferred from its name. */
 export interface ArrayRole {
   readonly holds: 'samples' | 'targets' | null;
   readonly part: 'train' | 'test' | 'validation' | null;
-  /** What else stands in the name: that of the data set. */
+  /** The rest of the array's name, which identifies the data set. */
   readonly set: string;
 }
 
@@ -34,9 +34,9 @@ const parts: Readonly<Record<string, ArrayRole['part']>> = {
   dev: 'validation',
 };
 
-/** `x_train`, `Xtrain`, `train_images`, `arr_0`, `mnist-test-labels`, and the like. */
+/** Infers the role from a name such as `x_train`, `Xtrain`, `train_images`, `arr_0` or `mnist-test-labels`. */
 export function arrayRole(name: string): ArrayRole {
-  // numpy.savez numbers what it gets without a name, which is given in this order.
+  // numpy.savez names positional arguments arr_0, arr_1 and so on. By convention, the samples come first.
   if (name === 'arr_0') return { holds: 'samples', part: null, set: '' };
   if (name === 'arr_1') return { holds: 'targets', part: null, set: '' };
   const words = name
@@ -50,9 +50,9 @@ export function arrayRole(name: string): ArrayRole {
   return { holds, part: partOf === undefined ? null : parts[partOf]!, set: rest.join('-') };
 }
 
-/** An NPZ file with all arrays, one for training and one for testing, or an NPY file for each array. */
+/** Matches one .npz file with all arrays, one .npz file per split, or one .npy file per array. */
 export const arrayFiles: FileForm = {
-  description: "NumPy's arrays (NPZ or NPY)",
+  description: 'NumPy arrays (.npz or .npy)',
   partOf(name) {
     const [, stem, ending] = /^(.+)\.(npz|npy)$/i.exec(name) ?? [];
     if (stem === undefined) return null;
@@ -63,5 +63,5 @@ export const arrayFiles: FileForm = {
     return { set, part: isPacked || holds !== 'targets' ? place : `${place} targets`, rank };
   },
   needed: { train: 'x_train.npy' },
-  hint: 'name an .npz file with x_train, y_train, x_test and y_test, or the folder with these as .npy files',
+  hint: 'give the path of an .npz file with x_train, y_train, x_test and y_test, or of a folder with these as .npy files',
 };

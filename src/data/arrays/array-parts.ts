@@ -5,10 +5,10 @@ import type { StoredArray } from './array-file.ts';
 import { type ArrayRole, arrayRole } from './array-names.ts';
 import { isText } from './npy-array.ts';
 
-/** Values that a model predicts for one sample. Each gets a name or a scale in the model's file. */
+/** The maximum number of target values per sample. The model file stores a name or a scale for each. */
 const MAX_TARGET_SIZE = 2 ** 16;
 
-/** Samples and what is right of them. */
+/** An array of samples and the array of their targets. */
 export interface ArrayPair {
   readonly samples: StoredArray;
   readonly targets: StoredArray;
@@ -16,12 +16,12 @@ export interface ArrayPair {
 
 export interface ArrayPairs {
   readonly train: ArrayPair;
-  /** Null where there is one pair for both. */
+  /** Null if the data has no test arrays. */
   readonly test: ArrayPair | null;
   readonly notes: readonly string[];
 }
 
-/** Finds out by names what each array of a data set is for. Throws DATA_CORRUPT, DATA_MISSING. */
+/** Pairs the sample and target arrays of each split by their names. Throws DATA_CORRUPT, DATA_MISSING. */
 export async function findPairs(disk: Disk, { files, folder }: FileSet): Promise<ArrayPairs> {
   const { openArrays } = await import('./array-file.ts');
   const arrays: { array: StoredArray; role: ArrayRole }[] = [];
@@ -44,7 +44,7 @@ export async function findPairs(disk: Disk, { files, folder }: FileSet): Promise
   };
   const forTraining = pairOf('train', null);
   const heldOut = pairOf('test', 'validation');
-  // A lone test pair is the data set, as when `data.testPath` names it.
+  // If there are only test arrays, as with `data.testPath`, they are the whole data set.
   const train = forTraining ?? heldOut;
   const test = forTraining === null ? null : heldOut;
   if (train === null)
@@ -54,8 +54,8 @@ export async function findPairs(disk: Disk, { files, folder }: FileSet): Promise
     );
   for (const { samples, targets } of test === null ? [train] : [train, test]) {
     if (samples.shape[0] === targets.shape[0]) continue;
-    const problem = `${samples.name} has ${samples.shape[0]} samples and ${targets.name} ${targets.shape[0]}`;
-    throw corrupt(folder, problem, 'give each sample its target');
+    const problem = `${samples.name} has ${samples.shape[0]} samples, but ${targets.name} has ${targets.shape[0]}`;
+    throw corrupt(folder, problem, 'save exactly one target per sample');
   }
   for (const { samples, targets } of test === null ? [train] : [train, test]) {
     samples.validate();
@@ -68,13 +68,13 @@ export async function findPairs(disk: Disk, { files, folder }: FileSet): Promise
   }
   const used = new Set([train.samples, train.targets, test?.samples, test?.targets]);
   const left = arrays.filter(({ array }) => !used.has(array)).map(({ array }) => array.name);
-  return { train, test, notes: left.length > 0 ? [`left out: ${left.join(', ')}`] : [] };
+  return { train, test, notes: left.length > 0 ? [`ignored arrays: ${left.join(', ')}`] : [] };
 }
 
 function unknown(folder: string, arrays: readonly StoredArray[]): MurmurError {
   const found = arrays.map(({ name, shape }) => `${name} [${shape.join(', ')}]`).slice(0, 8);
-  const problem = `are ${found.join(', ') || 'none'}: nothing tells which are samples and which their targets`;
-  return corrupt(folder, problem, 'call them x_train, y_train, x_test and y_test, or x and y');
+  const problem = `cannot identify the samples and targets by name (found ${found.join(', ') || 'no arrays'})`;
+  return corrupt(folder, problem, 'name the arrays x_train, y_train, x_test and y_test, or x and y');
 }
 
 function corrupt(file: string, problem: string, hint: string): MurmurError {

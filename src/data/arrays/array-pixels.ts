@@ -1,20 +1,23 @@
 import type { LabeledPixels } from '../pixel-dataset.ts';
 import type { NpyArray } from './npy-array.ts';
 
-/** Widths of flat rows that are pictures: MNIST's, and CIFAR-10's in color. */
+/** Row widths that are treated as flattened images: those of MNIST and CIFAR-10. */
 const FLAT_PICTURES = [784, 3072];
-/** No pictures that were saved as bytes are darker; 1 is white where they were saved as 0 and 1. */
+/** The brightest pixel of 8-bit images is at least this value. Binary images, whose white is 1, are the exception. */
 const DARKEST_WHITE = 64;
 
-/** How the bytes of an array make pictures. */
+/** How images are laid out in an array. */
 export interface PictureLayout {
-  /** [height, width], [height, width, 3], or [numbers] where nothing tells the sides. */
+  /** [height, width], [height, width, 3], or [size] for flattened images. */
   readonly shape: readonly number[];
-  /** Whether one color stands behind the other, as PyTorch has them. */
+  /** Whether the channels come first, as in PyTorch. */
   readonly isPlanar: boolean;
 }
 
-/** Null where an array holds no pictures in bytes: these are whole numbers from 0 to 255, and have sides, or MNIST's width. */
+/**
+ * Returns the layout of an array of 8-bit images, or null for other data. The values must be integers from 0 to 255,
+ * and the samples must have two or three dimensions or a known flattened size.
+ */
 export function pictureLayout({ shape, values }: NpyArray): PictureLayout | null {
   const sides = shape.slice(1);
   if (sides.length < 2 && !FLAT_PICTURES.includes(sides[0] ?? 0)) return null;
@@ -38,7 +41,7 @@ function areBytes(values: ArrayLike<number>): boolean {
   return brightest === 1 || brightest >= DARKEST_WHITE;
 }
 
-/** The pictures of some samples. */
+/** Copies the images in `rows` into a channels-last byte array. */
 export function pixelsOf(
   { file, shape, values }: NpyArray,
   { isPlanar }: PictureLayout,

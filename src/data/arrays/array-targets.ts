@@ -6,30 +6,34 @@ import { textFinder } from '../tables/table-samples.ts';
 import type { NpyArray } from './npy-array.ts';
 
 const MAX_CLASSES = 1024;
-/** In characters, as a model's file stores it. */
+/** The longest class name that a model file stores, in characters. */
 const MAX_CLASS_NAME = 200;
-/** So few different whole numbers are classes. More are, where they were saved as whole numbers, and each is that of some samples. */
+/**
+ * Integer targets with at most this many distinct values are classes. More values are also classes if the array has an
+ * integer dtype and there are at least `SAMPLES_PER_CLASS` samples per value on average.
+ */
 const FEW_NUMBERS = 20;
 const SAMPLES_PER_CLASS = 5;
 
-/** What a network learns to say of a sample. */
+/** How the target arrays are interpreted. */
 export interface ArrayTargets {
   readonly task: TaskName;
-  /** Of classes or labels, in the order of the outputs; null where it says numbers. */
+  /** The class or label names in output order. Null for regression. */
   readonly classes: readonly string[] | null;
-  /** Numbers that say what is right of a sample. */
+  /** The number of target values per sample. */
   readonly size: number;
   readonly outputs: number;
-  /** What numbers are scaled by. */
+  /** The mean and standard deviation of each regression target. */
   readonly scale: NonNullable<Preparation['scale']>;
-  /** What is right of a sample of one of the arrays, number by number. */
+  /** Returns target value number `place` of a sample. */
   read(array: NpyArray, sample: number, place: number): number;
 }
 
 /**
- * What arrays of targets say: a class each as a whole number, a text or a row with a single 1; labels as rows of 0 and 1; or numbers.
+ * Infers the task from the target arrays. Integers, strings and one-hot rows are classes, other rows of 0 and 1 are
+ * multi-label targets, and anything else is regression.
  *
- * @param task for what the user says that they are; left out, the numbers tell
+ * @param task the task that the user set, if any
  * @throws DATA_CORRUPT
  */
 export function arrayTargets(arrays: readonly NpyArray[], task?: string): ArrayTargets {
@@ -48,11 +52,12 @@ export function arrayTargets(arrays: readonly NpyArray[], task?: string): ArrayT
   const usual = first.isFloat ? FEW_NUMBERS : Math.max(FEW_NUMBERS, first.values.length / SAMPLES_PER_CLASS);
   const most = task === 'classification' ? MAX_CLASSES : usual;
   if (!isClass || different.size > Math.min(most, MAX_CLASSES)) return numbers(arrays, 1);
-  if (different.size < 2) throw corrupt(first.file, `are ${[...different][0] ?? 'none'} for all samples`);
+  if (different.size < 2)
+    throw corrupt(first.file, `every sample has the same target (${[...different][0] ?? 'none'})`);
   const sorted = [...different].sort((a, b) => (typeof a === 'number' ? a - Number(b) : a < String(b) ? -1 : 1));
   const long = sorted.map(String).find((name) => name.length > MAX_CLASS_NAME);
   if (long !== undefined) {
-    throw corrupt(first.file, `include a class name of ${long.length} characters, but the limit is ${MAX_CLASS_NAME}`);
+    throw corrupt(first.file, `a class name has ${long.length} characters, but the limit is ${MAX_CLASS_NAME}`);
   }
   const places = new Map(sorted.map((value, at) => [value, at]));
   return {
@@ -65,7 +70,7 @@ export function arrayTargets(arrays: readonly NpyArray[], task?: string): ArrayT
   };
 }
 
-/** Targets that mean what they do in another data set: classes by name or as rows with a single 1, labels as rows of 0 and 1, or numbers. */
+/** Interprets targets with the task, classes and scale of another data set or of a trained model. */
 export function targetsAsIn({ task, preparation }: Usage): ArrayTargets {
   const { outputs: classes, scale = [] } = preparation;
   const outputs = classes?.length ?? scale.length;
@@ -80,7 +85,7 @@ export function targetsAsIn({ task, preparation }: Usage): ArrayTargets {
   return { task, classes, size: isClass ? 1 : outputs, outputs, scale, read: isClass ? classIn : numberIn };
 }
 
-/** The place of the 1 in a row; -1 where there is none. */
+/** Returns the index of the 1 in a one-hot row, or -1 if the row has none. */
 function singleIn(array: NpyArray, sample: number): number {
   const size = sizeOf(array);
   return (array.values as Uint8Array).subarray(sample * size, (sample + 1) * size).indexOf(1);
@@ -106,7 +111,9 @@ function areZerosAndOnes(values: NpyArray['values']): boolean {
   return true;
 }
 
-/** Scaled by those to train on, which come first. */
+/**
+ * Returns regression targets, standardized with the statistics of the first array, which holds the training targets.
+ */
 function numbers(arrays: readonly NpyArray[], size: number): ArrayTargets {
   const [{ file, values }] = arrays as [NpyArray];
   const scale = Array.from({ length: size }, (_, place) => {
@@ -116,7 +123,7 @@ function numbers(arrays: readonly NpyArray[], size: number): ArrayTargets {
     for (let at = place; at < values.length; at += size) squares += (Number(values[at]) - mean) ** 2;
     return { mean, deviation: Math.sqrt(squares / count) || 1 };
   });
-  if (scale.some(({ mean }) => !Number.isFinite(mean))) throw corrupt(file, 'hold what is no number');
+  if (scale.some(({ mean }) => !Number.isFinite(mean))) throw corrupt(file, 'some targets are not finite numbers');
   const read: ArrayTargets['read'] = ({ values }, sample, place) =>
     (Number(values[sample * size + place]) - scale[place]!.mean) / scale[place]!.deviation;
   return { task: 'regression', classes: null, size, outputs: size, scale, read };
@@ -127,6 +134,6 @@ export function sizeOf({ shape }: Pick<NpyArray, 'shape'>): number {
 }
 
 function corrupt(file: string, problem: string): MurmurError {
-  const hint = 'give each sample a class as a whole number or a text, or numbers to say';
+  const hint = 'use integers or strings for two or more classes, or finite numbers for regression';
   return new MurmurError({ code: 'DATA_CORRUPT', file, field: 'targets', problem, hint });
 }

@@ -12,7 +12,7 @@ import { type ArrayTargets, arrayTargets, sizeOf, targetsAsIn } from './array-ta
 import type { NpyArray } from './npy-array.ts';
 import { type NumbersPreparation, prepareNumbers, writeNumbers } from './numbers-preparation.ts';
 
-/** Arrays that NumPy saved, of samples and of what is right of each. */
+/** The data source for samples and targets that were saved with NumPy. */
 export const arrays: DataSource = {
   model: 'mlp-64',
   name: 'arrays',
@@ -21,7 +21,7 @@ export const arrays: DataSource = {
   open: openArrays,
 };
 
-/** Some samples of two arrays that have been read. */
+/** One split: a pair of loaded arrays and the rows that belong to the split. */
 interface Part {
   readonly samples: NpyArray;
   readonly targets: NpyArray;
@@ -72,37 +72,42 @@ async function dealtParts(pair: ArrayPair, fields: DataFields, dealing: Dealing)
   for (const name of ['train', 'test'] as const) usedSamples(name, fields[name], dealt[name].length, pair.samples.name);
   const count = Math.max(dealt.train.at(-1) ?? 0, dealt.test.at(-1) ?? 0) + 1;
   const [samples, targets] = [await pair.samples.read(count), await pair.targets.read(count)];
-  const [train, test] = [dealt.train, dealt.test].map((rows) => ({ samples, targets, rows }));
   return {
-    train: train!,
-    test: test!,
-    notes: dealing.holdsOut ? [`held out to test on: one sample in ${SAMPLES_PER_TEST}`] : [],
+    train: { samples, targets, rows: dealt.train },
+    test: { samples, targets, rows: dealt.test },
+    notes: dealing.holdsOut ? [`held out 1 in ${SAMPLES_PER_TEST} samples as the test set`] : [],
   };
 }
 
-/** What there is to learn as the samples say that all peers have. Throws where these say something else. */
+/**
+ * Interprets private targets like those of the shared data set. Throws DATA_CORRUPT or CONFIG_INVALID on a mismatch.
+ */
 function commonTargets(shared: Dataset, { targets, rows }: Part): ArrayTargets {
   const common = targetsAsIn({ task: shared.task, preparation: shared.preparation! });
   if (common.task !== 'classification') {
     if (sizeOf(targets) === common.size) return common;
-    throw unlike(targets, 'targets', `are ${sizeOf(targets)} for each sample, and not ${common.size}`);
+    throw unlike(targets, 'targets', `each sample has ${sizeOf(targets)} targets instead of ${common.size}`);
   }
   const strange = rows.find((row) => common.read(targets, row, 0) < 0);
   if (strange === undefined) return common;
   throw unknownClass('data.testPath', targets.file, String(targets.values[strange]), common.classes!);
 }
 
-/** How samples are scaled as those are that all peers have. Throws where they are something else. */
+/** Returns the shared data set's scaling. Throws DATA_CORRUPT if the private samples have another type or shape. */
 function numbersAsIn({ preparation }: Dataset, samples: NpyArray): NumbersPreparation {
   const { input } = preparation!;
-  if (input.kind !== 'numbers') throw unlike(samples, 'samples', 'are no pictures in bytes');
+  if (input.kind !== 'numbers') throw unlike(samples, 'samples', 'the array does not hold 8-bit images');
   const sides = samples.shape.length === 1 ? [1] : samples.shape.slice(1);
   if (sides.join() === input.shape.join()) return input;
-  throw unlike(samples, 'samples', `have ${sides.join(' x ')} numbers each, and not ${input.shape.join(' x ')}`);
+  throw unlike(
+    samples,
+    'samples',
+    `each sample has the shape ${sides.join(' x ')} instead of ${input.shape.join(' x ')}`,
+  );
 }
 
 function unlike({ file }: NpyArray, field: string, problem: string): MurmurError {
-  const hint = 'write them as in the file that all peers have';
+  const hint = 'use the same format as the shared file in data.testPath';
   return new MurmurError({ code: 'DATA_CORRUPT', file, field, problem, hint });
 }
 

@@ -2,39 +2,39 @@ import { MurmurError } from '../../support/errors.ts';
 
 export type Numbers = Uint8Array | Float32Array | Float64Array;
 
-/** Numbers side by side, sample after sample, or the texts of one each. */
+/** A loaded array of numbers or strings, in row-major order. */
 export interface NpyArray {
-  /** The name that errors carry. */
+  /** The file name for error messages. */
   readonly file: string;
-  /** Samples that are read, then the sides of one. */
+  /** The number of loaded samples, followed by the shape of one sample. */
   readonly shape: readonly number[];
-  /** Bytes where the array has them, and truth values as 0 and 1. */
+  /** A `Uint8Array` for the dtypes uint8 and bool. */
   readonly values: Numbers | readonly string[];
-  /** Whether they were saved as floating-point numbers. */
+  /** Whether the dtype is a floating-point type. */
   readonly isFloat: boolean;
 }
 
-/** What an array's header says. */
+/** The parsed header of an .npy file. */
 export interface NpyHeader {
   readonly type: string;
   readonly isFortran: boolean;
   readonly shape: readonly number[];
 }
 
-/** Numbers of one array that are kept: two gigabytes as they are held here. */
+/** The maximum number of elements loaded from one array, which is 2 GB as float32. */
 const MAX_NUMBERS = 2 ** 29;
 
-/** Bytes of one label, as stored: 1,024 characters of NumPy's Unicode type. */
+/** The maximum stored size of one string label. It equals 1,024 characters of NumPy's Unicode dtype. */
 export const MAX_LABEL_BYTES = 4096;
-/** Labels of one array that are kept as strings. */
+/** The maximum number of string labels in one array. */
 export const MAX_TEXT_LABELS = 2 ** 22;
 
-/** Stands for the type of a structured array, whose header lists fields instead. */
+/** The placeholder dtype of a structured array, whose header has a list of fields instead of a type string. */
 export const RECORDS = 'records';
 
 type Kind = (view: DataView, at: number, isLittle: boolean) => number;
 
-/** By NumPy's letter and bytes; what holds them here is wide enough for labels and pixels. */
+/** Maps each dtype to a function that reads one element and to the typed array that stores the elements. */
 const kinds: Readonly<Record<string, readonly [read: Kind, held: 'bytes' | 'floats' | 'doubles']>> = {
   b1: [(view, at) => view.getUint8(at), 'bytes'],
   u1: [(view, at) => view.getUint8(at), 'bytes'],
@@ -50,7 +50,7 @@ const kinds: Readonly<Record<string, readonly [read: Kind, held: 'bytes' | 'floa
   f8: [(view, at, isLittle) => view.getFloat64(at, isLittle), 'floats'],
 };
 
-/** Returns the bytes of one element. Throws DATA_CORRUPT if the type cannot be read. */
+/** Returns the size of one element in bytes. Throws DATA_CORRUPT if the dtype is not supported. */
 export function elementBytes(file: string, type: string): number {
   const { letter, width } = parseType(type);
   if (!isText(type)) {
@@ -59,7 +59,7 @@ export function elementBytes(file: string, type: string): number {
   }
   const bytes = width * (letter === 'U' ? 4 : 1);
   if (bytes >= 1 && bytes <= MAX_LABEL_BYTES) return bytes;
-  const problem = `is ${type}: strings of ${bytes} bytes, but a label may have 1 to ${MAX_LABEL_BYTES}`;
+  const problem = `the dtype ${type} has strings of ${bytes} bytes, but a label must have 1 to ${MAX_LABEL_BYTES}`;
   throw corrupt(file, 'type', problem, 'save the labels as integers or short strings');
 }
 
@@ -72,13 +72,13 @@ function parseType(type: string): { isLittle: boolean; letter: string; width: nu
   return { isLittle: order !== '>', letter, width: Number(width) };
 }
 
-/** Takes an array's bytes as they come. */
+/** Decodes the elements of an array from a stream of chunks. */
 export class NpyElements {
   readonly #file: string;
   readonly #shape: readonly number[];
   readonly #isFortran: boolean;
   readonly #isFloat: boolean;
-  /** Samples of the whole array, and those that are kept. */
+  /** The number of samples in the file. Only the first `#kept` are loaded. */
   readonly #samples: number;
   readonly #kept: number;
   readonly #size: number;
@@ -98,14 +98,16 @@ export class NpyElements {
     this.#shape = [this.#kept, ...sides];
     this.#isFortran = isFortran && shape.length > 1;
     const total = this.#kept * this.#size;
-    if (total > MAX_NUMBERS) throw corrupt(file, 'shape', `${shape.join('x')} is too large`, 'ask for fewer samples');
+    if (total > MAX_NUMBERS) {
+      throw corrupt(file, 'shape', `an array of ${shape.join('x')} is too large to load`, 'use fewer samples');
+    }
     const { isLittle, letter, width } = parseType(type);
     this.#isFloat = letter === 'f';
     this.#bytes = elementBytes(file, type);
     if (isText(type)) {
       if (total > MAX_TEXT_LABELS) {
-        const problem = `has ${total} strings, but the limit is ${MAX_TEXT_LABELS}`;
-        throw corrupt(file, 'shape', problem, 'save the labels as integers, or ask for fewer samples');
+        const problem = `the array has ${total} strings, but the limit is ${MAX_TEXT_LABELS}`;
+        throw corrupt(file, 'shape', problem, 'save the labels as integers, or use fewer samples');
       }
       const texts = new Array<string>(total);
       this.#values = texts;
@@ -150,10 +152,10 @@ export class NpyElements {
 
   array(): NpyArray {
     if (this.isFull) return { file: this.#file, shape: this.#shape, values: this.#values, isFloat: this.#isFloat };
-    throw corrupt(this.#file, 'elements', `are ${this.#taken} where the shape has ${this.#needed}`);
+    throw corrupt(this.#file, 'elements', `the file holds ${this.#taken} values, but its shape needs ${this.#needed}`);
   }
 
-  /** Where an element goes that stands in Fortran's order: the first side runs fastest. Below 0 where its sample is not kept. */
+  /** Converts a column-major (Fortran) index to a row-major index. Returns -1 if the element's sample is not loaded. */
   #indexOf(place: number): number {
     const sample = place % this.#samples;
     if (sample >= this.#kept) return -1;
@@ -199,9 +201,11 @@ export function joined(first: Uint8Array, second: Uint8Array): Uint8Array<ArrayB
 }
 
 function unreadableType(file: string, type: string): MurmurError {
-  if (type === RECORDS) return corrupt(file, 'type', 'is that of records', 'save each field as an array of its own');
+  if (type === RECORDS) {
+    return corrupt(file, 'type', 'structured arrays are not supported', 'save each field as a separate array');
+  }
   const isObject = type.includes('O');
-  const problem = isObject ? "is 'object': it holds Python's own objects" : `is ${type}, which is not read`;
+  const problem = `the dtype ${isObject ? "'object'" : type} is not supported`;
   return corrupt(file, 'type', problem, 'save it as numbers, for example with .astype("float32")');
 }
 

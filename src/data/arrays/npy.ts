@@ -1,13 +1,13 @@
 import { corrupt, joined, type NpyArray, NpyElements, type NpyHeader, RECORDS } from './npy-array.ts';
 
-/** NumPy writes under a hundred bytes of it. */
+/** A generous limit. The headers that NumPy writes take about a hundred bytes. */
 const MAX_HEADER_BYTES = 2 ** 16;
 
 /**
- * Reads NumPy's format (NEP 1): a magic text, a version, a header in Python's spelling, then the elements. It takes no more of
- * `pieces` than the samples need.
+ * Reads the .npy format (NEP 1): a magic string, a version, a header written as a Python dict, and the elements. Stops
+ * consuming `pieces` once it has the requested samples.
  *
- * @param wanted how many samples, by what the header says
+ * @param wanted returns how many samples to read, given the header
  * @throws DATA_CORRUPT
  */
 export async function readNpy(
@@ -31,7 +31,7 @@ export async function readNpy(
     } else elements.take(bytes);
     if (elements.isFull) break;
   }
-  if (elements === null) throw corrupt(file, 'header', 'ends too early');
+  if (elements === null) throw corrupt(file, 'header', 'the file is truncated');
   return elements.array();
 }
 
@@ -47,19 +47,19 @@ export async function readNpyHeader(
     if (end !== null && bytes.length >= end)
       return { header: parseHeader(file, bytes.subarray(0, end)), headerBytes: end };
   }
-  throw corrupt(file, 'header', 'ends too early');
+  throw corrupt(file, 'header', 'the file is truncated');
 }
 
-/** Null where more bytes are needed to tell. */
+/** Returns the offset at which the header ends, or null if more bytes are needed to find it. */
 function headerEnd(file: string, bytes: Uint8Array): number | null {
   if (bytes.length < 12) return null;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (view.getUint32(0) !== 0x93_4e_55_4d || view.getUint16(4) !== 0x50_59)
-    throw corrupt(file, 'magic', 'is not that of NumPy');
+    throw corrupt(file, 'magic', 'this is not a NumPy file');
   const isFirst = view.getUint8(6) === 1;
   const length = isFirst ? view.getUint16(8, true) : view.getUint32(8, true);
   if (length > MAX_HEADER_BYTES)
-    throw corrupt(file, 'header', `has ${length} bytes where ${MAX_HEADER_BYTES} are the most`);
+    throw corrupt(file, 'header', `the header has ${length} bytes, but the limit is ${MAX_HEADER_BYTES}`);
   return (isFirst ? 10 : 12) + length;
 }
 
@@ -68,7 +68,8 @@ function parseHeader(file: string, bytes: Uint8Array): NpyHeader {
   const [, type = RECORDS] = /'descr':\s*'([^']+)'/.exec(text) ?? [];
   const [, order] = /'fortran_order':\s*(True|False)/.exec(text) ?? [];
   const [, sides] = /'shape':\s*\(([\d, L]*)\)/.exec(text) ?? [];
-  if (order === undefined || sides === undefined) throw corrupt(file, 'header', 'lacks shape or order');
+  if (order === undefined || sides === undefined)
+    throw corrupt(file, 'header', "'shape' or 'fortran_order' is missing");
   const shape = (sides.match(/\d+/g) ?? []).map(Number);
   return { type, isFortran: order === 'True', shape };
 }

@@ -4,7 +4,10 @@ import { corrupt, type NpyArray } from './npy-array.ts';
 const MAX_SIDES = 8;
 const MAX_NUMBERS = 65_536;
 
-/** Numbers of a sample: (value - mean) / deviation, with one of each for all, or for each column where there is but one side. */
+/**
+ * Numeric array input, standardized as (value - mean) / deviation. One-dimensional samples have statistics per column.
+ * Other samples have a single mean and deviation.
+ */
 export const numbersPreparationSchema = z.strictObject({
   kind: z.literal('numbers'),
   shape: z.array(z.int().positive()).min(1).max(MAX_SIDES),
@@ -14,7 +17,7 @@ export const numbersPreparationSchema = z.strictObject({
 
 export type NumbersPreparation = z.infer<typeof numbersPreparationSchema>;
 
-/** Writes a sample as a network takes it: what is no number is as the mean is. */
+/** Writes one standardized sample. NaN and infinite values are replaced by the mean. */
 export function writeNumbers(
   values: ArrayLike<number>,
   from: number,
@@ -30,8 +33,8 @@ export function writeNumbers(
 }
 
 /**
- * How samples are scaled, learned from those to train on. Numbers between -1 and 1 have been scaled before, and stay; of rows each
- * column has a mean of its own, and of what has sides all numbers have one.
+ * Computes the standardization from the training rows. Data that already lies between -1 and 1 is left unchanged.
+ * One-dimensional samples are standardized per column, and other samples over all of their values.
  */
 export function prepareNumbers({ file, shape, values }: NpyArray, rows: Uint32Array): NumbersPreparation {
   const sides = shape.slice(1);
@@ -45,7 +48,7 @@ export function prepareNumbers({ file, shape, values }: NpyArray, rows: Uint32Ar
   if (isScaled) return { ...sample, mean: [0], deviation: [1] };
   const columns = sides.length < 2 ? size : 1;
   if (columns > MAX_NUMBERS) {
-    const problem = `has ${columns} columns to standardize, but the limit is ${MAX_NUMBERS}`;
+    const problem = `the array has ${columns} columns to standardize, but the limit is ${MAX_NUMBERS}`;
     throw corrupt(file, 'shape', problem, 'keep fewer features, or scale them to between -1 and 1 first');
   }
   const [sums, squares, counts] = [new Float64Array(columns), new Float64Array(columns), new Float64Array(columns)];

@@ -1,9 +1,9 @@
 import type { PublishedArchive } from './download-archive.ts';
 
-/** Where both are kept by who publishes them. */
+/** The official location of CIFAR-10 and CIFAR-100. */
 export const cifarMirrors: readonly string[] = ['https://www.cs.toronto.edu/~kriz/'];
 
-/** The binary version; the archive's MD5 on its page is c32a1d4ab5d03f1284b67883e8d87530. */
+/** The binary version of CIFAR-10. Its published MD5 is c32a1d4ab5d03f1284b67883e8d87530. */
 export const cifar10Archive: PublishedArchive = {
   archive: {
     name: 'cifar-10-binary.tar.gz',
@@ -20,7 +20,7 @@ export const cifar10Archive: PublishedArchive = {
   ].map(([name, sha256]) => ({ name, bytes: 30_730_000, sha256 })),
 };
 
-/** The binary version; the archive's MD5 on its page is 03b5dce01913d631647c71ecec9e9cb8. */
+/** The binary version of CIFAR-100. Its published MD5 is 03b5dce01913d631647c71ecec9e9cb8. */
 export const cifar100Archive: PublishedArchive = {
   archive: {
     name: 'cifar-100-binary.tar.gz',

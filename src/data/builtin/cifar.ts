@@ -13,24 +13,27 @@ const PIXELS = SIDE * SIDE;
 const CHANNELS = 3;
 export const PICTURE_BYTES = CHANNELS * PIXELS;
 
-/** How one of CIFAR's data sets is laid out in files of records: labels, then the pixels of one channel after the other. */
+/**
+ * The file layout of a CIFAR data set. Each record holds the label bytes, followed by the pixels in channels-first
+ * order.
+ */
 export interface CifarForm {
   readonly name: string;
   readonly classes: number;
-  /** Of each record; the last one is learned. */
+  /** The number of label bytes per record. The last one is the target. */
   readonly labels: number;
-  /** The parts that have samples to train and to test on, in their order. */
+  /** The names of the training files and of the test files, in order. */
   readonly train: readonly string[];
   readonly test: readonly string[];
-  /** The most bytes of one file, as published. */
+  /** The maximum size of one file, which is its published size. */
   readonly maxBytes: number;
-  /** What to do where a file is missing. */
+  /** The hint to show if a file is missing. */
   readonly hint: string;
 }
 
 /**
- * Reads as many files as the asked samples need (Krizhevsky, "Learning multiple layers of features from tiny images", 2009).
- * Pixels stay bytes until they are read.
+ * Loads a CIFAR data set (Krizhevsky, "Learning multiple layers of features from tiny images", 2009). Reads only the
+ * files that hold the requested samples, and keeps the pixels as bytes.
  */
 export async function readCifar(disk: Disk, form: CifarForm, found: FileSet, counts: SampleCounts): Promise<Dataset> {
   const train = await readBatches(disk, form, found, form.train, counts.train);
@@ -64,7 +67,7 @@ interface Batch {
   readonly bytes: Uint8Array;
 }
 
-/** As many as hold the samples that are asked for. */
+/** Reads batch files in order until they hold the requested number of samples. */
 async function readBatches(
   disk: Disk,
   form: CifarForm,
@@ -88,7 +91,7 @@ function picturesOf(form: CifarForm, batches: readonly Batch[]): Pictures {
   return { file: batches[0]!.file, pixels: pixelsOf(form, batches) };
 }
 
-/** Without the labels between them. */
+/** Yields the pixels of each record, without the labels. */
 function* pixelsOf(form: CifarForm, batches: readonly Batch[]): Generator<Uint8Array> {
   for (const { bytes } of batches) {
     for (let end = recordBytes(form); end <= bytes.length; end += recordBytes(form)) {
@@ -102,14 +105,18 @@ async function readBatch(disk: Disk, form: CifarForm, path: string): Promise<Uin
   if (content === null) throw await missing(disk, form, path);
   const record = recordBytes(form);
   if (content.length === 0 || content.length % record !== 0) {
-    throw corrupt(path, 'size', `is ${content.length} bytes, not a multiple of the ${record} of a sample`);
+    throw corrupt(
+      path,
+      'size',
+      `the file has ${content.length} bytes, which is not a multiple of the record size, ${record}`,
+    );
   }
   for (let at = form.labels - 1; at < content.length; at += record) {
     if (content[at]! < form.classes) continue;
     throw corrupt(
       path,
       `label ${Math.floor(at / record)}`,
-      `is ${content[at]} where ${form.classes - 1} is the highest`,
+      `the value is ${content[at]}, but the highest class is ${form.classes - 1}`,
     );
   }
   return content;
@@ -117,15 +124,15 @@ async function readBatch(disk: Disk, form: CifarForm, path: string): Promise<Uin
 
 async function missing(disk: Disk, { maxBytes, hint }: CifarForm, path: string): Promise<MurmurError> {
   const packed = await disk.read(`${path}.xz`, maxBytes);
-  const unpack = `unpack ${path}.xz and its like first, as with "xz --decompress": Node.js cannot`;
+  const unpack = `unpack ${path}.xz and the other .xz files first, for example with "xz --decompress"`;
   return new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: packed ? unpack : hint });
 }
 
-/** Records of several files, one behind the other. */
+/** A split that concatenates the records of several files. */
 class RecordSplit implements Split {
   readonly count: number;
   readonly labels: Int32Array;
-  /** Where each sample's pixels are. */
+  /** The file index and the byte offset of each sample's pixels. */
   readonly #batchOf: Uint8Array;
   readonly #pixelsAt: Uint32Array;
   readonly #batches: readonly Uint8Array[];
@@ -161,5 +168,5 @@ class RecordSplit implements Split {
 }
 
 function corrupt(file: string, field: string, problem: string): MurmurError {
-  return new MurmurError({ code: 'DATA_CORRUPT', file, field, problem, hint: 'fetch the file again from its source' });
+  return new MurmurError({ code: 'DATA_CORRUPT', file, field, problem, hint: 'download the file again' });
 }

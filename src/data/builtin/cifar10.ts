@@ -3,12 +3,12 @@ import { type CifarForm, PICTURE_BYTES, readCifar } from './cifar.ts';
 import { cifar10Archive, cifarMirrors } from './cifar-files.ts';
 import { downloadArchive } from './download-archive.ts';
 
-/** A label and a picture. */
+/** The size of a record, which holds one label byte and one image. */
 export const RECORD_BYTES = 1 + PICTURE_BYTES;
-/** The most bytes of one file: the ten thousand records that each has as published. */
+/** The maximum size of one file. Each published file has 10,000 records. */
 export const MAX_BATCH_BYTES = 10_000 * RECORD_BYTES;
 
-/** How many of its files are needed depends on how many samples are. */
+/** Only the first training file is required. The others are read if the requested samples need them. */
 const form: CifarForm = {
   name: 'cifar10',
   classes: 10,
@@ -16,10 +16,10 @@ const form: CifarForm = {
   train: [1, 2, 3, 4, 5].map((number) => `data_batch_${number}`),
   test: ['test_batch'],
   maxBytes: MAX_BATCH_BYTES,
-  hint: 'name the folder that holds the six .bin files (run: --set data.path=DIR, peer: --data DIR), or none to have CIFAR-10 downloaded',
+  hint: 'set data.path (or --data) to the folder with the six .bin files, or omit it to download CIFAR-10',
 };
 
-/** CIFAR-10's binary version. */
+/** The data source for the binary version of CIFAR-10. */
 export const cifar10: DataSource = {
   model: 'resnet-20',
   name: form.name,

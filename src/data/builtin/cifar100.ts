@@ -4,16 +4,17 @@ import { type CifarForm, PICTURE_BYTES, readCifar } from './cifar.ts';
 import { cifar100Archive, cifarMirrors } from './cifar-files.ts';
 import { downloadArchive } from './download-archive.ts';
 
-/** In the order of their numbers (`fine_label_names.txt`). */
+/** The class names in label order, from `fine_label_names.txt`. */
 const CLASSES =
-  'apple aquarium_fish baby bear beaver bed bee beetle bicycle bottle bowl boy bridge bus butterfly camel can castle caterpillar cattle ' +
-  'chair chimpanzee clock cloud cockroach couch crab crocodile cup dinosaur dolphin elephant flatfish forest fox girl hamster house ' +
-  'kangaroo keyboard lamp lawn_mower leopard lion lizard lobster man maple_tree motorcycle mountain mouse mushroom oak_tree orange ' +
-  'orchid otter palm_tree pear pickup_truck pine_tree plain plate poppy porcupine possum rabbit raccoon ray road rocket rose sea seal ' +
-  'shark shrew skunk skyscraper snail snake spider squirrel streetcar sunflower sweet_pepper table tank telephone television tiger ' +
+  'apple aquarium_fish baby bear beaver bed bee beetle bicycle bottle bowl boy bridge bus butterfly camel can ' +
+  'castle caterpillar cattle chair chimpanzee clock cloud cockroach couch crab crocodile cup dinosaur dolphin ' +
+  'elephant flatfish forest fox girl hamster house kangaroo keyboard lamp lawn_mower leopard lion lizard lobster ' +
+  'man maple_tree motorcycle mountain mouse mushroom oak_tree orange orchid otter palm_tree pear pickup_truck ' +
+  'pine_tree plain plate poppy porcupine possum rabbit raccoon ray road rocket rose sea seal shark shrew skunk ' +
+  'skyscraper snail snake spider squirrel streetcar sunflower sweet_pepper table tank telephone television tiger ' +
   'tractor train trout tulip turtle wardrobe whale willow_tree wolf woman worm';
 
-/** A coarse label, a fine one, which is learned, and a picture. */
+/** The size of a record, which holds a coarse label, a fine label (the target) and one image. */
 const RECORD_BYTES = 2 + PICTURE_BYTES;
 
 const form: CifarForm = {
@@ -23,10 +24,10 @@ const form: CifarForm = {
   train: ['train'],
   test: ['test'],
   maxBytes: 50_000 * RECORD_BYTES,
-  hint: 'name the folder that holds train.bin and test.bin (run: --set data.path=DIR, peer: --data DIR), or none to have CIFAR-100 downloaded',
+  hint: 'set data.path (or --data) to the folder with train.bin and test.bin, or omit it to download CIFAR-100',
 };
 
-/** CIFAR-100's binary version. */
+/** The data source for the binary version of CIFAR-100. */
 export const cifar100: DataSource = {
   model: 'resnet-20',
   name: form.name,

@@ -1,7 +1,6 @@
 /**
- * How people write the ten digits: per digit a few variants, per variant its strokes, per stroke the points that the
- * pen passes, `x,y` in a box of 100 by 100 with y downwards. A smooth curve (Catmull-Rom) joins them; at a point
- * marked `!` the pen turns sharply.
+ * The pen strokes of the ten digits, indexed by digit, variant and stroke. A stroke is a list of `x,y` points in a 100
+ * x 100 box, with y pointing down. The points are joined by a Catmull-Rom spline, and `!` marks a sharp corner.
  */
 const written: readonly (readonly (readonly string[])[])[] = [
   [
@@ -52,7 +51,7 @@ const written: readonly (readonly (readonly string[])[])[] = [
   ],
 ];
 
-/** One stroke: its points as x, y pairs in [-1, 1] around the middle of the box, and where the pen turns sharply. */
+/** One stroke. `points` holds x, y pairs in [-1, 1], and `corners` marks the points that are sharp corners. */
 export interface Stroke {
   readonly points: Float64Array;
   readonly corners: readonly boolean[];
@@ -63,7 +62,7 @@ export const glyphs: readonly (readonly (readonly Stroke[])[])[] = written.map((
   variants.map((strokes) => strokes.map(parseStroke)),
 );
 
-/** The most points of one stroke: what a pen's buffers hold. */
+/** The largest number of points in a stroke, which sets the buffer size of `DigitPen`. */
 export const MAX_STROKE_POINTS = Math.max(...glyphs.flat(2).map((stroke) => stroke.corners.length));
 
 function parseStroke(text: string): Stroke {

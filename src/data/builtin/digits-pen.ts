@@ -1,13 +1,13 @@
 import type { Random } from '../../support/random.ts';
 import { glyphs, MAX_STROKE_POINTS, type Stroke } from './digits-glyphs.ts';
 
-/** Pixels along each side of a sample. */
+/** The width and height of a sample, in pixels. */
 export const DIGIT_SIDE = 28;
 
 /**
- * How much the writing varies, in pixels where nothing else is said; one standard deviation, or the ends of a range.
- * Chosen such that a linear model stays near 85 %, 100 hidden units on 16,000 samples come to 96 %, and on a quarter of
- * them to 93 %: a run shows that peers learn from each other.
+ * The constants below set how much the handwriting varies. Each is a standard deviation or the end of a range, in
+ * pixels unless named otherwise. They are tuned so that a run shows whether peers learn from each other: a linear model
+ * stays near 85%, and 100 hidden units reach 96% on 16,000 samples but only 93% on a quarter of them.
  */
 const HALF_WIDTH = 7;
 const HALF_HEIGHT = 9;
@@ -19,23 +19,24 @@ const SHIFT = 0.9;
 const ELASTIC = 0.7;
 const THINNEST_RADIUS = 0.9;
 const THICKEST_RADIUS = 1.7;
-/** Share of full brightness of the palest ink. */
+/** The brightness of the faintest ink, as a share of full brightness. */
 const PALEST_SHARE = 0.55;
-/** Share of full brightness that noise adds or takes at most. */
+/** The maximum amplitude of the noise, as a share of full brightness. */
 const NOISE_SHARE = 0.08;
 /** Probability of a stray line. */
 const CLUTTER_CHANCE = 0.15;
 
-/** Knots along each side of the displacement field: a knot every 9 pixels, about the sigma of 4 of Simard et al. */
+/** The grid size of the displacement field. One knot every 9 pixels roughly matches the sigma of 4 in Simard et al. */
 const KNOTS = 4;
 const KNOT_SPACING = (DIGIT_SIDE - 1) / (KNOTS - 1);
-/** Straight pieces that a curve between two points is drawn with: each is about two pixels long. */
+/** The number of line segments that approximate the curve between two points. Each is about two pixels long. */
 const PIECES = 4;
 
 /**
- * Writes digits as a hand would: a glyph whose points tremble, an affine map, and an elastic distortion by a smooth
- * random field of displacements (Simard et al., "Best practices for convolutional neural networks", ICDAR 2003,
- * section 2), applied to the pen's path instead of the pixels, so that strokes stay sharp. Keeps buffers: one call at a time.
+ * Draws synthetic handwritten digits. A glyph's points are jittered, transformed by a random affine map, and distorted
+ * elastically (Simard et al., "Best practices for convolutional neural networks", ICDAR 2003, section 2). The
+ * distortion is applied to the pen's path instead of the pixels, so that strokes stay sharp. Buffers are reused between
+ * calls.
  */
 export class DigitPen {
   readonly #ink = new Float32Array(DIGIT_SIDE * DIGIT_SIDE);
@@ -45,7 +46,7 @@ export class DigitPen {
   #x = 0;
   #y = 0;
 
-  /** Writes `digit` over `into`, [28, 28] bytes of brightness: white on black. The same stream draws the same bytes. */
+  /** Draws `digit` into `into` as 28 x 28 bytes, white on black. The result depends only on `digit` and `random`. */
   write(digit: number, random: Random, into: Uint8Array): void {
     this.#ink.fill(0);
     const variants = glyphs[digit]!;
@@ -64,7 +65,7 @@ export class DigitPen {
     this.#expose(random, into);
   }
 
-  /** Puts a stroke's points onto the page, in pixels. */
+  /** Jitters a stroke's points and transforms them to pixel coordinates. */
   #place(stroke: Stroke, map: Affine, random: Random): void {
     const { points } = stroke;
     for (let at = 0; at < points.length; at += 2) {
@@ -75,7 +76,7 @@ export class DigitPen {
     }
   }
 
-  /** Draws the placed stroke; its radius goes from `first` to `last` pixels. */
+  /** Draws the transformed stroke, with a radius that changes from `first` to `last` pixels. */
   #trace(stroke: Stroke, first: number, last: number): void {
     const path = this.#path;
     const spans = stroke.corners.length - 1;
@@ -93,7 +94,7 @@ export class DigitPen {
     }
   }
 
-  /** A stray line, as of a neighboring character or a ruled page. */
+  /** Draws a stray line, like part of a neighboring character or of ruled paper. */
   #scratch(random: Random, radius: number): void {
     const x = between(random, 0, DIGIT_SIDE);
     const y = between(random, 0, DIGIT_SIDE);
@@ -106,7 +107,7 @@ export class DigitPen {
     this.#y = this.#bend(this.#fieldY, x, y) + y;
   }
 
-  /** Inks every pixel within `radius` of the line from where the pen stands, with a soft edge of one pixel. */
+  /** Draws a line from the pen's position, covering the pixels within `radius`, with a one-pixel antialiased edge. */
   #lineTo(x: number, y: number, radius: number): void {
     const fromX = this.#x;
     const fromY = this.#y;
@@ -138,7 +139,7 @@ export class DigitPen {
     }
   }
 
-  /** The field's displacement at a place on the page: smooth between knots, constant beyond the page. */
+  /** Returns the displacement at a point. It is interpolated between knots, and is constant outside the image. */
   #bend(field: Float64Array, x: number, y: number): number {
     const column = Math.min(KNOTS - 1.001, Math.max(0, x / KNOT_SPACING));
     const row = Math.min(KNOTS - 1.001, Math.max(0, y / KNOT_SPACING));
@@ -150,7 +151,7 @@ export class DigitPen {
     return upper + down * (lower - upper);
   }
 
-  /** Turns ink into bytes, with the pen's strength and the noise of a camera. */
+  /** Converts the ink to bytes, with a random brightness and sensor noise. */
   #expose(random: Random, into: Uint8Array): void {
     const ink = this.#ink;
     const brightest = 255 * between(random, PALEST_SHARE, 1);
@@ -162,7 +163,7 @@ export class DigitPen {
   }
 }
 
-/** Takes a point around the glyph's middle to pixels of the page. */
+/** An affine map from glyph coordinates, which are centered on the origin, to pixel coordinates. */
 interface Affine {
   readonly xx: number;
   readonly xy: number;
@@ -198,7 +199,7 @@ function smoothStep(t: number): number {
   return t * t * (3 - 2 * t);
 }
 
-/** The curve from `b` to `c` that leaves along a-c and arrives along b-d (Catmull and Rom, 1974). */
+/** Evaluates the spline from `b` to `c` at `t`, with `a` and `d` as the neighboring points (Catmull and Rom, 1974). */
 function catmullRom(a: number, b: number, c: number, d: number, t: number): number {
   return b + 0.5 * t * (c - a + t * (2 * a - 5 * b + 4 * c - d + t * (3 * (b - c) + d - a)));
 }

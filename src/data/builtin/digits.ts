@@ -5,11 +5,11 @@ import { classesOf, type Dataset, type Split } from '../dataset.ts';
 import { scaleBytes } from '../pixel-range.ts';
 import { DIGIT_SIDE, DigitPen } from './digits-pen.ts';
 
-/** Enough that a quarter of them is clearly too few for a network of 100 hidden units. */
+/** The default number of training samples. A model with 100 hidden units does clearly worse on a quarter of them. */
 export const DIGITS_TRAIN = 16_000;
-/** The standard error of an accuracy near 96 % is 0.3 points. */
+/** The default number of test samples. It gives a standard error of 0.3 points at 96% accuracy. */
 export const DIGITS_TEST = 4_000;
-/** The most samples of one split: their bytes take 784 MB once all are drawn. */
+/** The maximum number of samples in one split, which take 784 MB once all are generated. */
 export const MAX_DIGITS = 1_000_000;
 
 const CLASSES = 10;
@@ -26,10 +26,10 @@ export const digits: DataSource = {
 };
 
 /**
- * Ten classes of procedural handwriting, [28, 28] grey, on any machine without a download. Sample `i` of a split
- * depends only on the seed, the split's name and `i`, and is drawn when first read: a peer pays for its own shard alone.
+ * Returns a data set of synthetic 28 x 28 grayscale digits, which needs no download. Sample `i` depends only on the
+ * seed, the split and `i`. It is generated when first read, so a peer generates only its own shard.
  *
- * @throws CONFIG_INVALID where a count is not between 1 and `MAX_DIGITS`
+ * @throws CONFIG_INVALID if a count is not between 1 and `MAX_DIGITS`
  */
 export function digitsDataset(options: { seed: number; train: number; test: number }): Dataset {
   const random = seededRandom(options.seed).fork('digits');
@@ -56,8 +56,8 @@ class DigitSplit implements Split {
       throw new MurmurError({
         code: 'CONFIG_INVALID',
         field: `data.${name}`,
-        problem: `${count} generated samples are not possible`,
-        hint: `use a whole number from 1 to ${MAX_DIGITS}`,
+        problem: `cannot generate ${count} samples`,
+        hint: `use an integer from 1 to ${MAX_DIGITS}`,
       });
     }
     this.count = count;
@@ -78,7 +78,7 @@ class DigitSplit implements Split {
   }
 }
 
-/** Every ten consecutive samples are the ten digits in random order, so that each count of samples is balanced. */
+/** Returns labels in shuffled blocks of the ten digits, so that any number of samples is balanced. */
 function balancedLabels(count: number, random: Random): Int32Array {
   const labels = new Int32Array(count);
   const classes = Int32Array.from({ length: CLASSES }, (_, digit) => digit);

@@ -5,20 +5,20 @@ import { MurmurError } from '../../support/errors.ts';
 import { type DownloadComponents, type DownloadOptions, fetchFromAny, isPresent, matches } from './download.ts';
 import { readTar } from './tar.ts';
 
-/** An archive as published, and the files in it that are wanted. */
+/** A published archive and the files to extract from it. */
 export interface PublishedArchive {
   readonly archive: PublishedFile;
   readonly members: readonly PublishedFile[];
 }
 
-/** What an archive may hold beside its wanted members, headers included: CIFAR-10's has two small texts. */
+/** The allowance for an archive's headers and other files. CIFAR-10's archive has two small text files. */
 const MAX_OTHER_BYTES = 2 ** 20;
 
 /**
- * Fills `folder` with the members that it lacks or holds damaged, from the archive that they are published in. The archive
- * is unpacked in memory, twice its size, and not kept.
+ * Downloads an archive and extracts the members that are missing or damaged in `folder`. The archive is unpacked in
+ * memory, which takes twice its size, and is not saved.
  *
- * @throws DATA_MISSING where no mirror gives the archive, DATA_CORRUPT where one gives other bytes than were published
+ * @throws DATA_MISSING if no mirror serves the archive, DATA_CORRUPT if its checksum is wrong
  */
 export async function downloadArchive(
   components: DownloadComponents,
@@ -40,7 +40,9 @@ export async function downloadArchive(
   }
   for (const member of lacking) {
     const content = contents.get(member.name);
-    if (!content || !matches(content, member)) throw corrupt(archive.name, member.name, 'is not in it as published');
+    if (!content || !matches(content, member)) {
+      throw corrupt(archive.name, member.name, 'this member is missing or has the wrong checksum');
+    }
     await components.disk.replace(join(folder, member.name), content);
   }
 }
@@ -49,10 +51,14 @@ function unpack(file: string, packed: Uint8Array, maxOutputLength: number): Uint
   try {
     return gunzipSync(packed, { maxOutputLength });
   } catch (error) {
-    throw corrupt(file, 'gzip', `cannot be unpacked (${error instanceof Error ? error.message : error})`);
+    throw corrupt(
+      file,
+      'gzip',
+      `the archive cannot be decompressed (${error instanceof Error ? error.message : error})`,
+    );
   }
 }
 
 function corrupt(file: string, field: string, problem: string): MurmurError {
-  return new MurmurError({ code: 'DATA_CORRUPT', file, field, problem, hint: 'fetch the file again from its source' });
+  return new MurmurError({ code: 'DATA_CORRUPT', file, field, problem, hint: 'download the file again' });
 }

@@ -10,8 +10,8 @@ import {
 } from '../../support/download.ts';
 import { isFailure, MurmurError } from '../../support/errors.ts';
 
-const CORRUPT_HINT =
-  'try again later, or name a folder that holds its files (run: --set data.path=DIR, peer: --data DIR)';
+const LOCAL_COPY_HINT = 'set data.path (or --data) to a folder that holds the files';
+const CORRUPT_HINT = `try again later, or ${LOCAL_COPY_HINT}`;
 
 export interface DownloadComponents extends FetchComponents {
   readonly disk: Disk;
@@ -20,17 +20,17 @@ export interface DownloadComponents extends FetchComponents {
 export interface DownloadOptions {
   /** Base URLs, each ending in a slash. */
   readonly mirrors: readonly string[];
-  /** Called as a file grows: `bytes` of `total` are here. */
+  /** Called during a download with the bytes received so far and the file's total size. */
   readonly onProgress?: ((file: string, bytes: number, total: number) => void) | undefined;
-  /** Ends the download early, with what is missing still missing. Not an error: who cares looks at the signal. */
+  /** Cancels the download. Cancellation does not throw, so the caller must check the signal. */
   readonly signal?: AbortSignal | undefined;
 }
 
 /**
- * Fills `folder` with those of `files` that it lacks or holds damaged. Safe beside another process that does the same:
- * each file appears whole, by renaming, and both write the same bytes.
+ * Downloads the files that are missing or damaged in `folder`. Concurrent processes are safe, because each file is
+ * renamed into place and all processes write the same bytes.
  *
- * @throws DATA_MISSING where no mirror gives a file, DATA_CORRUPT where one gives other bytes than were published
+ * @throws DATA_MISSING if no mirror serves a file, DATA_CORRUPT if a checksum is wrong
  */
 export async function downloadFiles(
   components: DownloadComponents,
@@ -47,23 +47,23 @@ export async function downloadFiles(
   }
 }
 
-/** Whether the file is there as published. */
+/** Whether the file exists with the published size and checksum. */
 export async function isPresent(disk: Disk, path: string, file: PublishedFile): Promise<boolean> {
   try {
     const content = await disk.read(path, file.bytes);
     return content !== null && matches(content, file);
   } catch (error) {
-    // Too large for what was published: replaced like any other damaged file.
+    // The file is larger than the published one, so treat it as damaged.
     if (isFailure(error, 'DATA_CORRUPT')) return false;
     throw error;
   }
 }
 
 /**
- * A file's content from the first mirror that gives it as published; null where `options.signal` put an end to it.
+ * Downloads a file from the first mirror that serves it with the right checksum. Returns null if canceled.
  *
- * @param path where it is wanted, as errors name it
- * @throws as `downloadFiles` does
+ * @param path the destination, for error messages
+ * @throws DATA_MISSING if no mirror serves the file, DATA_CORRUPT if its checksum is wrong
  */
 export async function fetchFromAny(
   components: DownloadComponents,
@@ -81,7 +81,7 @@ export async function fetchFromAny(
       return draft.content;
     } catch (error) {
       if (options.signal?.aborted) return null;
-      // A setting is wrong whichever mirror is asked.
+      // A configuration error would be the same for every mirror.
       if (isFailure(error, 'CONFIG_INVALID')) throw error;
       if (isFailure(error, 'DATA_CORRUPT')) corrupt = error;
       problems.push(`${url}: ${rootMessage(error)}`);
@@ -93,12 +93,12 @@ export async function fetchFromAny(
       code: 'DATA_MISSING',
       field: 'data.path',
       path,
-      hint: `name a folder that holds its files (run: --set data.path=DIR, peer: --data DIR); the download failed: ${problems.join(', ')}`,
+      hint: `the download failed (${problems.join(', ')}), so ${LOCAL_COPY_HINT}`,
     })
   );
 }
 
-/** A data set's file in memory: at most as large as what was published. */
+/** An in-memory download buffer with the published size of the file. */
 class MemoryDraft implements Draft {
   readonly #content: Uint8Array;
   received = 0;
@@ -107,7 +107,7 @@ class MemoryDraft implements Draft {
     this.#content = new Uint8Array(bytes);
   }
 
-  /** What has been received. */
+  /** The bytes received so far. */
   get content(): Uint8Array {
     return this.#content.subarray(0, this.received);
   }
@@ -126,7 +126,7 @@ class MemoryDraft implements Draft {
   }
 }
 
-/** Whether this is the file's content as published. */
+/** Whether `content` has the published size and checksum. */
 export function matches(content: Uint8Array, file: PublishedFile): boolean {
   return content.length === file.bytes && sha256(content) === file.sha256;
 }

@@ -5,17 +5,20 @@ import { type IdxArrays, idxFiles, joinIdx, readIdxFiles } from './idx-files.ts'
 
 const DIGITS = '0123456789';
 const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ';
-/** Small letters that EMNIST tells from their capitals, where it does not tell all. */
+/** The lowercase letters that EMNIST's merged sets keep separate from their capitals. */
 const DISTINCT = 'abdefghnqrt';
 
-/** What the labels of EMNIST's sets stand for, the first label first (Cohen et al., "EMNIST: extending MNIST to handwritten letters", 2017). */
+/**
+ * The first label and the class names of each EMNIST set (Cohen et al., "EMNIST: extending MNIST to handwritten
+ * letters", 2017).
+ */
 const emnist: readonly (readonly [set: RegExp, first: number, names: string])[] = [
   [/^emnist-letters$/, 1, LETTERS],
   [/^emnist-byclass$/, 0, DIGITS + LETTERS + LETTERS.toLowerCase()],
   [/^emnist-(bymerge|balanced)$/, 0, DIGITS + LETTERS + DISTINCT],
 ];
 
-/** Pictures of any size in IDX files, with any labels. */
+/** The data source for IDX files with any image size and any labels. */
 export const idx: DataSource = {
   model: 'resnet-20',
   name: 'idx',
@@ -23,7 +26,7 @@ export const idx: DataSource = {
   files: {
     ...idxFiles,
     description: 'four IDX files',
-    hint: 'name the folder that holds the four files, named as those of MNIST are (run: --set data.path=DIR, peer: --data DIR)',
+    hint: "set data.path (or --data) to the folder with the four files, which must be named like MNIST's",
   },
   options: ['augment', ...ownShardOptions],
   open: async (counts, { disk, findFiles }) => {
@@ -33,9 +36,9 @@ export const idx: DataSource = {
 };
 
 /**
- * Each label that occurs is a class, in their order: many sets count from 1.
+ * Builds a data set from IDX arrays. The labels that occur are renumbered from 0, because many data sets start at 1.
  *
- * @param set what the names of the files begin with
+ * @param set the prefix of the file names, which identifies EMNIST
  * @throws DATA_CORRUPT, CONFIG_INVALID
  */
 export function idxDataset(arrays: IdxArrays, counts: SampleCounts, set: string): Dataset {

@@ -5,11 +5,14 @@ import type { FileSet } from '../discovery/file-sets.ts';
 import type { LabeledPixels } from '../pixel-dataset.ts';
 import { type IdxArray, MAX_IDX_BYTES, parseIdx } from './idx.ts';
 
-/** Its publisher's and torchvision's names, those of archives that write a dot for the dash, and EMNIST's, with more before them. */
+/**
+ * Matches the original MNIST file names, variants that have a dot instead of a dash, and prefixed names such as
+ * EMNIST's.
+ */
 const IDX_NAME =
   /^(?:(.+)[-_ ])?(train|t10k|test)[-_ ](images|labels)([-_. ])idx\d(?:[-_. ](?:u?byte|short|int|float|double))?(\.gz)?$/i;
 
-/** MNIST, and the many data sets that came in its format. */
+/** The file naming of MNIST and of the many data sets that use its format. */
 export const idxFiles: FileForm = {
   description: 'the four IDX files of MNIST',
   partOf(name) {
@@ -24,10 +27,10 @@ export const idxFiles: FileForm = {
     't10k-images': 't10k-images-idx3-ubyte',
     't10k-labels': 't10k-labels-idx1-ubyte',
   },
-  hint: 'name the folder that holds the four files (run: --set data.path=DIR, peer: --data DIR), or none to have MNIST downloaded',
+  hint: 'set data.path (or --data) to the folder with the four IDX files, or omit it to download MNIST',
 };
 
-/** The four arrays that MNIST, and other data sets in its format, come as. */
+/** The four arrays of a data set in MNIST's format. */
 export interface IdxArrays {
   /** [count, height, width], or [count, height, width, channels] */
   readonly trainImages: IdxArray;
@@ -38,10 +41,10 @@ export interface IdxArrays {
 }
 
 /**
- * Reads the four files.
+ * Reads the four IDX files.
  *
- * @param requireLabels throws where these are none that the data set has: they are small, and are read first
- * @throws DATA_CORRUPT, and DATA_MISSING where a file has gone since it was found
+ * @param requireLabels validates the labels. It runs before the much larger image files are read.
+ * @throws DATA_CORRUPT, or DATA_MISSING if a file was deleted after it was found
  */
 export async function readIdxFiles(
   disk: Disk,
@@ -52,7 +55,7 @@ export async function readIdxFiles(
     const path = files.get(part)!;
     const content = await disk.read(path, MAX_IDX_BYTES);
     if (content !== null) return parseIdx(path, content, dimensions);
-    throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: 'put the file back' });
+    throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: 'check that the file still exists' });
   };
   const labels = { trainLabels: await read('train-labels', 1), testLabels: await read('t10k-labels', 1) };
   for (const array of Object.values(labels)) requireLabels(array);
@@ -60,10 +63,10 @@ export async function readIdxFiles(
 }
 
 /**
- * Joins pictures and labels, as many as are asked for.
+ * Pairs the images with their labels, up to the requested counts.
  *
- * @param classOf the number of a label's class
- * @throws DATA_CORRUPT where the arrays do not fit each other, CONFIG_INVALID where there are fewer samples than asked for
+ * @param classOf maps a label to its class index
+ * @throws DATA_CORRUPT if the shapes do not match, CONFIG_INVALID if there are fewer samples than requested
  */
 export function joinIdx(
   { trainImages, trainLabels, testImages, testLabels }: IdxArrays,
@@ -72,14 +75,18 @@ export function joinIdx(
 ): { sampleShape: number[]; train: LabeledPixels; test: LabeledPixels } {
   const sampleShape = trainImages.shape.slice(1);
   if (testImages.shape.slice(1).join() !== sampleShape.join()) {
-    const problem = `${testImages.shape.join('x')} differs from ${trainImages.shape.join('x')} of training`;
+    const problem = `the test images are ${testImages.shape.join('x')}, but the training images are ${trainImages.shape.join('x')}`;
     throw unfitting(testImages, 'shape', problem);
   }
   const size = sampleShape.reduce((product, side) => product * side, 1);
   const splitOf = (name: keyof SampleCounts, images: IdxArray, labels: IdxArray): LabeledPixels => {
     const present = images.shape[0]!;
     if (labels.shape[0] !== present) {
-      throw unfitting(labels, 'shape[0]', `is ${labels.shape[0]} where ${images.file} has ${present} images`);
+      throw unfitting(
+        labels,
+        'shape[0]',
+        `there are ${labels.shape[0]} labels, but ${images.file} has ${present} images`,
+      );
     }
     const count = usedSamples(name, counts[name], present, images.file);
     return {
@@ -96,6 +103,6 @@ export function joinIdx(
 }
 
 function unfitting(array: IdxArray, field: string, problem: string): MurmurError {
-  const hint = 'take all four files from one data set';
+  const hint = 'use four files from the same data set';
   return new MurmurError({ code: 'DATA_CORRUPT', file: array.file, field, problem, hint });
 }

@@ -1,17 +1,17 @@
 import { gunzipSync } from 'node:zlib';
 import { MurmurError } from '../../support/errors.ts';
 
-/** The most samples of one file: sixteen times MNIST's. */
+/** The maximum number of samples in one file, which is sixteen times MNIST's. */
 export const MAX_IDX_SAMPLES = 1_000_000;
-/** The most pixels along one side of an image: more than any data set that ships as IDX. */
+/** The maximum width and height of an image. It exceeds that of any data set published as IDX. */
 export const MAX_IDX_SIDE = 1024;
 /**
- * The most bytes of one file, unpacked: EMNIST by class, the largest set of this format, takes 547 MB, and a compression bomb is
- * stopped before it hurts.
+ * The maximum decompressed size of one file, which stops decompression bombs. The largest IDX data set, EMNIST ByClass,
+ * takes 547 MB.
  */
 export const MAX_IDX_BYTES = 5 * 2 ** 27;
 
-/** By its number in the format, an element's size and how it is read. */
+/** Maps each IDX type code to the size of an element and a function that reads one. */
 const types: Readonly<Record<number, { bytes: number; read: (view: DataView, at: number) => number }>> = {
   8: { bytes: 1, read: (view, at) => view.getUint8(at) },
   9: { bytes: 1, read: (view, at) => view.getInt8(at) },
@@ -23,7 +23,7 @@ const types: Readonly<Record<number, { bytes: number; read: (view: DataView, at:
 const UINT8 = 8;
 const WHITE = 255;
 
-/** An array of bytes: `shape[0]` samples, then their sides where they have any. */
+/** An array of bytes. `shape` is the number of samples, followed by the shape of one sample. */
 export interface IdxArray {
   readonly file: string;
   readonly shape: readonly number[];
@@ -31,49 +31,54 @@ export interface IdxArray {
 }
 
 /**
- * Reads LeCun's IDX format (the MNIST page, "file format"): two zero bytes, element type, number of dimensions, each
- * dimension as a big-endian uint32, then the elements. Gzipped content is known by its first bytes. Elements of other types become
- * bytes: labels and pixels from 0 to 255 as they are, pixels from 0 to 1 as shares of white.
+ * Parses LeCun's IDX format (see "file format" on the MNIST page): two zero bytes, the element type, the number of
+ * dimensions, each dimension as a big-endian uint32, and the elements. Gzip is detected automatically. Other element
+ * types are converted to bytes: integers from 0 to 255 are kept, and pixels from 0 to 1 are multiplied by 255.
  *
- * @param file the name that errors carry
- * @param dimensions 1 for labels, 3 for pictures; these have a fourth where they are in color
- * @throws DATA_CORRUPT naming the field of the header that is wrong
+ * @param file the file name for error messages
+ * @param dimensions 1 for labels, or 3 for images. Color images may have a fourth dimension.
+ * @throws DATA_CORRUPT, whose `field` is the invalid header field
  */
 export function parseIdx(file: string, content: Uint8Array, dimensions: 1 | 3): IdxArray {
   const bytes = isGzip(content) ? unpack(file, content) : content;
   const [, , type = 0, rank = 0] = bytes;
   const headerBytes = 4 + 4 * Math.max(1, rank);
-  if (bytes.length < 8) throw corrupt(file, 'header', `has ${bytes.length} bytes where 8 are the least`);
+  if (bytes.length < 8)
+    throw corrupt(file, 'header', `the file has ${bytes.length} bytes, but the header needs at least 8`);
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  if (view.getUint16(0) !== 0) throw corrupt(file, 'magic', 'does not begin with two zero bytes');
+  if (view.getUint16(0) !== 0)
+    throw corrupt(file, 'magic', 'the file does not start with the two zero bytes of the IDX format');
   const element = types[type];
-  if (element === undefined) throw corrupt(file, 'type', `is ${type}, which the format does not know`);
+  if (element === undefined) throw corrupt(file, 'type', `${type} is not a valid IDX element type`);
   const isColored = dimensions === 3 && rank === 4;
   if (rank !== dimensions && !isColored) {
-    const problem = `are ${rank} where ${dimensions === 1 ? 'labels have 1' : 'pictures have 3: count, height, width'}`;
-    throw corrupt(file, 'dimensions', problem, 'give each file what its name says: pictures, or a label for each');
+    const expected = dimensions === 1 ? 'labels have 1' : 'images have 3 (count, height, width)';
+    const hint = 'check that the image and label files are not swapped';
+    throw corrupt(file, 'dimensions', `the array has ${rank}, but ${expected}`, hint);
   }
   if (bytes.length < headerBytes) {
-    throw corrupt(file, 'header', `has ${bytes.length} bytes where ${headerBytes} are needed`);
+    throw corrupt(file, 'header', `the file has ${bytes.length} bytes, but the header needs ${headerBytes}`);
   }
 
   const shape = Array.from({ length: rank }, (_, axis) => view.getUint32(4 + 4 * axis));
   shape.forEach((side, axis) => {
     const most = axis === 0 ? MAX_IDX_SAMPLES : MAX_IDX_SIDE;
-    if (side < 1 || side > most) throw corrupt(file, `shape[${axis}]`, `is ${side}, outside 1 to ${most}`);
+    if (side < 1 || side > most) throw corrupt(file, `shape[${axis}]`, `${side} is outside the range 1 to ${most}`);
   });
   if (isColored && shape[3] !== 1 && shape[3] !== 3) {
-    const problem = `is ${shape[3]} where a pixel has 1 or 3 channels`;
+    const problem = `the images have ${shape[3]} channels instead of 1 or 3`;
     throw corrupt(
       file,
       'shape[3]',
       problem,
-      'write the channels of a pixel side by side: count, height, width, channels',
+      'save them channels-last, with the shape (count, height, width, channels)',
     );
   }
   const count = shape.reduce((product, side) => product * side, 1);
   if (bytes.length !== headerBytes + count * element.bytes) {
-    const problem = `take ${bytes.length - headerBytes} bytes where the shape ${shape.join('x')} needs ${count * element.bytes}`;
+    const problem =
+      `the file has ${bytes.length - headerBytes} bytes of data, ` +
+      `but the shape ${shape.join('x')} needs ${count * element.bytes}`;
     throw corrupt(file, 'elements', problem);
   }
   const elements = new DataView(bytes.buffer, bytes.byteOffset + headerBytes);
@@ -84,12 +89,12 @@ export function parseIdx(file: string, content: Uint8Array, dimensions: 1 | 3): 
   return { file, shape, bytes: values };
 }
 
-/** Throws DATA_CORRUPT where some are no bytes. */
+/** Converts elements of another type to bytes. Throws DATA_CORRUPT if they are out of range. */
 function asBytes(file: string, count: number, valueAt: (index: number) => number, areLabels: boolean): Uint8Array {
   let [lowest, highest, areWhole] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY, true];
   for (let index = 0; index < count; index++) {
     const value = valueAt(index);
-    if (Number.isNaN(value)) throw corrupt(file, `element ${index}`, 'is no number', 'write the file anew without it');
+    if (Number.isNaN(value)) throw corrupt(file, `element ${index}`, 'the value is NaN', 'replace it with a number');
     lowest = Math.min(lowest, value);
     highest = Math.max(highest, value);
     areWhole &&= Number.isInteger(value);
@@ -98,9 +103,9 @@ function asBytes(file: string, count: number, valueAt: (index: number) => number
   if (lowest >= 0 && highest <= WHITE && (areWhole || areShares)) {
     return Uint8Array.from({ length: count }, (_, index) => Math.round(valueAt(index) * (areShares ? WHITE : 1)));
   }
-  const problem = `go from ${lowest} to ${highest}`;
-  if (areLabels) throw corrupt(file, 'labels', problem, `write whole numbers from 0 to ${WHITE}`);
-  throw corrupt(file, 'pixels', problem, `write them from 0 (black) to ${WHITE} (white), or to 1`);
+  const problem = `the values range from ${lowest} to ${highest}`;
+  if (areLabels) throw corrupt(file, 'labels', problem, `use integers from 0 to ${WHITE}`);
+  throw corrupt(file, 'pixels', problem, `use integers from 0 (black) to ${WHITE} (white), or floats from 0 to 1`);
 }
 
 function isGzip(content: Uint8Array): boolean {
@@ -111,15 +116,10 @@ function unpack(file: string, content: Uint8Array): Uint8Array {
   try {
     return gunzipSync(content, { maxOutputLength: MAX_IDX_BYTES });
   } catch (error) {
-    throw corrupt(file, 'gzip', `cannot be unpacked (${error instanceof Error ? error.message : error})`);
+    throw corrupt(file, 'gzip', `the file cannot be decompressed (${error instanceof Error ? error.message : error})`);
   }
 }
 
-function corrupt(
-  file: string,
-  field: string,
-  problem: string,
-  hint = 'fetch the file again from its source',
-): MurmurError {
+function corrupt(file: string, field: string, problem: string, hint = 'download the file again'): MurmurError {
   return new MurmurError({ code: 'DATA_CORRUPT', file, field, problem, hint });
 }

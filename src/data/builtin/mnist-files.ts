@@ -1,12 +1,12 @@
 import type { PublishedFile } from '../../support/download.ts';
 
-/** Where MNIST is kept by those who publish it, in the order of trying. */
+/** The mirrors of MNIST, in the order in which they are tried. */
 export const mnistMirrors: readonly string[] = [
   'https://ossci-datasets.s3.amazonaws.com/mnist/',
   'https://storage.googleapis.com/cvdf-datasets/mnist/',
 ];
 
-/** MNIST's files as published: their size is also the most that is read from a mirror. */
+/** The published files of MNIST. No more than `bytes` bytes are read from a mirror. */
 export const mnistFiles: readonly PublishedFile[] = [
   {
     name: 'train-images-idx3-ubyte.gz',

@@ -9,7 +9,7 @@ import { mnistFiles, mnistMirrors } from './mnist-files.ts';
 
 const CLASSES = 10;
 
-/** The sums of its files are not checked as they are read: any data set of the format with ten classes will do. */
+/** The data source for MNIST. Local files are not checksummed, so any ten-class data set in this format also works. */
 export const mnist: DataSource = {
   name: 'mnist',
   model: 'lenet-300-100',
@@ -24,26 +24,26 @@ export const mnist: DataSource = {
 };
 
 /**
- * LeCun et al., "Gradient-based learning applied to document recognition", 1998.
+ * Builds the MNIST data set (LeCun et al., "Gradient-based learning applied to document recognition", 1998).
  *
- * @throws DATA_CORRUPT where the arrays do not fit each other, CONFIG_INVALID where there are fewer samples than asked for
+ * @throws DATA_CORRUPT if the shapes do not match, CONFIG_INVALID if there are fewer samples than requested
  */
 export function mnistDataset(arrays: IdxArrays, counts: SampleCounts): Dataset {
   for (const labels of [arrays.trainLabels, arrays.testLabels]) requireDigits(labels);
   const { sampleShape, train, test } = joinIdx(arrays, counts, (label) => label);
   const classes = Array.from({ length: CLASSES }, (_, digit) => String(digit));
-  // Which samples these are is told by their shape.
+  // The sample shape implies the preprocessing, so none is stored.
   return { ...pixelDataset(mnist.name, sampleShape, classes, train, test), preparation: null };
 }
 
 function requireDigits({ file, bytes }: IdxArray): void {
   const unknown = bytes.findIndex((label) => label >= CLASSES);
   if (unknown === -1) return;
-  const [lowest, highest] = bytes.reduce(
-    ([low, high], label) => [Math.min(low, label), Math.max(high, label)],
-    [255, 0],
-  );
-  const problem = `is ${bytes[unknown]} where ${CLASSES - 1} is the highest: the file's labels go from ${lowest} to ${highest}`;
-  const hint = 'set data.kind=idx, which takes any number of classes';
+  const lowest = bytes.reduce((low, label) => Math.min(low, label), 255);
+  const highest = bytes.reduce((high, label) => Math.max(high, label), 0);
+  const problem =
+    `the value is ${bytes[unknown]}, but MNIST's highest class is ${CLASSES - 1} ` +
+    `(this file's labels range from ${lowest} to ${highest})`;
+  const hint = 'set data.kind=idx, which supports any number of classes';
   throw new MurmurError({ code: 'DATA_CORRUPT', file, field: `label ${unknown}`, problem, hint });
 }

@@ -1,33 +1,35 @@
 import { MurmurError } from '../../support/errors.ts';
 
 const BLOCK_BYTES = 512;
-/** Places in a header (POSIX.1-1988, "ustar"): name, size in octal digits, kind. */
+/** The offsets of the header fields (POSIX.1-1988 "ustar"): the name, the size in octal, and the type flag. */
 const NAME = [0, 100] as const;
 const SIZE = [124, 136] as const;
 const KIND = 156;
-/** A plain file is "0", or a zero byte in the oldest archives. */
+/** The type flag of a regular file is "0", or a zero byte in old archives. */
 const PLAIN = new Set([0x30, 0]);
 
 /**
- * The plain files of a tar archive by their path in it, as views of `archive`. Long names and other extensions are not
- * known here: such members are left out.
+ * Returns the regular files of a tar archive by path, as views into `archive`. Long names and other extensions are not
+ * supported, and their entries are skipped.
  *
- * @param file the name that errors carry
- * @throws DATA_CORRUPT where a header or a member is cut short or makes no sense
+ * @param file the file name for error messages
+ * @throws DATA_CORRUPT if a header or a member is truncated or malformed
  */
 export function readTar(file: string, archive: Uint8Array): Map<string, Uint8Array> {
   const members = new Map<string, Uint8Array>();
   for (let at = 0; at < archive.length; ) {
     const header = archive.subarray(at, at + BLOCK_BYTES);
-    if (header.length < BLOCK_BYTES) throw corrupt(file, `has ${header.length} bytes where ${BLOCK_BYTES} are needed`);
+    if (header.length < BLOCK_BYTES) {
+      throw corrupt(file, `the header has ${header.length} bytes instead of ${BLOCK_BYTES}`);
+    }
     // Two blocks of zeros end an archive.
     if (header[0] === 0) break;
     const digits = text(header, SIZE).trim();
-    if (!/^[0-7]{1,11}$/.test(digits)) throw corrupt(file, `gives the size ${JSON.stringify(digits)}`);
+    if (!/^[0-7]{1,11}$/.test(digits)) throw corrupt(file, `the size ${JSON.stringify(digits)} is not an octal number`);
     const size = Number.parseInt(digits, 8);
     at += BLOCK_BYTES;
     if (size > archive.length - at) {
-      throw corrupt(file, `gives ${size} bytes where ${archive.length - at} are left`);
+      throw corrupt(file, `a member has ${size} bytes, but only ${archive.length - at} remain in the archive`);
     }
     if (PLAIN.has(header[KIND]!)) members.set(text(header, NAME), archive.subarray(at, at + size));
     at += Math.ceil(size / BLOCK_BYTES) * BLOCK_BYTES;
@@ -35,7 +37,7 @@ export function readTar(file: string, archive: Uint8Array): Map<string, Uint8Arr
   return members;
 }
 
-/** A field's characters up to the first zero byte. */
+/** Returns the text of a header field, up to the first zero byte. */
 function text(header: Uint8Array, [from, to]: readonly [number, number]): string {
   const field = header.subarray(from, to);
   const end = field.indexOf(0);
@@ -43,6 +45,6 @@ function text(header: Uint8Array, [from, to]: readonly [number, number]): string
 }
 
 function corrupt(file: string, problem: string): MurmurError {
-  const hint = 'fetch the file again from its source';
+  const hint = 'download the file again';
   return new MurmurError({ code: 'DATA_CORRUPT', file, field: 'header', problem, hint });
 }

@@ -1,48 +1,48 @@
 import { join } from 'node:path';
 import type { Folder, FoundFile } from './folder-tree.ts';
 
-/** What a file's name tells. */
+/** The data set and part that a file name denotes. */
 export interface NamedPart {
-  /** What the names of all files of the set begin with; empty where they are those of MNIST or CIFAR-10 themselves. */
+  /** The name prefix that all files of the data set share. Empty for standard names such as `train.csv`. */
   readonly set: string;
   readonly part: string;
-  /** Of two spellings of one part in a folder the lower one is read. */
+  /** If a folder has several files for the same part, the one with the lowest rank is read. */
   readonly rank: number;
-  /** Whether files like this often accompany other data, so that it is the data set only if nothing else is. */
+  /** Whether such files often accompany other data. If so, the file is used only when no other data set is found. */
   readonly isIncidental?: boolean;
 }
 
-/** A file, or the numbered shards that stand for one. */
+/** A single file, or a group of numbered shards that is treated as one file. */
 export interface SetFile extends FoundFile {
   readonly shards?: readonly string[];
 }
 
-/** Files that belong together. */
+/** The files of one data set. */
 export interface FileSet {
   readonly folder: string;
   readonly set: string;
-  /** Paths by part. */
+  /** Maps each part to its path. */
   readonly files: ReadonlyMap<string, string>;
-  /** Every path of each part, in order. `files` has the first. */
+  /** Maps each part to the paths of all its shards, in order. `files` has only the first shard. */
   readonly shards?: ReadonlyMap<string, readonly string[]>;
-  /** Choices among the files that the user may want to check. */
+  /** Notes on which files were chosen, for the user to check. */
   readonly notes?: readonly string[];
 }
 
 export interface FileSets {
-  /** Those with all parts that are needed. */
+  /** The data sets that have all required parts. */
   readonly whole: readonly FileSet[];
-  /** The one with the most parts, where none has all that are needed. */
+  /** If no data set is complete, the one with the most parts. */
   readonly broken: FileSet | null;
 }
 
 interface Candidate extends SetFile, NamedPart {}
 
 /**
- * Brings together the files of each data set, however they lie: side by side, or in folders of their own below one folder.
- * Files further down that repeat a set which a folder has itself are that set once more.
+ * Groups files into data sets. The files of a data set may be in one folder or in sibling subfolders. If a folder holds
+ * a complete data set, copies of it in subfolders are ignored.
  *
- * @param partOf null for a file of something else
+ * @param partOf returns null for a file that is not of this kind
  */
 export function fileSets(
   files: readonly SetFile[],
@@ -72,11 +72,11 @@ export function fileSets(
   return { whole, broken: whole.length === 0 ? broken : null };
 }
 
-/** The path of each part. Those that two folders have are left out: nothing tells which is meant. */
+/** Picks the path of each part. A part that exists in two folders is ambiguous, so it is omitted. */
 function joined(candidates: readonly Candidate[]): Pick<FileSet, 'files' | 'shards'> {
   const shards = new Map<string, readonly string[]>();
   for (const [part, spellings] of groupBy(candidates, (candidate) => candidate.part)) {
-    // A whole file wins over numbered files of the same name.
+    // Prefer a single file to numbered shards of the same name.
     const [first, ...others] = spellings.sort(
       (a, b) => Number('shards' in a) - Number('shards' in b) || a.rank - b.rank,
     );
@@ -86,7 +86,7 @@ function joined(candidates: readonly Candidate[]): Pick<FileSet, 'files' | 'shar
   return { files: new Map([...shards].map(([part, paths]) => [part, paths[0]!])), shards };
 }
 
-/** Every folder that has candidates in it or below, with these. */
+/** Lists each folder with the candidates in it or in its subfolders, deepest folder first. */
 function deepestFirst(candidates: readonly Candidate[]): [Folder, Candidate[]][] {
   const below = new Map<Folder, Candidate[]>();
   for (const candidate of candidates) {

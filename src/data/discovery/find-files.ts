@@ -11,39 +11,39 @@ import { type FileSet, type FileSets, fileSets, type SetFile } from './file-sets
 import { type FolderTree, type FoundFile, folderTree } from './folder-tree.ts';
 import { tellOtherForm } from './unsupported-formats.ts';
 
-/** As many of several data sets are told by name. */
+/** The maximum number of data sets that a message lists. */
 const MAX_TOLD = 8;
 const SAMPLE_NAME = /\.(png|jpe?g|webp|bmp|txt)$/i;
-/** Fewer images than this illustrate a README rather than being the data. */
+/** With fewer image or text files than this, the files probably illustrate a README and are not the data. */
 const MIN_SAMPLE_FILES = 4;
 
 export interface FileSource extends DataSource {
   readonly files: FileForm;
 }
 
-/** What a search needs to know of a source. */
+/** The parts of a data source that a search uses. */
 type Sought = Pick<FileSource, 'name' | 'files'>;
 
 export interface FoundSet extends FileSet {
-  /** That read it, the narrowest first: MNIST's files are those of any set in their format. */
+  /** The sources that can read these files, most specific first. For example, `mnist` comes before `idx`. */
   readonly sources: readonly Sought[];
 }
 
-/** What is looked for, and for whom. */
+/** The kinds of data to search for. */
 export interface Search {
   readonly sources: readonly Sought[];
-  /** Those that are named where their files lie there in place of the wanted ones. */
+  /** Other kinds of data. If their files are found instead, the error message suggests the right `data.kind`. */
   readonly others: readonly Sought[];
-  /** The flag or setting that names the place. */
+  /** The flag or scenario field that the path came from, for error messages. */
   readonly field: string;
 }
 
 /**
- * The files of the one data set that lies in a folder or below it. What the folder itself holds under the usual names comes
- * first; of several others the user chooses by naming one of its files.
+ * Finds the single data set in a folder or its subfolders. Files with standard names directly in the folder take
+ * precedence. If there are several data sets, the user selects one by giving the path of one of its files.
  *
- * @param place a folder, or a file of a data set
- * @throws DATA_MISSING with what was found in its place, CONFIG_INVALID where there are several data sets
+ * @param place a folder, or one file of a data set
+ * @throws DATA_MISSING if there is no data set, CONFIG_INVALID if there are several
  */
 export async function findFiles(disk: Disk, place: string, search: Search): Promise<FoundSet> {
   const images = search.sources.find(({ name }) => name === 'images');
@@ -55,7 +55,7 @@ export async function findFiles(disk: Disk, place: string, search: Search): Prom
   return search.sources.length > 1 ? withKindOfContent(disk, found, search) : found;
 }
 
-/** Whether a `metadata` table at the place lists image files. One that cannot be read is left to the ordinary search. */
+/** Whether a `metadata` table at this path lists image files. Returns false if the table cannot be read. */
 async function hasImageMetadata(disk: Disk, place: string): Promise<boolean> {
   const tree = await folderTree(disk, place, 2);
   const names = tree?.files.map(({ name }) => name) ?? [basename(place)];
@@ -69,14 +69,14 @@ async function hasImageMetadata(disk: Disk, place: string): Promise<boolean> {
   }
 }
 
-/** The table at a place, among the files whose names match. Returns null if there is none. Throws CONFIG_INVALID. */
+/** Finds a table among the files whose names match `names`. Returns null if there is none. Throws CONFIG_INVALID. */
 export async function findTables(disk: Disk, place: string, field: string, names: RegExp): Promise<FileSet | null> {
   const search = { sources: [{ name: 'table', files: tableFiles }], others: [], field };
   const found = await locate(disk, place, search, ({ name }) => names.test(name));
   return 'lacking' in found ? null : found;
 }
 
-/** The files that were seen where no data set was found. */
+/** The result of a failed search, with the files that were found instead. */
 interface NotFound {
   readonly lacking: readonly FoundFile[];
 }
@@ -102,21 +102,21 @@ async function locate(
   const near = setsAmong(files.filter(({ folder }) => folder.parent === null));
   const found = setsAmong(files);
   if (near.length > 0) {
-    // A table beside a data set card summarizes the splits that lie in a subfolder.
+    // If a data set card is present, a table next to it only summarizes the splits in a subfolder.
     const splits = found.filter(({ set }) => set === '');
     const isSummary = own.files.some(({ name }) => name === 'README.md') && near.every(({ set }) => set !== '');
     const isUpload = splits.length > 0 && splits.every(({ files }) => /-\d+-of-\d+/.test(files.get('train') ?? ''));
     return onlyOne(isSummary && isUpload ? splits : near, place, search);
   }
   if (found.length > 0 && !tree.whole) {
-    const problem = `${place} holds more files than are looked at`;
-    throw invalid(search, problem, `name the folder of the data set itself, as ${found[0]!.folder}`);
+    const problem = `${place} has too many files to search`;
+    throw invalid(search, problem, `give the path of the data set's own folder, such as ${found[0]!.folder}`);
   }
   if (found.length > 0) return onlyOne(found, place, search);
   const joined = joinShards(files.filter(isWanted));
   const incidental = setsIn(joined, search.sources);
   const testOnly = incidental.length > 0 ? null : testSplitAlone(joined, search);
-  // A README beside data is no training text, whether or not the data's format is read.
+  // Never use a README as training text if it accompanies data, even data in an unsupported format.
   const isProgram = files.filter(({ name }) => name.endsWith('.py')).length > 1;
   const data = files.filter(({ name }) => !CARD_NAME.test(name) || (isProgram && name.endsWith('.py')));
   const hasData =
@@ -129,7 +129,7 @@ async function locate(
   return testOnly ?? { lacking: tree.files };
 }
 
-/** Drops the JSON files and workbooks of a folder that mostly holds images or text. They annotate those, whatever their names. */
+/** Ignores JSON files and workbooks in a folder that mostly holds images or text, because they are annotations. */
 function withoutAnnotations(files: readonly FoundFile[]): readonly FoundFile[] {
   const annotations = files.filter(({ name }) => formatFamily(name) !== '').length;
   const samples = files.filter(({ name }) => SAMPLE_NAME.test(name) && !CARD_NAME.test(name)).length;
@@ -138,7 +138,9 @@ function withoutAnnotations(files: readonly FoundFile[]): readonly FoundFile[] {
     : files;
 }
 
-/** The data set that has `path` among its files, which lie beside it or in folders beside its own. */
+/**
+ * Finds the data set that the file `path` belongs to. Its other files may be in the same folder or in sibling folders.
+ */
 async function setOfFile(
   disk: Disk,
   path: string,
@@ -151,13 +153,13 @@ async function setOfFile(
   const exists = beside?.files.some((file) => file.name === name) || (await disk.open(path)) !== null;
   const file = exists ? { folder: { path: folder, parent: null }, name } : undefined;
   if (file === undefined && search.sources.length > 1) {
-    const hint = 'there is no such file or folder: give its path';
+    const hint = 'the file or folder does not exist, so check the path';
     throw new MurmurError({ code: 'DATA_MISSING', field: search.field, path, hint });
   }
   if (file === undefined || !isWanted(file)) return { lacking: [] };
   const whole = wholeSet([file], path, search);
   const sources = search.sources.filter(({ files }) => files.partOf(name) !== null);
-  // A file such as iris.data is read as a table if the user says that it is one.
+  // A file with an unknown extension, such as iris.data, is read as a table if the user sets data.kind=table.
   const isDeclared =
     search.sources.length === 1 &&
     tellOtherForm([file]) === null &&
@@ -165,14 +167,14 @@ async function setOfFile(
   const table = (isDeclared ? search.sources : sources).find(({ files }) => files === tableFiles);
   const alone = table && { folder, set: '', files: new Map([['train', path]]), sources: [table] };
   if (sources.length === 0 && whole === null) return alone ?? { lacking: [file] };
-  // The training file beside a shared test file is private, and must not decide the columns for all peers.
+  // A training file next to a shared test file is private, so it must not determine the columns for all peers.
   if (alone && search.field === 'data.testPath' && tableFiles.partOf(name)!.part !== 'train') return alone;
   const format = formatFamily(name);
   for (const tree of [beside, await folderTree(disk, dirname(folder), 1)]) {
     const files = (tree?.files ?? []).filter(
       (each) => isWanted(each) && (!alone || formatFamily(each.name) === format),
     );
-    // Not by its path: of two spellings beside each other one is read, whichever is named.
+    // Match by data set instead of by path. If a file exists in two formats, the preferred format is always read.
     const found = setsIn(files, sources).find(
       ({ sources, set, files }) =>
         sources[0]!.files.partOf(name)!.set === set && [...files.values()].some((path) => dirname(path) === folder),
@@ -185,12 +187,14 @@ async function setOfFile(
   return whole ?? alone ?? testSplitAlone(siblings, { ...search, sources }) ?? { lacking: beside?.files ?? [file] };
 }
 
-/** A named workbook or JSON file is never replaced by a CSV file of the same name, or paired with one. */
+/**
+ * Returns 'json', 'xls' or ''. A workbook or JSON file that the user named is only combined with files of its family.
+ */
 function formatFamily(name: string): string {
   return /json|xls/.exec(tableName(name)?.extension ?? '')?.[0] ?? '';
 }
 
-/** A table, or arrays, with no training split. The test or validation split is then all of the data. */
+/** Finds a table or arrays that have no training split, and uses the test or validation split as the whole data set. */
 function testSplitAlone(files: readonly SetFile[], search: Search): FoundSet | null {
   for (const source of search.sources.filter(({ files }) => Object.keys(files.needed).join() === 'train')) {
     for (const split of ['test', 'validation']) {
@@ -203,14 +207,16 @@ function testSplitAlone(files: readonly SetFile[], search: Search): FoundSet | n
           ),
         );
       const notes =
-        search.field === 'data.testPath' ? [] : [`no training split: ${found.files.get(split)} is all of the data`];
+        search.field === 'data.testPath'
+          ? []
+          : [`found no training split, so ${found.files.get(split)} is used as the whole data set`];
       return { ...found, files: asTrain(found.files), shards: asTrain(found.shards!), notes, sources: [source] };
     }
   }
   return null;
 }
 
-/** Parquet and JSON files hold images and text as well as tables. Only their columns tell which. */
+/** Parquet and JSON files can hold images, text or a table. Inspects the columns to choose the data source. */
 async function withKindOfContent(disk: Disk, found: FoundSet, { sources }: Search): Promise<FoundSet> {
   const path = found.files.get('train');
   if (found.sources[0]!.files !== tableFiles || path === undefined) return found;
@@ -220,7 +226,7 @@ async function withKindOfContent(disk: Disk, found: FoundSet, { sources }: Searc
   return { ...found, sources: sources.filter(({ name }) => name === kind) };
 }
 
-/** Files that are a data set as a whole; null where no kind takes them so. */
+/** Returns the files as one data set if a source accepts them regardless of naming conventions, or else null. */
 function wholeSet(files: FolderTree['files'], place: string, search: Search): FoundSet | null {
   const sources = search.sources.filter((source) => source.files.takes?.(files));
   return sources.length === 0 ? null : { folder: place, set: '', files: new Map(), sources };
@@ -248,7 +254,7 @@ function onlyOne(found: readonly FoundSet[], place: string, search: Search): Fou
   const isTopLevel = usual?.folder === join(dirname(place), basename(place));
   if (usual && alsoUsual.length === 0 && found.every(isBeside) && (isTopLevel || usual.files.has('train'))) {
     const unused = found.filter((set) => set !== usual).map(({ set }) => set);
-    return { ...usual, notes: [`not used: ${unused.slice(0, MAX_TOLD).join(', ')} in ${usual.folder}`] };
+    return { ...usual, notes: [`ignored other data sets in ${usual.folder}: ${unused.slice(0, MAX_TOLD).join(', ')}`] };
   }
   const names = found.map(({ folder, set }) => (set === '' ? folder : join(folder, set))).sort();
   const more = names.length > MAX_TOLD ? ` and ${names.length - MAX_TOLD} more` : '';
@@ -256,17 +262,15 @@ function onlyOne(found: readonly FoundSet[], place: string, search: Search): Fou
   const [example] = found[0]!.files.values();
   if (found.some(({ shards }) => (shards?.get('train')?.length ?? 1) > 1)) {
     const hasFolders = new Set(found.map(({ folder }) => folder)).size === found.length;
-    const hint = `name the folder of the one that you mean, as ${found[0]!.folder}`;
-    throw invalid(
-      search,
-      problem,
-      hasFolders ? hint : 'move the shards of the one that you mean to a folder of their own',
-    );
+    const hint = hasFolders
+      ? `give the path of one data set's folder, such as ${found[0]!.folder}`
+      : 'move the shards of one data set to a separate folder';
+    throw invalid(search, problem, hint);
   }
-  throw invalid(search, problem, `name a file of the one that you mean, as ${example}`);
+  throw invalid(search, problem, `select one by giving the path of one of its files, such as ${example}`);
 }
 
-/** What to say of files among which there is no whole data set of those that are looked for. */
+/** Returns the most specific error for a folder that has no complete data set of the requested kinds. */
 function missing(files: FolderTree['files'], place: string, { sources, others, field }: Search): MurmurError {
   const failure = (path: string, hint: string, problem?: string) =>
     new MurmurError({ code: 'DATA_MISSING', field, path, hint, ...(problem === undefined ? {} : { problem }) });
@@ -274,7 +278,7 @@ function missing(files: FolderTree['files'], place: string, { sources, others, f
   const hint =
     forms.length === 1
       ? forms[0]!.hint
-      : `name the folder with ${forms.map(({ description }) => description).join(', or with ')}`;
+      : `give the path of a folder with one of these: ${forms.map(({ description }) => description).join('; ')}`;
   for (const form of forms) {
     const { broken } = setsOf(files, form);
     if (broken === null) continue;
@@ -293,18 +297,18 @@ function missing(files: FolderTree['files'], place: string, { sources, others, f
   if (other !== undefined)
     return failure(
       place,
-      `found ${other.files.description}: set data.kind=${other.name}`,
+      `found ${other.files.description}, so set data.kind=${other.name}`,
       'holds another kind of data',
     );
   const otherForm = tellOtherForm(files);
   if (otherForm !== null) return failure(place, otherForm, 'is in an unsupported format');
   if (files.some(({ folder, name }) => join(folder.path, name) === join(place))) {
-    const kinds =
-      'set data.kind=table if it holds rows, or data.kind=text if it holds prose (docs/data.md lists the formats)';
-    const problem = `has ${extname(place) === '' ? 'no extension' : `the extension ${extname(place)}`}`;
-    return failure(place, forms.length === 1 ? hint : kinds, `${problem}, which names no format that is read`);
+    const kinds = 'set data.kind=table if it holds rows, or data.kind=text if it holds plain text';
+    const problem =
+      extname(place) === '' ? 'has no file extension' : `has the unknown file extension ${extname(place)}`;
+    return failure(place, forms.length === 1 ? hint : kinds, problem);
   }
-  // The name of a file tells what the folder should have held.
+  // If the folder is empty, name one of the expected files.
   const [name] = forms.length === 1 && files.length === 0 ? Object.values(forms[0]!.needed) : [''];
   return failure(join(place, name!), hint);
 }

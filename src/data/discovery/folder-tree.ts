@@ -2,14 +2,16 @@ import { basename, dirname, join } from 'node:path';
 import type { Disk } from '../../support/disk.ts';
 import { isSystemName } from './system-files.ts';
 
-/** Folders below the named one that are looked into: torchvision leaves MNIST two folders deep, Kaggle's archives three. */
+/** How many levels of subfolders are searched. torchvision puts MNIST two levels deep, and Kaggle archives three. */
 const MAX_DEPTH = 4;
-/** Files and folders that are looked at: a data set with a file for each picture has far more, and is known by a few of them. */
+/**
+ * The maximum number of entries listed. Image data sets have far more files, but a few are enough to recognize them.
+ */
 const MAX_ENTRIES = 10_000;
 
 export interface Folder {
   readonly path: string;
-  /** None of the one that the search began in. */
+  /** Null for the folder where the search started. */
   readonly parent: Folder | null;
 }
 
@@ -19,17 +21,17 @@ export interface FoundFile {
 }
 
 export interface FolderTree {
-  /** Those of the folder itself first, then level by level; by name within a folder. */
+  /** In breadth-first order, sorted by name within each folder. */
   readonly files: readonly FoundFile[];
-  /** Whether these are all: false where there are more than are looked at. */
+  /** False if the listing stopped at `MAX_ENTRIES`. */
   readonly whole: boolean;
 }
 
 /**
- * The files of a folder and of those in it, hidden ones left out. Links to folders are not followed. Null where there is no
- * folder.
+ * Lists the files in a folder and its subfolders. Skips hidden files and does not follow symbolic links to folders.
+ * Returns null if `path` is not a folder.
  *
- * @param depth 0 for its own files alone
+ * @param depth how many levels of subfolders to include
  */
 export async function folderTree(disk: Disk, path: string, depth = MAX_DEPTH): Promise<FolderTree | null> {
   const files: FoundFile[] = [];
@@ -38,9 +40,9 @@ export async function folderTree(disk: Disk, path: string, depth = MAX_DEPTH): P
   for (let level = 0; level <= depth; level++) {
     const next: Folder[] = [];
     for (const folder of folders) {
-      // One more than may be there tells that there are more.
+      // Request one extra entry to detect that the limit is exceeded.
       const entries = await disk.list(folder.path, left + 1).catch((error) => {
-        // A folder within that nobody may read, as "lost+found", hides nothing that was meant.
+        // Skip unreadable subfolders such as "lost+found".
         if (folder.parent === null) throw error;
         return null;
       });

@@ -2,15 +2,15 @@ import { decode } from 'bmp-ts';
 import { requirePixels } from './image.ts';
 import { type RenderedImage, type Rendering, render } from './raster.ts';
 
-/** The file header and the smallest info header that is supported. */
+/** The combined size of the file header and the smallest supported info header. */
 const HEADER_BYTES = 54;
 const MAX_PALETTE_COLORS = 256;
 
-/** Throws what is wrong with the file. */
+/** Decodes a BMP file. Throws an `Error` if the file is damaged or unsupported. */
 export function decodeBmp(content: Uint8Array, rendering: Rendering): RenderedImage {
   const file = Buffer.from(content.buffer, content.byteOffset, content.length);
   if (file.length < HEADER_BYTES) throw new Error('is a truncated BMP file');
-  if (file.readUInt32LE(14) < 40) throw new Error('is an OS/2 BMP file: convert it to PNG');
+  if (file.readUInt32LE(14) < 40) throw new Error('is an OS/2 BMP file, which must be converted to PNG');
   const width = file.readInt32LE(18);
   const height = Math.abs(file.readInt32LE(22));
   requirePixels(width, height);

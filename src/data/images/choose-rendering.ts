@@ -6,27 +6,27 @@ import { openPicture, type PictureReader } from './open-image.ts';
 import { isInvisibleOn, type RenderedImage, type Rendering, WHITE } from './raster.ts';
 import { LeftOut } from './skipped-files.ts';
 
-/** Bit depths of masks, cameras and scanners whose samples are commonly stored unscaled in 16 bits. */
+/** The bit depths of masks, cameras and scanners whose values are commonly stored unscaled in 16-bit files. */
 const BIT_DEPTHS = [1, 8, 10, 12, 14];
-/** In order of preference. */
+/** The candidate background colors, in order of preference. */
 const BACKGROUNDS = new Map([
   [WHITE, 'white'],
   [0, 'black'],
   [128, 'gray'],
 ]);
 
-/** Images that are examined first. More follow only if one of these is 16-bit or has transparency. */
+/** The number of images examined first. More are examined only if one of them is 16-bit or has transparency. */
 const FIRST_SAMPLE = 16;
 const FULL_SAMPLE = 256;
 /** Limits the time that the full sample takes when images are large. */
 const MAX_SAMPLED_PIXELS = 2 ** 26;
-/** A prime above the most files of a data set, so that its multiples visit every index in a scattered order. */
+/** A prime larger than `MAX_FILES`, so that its multiples visit every index in a scattered order. */
 const STRIDE = 4_000_037;
 
-/** What is kept of an image while others are examined. */
+/** The statistics that are kept for each examined image. */
 type ImageStatistics = Pick<RenderedImage, 'peak' | 'foreground'>;
 
-/** Taken from all listed images, so that it depends neither on the seed nor on how many samples are used. */
+/** Picks the images from which the rendering is detected. They depend neither on the seed nor on the sample counts. */
 export function renderingSample({ train, test }: PictureFolder): PictureFile[] {
   const files = [...train, ...(test ?? [])];
   return Array.from(
@@ -57,14 +57,16 @@ export function detectRendering(
   return chooseRendering(statistics);
 }
 
-/** The rendering of a data set that is already open. */
+/** Returns the rendering settings of a data set that is already open. */
 export function renderingOf({ preparation }: Dataset): Rendering {
   if (preparation?.input.kind !== 'pictures') return {};
   const { bitDepth, background } = preparation.input;
   return { ...(bitDepth !== undefined && { bitDepth }), ...(background !== undefined && { background }) };
 }
 
-/** The smallest bit depth that holds all 16-bit samples, and the first background on which the most images are visible. */
+/**
+ * Chooses the smallest bit depth that holds all 16-bit values, and the background on which the most images are visible.
+ */
 function chooseRendering(images: readonly ImageStatistics[]): Rendering {
   const peak = Math.max(0, ...images.map((image) => image.peak ?? 0));
   const bitDepth = peak === 0 ? undefined : BIT_DEPTHS.find((bits) => peak < 2 ** bits);
@@ -74,7 +76,7 @@ function chooseRendering(images: readonly ImageStatistics[]): Rendering {
   return { ...(bitDepth !== undefined && { bitDepth }), ...(background !== WHITE && { background }) };
 }
 
-/** The statistics of an image that was rendered with all 16 bits, had it been rendered with this many. */
+/** Converts the statistics of an image that was rendered at 16 bits to the given bit depth. */
 function withBitDepth(image: ImageStatistics, bitDepth: number): ImageStatistics {
   const { peak, foreground } = image;
   if (peak === undefined || foreground === undefined) return image;
@@ -82,7 +84,7 @@ function withBitDepth(image: ImageStatistics, bitDepth: number): ImageStatistics
   return { peak, foreground: { min: foreground.min * gain, max: foreground.max * gain } };
 }
 
-/** A note for each setting that is not the default. */
+/** Returns a note for each setting that differs from the default. */
 export function describeRendering({ bitDepth, background }: Rendering): string[] {
   const notes: string[] = [];
   if (bitDepth !== undefined) {

@@ -3,7 +3,7 @@ import type { RenderedImage, Rendering } from './raster.ts';
 
 export { pictureFormat };
 
-/** Decodes an image file; throws what is wrong with it. */
+/** Decodes an image file. On failure, throws an `Error` whose message is meant to follow the file name ("is empty"). */
 export type DecodePicture = (content: Uint8Array, rendering?: Rendering) => RenderedImage;
 
 export async function pictureDecoder(): Promise<DecodePicture> {
@@ -20,7 +20,9 @@ export async function pictureDecoder(): Promise<DecodePicture> {
     if (format === 'WebP') return decodeWebp(content, rendering);
     if (format === 'BMP') return decodeBmp(content, rendering);
     if (content.length === 0) throw new Error('is empty');
-    if (format === undefined) throw new Error(`is no picture in ${SUPPORTED_FORMATS} format`);
-    throw new Error(`is ${format === 'AVIF' ? 'an' : 'a'} ${format} file: convert it to ${SUPPORTED_FORMATS}`);
+    if (format === undefined) throw new Error(`is not a ${SUPPORTED_FORMATS} image`);
+    throw new Error(
+      `is ${format === 'AVIF' ? 'an' : 'a'} ${format} file, which must be converted to ${SUPPORTED_FORMATS}`,
+    );
   };
 }

@@ -14,34 +14,34 @@ import {
 import { inOrder, type PictureFile } from './image-order.ts';
 import { LeftOut } from './skipped-files.ts';
 
-/** The most files of a data set: ImageNet has 1.3 million. */
+/** The maximum number of files in a data set. For comparison, ImageNet has 1.3 million. */
 export const MAX_FILES = 4_000_000;
-/** Folders within that of a class are looked into so deep: photos by month, say. */
+/** How many levels of subfolders are searched within a class folder, for example for photos sorted by month. */
 const MAX_DEPTH = 4;
-/** Annotations often lie beside every image, and are not worth opening. */
+/** Annotation files often accompany every image, and are skipped without being opened. */
 const SIDECAR = /\.(txt|xml|jsonl?|csv|md|ya?ml|xmp|npy|mat)$/i;
 
 const named = (words: string) => new RegExp(`^(.*[^a-z])?(${words})([^a-z].*)?$`, 'i');
 const TRAINING = named('train|training');
-/** By which of them a network is scored, the first that has classes. */
+/** Name patterns for the test folder, in order of preference. The first folder that has class subfolders is used. */
 const HELD_OUT = [named('test|testing'), named('val|valid|validation|dev|eval|evaluation|holdout')];
 
-const HINT = 'make a folder for each class and put its pictures there, in folders "train" and "test" or without';
+const HINT = 'put the images in one folder per class, optionally inside "train" and "test" folders';
 
-/** Whether a folder with these files is one of pictures by class. */
+/** Whether any subfolder holds image files, which suggests one folder per class. */
 export function hasPictures(files: readonly FoundFile[]): boolean {
   return files.some(({ folder, name }) => folder.parent !== null && isImageName(name));
 }
 
-/** Pictures in folders by class. */
+/** The listing of an image data set. */
 export interface PictureFolder {
-  /** In the order of their numbers. */
+  /** The class names in label order. */
   readonly classes: readonly string[];
   readonly train: readonly PictureFile[];
-  /** Null where the folder has none apart from the others. */
+  /** Null if the data set has no separate test split. */
   readonly test: readonly PictureFile[] | null;
   readonly leftOut: LeftOut;
-  /** Makes these images ready to be opened. Absent if they are files in folders, which always are. */
+  /** Loads images that are embedded in a table, so that they can be opened. Undefined for images in folders. */
   load?(files: readonly PictureFile[]): Promise<void>;
 }
 
@@ -51,9 +51,9 @@ interface ClassFolder {
 }
 
 /**
- * Lists the pictures of a folder as torchvision's `ImageFolder` does. None is opened.
+ * Lists the images and classes of a folder, like torchvision's `ImageFolder`. No image is decoded.
  *
- * @throws DATA_MISSING where there are no folders by class
+ * @throws DATA_MISSING if there are no class folders
  */
 export async function pictureFolder(disk: Disk, place: string): Promise<PictureFolder> {
   const leftOut = new LeftOut();
@@ -67,17 +67,21 @@ export async function pictureFolder(disk: Disk, place: string): Promise<PictureF
   let test: readonly ClassFolder[] | null = null;
   for (const pattern of HELD_OUT) {
     for (const { name, path } of await foldersOfClasses(lister, root, folders, pattern)) {
-      // Keras wants a folder around pictures whose class nobody tells.
+      // Skip a split without known classes. Keras users wrap unlabeled test images in a dummy class folder.
       if (test !== null || !(await lister.foldersIn(path)).some((each) => known.has(foldCase(each)))) continue;
       test = await lister.classes(path);
       used.push(name);
     }
   }
-  for (const name of folders) if (!used.includes(name)) leftOut.add('folders beside those that are used', name);
+  for (const name of folders)
+    if (!used.includes(name)) leftOut.add('folders outside the training and test splits', name);
   return numbered(train, test, leftOut);
 }
 
-/** Folders of such a name that hold folders: a class may have the name, too, and a competition's test pictures lie in none. */
+/**
+ * Finds split folders that match `pattern` and have subfolders. A folder without subfolders is either a class that
+ * happens to have such a name or the unlabeled test set of a competition.
+ */
 async function foldersOfClasses(lister: Lister, root: string, folders: readonly string[], pattern: RegExp) {
   const found: { name: string; path: string }[] = [];
   for (const name of folders.filter((name) => pattern.test(name)).sort((a, b) => a.length - b.length)) {
@@ -90,7 +94,7 @@ async function foldersOfClasses(lister: Lister, root: string, folders: readonly 
 function numbered(train: readonly ClassFolder[], test: readonly ClassFolder[] | null, leftOut: LeftOut): PictureFolder {
   const own = new Set(train.map(({ name }) => name));
   const others = new Set(test?.map(({ name }) => name));
-  /** Test folders in other letters than the training ones are the same class, unless there are both. */
+  /** Maps a test class to the training class that differs only in case, unless the test split has both spellings. */
   const nameOf = (name: string) => {
     if (own.has(name)) return name;
     const alike = [...own].filter((each) => foldCase(each) === foldCase(name) && !others.has(each));
@@ -103,12 +107,12 @@ function numbered(train: readonly ClassFolder[], test: readonly ClassFolder[] | 
   return { classes, train: labeled(train), test: test && labeled(test), leftOut };
 }
 
-/** The form in which class names are compared across splits. */
+/** Normalizes a class name for comparison across splits. */
 function foldCase(name: string): string {
   return name.normalize('NFKC').toLowerCase();
 }
 
-/** Numbers by their size, as they were meant; names as Python sorts them, so that classes have torchvision's numbers. */
+/** Sorts numeric names by value, and other names as Python does, so that class indices match torchvision's. */
 export function byName(a: string, b: string): number {
   if (/^\d+$/.test(a) && /^\d+$/.test(b) && Number(a) !== Number(b)) return Number(a) - Number(b);
   return a < b ? -1 : 1;
@@ -117,10 +121,10 @@ export function byName(a: string, b: string): number {
 class Lister {
   readonly #disk: Disk;
   readonly #leftOut: LeftOut;
-  /** Of the few folders that are looked at twice. */
+  /** Caches the few folders that are listed twice. */
   readonly #seen = new Map<string, Promise<FolderEntry[]>>();
   #left = MAX_FILES;
-  /** The first image in a format that is not decoded. */
+  /** The first image found in an unsupported format. */
   #unsupported: { readonly file: string; readonly format: string } | null = null;
 
   constructor(disk: Disk, leftOut: LeftOut) {
@@ -128,7 +132,7 @@ class Lister {
     this.#leftOut = leftOut;
   }
 
-  /** The folder, or the one in it where that is all it holds, as archives have it. */
+  /** Skips wrapper folders that hold nothing but one subfolder, as unpacked archives often do. */
   async descend(path: string): Promise<{ path: string; folders: string[] }> {
     const entries = await this.#listOnce(path);
     const folders = foldersOf(entries);
@@ -143,7 +147,7 @@ class Lister {
     return foldersOf(await this.#listOnce(path));
   }
 
-  /** Each folder of `path` with the pictures in and below it. */
+  /** Lists each subfolder of `path` as a class, with all images in it or below it. */
   async classes(path: string): Promise<ClassFolder[]> {
     const entries = await this.#listOnce(path);
     const classes: ClassFolder[] = [];
@@ -151,10 +155,10 @@ class Lister {
       if (kind === 'folder') {
         const files: Omit<PictureFile, 'label'>[] = [];
         const others = await this.#collect(join(path, name), files, 0);
-        // An empty folder is a class of which there are pictures elsewhere; one of texts is none.
+        // An empty folder is a class whose images are elsewhere. A folder with only other files is not a class.
         if (files.length > 0 || others === 0) classes.push({ name: name.normalize('NFC'), files });
         else this.#leftOut.add('folders without a supported image', name);
-      } else this.#leftOut.add(isImageName(name) ? 'pictures in no folder of a class' : 'other files', name);
+      } else this.#leftOut.add(isImageName(name) ? 'images outside a class folder' : 'non-image files', name);
     }
     if (classes.some(({ files }) => files.length > 0)) return classes;
     if (this.#unsupported !== null) {
@@ -171,7 +175,7 @@ class Lister {
     throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: HINT });
   }
 
-  /** Adds the pictures of a folder to `into`, and gives the number of other files. */
+  /** Adds the images in a folder and its subfolders to `into`. Returns the number of other files. */
   async #collect(folder: string, into: Omit<PictureFile, 'label'>[], depth: number): Promise<number> {
     let others = 0;
     for (const { name, kind } of await this.#list(folder)) {
@@ -180,20 +184,20 @@ class Lister {
         into.push({ folder, name });
       } else {
         others++;
-        if (kind !== 'file') this.#leftOut.add('links to folders, or folders too deep', name);
+        if (kind !== 'file') this.#leftOut.add('linked or too deeply nested folders', name);
       }
     }
     return others;
   }
 
-  /** Whether a file is a supported image in spite of its name. If not, it is noted as skipped. */
+  /** Whether a file is a supported image despite its extension. If not, the file is recorded as skipped. */
   async #sniff(folder: string, name: string): Promise<boolean> {
     const file = join(folder, name);
     const opened = SIDECAR.test(name) ? null : await this.#disk.open(file).catch(() => null);
     const detected = pictureFormat(opened?.read(0, Math.min(opened.size, SIGNATURE_BYTES)) ?? new Uint8Array());
     if (detected !== undefined && isSupportedFormat(detected)) return true;
     const format = detected ?? (isImageName(name) ? extname(name).slice(1).toUpperCase() : null);
-    if (format === null) this.#leftOut.add('other files', name);
+    if (format === null) this.#leftOut.add('non-image files', name);
     else {
       this.#unsupported ??= { file, format };
       this.#leftOut.add(`${format} images, which must be converted to ${SUPPORTED_FORMATS}`, file);
@@ -207,14 +211,14 @@ class Lister {
     return seen;
   }
 
-  /** By name; without what is hidden. */
+  /** Lists a folder in name order, without hidden files. */
   async #list(path: string): Promise<FolderEntry[]> {
     const entries = await this.#disk.list(path, this.#left + 1);
     if (entries === null) throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: HINT });
     this.#left -= entries.length;
     if (this.#left < 0) {
-      const problem = `${path} and the folders before it hold more than ${MAX_FILES} files`;
-      throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.path', problem, hint: 'name a folder with fewer' });
+      const problem = `the data set has more than ${MAX_FILES} files (the limit was reached in ${path})`;
+      throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.path', problem, hint: 'use a smaller folder' });
     }
     const visible = entries.filter(({ name }) => {
       if (isSystemName(name)) this.#leftOut.add('hidden files', name);

@@ -1,4 +1,4 @@
-/** Signatures, matched against the first bytes of a file as Latin-1: extensions are often wrong. */
+/** File signatures, matched against the first bytes as Latin-1. They are used because extensions are often wrong. */
 const SIGNATURES: readonly (readonly [string, RegExp])[] = [
   ['PNG', /^\x89PNG/],
   ['JPEG', /^\xff\xd8/],
@@ -17,10 +17,10 @@ export const SIGNATURE_BYTES = 16;
 const SUPPORTED_EXTENSION = /\.(png|jpe?g|jpe|jfif|webp|bmp|dib)$/i;
 const UNSUPPORTED_EXTENSION = /\.(gif|tiff?|hei[cf]|avif|jp2|jxl|p[bgpn]m|svg|dcm)$/i;
 
-/** For messages. */
+/** The supported formats, as listed in messages. */
 export const SUPPORTED_FORMATS = 'PNG, JPEG, WebP or BMP';
 
-/** The format that a file's first bytes indicate, or undefined if it is not an image. */
+/** Detects the image format from the first bytes of a file. Returns undefined if the file is not an image. */
 export function pictureFormat(head: Uint8Array): string | undefined {
   const text = String.fromCharCode(...head.subarray(0, SIGNATURE_BYTES));
   return SIGNATURES.find(([, signature]) => signature.test(text))?.[0];
@@ -30,7 +30,7 @@ export function isSupportedFormat(format: string): boolean {
   return ['PNG', 'JPEG', 'WebP', 'BMP'].includes(format);
 }
 
-/** Whether a file name has the extension of a format that is decoded. */
+/** Whether a file name has the extension of a supported image format. */
 export function isSupportedImageName(name: string): boolean {
   return SUPPORTED_EXTENSION.test(name);
 }

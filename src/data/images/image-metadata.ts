@@ -10,7 +10,7 @@ const SPLIT_FOLDER = new RegExp(`^(${SPLITS})$`, 'i');
 /** Folders with more entries than this hold images rather than splits. */
 const MAX_ENTRIES = 1000;
 
-/** The metadata files of a Hugging Face ImageFolder: one for the whole folder, or one in each split's folder. */
+/** Finds the metadata files of a Hugging Face ImageFolder, which has one for the whole folder or one per split. */
 export async function findMetadata(disk: Disk, place: string): Promise<Splits | null> {
   if (METADATA_NAMES.includes(basename(place))) return { train: [place], validation: [], test: [] };
   const own = await metadataIn(disk, place);
@@ -27,7 +27,7 @@ export async function findMetadata(disk: Disk, place: string): Promise<Splits | 
   return null;
 }
 
-/** The split that a folder's name stands for, if any. */
+/** Returns the split that a folder name denotes, or null. */
 export function splitOfFolder(name: string): keyof Splits | null {
   if (!SPLIT_FOLDER.test(name)) return null;
   return /^train/i.test(name) ? 'train' : /^test/i.test(name) ? 'test' : 'validation';
@@ -66,7 +66,7 @@ export async function openImageTable(disk: Disk, path: string): Promise<RecordFi
   return { path, columns, notes: [], read };
 }
 
-/** The first column of images or of their file names. */
+/** Returns the first column that holds images or image file names. */
 export function findImageColumn({ columns }: RecordFile): RecordColumn | undefined {
   return columns.find(({ type }) => type === 'image') ?? columns.find(({ name }) => name === 'file_name');
 }

@@ -1,16 +1,17 @@
-/** A picture that has not been opened. */
+/** A listed image that has not been decoded yet. */
 export interface PictureFile {
   readonly folder: string;
   readonly name: string;
-  /** The number of its class. */
+  /** The class index. */
   readonly label: number;
   /** The encoded image, if it is embedded in a table. Then `folder` is that table's path and `name` is the row. */
   readonly content?: Uint8Array;
 }
 
 /**
- * Pictures in one order whatever folders they lie in, so that the first ones are of all classes. Names that are numbers, each
- * once, keep the order of the set that they were written from; else the classes take turns, each as often as it has pictures.
+ * Merges the images of all classes into one order in which any prefix covers the classes. If the file names are unique
+ * numbers, they give the order, which restores that of the original data set. Otherwise the classes are interleaved in
+ * proportion to their sizes.
  */
 export function inOrder(classes: readonly (readonly PictureFile[])[]): PictureFile[] {
   const keys = new Map<PictureFile, number>();
@@ -28,6 +29,6 @@ export function inOrder(classes: readonly (readonly PictureFile[])[]): PictureFi
 
 function inTurns(classes: readonly (readonly PictureFile[])[]): PictureFile[] {
   const placed = classes.flatMap((files) => files.map((file, at) => ({ file, place: (at + 0.5) / files.length })));
-  // Sorting keeps the order of classes where places are equal.
+  // The sort is stable, so ties keep the class order.
   return placed.sort((a, b) => a.place - b.place).map(({ file }) => file);
 }

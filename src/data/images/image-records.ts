@@ -12,16 +12,18 @@ import { inOrder, type PictureFile } from './image-order.ts';
 import { findLabelColumn, labelColumnNotes, noLabelColumn } from './label-column.ts';
 import { LeftOut } from './skipped-files.ts';
 
-/** Encoded images stay in memory, because samples are read synchronously and in random order. */
+/** The memory limit for embedded images. They stay in memory because samples are read synchronously in random order. */
 const MAX_EMBEDDED_BYTES = 2 ** 32;
-/** The limits of a model's output names. */
+/** The limits on the number and length of the output names in a model file. */
 const MAX_CLASSES = 65_536;
 const MAX_CLASS_NAME = 200;
 /** Longer strings are encoded images, not paths. */
 const MAX_PATH = 4096;
 const UNUSED_VALIDATION = 'the validation split, because there is a test split';
 
-/** A labeled row. It stands for the table's row until `loadImages` finds its bytes or its file. */
+/**
+ * A labeled row. `folder` and `name` refer to the table and the row until `loadImages` finds the image's bytes or file.
+ */
 interface ImageRow extends PictureFile {
   folder: string;
   name: string;
@@ -51,9 +53,10 @@ export async function imageRecords(disk: Disk, splits: Splits, target: string | 
   }
   const reader = new LabelReader(disk, label, leftOut);
   let train = await reader.read(splits.train);
-  if (train.length === 0) throw invalidLabels(`${label.name} in ${first.path} has no labels`);
+  if (train.length === 0) throw invalidLabels(`the column ${label.name} in ${first.path} has no labels`);
   if (target === undefined && label.classNames === null && reader.classes.size > Math.max(20, train.length / 2)) {
-    throw invalidLabels(`${label.name} in ${first.path} has ${reader.classes.size} values in ${train.length} rows`);
+    const values = `${reader.classes.size} distinct values in ${train.length} rows`;
+    throw invalidLabels(`the column ${label.name} in ${first.path} has ${values}, which is too many for classes`);
   }
   let test: ImageRow[] = [];
   for (const paths of [splits.test, splits.validation].filter((paths) => paths.length > 0)) {
@@ -83,7 +86,7 @@ export async function imageRecords(disk: Disk, splits: Splits, target: string | 
 }
 
 class LabelReader {
-  /** Class numbers by name: those of a `ClassLabel` first, then others as they occur. */
+  /** Maps class names to indices. The names of a `ClassLabel` come first, and then others in order of occurrence. */
   readonly classes = new Map<string, number>();
   readonly #disk: Disk;
   readonly #column: string;
@@ -97,7 +100,7 @@ class LabelReader {
     for (const name of distinctNames(label.classNames ?? [])) this.#numberOf(name);
   }
 
-  /** The rows that have a label. */
+  /** Returns the rows that have a label. */
   async read(paths: readonly string[]): Promise<ImageRow[]> {
     const rows: ImageRow[] = [];
     for (const path of paths) {
@@ -111,7 +114,7 @@ class LabelReader {
       let index = 0;
       await table.read([this.#column], ([value], location) => {
         if (++this.#count > MAX_FILES) {
-          throw unreadable(path, 'rows', `exceed the limit of ${MAX_FILES} images`, 'name a folder with fewer shards');
+          throw unreadable(path, 'rows', `the data set has more than ${MAX_FILES} images`, 'use fewer shards');
         }
         const place = `${path}, ${location}`;
         const name = this.#classOf(value, names, place);
@@ -124,7 +127,9 @@ class LabelReader {
     return rows;
   }
 
-  /** Null for a missing label, which Hugging Face writes as -1 in a `ClassLabel`. */
+  /**
+   * Returns the class name in a cell, or null for a missing label, which Hugging Face writes as -1 in a `ClassLabel`.
+   */
   #classOf(value: unknown, names: readonly string[] | null, place: string): string | null {
     if (value === null || value === undefined || value === '' || Number.isNaN(value)) return null;
     if (typeof value === 'string') return value.trim().normalize('NFC');
@@ -165,7 +170,7 @@ function splitByFolder(rows: ImageRow[], leftOut: LeftOut): Record<'train' | 'te
   return { train, test };
 }
 
-/** A name that occurs again, as "crane" does in ImageNet, gets its class number as a suffix. */
+/** Makes class names unique. A repeated name, such as "crane" in ImageNet, gets its class index as a suffix. */
 export function distinctNames(names: readonly string[]): string[] {
   const distinct = new Set<string>();
   for (const [number, name] of names.entries()) {
@@ -175,7 +180,7 @@ export function distinctNames(names: readonly string[]): string[] {
   return [...distinct];
 }
 
-/** Returns the names in the order that class folders have, and renumbers the rows to match. */
+/** Sorts the class names in the same way as class folders, and renumbers the rows' labels to match. */
 function sortClasses(names: readonly string[], rows: readonly ImageRow[]): string[] {
   const sorted = [...names].sort(byName);
   const numbers = new Map(sorted.map((name, number) => [name, number]));
@@ -192,14 +197,14 @@ function mixed(rows: readonly ImageRow[], classes: number): readonly PictureFile
   return inOrder(byClass);
 }
 
-/** @param rows in file order */
+/** Sets the bytes or the file path of each row's image. `rows` must be in file order. */
 async function loadImages(rows: readonly ImageRow[], column: string): Promise<void> {
   let bytes = 0;
   let next = 0;
   while (next < rows.length) {
     const { table } = rows[next]!;
     if (!table.columns.some(({ name }) => name === column)) {
-      throw unreadable(table.path, 'columns', `do not include ${column}`, 'give all shards the same columns');
+      throw unreadable(table.path, 'columns', `the column ${column} is missing`, 'give all shards the same columns');
     }
     let index = 0;
     await table.read([column], ([value]) => {
@@ -209,19 +214,23 @@ async function loadImages(rows: readonly ImageRow[], column: string): Promise<vo
       bytes += row.content?.length ?? 0;
       if (bytes > MAX_EMBEDDED_BYTES) {
         const problem = `the images up to ${table.path} take more than ${MAX_EMBEDDED_BYTES / 2 ** 30} GiB of memory`;
-        const hint = 'set data.train and data.test to use fewer, or save the images in a folder for each class';
+        const hint = 'set data.train and data.test to use fewer images, or save the images in one folder per class';
         throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.train', problem, hint });
       }
       return rows[next]?.table === table;
     });
-    if (rows[next]?.table === table) throw unreadable(table.path, 'rows', 'changed while being read', 'try again');
+    if (rows[next]?.table === table)
+      throw unreadable(table.path, 'rows', 'the file changed while it was being read', 'try again');
   }
 }
 
-/** A cell holds bytes, base64, a path relative to the table, or Hugging Face's `{bytes, path}`. */
+/**
+ * Returns the image that a cell refers to. The cell can hold bytes, base64, a path relative to the table, or Hugging
+ * Face's `{bytes, path}`.
+ */
 export function sourceOf(cell: unknown, table: string): Partial<PictureFile> {
   const value = isObject(cell) && !(cell instanceof Uint8Array) ? (cell['bytes'] ?? cell['path']) : cell;
-  // The copy lets the page that holds the cell be freed.
+  // Copy the bytes, so that the Parquet page that holds the cell can be freed.
   if (value instanceof Uint8Array) return { content: new Uint8Array(value) };
   if (typeof value !== 'string' || value === '') return { content: new Uint8Array() };
   const isEncoded = /^(data:image\/|iVBORw0KGg|\/9j\/|UklGR|Qk[0-3])/.test(value) && !isImageName(value);

@@ -6,21 +6,23 @@ import type { PictureFile } from './image-order.ts';
 import { openPicture, type PictureReader } from './open-image.ts';
 import { resized } from './resize.ts';
 
-/** Pictures that are tried in place of a broken one: as many in a row are no accident. */
+/** The number of substitutes that are tried for an unreadable image before giving an error. */
 const MAX_TRIES = 100;
-/** Decoded pictures are kept up to here, 43,000 of 64 x 64 in color. Those that no longer fit are decoded each time. */
+/**
+ * The size of the cache of decoded images, which holds 43,000 RGB images of 64 x 64. Others are decoded on every read.
+ */
 const MAX_KEPT_BYTES = 2 ** 29;
 
-/** What each picture is made. */
+/** The size, channels and normalization that every image is converted to. */
 export interface PictureForm {
   readonly height: number;
   readonly width: number;
   readonly channels: 1 | 3;
-  /** By channel, the number for each byte. */
+  /** One lookup table per channel that maps a byte to its normalized value. */
   readonly numbers: readonly Float32Array[];
 }
 
-/** Pictures in files of their own. Each is opened when it is first read. */
+/** A split of encoded images. Each image is decoded when it is first read. */
 export class PictureSplit implements Split {
   readonly count: number;
   readonly labels: Int32Array;
@@ -31,7 +33,7 @@ export class PictureSplit implements Split {
   readonly #broken = new Set<number>();
   #room = MAX_KEPT_BYTES;
 
-  /** @param opened pictures that were opened already by their index, null those that are broken */
+  /** @param opened the images that are already decoded, by index. Null marks an unreadable image. */
   constructor(
     files: readonly PictureFile[],
     reader: PictureReader,
@@ -72,7 +74,10 @@ export class PictureSplit implements Split {
     return pixels;
   }
 
-  /** The picture, or where it is broken the next one of its class: a peer must not stop for one file in thousands. */
+  /**
+   * Decodes an image. If it is unreadable, uses the next image of the same class, so that one bad file cannot stop a
+   * run.
+   */
   #soundPicture(index: number): Picture {
     for (let step = 0, tries = 0; step < this.count && tries < MAX_TRIES; step++) {
       const at = (index + step) % this.count;
@@ -84,8 +89,8 @@ export class PictureSplit implements Split {
       this.#broken.add(at);
     }
     const { folder } = this.#files[index]!;
-    const reason = this.#reader.leftOut.notes.find((note) => note.includes('broken pictures'));
-    const problem = `of one class are broken, all that were tried: ${reason}`;
+    const reason = this.#reader.leftOut.notes.find((note) => note.includes('unreadable images'));
+    const problem = `no image of this class could be decoded: ${reason}`;
     throw new MurmurError({
       code: 'DATA_CORRUPT',
       file: folder,

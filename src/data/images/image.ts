@@ -1,22 +1,25 @@
-/** A decoded picture, upright: a byte for each channel of a pixel, row after row. */
+/** A decoded, upright image with 8 bits per channel, in row-major, channels-last order. */
 export interface Picture {
   readonly width: number;
   readonly height: number;
-  /** 1 where it is grey, else red, green and blue. */
+  /** 1 for grayscale, or 3 for RGB. */
   readonly channels: 1 | 3;
   readonly pixels: Uint8Array;
 }
 
-/** The most pixels of a picture: beyond what phones take in their usual mode, and 200 MB once decoded. */
+/** The maximum number of pixels in an image. It exceeds the default resolution of phones, and takes 200 MB as RGB. */
 export const MAX_PIXELS = 2 ** 26;
 
-/** Throws where a file says that its picture is larger than is decoded: what it says costs it nothing. */
+/**
+ * Throws if an image header declares an empty or oversized image. Call it before decoding, because a tiny file can
+ * declare any size.
+ */
 export function requirePixels(width: number, height: number): void {
   if (width >= 1 && height >= 1 && width * height <= MAX_PIXELS) return;
-  throw new Error(`says that it has ${width} x ${height} pixels, where ${MAX_PIXELS} in all are the most`);
+  throw new Error(`has ${width} x ${height} pixels, but an image must have 1 to ${MAX_PIXELS} pixels`);
 }
 
-/** Whether all its pixels are shades of grey, as where grey pictures were saved in color. */
+/** Whether every pixel is gray, as in a grayscale image that was saved as RGB. */
 export function isGrey({ channels, pixels }: Picture): boolean {
   if (channels === 1) return true;
   for (let at = 0; at < pixels.length; at += 3) {
@@ -25,7 +28,7 @@ export function isGrey({ channels, pixels }: Picture): boolean {
   return true;
 }
 
-/** The picture with so many channels: grey is the brightness of a color (ITU-R BT.601), a color of grey has it three times. */
+/** Converts an image to grayscale (ITU-R BT.601 luma) or to RGB. */
 export function withChannels(picture: Picture, channels: 1 | 3): Picture {
   if (picture.channels === channels) return picture;
   const { pixels: from, width, height } = picture;

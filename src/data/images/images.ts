@@ -21,24 +21,29 @@ import type { PictureFile } from './image-order.ts';
 import { type PictureForm, PictureSplit } from './image-split.ts';
 import { openPicture, type PictureReader } from './open-image.ts';
 
-/** Pictures of each split by which the form of all is chosen, evenly spaced. */
+/** The number of evenly spaced images per split that are inspected to choose the input size and channels. */
 const LOOKED_AT = 16;
-/** Pictures that all have one size keep it up to here. */
+/** If all images have the same size, they keep it, provided that neither side is longer than this. */
 const MAX_OWN_SIDE = 128;
-/** Else they are made squares of this size: enough to tell things apart, and a network trains on it without a GPU. */
+/**
+ * Otherwise images are resized to squares of this size, which is enough to recognize objects and can be trained on a
+ * CPU.
+ */
 const USUAL_SIDE = 64;
 
-/** Pictures in files of their own, in a folder for each class: what torchvision calls an image folder. */
+/**
+ * The data source for images, either in one folder per class (like torchvision's `ImageFolder`) or listed in a table.
+ */
 export const pictures: DataSource = {
   model: 'resnet-20',
   name: 'images',
   task: 'classification',
   files: {
-    description: 'pictures in a folder for each class',
+    description: 'images in one folder per class',
     partOf: () => null,
     needed: {},
     takes: hasPictures,
-    hint: 'name a folder that has a folder for each class, with PNG, JPEG, WebP or BMP files in it',
+    hint: 'give the path of a folder that has one subfolder of PNG, JPEG, WebP or BMP files per class',
   },
   options: ['target', 'size', 'augment', ...ownShardOptions],
   open: openPictures,
@@ -76,7 +81,7 @@ async function openPictures(fields: DataFields, surroundings: Surroundings): Pro
   });
 }
 
-/** The pictures to test on: their own, or a part of the others. */
+/** Returns the training and test images. If there is no test split, part of the training images is held out. */
 function withTest({ train, test }: PictureFolder, dealing: Dealing): Record<'train' | 'test', readonly PictureFile[]> {
   if (test !== null) return { train, test };
   const dealt = dealSamples(train.length, dealing, { train: null, test: null });
@@ -87,22 +92,25 @@ function withTest({ train, test }: PictureFolder, dealing: Dealing): Record<'tra
 interface Looked {
   readonly file: string;
   readonly sound: readonly Picture[];
-  /** By their index, null those that are broken. */
+  /** The inspected images by index. Null marks an unreadable image. */
   readonly opened: ReadonlyMap<number, Picture | null>;
 }
 
-/** Opens a few. Throws DATA_CORRUPT where none is sound. */
+/** Decodes a few evenly spaced images. Throws DATA_CORRUPT if none can be decoded. */
 function lookAt(files: readonly PictureFile[], reader: PictureReader, folder: string): Looked {
-  if (files.length === 0) throw corrupt(folder, 'are too few to train and to test on', 'add some');
+  if (files.length === 0)
+    throw corrupt(folder, 'there are too few images for a training and a test split', 'add more images');
   const places = Array.from({ length: LOOKED_AT }, (_, at) => Math.floor((at * files.length) / LOOKED_AT));
   const opened = new Map([...new Set(places)].map((place) => [place, openPicture(files[place]!, reader)]));
   const sound = [...opened.values()].filter((picture) => picture !== null);
   if (sound.length > 0) return { file: folder, sound, opened };
-  const problem = `cannot be decoded: ${reader.leftOut.notes.at(-1)}`;
+  const problem = `none of the inspected images could be decoded: ${reader.leftOut.notes.at(-1)}`;
   throw corrupt(folder, problem, `save them as ${SUPPORTED_FORMATS}`);
 }
 
-/** One form for all: of the size that is asked for, or their own; grey where all are. */
+/**
+ * Chooses the input size (`size` if given) and the channels. The input is grayscale only if all inspected images are.
+ */
 function formOf(train: Looked, test: Looked, size: number | undefined): PictureForm {
   const all = [...train.sound, ...test.sound];
   const channels = all.every(isGrey) ? 1 : 3;

@@ -23,7 +23,7 @@ const TABLES = [0xc4, 0xcc, 0xdb, 0xdd];
 const MAX_SCANS = 100;
 const JFIF = Buffer.from('\xff\xe0\0\x10JFIF\0\x01\x01\0\0\x01\0\x01\0\0', 'latin1');
 
-export const DAMAGED_JPEG = 'is a JPEG file that is damaged, cut short, or not 8-bit';
+export const DAMAGED_JPEG = 'is a JPEG file that is damaged, truncated or not 8-bit';
 
 /** Rebuilds a file from the segments that define its pixels. Throws if it has no frame or no scan. */
 export function normalizeJpeg(original: Uint8Array): NormalizedJpeg {
@@ -55,7 +55,7 @@ export function normalizeJpeg(original: Uint8Array): NormalizedJpeg {
     at = next;
   }
   if (frame === undefined || frame.length < 6 || frame[0] !== 8 || scans === 0) throw new Error(DAMAGED_JPEG);
-  if (scans > MAX_SCANS) throw new Error(`is a JPEG file with ${scans} scans, and the limit is ${MAX_SCANS}`);
+  if (scans > MAX_SCANS) throw new Error(`is a JPEG file with ${scans} scans, but the limit is ${MAX_SCANS}`);
   const components = frame[5]!;
   const colorSpace = colorSpaceSegment(components, isJfif, transform);
   return {
@@ -68,7 +68,7 @@ export function normalizeJpeg(original: Uint8Array): NormalizedJpeg {
   };
 }
 
-/** The offset of the next marker, or the file's length. Stuffed bytes, fill bytes and restart markers are skipped. */
+/** Returns the offset of the next marker, or the file length. Skips stuffed bytes, fill bytes and restart markers. */
 function nextMarker(file: Buffer, from: number): number {
   for (let at = file.indexOf(0xff, from); at !== -1; at = file.indexOf(0xff, at + 1)) {
     const code = file[at + 1] ?? 0;
@@ -77,7 +77,7 @@ function nextMarker(file: Buffer, from: number): number {
   return file.length;
 }
 
-/** A well-formed segment for the color space that libjpeg infers from the original ones. */
+/** Builds a well-formed segment that declares the color space that libjpeg would infer from the original segments. */
 function colorSpaceSegment(components: number, isJfif: boolean, transform: number | undefined): Uint8Array {
   if (components === 4) return adobeSegment(transform ? 2 : 0);
   if (isJfif) return JFIF;

@@ -26,7 +26,10 @@ export function loadJpegTurbo(): Promise<JpegTurbo> {
   return instance;
 }
 
-/** libjpeg-turbo in WebAssembly. It decodes to 8-bit gray or RGB, and throws without a message for errors and warnings alike. */
+/**
+ * Wraps the WebAssembly build of libjpeg-turbo, which decodes to 8-bit gray or RGB. The library throws the same empty
+ * exception for errors and for warnings.
+ */
 export class JpegTurbo {
   readonly #library: Library;
   #decoder: Decoder;
@@ -41,14 +44,14 @@ export class JpegTurbo {
     return this.#attempt(content, 'readHeader');
   }
 
-  /** The pixels, or null after any error or warning. */
+  /** Returns the pixels, or null after any error or warning. */
   decode(content: Uint8Array): Uint8Array | null {
     return this.#attempt(content, 'decode') ? new Uint8Array(this.#decoder.getDecodedBuffer()) : null;
   }
 
-  /** The pixels, or null after a fatal error. A warning lets decoding finish, while a fatal error leaves the output blank. */
+  /** Returns the pixels, or null after a fatal error. A fatal error is recognized by its blank output. */
   decodeDespiteWarnings(content: Uint8Array): Uint8Array | null {
-    // A decoder keeps the pixels of its last image, and those must not pass for this one's.
+    // Use a new decoder, because the old one still holds the pixels of the previous image.
     this.#decoder.delete();
     this.#decoder = new this.#library.JPEGDecoder();
     const isClean = this.#attempt(content, 'decode');

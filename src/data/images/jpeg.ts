@@ -9,16 +9,16 @@ const MAX_FALLBACK_MEGABYTES = 1024;
 /** Huffman coding spends at least one bit on each block of 8 x 8 pixels. */
 const MAX_PIXELS_PER_BYTE = 512;
 
-/** More than a decoder reads ahead. */
+/** The number of filler bytes used to detect truncation. It must exceed the decoder's read-ahead. */
 const FILLER_BYTES = 64;
 
-/** A decoder of JPEG files. Its WebAssembly is compiled once. */
+/** Returns a JPEG decoder. The WebAssembly module is compiled only once. */
 export async function jpegDecoder(): Promise<(content: Uint8Array) => Picture> {
   const turbo = await loadJpegTurbo();
   return (content) => decodeJpeg(turbo, content);
 }
 
-/** Throws what is wrong with the file. */
+/** Throws an `Error` if the file is damaged or unsupported. */
 function decodeJpeg(turbo: JpegTurbo, content: Uint8Array): Picture {
   const jpeg = normalizeJpeg(content);
   requirePixels(jpeg.width, jpeg.height);
@@ -32,18 +32,18 @@ function decodeWithTurbo(turbo: JpegTurbo, jpeg: NormalizedJpeg): Picture {
   return { width: jpeg.width, height: jpeg.height, channels: jpeg.components === 1 ? 1 : 3, pixels };
 }
 
-/** Like Pillow, accepts errors within the compressed data, but not a truncated file. */
+/** Decodes a file that caused warnings. Like Pillow, it accepts errors in the compressed data, but not truncation. */
 function recover(turbo: JpegTurbo, jpeg: NormalizedJpeg): Uint8Array | null {
   const { content, isTerminated } = jpeg;
   const pixels = hasPlausibleLength(jpeg) ? turbo.decodeDespiteWarnings(content) : null;
   if (pixels === null || isTerminated) return pixels;
-  // The data are complete if the image does not depend on what follows them.
+  // The data is complete if appending bytes does not change the image.
   const extended = Buffer.concat([content.subarray(0, -2), Buffer.alloc(FILLER_BYTES, 0xa5), content.subarray(-2)]);
   const other = turbo.decodeDespiteWarnings(extended);
   return other !== null && Buffer.compare(pixels, other) === 0 ? pixels : null;
 }
 
-/** For CMYK, YCCK and unusual chroma subsampling, which this build of libjpeg-turbo rejects. */
+/** Decodes with jpeg-js. This build of libjpeg-turbo rejects CMYK, YCCK and unusual chroma subsampling. */
 function decodeWithFallback(jpeg: NormalizedJpeg): Picture {
   if (!hasPlausibleLength(jpeg)) throw new Error(DAMAGED_JPEG);
   try {
@@ -56,7 +56,7 @@ function decodeWithFallback(jpeg: NormalizedJpeg): Picture {
     return { width, height, channels: 3, pixels: data };
   } catch (error) {
     if (!String(error).includes('maxMemoryUsageInMB')) throw new Error(DAMAGED_JPEG);
-    throw new Error(`needs more than ${MAX_FALLBACK_MEGABYTES} MiB to decode: save it as an RGB JPEG file`);
+    throw new Error(`needs more than ${MAX_FALLBACK_MEGABYTES} MiB to decode, and must be converted to an RGB JPEG`);
   }
 }
 

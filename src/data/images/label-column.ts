@@ -1,13 +1,13 @@
 import { MurmurError } from '../../support/errors.ts';
 import type { RecordColumn, RecordFile } from '../records/records.ts';
 
-/** What data sets call their label column, the preferred name first. */
+/** Common names of the label column, in order of preference. */
 const LABEL_NAMES = ['label', 'labels', 'fine_label', 'class', 'class_name', 'target', 'category', 'y'];
 /** Columns that identify or describe an image rather than classify it. */
 const NOT_A_LABEL = /(^|_)(id|idx|index|path|url|name|text|caption|prompt|description|width|height|split)$/i;
 const MAX_LISTED = 12;
 
-/** The column that `data.target` names, or else the one that evidently holds the classes. Null if there is none. */
+/** Returns the column that `data.target` names, or else the likely label column. Returns null if there is none. */
 export function findLabelColumn(file: RecordFile, target: string | undefined): RecordColumn | null {
   const columns = scalarColumns(file);
   if (target !== undefined) return columns.find(({ name }) => name === target) ?? null;
@@ -17,7 +17,7 @@ export function findLabelColumn(file: RecordFile, target: string | undefined): R
   return named[0] ?? columns.find(({ classNames }) => classNames !== null) ?? only ?? null;
 }
 
-/** A note that names the chosen column, if another could have been meant. */
+/** Returns a note that names the chosen label column, if there are other candidates. */
 export function labelColumnNotes(file: RecordFile, label: RecordColumn): string[] {
   const others = plausibleColumns(file).filter(({ name }) => name !== label.name);
   if (others.length === 0) return [];
@@ -28,7 +28,7 @@ export function noLabelColumn(file: RecordFile, target: string | undefined): Mur
   const columns = scalarColumns(file);
   const problem =
     target === undefined
-      ? `is not set, and no column of ${file.path} is evidently the label`
+      ? `cannot tell which column of ${file.path} holds the labels`
       : `${file.path} has no column ${target} with one class per image`;
   const hint = columns.length > 0 ? `set it to one of: ${namesOf(columns)}` : 'add a column with one class per image';
   return new MurmurError({ code: 'CONFIG_INVALID', field: 'data.target', problem, hint });

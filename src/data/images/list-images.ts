@@ -19,12 +19,12 @@ type Place = Pick<Surroundings, 'disk' | 'place' | 'findFiles'>;
 export async function listImages(where: Place, target: string | undefined): Promise<PictureFolder> {
   const { disk, place, findFiles } = where;
   const hasFiles = hasPictures((await folderTree(disk, place))?.files ?? []);
-  // Annotations beside class folders may be in any state.
+  // Ignore unreadable annotation files if there are class folders.
   const table = await findImageTable(where).catch((error) => (hasFiles ? null : Promise.reject(error)));
   if (table === null) {
     const listed = await pictureFolder(disk, (await findFiles()).folder);
     if (target === undefined) return listed;
-    const problem = `names a column, but the classes of ${place} are its folders`;
+    const problem = `a target column does not apply, because the classes of ${place} come from its folder names`;
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.target', problem, hint: 'remove it' });
   }
   if (hasFiles && target === undefined && findLabelColumn(table.first, target) === null) {
@@ -44,7 +44,9 @@ async function findImageTable({ disk, place }: Place): Promise<{ splits: Splits;
   return null;
 }
 
-/** For metadata without labels, such as captions: the folders, if they are classes rather than splits. */
+/**
+ * The fallback for metadata without labels, such as captions. Returns the folders if they are classes and not splits.
+ */
 async function classFolders({ disk, place }: Place): Promise<PictureFolder | null> {
   try {
     const listed = await pictureFolder(disk, place);

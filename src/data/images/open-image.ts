@@ -5,10 +5,10 @@ import type { PictureFile } from './image-order.ts';
 import { isInvisibleOn, type RenderedImage, type Rendering, WHITE } from './raster.ts';
 import type { LeftOut } from './skipped-files.ts';
 
-/** The most bytes of a file: a photo of the most pixels that are decoded, saved without loss. */
+/** The maximum size of an image file. It fits a lossless photo of `MAX_PIXELS` pixels. */
 const MAX_FILE_BYTES = 2 ** 28;
 
-/** What opens pictures, and notes those that are broken. */
+/** The components that are needed to read and decode images, and to record the unreadable ones. */
 export interface PictureReader {
   readonly disk: Disk;
   readonly decode: DecodePicture;
@@ -16,19 +16,19 @@ export interface PictureReader {
   readonly rendering?: Rendering;
 }
 
-/** Null where the file is no sound picture. */
+/** Reads and decodes an image. If that fails, records the file as skipped and returns null. */
 export function openPicture(file: PictureFile, reader: PictureReader): RenderedImage | null {
   const { disk, decode, leftOut, rendering = {} } = reader;
   const path = file.content === undefined ? join(file.folder, file.name) : `${file.folder}, ${file.name}`;
   try {
     const content = file.content ?? disk.readNow(path, MAX_FILE_BYTES);
-    if (content === null) throw new Error('has gone');
+    if (content === null) throw new Error('no longer exists');
     const image = decode(content, rendering);
     const problem = renderingProblem(image, rendering);
     if (problem !== null) leftOut.warn(problem, path);
     return image;
   } catch (error) {
-    leftOut.add('broken pictures', `${path} ${error instanceof Error ? error.message : error}`);
+    leftOut.add('unreadable images', `${path} ${error instanceof Error ? error.message : error}`);
     return null;
   }
 }
@@ -36,5 +36,5 @@ export function openPicture(file: PictureFile, reader: PictureReader): RenderedI
 function renderingProblem(image: RenderedImage, { bitDepth = 16, background = WHITE }: Rendering): string | null {
   if ((image.peak ?? 0) >= 2 ** bitDepth) return `images with values above ${2 ** bitDepth - 1} are clipped to white`;
   if (!isInvisibleOn(background, image)) return null;
-  return `images are blank once transparent pixels get the gray level ${background}: save them with a background`;
+  return `transparent images look blank on the background (gray level ${background}), so save them without transparency`;
 }

@@ -1,10 +1,10 @@
 import type { Picture } from './image.ts';
 
-/** The tag that tells how a camera was held (EXIF 2.32, "Orientation"). */
+/** The ID of the "Orientation" tag (EXIF 2.32). */
 const ORIENTATION = 0x0112;
 const UPRIGHT = 1;
 
-/** How the picture of an EXIF block lies, from 1 (upright) to 8; 1 where the block does not tell. */
+/** Returns the EXIF orientation, from 1 (upright) to 8. Returns 1 if the block has no valid orientation. */
 export function orientationOf(exif: Uint8Array): number {
   const view = new DataView(exif.buffer, exif.byteOffset, exif.byteLength);
   if (view.byteLength < 8) return UPRIGHT;
@@ -22,11 +22,12 @@ export function orientationOf(exif: Uint8Array): number {
   return UPRIGHT;
 }
 
-/** The picture as it was seen. */
+/** Rotates and mirrors an image according to its EXIF orientation. */
 export function upright<T extends Picture>(picture: T, orientation: number): T {
   if (orientation === UPRIGHT) return picture;
   const { width, height, channels, pixels: from } = picture;
-  // From 5 on rows are columns; of each four two run from right to left, and two from bottom to top.
+  // Orientations 5 to 8 transpose the image. Each group of four covers every combination of horizontal and vertical
+  // flips.
   const isTurned = orientation >= 5;
   const isMirrored = [2, 3, 7, 8].includes(orientation);
   const isFlipped = [3, 4, 6, 7].includes(orientation);

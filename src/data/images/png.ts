@@ -7,28 +7,29 @@ import { type Raster, type RenderedImage, type Rendering, render, WHITE } from '
 const SIGNATURE_BYTES = 8;
 const CHANNELS: Readonly<Record<number, number>> = { 0: 1, 2: 3, 3: 1, 4: 2, 6: 4 };
 
-/** Throws what is wrong with the file. */
+/** Decodes a PNG file. Throws an `Error` if the file is damaged. */
 export function decodePng(content: Uint8Array, rendering: Rendering): RenderedImage {
   const chunks = chunksOf(content);
   const [header] = chunks.get('IHDR') ?? [];
-  if (header?.length !== 13) throw new Error('is cut short');
+  if (header?.length !== 13) throw new Error('is truncated');
   const view = new DataView(header.buffer, header.byteOffset);
   const [width, height] = [view.getUint32(0), view.getUint32(4)];
   requirePixels(width, height);
   const [depth = 0, type = 0, , , interlaced] = header.subarray(8);
   const bytes = height * (1 + Math.ceil((width * depth * (CHANNELS[type] ?? 0)) / 8));
   const pixels = inflate(chunks.get('IDAT') ?? [], interlaced ? 2 * bytes + 64 : bytes);
-  if (pixels.length < bytes) throw new Error('is cut short');
+  if (pixels.length < bytes) throw new Error('is truncated');
   const needed = ['IHDR', 'PLTE', 'tRNS'].flatMap((name) =>
     (chunks.get(name) ?? []).map((data) => pngChunk(name, data)),
   );
-  // Unpacked here, where a few bytes cannot become many, and without what cameras and editors add.
+  // Rebuild the file from the pixels inflated above, where the size is limited to stop decompression bombs. This also
+  // drops the metadata that cameras and editors add.
   const plain = [content.subarray(0, SIGNATURE_BYTES), ...needed, pngChunk('IDAT', deflateSync(pixels, { level: 0 }))];
   const decoded = decode(Buffer.concat([...plain, pngChunk('IEND', new Uint8Array())]));
   return upright(render(rasterOf(decoded), rendering), orientationOf(chunks.get('eXIf')?.[0] ?? new Uint8Array()));
 }
 
-/** The contents of its chunks by their names, up to the last whole one. */
+/** Groups the contents of the chunks by chunk type. Stops at the first incomplete chunk. */
 function chunksOf(content: Uint8Array): Map<string, Uint8Array[]> {
   const chunks = new Map<string, Uint8Array[]>();
   const view = new DataView(content.buffer, content.byteOffset, content.byteLength);
@@ -40,13 +41,13 @@ function chunksOf(content: Uint8Array): Map<string, Uint8Array[]> {
     const same = chunks.get(name);
     if (same === undefined) chunks.set(name, [data]);
     else same.push(data);
-    // Its checksum follows.
+    // Skip the checksum.
     at = end + 4;
   }
   return chunks;
 }
 
-/** A chunk without its checksum, which is not read. */
+/** Builds a chunk. Its checksum is left at zero, because the decoder does not verify it. */
 export function pngChunk(name: string, data: Uint8Array): Uint8Array {
   const bytes = Buffer.alloc(12 + data.length);
   bytes.writeUint32BE(data.length);
@@ -59,7 +60,7 @@ function inflate(packed: readonly Uint8Array[], maxOutputLength: number): Uint8A
   try {
     return inflateSync(Buffer.concat(packed), { maxOutputLength });
   } catch {
-    throw new Error('is damaged or cut short');
+    throw new Error('is damaged or truncated');
   }
 }
 
@@ -70,7 +71,7 @@ function rasterOf(png: DecodedPng): Raster {
   return { width, height, data: convertIndexedToRgb({ ...png, palette: png.palette ?? greys(depth) }) };
 }
 
-/** The shades that fewer than eight bits stand for. */
+/** Returns the grayscale palette for a bit depth below 8. */
 function greys(depth: number): number[][] {
   const most = 2 ** depth - 1;
   return Array.from({ length: most + 1 }, (_, level) => Array(3).fill((level * WHITE) / most));

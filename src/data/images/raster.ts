@@ -1,6 +1,6 @@
 import type { Picture } from './image.ts';
 
-/** Samples as a decoder returns them, interleaved: gray or RGB, each with or without alpha. */
+/** The interleaved samples that a decoder returns: gray or RGB, with or without alpha. */
 export interface Raster {
   readonly width: number;
   readonly height: number;
@@ -9,7 +9,7 @@ export interface Raster {
   readonly colorKey?: Uint16Array | undefined;
 }
 
-/** How rasters become opaque 8-bit images. One data set uses the same settings for all its images. */
+/** The settings for converting rasters to opaque 8-bit images. All images of a data set use the same settings. */
 export interface Rendering {
   /** Significant bits of 16-bit samples. The default is 16. */
   readonly bitDepth?: number | undefined;
@@ -68,7 +68,7 @@ export function render({ width, height, data, colorKey }: Raster, rendering: Ren
   };
 }
 
-/** Whether an image has a foreground that cannot be told from this background. */
+/** Whether an image's foreground is indistinguishable from the given background. */
 export function isInvisibleOn(background: number, { foreground }: Pick<RenderedImage, 'foreground'>): boolean {
   if (foreground === undefined) return false;
   return foreground.min > background - MIN_CONTRAST && foreground.max < background + MIN_CONTRAST;

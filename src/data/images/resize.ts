@@ -1,15 +1,14 @@
 import type { Picture } from './image.ts';
 
-/** Of each new row or column: the first old one that it is made of, and how much of each. */
+/**
+ * The filter for one output row or column: the index of the first source row or column, and the weights from there on.
+ */
 interface Mixture {
   readonly first: number;
   readonly weights: Float64Array;
 }
 
-/**
- * The picture in another size. Each new pixel is a weighted mean of those around its place, of as many as it stands for, so that
- * fine patterns turn to grey and not to others: what Pillow and torchvision call bilinear, with antialiasing.
- */
+/** Resizes an image with antialiased bilinear interpolation, as Pillow and torchvision do. */
 export function resized(picture: Picture, width: number, height: number): Picture {
   if (width === picture.width && height === picture.height) return picture;
   const { channels } = picture;
@@ -30,7 +29,9 @@ export function resized(picture: Picture, width: number, height: number): Pictur
   return { width, height, channels, pixels };
 }
 
-/** The picture's rows mixed to `height` of them. These go first: they are most of the work, and lie as memory does. */
+/**
+ * Resizes an image vertically. This pass does most of the work, and comes first because it reads memory sequentially.
+ */
 function lower({ width, height: oldHeight, channels, pixels }: Picture, height: number): Float32Array {
   const line = width * channels;
   const low = new Float32Array(line * height);

@@ -1,15 +1,17 @@
-/** What of a data set is not used, and why. */
+/** Collects the files of a data set that are skipped, grouped by reason. */
 export class LeftOut {
-  /** A line for each reason. It changes as more is found: broken files show when they are read. */
+  /**
+   * One line per reason. The lines can change during training, because unreadable files are found when they are read.
+   */
   readonly notes: string[] = [];
   readonly #reasons = new Map<string, { readonly line: number; readonly first: string; count: number }>();
 
-  /** @param example its name; that of the first is told */
+  /** Records a skipped file. The note names the first `example` for each reason, and counts the rest. */
   add(reason: string, example: string): void {
-    this.warn(`left out: ${reason}`, example);
+    this.warn(`skipped ${reason}`, example);
   }
 
-  /** Counts a problem of files that are used nevertheless. */
+  /** Records a problem with a file that is still used. */
   warn(reason: string, example: string): void {
     const known = this.#reasons.get(reason) ?? { line: this.notes.length, first: example, count: 0 };
     known.count++;

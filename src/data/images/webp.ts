@@ -12,7 +12,7 @@ interface Decoder {
 
 const MAX_WASM_BYTES = 2 ** 24;
 const RIFF_HEADER_BYTES = 12;
-/** Each kind of first chunk states the image size within this many bytes. */
+/** The first chunk has the image size within this many bytes, whatever its type. */
 const SIZE_BYTES = 10;
 const DAMAGED = 'is a damaged or truncated WebP file';
 
@@ -38,17 +38,17 @@ async function createDecoder(): Promise<Decoder> {
 
 function decodeWebp(decoder: Decoder, content: Uint8Array, rendering: Rendering): RenderedImage {
   const chunks = chunksOf(Buffer.from(content.buffer, content.byteOffset, content.length));
-  if (chunks.has('ANIM')) throw new Error('is an animated WebP file: save one frame as a still image');
+  if (chunks.has('ANIM')) throw new Error('is an animated WebP file, which must be converted to a still image');
   requirePixels(...sizeOf(chunks));
   const raster = decoder.decode(content);
   if (raster === null) throw new Error(DAMAGED);
   const exif = chunks.get('EXIF') ?? Buffer.alloc(0);
-  // Some writers keep the prefix that the block has in JPEG files.
+  // Some writers keep the "Exif" prefix that the block has in JPEG files.
   const orientation = orientationOf(exif.toString('latin1', 0, 4) === 'Exif' ? exif.subarray(6) : exif);
   return upright(render(raster, rendering), orientation);
 }
 
-/** The first chunk of each kind that is used, in file order. */
+/** Returns the first chunk of each relevant type, in file order. */
 function chunksOf(file: Buffer): Map<string, Buffer> {
   const chunks = new Map<string, Buffer>();
   for (let at = RIFF_HEADER_BYTES; at + 8 <= file.length; ) {
@@ -61,7 +61,7 @@ function chunksOf(file: Buffer): Map<string, Buffer> {
   return chunks;
 }
 
-/** Read before decoding, because the library allocates whatever the header claims. */
+/** Reads the image size, so that it can be checked before the library allocates memory for it. */
 function sizeOf(chunks: ReadonlyMap<string, Buffer>): [width: number, height: number] {
   const [name, chunk] = [...chunks][0] ?? [];
   if (chunk === undefined) throw new Error(DAMAGED);

@@ -1,9 +1,9 @@
 import { isObject } from './records.ts';
 
-/** Hugging Face's description of each column, by name. It comes from a file, so nothing in it is trusted. */
+/** Hugging Face's metadata for each column, by name. It comes from a file, so it must be validated before use. */
 export type Features = Readonly<Record<string, unknown>>;
 
-/** The names of a `ClassLabel` feature, or null for any other feature. */
+/** Returns the class names of a `ClassLabel` feature, or null for any other feature. */
 export function classNamesOf(feature: unknown): string[] | null {
   if (!isObject(feature) || feature['_type'] !== 'ClassLabel') return null;
   const { names } = feature;

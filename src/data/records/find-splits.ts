@@ -8,9 +8,9 @@ export interface RecordSplits extends Splits {
 }
 
 /**
- * The Parquet or JSON files of the data set at `place`, a file or a folder. Returns null if there are none.
+ * Finds the Parquet or JSON files of the data set at `place`, a file or a folder. Returns null if there are none.
  *
- * @param field the flag or setting that names the place
+ * @param field the flag or scenario field that `place` came from, for error messages
  * @throws CONFIG_INVALID if there are several data sets
  */
 export async function findRecordSplits(disk: Disk, place: string, field: string): Promise<RecordSplits | null> {

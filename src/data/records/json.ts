@@ -29,7 +29,7 @@ export async function openJson(file: LargeFile): Promise<RecordFile> {
     for (const [name, value] of Object.entries(record)) types.set(name, merged(types.get(name), typeOf(name, value)));
     if (types.size > MAX_COLUMNS) throw tooWide(file.path);
   }
-  if (types.size === 0) throw unreadable(file.path, 'content', 'has no records', RECORDS_HINT);
+  if (types.size === 0) throw unreadable(file.path, 'content', 'the file has no records', RECORDS_HINT);
   const columns = [...types].map(
     ([name, type]): RecordColumn => ({ name, type: type ?? 'other', classNames: null, isIndex: false }),
   );
@@ -38,7 +38,7 @@ export async function openJson(file: LargeFile): Promise<RecordFile> {
     for await (const { record, location } of jsonRecords(file)) {
       const late = notes.length === 0 ? Object.keys(record).find((name) => !types.has(name)) : undefined;
       if (late !== undefined) {
-        notes.push(`ignored: fields that the first records lack, such as ${late} in ${location} of ${file.path}`);
+        notes.push(`ignored fields that the first records do not have, such as ${late} in ${location} of ${file.path}`);
       }
       const values = names.map((name) => (Object.hasOwn(record, name) ? record[name] : null));
       if (!visit(values, location)) return;
@@ -54,7 +54,7 @@ function typeOf(name: string, value: unknown): ValueType | null {
   return 'bytes' in value && 'path' in value && !/audio|video/i.test(name) ? 'image' : 'nested';
 }
 
-/** The type of a column that holds values of both types. */
+/** Returns the type of a column that holds values of both types. */
 function merged(first: ValueType | null | undefined, second: ValueType | null): ValueType | null {
   return (
     (['image', 'nested', 'string', 'number', 'other'] as const).find((type) => type === first || type === second) ??
@@ -73,7 +73,7 @@ async function* jsonRecords(file: LargeFile): AsyncGenerator<JsonRecord> {
     const record = parse(line);
     const location = `line ${number}`;
     if (isFirst && (!isObject(record) || isContainer(record, file))) return yield* documentRecords(file, location);
-    if (!isObject(record)) throw unreadable(file.path, location, 'is not a JSON object', 'repair or delete the line');
+    if (!isObject(record)) throw unreadable(file.path, location, 'this is not a JSON object', 'fix or delete the line');
     isFirst = false;
     yield { record, location, offset };
   }
@@ -84,7 +84,7 @@ function isContainer(object: Record<string, unknown>, file: LargeFile): boolean 
   return /\.json(\.gz)?$/i.test(file.path) && Array.isArray(object['data']) && isObject(object['data'][0]);
 }
 
-/** The records of a file that is one JSON value. */
+/** Yields the records of a file that is a single JSON value. */
 async function* documentRecords(file: LargeFile, firstLine: string): AsyncGenerator<JsonRecord> {
   let text = '';
   for await (const line of linesOf(file)) {
@@ -92,10 +92,10 @@ async function* documentRecords(file: LargeFile, firstLine: string): AsyncGenera
     if (text.length > MAX_JSON_CHARACTERS) throw tooLong(file);
   }
   const document = parse(text);
-  if (document === undefined) throw unreadable(file.path, firstLine, 'is not a JSON object', RECORDS_HINT);
+  if (document === undefined) throw unreadable(file.path, firstLine, 'this is not a JSON object', RECORDS_HINT);
   const records = isObject(document) ? document['data'] : document;
   if (!Array.isArray(records) || !records.every(isObject)) {
-    throw unreadable(file.path, 'content', 'is JSON, but not a list of records', RECORDS_HINT);
+    throw unreadable(file.path, 'content', 'the JSON is not a list of records', RECORDS_HINT);
   }
   for (const [index, record] of records.entries()) yield { record, location: `record ${index + 1}`, offset: 0 };
 }
@@ -112,7 +112,7 @@ async function* linesOf(file: LargeFile): AsyncGenerator<string> {
     }
   } catch (error) {
     if (!(error instanceof NotUnicode)) throw error;
-    throw unreadable(file.path, 'encoding', 'is not UTF-8', 'save the file as UTF-8');
+    throw unreadable(file.path, 'encoding', 'the file is not UTF-8', 'save it as UTF-8');
   }
   yield rest;
 }
@@ -136,6 +136,6 @@ function withoutNonFinite(text: string): string {
 }
 
 function tooLong(file: LargeFile): Error {
-  const problem = `has a JSON value of more than ${MAX_JSON_CHARACTERS} characters`;
+  const problem = `a JSON value is longer than ${MAX_JSON_CHARACTERS} characters`;
   return unreadable(file.path, 'content', problem, RECORDS_HINT);
 }

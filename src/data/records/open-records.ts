@@ -11,7 +11,7 @@ const JSON_START = /^\s*(\[\s*)?\{\s*"/;
 export async function openRecords(file: LargeFile): Promise<RecordFile | null> {
   requireDownloaded(file);
   const start = startOf(file);
-  // The readers are loaded on demand, so that peers with other data start without them.
+  // The parsers are imported lazily, so that peers with other kinds of data start faster.
   if (start.startsWith('PAR1')) return (await import('./parquet.ts')).openParquet(file);
   if (JSON_NAME.test(file.path) || (JSON_START.test(start) && !/\.(txt|log)$/i.test(file.path)))
     return (await import('./json.ts')).openJson(file);
@@ -22,21 +22,21 @@ export async function openRecords(file: LargeFile): Promise<RecordFile | null> {
 export async function openRecordsAt(disk: Disk, path: string): Promise<RecordFile> {
   const records = await openRecords(await openExisting(disk, path));
   if (records !== null) return records;
-  throw unreadable(path, 'content', 'is neither Parquet nor JSON', 'fetch the file again from its source');
+  throw unreadable(path, 'content', 'the file is neither Parquet nor JSON', 'download or copy it again');
 }
 
-/** Throws DATA_MISSING. */
+/** Opens a file. Throws DATA_MISSING if it does not exist. */
 export async function openExisting(disk: Disk, path: string): Promise<LargeFile> {
   const file = await disk.open(path);
   if (file !== null) return file;
-  throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: 'put the file back' });
+  throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: 'check that the file still exists' });
 }
 
-/** A clone without Git LFS has small text files in place of the data. Throws DATA_CORRUPT. */
+/** Throws DATA_CORRUPT for a Git LFS pointer, which is what a clone without Git LFS has in place of the data. */
 export function requireDownloaded(file: LargeFile): void {
   if (!startOf(file).startsWith('version https://git-lfs.')) return;
   const hint = 'download the data with "git lfs pull" in its repository';
-  throw unreadable(file.path, 'content', 'is a Git LFS pointer, not the data', hint);
+  throw unreadable(file.path, 'content', 'the file is a Git LFS pointer, not the data', hint);
 }
 
 function startOf(file: LargeFile): string {

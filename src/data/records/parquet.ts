@@ -5,12 +5,16 @@ import { unreadable } from '../tables/table-errors.ts';
 import { classNamesOf, type Features } from './features.ts';
 import { isObject, type RecordColumn, type RecordFile, type ValueType } from './records.ts';
 
-/** Rows that are read first. Each further step takes four times as many, so that a few cost little and many are read at once. */
+/**
+ * The number of rows in the first read. Each later read is four times larger, so both short and long scans are cheap.
+ */
 const FIRST_ROWS = 4096;
 const NUMBER_TYPES = ['INT32', 'INT64', 'FLOAT', 'DOUBLE'];
 const IMAGE_NAME = /^(image|img|jpe?g|png|webp)(_?(bytes|data))?$/i;
 
-/** A column of nulls has an empty dictionary page, which the LZ4 decoder rejects. */
+/**
+ * The decompressors, wrapped to accept the empty dictionary page of an all-null column, which the LZ4 decoder rejects.
+ */
 const codecs: Compressors = Object.fromEntries(
   Object.entries(compressors).map(([codec, decompress]) => [
     codec,
@@ -74,7 +78,7 @@ function typeOf({ element, children }: SchemaTree, feature: unknown): ValueType 
   return IMAGE_NAME.test(element.name) ? 'image' : 'binary';
 }
 
-/** The JSON object that a library stored in the footer. It is empty if it is absent or malformed. */
+/** Returns the JSON object that a library stored in the footer, or an empty object if it is absent or malformed. */
 function metadataEntry(metadata: FileMetaData, key: string): Record<string, unknown> {
   try {
     const entry: unknown = JSON.parse(metadata.key_value_metadata?.find((each) => each.key === key)?.value ?? '{}');
@@ -100,6 +104,6 @@ async function guarded<T>(file: LargeFile, read: () => Promise<T>): Promise<T> {
     return await read();
   } catch (error) {
     if (!(error instanceof Error) || 'failure' in error) throw error;
-    throw unreadable(file.path, 'Parquet', `cannot be read (${error.message})`, 'fetch the file again from its source');
+    throw unreadable(file.path, 'Parquet', `the file cannot be read (${error.message})`, 'download or copy it again');
   }
 }

@@ -4,14 +4,14 @@ import { firstRecords, type RecordColumn, type RecordFile } from './records.ts';
 
 const HEAD_ROWS = 200;
 
-/** The scalar columns of a Parquet or JSON file, as a CSV file would hold them. Throws DATA_CORRUPT. */
+/** Converts the scalar columns of a Parquet or JSON file to rows of strings, as in a CSV file. Throws DATA_CORRUPT. */
 export async function recordRows(file: RecordFile): Promise<TableRows> {
   if (file.columns.length > MAX_COLUMNS) throw tooWide(file.path);
   const isScalar = ({ type }: RecordColumn) => type !== 'nested' && type !== 'image';
   const columns = file.columns.filter(isScalar);
   if (file.columns.every(({ type }) => type === 'nested')) {
     const hint = 'save one record per row with a value per field, as DataFrame.to_json(path, orient="records") does';
-    throw unreadable(file.path, 'columns', 'all hold lists or records', hint);
+    throw unreadable(file.path, 'columns', 'every column holds lists or nested records', hint);
   }
   const names = columns.map(({ name }) => name);
   const cellsOf = (values: readonly unknown[]) => values.map((value, at) => cellOf(value, columns[at]!));
@@ -26,7 +26,7 @@ export async function recordRows(file: RecordFile): Promise<TableRows> {
     imageColumns: nested.filter(({ type }) => type === 'image').map(({ name }) => name),
     get notes() {
       return [
-        ...nested.map(({ name }) => `left out: ${name}: holds lists or records, not one value a row`),
+        ...nested.map(({ name }) => `dropped column ${JSON.stringify(name)} because it holds lists or nested records`),
         ...file.notes,
       ];
     },
@@ -34,7 +34,10 @@ export async function recordRows(file: RecordFile): Promise<TableRows> {
   };
 }
 
-/** The rows with indices in place of names in the `ClassLabel` columns that `isIndexed` selects, for a model that knows those. */
+/**
+ * Replaces class names with their indices in the `ClassLabel` columns that `isIndexed` selects. This is for models that
+ * were trained on the indices.
+ */
 export function withLabelIndices(
   rows: TableRows,
   isIndexed: (column: string, names: readonly string[]) => boolean,

@@ -1,10 +1,13 @@
-/** What a column's values are. A `nested` column holds lists, or records that are not images. */
+/** The type of a column's values. A `nested` column holds lists, or records that are not images. */
 export type ValueType = 'string' | 'number' | 'other' | 'binary' | 'image' | 'nested';
 
 export interface RecordColumn {
   readonly name: string;
   readonly type: ValueType;
-  /** The names of a Hugging Face `ClassLabel`, whose values index into them. A negative value means that there is no label. */
+  /**
+   * The class names of a Hugging Face `ClassLabel` column. Its values are indices, and a negative value means
+   * unlabeled.
+   */
   readonly classNames: readonly string[] | null;
   /** Whether pandas saved the data frame's index in this column. */
   readonly isIndex: boolean;
@@ -17,7 +20,7 @@ export type RecordVisitor = (values: readonly unknown[], location: string) => bo
 export interface RecordFile {
   readonly path: string;
   readonly columns: readonly RecordColumn[];
-  /** Reading may add to these. */
+  /** Notes for the user. More may be added while the file is read. */
   readonly notes: readonly string[];
   /**
    * Visits the named columns of each row, in order. Binary values are `Uint8Array`s, and missing values are null or undefined.
@@ -27,7 +30,7 @@ export interface RecordFile {
   read(names: readonly string[], visit: RecordVisitor): Promise<void>;
 }
 
-/** The named columns of the first `count` rows. */
+/** Returns the named columns of the first `count` rows. */
 export async function firstRecords(file: RecordFile, names: readonly string[], count: number): Promise<unknown[][]> {
   const rows: unknown[][] = [];
   await file.read(names, (values) => rows.push([...values]) < count);

@@ -6,8 +6,7 @@ import type { TableRows } from '../tables/table-rows.ts';
 import { JSON_NAME, openExisting } from './open-records.ts';
 
 /**
- * The rows of several files as one table. Each shard is opened when its rows are needed, and its
- * columns are matched by name.
+ * Opens several files as one table. Each shard is opened when its rows are needed, and its columns are matched by name.
  *
  * @throws DATA_MISSING, DATA_CORRUPT
  */
@@ -61,6 +60,6 @@ function requireSameColumns(path: string, names: readonly string[], first: strin
   // JSON omits the keys of missing values.
   const absent = JSON_NAME.test(path) ? undefined : expected.find((name) => !present.has(name));
   if (extra === undefined && absent === undefined) return;
-  const problem = `differ from those of ${first}: ${extra ?? absent} is in only one of the two`;
-  throw unreadable(path, 'columns', problem, 'give all shards the same columns, or name the one file that you mean');
+  const problem = `the column ${extra ?? absent} is in only one of this file and ${first}`;
+  throw unreadable(path, 'columns', problem, 'give all shards the same columns, or use a single file');
 }

@@ -3,7 +3,7 @@ import type { SetFile } from '../discovery/file-sets.ts';
 import type { Folder, FoundFile } from '../discovery/folder-tree.ts';
 import { SPLITS, tableName } from '../tables/table-files.ts';
 
-/** "train-00000-of-00002", which older uploads follow with a hash. */
+/** Matches "train-00000-of-00002", with the hash that older Hugging Face uploads append. */
 const COUNTED = /^(.*?)[-_.]?(\d+)[-_]of[-_](\d+)(?:-[0-9a-f]+)?$/i;
 /** Each pattern captures the name that the shards of one table share. */
 const NUMBERED = [
@@ -21,8 +21,8 @@ const SPLIT_FOLDER = new RegExp(`^(?:partial-|split=)?(${SPLITS})(?:\\.[a-z]+)?$
 const SPLIT_SUFFIX = new RegExp(`(?:^|[-_. ])(?:${SPLITS})(?:[-_. ](?:set|data))?$`, 'i');
 
 /**
- * Replaces the shards of each table by one file that has the table's name: `train-00000-of-00002.parquet` and
- * `train/0000.parquet` both belong to `train.parquet`. Other files are returned as they are.
+ * Replaces the shards of each table with one entry that has the table's name. For example,
+ * `train-00000-of-00002.parquet` and `train/0000.parquet` both belong to `train.parquet`. Other files are unchanged.
  */
 export function joinShards(files: readonly FoundFile[]): SetFile[] {
   const joined: SetFile[] = [];
@@ -44,13 +44,13 @@ export function joinShards(files: readonly FoundFile[]): SetFile[] {
   return joined;
 }
 
-/** Says so if the names of the shards count more of them than there are. */
+/** Returns a note if the shard names imply that there are more shards than were found. */
 export function missingShardsNote(shards: readonly string[]): string[] {
   const [first] = shards;
   const total = Number(COUNTED.exec(tableName(basename(first ?? ''))?.stem ?? '')?.[3] ?? 0);
   if (total <= shards.length) return [];
   return [
-    `only ${shards.length} of ${total} shards read (${first}): name a folder that holds all of them to read the rest`,
+    `found only ${shards.length} of ${total} shards (${first}); give the path of a folder that holds all of them`,
   ];
 }
 
@@ -60,7 +60,7 @@ function tableOf({ folder, name }: FoundFile): { folder: Folder; name: string } 
   const shared = NUMBERED.map((pattern) => pattern.exec(parts.stem)?.[1]).find((stem) => stem !== undefined);
   const split = SPLIT_FOLDER.exec(basename(folder.path))?.[1];
   if (folder.parent !== null && split !== undefined && !SPLIT_SUFFIX.test(shared ?? parts.stem)) {
-    // An image folder keeps its captions in "train/metadata.jsonl". They are no split of a table.
+    // An image folder keeps its captions in "train/metadata.jsonl", which is not a split of a table.
     return parts.stem === 'metadata' ? null : { folder: folder.parent, name: `${split}.${parts.extension}` };
   }
   return shared === undefined ? null : { folder, name: `${shared || 'train'}.${parts.extension}` };

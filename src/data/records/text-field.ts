@@ -1,13 +1,13 @@
 import { firstRecords, type RecordFile } from './records.ts';
 
-/** What corpora call the field that holds each document, the most usual name first. */
+/** Common names of the field that holds the documents, in order of preference. */
 const TEXT_FIELDS = ['text', 'content', 'document', 'raw_content', 'article', 'story', 'sentence', 'code', 'body'];
 const LABEL_FIELD = /^(label|target|class|y)$/i;
 const SAMPLED_ROWS = 200;
 /** Strings that are this long on average, and mostly distinct, are prose rather than categories or IDs. */
 const PROSE_CHARACTERS = 40;
 
-/** The field that holds the documents: one with a usual name, or else the only one that holds prose. */
+/** Returns the field that holds the documents: one with a common name, or else the only one that holds prose. */
 export async function textFieldOf(file: RecordFile): Promise<string | null> {
   const names = stringFields(file);
   const usual = TEXT_FIELDS.flatMap((field) => names.filter((name) => name.toLowerCase() === field));
@@ -17,7 +17,7 @@ export async function textFieldOf(file: RecordFile): Promise<string | null> {
   return prose.length === 1 ? prose[0]! : null;
 }
 
-/** The kind of data that a Parquet or JSON file holds. */
+/** Infers the kind of data in a Parquet or JSON file from its columns. */
 export async function kindOfRecords(file: RecordFile): Promise<'images' | 'text' | 'table'> {
   if (file.columns.some(({ type }) => type === 'image')) return 'images';
   const columns = file.columns.filter(({ isIndex }) => !isIndex);

@@ -6,9 +6,12 @@ import { unreadable } from '../tables/table-errors.ts';
 import { headerNotes, headOf } from '../tables/table-form.ts';
 import type { TableRows } from '../tables/table-rows.ts';
 
-/** The most bytes that a workbook may have, packed or unpacked. The library holds all of them in memory. */
+/** The maximum size of a workbook, compressed or not. The library holds all of it in memory. */
 const MAX_WORKBOOK_BYTES = 2 ** 27;
-/** The most cells of all sheets together. Empty cells above and left of a value count, because the library allocates them. */
+/**
+ * The maximum number of cells in all sheets. Empty cells above and left of a value count, because the library allocates
+ * them.
+ */
 const MAX_WORKBOOK_CELLS = 2 ** 23;
 const MAX_WORKBOOK_PARTS = 4096;
 const HEAD_ROWS = 256;
@@ -17,12 +20,12 @@ const SAVE_AS_CSV = 'save the sheet as CSV';
 const TAG = /<(?:\w{1,16}:)?(row|c)\s([^<>]*)>/g;
 const ADDRESS = /(?:^|\s)r\s*=\s*["']([^"']*)["']/;
 
-/** The rows of the sheet called "train", or else of the sheet with the most values. Throws DATA_CORRUPT. */
+/** Opens the sheet called "train", or else the sheet with the most values. Throws DATA_CORRUPT. */
 export async function openWorkbook(file: LargeFile): Promise<TableRows> {
   const sheets = (await readSheets(file))
     .map(({ sheet, data }) => ({ name: sheet, data, size: valueCount(data) }))
     .filter(({ size }) => size > 0);
-  if (sheets.length === 0) throw unreadable(file.path, 'content', 'is empty', 'name another file');
+  if (sheets.length === 0) throw unreadable(file.path, 'content', 'the workbook is empty', 'check the path');
   const sheet =
     sheets.find(({ name }) => /^train(ing)?$/i.test(name)) ??
     sheets.reduce((largest, each) => (each.size > largest.size ? each : largest));
@@ -33,14 +36,13 @@ export async function openWorkbook(file: LargeFile): Promise<TableRows> {
   const notes = headerNotes(form);
   if (sheets.length > 1) {
     const others = sheets.filter((each) => each !== sheet).map(({ name }) => JSON.stringify(name));
-    notes.push(
-      `the sheet ${JSON.stringify(sheet.name)} is read, not ${others.join(', ')}: save another one as its own file to read it`,
-    );
+    const hint = 'to use another sheet, save it as a separate file';
+    notes.push(`using the sheet ${JSON.stringify(sheet.name)} and ignoring ${others.join(', ')}; ${hint}`);
   }
   let end = sheet.data.length;
   if (/^(grand )?totals?:?$/i.test(cellOf(sheet.data[end - 1]!.find((value) => value !== null)))) {
     const isCategory = sheet.data.slice(top + form.skipped, end - 1).some((row) => /^totals?$/i.test(cellsOf(row)[0]!));
-    if (!isCategory) notes.push(`left out: the totals in row ${end--}`);
+    if (!isCategory) notes.push(`skipped the totals in row ${end--}`);
   }
   return {
     ...form,
@@ -60,7 +62,7 @@ function valueCount(rows: Sheet['data']): number {
   return rows.reduce((sum, row) => sum + row.filter((value) => value !== null).length, 0);
 }
 
-/** A percentage is stored as its fraction, which is also how "4.5%" in a CSV file is read. */
+/** Formats a cell as text. A percentage is stored as a fraction, which matches how "4.5%" in a CSV file is parsed. */
 function cellOf(value: unknown): string {
   if (!(value instanceof Date)) return String(value ?? '');
   if (Number.isNaN(value.getTime())) return '';
@@ -76,11 +78,13 @@ async function readSheets(file: LargeFile): Promise<Sheet[]> {
     return await readWorkbook(new Blob([bytes]));
   } catch (error) {
     if (!(error instanceof Error) || 'failure' in error) throw error;
-    throw unreadable(file.path, 'content', `cannot be read as a workbook (${error.message})`, SAVE_AS_CSV);
+    throw unreadable(file.path, 'content', `the file cannot be read as a workbook (${error.message})`, SAVE_AS_CSV);
   }
 }
 
-/** Checks the limits before the library, which has none, unpacks anything. yauzl verifies each part's declared size. */
+/**
+ * Checks the size limits before the library, which has no limits, unpacks anything. yauzl verifies the declared sizes.
+ */
 async function requireSmallWorkbook(file: LargeFile, bytes: Buffer): Promise<void> {
   const zip = await yauzl.fromBufferPromise(bytes);
   if (zip.entryCount > MAX_WORKBOOK_PARTS) throw tooLarge(file, `${MAX_WORKBOOK_PARTS} parts`);
@@ -88,7 +92,12 @@ async function requireSmallWorkbook(file: LargeFile, bytes: Buffer): Promise<voi
   for await (const entry of zip.eachEntry()) if (/\.xml(\.rels)?$/.test(entry.fileName)) parts.push(entry);
   if (!parts.some(({ fileName }) => fileName === 'xl/workbook.xml')) {
     const hint = 'unpack the archive, or save the sheet as .xlsx or CSV';
-    throw unreadable(file.path, 'content', 'is a ZIP archive, or a workbook that is not .xlsx (such as .ods)', hint);
+    throw unreadable(
+      file.path,
+      'content',
+      'the file is a ZIP archive or a workbook in another format, such as .ods',
+      hint,
+    );
   }
   if (parts.reduce((sum, part) => sum + part.uncompressedSize, 0) > MAX_WORKBOOK_BYTES) {
     throw tooLarge(file, `${MAX_WORKBOOK_BYTES} bytes when unpacked`);
@@ -102,7 +111,10 @@ async function requireSmallWorkbook(file: LargeFile, bytes: Buffer): Promise<voi
   }
 }
 
-/** The area from A1 to the farthest values of a sheet, plus one for each row. Other parts have none. */
+/**
+ * Returns how many cells the library allocates for a sheet: the area from A1 to the last value, plus one per row.
+ * Returns 0 for XML parts that are not sheets.
+ */
 function allocatedCells(xml: string): number {
   let rows = 0;
   let filledRows = 0;
@@ -119,5 +131,5 @@ function allocatedCells(xml: string): number {
 }
 
 function tooLarge(file: LargeFile, limit: string): Error {
-  return unreadable(file.path, 'workbook', `has more than the limit of ${limit}`, SAVE_AS_CSV);
+  return unreadable(file.path, 'workbook', `the file exceeds the limit of ${limit}`, SAVE_AS_CSV);
 }

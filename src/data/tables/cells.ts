@@ -1,7 +1,7 @@
-/** The mark between a number's whole part and the rest. */
+/** The decimal separator. */
 export type DecimalMark = '.' | ',';
 
-/** How the cells of a column are read as numbers. A date is the days since 1970. */
+/** The format in which a column's cells are parsed as numbers. Dates are converted to days since 1970. */
 export type Reading =
   | { readonly kind: 'number'; readonly decimal: DecimalMark }
   | { readonly kind: 'date'; readonly dayFirst: boolean };
@@ -13,7 +13,7 @@ export const readings: readonly Reading[] = [
   { kind: 'date', dayFirst: false },
 ];
 
-/** What pandas, R, SQL, Weka and spreadsheets write for a cell without a value; in lower case. */
+/** The placeholders for missing values that pandas, R, SQL, Weka and spreadsheets write, in lowercase. */
 const missing = new Set(
   ['', 'na', 'n/a', '#n/a', '<na>', '#na', 'nan', '-nan', 'null', '(null)', '\\n', '?', 'nat', '#n/a n/a'].concat([
     '#div/0!',
@@ -28,7 +28,7 @@ const missing = new Set(
     '-1.#qnan',
   ]),
 );
-/** They may be categories as well. Among numbers they are none. */
+/** Placeholders that count as missing only in numeric columns. In other columns they can be real categories. */
 const missingNumbers = new Set(
   ['none', 'nil', '-', '--', '---', '–', '—', '.', '..', '...', '*', 'x', 'n.a.', 'k.a.', 'missing', 'unknown'].concat([
     'inf',
@@ -43,7 +43,7 @@ const missingNumbers = new Set(
   ]),
 );
 
-/** No placeholder does, so this is a fast path for numbers. */
+/** No placeholder ends in a digit, so this check is a fast path for numbers. */
 function endsInDigit(text: string): boolean {
   const code = text.charCodeAt(text.length - 1);
   return code >= 0x30 && code <= 0x39;
@@ -54,13 +54,13 @@ export function isMissing(text: string): boolean {
   return text === '' || (text.length < 12 && missing.has(text.toLowerCase()));
 }
 
-/** Whether a cell among numbers stands for none. */
+/** Whether a cell in a numeric column is a missing value. */
 export function isMissingNumber(text: string): boolean {
   if (endsInDigit(text)) return false;
   return isMissing(text) || (text.length < 16 && missingNumbers.has(text.toLowerCase()));
 }
 
-/** The number that a trimmed cell holds; NaN where it is none in this reading. */
+/** Parses a trimmed cell as a number or date. Returns NaN if the cell does not match the format. */
 export function readCell(text: string, reading: Reading): number {
   return reading.kind === 'date' ? dateOf(text, reading.dayFirst) : numberOf(text, reading.decimal);
 }
@@ -69,7 +69,10 @@ const OTHER_BASE = /^0[xbo]/i;
 const PLAIN_FRACTION = /^-?\d+\.\d+$/;
 const THOUSANDS = /^-?[1-9]\d{0,2}\.\d{3}$/;
 const AROUND = /^([-+−(]?)\s*[$€£¥]?\s*([-+−]?[\d.,][^%$€£¥)]*?)\s*[$€£¥]?(\)?)(\s*%)?$/;
-/** Thousands apart by the other mark, a space or an apostrophe, one of these in a number; also India's groups of two. */
+/**
+ * Matches numbers with an optional thousands separator (the other decimal mark, a space or an apostrophe), which must
+ * be the same throughout the number. Indian two-digit grouping is also accepted.
+ */
 const GROUPED: Readonly<Record<DecimalMark, RegExp>> = {
   '.': /^(?:\d*|[1-9]\d{0,2}(?:,\d{2,3})*,\d{3}|[1-9]\d{0,2}(?:([ \u00a0\u202f\u2009'’])\d{3})(?:\1\d{3})*)(?:\.\d*)?(?:e[-+]?\d+)?$/i,
   ',': /^(?:\d*|[1-9]\d{0,2}(?:\.\d{2,3})*\.\d{3}|[1-9]\d{0,2}(?:([ \u00a0\u202f\u2009'’])\d{3})(?:\1\d{3})*)(?:,\d*)?(?:e[-+]?\d+)?$/i,
@@ -77,11 +80,11 @@ const GROUPED: Readonly<Record<DecimalMark, RegExp>> = {
 
 function numberOf(text: string, decimal: DecimalMark): number {
   const plain = Number(text);
-  // Nearly every cell ends here.
+  // This fast path handles nearly every cell.
   if (Number.isFinite(plain) && text !== '' && !OTHER_BASE.test(text) && (decimal === '.' || !text.includes('.'))) {
     return plain;
   }
-  // Every decimal fraction is also tried with a decimal comma, where its point can only separate thousands.
+  // Every number is also tried in the decimal comma format, in which a period can only be a thousands separator.
   if (decimal === ',' && PLAIN_FRACTION.test(text))
     return THOUSANDS.test(text) ? Number(text.replace('.', '')) : Number.NaN;
   const [, before, body, closed, percent] = AROUND.exec(text) ?? [];
@@ -116,7 +119,7 @@ function dateOf(text: string, dayFirst: boolean): number {
   }
   const [, first, mark, second, year, ...time] = YEAR_LAST.exec(text) ?? [];
   if (year === undefined) return Number.NaN;
-  // Between dots the day comes first wherever dates are written so.
+  // Dates that are separated by periods always have the day first.
   const [day, month] = dayFirst || mark === '.' ? [first!, second!] : [second!, first!];
   return daysOf(year, month, day, time);
 }

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { MurmurError } from '../../support/errors.ts';
 
-/** `data.columns`: the types that the user gives columns in place of the inferred ones. */
+/** The schema of `data.columns`, which overrides the inferred column types. */
 export const columnTypesSchema = z.record(
   z.string().min(1).max(1000),
   z.enum(['number', 'category', 'case-sensitive-category', 'drop']),
@@ -17,7 +17,7 @@ export interface ColumnSummary {
   readonly role: 'input' | 'target' | 'dropped';
   /** The number of model inputs that the column becomes. */
   readonly inputs: number;
-  /** Its statistics or categories, or the reason why it is dropped. */
+  /** The column's statistics or categories, or the reason that it is dropped. */
   readonly detail: string;
 }
 
@@ -60,7 +60,7 @@ export function resolveColumnTypes(names: readonly string[], types: ColumnTypes 
 export function unknownColumn(field: string, name: string, names: readonly string[]): MurmurError {
   const shown = names.slice(0, MAX_NAMES_SHOWN).join(', ') + (names.length > MAX_NAMES_SHOWN ? ', ...' : '');
   const problem = `there is no column ${JSON.stringify(name)}`;
-  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: `name one of ${shown}` });
+  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: `use one of ${shown}` });
 }
 
 function nameKey(name: string): string {

@@ -1,8 +1,8 @@
 import { isMissingNumber, type Reading, readCell } from './cells.ts';
 
-/** Different texts of a column that are told apart. One with more has numbers, or texts that no network learns from. */
+/** The maximum number of distinct values stored per column. A column with more is either numeric or free text. */
 export const MAX_DIFFERENT = 4096;
-/** Stands for all texts beyond these. */
+/** The placeholder for all values beyond `MAX_DIFFERENT`. */
 const OTHERS = '\0';
 
 /** A column of a wide table is stored as numbers from this many distinct values on, because a `Text` takes ten times the memory. */
@@ -10,49 +10,49 @@ const MAX_DIFFERENT_IF_WIDE = 32;
 
 const NO_NUMBERS = new Float64Array(0);
 
-/** A cell and its place in the file. */
+/** A cell's text and its location in the file, such as "line 12". */
 export interface Cell {
   readonly text: string;
   readonly place: string;
 }
 
-/** What a column needs to know of its file. */
+/** The callbacks through which a column infers its number format and locates its rows. */
 export interface ColumnContext {
-  /** How the column's numbers are written, judged by the cells so far. Null if it holds texts. */
+  /** Infers the column's number format from the cells read so far. Returns null for a text column. */
   readingOf(column: Column): Reading | null;
-  /** The same, but null unless every cell so far is a number that can be read in only one way. */
+  /** Like `readingOf`, but returns null unless every cell so far is an unambiguous number. */
   certainReading(column: Column): Reading | null;
   placeOf(row: number): string;
 }
 
-/** A text that cells of a column hold. */
+/** One distinct value of a column. */
 export interface Text {
   readonly text: string;
-  /** Where it stands first. */
+  /** The location of the value's first occurrence. */
   readonly place: string;
-  /** So many cells have it. */
+  /** The number of cells that have this value. */
   cells: number;
   readonly code: number;
 }
 
 /**
- * A column's cells as a file gives them. What they mean follows from all of them, so that they are kept as texts, each different
- * one once; and as numbers, where these are too many.
+ * The raw cells of one column. The type is only known once all cells are read, so the cells are stored as
+ * dictionary-encoded strings. A numeric column switches to storing numbers when it has too many distinct values.
  */
 export class Column {
   readonly name: string;
-  /** Whether the file marks it as a row index. */
+  /** Whether the file marks this column as a row index. */
   readonly isIndex: boolean;
   count = 0;
-  /** In the order in which they came. */
+  /** The distinct values in order of first occurrence. */
   readonly texts: Text[] = [];
-  /** A cell that is no number, in a column that has too many different ones for anything else. */
+  /** The first non-numeric cell of a column that is stored as numbers. */
   stray: Text | null = null;
-  /** How its cells are read once they are kept as numbers. */
+  /** The number format, once the column is stored as numbers. Null while it is stored as strings. */
   reading: Reading | null = null;
-  /** Why its numbers could not be read. It is thrown only if the column is used. */
+  /** The error from inferring the number format. It is thrown only if the column is used. */
   failure: unknown = null;
-  /** By what cells hold, spaces around it included. */
+  /** Maps both the raw and the trimmed text of a cell to its distinct value. */
   readonly #known = new Map<string, Text>();
   readonly #context: ColumnContext;
   readonly #isCompact: boolean;
@@ -75,7 +75,7 @@ export class Column {
     } else this.#appendNumber(cell, this.reading!, place);
   }
 
-  /** The text of a row; null where the column is kept as numbers. */
+  /** Returns the value in a row, or null if the column is stored as numbers. */
   textAt(row: number): Text | null {
     return this.reading === null ? this.texts[this.#codes[row]!]! : null;
   }
@@ -92,7 +92,7 @@ export class Column {
     return this.#context.placeOf(row);
   }
 
-  /** The cell of `rows` whose number is furthest from `center`, or null if none has a number. */
+  /** Returns the cell in `rows` whose number is furthest from `center`, or null if no cell has a number. */
   extremeCell(reading: Reading, center: number, rows: Uint32Array): Cell | null {
     const valueAt = this.numbers(reading);
     let extreme = -1;
@@ -106,14 +106,14 @@ export class Column {
     return extreme < 0 ? null : { text: this.cellAt(extreme), place: this.placeOf(extreme) };
   }
 
-  /** What a function makes of each text, row by row. */
+  /** Applies `numberFor` once to each distinct value, and returns a function that looks up the result by row. */
   codes(numberFor: (text: Text) => number): (row: number) => number {
     const values = this.texts.map(numberFor);
     const codes = this.#codes;
     return (row) => values[codes[row]!]!;
   }
 
-  /** The number of each row; NaN where it has none. */
+  /** Returns a function that gives the number in a row, or NaN if the cell is not a number. */
   numbers(reading: Reading): (row: number) => number {
     if (this.reading === null) return this.codes(({ text }) => readCell(text, reading));
     const numbers = this.#numbers;

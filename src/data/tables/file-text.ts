@@ -5,19 +5,19 @@ import type { LargeFile } from '../../support/disk.ts';
 import { filePieces } from '../file-pieces.ts';
 import { unreadable } from './table-errors.ts';
 
-/** Programs in the West of Europe and in America that do not save Unicode save this, or Latin-1, which is a part of it. */
+/** The usual legacy encoding in Western Europe and the Americas. It is a superset of Latin-1. */
 const FORMER_ENCODING = 'windows-1252';
 
-/** Bytes that this encoding has no letter for, as the decoder gives them: the text is in another one. */
+/** Bytes that are undefined in Windows-1252. If they occur, the file uses some other encoding. */
 const NO_LETTERS = /[\x81\x8d\x8f\x90\x9d]/;
 
-/** Where a file turned out not to be UTF-8. */
+/** Thrown if a file is not valid Unicode, so that the caller can retry with the legacy encoding. */
 export class NotUnicode extends Error {}
 
 /**
- * A text file's text piece by piece, without its byte-order mark, unpacked where it is gzipped. No more is read than is asked for.
+ * Yields the text of a file in chunks, on demand. Removes the byte order mark and decompresses gzip.
  *
- * @param former whether to read it in the encoding that programs used before Unicode
+ * @param legacy whether to decode the file as Windows-1252
  * @throws NotUnicode, DATA_CORRUPT
  */
 export async function* fileText(file: LargeFile, former: boolean): AsyncGenerator<string> {
@@ -38,23 +38,18 @@ export async function* fileText(file: LargeFile, former: boolean): AsyncGenerato
   }
 }
 
-/** Whether bytes have more letters of UTF-8 than bytes that are none: those of another encoding have hardly any. */
+/** Whether most non-ASCII characters are valid UTF-8. If so, the file is damaged UTF-8 and not another encoding. */
 function isDamaged(bytes: Uint8Array): boolean {
   const letters = new TextDecoder().decode(bytes).match(/[^\0-\x7f]/g) ?? [];
   return letters.filter((letter) => letter !== '\ufffd').length > letters.length / 2;
 }
 
 function damaged(file: LargeFile): Error {
-  return unreadable(file.path, 'encoding', 'is UTF-8, with bytes in it that are not', 'save the file again as UTF-8');
+  return unreadable(file.path, 'encoding', 'the file is UTF-8 but has invalid bytes', 'save it again as UTF-8');
 }
 
 function notWestern(file: LargeFile): Error {
-  return unreadable(
-    file.path,
-    'encoding',
-    'is neither Unicode nor that of Western languages',
-    'save the file as UTF-8',
-  );
+  return unreadable(file.path, 'encoding', 'the file is neither Unicode nor Windows-1252', 'save it as UTF-8');
 }
 
 function isPacked(file: LargeFile): boolean {
@@ -67,6 +62,6 @@ async function* unpacked(file: LargeFile): AsyncGenerator<Uint8Array> {
     yield* Readable.from(filePieces(file)).pipe(createGunzip({ chunkSize: 2 ** 18 }));
   } catch (error) {
     const reason = error instanceof Error ? error.message : error;
-    throw unreadable(file.path, 'gzip', `cannot be unpacked (${reason})`, 'fetch the file again from its source');
+    throw unreadable(file.path, 'gzip', `the file cannot be decompressed (${reason})`, 'download or copy it again');
   }
 }

@@ -20,8 +20,8 @@ export interface TrainAndTest {
 }
 
 /**
- * Reads as many rows as are asked for, and finds those to test on: in a file of their own, or by chance among the others, evenly
- * over the file, so that one which is sorted by class has each in both.
+ * Reads the requested number of training and test rows. Test rows come from a separate file if there is one. Otherwise
+ * they are held out evenly across the training file, so that a file sorted by class has every class in both splits.
  *
  * @throws CONFIG_INVALID, DATA_MISSING, DATA_CORRUPT
  */
@@ -37,11 +37,15 @@ export async function readTrainAndTest(fields: DataFields, around: Surroundings)
   let test: LabeledRows | null = null;
   for (const shards of [splits.test, splits.validation].filter(({ length }) => length > 0)) {
     if (test !== null) {
-      notes.push(`not used: ${shards[0]}, because there is a test split`);
+      notes.push(`ignored ${shards[0]} because there is a test split`);
       continue;
     }
     test = await readTest(around.disk, shards, name, fields.test);
-    notes.push(...(test === null ? [`not used: ${shards[0]} does not say ${name}`] : missingShardsNote(shards)));
+    notes.push(
+      ...(test === null
+        ? [`ignored ${shards[0]} because it has no values for the target ${name}`]
+        : missingShardsNote(shards)),
+    );
   }
 
   const holdsOut = around.holdsOut && test === null;
@@ -53,8 +57,9 @@ export async function readTrainAndTest(fields: DataFields, around: Surroundings)
   const column = read.columns[index]!;
   const rowsFor = (part: 'train' | 'test') =>
     isForBoth ? read.rows.train.subarray(0, fields[part] ?? undefined) : read.rows[part];
-  if (read.withoutTarget > 0) notes.push(`left out: ${read.withoutTarget} rows that do not say ${name}`);
-  if (holdsOut) notes.push(`held out to test on: one row in ${SAMPLES_PER_TEST}`);
+  if (read.withoutTarget > 0)
+    notes.push(`skipped ${read.withoutTarget} rows that have no value for the target ${name}`);
+  if (holdsOut) notes.push(`held out 1 in ${SAMPLES_PER_TEST} rows as the test set`);
   const parts = {
     train: { table: read, column, rows: rowsFor('train'), classOrder: rows.classNames?.get(name) },
     test: test ?? { table: read, column, rows: rowsFor('test') },
@@ -67,22 +72,23 @@ export async function readTrainAndTest(fields: DataFields, around: Surroundings)
   return { ...parts, notes: [...(found.notes ?? []), ...missingShardsNote(splits.train), ...rows.notes, ...notes] };
 }
 
-/** A file with images is read as a table only on request, and only if it has other inputs. */
+/** A file with an image column is read as a table only if `data.target` is set and there are other input columns. */
 function requireNoImages(path: string, { names, imageColumns = [] }: TableRows, target: string | undefined): void {
   if (imageColumns.length === 0 || (target !== undefined && names.length > 1)) return;
-  const problem = `is table, but the column ${imageColumns[0]} of ${path} holds images`;
-  const hint = 'set data.kind=images, or set data.target to learn from the other columns alone';
+  const problem = `the kind is table, but the column ${imageColumns[0]} of ${path} holds images`;
+  const hint = 'set data.kind=images, or set data.target to train on the other columns only';
   throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.kind', problem, hint });
 }
 
 function targetOf(rows: TableRows, fields: DataFields): { index: number; note: string[] } {
   const pictures = rows.headed || fields.target !== undefined ? null : labelOfPictures(rows.head);
-  if (pictures !== null) return { index: pictures, note: [`learns column ${pictures + 1}: the others are pixels`] };
+  if (pictures !== null)
+    return { index: pictures, note: [`using column ${pictures + 1} as the target and the other columns as pixels`] };
   const { index, note } = targetColumn(rows, fields);
   return { index, note: note === null ? [] : [note] };
 }
 
-/** Null where the file does not say what is right, as those of competitions do not. */
+/** Reads a test file. Returns null if it has no targets, as is usual in competitions. */
 async function readTest(
   disk: Disk,
   shards: readonly string[],
@@ -106,11 +112,11 @@ export async function openFile(disk: Disk, path: string): Promise<TableRows> {
 }
 
 function tooFew(part: 'train' | 'test', file: string, name: string): MurmurError {
-  const problem = `${file} has no row for it that says ${name}`;
+  const problem = `${file} has no ${part === 'train' ? 'training' : 'test'} rows with a value for the target ${name}`;
   return new MurmurError({
     code: 'CONFIG_INVALID',
     field: `data.${part}`,
     problem,
-    hint: 'use a file with more, or name another column with data.target',
+    hint: 'use a file with more labeled rows, or choose another column with data.target',
   });
 }

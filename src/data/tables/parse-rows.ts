@@ -3,7 +3,7 @@ import type { MurmurError } from '../../support/errors.ts';
 import { isMissingNumber } from './cells.ts';
 import { unreadable } from './table-errors.ts';
 
-/** How the text of a table is parted. */
+/** The cell and line delimiters of a text table. */
 export interface Marks {
   readonly separator: string;
   readonly newline: '\n' | '\r';
@@ -11,13 +11,13 @@ export interface Marks {
 
 export interface ParsedRows {
   readonly rows: string[][];
-  /** Where the next row begins. */
+  /** The offset in the text at which the next row starts. */
   readonly end: number;
-  /** The first quote that does not fit: the row that it is in, and its place in the text. */
+  /** The row and text offset of the first malformed quote, if any. */
   readonly misfit: { readonly row: number; readonly index: number } | null;
 }
 
-/** The rows at the beginning of a text. Unless this is the `whole` of a table, its last row may go on and is left. */
+/** Parses the rows in `text`. Unless `whole` is true, the last row may be incomplete and is left unparsed. */
 export function parseRows(text: string, { separator, newline }: Marks, whole: boolean): ParsedRows {
   const { data, meta, errors } = new Papa.Parser({ delimiter: separator, newline }).parse(text, 0, !whole);
   const rows = data as string[][];
@@ -25,23 +25,25 @@ export function parseRows(text: string, { separator, newline }: Marks, whole: bo
   return { rows, end: meta.cursor, misfit: (errors as ParsedRows['misfit'][])[0] ?? null };
 }
 
-/** Windows ends lines with two characters. */
+/** Removes the carriage return that a Windows line ending leaves in the last cell. */
 function withoutReturn(row: string[]): void {
   const last = row.at(-1)!;
   if (last.endsWith('\r')) row[row.length - 1] = last.slice(0, -1);
 }
 
 export function misquoted(file: string, line: number): MurmurError {
-  const hint = 'write a quote within quotes twice, and close each cell that begins with one';
-  return unreadable(file, `line ${line}`, 'has a quote that does not fit', hint);
+  const hint = 'close every quoted cell, and write a quote inside a quoted cell as ""';
+  return unreadable(file, `line ${line}`, 'a quote is misplaced or never closed', hint);
 }
 
-/** Whether a row says nothing: it is empty, or a line of dashes. */
+/** Whether every cell of a row is empty or a placeholder, such as a dash. */
 export function isBlank(row: readonly string[]): boolean {
   return row.every((cell) => isMissingNumber(cell.trim()));
 }
 
-/** A row in a table's width: separators behind its last cell are too many in some files. Null where it has another one. */
+/**
+ * Returns the row with exactly `width` cells, dropping blank trailing cells. Returns null if the row has another width.
+ */
 export function fitted(row: string[], width: number): string[] | null {
   if (row.length === width) return row;
   return row.length > width && isBlank(row.slice(width)) ? row.slice(0, width) : null;

@@ -1,20 +1,20 @@
 import { readCell } from './cells.ts';
 import type { Column } from './column.ts';
 
-/** Of MNIST: a table as wide as that, and of bytes alone, is one of pictures whatever its columns are called. */
+/** A table of bytes with this many input columns is treated as MNIST-like images, whatever the column names are. */
 const MNIST_PIXELS = 784;
-/** The least side: a handful of columns that are called p1, p2 and so on may be anything. */
+/** The minimum image width. A few columns with names such as px1 and px2 could be anything. */
 const MIN_SIDE = 8;
-/** `pixel17`, `px_17`, `pixel_0_17`, `1x17`. */
+/** Matches `pixel17`, `px_17`, `pixel_0_17` and `1x17`. */
 const PIXEL_NAME = /^(pixel|px|pix)[ _-]?\d+([ _x-]\d+)?$|^\d+x\d+$/i;
-/** No pictures that were saved as bytes are darker; 1 is white where they were saved as 0 and 1. */
+/** The brightest pixel of 8-bit images is at least this value. Binary images, whose white is 1, are the exception. */
 const DARKEST_WHITE = 64;
 
 const POINT = { kind: 'number', decimal: '.' } as const;
 
 /**
- * The side of the square pictures whose pixels a table's columns are; null where it is an ordinary table. All cells must be bytes,
- * and the names those of pixels, or the columns as many as MNIST's pictures have pixels.
+ * Returns the image width if the columns are the pixels of square images, or null for an ordinary table. All cells must
+ * be bytes, and the columns must either have pixel names or number 784, as in MNIST.
  */
 export function pictureSide(columns: readonly Column[]): number | null {
   const side = Math.sqrt(columns.length);
@@ -32,7 +32,7 @@ export function pictureSide(columns: readonly Column[]): number | null {
   return brightest === 1 || brightest >= DARKEST_WHITE ? side : null;
 }
 
-/** The pixels of some rows, one picture after the other. */
+/** Returns the concatenated images in `rows`. */
 export function pixelsOf(columns: readonly Column[], rows: Uint32Array): Uint8Array {
   const pixels = new Uint8Array(rows.length * columns.length);
   for (const [at, column] of columns.entries()) {
@@ -43,14 +43,14 @@ export function pixelsOf(columns: readonly Column[], rows: Uint32Array): Uint8Ar
 }
 
 /**
- * Where the labels of pictures stand in a table without a header: first, as in most copies of MNIST, or last. Null where it is no
- * such table.
+ * Returns the label column of an MNIST-like table without a header, which is the first column (as in most copies of
+ * MNIST) or the last. Returns null for any other table.
  */
 export function labelOfPictures(rows: readonly (readonly string[])[]): number | null {
   const width = rows[0]?.length ?? 0;
   if (width !== MNIST_PIXELS + 1 || !rows.every((row) => row.every((cell) => byteOf(cell.trim()) !== null)))
     return null;
-  // Corners of pictures are all alike.
+  // A corner pixel is the same in every image, so the column that varies holds the labels.
   const differ = (at: number) => new Set(rows.map((row) => row[at])).size > 1;
   return differ(0) || !differ(width - 1) ? 0 : width - 1;
 }

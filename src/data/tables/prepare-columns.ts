@@ -10,7 +10,7 @@ import { unreadable } from './table-errors.ts';
 import { MAX_CATEGORIES, MAX_TEXT_LENGTH, type PreparedColumn, widthOf } from './table-preparation.ts';
 import { examples, quoted, statistics, truncated } from './wording.ts';
 
-/** A text that stands for a category is found in so many rows on average; names and remarks are not. */
+/** A category appears in at least this many rows on average. Names and comments do not. */
 const ROWS_PER_CATEGORY = 2;
 /** A column is free text if most of its distinct texts, and at least this many, are phrases that appear only once. */
 const MIN_UNIQUE_PHRASES = 10;
@@ -20,22 +20,23 @@ const MAX_NOTES = 50;
 
 export interface PreparedColumns {
   readonly columns: PreparedColumn[];
-  /** One for each column but the target, in the order of the file. */
+  /** One summary for each column except the target, in file order. */
   readonly summaries: readonly ColumnSummary[];
   /** Which columns are dropped and why, and which spellings are merged. */
   readonly notes: readonly string[];
 }
 
-/** What becomes of one column. */
+/** Whether a column becomes a model input or is dropped. */
 type Decision =
   | { readonly input: PreparedColumn; readonly note?: string | null }
   | { readonly type: ColumnSummary['type']; readonly dropped: string };
 
 /**
- * What becomes of each column, learned from the rows to train on.
+ * Infers the type and preprocessing of each input column from the training rows.
  *
- * @param types the user's choices, by column position
- * @throws DATA_CORRUPT where a cell is ambiguous, or no number among numbers; CONFIG_INVALID if a column cannot have its type
+ * @param types the user's overrides, by column position
+ * @throws DATA_CORRUPT if a numeric column has an ambiguous or non-numeric cell, CONFIG_INVALID if a column cannot have
+ * the requested type
  */
 export function prepareColumns(
   table: FileColumns,
@@ -52,7 +53,7 @@ export function prepareColumns(
     const decision = decide(table, column, rows, types.get(position));
     if ('dropped' in decision) {
       summaries.push({ name, type: decision.type, role: 'dropped', inputs: 0, detail: decision.dropped });
-      notes.push(`left out: ${name}: ${decision.dropped}`);
+      notes.push(`dropped column ${quoted(name)} because it ${decision.dropped}`);
     } else {
       columns.push(decision.input);
       summaries.push(inputSummary(decision.input));
@@ -60,9 +61,9 @@ export function prepareColumns(
     }
   }
   if (columns.length > 0) return { columns, summaries, notes: truncated(notes, MAX_NOTES, 'notes on columns') };
-  const told = notes.slice(0, 3).join('; ') || `there is no column beside ${target.name}`;
+  const reasons = notes.slice(0, 3).join('; ') || `the only column is the target ${target.name}`;
   const hint = 'add a column with numbers or categories, or set the type of one in data.columns';
-  throw unreadable(table.file, 'columns', told, hint);
+  throw unreadable(table.file, 'columns', `no column can be used as an input (${reasons})`, hint);
 }
 
 export function inputSummary(column: PreparedColumn): ColumnSummary {
@@ -80,7 +81,7 @@ export function hasLeadingZeros({ texts }: Column): boolean {
 }
 
 function decide(table: FileColumns, column: Column, rows: Uint32Array, type: ColumnType | undefined): Decision {
-  if (type === 'drop') return { type: 'unparsed', dropped: 'is dropped by data.columns' };
+  if (type === 'drop') return { type: 'unparsed', dropped: 'is set to "drop" in data.columns' };
   if (type === 'number') return numbersOf(table, column, requireNumbers(column, table), rows);
   if (type !== undefined) return categoriesOf(column, rows, type);
   const indexReason = rowIndexReason(column, column === table.columns[0] && table.columns.length > 2);
@@ -95,11 +96,11 @@ function numbersOf(table: FileColumns, column: Column, reading: Reading | null, 
   if (reading === null || spread === null) return { type: 'empty', dropped: 'is empty' };
   const { mean, deviation, missing, maxDeviations } = spread;
   if (!Number.isFinite(deviation)) {
-    const hint = 'correct it, or drop the column with data.columns';
+    const hint = 'correct the cell, or drop the column with data.columns';
     const { text, place } = column.extremeCell(reading, 0, rows)!;
     throw unreadable(table.file, place, `${column.name} is ${quoted(text)}, which is too large to standardize`, hint);
   }
-  // A rounding error is no difference.
+  // Treat a column as constant if it varies only by rounding errors.
   if (deviation <= Math.abs(mean) * 1e-12) {
     return missing ? categoriesOf(column, rows) : { type: 'number', dropped: 'is the same in all rows' };
   }
@@ -111,16 +112,16 @@ function numbersOf(table: FileColumns, column: Column, reading: Reading | null, 
 
 function codesOf(column: Column, rows: Uint32Array): Decision {
   const decision = categoriesOf(column, rows);
-  const hint = 'set it to "number" in data.columns if they are quantities';
+  const hint = 'set it to "number" in data.columns if the values are quantities';
   if ('dropped' in decision) {
     return decision.type === 'text'
-      ? { type: 'text', dropped: `${decision.dropped}, which are codes; ${hint}` }
+      ? { type: 'text', dropped: `${decision.dropped} that look like codes; ${hint}` }
       : decision;
   }
-  return { ...decision, note: `holds codes, which are read as categories; ${hint}` };
+  return { ...decision, note: `the values look like codes, so they are treated as categories; ${hint}` };
 }
 
-/** @param type the user's choice, which overrides the tests for free text */
+/** @param type the user's override, which disables the detection of free text */
 function categoriesOf(column: Column, rows: Uint32Array, type?: ColumnType): Decision {
   const unusable = (reason: string): Decision => {
     if (type === undefined) return { type: 'text', dropped: reason };
@@ -132,8 +133,8 @@ function categoriesOf(column: Column, rows: Uint32Array, type?: ColumnType): Dec
       hint: 'drop it, or group its values',
     });
   };
-  const tooMany = `has more than ${MAX_CATEGORIES} different texts`;
-  if (column.reading !== null) return unusable(`has more than ${column.texts.length} different numbers`);
+  const tooMany = `has more than ${MAX_CATEGORIES} distinct values`;
+  if (column.reading !== null) return unusable(`has more than ${column.texts.length} distinct numbers`);
   if (column.texts.length > MAX_DIFFERENT) return unusable(tooMany);
   const texts = textsIn(column, rows);
   const present = texts.filter(({ text }) => !isMissing(text));
@@ -143,27 +144,27 @@ function categoriesOf(column: Column, rows: Uint32Array, type?: ColumnType): Dec
   if (values.length === 1 && !missing) return { type: 'category', dropped: 'is the same in all rows' };
   if (values.length > MAX_CATEGORIES) return unusable(tooMany);
   if (values.some(({ length }) => length > MAX_TEXT_LENGTH)) {
-    return unusable(`has texts of more than ${MAX_TEXT_LENGTH} characters`);
+    return unusable(`has values longer than ${MAX_TEXT_LENGTH} characters`);
   }
   if (type === undefined && isFreeText(column, rows, present, values.length)) {
-    return unusable(`has ${values.length} different texts`);
+    return unusable(`has ${values.length} distinct, rarely repeated values`);
   }
   return { input: { kind: 'category', name: column.name, values, missing }, note: merged };
 }
 
-/** Only filled cells count, so that a comment in a few rows is free text too. */
+/** Whether a column holds free text. Only nonempty cells count, so a sparse comment column is also detected. */
 function isFreeText(column: Column, rows: Uint32Array, present: readonly Text[], categories: number): boolean {
   const isFilled = column.codes(({ text }) => Number(!isMissing(text)));
   const filled = rows.reduce((sum, row) => sum + isFilled(row), 0);
   if (categories * ROWS_PER_CATEGORY > filled) return true;
-  // Placeholders such as "-" or "none" do not make the remaining comments categories.
+  // Ignore placeholders such as "-" or "none", whose repetition would make comments look like categories.
   const written = present.filter(({ text }) => !isMissingNumber(text));
   const unique = written.filter(({ cells }) => cells === 1);
   const suspects = unique.length === written.length ? unique : unique.filter(({ text }) => PHRASE.test(text));
   return suspects.length >= MIN_UNIQUE_PHRASES && 2 * suspects.length > written.length;
 }
 
-/** The different texts of some rows. */
+/** Returns the distinct values that occur in `rows`. */
 export function textsIn(column: Column, rows: Uint32Array): Text[] {
   const seen = new Uint8Array(column.texts.length);
   const codeOf = column.codes(({ code }) => code);

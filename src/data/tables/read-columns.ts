@@ -11,23 +11,23 @@ const WIDE_COLUMNS = 256;
 
 export type Part = 'train' | 'test';
 
-/** Which rows are read, and what for. */
+/** Which rows to read, and which split each belongs to. */
 export interface RowPlan {
-  /** The column without which a row is left out; null where all are taken. */
+  /** The index of the target column. Rows without a target are skipped. If null, all rows are read. */
   readonly target: number | null;
-  /** So many rows of each part are wanted: 0 for none, null for all. */
+  /** The number of rows to read for each split. Null means all rows. */
   readonly wanted: Readonly<Record<Part, number | null>>;
-  /** What the next row with a target is for. */
+  /** Returns the split of the next row that has a target. */
   next(): Part;
 }
 
 export interface ReadColumns extends FileColumns {
   readonly rows: Readonly<Record<Part, Uint32Array>>;
-  /** Rows that were left out. */
+  /** The number of rows that were skipped because they have no target. */
   readonly withoutTarget: number;
 }
 
-/** The columns of the rows that are wanted. It reads no further than it takes to have them. Throws DATA_CORRUPT. */
+/** Reads the requested rows into columns, and stops as soon as it has enough rows. Throws DATA_CORRUPT. */
 export async function readColumns(
   file: string,
   { names, separator, indexColumns, read }: TableRows,
@@ -69,6 +69,6 @@ export async function readColumns(
 function requireStorable(file: string, names: readonly string[]): void {
   const long = names.findIndex(({ length }) => length > MAX_TEXT_LENGTH);
   if (long >= 0) {
-    throw unreadable(file, `column ${long + 1}`, `has a name of over ${MAX_TEXT_LENGTH} characters`, 'shorten it');
+    throw unreadable(file, `column ${long + 1}`, `the name is longer than ${MAX_TEXT_LENGTH} characters`, 'shorten it');
   }
 }

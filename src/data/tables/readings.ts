@@ -2,35 +2,35 @@ import { isMissingNumber, type Reading, readCell, readings } from './cells.ts';
 import { type Cell, type Column, MAX_DIFFERENT, type Text } from './column.ts';
 import { unreadable } from './table-errors.ts';
 
-/** A column has numbers where so many of its cells are some: the others are mistakes. */
+/** A column is numeric if at least this share of its cells are numbers. The other cells are then errors. */
 const NUMBERS_SHARE = 0.95;
-/** Of so few different numbers and some texts all are texts: 1, 2, 3, "4 or more". */
+/** A column with some text and at most this many distinct numbers is categorical, for example 1, 2, 3, "4 or more". */
 const FEW_NUMBERS = 12;
 
-/** The columns of one file, which one program wrote in one way. */
+/** The columns of one file. They are assumed to share one number format and one date format. */
 export interface FileColumns {
   readonly file: string;
   readonly columns: readonly Column[];
-  /** What stands between cells; null where numbers came as such. */
+  /** The cell delimiter, or null if the file format stores typed numbers. */
   readonly separator: string | null;
 }
 
-/** What speaks for one of the two ways to write numbers, or dates. */
+/** The evidence for choosing between two number formats, or between two date formats. */
 interface Evidence {
   readonly ways: readonly [Reading, Reading];
-  /** The first cell that is one in this way alone. */
+  /** For each format, the first cell that parses only in that format. */
   readonly only: [Text | null, Text | null];
-  /** The first that is another one in each way. */
+  /** The first cell that parses in both formats, but to different values. */
   either: Text | null;
   cells: number;
   different: number;
 }
 
 /**
- * How the numbers or dates of a column are written, by its own cells, or where these leave it open by those of other columns.
- * Null where they are texts.
+ * Infers the number or date format of a column from its cells, or from the other columns if its own cells are
+ * ambiguous. Returns null for a text column.
  *
- * @throws DATA_CORRUPT where a cell could be two numbers, or is none among numbers
+ * @throws DATA_CORRUPT if the format stays ambiguous, or if a numeric column has a non-numeric cell
  */
 export function readingOf(column: Column, table: FileColumns): Reading | null {
   if (column.failure !== null) throw column.failure;
@@ -56,23 +56,29 @@ export function majorityReading(column: Column, table: FileColumns): Reading | n
   return found === null ? null : settledWay(found, column, table);
 }
 
-/** Like `majorityReading`, but throws DATA_CORRUPT if the column holds texts instead. Returns null if it is empty. */
+/** Like `majorityReading`, but throws DATA_CORRUPT for a text column. Returns null if the column is empty. */
 export function requireNumbers(column: Column, table: FileColumns): Reading | null {
   const reading = majorityReading(column, table);
-  // Cells beyond the limit of distinct texts were not kept.
+  // Values beyond `MAX_DIFFERENT` were not stored, so they cannot be parsed now.
   if (reading !== null && column.texts.length <= MAX_DIFFERENT) return reading;
   const stray = evidenceIn(column).stray ?? column.texts.find(({ text }) => !isMissingNumber(text));
   if (stray === undefined) return null;
   throw strayCell(table.file, column.name, stray);
 }
 
-/** How a column with too many distinct texts is stored from now on. Null if it does not hold numbers. Throws DATA_CORRUPT. */
+/**
+ * Returns the number format for storing a column that has too many distinct values, or null if the column is not
+ * numeric. Throws DATA_CORRUPT.
+ */
 export function storageReading(column: Column, table: FileColumns): Reading | null {
   const { found, cells } = evidenceIn(column);
   return found === null || found.cells < NUMBERS_SHARE * cells ? null : settledWay(found, column, table);
 }
 
-/** The reading of a column whose cells are all unambiguous numbers, or null. Bytes do not count, because they may be pixels. */
+/**
+ * Returns the format of a column whose cells are all unambiguous numbers, or else null. Columns of bytes also give
+ * null, because they may be pixels.
+ */
 export function certainReading(column: Column): Reading | null {
   if (column.texts.every(({ text }) => /^\d{1,3}(\.0+)?$/.test(text) && Number(text) < 256)) return null;
   const { found, stray } = evidenceIn(column);
@@ -81,7 +87,7 @@ export function certainReading(column: Column): Reading | null {
   return way === 'both' ? null : way;
 }
 
-/** How most cells of a numeric column are written, if not as plain numbers. */
+/** Returns whether most cells of a numeric column are dates or percentages. Returns undefined for plain numbers. */
 export function unitOf({ texts }: Column, reading: Reading): 'date' | 'percent' | undefined {
   if (reading.kind === 'date') return 'date';
   let balance = 0;
@@ -100,7 +106,7 @@ function settledWay(found: Evidence, column: Column, table: FileColumns): Readin
 }
 
 export function strayCell(file: string, column: string, { text, place }: Cell): Error {
-  const problem = `${column} is ${JSON.stringify(text.slice(0, 40))} where others are numbers`;
+  const problem = `the numeric column ${column} has the non-numeric value ${JSON.stringify(text.slice(0, 40))}`;
   return unreadable(
     file,
     place,
@@ -115,7 +121,7 @@ interface ColumnEvidence {
   readonly stray: Text | null;
 }
 
-/** Valid for as long as the column has `count` rows. */
+/** A cache entry is valid as long as the column has `count` rows. */
 const evidenceCache = new WeakMap<Column, { count: number; evidence: ColumnEvidence }>();
 
 function evidenceIn(column: Column): ColumnEvidence {
@@ -144,7 +150,7 @@ function gatherEvidence({ texts }: Column): ColumnEvidence {
   return { found, cells, stray };
 }
 
-/** Whether a text is a number, or a date, in one of two ways at least. */
+/** Adds a value to the evidence. Returns whether the value parses in at least one of the two formats. */
 function weigh(evidence: Evidence, text: Text): boolean {
   const [first, second] = evidence.ways.map((way) => readCell(text.text, way)) as [number, number];
   if (Number.isNaN(first) && Number.isNaN(second)) return false;
@@ -167,12 +173,12 @@ function wayOf({ ways, only, either }: Evidence): Reading | 'both' | null {
 /** Without this cache, each ambiguous column of a wide table would scan all others. */
 const decisiveCache = new WeakMap<readonly Column[], Map<Reading, { count: number; only: Evidence['only'] }>>();
 
-/** What the other columns of numbers, or dates, tell. */
+/** Finds cells in the other columns that parse in only one of the two formats. */
 function decisiveCells({ ways }: Evidence, asking: Column, { columns }: FileColumns): Evidence['only'] {
   const cache = decisiveCache.get(columns) ?? new Map<Reading, { count: number; only: Evidence['only'] }>();
   decisiveCache.set(columns, cache);
   const cached = cache.get(ways[0]);
-  // Columns reach the limit of distinct texts at different rows. They share one scan until the table has doubled.
+  // Columns reach `MAX_DIFFERENT` at different rows. They reuse one scan until the table has doubled in length.
   const growth = asking.texts.length === MAX_DIFFERENT ? 2 : 1;
   if (cached !== undefined && asking.count <= growth * cached.count) return cached.only;
   const only: Evidence['only'] = [null, null];
@@ -186,27 +192,27 @@ function decisiveCells({ ways }: Evidence, asking: Column, { columns }: FileColu
   return only;
 }
 
-/** What is left where no cell of the file tells. */
+/** Returns the default format if no cell in the file decides it. Throws DATA_CORRUPT if there is no safe default. */
 function usualWay({ ways, either }: Evidence, { file, separator }: FileColumns, column: string): Reading {
   const { text, place } = either!;
   const [way] = ways;
   if (way.kind === 'date') {
     const [one, other] = ways.map((each) => new Date(readCell(text, each) * 86_400_000).toISOString().slice(0, 10));
-    const problem = `${column} is ${text}, which may be ${one} or ${other}`;
-    throw unreadable(file, place, problem, `write dates as ${one}`);
+    const problem = `the date ${text} in column ${column} could mean ${one} or ${other}`;
+    throw unreadable(file, place, problem, `write dates as YYYY-MM-DD, for example ${one}`);
   }
-  // Where commas part cells, a program that writes decimal commas puts each number in quotes, and few do.
+  // Comma-separated files rarely use decimal commas, because every number would need quotes.
   if ((separator === ',' || separator === null) && !text.includes(',')) return way;
   const [one, other] = ways.map((each) => readCell(text, each));
   const mark = text.includes(',') ? ',' : '.';
-  const problem = `${column} is ${text}, which may be ${one} or ${other}, and no other cell tells`;
-  const hint = `write it as ${text}0 where ${mark} is the decimal mark, or else as ${text}${mark === ',' ? '.' : ','}0`;
+  const problem = `the number ${text} in column ${column} could mean ${one} or ${other}`;
+  const hint = `write ${text}0 if "${mark}" is the decimal separator, or else ${text}${mark === ',' ? '.' : ','}0`;
   throw unreadable(file, place, problem, hint);
 }
 
 function contradiction(file: string, column: string, { ways, only }: Evidence): Error {
   const [first, second] = only as [Text, Text];
-  const differ = ways[0].kind === 'date' ? 'have day and month in different order' : 'have different decimal marks';
-  const problem = `${column} is ${second.text}, and ${first.text} in ${first.place}: they ${differ}`;
-  return unreadable(file, second.place, problem, 'write both in the same way');
+  const what = ways[0].kind === 'date' ? 'day and month orders' : 'decimal separators';
+  const problem = `column ${column} mixes two ${what}: ${second.text} here and ${first.text} at ${first.place}`;
+  return unreadable(file, second.place, problem, 'use one format for the whole column');
 }

@@ -12,13 +12,13 @@ const ID_NAMES = [
   /^(index(_[xy]|\.\d+)?|idx|level_\d+|unnamed: ?\d+|\.\.\.\d+|row|obs|no\.?|#)$/i,
   /^(row|record|serial|case|sample|customer|account|order|invoice|patient|subject|s|sr|sl)[ ._-]*(id|no|nr|num|number|index|idx|#)\.?$/i,
 ];
-/** Measurements have such names too ("heat index"), so they only count if no value repeats. */
+/** Measurements can have these names too ("heat index"), so such a column is an ID only if no value repeats. */
 const AMBIGUOUS_NAME = /(^|[^a-z])(idx|index|nr|key)$/i;
-/** Consecutive values are a measurement in a column with such a name. */
+/** In a column with a time-related name, consecutive values are data and not row numbers. */
 const TIME_NAME = /(^|[^a-z])(year|yr|month|week|day|date|hour|minute|second|time|age)s?($|[^a-z])/i;
-/** An ID column with at most this many distinct values names groups, such as stores. */
+/** An ID column with at most this many distinct values identifies groups, such as stores, and is kept. */
 const MAX_GROUPS = 20;
-/** So does one whose values each appear this many times on average. */
+/** An ID column also identifies groups if each value appears at least this many times on average. */
 const MIN_ROWS_PER_GROUP = 10;
 /** With fewer rows, an ordinary column could hold distinct, nearly consecutive integers by chance. */
 const MIN_SHUFFLED_ROWS = 20;
@@ -26,7 +26,7 @@ const MIN_SUBSET_ROWS = 50;
 
 const POINT = { kind: 'number', decimal: '.' } as const;
 
-/** Whether a column's name says that it is a row index or an ID. */
+/** Whether a column name suggests a row index or an ID. */
 export function isIdName(name: string): boolean {
   return INDEX_NAME.test(name) || ID_NAMES.some((pattern) => pattern.test(name));
 }
@@ -64,15 +64,15 @@ export function countsRows(column: Column): boolean {
  * @param mayBeSubset whether the column is the first of several inputs, where an index with gaps is likely
  */
 export function rowIndexReason(column: Column, mayBeSubset: boolean): string | null {
-  if (countsRows(column)) return 'numbers the rows';
+  if (countsRows(column)) return 'holds row numbers';
   if (column.isIndex || INDEX_NAME.test(column.name)) return 'is a row index';
   const isNamed = isNamedIndex(column);
   if (!isNamed && !mayBeSubset && !AMBIGUOUS_NAME.test(column.name)) return null;
   const integers = distinctIntegers(column);
   if (integers === null) return isNamed ? 'is an ID' : null;
-  if (isNamed || AMBIGUOUS_NAME.test(column.name)) return 'is another in each row, as its name says';
+  if (isNamed || AMBIGUOUS_NAME.test(column.name)) return 'is an ID that is unique to each row';
   const isDense = integers.at(-1)! - integers[0]! < 2 * integers.length;
-  return isDense && integers.length >= MIN_SUBSET_ROWS && !TIME_NAME.test(column.name) ? 'numbers the rows' : null;
+  return isDense && integers.length >= MIN_SUBSET_ROWS && !TIME_NAME.test(column.name) ? 'holds row numbers' : null;
 }
 
 /** The sorted values of a column that has a different integer in every row, or null. */

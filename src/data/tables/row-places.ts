@@ -1,4 +1,4 @@
-/** The place of each row in its file, such as "line 12". Runs of consecutive numbers are stored as one entry. */
+/** Stores the location of each row in its file, such as "line 12". Consecutive line numbers are run-length encoded. */
 export class RowPlaces {
   readonly #runs: { row: number; prefix: string; first: number; suffix: string }[] = [];
   #count = 0;

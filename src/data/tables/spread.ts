@@ -1,12 +1,14 @@
 /** Standardized values are never clipped to less than this many standard deviations. */
 export const MIN_CLIP_DEVIATIONS = 10;
-/** New values may lie this much further from the mean than any training value before they count as out of range. */
+/** New values are out of range if they are this many times further from the mean than any training value. */
 const RANGE_MARGIN = 1.5;
 /** Outliers lie at least this many times further from the median than every other value. */
 const OUTLIER_GAP = 8;
 /** Outliers make up at most this share of a column, or two cells. A larger group is part of the distribution. */
 const MAX_OUTLIER_SHARE = 0.02;
-/** For each outlier, this many other values must differ from the median. A column that is mostly zeros has no scale. */
+/**
+ * Each outlier requires this many other values that differ from the median, because a mostly zero column has no scale.
+ */
 const MIN_INLIERS_PER_OUTLIER = 10;
 
 /** The median of a longer column is estimated from this many evenly spaced values. */
@@ -23,7 +25,7 @@ export interface Spread extends Moments {
   readonly missing: boolean;
 }
 
-/** The values of some rows, without the missing ones. */
+/** Returns the values in `rows`, without the missing ones. */
 export function presentValues(valueAt: (row: number) => number, rows: Uint32Array): Float64Array {
   const values = new Float64Array(rows.length);
   let count = 0;
@@ -52,18 +54,18 @@ export function spreadOf(valueAt: (row: number) => number, rows: Uint32Array): S
   if (values.length === 0) return null;
   const missing = values.length < rows.length;
   const all = describe(values);
-  // This check spares most columns the sort. Outliers either stand out or inflate the standard deviation.
+  // This check avoids the sort for most columns. Outliers either stand out or inflate the standard deviation.
   const isOrdinary = all.maxDeviations < MIN_CLIP_DEVIATIONS && all.meanDeviations > 0.6;
   const { mean, deviation, maxDeviations } = isOrdinary ? all : describe(withoutOutliers(values));
   return { mean, deviation, maxDeviations: Math.ceil(10 * maxDeviations) / 10, missing };
 }
 
-/** The number of standard deviations beyond which a value is out of range, and at least `least`. */
+/** Returns the number of standard deviations beyond which a value is out of range. The result is at least `least`. */
 export function rangeLimit(maxDeviations: number, least: number): number {
   return Math.max(least, Math.ceil(RANGE_MARGIN * maxDeviations));
 }
 
-/** The bound of standardized values. A preparation without `maxDeviations` does not clip. */
+/** Returns the limit to which standardized values are clipped. Without `maxDeviations`, values are not clipped. */
 export function clipLimit(maxDeviations: number | undefined): number {
   return maxDeviations === undefined ? Number.POSITIVE_INFINITY : rangeLimit(maxDeviations, MIN_CLIP_DEVIATIONS);
 }

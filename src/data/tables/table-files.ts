@@ -1,7 +1,7 @@
 import type { FileForm } from '../data-source.ts';
 import type { FileSet } from '../discovery/file-sets.ts';
 
-/** Of two files of one table in a folder the first of these is read. */
+/** File extensions in order of preference, for a table that exists in several formats. */
 const ENDINGS = ['csv', 'tsv', 'tab', 'parquet', 'pq', 'jsonl', 'ndjson', 'json', 'xlsx', 'xlsm'];
 const TABLE_NAME = new RegExp(`^(.*?)\\.(${ENDINGS.join('|')})(\\.gz)?$`, 'is');
 /** Files that describe a data set, a model or a program, and the lock files of Excel. */
@@ -10,10 +10,10 @@ export const METADATA_NAME =
 /** The documentation and loading script that come with a published data set. */
 export const CARD_NAME = /^(readme|licen[cs]e|citation|changelog|notice)\b|\.py$/i;
 export const SPLITS = 'train|training|test|testing|val|valid|validation|dev|eval|holdout';
-/** `train`, `mnist_train`, `train-00000-of-00001`, `wine.test`, and the like. */
+/** Matches names such as `train`, `mnist_train`, `train-00000-of-00001` and `wine.test`. */
 const SPLIT_NAME = new RegExp(`^(?:(.+?)[-_. ])?(${SPLITS})(?:[-_. ](set|data|0+-of-0+1(?:-[0-9a-f]+)?))?$`, 'is');
 
-/** A file, or one to train on and one to test on. */
+/** Matches a single table, or one table per split. */
 export const tableFiles: FileForm = {
   description: 'a table (CSV, TSV, Parquet, JSON Lines or .xlsx)',
   partOf(name) {
@@ -30,7 +30,7 @@ export const tableFiles: FileForm = {
     };
   },
   needed: { train: 'train.csv' },
-  hint: 'name the table, as data.path=DIR/wine.csv, or a folder with train.csv and test.csv',
+  hint: 'give the path of a table, such as data.path=DIR/wine.csv, or of a folder with train.csv and test.csv',
 };
 
 /** The parts of a table file's name, or null for any other file. */

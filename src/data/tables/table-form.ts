@@ -3,35 +3,35 @@ import { fitted, isBlank, type Marks, misquoted, parseRows } from './parse-rows.
 import { unreadable } from './table-errors.ts';
 import { MAX_COLUMNS, tooWide } from './table-rows.ts';
 
-/** Lines that may stand above a table, as a title and a date do. */
+/** The maximum number of lines above the header, such as a title or a date. */
 const MAX_TITLES = 20;
-/** Rows by which a header is told from data. */
+/** The number of rows that are inspected to detect the delimiter and the header. */
 const ROWS_COMPARED = 200;
-/** A table has so many of its first rows in its own width, or it is read with the wrong separator. */
+/** A delimiter is accepted only if more than this share of the first rows have the same number of cells. */
 const USUAL_SHARE = 0.8;
 
 /** How a text file is laid out as a table. */
 export interface TableForm extends Marks {
-  /** Of the line that names the separator for spreadsheets. */
+  /** The offset after Excel's optional `sep=` line. */
   readonly start: number;
-  /** Rows before the first one with data, which begins at `start`. */
+  /** The number of rows between `start` and the first data row. */
   readonly skipped: number;
-  /** Of the columns; their numbers from 1 on where there is no header. */
+  /** The column names. Without a header, the columns are numbered from 1. */
   readonly names: readonly string[];
   readonly headed: boolean;
   /** The leading columns that the header leaves unnamed, as pandas and R write a row index. */
   readonly indexColumns: readonly number[];
-  /** What stands above the table, for who wants to check it. */
+  /** The lines above the header, which are reported in a note. */
   readonly titles: readonly string[];
-  /** Some of the first rows with data. */
+  /** The first few data rows. */
   readonly rows: readonly (readonly string[])[];
 }
 
 /**
- * Finds out by its first lines how a table is written.
+ * Detects the delimiter, header and title lines of a table from its first lines.
  *
- * @param whole whether `text` is all of the file, so that its last line is one
- * @throws DATA_CORRUPT where this is no table
+ * @param whole whether `text` is the entire file, so that its last line is complete
+ * @throws DATA_CORRUPT if the text is not a table
  */
 export function tableForm(file: string, text: string, whole: boolean): TableForm {
   const newline = text.includes('\n') ? '\n' : '\r';
@@ -51,21 +51,26 @@ export function tableForm(file: string, text: string, whole: boolean): TableForm
     null,
   );
   if (best === null && !whole && text.split(newline, 3).length < 3) {
-    const problem = `are too long: the first two have more than ${text.length} characters`;
+    const problem = `the first two lines are longer than ${text.length} characters`;
     throw unreadable(file, 'the lines', problem, 'keep fewer columns, or save the table as Parquet');
   }
   if (best === null && firstMisfit !== null) {
     throw misquoted(file, text.slice(0, start + (firstMisfit as { index: number }).index).split(newline).length);
   }
   if (best === null) {
-    const problem = 'are no table: most have another number of cells, or one';
-    throw unreadable(file, 'the lines', problem, 'save it as CSV, each row on a line, its cells apart by commas');
+    const problem = 'no delimiter splits the lines into a consistent number of columns (two or more)';
+    throw unreadable(
+      file,
+      'the lines',
+      problem,
+      'save the table as CSV, with one row per line and commas between cells',
+    );
   }
   const { separator, rows, width } = best;
   return { separator, newline, start, ...headOf(file, rows, width) };
 }
 
-/** Cells of most rows, without columns at the end that hold nothing: spreadsheets save those that were cleared. */
+/** Returns the most common row width, without the empty trailing columns that spreadsheets save for cleared cells. */
 function usualWidth(rows: readonly string[][]): number {
   const counts = new Map<number, number>();
   for (const row of rows) if (!isBlank(row)) counts.set(row.length, (counts.get(row.length) ?? 0) + 1);
@@ -74,7 +79,9 @@ function usualWidth(rows: readonly string[][]): number {
   return rows.reduce((most, row) => Math.max(most, lastFilled(row) + 1), Math.min(width, 1));
 }
 
-/** How well a separator parts a text: the share of its rows that have the usual width and no other separator within. */
+/**
+ * Scores a delimiter by the share of rows that have the usual width. Rows that contain another delimiter count half.
+ */
 function scoreOf(rows: readonly string[][], width: number, separator: string): number {
   const others = [',', ';', '\t', '|'].filter((other) => other !== separator);
   const filled = rows.filter((row) => !isBlank(row)).slice(0, ROWS_COMPARED);
@@ -94,10 +101,11 @@ function scoreOf(rows: readonly string[][], width: number, separator: string): n
 export function headOf(file: string, all: readonly string[][], width: number) {
   const isTitle = (row: string[]) => fitted(row, width) === null || isBlank(row.slice(1));
   let first = all.findIndex((row) => !isBlank(row) && !isTitle(row));
-  if (first < 0) throw unreadable(file, 'the lines', 'are no table', 'save it as CSV with a row on each line');
+  if (first < 0)
+    throw unreadable(file, 'the lines', 'no table was found', 'save the table as CSV, with one row per line');
   first = belowCaptions(all, first, width);
   const titles = all.slice(0, first).filter((row) => !isBlank(row));
-  // R leaves out the name of the column in which it writes the rows' names.
+  // R omits the header cell of the column that holds the row names.
   const short = titles.at(-1);
   const body = all.slice(first).flatMap((row) => (isBlank(row) ? [] : [fitted(row, width) ?? []]));
   if (short?.length === width - 1 && width > 2 && isHeader(['', ...short], body)) {
@@ -106,8 +114,9 @@ export function headOf(file: string, all: readonly string[][], width: number) {
     return { skipped: first, headed: true, names, indexColumns: [0], titles: titles.map(joined), rows: body };
   }
   if (titles.length > MAX_TITLES) {
-    const problem = `has ${fitted(all[0]!, width) === null ? all[0]!.length : 1} cells where most have ${width}`;
-    throw unreadable(file, 'line 1', problem, 'delete what stands above the table');
+    const cells = fitted(all[0]!, width) === null ? all[0]!.length : 1;
+    const problem = `this line has ${cells} cells, but most lines have ${width}`;
+    throw unreadable(file, 'line 1', problem, 'delete the lines above the table');
   }
   const headed = isHeader(body[0]!, body.slice(1));
   if (headed) first++;
@@ -124,10 +133,10 @@ export function headOf(file: string, all: readonly string[][], width: number) {
   };
 }
 
-/** Notes on what stands above a table's data. */
+/** Returns notes about skipped title lines and a missing header. */
 export function headerNotes({ titles, headed, names }: Pick<TableForm, 'titles' | 'headed' | 'names'>): string[] {
-  const notes = titles.map((title) => `left out above the header: ${JSON.stringify(title.slice(0, 80))}`);
-  return headed ? notes : [...notes, `no header: columns go by their numbers, 1 to ${names.length}`];
+  const notes = titles.map((title) => `skipped a line above the header: ${JSON.stringify(title.slice(0, 80))}`);
+  return headed ? notes : [...notes, `found no header, so the columns are named 1 to ${names.length}`];
 }
 
 /**
@@ -148,7 +157,10 @@ function joined(row: readonly string[]): string {
   return row.join(' ').trim();
 }
 
-/** Whether a row names columns: by a text above numbers, by numbers that count them, or by texts that stand nowhere below. */
+/**
+ * Whether a row is a header. It is one if it has text above a numeric column, if its numbers form a sequence, or if
+ * none of its values appears in the rows below.
+ */
 function isHeader(row: readonly string[], body: readonly (readonly string[])[]): boolean {
   const columns = row.map((cell, at) => ({
     name: cell.trim(),
@@ -157,14 +169,14 @@ function isHeader(row: readonly string[], body: readonly (readonly string[])[]):
         .slice(0, ROWS_COMPARED)
         .flatMap((cells) => (isMissingNumber(cells[at]?.trim() ?? '') ? [] : [cells[at]!.trim()])),
   }));
-  const [numbers, others] = [true, false].map((wanted) => columns.filter(({ name }) => isNumber(name) === wanted));
-  const texts = others!.filter(({ name }) => !isMissingNumber(name));
+  const numbers = columns.filter(({ name }) => isNumber(name));
+  const texts = columns.filter(({ name }) => !isNumber(name) && !isMissingNumber(name));
   if (texts.some(({ cells }) => cells().length > 0 && cells().every(isNumber))) return true;
-  if (numbers!.length > 0) return areCounted(numbers!.map(({ name }) => Number(name)));
+  if (numbers.length > 0) return areCounted(numbers.map(({ name }) => Number(name)));
   return texts.length > 0 && texts.every(({ name, cells }) => !cells().includes(name));
 }
 
-/** Names as pandas gives them where there are none, or years. */
+/** Whether the numbers look like pandas' default column names (0, 1, 2, ...) or like a sequence of years. */
 function areCounted(numbers: readonly number[]): boolean {
   const [first, second] = numbers as [number, number];
   const isStart = first === 0 || first === 1 || (first >= 1000 && first < 3000);
@@ -180,7 +192,7 @@ function isNumber(text: string): boolean {
   return readings.some((reading) => !Number.isNaN(readCell(text, reading)));
 }
 
-/** Each name once; a column without one goes by its number. */
+/** Makes column names unique, and names unnamed columns by their position. */
 function distinct(names: readonly string[]): string[] {
   const taken = new Set<string>();
   const nextSuffix = new Map<string, number>();

@@ -1,15 +1,18 @@
 import * as z from 'zod';
 
-/** Different texts of a column that become inputs of a network. */
+/** The maximum number of categories that a column can be one-hot encoded into. */
 export const MAX_CATEGORIES = 256;
-/** Inputs of a network: more than the layers take. */
+/** The maximum number of input columns that a model file stores. */
 const MAX_COLUMNS = 65_536;
 /** The longest column name or category that a model file stores. */
 export const MAX_TEXT_LENGTH = 1000;
 
 const name = z.string().max(MAX_TEXT_LENGTH);
 
-/** Inputs in the order of the columns; a cell without a value is 0 in each, and 1 in one of its own where `missing` is true. */
+/**
+ * The preprocessing of one input column. A missing cell sets the column's inputs to 0. If `missing` is true, the column
+ * has an extra indicator input that is 1 for missing cells.
+ */
 const columnSchema = z.discriminatedUnion('kind', [
   /** One input: (value - mean) / deviation. Dates are days since 1970. */
   z.strictObject({
@@ -23,7 +26,7 @@ const columnSchema = z.discriminatedUnion('kind', [
     /** How the training values were written, if not as plain numbers. Only warnings depend on it. */
     unit: z.enum(['date', 'percent']).optional(),
   }),
-  /** An input for each text, which is 1 where the cell has it. */
+  /** One-hot encoded, with one input per category. */
   z.strictObject({
     kind: z.literal('category'),
     name,
@@ -32,11 +35,11 @@ const columnSchema = z.discriminatedUnion('kind', [
   }),
 ]);
 
-/** How a table's rows become a network's inputs, and its outputs the numbers of a column. */
+/** How the rows of a table are converted to model inputs. */
 export const tablePreparationSchema = z.strictObject({
   kind: z.literal('table'),
   columns: z.array(columnSchema).min(1).max(MAX_COLUMNS),
-  /** The column that is learned. */
+  /** The name of the target column. */
   target: name,
 });
 
@@ -45,7 +48,7 @@ export type PreparedColumn = TablePreparation['columns'][number];
 export type NumberColumn = Extract<PreparedColumn, { kind: 'number' }>;
 export type CategoryColumn = Extract<PreparedColumn, { kind: 'category' }>;
 
-/** Inputs that a column becomes. */
+/** Returns the number of model inputs for a column. */
 export function widthOf(column: PreparedColumn): number {
   return (column.kind === 'number' ? 1 : column.values.length) + (column.missing ? 1 : 0);
 }

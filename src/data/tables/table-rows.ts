@@ -5,34 +5,37 @@ export const MAX_COLUMNS = 2 ** 15;
 
 export function tooWide(file: string): Error {
   const hint = 'keep fewer columns, or save the values as arrays with numpy.savez';
-  return unreadable(file, 'columns', `are more than the limit of ${MAX_COLUMNS}`, hint);
+  return unreadable(file, 'columns', `the table has more than ${MAX_COLUMNS} columns`, hint);
 }
 
-/** Takes a row, whose place the errors name; false where it wants no more. */
+/** Receives a row and its location for error messages. Returns false to stop reading. */
 export type RowTaker = (cells: readonly string[], place: string) => boolean;
 
-/** A table's rows as texts, whatever file they come from. */
+/** The rows of a table as strings, independent of the file format. */
 export interface TableRows {
   readonly names: readonly string[];
-  /** Whether the names are the file's own, and not the columns' numbers. */
+  /** Whether the names come from a header. If false, they are column numbers. */
   readonly headed: boolean;
-  /** Some of the first rows. */
+  /** The first few rows. */
   readonly head: readonly (readonly string[])[];
-  /** What stands between cells, where that is a mark that a number may have, too. */
+  /** The cell delimiter of a text file, or null for other formats. It helps to infer the decimal separator. */
   readonly separator: string | null;
-  /** The positions in `names` of the row index that pandas or R saved. It identifies rows, and is no data. */
+  /** The positions in `names` of a row index that pandas or R saved. These columns are not used as inputs. */
   readonly indexColumns?: readonly number[];
   /** The names of each Hugging Face `ClassLabel` column, in the order of their indices. Its cells hold the names. */
   readonly classNames?: ReadonlyMap<string, readonly string[]>;
   /** Columns that hold images. They are not among `names`. */
   readonly imageColumns?: readonly string[];
-  /** What was understood that may have been meant otherwise. */
+  /** Notes on what the reader guessed or skipped, for the user to check. */
   readonly notes: readonly string[];
-  /** Gives rows in order, from the first one on, and reads no further than is needed. Throws DATA_CORRUPT. */
+  /** Passes each row to `take` in order, until `take` returns false. Throws DATA_CORRUPT. */
   read(take: RowTaker, options?: ReadOptions): Promise<void>;
 }
 
 export interface ReadOptions {
-  /** Whether rows whose cells are all missing are given too, so that row numbers match the file. Empty lines never are. */
+  /**
+   * Whether to include rows whose cells are all missing, so that row numbers match the file. Empty lines are always
+   * skipped.
+   */
   readonly keepBlankRows?: boolean;
 }

@@ -13,19 +13,19 @@ import {
   widthOf,
 } from './table-preparation.ts';
 
-/** Writes a row of a table as a network takes it. */
+/** Writes one row of a table as model inputs. */
 export type RowWriter = (row: number, into: Float32Array, offset: number) => void;
 
-/** Inputs of a network. */
+/** Returns the total number of model inputs. */
 export function inputsOf({ columns }: TablePreparation): number {
   return columns.reduce((sum, column) => sum + widthOf(column), 0);
 }
 
 /**
- * Makes samples of a table's rows as it was done for those that a network learned from. Columns may stand in another order, and
- * further ones are not looked at.
+ * Returns a function that preprocesses rows in the same way as the training rows. Columns are matched by name, and
+ * extra columns are ignored.
  *
- * @throws DATA_CORRUPT where a column is missing, or has only texts for numbers
+ * @throws DATA_CORRUPT if a column is missing, or if a numeric column holds only text
  */
 export function rowWriter(table: FileColumns, { columns }: TablePreparation): RowWriter {
   const find = columnFinder(table.columns);
@@ -42,7 +42,7 @@ export function rowWriter(table: FileColumns, { columns }: TablePreparation): Ro
   };
 }
 
-/** The column of a name, however its letters and spaces are written; null where there is none. */
+/** Finds a column by name, ignoring case, spaces and punctuation. Returns null if there is none. */
 export function columnNamed<T extends { readonly name: string }>(columns: readonly T[], name: string): T | null {
   return columnFinder(columns)(name);
 }
@@ -50,8 +50,9 @@ export function columnNamed<T extends { readonly name: string }>(columns: readon
 function columnWriter(table: FileColumns, column: Column | null, prepared: PreparedColumn): RowWriter {
   if (column === null) {
     const names = table.columns.map(({ name }) => name).join(', ');
-    const problem = `there is no ${prepared.name} among ${names.length > 200 ? `${names.slice(0, 200)} ...` : names}`;
-    throw unreadable(table.file, 'columns', problem, 'give the columns that the network learned from');
+    const shown = names.length > 200 ? `${names.slice(0, 200)} ...` : names;
+    const problem = `the column ${prepared.name} is missing (found ${shown})`;
+    throw unreadable(table.file, 'columns', problem, 'include every column that the model was trained on');
   }
   return prepared.kind === 'number' ? numberWriter(table, column, prepared) : categoryWriter(column, prepared);
 }
@@ -76,7 +77,9 @@ function categoryWriter(column: Column, prepared: CategoryColumn): RowWriter {
   };
 }
 
-/** Returns which of a column's one-hot inputs each row sets. A category that training did not see sets none, which is -1. */
+/**
+ * Returns a function that gives the index of a row's one-hot input, or -1 for a category that was not seen in training.
+ */
 export function categoryReader(column: Column, { values, missing }: CategoryColumn): (row: number) => number {
   const placeOf = textFinder(values);
   const inputOf = (text: string) => (isMissing(text) ? (missing ? values.length : -1) : placeOf(text));

@@ -14,31 +14,31 @@ import type { TableRows } from './table-rows.ts';
 import { textFinder } from './table-samples.ts';
 import { quoted } from './wording.ts';
 
-/** So few different whole numbers are classes. */
+/** An integer target with at most this many distinct values is treated as classes. */
 const FEW_NUMBERS = 20;
-/** In a column that is called so they are, whatever their number. */
+/** An integer target with one of these names is treated as classes even if it has more distinct values. */
 const CLASS_NAMES = /^(labels?|class(es)?|category)$/i;
 const USUAL_NAMES = /^(label|target|class|y)$/i;
 const MAX_CLASSES = 1024;
-/** Texts that stand for a class come again; names do not. */
+/** A class appears in at least this many rows on average. Names and IDs do not. */
 const ROWS_PER_CLASS = 2;
 /** The longest class name that a model file stores. */
 const MAX_CLASS_LENGTH = 200;
-/** Rows by which a column is recognized as an index before the table is read. */
+/** The number of rows that are inspected to recognize an index column before the table is read. */
 const SAMPLED_ROWS = 1000;
-/** Consecutive integers in fewer rows may well be classes. */
+/** With fewer rows than this, consecutive integers could be classes instead of row numbers. */
 const MIN_COUNTED_ROWS = FEW_NUMBERS + 1;
 
-/** What a network learns to say of a row. */
+/** How the target column is interpreted. */
 export interface Target {
-  /** Of the classes in the order of the outputs; null where it is a number. */
+  /** The class names in output order. Null for regression. */
   readonly classes: string[] | null;
   readonly scale: { readonly mean: number; readonly deviation: number } | null;
   /** Describes the spellings of classes that were merged, if any. */
   readonly merged?: string | null;
 }
 
-/** What the user has said about the target column. */
+/** The user's settings for the target column. */
 export interface TargetOptions {
   readonly task: string | undefined;
   readonly type: ColumnType | undefined;
@@ -46,7 +46,7 @@ export interface TargetOptions {
   readonly isNamed: boolean;
 }
 
-/** Which column a network is to learn, and why where nobody said so. Throws CONFIG_INVALID. */
+/** Selects the target column. If the choice is a guess, `note` explains it. Throws CONFIG_INVALID. */
 export function targetColumn(
   rows: TableRows,
   { target, columns }: Pick<DataFields, 'target' | 'columns'>,
@@ -65,9 +65,12 @@ export function targetColumn(
   const index = names.findLastIndex((_, at) =>
     types.has(at) ? types.get(at) !== 'drop' : !indexes.has(at) && !looksLikeIndex(rows, at),
   );
-  if (index < 0) throw invalid('every column is an index or is dropped', 'name the column to predict');
+  if (index < 0) throw invalid('every column is an index or is dropped', 'set data.target to the column to predict');
   const which = index === names.length - 1 ? 'the last column' : 'the last column that is not an index or dropped';
-  return { index, note: `learns ${which}, ${names[index]}: name another one with data.target` };
+  return {
+    index,
+    note: `using ${names[index]} as the target because it is ${which}; set data.target to choose another`,
+  };
 }
 
 function looksLikeIndex({ names, head }: TableRows, at: number): boolean {
@@ -76,7 +79,7 @@ function looksLikeIndex({ names, head }: TableRows, at: number): boolean {
   return isNamedIndex(column) || (column.count >= MIN_COUNTED_ROWS && countsRows(column));
 }
 
-/** A column to learn, in one of the files. */
+/** The rows of one split, and the target column of their file. */
 export interface LabeledRows {
   readonly table: FileColumns;
   readonly column: Column;
@@ -86,23 +89,25 @@ export interface LabeledRows {
 }
 
 /**
- * Whether a column holds classes or numbers, and which. The first file decides; a class may be in any.
+ * Infers whether the target column holds classes or regression values. The first file determines the type, and the
+ * classes are collected from all files.
  *
- * @param train rows of the first file by which numbers are scaled
- * @throws CONFIG_INVALID where there is nothing to learn, DATA_CORRUPT
+ * @param train the rows of the first file that are used to standardize a regression target
+ * @throws CONFIG_INVALID if the column cannot be a target, DATA_CORRUPT
  */
 export function targetOf(files: readonly LabeledRows[], train: Uint32Array, options: TargetOptions): Target {
   const [{ table, column, classOrder }] = files as [LabeledRows];
   const { type, isNamed } = options;
   const isGuessed = !isNamed && !USUAL_NAMES.test(column.name);
   const refuse = (problem: string, hint: string) => {
-    const guess = isGuessed ? '; it was guessed to be the target because it is the last column' : '';
+    const guess = isGuessed ? ' (it is the default target because it is the last column)' : '';
     return invalid(`the column ${quoted(column.name)} ${problem}${guess}`, hint);
   };
-  const constantHint = 'name another column with data.target, or read more rows if the table is sorted by this one';
-  if (type === 'drop') throw refuse('is also dropped by data.columns', 'remove it there, or name another target');
+  const constantHint = 'choose another column with data.target, or read more rows if the table is sorted by this one';
+  const otherColumnHint = 'set data.target to a column of classes or numbers';
+  if (type === 'drop') throw refuse('is set to "drop" in data.columns', 'remove that entry, or choose another target');
   if (isGuessed && type === undefined && column.count >= MIN_COUNTED_ROWS && countsRows(column)) {
-    throw refuse('numbers the rows', 'name the column to predict with data.target');
+    throw refuse('holds row numbers', 'set data.target to the column to predict');
   }
   const isCategory = type === 'category' || type === 'case-sensitive-category';
   const task = type === undefined ? options.task : isCategory ? 'classification' : 'regression';
@@ -110,7 +115,7 @@ export function targetOf(files: readonly LabeledRows[], train: Uint32Array, opti
   const reading = isText ? null : targetReading(table, column, type);
   if (reading === null) {
     if (files.some((each) => each.column.reading !== null)) {
-      throw refuse(`has over ${MAX_CLASSES} different values`, 'name a column with classes or numbers');
+      throw refuse(`has more than ${MAX_CLASSES} distinct values`, otherColumnHint);
     }
     const texts = files.flatMap((each) => textsIn(each.column, each.rows));
     // Classes that the file declares are distinct, even if they differ only in case.
@@ -118,14 +123,17 @@ export function targetOf(files: readonly LabeledRows[], train: Uint32Array, opti
     const { values: classes, merged } = mergeSpellings(texts, isCaseSensitive);
     const rows = files.reduce((sum, each) => sum + each.rows.length, 0);
     if (classes.length > Math.max(2, rows / ROWS_PER_CLASS)) {
-      throw refuse(`has ${classes.length} different texts in ${rows} rows`, 'name a column with classes');
+      throw refuse(
+        `has ${classes.length} distinct values in ${rows} rows, which is too many for classes`,
+        otherColumnHint,
+      );
     }
-    if (classes.length === 1) throw refuse(`is ${quoted(classes[0]!)} in all rows that are read`, constantHint);
+    if (classes.length === 1) throw refuse(`is ${quoted(classes[0]!)} in every row that was read`, constantHint);
     if (classes.length > MAX_CLASSES) {
-      throw refuse(`has over ${MAX_CLASSES} different texts`, 'name a column with classes or numbers');
+      throw refuse(`has more than ${MAX_CLASSES} distinct values`, otherColumnHint);
     }
     if (classes.some(({ length }) => length > MAX_CLASS_LENGTH)) {
-      throw refuse(`has texts of over ${MAX_CLASS_LENGTH} characters`, 'name a column with classes or numbers');
+      throw refuse(`has values longer than ${MAX_CLASS_LENGTH} characters`, otherColumnHint);
     }
     if (classOrder !== undefined) {
       const rank = new Map(classOrder.map((name, at) => [name, at]));
@@ -137,13 +145,15 @@ export function targetOf(files: readonly LabeledRows[], train: Uint32Array, opti
   if (classes !== null && classes.length > 1) return { classes, scale: null };
   const spread = spreadOf(column.numbers(reading), train);
   if (spread === null || spread.deviation === 0) {
-    throw refuse(`is ${quoted(column.cellAt(train[0]!))} in all rows that are read`, constantHint);
+    throw refuse(`is ${quoted(column.cellAt(train[0]!))} in every row that was read`, constantHint);
   }
   if (!Number.isFinite(spread.deviation)) throw refuse('has numbers that are too large to standardize', 'rescale them');
   return { classes: null, scale: { mean: spread.mean, deviation: spread.deviation } };
 }
 
-/** Null if the target's cells are class names. Whole numbers are still read as numbers, so that 1 and 1.0 are one class. */
+/**
+ * Returns the target's number format, or null for class names. Integer classes are parsed, so that 1 and 1.0 are equal.
+ */
 function targetReading(table: FileColumns, column: Column, type: ColumnType | undefined): Reading | null {
   if (type === undefined) return readingOf(column, table);
   if (type === 'number') return requireNumbers(column, table);
@@ -152,9 +162,9 @@ function targetReading(table: FileColumns, column: Column, type: ColumnType | un
 }
 
 /**
- * What the rows that all peers have say that there is to learn, for those that only this one has.
+ * Interprets the target of a private table with the classes or scale of the shared data set.
  *
- * @throws CONFIG_INVALID where some are of another class, DATA_CORRUPT where they are texts and not numbers
+ * @throws CONFIG_INVALID if a row has an unknown class, DATA_CORRUPT if a regression target holds text
  */
 export function targetAsIn({ task, preparation }: Dataset, { table, column, rows }: LabeledRows): Target {
   const { outputs, scale = [] } = preparation!;
@@ -174,7 +184,7 @@ export function targetAsIn({ task, preparation }: Dataset, { table, column, rows
   );
 }
 
-/** Null where a column has numbers to be said as such. */
+/** Returns the class names of a numeric target column, or null if it is a regression target. */
 function numberClasses(files: readonly LabeledRows[], reading: Reading, task?: string): string[] | null {
   if (task === 'regression') return null;
   if (reading.kind === 'date' || files.some(({ column }) => column.reading !== null)) return null;
@@ -192,7 +202,9 @@ function areClasses(numbers: readonly number[], areCalledSo: boolean): boolean {
   );
 }
 
-/** What is right of each row: the number of its class, or the scaled number; NaN where it does not say. Throws DATA_CORRUPT. */
+/**
+ * Returns a function that gives a row's class index or standardized target, or NaN if it has none. Throws DATA_CORRUPT.
+ */
 export function targetReader(table: FileColumns, column: Column, { classes, scale }: Target): (row: number) => number {
   if (classes === null) {
     const reading = requireNumbers(column, table);

@@ -19,7 +19,7 @@ import { type LabeledRows, type Target, targetAsIn, targetOf, targetReader } fro
 import { targetWarnings, valueWarnings } from './value-warnings.ts';
 import { examples, quoted, statistics } from './wording.ts';
 
-/** Rows of a CSV, TSV or Parquet file, of which a network learns to say one column. */
+/** The data source for tables (CSV, TSV, Parquet, JSON or .xlsx). The model predicts one column from the others. */
 export const table: DataSource = {
   model: 'mlp-64',
   name: 'table',
@@ -33,7 +33,7 @@ async function openTable(fields: DataFields, surroundings: Surroundings): Promis
   const common = shared?.preparation?.input;
   const name = fields.target ?? (common?.kind === 'table' ? common.target : undefined);
   const { train, test, notes } = await readTrainAndTest({ ...fields, target: name }, surroundings);
-  // A private table follows the common one, and need not have the columns that are dropped there.
+  // A private table is preprocessed like the shared table, so it may omit the columns that are dropped there.
   const names = train.table.columns.map((column) => column.name);
   const types = resolveColumnTypes(names, common?.kind === 'table' ? {} : fields.columns);
   const options = { task: fields.task, type: types.get(names.indexOf(train.column.name)), isNamed: name !== undefined };
@@ -78,14 +78,14 @@ async function openTable(fields: DataFields, surroundings: Surroundings): Promis
   });
 }
 
-/** The columns of a private table, which is prepared like the table that all peers have. */
+/** Returns the columns of a private table, which uses the preprocessing of the shared table. */
 function followingCommon({ table, column: target }: LabeledRows, { columns }: TablePreparation): PreparedColumns {
   const find = columnFinder(table.columns);
   const inputs = new Map(columns.map((prepared) => [find(prepared.name), prepared]));
   const summaries = table.columns.flatMap((column): ColumnSummary[] => {
     if (column === target) return [];
     const prepared = inputs.get(column);
-    const detail = 'is not an input of the common table';
+    const detail = 'is not an input in the shared table (data.testPath)';
     return [
       prepared ? inputSummary(prepared) : { name: column.name, type: 'unparsed', role: 'dropped', inputs: 0, detail },
     ];
@@ -131,7 +131,7 @@ function pictures(
       labels: Int32Array.from(part.rows, labelIn),
     };
   };
-  const note = `pictures of ${side} x ${side} pixels, one a row`;
+  const note = `reading each row as an image of ${side} x ${side} pixels`;
   return {
     ...pixelDataset(table.name, [side, side], target.classes!, partOf(train), partOf(test)),
     notes: [...notes, note],
@@ -139,8 +139,8 @@ function pictures(
 }
 
 function unlikePictures({ table: { file } }: LabeledRows): MurmurError {
-  const problem = 'hold no pixels, and those of the file that all peers have do';
-  return unreadable(file, 'columns', problem, 'write each pixel as a whole number from 0 to 255');
+  const problem = 'the shared file in data.testPath holds images, but these columns are not pixels';
+  return unreadable(file, 'columns', problem, 'write each pixel as an integer from 0 to 255');
 }
 
 /** The columns that may be pixels. A table of images can have an index or an ID too. */
@@ -150,7 +150,7 @@ function pixelColumns({ table, column }: LabeledRows, dropped: ReadonlySet<strin
 
 function rowSplit({ table, column, rows: all }: LabeledRows, write: RowWriter, target: Target, limit: number): Split {
   const valueIn = targetReader(table, column, target);
-  // A cell such as "unknown" is neither a number nor a class to learn.
+  // Skip rows whose target cannot be parsed, such as "unknown" in a numeric column.
   const rows = all.filter((row) => !Number.isNaN(valueIn(row)));
   const read: Split['read'] = (index, into, offset) => write(rows[index]!, into, offset);
   if (target.classes !== null) return { count: rows.length, labels: Int32Array.from(rows, valueIn), read };

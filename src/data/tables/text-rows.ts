@@ -5,15 +5,15 @@ import { unreadable } from './table-errors.ts';
 import { headerNotes, type TableForm, tableForm } from './table-form.ts';
 import type { RowTaker, TableRows } from './table-rows.ts';
 
-/** Text by which a table's form is found. */
+/** The number of characters at the start of a file that are used to detect the table's layout. */
 const HEAD_CHARACTERS = 2 ** 18;
-/** The head of a wide table grows to this size, until it has `HEAD_LINES` lines. */
+/** For a wide table, more characters are read until there are `HEAD_LINES` lines, up to this limit. */
 const MAX_HEAD_CHARACTERS = 2 ** 22;
 const HEAD_LINES = 8;
-/** A longer row is one in which a quote was opened and never closed. */
+/** A row longer than this is assumed to have an unclosed quote. */
 const MAX_ROW_CHARACTERS = 2 ** 24;
 
-/** A text file's rows. Throws DATA_CORRUPT. */
+/** Opens a delimited text file, such as CSV or TSV. Throws DATA_CORRUPT. */
 export async function openText(file: LargeFile): Promise<TableRows> {
   try {
     return await openEncoded(file, false);
@@ -34,10 +34,10 @@ async function openEncoded(file: LargeFile, former: boolean): Promise<TableRows>
     whole = text.length < size;
     if (!whole) break;
   }
-  if (text.trim() === '') throw unreadable(file.path, 'content', 'is empty', 'name another file');
+  if (text.trim() === '') throw unreadable(file.path, 'content', 'the file is empty', 'check the path');
   const form = tableForm(file.path, text.slice(0, size), whole);
   const notes = headerNotes(form);
-  if (former) notes.push('not Unicode: letters are read as Windows-1252');
+  if (former) notes.push('the file is not valid Unicode, so it was read as Windows-1252');
   return {
     ...form,
     head: form.rows,
@@ -69,13 +69,8 @@ async function readText(
       else if (!isBlank(row)) {
         if (!take(fitted(row, names.length) ?? unfitting(file.path, place, row, names), place)) return false;
       } else if (keepBlankRows && row.length > 1) {
-        if (
-          !take(
-            names.map((_, column) => row[column] ?? ''),
-            place,
-          )
-        )
-          return false;
+        const cells = names.map((_, column) => row[column] ?? '');
+        if (!take(cells, place)) return false;
       }
     }
     rest = rest.slice(end);
@@ -91,7 +86,7 @@ async function readText(
     if (rest !== '') takeRows(true);
   } catch (error) {
     if (!(error instanceof NotUnicode)) throw error;
-    const problem = `begins as UTF-8 and has other letters after line ${line}`;
+    const problem = `the file starts as UTF-8 but uses another encoding after line ${line}`;
     throw unreadable(file.path, 'encoding', problem, 'save it as UTF-8');
   }
 }
@@ -101,7 +96,8 @@ function linesWithin(row: readonly string[], newline: string): number {
 }
 
 function unfitting(file: string, place: string, row: readonly string[], names: readonly string[]): never {
-  const problem = `has ${row.length} ${row.length === 1 ? 'cell' : 'cells'} where the table has ${names.length} columns`;
-  const hint = 'delete the line, or give it a cell for each column, with quotes around texts that hold a separator';
+  const cells = `${row.length} ${row.length === 1 ? 'cell' : 'cells'}`;
+  const problem = `this row has ${cells}, but the table has ${names.length} columns`;
+  const hint = 'give it one cell per column and quote any cell that contains the delimiter, or delete it';
   throw unreadable(file, place, problem, hint);
 }

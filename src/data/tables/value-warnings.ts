@@ -20,8 +20,8 @@ const MIN_UNIT_FACTOR = 1.8;
 const MIN_RESCALED_VALUES = 20;
 
 /**
- * One warning for each way in which a column's values in `rows` do not fit a preparation. Each names the file, the column
- * and a count. Call it after `rowWriter`, which checks that the table has the columns.
+ * Returns warnings for the values in `rows` that do not fit the preprocessing, such as outliers and unknown categories.
+ * Each warning has the file, the column and a count. Call `rowWriter` first, which checks that the columns exist.
  */
 export function valueWarnings(
   table: FileColumns,
@@ -40,7 +40,7 @@ export function valueWarnings(
   return truncated(warnings, MAX_WARNINGS, `warnings about values in ${table.file}`);
 }
 
-/** The warnings for a regression target, whose rows are skipped if it is not a number. */
+/** Returns the warnings for a regression target. Rows whose target is not a number are skipped in training. */
 export function targetWarnings(
   table: FileColumns,
   column: Column,
@@ -82,7 +82,8 @@ function categoryProblems(column: Column, prepared: CategoryColumn, rows: Uint32
     const found = `${share(unseenCount, rows)} in no known category and ignored: ${examples([...unseen])}`;
     problems.push(`${found}; the known categories are ${examples(prepared.values)}`);
   }
-  if (missingCount > 0) problems.push(`${share(missingCount, rows)} missing, which the reference data never is`);
+  if (missingCount > 0)
+    problems.push(`${share(missingCount, rows)} missing, but the reference data has no missing values`);
   return problems;
 }
 
@@ -164,7 +165,10 @@ function rangeProblem(
   return describe(values.length, scale, 'check the unit and the format');
 }
 
-/** The factor by which the values appear to be rescaled, or null. This finds units that stay within the reference range. */
+/**
+ * Returns the factor by which the values appear to be rescaled, or null. This detects a change of unit even if the
+ * values stay within the reference range.
+ */
 function unitFactor(
   { mean, deviation }: NumberColumn,
   values: Float64Array,

@@ -1,11 +1,11 @@
 import type { Tokenizer } from './tokenizer.ts';
 
-/** Stands for every character that has no token of its own. */
+/** The replacement for characters that are not in the vocabulary. */
 export const UNKNOWN = '\u{FFFD}';
-/** Of Unicode. A table of them all is a hundred times as fast as a map, and texts have millions of characters. */
+/** The number of Unicode code points. A lookup table of this size is a hundred times faster than a `Map`. */
 const CODE_POINTS = 0x110000;
 
-/** One token a character, numbered as they stand in `characters`. */
+/** Returns a character-level tokenizer. Each character's token ID is its position in `characters`. */
 export function characterTokenizer(characters: string): Tokenizer {
   const known = [...characters];
   const tokenOf = new Int16Array(CODE_POINTS).fill(known.indexOf(UNKNOWN));
@@ -30,12 +30,12 @@ export function characterTokenizer(characters: string): Tokenizer {
 }
 
 /**
- * The characters of some text in the order of their code points, as nanoGPT numbers them.
+ * Builds the character vocabulary of a text, sorted by code point as in nanoGPT.
  *
- * @param whole whether the pieces are all of the text: else there may be other characters, and one stands for them
- * @param most the rarest go where there are more
+ * @param whole whether `pieces` cover the entire text. If not, `UNKNOWN` is added for characters that were not seen.
+ * @param maxSize the maximum vocabulary size. The rarest characters are dropped to fit it.
  */
-export function charactersOf(pieces: Iterable<string>, whole: boolean, most: number): string {
+export function charactersOf(pieces: Iterable<string>, whole: boolean, maxSize: number): string {
   const counts = new Float64Array(CODE_POINTS);
   for (const piece of pieces) {
     for (let at = 0; at < piece.length; at++) {
@@ -47,7 +47,7 @@ export function charactersOf(pieces: Iterable<string>, whole: boolean, most: num
   const unknown = UNKNOWN.codePointAt(0)!;
   const seen: number[] = [];
   for (const [point, count] of counts.entries()) if (count > 0 && point !== unknown) seen.push(point);
-  if (whole && counts[unknown] === 0 && seen.length <= most) return String.fromCodePoint(...seen);
-  const frequent = seen.sort((a, b) => counts[b]! - counts[a]!).slice(0, most - 1);
+  if (whole && counts[unknown] === 0 && seen.length <= maxSize) return String.fromCodePoint(...seen);
+  const frequent = seen.sort((a, b) => counts[b]! - counts[a]!).slice(0, maxSize - 1);
   return String.fromCodePoint(...[...frequent, unknown].sort((a, b) => a - b));
 }

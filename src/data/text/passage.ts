@@ -1,15 +1,15 @@
 import type { TextFile } from './text-file.ts';
 import { sizeOf, type TextFiles } from './text-files.ts';
 
-/** The share of a text that networks train on where nothing else is held out, as in nanoGPT. */
+/** The share of the text that is used for training if there is no validation split, as in nanoGPT. */
 const TRAINED_ON = 0.9;
-/** So many pieces of a long text tell what all of it is like. */
+/** The number of pieces that are sampled from a long text to estimate its statistics. */
 const PIECES = 256;
 
-/** Text in memory, or such as is too long for that. */
+/** A text that is either held in memory or, if it is too long, read on demand. */
 export type Passage = string | LongPassage;
 
-/** Files one behind the other, of which parts are read as they are needed. Places count bytes. */
+/** A byte range of several concatenated files, which is read on demand. */
 export class LongPassage {
   readonly size: number;
   readonly #files: readonly TextFile[];
@@ -21,14 +21,14 @@ export class LongPassage {
     this.size = to - from;
   }
 
-  /** What lies between two places, in whole characters. `strict` as for `TextFile`. */
+  /** Returns the whole characters between two byte offsets. See `TextFile.read` for `strict`. */
   read(from: number, to: number, strict = false): string {
     const [first, last] = [this.#from + from, this.#from + Math.min(to, this.size)];
     let text = '';
     let start = 0;
     for (const file of this.#files) {
       const [begin, end] = [Math.max(0, first - start), Math.min(file.size, last - start)];
-      // Files that end without a line end would run into one another.
+      // Separate files with a newline if the previous one does not end with one.
       if (begin === 0 && end > 0 && text !== '' && !text.endsWith('\n')) text += '\n';
       if (begin < end) text += file.read(begin, end, strict);
       start += file.size;
@@ -36,7 +36,7 @@ export class LongPassage {
     return text;
   }
 
-  /** Pieces of so many bytes, evenly spaced, read strictly. */
+  /** Yields evenly spaced pieces of `bytes` bytes each. Throws DATA_CORRUPT if a piece is not valid UTF-8. */
   *pieces(bytes: number): Generator<string> {
     for (let piece = 0; piece < PIECES; piece++) {
       const from = Math.floor((piece * (this.size - bytes)) / (PIECES - 1));
@@ -46,17 +46,17 @@ export class LongPassage {
 }
 
 /**
- * What to train on, and what is held out.
+ * Returns the training text and the held-out text.
  *
- * @param mostBytes what may be read whole
- * @throws DATA_CORRUPT where text is in no encoding known here
+ * @param maxBytes texts up to this size are read into memory
+ * @throws DATA_CORRUPT if the encoding is not supported
  */
 export function passagesOf({ train, heldOut }: TextFiles, mostBytes: number): [Passage, Passage] {
   if (heldOut !== null) return [wholeOf(train, mostBytes), wholeOf(heldOut, mostBytes)];
   const all = wholeOf(train, mostBytes);
   if (typeof all === 'string') {
     const place = Math.floor(TRAINED_ON * all.length);
-    // Not between the halves of a character that takes two places.
+    // Do not split a surrogate pair.
     const cut = place + (all.codePointAt(place - 1)! > 0xffff ? 1 : 0);
     return [all.slice(0, cut), all.slice(cut)];
   }

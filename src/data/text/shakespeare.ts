@@ -1,6 +1,6 @@
 import type { PublishedFile } from '../../support/download.ts';
 
-/** Where Tiny Shakespeare is kept by who put it together: the repository of char-rnn. */
+/** The official location of Tiny Shakespeare, in the char-rnn repository. */
 export const shakespeareMirrors: readonly string[] = [
   'https://raw.githubusercontent.com/karpathy/char-rnn/master/data/tinyshakespeare/',
 ];

@@ -4,14 +4,14 @@ import type { LargeFile } from '../../support/disk.ts';
 import { MurmurError } from '../../support/errors.ts';
 
 const NEWLINE = 0x0a;
-/** To each side of a byte that is wrong. */
+/** The number of bytes on each side of an invalid byte that an error message shows. */
 const TOLD_BYTES = 16;
-/** By which text is told from other files. */
+/** The number of leading bytes that are inspected to distinguish text from binary files. */
 const HEAD_BYTES = 4096;
-/** What text has beside characters to see: those of lines and pages, and of colors in a terminal. */
+/** The control characters that are allowed in text: whitespace, backspace, and the escape of terminal colors. */
 const CONTROLS = '\t\n\v\f\r\b\x1b';
 
-/** A file of text that is read in parts, wherever these begin. */
+/** A text file that can be read at arbitrary byte offsets. */
 export class TextFile {
   readonly size: number;
   readonly path: string;
@@ -26,10 +26,10 @@ export class TextFile {
   }
 
   /**
-   * The characters that begin in a range of bytes, with line ends as `\n`.
+   * Returns the characters that start within a byte range, with line endings normalized to LF.
    *
-   * @param to may lie behind the end
-   * @param strict throws DATA_CORRUPT where they are in no encoding known here, with how to mend it: else they give U+FFFD
+   * @param to may be past the end of the file
+   * @param strict whether invalid UTF-8 throws DATA_CORRUPT. If false, it is decoded as U+FFFD.
    */
   read(from: number, to: number, strict = false): string {
     const bytes = this.#bytes(from, to);
@@ -38,16 +38,18 @@ export class TextFile {
     return text.includes('\r') ? text.replace(/\r\n?/g, '\n') : text;
   }
 
-  /** Whether it begins as text in any encoding does: pictures, programs and archives have bytes that text never has. */
+  /**
+   * Whether the file starts like text. Images, executables and archives contain control characters that text does not.
+   */
   isText(): boolean {
     const head = this.read(0, HEAD_BYTES);
     return !Array.from(head).some((character) => character < ' ' && !CONTROLS.includes(character));
   }
 
-  /** Cut where characters begin. */
+  /** Reads a byte range, adjusted to character boundaries. */
   #bytes(from: number, to: number): Uint8Array {
     const wide = this.#encoding !== 'utf-8';
-    // Enough to see where the character ends that the range ends in.
+    // Read four extra bytes to find the end of the last character.
     const [begin, end] = [wide ? from - (from % 2) : from, Math.min(to + 4, this.size)];
     if (begin >= end) return new Uint8Array();
     const bytes = this.#file.read(begin, end - begin);
@@ -73,17 +75,18 @@ export class TextFile {
       if (bytes[wrong] === NEWLINE) line++;
     }
     const around = bytes.subarray(Math.max(0, wrong - TOLD_BYTES), wrong + TOLD_BYTES);
+    const excerpt = new TextDecoder('windows-1252').decode(around);
     return new MurmurError({
       code: 'DATA_CORRUPT',
       file: this.path,
       field: from === 0 ? `line ${line}` : `byte ${from + wrong}`,
-      problem: `is not UTF-8; as Windows-1252 it reads ${JSON.stringify(new TextDecoder('windows-1252').decode(around))}`,
-      hint: `convert it: iconv -f WINDOWS-1252 -t UTF-8 ${this.path} > NEW, or from the encoding that it was saved in`,
+      problem: `the text is not valid UTF-8 (in Windows-1252 it would be ${JSON.stringify(excerpt)})`,
+      hint: `convert the file, for example with: iconv -f WINDOWS-1252 -t UTF-8 ${this.path} > NEW_FILE`,
     });
   }
 }
 
-/** Of a character in UTF-8, by its first byte. */
+/** Returns the length of a UTF-8 sequence from its first byte. */
 function lengthOf(byte: number): number {
   if (byte < 0xc0) return 1;
   return byte < 0xe0 ? 2 : byte < 0xf0 ? 3 : 4;

@@ -11,14 +11,16 @@ import { documentField, readCorpus } from '../records/text-corpus.ts';
 import { CARD_NAME, METADATA_NAME, tableName } from '../tables/table-files.ts';
 import { TextFile } from './text-file.ts';
 
-/** May lie with the text, and is none of it. */
+/** A tokenizer file may be stored next to the text. It is never used as training text. */
 export const TOKENIZER_NAME = 'tokenizer.json';
-/** Deeper than any folder of source code; links to folders are not followed. */
+/** The search depth, which is enough for any source code tree. Symbolic links to folders are not followed. */
 const MAX_DEPTH = 32;
-/** "train.txt", "wiki.valid.tokens", "val/01.txt": what data sets are published as. */
+/** Matches the split in paths such as "train.txt", "wiki.valid.tokens" and "val/01.txt". */
 const SPLIT =
   /(?:^|[-_./\\ ])(train|training|val|valid|validation|dev|test)(?:[-_. ]?\d+(?:-of-\d+)?)?(?:\.[a-z]+)?(?:$|[/\\])/i;
-/** To be judged by, in the order of choice: what is named `test` is for after all choices. */
+/**
+ * The splits to evaluate on, in order of preference. `test` comes last because it is meant for the final evaluation.
+ */
 const HELD_OUT = ['val', 'valid', 'validation', 'dev', 'test'];
 
 /** The YAML header of a data set card. */
@@ -27,19 +29,19 @@ const CARD_METADATA =
 
 export interface TextFiles {
   readonly train: readonly TextFile[];
-  /** Null where a part of the others is to be held out. */
+  /** Null if there is no validation split, in which case part of the training text is held out. */
   readonly heldOut: readonly TextFile[] | null;
-  /** What the user may have meant otherwise. */
+  /** Notes on what the reader guessed or skipped, for the user to check. */
   readonly notes: readonly string[];
 }
 
 /**
- * The text that a path stands for: a file, or all of a folder's files in the order of their names. Where most of a folder's text
- * is in `.txt` files, the others are notes and programs that came with it.
+ * Finds the text at a path, which is one file or all files in a folder, in name order. If most of a folder's text is in
+ * `.txt` files, the other files are skipped as accompanying notes and scripts.
  *
- * @param field the flag or setting that names the path
- * @param textField the field to read from Parquet or JSON records; by default it is detected
- * @throws DATA_MISSING where there is none, DATA_CORRUPT where a file that is named itself is no text
+ * @param field the flag or scenario field that `place` came from, for error messages
+ * @param textField the field to read from Parquet or JSON records. By default it is detected.
+ * @throws DATA_MISSING if there is no text, DATA_CORRUPT if `place` is a binary file
  */
 export async function findText(disk: Disk, place: string, field: string, textField?: string): Promise<TextFiles> {
   const single = await disk.open(place);
@@ -47,7 +49,7 @@ export async function findText(disk: Disk, place: string, field: string, textFie
     const records = await openRecords(single);
     if (records !== null) {
       const alone = { train: [place], validation: [], test: [], notes: [] };
-      // A file that is named to be scored or continued stands for itself, not for the splits beside it.
+      // Only `data.path` pulls in the other splits next to a file. For evaluation or a prompt, use just the file.
       const splits = field === 'data.path' ? await findRecordSplits(disk, place, field) : null;
       return recordText(
         disk,
@@ -58,14 +60,14 @@ export async function findText(disk: Disk, place: string, field: string, textFie
     requireNoField(place, textField);
     const file = new TextFile(single);
     if (!file.isText()) {
-      const problem = 'is no text: it has bytes that text never has';
+      const problem = 'the file holds binary data, not text';
       const hint = tellOtherForm([{ folder: { path: dirname(place), parent: null }, name: basename(place) }]);
       throw new MurmurError({
         code: 'DATA_CORRUPT',
         file: place,
         field: 'content',
         problem,
-        hint: hint ?? 'name a text file, or a folder of them',
+        hint: hint ?? 'give the path of a text file, or of a folder of text files',
       });
     }
     return { train: [file], heldOut: null, notes: [] };
@@ -81,7 +83,7 @@ export async function findText(disk: Disk, place: string, field: string, textFie
   const plain = texts.filter(({ path }) => /\.txt$/i.test(path));
   const chosen = 2 * sizeOf(plain) > sizeOf(texts) ? plain : texts;
   if (chosen.length === 0) {
-    const hint = tellOtherForm(files) ?? 'name a text file, or a folder with text files that are not packed';
+    const hint = tellOtherForm(files) ?? 'give the path of a text file, or of a folder of uncompressed text files';
     throw new MurmurError({
       code: 'DATA_MISSING',
       field,
@@ -91,7 +93,7 @@ export async function findText(disk: Disk, place: string, field: string, textFie
     });
   }
   for (const file of chosen === plain ? texts : []) {
-    if (!/\.txt$/i.test(file.path)) leftOut.add('most of the text is in .txt files, and this is not', file.path);
+    if (!/\.txt$/i.test(file.path)) leftOut.add('other files, because most of the text is in .txt files', file.path);
   }
   return { ...splitByName(chosen, place, chosen === plain, leftOut), notes: leftOut.notes };
 }
@@ -100,12 +102,12 @@ export function sizeOf(files: readonly TextFile[]): number {
   return files.reduce((sum, { size }) => sum + size, 0);
 }
 
-/** The documents of Parquet or JSON files, one text for each split that is used. */
+/** Reads the documents of Parquet or JSON files into one text per split. */
 async function recordText(disk: Disk, splits: RecordSplits, textField: string | undefined): Promise<TextFiles> {
   const field = await documentField(await openRecordsAt(disk, splits.train[0]!), textField);
   const [heldOut, unused] = [splits.validation, splits.test].filter(({ length }) => length > 0);
-  const notes = [`the text is the field ${JSON.stringify(field)} of each record`, ...splits.notes];
-  if (unused !== undefined) notes.push(`not used: ${unused[0]}, because there is a validation split`);
+  const notes = [`reading the text from the field ${JSON.stringify(field)} of each record`, ...splits.notes];
+  if (unused !== undefined) notes.push(`ignored ${unused[0]} because there is a validation split`);
   const read = async (shards: readonly string[]) => {
     notes.push(...missingShardsNote(shards));
     return [new TextFile(await readCorpus(disk, shards, field, notes))];
@@ -115,8 +117,8 @@ async function recordText(disk: Disk, splits: RecordSplits, textField: string | 
 
 function requireNoField(place: string, textField: string | undefined): void {
   if (textField === undefined) return;
-  const problem = `names a field of Parquet or JSON records, but ${place} is plain text`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.target', problem, hint: 'leave it out' });
+  const problem = `a text field only applies to Parquet or JSON records, but ${place} is plain text`;
+  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.target', problem, hint: 'remove data.target' });
 }
 
 /** Whether a folder is a data set of records, rather than prose or source code that has some JSON files in it. */
@@ -139,8 +141,8 @@ async function isMostlyRecords(disk: Disk, files: readonly FoundFile[]): Promise
 async function filesIn(disk: Disk, place: string, field: string): Promise<readonly FoundFile[]> {
   const tree = await folderTree(disk, place, MAX_DEPTH);
   if (tree !== null && !tree.whole) {
-    const problem = `${place} holds more files than are looked at`;
-    const hint = 'join them to one: find FOLDER -type f -exec cat {} + > text.txt';
+    const problem = `${place} has too many files to search`;
+    const hint = 'concatenate them into one file: find FOLDER -type f -exec cat {} + > text.txt';
     throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
   }
   return tree?.files ?? [];
@@ -154,20 +156,20 @@ async function textsIn(disk: Disk, files: readonly FoundFile[], leftOut: LeftOut
     if (file === null || file.size === 0) continue;
     if (/\.txt$/i.test(name)) requireDownloaded(file);
     const text = new TextFile(file);
-    if (!text.isText()) leftOut.add('no text', text.path);
-    else if (/\.(jsonl|ndjson)$/i.test(name)) leftOut.add('JSON Lines among plain text', text.path);
+    if (!text.isText()) leftOut.add('binary files', text.path);
+    else if (/\.(jsonl|ndjson)$/i.test(name)) leftOut.add('JSON Lines files in a folder of plain text', text.path);
     else texts.push(text);
   }
   const isCard = ({ path }: TextFile) => CARD_NAME.test(basename(path)) || METADATA_NAME.test(basename(path));
   const isAllCards = texts.every((text) => isCard(text) && !text.path.endsWith('.py')) && tellOtherForm(files) !== null;
   if (isAllCards || (await isDatasetRepository(disk, files))) {
-    for (const { path } of texts.filter(isCard)) leftOut.add('describes the data set', path);
+    for (const { path } of texts.filter(isCard)) leftOut.add('files that describe the data set', path);
     texts = texts.filter((text) => !isCard(text));
   }
   return texts.sort((a, b) => (a.path < b.path ? -1 : 1));
 }
 
-/** Whether a folder is laid out as the Hugging Face Hub does it: its README starts with metadata, or it has `dataset_infos.json`. */
+/** Whether a folder is a Hugging Face data set repository, which has README metadata or a `dataset_infos.json`. */
 async function isDatasetRepository(disk: Disk, files: readonly FoundFile[]): Promise<boolean> {
   if (files.some(({ name }) => /^dataset_infos?\.json$/.test(name))) return true;
   const readme = files.find(({ folder, name }) => folder.parent === null && name === 'README.md');
@@ -176,8 +178,8 @@ async function isDatasetRepository(disk: Disk, files: readonly FoundFile[]): Pro
 }
 
 /**
- * By the names of files or of their folders. Programs, too, have files called "train" and "test": those of a folder that is not
- * `plain` count only where every file is in a split.
+ * Assigns files to splits by their file or folder names. Source code also has files called "train" and "test", so
+ * unless the files are `plain` .txt files, the names count only if every file belongs to a split.
  */
 function splitByName(files: readonly TextFile[], place: string, plain: boolean, leftOut: LeftOut) {
   const splits = new Map<string, TextFile[]>();
@@ -191,7 +193,8 @@ function splitByName(files: readonly TextFile[], place: string, plain: boolean, 
   if (train === undefined || heldOut === undefined || (!plain && splits.has('')))
     return { train: files, heldOut: null };
   for (const file of files) {
-    if (!train.includes(file) && !heldOut.includes(file)) leftOut.add('neither to train on nor held out', file.path);
+    if (!train.includes(file) && !heldOut.includes(file))
+      leftOut.add('files outside the training and held-out splits', file.path);
   }
   return { train, heldOut };
 }

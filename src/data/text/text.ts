@@ -13,21 +13,21 @@ import { findText, TOKENIZER_NAME } from './text-files.ts';
 import { MAX_CHARACTERS, MAX_TOKENIZER_BYTES, type Tokens, tokenizerOf } from './tokens.ts';
 import { windowsOf } from './windows.ts';
 
-/** nanoGPT's for small networks. */
+/** The context length that nanoGPT uses for small models. */
 const DEFAULT_CONTEXT = 64;
-/** Different ones in Tiny Shakespeare. */
+/** The number of distinct characters in Tiny Shakespeare. */
 const SHAKESPEARE_CHARACTERS = 65;
-/** Text that is read whole: a second's work, and twice as much memory. */
+/** The largest text that is read into memory. This takes about a second, and twice this much memory. */
 const MOST_WHOLE_BYTES = 2 ** 26;
-/** The same where a library finds the tokens, which takes a hundred times as long. */
+/** The same limit for a tokenizer.json, which tokenizes a hundred times more slowly. */
 const MOST_TOKENIZED_BYTES = 2 ** 22;
-/** Of each piece of a long text that its characters are learned from: four megabytes in all. */
+/** The size of each piece that is sampled from a long text to build its character vocabulary (4 MB in total). */
 const PIECE_BYTES = 2 ** 14;
 
-/** Of files that are text and no table; others are read where `data.kind` says so. */
+/** The extensions that are detected as text. Other files are read as text only with data.kind=text. */
 const TEXT_NAME = /\.(txt|text|md|rst|tex|tokens|log|html?|py|[cm]?[jt]sx?|c|h|cpp|java|go|rs)$/i;
 
-/** Samples for a network that says the next token. Tiny Shakespeare where no path is given. */
+/** The data source for next-token prediction. Without a path, it uses Tiny Shakespeare. */
 export const text: DataSource = {
   model: 'gpt-char',
   name: 'text',
@@ -37,7 +37,7 @@ export const text: DataSource = {
     partOf: () => null,
     needed: {},
     takes: (files) => 2 * files.filter(({ name }) => TEXT_NAME.test(name)).length > files.length,
-    hint: 'name a text file, or a folder of them',
+    hint: 'give the path of a text file, or of a folder of text files',
   },
   options: ['target', 'context', 'tokens', 'shards', 'testPath'],
   shapes({ context = DEFAULT_CONTEXT, tokens = 'characters' }, isPublished) {
@@ -53,8 +53,8 @@ export const text: DataSource = {
 async function openText(fields: DataFields, place: string, disk: Disk): Promise<Dataset> {
   const { tokens: asked = 'characters', context = DEFAULT_CONTEXT } = fields;
   if (fields.shards === 'own' && asked === 'characters') {
-    const problem = 'each peer would number the characters of its own text';
-    const hint = 'set data.tokens=bytes, or to a tokenizer.json that all peers have';
+    const problem = 'with private text, each peer would build a different character vocabulary';
+    const hint = 'set data.tokens to "bytes", or to a tokenizer.json that every peer has';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.tokens', problem, hint });
   }
   const isSimple = asked === 'characters' || asked === 'bytes';
@@ -63,9 +63,8 @@ async function openText(fields: DataFields, place: string, disk: Disk): Promise<
   const passages = passagesOf(found, mostBytes);
   const tokens = await tokensOf(asked, passages, place, disk);
   const tokenizer = tokenizerOf(tokens);
-  const [train, test] = (['train', 'test'] as const).map((split, at) =>
-    windowsOf(passages[at]!, { tokenizer, context, split, asked: fields[split], place }),
-  );
+  const windows = (split: 'train' | 'test', passage: Passage) =>
+    windowsOf(passage, { tokenizer, context, split, asked: fields[split], place });
   return withDigest({
     name: text.name,
     task: 'next-token',
@@ -74,8 +73,8 @@ async function openText(fields: DataFields, place: string, disk: Disk): Promise<
     outputShape: [context, tokenizer.vocabulary],
     preparation: { input: { kind: 'text', tokens }, outputs: null },
     notes: found.notes,
-    train: train!,
-    test: test!,
+    train: windows('train', passages[0]),
+    test: windows('test', passages[1]),
   });
 }
 
@@ -95,22 +94,22 @@ function* piecesOf(passages: readonly Passage[]): Generator<string> {
 }
 
 /**
- * The file's content without the spaces that it is laid out with. It may lie with the data, so that peers of other machines find it
- * by the same name.
+ * Reads a tokenizer.json and returns it minified. A relative path may also be relative to the data, so that the same
+ * name works on every machine.
  */
 async function readTokenizer(path: string, place: string, disk: Disk): Promise<string> {
   const candidates = [path, join(path, TOKENIZER_NAME), resolve(place, path), resolve(dirname(place), path)];
   let bytes: Uint8Array | null = null;
   for (const candidate of candidates) bytes ??= await disk.read(candidate, MAX_TOKENIZER_BYTES);
   if (bytes === null) {
-    const hint = 'give "characters", "bytes" or the path of a tokenizer.json';
+    const hint = 'use "characters", "bytes" or the path of a tokenizer.json';
     throw new MurmurError({ code: 'DATA_MISSING', field: 'data.tokens', path, hint });
   }
   try {
     return JSON.stringify(JSON.parse(decodeText(bytes) ?? ''));
   } catch {
-    const problem = `${path} is no JSON`;
-    const hint = 'save the tokenizer as a tokenizer.json, as the library tokenizers of Hugging Face does';
+    const problem = `${path} is not valid JSON`;
+    const hint = "use a tokenizer.json that was saved by Hugging Face's tokenizers library";
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.tokens', problem, hint });
   }
 }

@@ -1,5 +1,5 @@
-// Makes Hugging Face's JavaScript tokenizer give the ids of the Python library where the two differ. The corrections replace methods of the
-// library's objects, so test/src/data/text/tokenizer-json.test.ts must pass before the library is upgraded.
+// Patches Hugging Face's JavaScript tokenizer so that it returns the same IDs as the Python library. The patches
+// replace internal methods, so run test/src/data/text/tokenizer-json.test.ts when upgrading the library.
 import type { Tokenizer } from '@huggingface/tokenizers';
 
 type Behavior = 'Removed' | 'Isolated' | 'MergedWithPrevious' | 'MergedWithNext' | 'Contiguous';
@@ -81,7 +81,7 @@ interface Internals {
   readonly splitter_normalized: Splitter;
 }
 
-/** Rust's `\w`. JavaScript's is ASCII only. */
+/** The equivalent of Rust's `\w`, which matches Unicode letters. JavaScript's `\w` matches only ASCII. */
 const WORD = String.raw`\p{Alphabetic}\p{M}\p{Nd}\p{Pc}\p{Join_Control}`;
 const WORDS = new RegExp(String.raw`[${WORD}]+|[^${WORD}\p{White_Space}]+`, 'gu');
 const STARTS_WITH_WORD = new RegExp(`^[${WORD}]`, 'u');
@@ -212,7 +212,7 @@ function fallBackToBytes(model: Model): void {
     });
 }
 
-/** In a BPE model with a prefix such as `##`, every piece of a word but the first carries it, in the merges too. */
+/** Adds support for BPE models with a prefix such as `##`, which marks every piece of a word except the first. */
 function markContinuations(model: Model, ranks: ReadonlyMap<string, number>, prefix: string): void {
   const merge = model.bpe.bind(model);
   model.bpe = (word) => merge(word).map((piece, index) => (index === 0 ? piece : prefix + piece));
@@ -224,7 +224,7 @@ function markContinuations(model: Model, ranks: ReadonlyMap<string, number>, pre
   };
 }
 
-/** An added token with `single_word` is ordinary text where it is part of a longer word. */
+/** Implements `single_word`: such an added token is treated as ordinary text if it is part of a longer word. */
 function matchWholeWords(splitter: Splitter, addedTokens: TokenizerConfig['added_tokens']): void {
   const isSingleWord = new Map(addedTokens.map((token) => [token.content, token.single_word]));
   const splitAll = splitter.split.bind(splitter);

@@ -3,7 +3,7 @@ import { MurmurError } from '../../support/errors.ts';
 import type { Tokenizer } from './tokenizer.ts';
 import { correctTokenizer } from './tokenizer-corrections.ts';
 
-/** As a `tokenizer.json` cuts text: the format of Hugging Face, which most published language models come with. */
+/** Creates a tokenizer from the content of a Hugging Face `tokenizer.json`. Throws CONFIG_INVALID. */
 export function jsonTokenizer(json: string): Tokenizer {
   const tokenizer = read(json);
   let last = 0;
@@ -12,11 +12,11 @@ export function jsonTokenizer(json: string): Tokenizer {
     vocabulary: last + 1,
     encode: (text) => (text === '' ? [] : encode(tokenizer, text)),
     decode(tokens) {
-      // A network can say numbers that no token has.
+      // A model can output IDs that are not in the vocabulary.
       const known = Array.from(tokens).filter((token) => tokenizer.id_to_token(token) !== undefined);
       return known.length === 0 ? '' : tokenizer.decode(known, { clean_up_tokenization_spaces: false });
     },
-    // Nearly all fall back to bytes; the others have a token that says so in the text.
+    // Nearly all tokenizers fall back to bytes, and the rest have an unknown token that is visible in the output.
     knows: () => true,
     joinsCharacters: true,
   };
@@ -27,10 +27,11 @@ function encode(tokenizer: HubTokenizer, text: string): number[] {
   const { ids, tokens } = tokenizer.encode(text, { add_special_tokens: false });
   const missing = ids.findIndex((id: unknown) => typeof id !== 'number');
   if (missing < 0) return ids;
+  const token = JSON.stringify(tokens[missing]?.slice(0, 40));
   throw new MurmurError({
     code: 'CONFIG_INVALID',
     field: 'data.tokens',
-    problem: `the text needs the token ${JSON.stringify(tokens[missing]?.slice(0, 40))}, which is not in the vocabulary of the tokenizer.json`,
+    problem: `the text needs the token ${token}, which is not in the vocabulary of the tokenizer.json`,
     hint: 'save the tokenizer with an unknown token (unk_token) that is in its vocabulary',
   });
 }
@@ -47,7 +48,7 @@ function read(json: string): HubTokenizer {
       code: 'CONFIG_INVALID',
       field: 'data.tokens',
       problem: `the tokenizer.json cannot be used (${error instanceof Error ? error.message : error})`,
-      hint: 'give one that the library tokenizers of Hugging Face has saved, or "characters" or "bytes"',
+      hint: `use "characters", "bytes" or a file that was saved by Hugging Face's tokenizers library`,
     });
   }
 }

@@ -1,11 +1,14 @@
-/** Text as numbers below `vocabulary`, and back. */
+/** Converts between text and token IDs, which range from 0 to `vocabulary - 1`. */
 export interface Tokenizer {
   readonly vocabulary: number;
-  /** Without marks of beginning or end. What has no token is left out, or becomes the one for all such. */
+  /**
+   * Adds no special tokens. Characters outside the vocabulary become the unknown token, or are dropped if there is
+   * none.
+   */
   encode(text: string): ArrayLike<number>;
   decode(tokens: ArrayLike<number>): string;
-  /** Whether a character has a token of its own, or several that tell it from others. */
+  /** Whether a character can be encoded without loss. */
   knows(character: string): boolean;
-  /** Whether a token may stand for several characters: text that is cut within a word then gives other tokens. */
+  /** Whether a token can span several characters. If so, cutting a text inside a word changes the tokens. */
   readonly joinsCharacters: boolean;
 }

@@ -3,14 +3,14 @@ import { characterTokenizer } from './characters.ts';
 import type { Tokenizer } from './tokenizer.ts';
 import { jsonTokenizer } from './tokenizer-json.ts';
 
-/** Those of a writing system with a character for each word, as Chinese. */
+/** The maximum size of a character vocabulary. It is enough for Chinese. */
 export const MAX_CHARACTERS = 8192;
-/** A tokenizer.json of 250,000 tokens takes 17 MB as published. */
+/** The maximum size of a tokenizer.json. One with 250,000 tokens takes 17 MB. */
 export const MAX_TOKENIZER_BYTES = 2 ** 25;
 
-/** What text is cut into: enough to do it once more, wherever the network goes. */
+/** A self-contained description of a tokenizer, as stored in a model file. */
 export const tokensSchema = z.discriminatedUnion('kind', [
-  /** In the order of their tokens. U+FFFD stands for all others, where it is among them. */
+  /** Character-level tokens, listed in token order. If U+FFFD is present, it replaces all other characters. */
   z.strictObject({
     kind: z.literal('characters'),
     characters: z
@@ -18,14 +18,14 @@ export const tokensSchema = z.discriminatedUnion('kind', [
       .min(1)
       .max(2 * MAX_CHARACTERS),
   }),
-  /** Of UTF-8. */
+  /** One token per UTF-8 byte. */
   z.strictObject({ kind: z.literal('bytes') }),
   /** The content of a `tokenizer.json`. */
   z.strictObject({ kind: z.literal('tokenizer'), json: z.string().max(MAX_TOKENIZER_BYTES) }),
 ]);
 export type Tokens = z.output<typeof tokensSchema>;
 
-/** Throws CONFIG_INVALID where a tokenizer.json cannot be used. */
+/** Creates the tokenizer that `tokens` describes. Throws CONFIG_INVALID if a tokenizer.json cannot be used. */
 export function tokenizerOf(tokens: Tokens): Tokenizer {
   if (tokens.kind === 'characters') return characterTokenizer(tokens.characters);
   return tokens.kind === 'bytes' ? byteTokenizer : jsonTokenizer(tokens.json);

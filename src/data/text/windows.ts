@@ -4,34 +4,39 @@ import type { Split } from '../dataset.ts';
 import type { LongPassage, Passage } from './passage.ts';
 import type { Tokenizer } from './tokenizer.ts';
 
-/** Places of a long text that samples begin at: each stands for the text up to the next, so that orders of them stay small. */
+/**
+ * The default limit on training samples, which keeps the shuffled index small. In a longer text, each sample starts at
+ * a random offset within its own stretch of the text.
+ */
 const MAX_PLACES = 2 ** 20;
-/** Windows that a network is judged by where nobody says how many: the error of their mean loss is below that of its last digit. */
+/**
+ * The default limit on test windows. With this many, the standard error of the loss is below its last printed digit.
+ */
 const MAX_TEST_WINDOWS = 4096;
-/** Of each piece by which the length of tokens is measured. */
+/** The size of each piece that is sampled to measure the average token length. */
 const MEASURED_BYTES = 2 ** 10;
-/** Read beside what a window takes on average, for words that are cut at its ends. */
+/** Extra bytes to read per window, to make up for partial words at its ends. */
 const SPARE_BYTES = 64;
-/** No text goes on for so long without a token. */
+/** The maximum number of bytes that are read to fill one window. */
 const MAX_READ_BYTES = 2 ** 20;
 
-/** What the windows of a text are made with. */
+/** The options for cutting a text into windows. */
 export interface WindowOptions {
   readonly tokenizer: Tokenizer;
-  /** Tokens that a network sees at a time. */
+  /** The context length in tokens. */
   readonly context: number;
-  /** Which samples these are. */
+  /** The split that the windows belong to. */
   readonly split: keyof SampleCounts;
-  /** How many of them; null takes all, or as many as tell how good a network is. */
+  /** The requested number of windows. Null means all, up to `MAX_PLACES` or `MAX_TEST_WINDOWS`. */
   readonly asked: number | null;
-  /** Where the text is, as errors name it. */
+  /** The path of the text, for error messages. */
   readonly place: string;
 }
 
 /**
- * Samples of `context` tokens, with the token behind each as what is right. They lie side by side. In training a random draw moves
- * a window by less than its length, so that it begins anywhere in time. Those to judge by are spread over the whole text where
- * there are fewer than fit.
+ * Cuts a text into consecutive windows of `context` tokens, whose targets are the same tokens shifted by one. In
+ * training, each window is moved by a random offset below its length, so that every position can start a window. If
+ * fewer test windows are used than fit, they are spread over the whole text.
  */
 export function windowsOf(passage: Passage, options: WindowOptions): Split {
   return typeof passage === 'string' ? shortSplit(passage, options) : longSplit(passage, options);
@@ -67,14 +72,14 @@ function countOf(split: keyof SampleCounts, asked: number | null, present: numbe
   return Math.min(present, split === 'test' ? MAX_TEST_WINDOWS : MAX_PLACES);
 }
 
-/** Where the tokens of a sample begin in some others. */
+/** A token sequence and the position at which a window starts in it. */
 interface Found {
   readonly tokens: ArrayLike<number>;
   readonly start: number;
 }
 
 function splitOf(count: number, context: number, find: (index: number, draw?: number) => Found): Split {
-  // Inputs and targets are asked for one after the other.
+  // Cache the last window, because its inputs and its targets are read in consecutive calls.
   let latest: { index: number; draw: number | undefined; found: Found } | null = null;
   const write = (shift: 0 | 1) => (index: number, into: Float32Array, offset: number, draw?: number) => {
     if (latest === null || latest.index !== index || latest.draw !== draw) {
@@ -86,7 +91,7 @@ function splitOf(count: number, context: number, find: (index: number, draw?: nu
   return { count, labels: null, isText: true, read: write(0), readTargets: write(1) };
 }
 
-/** Bytes that a token stands for in this text, on average. */
+/** Returns the average number of bytes per token in a text. */
 function measure(text: LongPassage, tokenizer: Tokenizer): number {
   let tokens = 0;
   let pieces = 0;
@@ -97,7 +102,7 @@ function measure(text: LongPassage, tokenizer: Tokenizer): number {
   return (pieces * MEASURED_BYTES) / Math.max(1, tokens);
 }
 
-/** The tokens of a window that begins at byte `start`, or before it where the text ends too soon. */
+/** Returns the tokens of a window that starts at byte `start`, or earlier if the text would end within the window. */
 function tokensAt(text: LongPassage, start: number, bytesPerToken: number, options: WindowOptions): ArrayLike<number> {
   const { tokenizer, place } = options;
   const count = options.context + 1;
@@ -109,11 +114,12 @@ function tokensAt(text: LongPassage, start: number, bytesPerToken: number, optio
     if (tokens.length >= count) return tokens;
     if (to === text.size) from = Math.max(0, text.size - 2 * bytes);
   }
-  const problem = `has fewer than ${count} tokens in a megabyte`;
-  throw new MurmurError({ code: 'DATA_CORRUPT', file: place, field: `byte ${from}`, problem, hint: 'leave it out' });
+  const problem = `the next megabyte of text has fewer than ${count} tokens`;
+  const hint = 'remove that part of the text';
+  throw new MurmurError({ code: 'DATA_CORRUPT', file: place, field: `byte ${from}`, problem, hint });
 }
 
-/** From the first end of a word to the last one: what tokenizers take the space before a word for belongs to it. */
+/** Trims the partial words at both ends. The leading space is kept, because tokenizers attach it to the next word. */
 function wholeWords(text: string): string {
   const cut = text.slice(text.search(/\S\s/) + 1, text.search(/\s\S*$/) >>> 0);
   return cut === '' ? text : cut;
@@ -123,7 +129,7 @@ function tooShort(tokens: number, context: number, place: string): MurmurError {
   return new MurmurError({
     code: 'CONFIG_INVALID',
     field: 'data.context',
-    problem: `a sample takes ${context + 1} tokens, and of ${place} there are ${tokens}`,
+    problem: `one sample needs ${context + 1} tokens, but a split of ${place} has only ${tokens}`,
     hint: 'use more text, or a smaller context',
   });
 }
