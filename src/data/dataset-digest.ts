@@ -16,7 +16,8 @@ export function withDigest(dataset: Omit<Dataset, 'digest'>): Dataset {
   const size = sampleSize(dataset);
   // Hash the size instead of the shape, because a table row and a grayscale image can hold the same values.
   const hash = createHash('sha256').update(JSON.stringify([size, outputShape, train.count, test.count]));
-  const [row, targets] = [new Float32Array(size), new Float32Array(targetSize)];
+  const row = new Float32Array(size);
+  const targets = new Float32Array(targetSize);
   for (const split of [train, test]) {
     if (split.labels !== null) hash.update(split.labels);
     for (let at = 0; at < ROWS; at++) {

@@ -48,7 +48,8 @@ export function evaluationSamples(dataset: Dataset, standInCount: number, random
 
 /** Returns a copy of the samples at the given indices. */
 export function pickSamples({ count, inputs, targets }: Minibatch, places: Uint32Array): Minibatch {
-  const [size, targetSize] = [inputs.length / count, targets.length / count];
+  const size = inputs.length / count;
+  const targetSize = targets.length / count;
   const some = {
     count: places.length,
     inputs: new Float32Array(places.length * size),

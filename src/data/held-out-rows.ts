@@ -11,7 +11,8 @@ export const SAMPLES_PER_TEST = 5;
  */
 export function heldOut(seed: number): () => boolean {
   const random = seededRandom(seed).fork('samples to test on');
-  let [place, drawn] = [0, 0];
+  let place = 0;
+  let drawn = 0;
   return () => {
     if (place === 0) drawn = random.below(SAMPLES_PER_TEST);
     const isHeldOut = place === drawn;

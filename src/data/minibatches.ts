@@ -49,7 +49,9 @@ export class Minibatches {
   /** Returns the next minibatch. Its arrays are reused, so they are only valid until the next call. */
   next(): Minibatch {
     const { train, targetSize } = this.#source;
-    const [inputs, targets, count] = [this.#inputs, this.#targets, this.#batch];
+    const inputs = this.#inputs;
+    const targets = this.#targets;
+    const count = this.#batch;
     const seed = mixedBits(this.#seed, this.#drawn);
     for (let row = 0; row < count; row++) {
       const index = this.#nextIndex();

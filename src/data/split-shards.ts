@@ -76,7 +76,8 @@ function countsOf(labels: Int32Array, classes: number): Float64Array {
 /** Returns the total variation distance between two label histograms. */
 function distance(some: Float64Array, others: Float64Array): number {
   const total = (counts: Float64Array) => counts.reduce((sum, count) => sum + count, 0);
-  const [inSome, inOthers] = [total(some), total(others)];
+  const inSome = total(some);
+  const inOthers = total(others);
   return some.reduce((sum, count, label) => sum + Math.abs(count / inSome - others[label]! / inOthers), 0) / 2;
 }
 
@@ -193,7 +194,8 @@ function dealSorted(
 /** Cuts `items` into `parts` slices whose lengths differ by at most one, and returns slice number `part`. */
 function slice<T extends Uint32Array | number[]>(items: T, part: number, parts: number): T {
   const edge = (at: number) => Math.floor((items.length * at) / parts);
-  const [from, to] = [edge(part), edge(part + 1)];
+  const from = edge(part);
+  const to = edge(part + 1);
   return (items instanceof Uint32Array ? items.subarray(from, to) : items.slice(from, to)) as T;
 }
 

@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import yauzl from 'yauzl';
 import type { Disk, LargeFile } from '../../support/disk.ts';
 import { MurmurError } from '../../support/errors.ts';
-import { filePieces } from '../file-pieces.ts';
+import { filePieces, openExisting } from '../read-file.ts';
 import { readNpy, readNpyHeader } from './npy.ts';
 import { corrupt, elementBytes, isText, type NpyArray, type NpyHeader } from './npy-array.ts';
 
@@ -32,9 +32,7 @@ export interface StoredArray extends NpyHeader {
 
 /** Lists the arrays in an .npy or .npz file. Throws DATA_MISSING, DATA_CORRUPT. */
 export async function openArrays(disk: Disk, path: string, name: string): Promise<StoredArray[]> {
-  const file = await disk.open(path);
-  if (file === null)
-    throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: 'check that the file still exists' });
+  const file = await openExisting(disk, path);
   const [first, second] = file.size < 2 ? [] : file.read(0, 2);
   if (first !== 0x50 || second !== 0x4b)
     return [

@@ -37,7 +37,8 @@ export async function findPairs(disk: Disk, { files, folder }: FileSet): Promise
     for (const part of parts) {
       const of = (holds: ArrayRole['holds']) =>
         arrays.find(({ role, array }) => role.part === part && role.holds === holds && array.shape.length > 0)?.array;
-      const [samples, targets] = [of('samples'), of('targets')];
+      const samples = of('samples');
+      const targets = of('targets');
       if (samples !== undefined && targets !== undefined) return { samples, targets };
     }
     return null;

@@ -52,7 +52,8 @@ export function pixelsOf(
   const pixels = new Uint8Array(rows.length * size);
   const plane = size / 3;
   for (const [place, row] of rows.entries()) {
-    const [to, from] = [place * size, row * size];
+    const to = place * size;
+    const from = row * size;
     for (let at = 0; at < size; at++) {
       const source = isPlanar ? (at % 3) * plane + Math.floor(at / 3) : at;
       pixels[to + at] = (values as ArrayLike<number>)[from + source]!;

@@ -117,7 +117,9 @@ function areZerosAndOnes(values: NpyArray['values']): boolean {
 function numbers(arrays: readonly NpyArray[], size: number): ArrayTargets {
   const [{ file, values }] = arrays as [NpyArray];
   const scale = Array.from({ length: size }, (_, place) => {
-    let [sum, squares, count] = [0, 0, 0];
+    let sum = 0;
+    let squares = 0;
+    let count = 0;
     for (let at = place; at < values.length; at += size, count++) sum += Number(values[at]);
     const mean = sum / count;
     for (let at = place; at < values.length; at += size) squares += (Number(values[at]) - mean) ** 2;

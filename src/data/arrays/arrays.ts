@@ -11,6 +11,7 @@ import { pictureLayout, pixelsOf } from './array-pixels.ts';
 import { type ArrayTargets, arrayTargets, sizeOf, targetsAsIn } from './array-targets.ts';
 import type { NpyArray } from './npy-array.ts';
 import { type NumbersPreparation, prepareNumbers, writeNumbers } from './numbers-preparation.ts';
+import { outlierWarnings } from './outlier-warnings.ts';
 
 /** The data source for samples and targets that were saved with NumPy. */
 export const arrays: DataSource = {
@@ -56,6 +57,7 @@ async function openArrays(fields: DataFields, { disk, findFiles, shared, ...deal
     outputShape: [targets.outputs],
     preparation: { input, outputs: targets.classes && [...targets.classes], scale: targets.scale },
     ...all,
+    ...(shared !== null && { warnings: outlierWarnings(shared, input, train) }),
     train: splitOf(train, input, targets),
     test: splitOf(test, input, targets),
   });
@@ -63,7 +65,8 @@ async function openArrays(fields: DataFields, { disk, findFiles, shared, ...deal
 
 async function readPart(pair: ArrayPair, name: 'train' | 'test', fields: DataFields): Promise<Part> {
   const count = usedSamples(name, fields[name], pair.samples.shape[0]!, pair.samples.name);
-  const [samples, targets] = [await pair.samples.read(count), await pair.targets.read(count)];
+  const samples = await pair.samples.read(count);
+  const targets = await pair.targets.read(count);
   return { samples, targets, rows: Uint32Array.from({ length: count }, (_, row) => row) };
 }
 
@@ -71,7 +74,8 @@ async function dealtParts(pair: ArrayPair, fields: DataFields, dealing: Dealing)
   const dealt = dealSamples(pair.samples.shape[0]!, dealing, fields);
   for (const name of ['train', 'test'] as const) usedSamples(name, fields[name], dealt[name].length, pair.samples.name);
   const count = Math.max(dealt.train.at(-1) ?? 0, dealt.test.at(-1) ?? 0) + 1;
-  const [samples, targets] = [await pair.samples.read(count), await pair.targets.read(count)];
+  const samples = await pair.samples.read(count);
+  const targets = await pair.targets.read(count);
   return {
     train: { samples, targets, rows: dealt.train },
     test: { samples, targets, rows: dealt.test },

@@ -51,7 +51,9 @@ export function prepareNumbers({ file, shape, values }: NpyArray, rows: Uint32Ar
     const problem = `the array has ${columns} columns to standardize, but the limit is ${MAX_NUMBERS}`;
     throw corrupt(file, 'shape', problem, 'keep fewer features, or scale them to between -1 and 1 first');
   }
-  const [sums, squares, counts] = [new Float64Array(columns), new Float64Array(columns), new Float64Array(columns)];
+  const sums = new Float64Array(columns);
+  const squares = new Float64Array(columns);
+  const counts = new Float64Array(columns);
   const visit = (take: (column: number, value: number) => void) => {
     for (const row of rows) {
       for (let at = 0; at < size; at++) {

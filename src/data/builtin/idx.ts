@@ -91,7 +91,9 @@ export function parseIdx(file: string, content: Uint8Array, dimensions: 1 | 3): 
 
 /** Converts elements of another type to bytes. Throws DATA_CORRUPT if they are out of range. */
 function asBytes(file: string, count: number, valueAt: (index: number) => number, areLabels: boolean): Uint8Array {
-  let [lowest, highest, areWhole] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY, true];
+  let lowest = Number.POSITIVE_INFINITY;
+  let highest = Number.NEGATIVE_INFINITY;
+  let areWhole = true;
   for (let index = 0; index < count; index++) {
     const value = valueAt(index);
     if (Number.isNaN(value)) throw corrupt(file, `element ${index}`, 'the value is NaN', 'replace it with a number');

@@ -3,10 +3,11 @@ import type { Disk } from '../../support/disk.ts';
 import { isFailure, MurmurError } from '../../support/errors.ts';
 import type { DataSource, FileForm } from '../data-source.ts';
 import { findImageColumn, findMetadata, openImageTable } from '../images/image-metadata.ts';
-import { openExisting, openRecords } from '../records/open-records.ts';
+import { openExisting } from '../read-file.ts';
+import { openRecords, RECORDS_NAME } from '../records/open-records.ts';
 import { joinShards } from '../records/shards.ts';
 import { kindOfRecords } from '../records/text-field.ts';
-import { CARD_NAME, tableFiles, tableName } from '../tables/table-files.ts';
+import { CARD_NAME, type Splits, splitsOf, tableFiles, tableName } from '../tables/table-files.ts';
 import { type FileSet, type FileSets, fileSets, type SetFile } from './file-sets.ts';
 import { type FolderTree, type FoundFile, folderTree } from './folder-tree.ts';
 import { tellOtherForm } from './unsupported-formats.ts';
@@ -74,6 +75,21 @@ export async function findTables(disk: Disk, place: string, field: string, names
   const search = { sources: [{ name: 'table', files: tableFiles }], others: [], field };
   const found = await locate(disk, place, search, ({ name }) => names.test(name));
   return 'lacking' in found ? null : found;
+}
+
+export interface RecordSplits extends Splits {
+  readonly notes: readonly string[];
+}
+
+/**
+ * Finds the Parquet or JSON files of the data set at `place`, a file or a folder. Returns null if there are none.
+ *
+ * @param field the flag or scenario field that `place` came from, for error messages
+ * @throws CONFIG_INVALID if there are several data sets
+ */
+export async function findRecordSplits(disk: Disk, place: string, field: string): Promise<RecordSplits | null> {
+  const set = await findTables(disk, place, field, RECORDS_NAME);
+  return set === null ? null : { ...splitsOf(set), notes: set.notes ?? [] };
 }
 
 /** The result of a failed search, with the files that were found instead. */
@@ -147,7 +163,8 @@ async function setOfFile(
   search: Search,
   isWanted: (file: FoundFile) => boolean,
 ): Promise<FoundSet | NotFound> {
-  const [folder, name] = [dirname(path), basename(path)];
+  const folder = dirname(path);
+  const name = basename(path);
   const beside = await folderTree(disk, folder, 0);
   // The listing omits hidden files, and is cut short in a large folder.
   const exists = beside?.files.some((file) => file.name === name) || (await disk.open(path)) !== null;

@@ -1,6 +1,7 @@
 import { basename, join } from 'node:path';
 import type { Disk } from '../../support/disk.ts';
-import { openExisting, openRecords } from '../records/open-records.ts';
+import { openExisting } from '../read-file.ts';
+import { openRecords } from '../records/open-records.ts';
 import type { RecordColumn, RecordFile } from '../records/records.ts';
 import { openRows } from '../tables/open-rows.ts';
 import { SPLITS, type Splits } from '../tables/table-files.ts';

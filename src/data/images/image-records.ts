@@ -1,9 +1,9 @@
 import { basename, dirname, isAbsolute, join, relative, sep } from 'node:path';
 import type { Disk } from '../../support/disk.ts';
 import { MurmurError } from '../../support/errors.ts';
+import { unreadable } from '../read-file.ts';
 import { isObject, type RecordColumn, type RecordFile } from '../records/records.ts';
 import { missingShardsNote } from '../records/shards.ts';
-import { unreadable } from '../tables/table-errors.ts';
 import type { Splits } from '../tables/table-files.ts';
 import { byName, MAX_FILES, type PictureFolder } from './image-folder.ts';
 import { isImageName } from './image-formats.ts';

@@ -1,7 +1,7 @@
 import { isFailure, MurmurError } from '../../support/errors.ts';
 import type { Surroundings } from '../data-source.ts';
+import { findRecordSplits } from '../discovery/find-files.ts';
 import { folderTree } from '../discovery/folder-tree.ts';
-import { findRecordSplits } from '../records/find-splits.ts';
 import type { RecordFile } from '../records/records.ts';
 import type { Splits } from '../tables/table-files.ts';
 import { hasPictures, type PictureFolder, pictureFolder } from './image-folder.ts';

@@ -13,7 +13,8 @@ export function decodePng(content: Uint8Array, rendering: Rendering): RenderedIm
   const [header] = chunks.get('IHDR') ?? [];
   if (header?.length !== 13) throw new Error('is truncated');
   const view = new DataView(header.buffer, header.byteOffset);
-  const [width, height] = [view.getUint32(0), view.getUint32(4)];
+  const width = view.getUint32(0);
+  const height = view.getUint32(4);
   requirePixels(width, height);
   const [depth = 0, type = 0, , , interlaced] = header.subarray(8);
   const bytes = height * (1 + Math.ceil((width * depth * (CHANNELS[type] ?? 0)) / 8));

@@ -1,6 +1,6 @@
 import type { LargeFile } from '../../support/disk.ts';
+import { unreadable } from '../read-file.ts';
 import { fileText, NotUnicode } from '../tables/file-text.ts';
-import { unreadable } from '../tables/table-errors.ts';
 import { MAX_COLUMNS, tooWide } from '../tables/table-rows.ts';
 import { isObject, type RecordColumn, type RecordFile, type ValueType } from './records.ts';
 

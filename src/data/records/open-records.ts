@@ -1,6 +1,5 @@
 import type { Disk, LargeFile } from '../../support/disk.ts';
-import { MurmurError } from '../../support/errors.ts';
-import { unreadable } from '../tables/table-errors.ts';
+import { openExisting, unreadable } from '../read-file.ts';
 import type { RecordFile } from './records.ts';
 
 export const JSON_NAME = /\.(jsonl|ndjson|json)(\.gz)?$/i;
@@ -23,13 +22,6 @@ export async function openRecordsAt(disk: Disk, path: string): Promise<RecordFil
   const records = await openRecords(await openExisting(disk, path));
   if (records !== null) return records;
   throw unreadable(path, 'content', 'the file is neither Parquet nor JSON', 'download or copy it again');
-}
-
-/** Opens a file. Throws DATA_MISSING if it does not exist. */
-export async function openExisting(disk: Disk, path: string): Promise<LargeFile> {
-  const file = await disk.open(path);
-  if (file !== null) return file;
-  throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: 'check that the file still exists' });
 }
 
 /** Throws DATA_CORRUPT for a Git LFS pointer, which is what a clone without Git LFS has in place of the data. */

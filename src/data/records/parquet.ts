@@ -1,9 +1,15 @@
 import { type Compressors, type FileMetaData, parquetScan, parquetSchema, type SchemaTree } from 'hyparquet';
 import { compressors } from 'hyparquet-compressors';
 import type { LargeFile } from '../../support/disk.ts';
-import { unreadable } from '../tables/table-errors.ts';
-import { classNamesOf, type Features } from './features.ts';
-import { isObject, type RecordColumn, type RecordFile, type ValueType } from './records.ts';
+import { unreadable } from '../read-file.ts';
+import {
+  classNamesOf,
+  type Features,
+  isObject,
+  type RecordColumn,
+  type RecordFile,
+  type ValueType,
+} from './records.ts';
 
 /**
  * The number of rows in the first read. Each later read is four times larger, so both short and long scans are cheap.

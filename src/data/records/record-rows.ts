@@ -1,4 +1,4 @@
-import { unreadable } from '../tables/table-errors.ts';
+import { unreadable } from '../read-file.ts';
 import { MAX_COLUMNS, type TableRows, tooWide } from '../tables/table-rows.ts';
 import { firstRecords, type RecordColumn, type RecordFile } from './records.ts';
 

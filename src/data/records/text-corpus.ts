@@ -1,6 +1,6 @@
 import type { Disk, LargeFile } from '../../support/disk.ts';
 import { MurmurError } from '../../support/errors.ts';
-import { unreadable } from '../tables/table-errors.ts';
+import { unreadable } from '../read-file.ts';
 import { openRecordsAt } from './open-records.ts';
 import type { RecordFile } from './records.ts';
 import { stringFields, textFieldOf } from './text-field.ts';

@@ -1,8 +1,8 @@
 import readWorkbook, { type Sheet } from 'read-excel-file/universal';
 import yauzl from 'yauzl';
 import type { LargeFile } from '../../support/disk.ts';
+import { unreadable } from '../read-file.ts';
 import { isBlank } from '../tables/parse-rows.ts';
-import { unreadable } from '../tables/table-errors.ts';
 import { headerNotes, headOf } from '../tables/table-form.ts';
 import type { TableRows } from '../tables/table-rows.ts';
 

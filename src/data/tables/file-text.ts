@@ -2,8 +2,7 @@ import { Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { encodingOf } from '../../support/decode-text.ts';
 import type { LargeFile } from '../../support/disk.ts';
-import { filePieces } from '../file-pieces.ts';
-import { unreadable } from './table-errors.ts';
+import { filePieces, unreadable } from '../read-file.ts';
 
 /** The usual legacy encoding in Western Europe and the Americas. It is a superset of Latin-1. */
 const FORMER_ENCODING = 'windows-1252';

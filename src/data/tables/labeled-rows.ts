@@ -2,10 +2,8 @@ import type { Disk } from '../../support/disk.ts';
 import { MurmurError } from '../../support/errors.ts';
 import { type DataFields, type Surroundings, usedSamples } from '../data-source.ts';
 import { heldOut, SAMPLES_PER_TEST } from '../held-out-rows.ts';
-import { openExisting } from '../records/open-records.ts';
-import { openShards } from '../records/sharded-rows.ts';
 import { missingShardsNote } from '../records/shards.ts';
-import { openRows } from './open-rows.ts';
+import { openShards } from './open-rows.ts';
 import { labelOfPictures } from './pixel-table.ts';
 import { readColumns } from './read-columns.ts';
 import { splitsOf } from './table-files.ts';
@@ -105,10 +103,6 @@ async function readTest(
   const index = rows.names.indexOf(target.name);
   const read = await readColumns(path, rows, { target: index, wanted: { train: 0, test: count }, next: () => 'test' });
   return read.rows.test.length === 0 ? null : { table: read, column: read.columns[index]!, rows: read.rows.test };
-}
-
-export async function openFile(disk: Disk, path: string): Promise<TableRows> {
-  return openRows(await openExisting(disk, path));
 }
 
 function tooFew(part: 'train' | 'test', file: string, name: string): MurmurError {

@@ -1,7 +1,7 @@
 import Papa from 'papaparse';
 import type { MurmurError } from '../../support/errors.ts';
+import { unreadable } from '../read-file.ts';
 import { isMissingNumber } from './cells.ts';
-import { unreadable } from './table-errors.ts';
 
 /** The cell and line delimiters of a text table. */
 export interface Marks {

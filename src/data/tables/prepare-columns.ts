@@ -1,4 +1,5 @@
 import { MurmurError } from '../../support/errors.ts';
+import { unreadable } from '../read-file.ts';
 import { isMissing, isMissingNumber, type Reading } from './cells.ts';
 import { type Column, MAX_DIFFERENT, type Text } from './column.ts';
 import type { ColumnSummary, ColumnType } from './column-types.ts';
@@ -6,7 +7,6 @@ import { type FileColumns, readingOf, requireNumbers, unitOf } from './readings.
 import { rowIndexReason } from './row-index.ts';
 import { mergeSpellings } from './spellings.ts';
 import { spreadOf } from './spread.ts';
-import { unreadable } from './table-errors.ts';
 import { MAX_CATEGORIES, MAX_TEXT_LENGTH, type PreparedColumn, widthOf } from './table-preparation.ts';
 import { examples, quoted, statistics, truncated } from './wording.ts';
 

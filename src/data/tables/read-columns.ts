@@ -1,8 +1,8 @@
+import { unreadable } from '../read-file.ts';
 import { isMissing } from './cells.ts';
 import { Column, type ColumnContext } from './column.ts';
 import { certainReading, type FileColumns, storageReading } from './readings.ts';
 import { RowPlaces } from './row-places.ts';
-import { unreadable } from './table-errors.ts';
 import { MAX_TEXT_LENGTH } from './table-preparation.ts';
 import type { TableRows } from './table-rows.ts';
 

@@ -1,6 +1,6 @@
+import { unreadable } from '../read-file.ts';
 import { isMissingNumber, type Reading, readCell, readings } from './cells.ts';
 import { type Cell, type Column, MAX_DIFFERENT, type Text } from './column.ts';
-import { unreadable } from './table-errors.ts';
 
 /** A column is numeric if at least this share of its cells are numbers. The other cells are then errors. */
 const NUMBERS_SHARE = 0.95;

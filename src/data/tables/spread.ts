@@ -1,5 +1,7 @@
 /** Standardized values are never clipped to less than this many standard deviations. */
 export const MIN_CLIP_DEVIATIONS = 10;
+/** A single value closer to the mean than this many standard deviations is never reported. */
+export const MIN_OUTLIER_DEVIATIONS = 6;
 /** New values are out of range if they are this many times further from the mean than any training value. */
 const RANGE_MARGIN = 1.5;
 /** Outliers lie at least this many times further from the median than every other value. */

@@ -1,6 +1,6 @@
+import { unreadable } from '../read-file.ts';
 import { isMissingNumber, readCell, readings } from './cells.ts';
 import { fitted, isBlank, type Marks, misquoted, parseRows } from './parse-rows.ts';
-import { unreadable } from './table-errors.ts';
 import { MAX_COLUMNS, tooWide } from './table-rows.ts';
 
 /** The maximum number of lines above the header, such as a title or a date. */

@@ -1,4 +1,4 @@
-import { unreadable } from './table-errors.ts';
+import { unreadable } from '../read-file.ts';
 
 /** The most columns that a table may have. */
 export const MAX_COLUMNS = 2 ** 15;

@@ -1,10 +1,10 @@
+import { unreadable } from '../read-file.ts';
 import { isMissing } from './cells.ts';
 import type { Column } from './column.ts';
 import { columnFinder } from './column-types.ts';
 import { type FileColumns, requireNumbers } from './readings.ts';
 import { folded, normalized } from './spellings.ts';
 import { clipLimit, clipped } from './spread.ts';
-import { unreadable } from './table-errors.ts';
 import {
   type CategoryColumn,
   type NumberColumn,

@@ -3,6 +3,7 @@ import type { DataFields, DataSource, Surroundings } from '../data-source.ts';
 import type { Dataset, Split } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
 import { pixelDataset } from '../pixel-dataset.ts';
+import { unreadable } from '../read-file.ts';
 import type { Column } from './column.ts';
 import { type ColumnSummary, columnFinder, resolveColumnTypes } from './column-types.ts';
 import { readTrainAndTest, type TrainAndTest } from './labeled-rows.ts';
@@ -11,7 +12,6 @@ import { inputSummary, type PreparedColumns, prepareColumns } from './prepare-co
 import { majorityReading, unitOf } from './readings.ts';
 import { isNamedIndex } from './row-index.ts';
 import { clipLimit, clipped, spreadOf } from './spread.ts';
-import { unreadable } from './table-errors.ts';
 import { tableFiles } from './table-files.ts';
 import type { NumberColumn, TablePreparation } from './table-preparation.ts';
 import { inputsOf, type RowWriter, rowWriter } from './table-samples.ts';

@@ -1,7 +1,7 @@
 import type { LargeFile } from '../../support/disk.ts';
+import { unreadable } from '../read-file.ts';
 import { fileText, NotUnicode } from './file-text.ts';
 import { fitted, isBlank, misquoted, parseRows } from './parse-rows.ts';
-import { unreadable } from './table-errors.ts';
 import { headerNotes, type TableForm, tableForm } from './table-form.ts';
 import type { RowTaker, TableRows } from './table-rows.ts';
 

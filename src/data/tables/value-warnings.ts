@@ -3,14 +3,19 @@ import type { Column } from './column.ts';
 import { columnFinder } from './column-types.ts';
 import { textsIn } from './prepare-columns.ts';
 import { type FileColumns, majorityReading, unitOf } from './readings.ts';
-import { clipLimit, MIN_CLIP_DEVIATIONS, momentsOf, presentValues, rangeLimit } from './spread.ts';
+import {
+  clipLimit,
+  MIN_CLIP_DEVIATIONS,
+  MIN_OUTLIER_DEVIATIONS,
+  momentsOf,
+  presentValues,
+  rangeLimit,
+} from './spread.ts';
 import type { CategoryColumn, NumberColumn, PreparedColumn } from './table-preparation.ts';
 import { categoryReader } from './table-samples.ts';
 import { examples, quoted, statistics, truncated } from './wording.ts';
 
 const MAX_WARNINGS = 20;
-/** A single value closer to the mean than this many standard deviations is never reported. */
-const MIN_OUTLIER_DEVIATIONS = 6;
 /** By Chebyshev's inequality, at most a ninth of any distribution lies beyond three standard deviations. */
 const SHIFT_DEVIATIONS = 3;
 const MIN_SHIFTED_SHARE = 0.25;

@@ -23,11 +23,13 @@ export class LongPassage {
 
   /** Returns the whole characters between two byte offsets. See `TextFile.read` for `strict`. */
   read(from: number, to: number, strict = false): string {
-    const [first, last] = [this.#from + from, this.#from + Math.min(to, this.size)];
+    const first = this.#from + from;
+    const last = this.#from + Math.min(to, this.size);
     let text = '';
     let start = 0;
     for (const file of this.#files) {
-      const [begin, end] = [Math.max(0, first - start), Math.min(file.size, last - start)];
+      const begin = Math.max(0, first - start);
+      const end = Math.min(file.size, last - start);
       // Separate files with a newline if the previous one does not end with one.
       if (begin === 0 && end > 0 && text !== '' && !text.endsWith('\n')) text += '\n';
       if (begin < end) text += file.read(begin, end, strict);

@@ -50,7 +50,8 @@ export class TextFile {
   #bytes(from: number, to: number): Uint8Array {
     const wide = this.#encoding !== 'utf-8';
     // Read four extra bytes to find the end of the last character.
-    const [begin, end] = [wide ? from - (from % 2) : from, Math.min(to + 4, this.size)];
+    const begin = wide ? from - (from % 2) : from;
+    const end = Math.min(to + 4, this.size);
     if (begin >= end) return new Uint8Array();
     const bytes = this.#file.read(begin, end - begin);
     const startOf = (at: number) => {

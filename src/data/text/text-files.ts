@@ -1,10 +1,10 @@
 import { basename, dirname, join, relative } from 'node:path';
 import type { Disk } from '../../support/disk.ts';
 import { MurmurError } from '../../support/errors.ts';
+import { findRecordSplits, type RecordSplits } from '../discovery/find-files.ts';
 import { type FoundFile, folderTree } from '../discovery/folder-tree.ts';
 import { tellOtherForm } from '../discovery/unsupported-formats.ts';
 import { LeftOut } from '../images/skipped-files.ts';
-import { findRecordSplits, type RecordSplits } from '../records/find-splits.ts';
 import { openRecords, openRecordsAt, RECORDS_NAME, requireDownloaded } from '../records/open-records.ts';
 import { missingShardsNote } from '../records/shards.ts';
 import { documentField, readCorpus } from '../records/text-corpus.ts';

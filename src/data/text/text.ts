@@ -1,6 +1,7 @@
 import { dirname, join, resolve } from 'node:path';
 import { decodeText } from '../../support/decode-text.ts';
 import type { Disk } from '../../support/disk.ts';
+import type { PublishedFile } from '../../support/download.ts';
 import { MurmurError } from '../../support/errors.ts';
 import { downloadFiles } from '../builtin/download.ts';
 import type { DataFields, DataSource } from '../data-source.ts';
@@ -8,7 +9,6 @@ import type { Dataset } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
 import { charactersOf } from './characters.ts';
 import { type Passage, passagesOf } from './passage.ts';
-import { shakespeareFiles, shakespeareMirrors } from './shakespeare.ts';
 import { findText, TOKENIZER_NAME } from './text-files.ts';
 import { MAX_CHARACTERS, MAX_TOKENIZER_BYTES, type Tokens, tokenizerOf } from './tokens.ts';
 import { windowsOf } from './windows.ts';
@@ -26,6 +26,19 @@ const PIECE_BYTES = 2 ** 14;
 
 /** The extensions that are detected as text. Other files are read as text only with data.kind=text. */
 const TEXT_NAME = /\.(txt|text|md|rst|tex|tokens|log|html?|py|[cm]?[jt]sx?|c|h|cpp|java|go|rs)$/i;
+
+/** The official location of Tiny Shakespeare, in the char-rnn repository. */
+const shakespeareMirrors: readonly string[] = [
+  'https://raw.githubusercontent.com/karpathy/char-rnn/master/data/tinyshakespeare/',
+];
+
+const shakespeareFiles: readonly PublishedFile[] = [
+  {
+    name: 'input.txt',
+    bytes: 1_115_394,
+    sha256: '86c4e6aa9db7c042ec79f339dcb96d42b0075e16b8fc2e86bf0ca57e2dc565ed',
+  },
+];
 
 /** The data source for next-token prediction. Without a path, it uses Tiny Shakespeare. */
 export const text: DataSource = {

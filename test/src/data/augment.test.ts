@@ -4,7 +4,8 @@ import type { Dataset } from '../../../src/data/dataset.ts';
 import { pixelDataset } from '../../../src/data/pixel-dataset.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 
-const [HEIGHT, WIDTH] = [10, 12];
+const HEIGHT = 10;
+const WIDTH = 12;
 
 /** One picture: every pixel of it differs. */
 function picture(channels: 1 | 3): Dataset {
@@ -28,7 +29,8 @@ test.each([1, 3] as const)(
   'a picture of %i channels is moved by up to 4 pixels, and turned round only in color',
   (channels) => {
     const dataset = picture(channels);
-    const [varied, plain] = [augmented(dataset), read(dataset, channels)];
+    const varied = augmented(dataset);
+    const plain = read(dataset, channels);
     const places = new Map<number, number>();
     for (let at = 0; at < plain.length; at += channels) places.set(plain[at]!, at / channels);
     const seen = new Set<string>();
@@ -37,7 +39,8 @@ test.each([1, 3] as const)(
       const row = read(varied, channels, random.below(2 ** 31) * 2 + (time % 2));
       // The middle is inside wherever the picture went.
       const middle = 5 * WIDTH + 6;
-      const [from, next] = [places.get(row[middle * channels]!)!, places.get(row[(middle + 1) * channels]!)!];
+      const from = places.get(row[middle * channels]!)!;
+      const next = places.get(row[(middle + 1) * channels]!)!;
       const isTurned = next === from - 1;
       const column = isTurned ? WIDTH - 1 - 6 : 6;
       seen.add([isTurned, 5 - Math.floor(from / WIDTH), column - (from % WIDTH)].join());

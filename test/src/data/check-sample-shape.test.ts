@@ -8,6 +8,6 @@ const digits = digitsDataset({ seed: 1, train: 10, test: 10 });
 test('a model for other samples is refused by the field that is at fault', () => {
   expect(() => requireFit(topologyOf('mlp-100').topology, digits, modelAtFault)).not.toThrow();
   expect(() => requireFit(topologyOf('cifar10-cnn').topology, digits, modelAtFault)).toThrow(
-    /^model: digits has samples of 784 numbers in 10 classes, the model takes 3072 and knows 10; /,
+    /^model: the digits data needs 784 inputs and 10 outputs, but the model has 3072 inputs and 10 outputs; /,
   );
 });

@@ -44,9 +44,9 @@ describe('a table that only one peer has', () => {
     [
       'a class that the others do not know',
       'age,blood,sick\n1,A,perhaps\n',
-      'has the class perhaps, and all peers know no, yes',
+      "has the class perhaps, which is not one of the run's classes (no, yes)",
     ],
-    ['no column of theirs', 'age,sick\n1,no\n', 'there is no blood among age, sick'],
+    ['no column of theirs', 'age,sick\n1,no\n', 'the column blood is missing (found age, sick)'],
     ['texts for numbers', 'age,blood,sick\nold,A,no\n', 'old'],
   ])('is refused with %s', async (_, own, problem) => {
     await expect(open('table', { 'own.csv': own, 'shared.csv': shared })).rejects.toThrow(problem);
@@ -54,7 +54,7 @@ describe('a table that only one peer has', () => {
 
   test('asks for one that all have', async () => {
     const failure = await failureOf(open('table', { 'own.csv': shared }, { testPath: undefined }), 'CONFIG_INVALID');
-    expect(failure.message).toContain('data.testPath: is left out, and each peer would scale its own table alone');
+    expect(failure.message).toContain('data.testPath: this field is required for private table data');
   });
 });
 
@@ -65,7 +65,8 @@ describe('arrays that only one peer has', () => {
   };
 
   test('are scaled and numbered as those that all have', async () => {
-    const [own, shared] = [pair([50, 50, 70, 50], [7, 7]), pair([10, 0, 30, 100, 20, 50], [3, 5, 7])];
+    const own = pair([50, 50, 70, 50], [7, 7]);
+    const shared = pair([10, 0, 30, 100, 20, 50], [3, 5, 7]);
     const disk = folders({ own, shared });
     const data = { kind: 'arrays', path: '/own', train: null, test: null, shards: 'own' as const, testPath: '/shared' };
     const dataset = await loadDataset(data, 1, { disk, cacheFolder: '' });

@@ -16,13 +16,13 @@ it('is that of bytes, or 1 where all pictures are of 0 and 1', async () => {
 });
 
 it.each([
-  ['all black', [0], [0], { file: 'train', problem: 'are all 0' }],
+  ['all black', [0], [0], { file: 'train', problem: 'every pixel is 0' }],
   ['of 16 levels', [0, 15, 7], [15], { file: 'train', hint: expect.stringContaining('255 / 15') }],
   [
     'of 0 and 1 in testing alone',
     [0, 255],
     [0, 1],
-    { file: 'test', problem: expect.stringContaining('another scale') },
+    { file: 'test', problem: expect.stringContaining('a different range') },
   ],
 ])('refuses pictures that are %s', async (_, train, test, failure) => {
   const error = await failureOf(levelOf(train, test), 'DATA_CORRUPT');

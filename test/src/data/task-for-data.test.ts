@@ -38,8 +38,11 @@ test('balanced classes count alike, and a sample 1 on average', () => {
 
 test('what does not go with the data is refused by name', () => {
   const refusals: [Parameters<typeof taskForData>[0]['task'], RegExp][] = [
-    [{ name: 'regression' }, /^task.name: beads has what is right for classification, not for regression/],
-    [{ name: 'classification', classWeights: [1, 2] }, /^task.classWeights: 2 weights, and beads has 3 classes/],
+    [{ name: 'regression' }, /^task.name: the beads data has targets for the task classification, not for regression/],
+    [
+      { name: 'classification', classWeights: [1, 2] },
+      /^task.classWeights: 2 weights were given, but the beads data has 3 classes/,
+    ],
   ];
   for (const [task, message] of refusals) expect(() => taskForData({ task }, dataset)).toThrow(message);
   const withoutLabels = { ...dataset, train: { ...dataset.train, labels: null } };

@@ -23,19 +23,19 @@ test('unused arrays may have types that cannot be read', async () => {
   );
   const dataset = await open({ x, y, meta: zeros('|O', []), dates: zeros('<M8[s]', [1], 8), records });
   expect(dataset).toMatchObject({ sampleShape: [2], outputShape: [2], train: { count: 8 } });
-  expect(dataset.notes).toContain('left out: meta, dates, records');
+  expect(dataset.notes).toContain('ignored arrays: meta, dates, records');
 });
 
 const MANY = 2_000_000;
 test.each<[string, Record<string, Uint8Array>, string]>([
-  ['labels that are objects', { x, y: zeros('|O', [10]) }, "is 'object'"],
+  ['labels that are objects', { x, y: zeros('|O', [10]) }, "dtype 'object' is not supported"],
   ['labels of a gigabyte', { x, y: zeros('|S1000000000', [10]) }, 'strings of 1000000000 bytes'],
   ['labels of no bytes', { x, y: zeros('|S0', [10]) }, 'strings of 0 bytes'],
-  ['empty samples', { x: zeros('|u1', [9e7, 0]), y: zeros('|S1', [9e7]) }, 'its samples are empty'],
+  ['empty samples', { x: zeros('|u1', [9e7, 0]), y: zeros('|S1', [9e7]) }, 'has empty samples'],
   [
     'a shape without data',
     { x: zeros('<f4', [4e9, 2]), y: zeros('|u1', [4e9]) },
-    'are 0 where the shape has 8000000000',
+    'holds 0 values, but its shape needs 8000000000',
   ],
   [
     'millions of constant rows',

@@ -87,7 +87,7 @@ describe('CIFAR-10', () => {
     const path = join(folder, 'data_batch_4.bin');
     await rm(path);
     const missing = { code: 'DATA_MISSING', field: 'data.path', path };
-    const toGive = expect.stringContaining('--set data.path=DIR');
+    const toGive = expect.stringContaining('set data.path (or --data) to');
     await expect(openData('cifar10', folder, all)).rejects.toEqual(failing({ ...missing, hint: toGive }));
     await writeFile(`${path}.xz`, 'packed');
     const toUnpack = expect.stringContaining(`unpack ${path}.xz`);

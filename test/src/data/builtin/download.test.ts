@@ -130,7 +130,7 @@ describe('downloadFiles', () => {
     ['404', absent],
     ['a truncated answer', truncated],
   ])('says how to give the files by hand after %s', async (_, listener) => {
-    const hint = expect.stringContaining('--set data.path=DIR');
+    const hint = expect.stringContaining('set data.path (or --data) to');
     const failure = { code: 'DATA_MISSING', field: 'data.path', path: join(folder, 'images.gz'), hint };
     await expect(download([await serve(listener)])).rejects.toEqual(failing(failure));
     expect(await readdir(folder)).toEqual([]);
@@ -146,7 +146,7 @@ describe('downloadFiles', () => {
       code: 'DATA_CORRUPT',
       file: `${mirror}images.gz`,
       field,
-      hint: expect.stringContaining('--set data.path=DIR'),
+      hint: expect.stringContaining('set data.path (or --data) to'),
     };
     await expect(download([mirror])).rejects.toEqual(failing(failure));
     expect(await readdir(folder)).toEqual([]);

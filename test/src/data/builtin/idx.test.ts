@@ -89,7 +89,7 @@ describe('parseIdx', () => {
     expect(corruptField(idxBytes([2], float32(0, 0.5), 13), 1)).toBe('labels');
     expect(corruptField(idxBytes([1, 1, 2], float32(-1, 1), 13), 3)).toBe('pixels');
     expect(corruptField(idxBytes([1, 1, 2], float32(Number.NaN, 1), 13), 3)).toBe('element 0');
-    const failure = { problem: 'go from -1 to 1', hint: expect.stringContaining('255 (white)') };
+    const failure = { problem: 'the values range from -1 to 1', hint: expect.stringContaining('255 (white)') };
     expect(() => parseIdx('f', idxBytes([1, 1, 2], float32(-1, 1), 13), 3)).toThrow(
       expect.objectContaining({ failure: expect.objectContaining(failure) }),
     );

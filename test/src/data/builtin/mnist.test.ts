@@ -70,7 +70,7 @@ describe('mnistDataset', () => {
   it('tells the labels of another data set, and which kind takes them', () => {
     const testLabels = parseIdx('test-labels', idxBytes([2], Uint8Array.of(1, 26)), 1);
     const failure = {
-      problem: expect.stringContaining('go from 1 to 26'),
+      problem: expect.stringContaining('range from 1 to 26'),
       hint: expect.stringContaining('data.kind=idx'),
     };
     expect(() => mnistDataset(arrays({ testLabels }), all)).toThrow(failing(failure));
@@ -144,7 +144,7 @@ describe('MNIST in a folder', () => {
       code: 'DATA_MISSING',
       field: 'data.path',
       path,
-      hint: expect.stringContaining('--set data.path='),
+      hint: expect.stringContaining('set data.path (or --data) to'),
     };
     await expect(openData('mnist', join(folder, 'absent'), all)).rejects.toEqual(failing(failure));
   });

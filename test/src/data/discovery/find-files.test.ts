@@ -124,9 +124,9 @@ describe('where there are several data sets', () => {
 
 describe('what is not read is named with its hint', () => {
   it.each([
-    ['png/train/0/00001.png', 'pictures in a folder for each class', 'data.kind=images'],
-    ['00001.png', 'a file for each picture', 'a folder for each class'],
-    ['train-images-idx3-ubyte.xz', 'packed files', 'unpack them'],
+    ['png/train/0/00001.png', 'images in one folder per class', 'data.kind=images'],
+    ['00001.png', 'image files', 'one folder per class'],
+    ['train-images-idx3-ubyte.xz', 'compressed archives', 'unpack them'],
     ['cifar-10-batches-py/data_batch_1', "CIFAR-10's Python version", 'cifar-10-binary.tar.gz'],
     ['cifar-100-python/meta', "CIFAR-100's Python version", 'cifar-100-binary.tar.gz'],
     ['cifar-100-binary/train.bin', 'the .bin files of CIFAR-100', 'data.kind=cifar100'],

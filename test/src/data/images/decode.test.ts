@@ -63,7 +63,7 @@ describe('PNG', () => {
     const layout = { width: 1, height: 1, depth: 8, type: 0 };
     expect(() => decode(pngBytes(layout, [new Array(10_000).fill(0)]))).toThrow('damaged');
     expect(() => decode(pngBytes({ ...layout, width: MAX_PIXELS + 1 }, [[0]]))).toThrow(
-      `${MAX_PIXELS} in all are the most`,
+      `must have 1 to ${MAX_PIXELS} pixels`,
     );
   });
 });
@@ -100,7 +100,7 @@ describe('JPEG', () => {
   test('goes on after broken files', async () => {
     const file = await fixture('red-blue.jpg');
     for (let length = 2; length < file.length; length += 20) {
-      expect(() => decode(file.subarray(0, length))).toThrow('damaged, cut short');
+      expect(() => decode(file.subarray(0, length))).toThrow('damaged, truncated');
     }
     expect(() => decode(file.subarray(0, 2))).toThrow('damaged');
     expect(decode(file).width).toBe(16);
@@ -110,7 +110,7 @@ describe('JPEG', () => {
 test.each([
   ['', 'is empty'],
   ['GIF89a', 'is a GIF file'],
-  ['<html>', 'is no picture'],
+  ['<html>', 'is not a PNG, JPEG, WebP or BMP image'],
 ])('%o %s', (content, problem) => {
   expect(() => decode(Buffer.from(content))).toThrow(problem);
 });

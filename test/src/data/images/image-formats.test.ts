@@ -38,8 +38,8 @@ describe('JPEG', () => {
   });
 
   test('a file that lacks part of its compressed data is refused', () => {
-    expect(() => decode(fixture('red-blue.jpg').subarray(0, -8))).toThrow('cut short');
-    expect(() => decode(cmyk.subarray(0, -8))).toThrow('cut short');
+    expect(() => decode(fixture('red-blue.jpg').subarray(0, -8))).toThrow('truncated');
+    expect(() => decode(cmyk.subarray(0, -8))).toThrow('truncated');
   });
 
   test('a fatal error gives neither a black image nor the previous one', () => {
@@ -74,7 +74,7 @@ test.each([
   ['WebP', spliced(LOSSLESS_WEBP, 21, 4, 0xff, 0xff, 0xff, 0x0f)],
   ['BMP', spliced(BMP, 18, 8, 0, 0, 1, 0, 0, 0, 1, 0)],
 ])('a %s file that claims too many pixels is refused before decoding', (_, file) => {
-  expect(() => decode(file)).toThrow('in all are the most');
+  expect(() => decode(file)).toThrow('but an image must have 1 to');
 });
 
 test.each([

@@ -50,7 +50,7 @@ describe('folders by class', () => {
       'test/dog/c.png': grey(150),
     });
     const dataset = await open();
-    expect(dataset).toMatchObject({ name: 'pictures', sampleShape: [2, 2], outputShape: [2], notes: [] });
+    expect(dataset).toMatchObject({ name: 'images', sampleShape: [2, 2], outputShape: [2], notes: [] });
     expect(classesOf(dataset)).toEqual(['cat', 'dog']);
     expect([...dataset.train.labels!, ...dataset.test.labels!]).toEqual([0, 1, 1]);
     expect([levels(dataset), levels(dataset, 'test')]).toEqual([[100, 200], [150]]);
@@ -81,7 +81,7 @@ describe('folders by class', () => {
     });
     const dataset = await open();
     expect([dataset.outputShape, levels(dataset, 'test')]).toEqual([[2], [150]]);
-    expect(dataset.notes).toEqual(['left out: folders beside those that are used (test)']);
+    expect(dataset.notes).toEqual(['skipped folders outside the training and test splits (test)']);
   });
 
   test('a class may be called train', async () => {
@@ -112,7 +112,8 @@ describe('folders by class', () => {
 describe('without pictures to test on', () => {
   test('a fifth is held out, by the seed', async () => {
     for (let at = 0; at < 50; at++) await write({ [`${at % 2 ? 'cat' : 'dog'}/${at}.png`]: grey(100 + at) });
-    const [dataset, again] = [await open(), await open()];
+    const dataset = await open();
+    const again = await open();
     expect([dataset.train.count, dataset.test.count]).toEqual([40, 10]);
     const both = [...levels(dataset), ...levels(dataset, 'test')].sort((a, b) => a - b);
     expect(both).toEqual(Array.from({ length: 50 }, (_, at) => 100 + at));
@@ -159,7 +160,7 @@ describe('the form of all', () => {
   });
 });
 
-describe('what is no picture', () => {
+describe('what is not a PNG, JPEG, WebP or BMP image', () => {
   test('is left out and told', async () => {
     await write({
       'train/cat/a.png': grey(100),
@@ -180,11 +181,11 @@ describe('what is no picture', () => {
     expect(classesOf(dataset)).toEqual(['bird', 'cat', 'dog']);
     expect(levels(dataset)).toEqual([100, 200]);
     expect([...dataset.notes!].sort()).toEqual([
-      `left out: GIF images, which must be converted to PNG, JPEG, WebP or BMP (${join(folder, 'train/dog/c.gif')})`,
-      'left out: folders without a supported image (masks)',
-      'left out: hidden files (.ipynb_checkpoints and 3 more)',
-      'left out: other files (notes.txt and 1 more)',
-      'left out: pictures in no folder of a class (e.png)',
+      `skipped GIF images, which must be converted to PNG, JPEG, WebP or BMP (${join(folder, 'train/dog/c.gif')})`,
+      'skipped folders without a supported image (masks)',
+      'skipped hidden files (.ipynb_checkpoints and 3 more)',
+      'skipped non-image files (notes.txt and 1 more)',
+      'skipped images outside a class folder (e.png)',
     ]);
   });
 
@@ -199,17 +200,20 @@ describe('what is no picture', () => {
     expect(dataset.notes).toEqual([]);
     expect([levels(dataset).slice(0, 6), levels(dataset)[3]]).toEqual([[100, 101, 102, 105, 104, 105], 105]);
     const broken = join(folder, 'train/1/103.png');
-    expect(dataset.notes).toEqual([`left out: broken pictures (${broken} is damaged or cut short)`]);
+    expect(dataset.notes).toEqual([`skipped unreadable images (${broken} is damaged or truncated)`]);
   });
 
   test('a set of broken pictures is refused, and so is a folder without classes', async () => {
     await write({ 'cat/a.png': 'a', 'dog/b.png': 'b' });
     const broken = await failureOf(open(), 'DATA_CORRUPT');
-    expect(broken.failure).toMatchObject({ file: folder, problem: expect.stringContaining('is no picture') });
+    expect(broken.failure).toMatchObject({
+      file: folder,
+      problem: expect.stringContaining('is not a PNG, JPEG, WebP or BMP image'),
+    });
     await rm(join(folder, 'cat'), { recursive: true });
     await rm(join(folder, 'dog'), { recursive: true });
     await write({ 'a.png': grey(100) });
     const flat = await failureOf(open(), 'DATA_MISSING');
-    expect(flat.failure).toMatchObject({ path: folder, hint: expect.stringContaining('a folder for each class') });
+    expect(flat.failure).toMatchObject({ path: folder, hint: expect.stringContaining('one folder per class') });
   });
 });

@@ -61,12 +61,12 @@ describe('shards', () => {
 
   test('shards with different columns are refused', async () => {
     const files = { 'part-0.csv': csv(0, 10), 'part-1.csv': csv(10, 20).replace('x', 'z') };
-    await expect(openFiles(files)).rejects.toThrow(/part-1.csv: columns: differ .* z is in only one/);
+    await expect(openFiles(files)).rejects.toThrow(/part-1.csv: columns: the column z is in only one/);
   });
 
   test('two configurations are two data sets, and so are two years', async () => {
     const shards = ['de', 'en'].flatMap((name) => [0, 1].map((at) => [`${name}/train-${at}-of-2.csv`, csv(0, 10)]));
-    await expect(openFiles(Object.fromEntries(shards))).rejects.toThrow(/2 data sets.*name the folder/);
+    await expect(openFiles(Object.fromEntries(shards))).rejects.toThrow(/2 data sets.*path of one data set's folder/);
     await expect(openFiles({ 's_2023.csv': csv(0, 9), 's_2024.csv': csv(0, 9) })).rejects.toThrow('2 data sets');
   });
 });
@@ -88,7 +88,7 @@ describe('text', () => {
 
   test('in one of several fields must be named', async () => {
     const files = { 'train.jsonl': jsonLines([{ question: 'why', answer: 'because' }]) };
-    await expect(textOf(files)).rejects.toThrow(/question, answer; set data.target/);
+    await expect(textOf(files)).rejects.toThrow(/question, answer\); set data.target/);
     expect(await textOf(files, 'answer')).toEqual(['because\n', undefined]);
   });
 
@@ -108,10 +108,10 @@ test.each<[string, Files]>([
   ['text', { 'a.ts': 'a', 'b.ts': 'b', 'settings.json': '{"a": 1}' }],
   ['table', { ...card, 'churn.jsonl': jsonLines(rows(0, 9)) }],
   ['table', { 'wine.csv': csv(0, 9), 'notes.json': '{}', 'codebook.xlsx': '' }],
-  ['pictures', { ...card, 'data/train-00000-of-00001.parquet': parquet('image') }],
-  ['pictures', { 'train/cat/1.png': '', 'train/metadata.jsonl': '{"a": 1}', 'labels.json': '{}' }],
-  ['pictures', { ...Object.fromEntries([1, 2, 3, 4].map((at) => [`cat/${at}.png`, ''])), 'train.json': '{}' }],
-  ['pictures', { 'train/1.png': '', 'train/metadata.csv': 'file_name,label\n1.png,cat\n' }],
+  ['images', { ...card, 'data/train-00000-of-00001.parquet': parquet('image') }],
+  ['images', { 'train/cat/1.png': '', 'train/metadata.jsonl': '{"a": 1}', 'labels.json': '{}' }],
+  ['images', { ...Object.fromEntries([1, 2, 3, 4].map((at) => [`cat/${at}.png`, ''])), 'train.json': '{}' }],
+  ['images', { 'train/1.png': '', 'train/metadata.csv': 'file_name,label\n1.png,cat\n' }],
   ['text', { 'a.py': 'a', 'b.py': 'b', 'model.pkl': '\x80\x04' }],
 ])('the kind is detected: %s (%#)', async (kind, files) => {
   expect(await kindsAt('/data', treeDisk(files), 'path')).toEqual([kind]);

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import type { PlacedData } from '../../../../src/data/data-source.ts';
 import type { Dataset } from '../../../../src/data/dataset.ts';
 import { kindsAt, loadDataset } from '../../../../src/data/load.ts';
-import { openFile } from '../../../../src/data/tables/labeled-rows.ts';
+import { openFile } from '../../../../src/data/tables/open-rows.ts';
 import type { ReadOptions } from '../../../../src/data/tables/table-rows.ts';
 import type { Disk } from '../../../../src/support/disk.ts';
 import { memoryDisk } from '../../../support/memory-disk.ts';

@@ -33,7 +33,7 @@ describe('JSON', () => {
   });
 
   test('a truncated line is named', async () => {
-    await expect(readTable('t.jsonl', `${lines}{"a": 1`)).rejects.toThrow('line 4: is not a JSON object');
+    await expect(readTable('t.jsonl', `${lines}{"a": 1`)).rejects.toThrow('line 4: this is not a JSON object');
   });
 
   test("pandas' default layout is refused with the one to use", async () => {
@@ -85,7 +85,7 @@ describe('CSV', () => {
   });
 
   test('too many columns are refused with the limit', async () => {
-    await expect(readTable('t.csv', wide(MAX_COLUMNS + 1))).rejects.toThrow(`limit of ${MAX_COLUMNS}`);
+    await expect(readTable('t.csv', wide(MAX_COLUMNS + 1))).rejects.toThrow(`more than ${MAX_COLUMNS} columns`);
   });
 
   test('repeated names are numbered', async () => {

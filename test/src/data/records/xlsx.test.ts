@@ -21,7 +21,7 @@ test('titles, margins, totals and other sheets are skipped and named', async () 
   const bytes = workbookBytes({ About: [['hello']], Data: [[], ...table.map((row) => [null, ...row])] });
   const { names, rows, notes } = await readTable('t.xlsx', bytes);
   expect([names, ...rows].map(String)).toEqual(['a,b,c', '1,2,3', '4,5,6']);
-  expect(notes.join()).toMatch(/"Report".*"Exported today".*"Data" is read, not "About".*totals in row 9/);
+  expect(notes.join()).toMatch(/"Report".*"Exported today".*"Data" and ignoring "About".*totals in row 9/);
   expect((await readTable('t.xlsx', bytes, { keepBlankRows: true })).rows).toHaveLength(3);
 });
 

@@ -132,7 +132,7 @@ describe('inferred types', () => {
   test('a constant last column is quoted, and reported as a guess', async () => {
     const text = csv([...base, ['Remarks', () => 'checked']]);
     const guessed = await failureOf(openTable(text), 'CONFIG_INVALID');
-    expect(guessed.message).toMatch(/"Remarks" is "checked" in all rows.*guessed.*last column/);
+    expect(guessed.message).toMatch(/"Remarks" is "checked" in every row.*default target.*last column/);
     const named = await failureOf(openTable(text, { target: 'Remarks' }), 'CONFIG_INVALID');
     expect(named.message).not.toContain('guessed');
   });
@@ -181,9 +181,9 @@ describe('data.columns', () => {
   });
 
   test.each([
-    [{ columns: { c: 'drop' } }, 'there is no column "c"; name one of a, b, outcome'],
+    [{ columns: { c: 'drop' } }, 'there is no column "c"; use one of a, b, outcome'],
     [{ columns: { a: 'category' } }, '"a" cannot be a category because it has more than 256'],
-    [{ columns: { outcome: 'drop' }, target: 'outcome' }, 'is also dropped'],
+    [{ columns: { outcome: 'drop' }, target: 'outcome' }, 'is set to "drop" in data.columns'],
   ] as const)('refuses %j', async (fields, message) => {
     expect((await failureOf(openTable(csv(base, 400), fields), 'CONFIG_INVALID')).message).toContain(message);
   });

@@ -88,7 +88,7 @@ describe('a table', () => {
       Buffer.from(`${written().replaceAll('apple', 'Äpfel')}1.5,\xff,1,apple\n`, 'utf8'),
       'UTF-8',
     ],
-    ['in a Chinese code page', Buffer.from(written().replaceAll('apple', '\xb1\x81'), 'latin1'), 'Western'],
+    ['in a Chinese code page', Buffer.from(written().replaceAll('apple', '\xb1\x81'), 'latin1'), 'Windows-1252'],
     ['of a workbook', Buffer.from('PK\x03\x04 and so on'), 'workbook'],
   ])('%s is refused', async (_, bytes, problem) => {
     const damaged = Buffer.from(bytes.toString('latin1').replace('\xc3\xbf', '\xff'), 'latin1');
@@ -112,13 +112,13 @@ describe('a table', () => {
 
   it('refuses more samples than it has', async () => {
     const { failure } = await failureOf(openTable(written(), { train: 9 }), 'CONFIG_INVALID');
-    expect(failure).toMatchObject({ field: 'data.train', problem: expect.stringContaining('has 8') });
+    expect(failure).toMatchObject({ field: 'data.train', problem: expect.stringContaining('has only 8') });
   });
 });
 
 describe('the column to learn', () => {
   it('is the one that is called so, or else the last one, which is told', async () => {
-    expect(clean.notes).toContainEqual(expect.stringContaining('last column, kind'));
+    expect(clean.notes).toContainEqual(expect.stringContaining('kind as the target because it is the last column'));
     const text = 'y,a\n'.concat(...Array.from({ length: 10 }, (_, at) => `${at % 2},${at * at}\n`));
     const dataset = await openTable(text);
     expect([...dataset.train.labels!, ...dataset.test.labels!].sort()).toEqual([0, 0, 0, 0, 0, 1, 1, 1, 1, 1]);
@@ -147,7 +147,7 @@ describe('the column to learn', () => {
   it('is no name that each row has another of', async () => {
     const text = 'a,name\n'.concat(...Array.from({ length: 10 }, (_, at) => `${at % 3},row ${at}\n`));
     const { failure } = await failureOf(openTable(text), 'CONFIG_INVALID');
-    expect(failure).toMatchObject({ field: 'data.target', problem: expect.stringContaining('10 different texts') });
+    expect(failure).toMatchObject({ field: 'data.target', problem: expect.stringContaining('10 distinct values') });
   });
 
   it('leaves out rows that lack it', async () => {
@@ -168,8 +168,14 @@ describe('columns', () => {
     );
     const dataset = await openTable(text);
     expect(dataset.sampleShape).toEqual([1]);
-    const told = ['id: is another', 'customer: has', 'note: has', 'source: is the same', 'empty: is empty'];
-    for (const each of told) expect(dataset.notes).toContainEqual(expect.stringContaining(`left out: ${each}`));
+    const told = [
+      '"id" because it is an ID that is unique',
+      '"customer" because it has',
+      '"note" because it has',
+      '"source" because it is the same',
+      '"empty" because it is empty',
+    ];
+    for (const each of told) expect(dataset.notes).toContainEqual(expect.stringContaining(`dropped column ${each}`));
   });
 
   it('with gaps have the mean there, and an input that says so', async () => {
@@ -212,7 +218,7 @@ describe('what is ambiguous is refused with line, value and mend', () => {
       'abc',
       'correct it',
     ],
-    ['two decimal marks', [...some('1.#5'), '2,5'], 'line 12', '2,5', 'same way'],
+    ['two decimal marks', [...some('1.#5'), '2,5'], 'line 12', '2,5', 'one format'],
   ])('%s', async (_, cells, field, value, hint) => {
     const { failure } = await failureOf(withCells(cells), 'DATA_CORRUPT');
     expect(failure).toMatchObject({
@@ -255,7 +261,9 @@ describe('two files', () => {
   it('of a competition: the one for testing does not say what is right, and others are held out', async () => {
     const dataset = await openTable({ 'train.csv': written(), 'test.csv': 'weight,color,price\n1.5,red,1\n' });
     expect(dataset.digest).toBe(clean.digest);
-    expect(dataset.notes).toContainEqual(expect.stringContaining('/data/test.csv does not say kind'));
+    expect(dataset.notes).toContainEqual(
+      expect.stringContaining('/data/test.csv because it has no values for the target kind'),
+    );
   });
 });
 

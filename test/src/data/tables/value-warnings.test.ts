@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Dataset } from '../../../../src/data/dataset.ts';
 import { loadDataset } from '../../../../src/data/load.ts';
-import { openFile } from '../../../../src/data/tables/labeled-rows.ts';
+import { openFile } from '../../../../src/data/tables/open-rows.ts';
 import { readColumns } from '../../../../src/data/tables/read-columns.ts';
 import type { TablePreparation } from '../../../../src/data/tables/table-preparation.ts';
 import { inputsOf, rowWriter } from '../../../../src/data/tables/table-samples.ts';

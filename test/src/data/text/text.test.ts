@@ -40,7 +40,8 @@ const load = (path: string, { train, test, ...options }: Options = {}) =>
 function textsOf({ preparation, sampleShape }: Dataset, split: Split, index: number, draw?: number): [string, string] {
   if (preparation?.input.kind !== 'text') return expect.fail('is no text');
   const { decode } = tokenizerOf(preparation.input.tokens);
-  const [inputs, targets] = [new Float32Array(sampleShape[0]!), new Float32Array(sampleShape[0]!)];
+  const inputs = new Float32Array(sampleShape[0]!);
+  const targets = new Float32Array(sampleShape[0]!);
   split.read(index, inputs, 0, draw);
   split.readTargets!(index, targets, 0, draw);
   return [decode(inputs), decode(targets)];
@@ -51,7 +52,8 @@ const VERSES = Array.from({ length: 400 }, (_, line) => `${line} times ${line} a
 
 describe('a text', () => {
   test('that only one peer has is cut as any other, and judged by what all have', async () => {
-    const [own, shared] = [await write({ 'a.txt': VERSES }), await write({ 'b.txt': `of all ${VERSES}` })];
+    const own = await write({ 'a.txt': VERSES });
+    const shared = await write({ 'b.txt': `of all ${VERSES}` });
     const options = { context: 20, tokens: 'bytes', shards: 'own' } as const;
     const alone = await load(own, options);
     expect(alone).toMatchObject({ outputShape: [20, 256], digest: null });
@@ -59,7 +61,9 @@ describe('a text', () => {
     expect(textsOf(judged, judged.train, 3)).toEqual(textsOf(alone, alone.train, 3));
     expect(textsOf(judged, judged.test, 3)).toEqual(textsOf(await load(shared, options), judged.test, 3));
     const numbered = await failureOf(load(own, { shards: 'own' }), 'CONFIG_INVALID');
-    expect(numbered.message).toContain('data.tokens: each peer would number the characters of its own text');
+    expect(numbered.message).toContain(
+      'data.tokens: with private text, each peer would build a different character vocabulary',
+    );
   });
 
   test('is cut into windows, each with the characters behind its own', async () => {
@@ -168,9 +172,9 @@ describe('a folder', () => {
   test('tells what of it is left out', async () => {
     const place = await write({ 'train.txt': VERSES, 'val.txt': VERSES, 'test.txt': 'a', 'a.md': 'b', 'a.png': '\0' });
     expect((await load(place)).notes).toEqual([
-      `left out: no text (${join(place, 'a.png')})`,
-      `left out: most of the text is in .txt files, and this is not (${join(place, 'a.md')})`,
-      `left out: neither to train on nor held out (${join(place, 'test.txt')})`,
+      `skipped binary files (${join(place, 'a.png')})`,
+      `skipped other files, because most of the text is in .txt files (${join(place, 'a.md')})`,
+      `skipped files outside the training and held-out splits (${join(place, 'test.txt')})`,
     ]);
   });
 });
