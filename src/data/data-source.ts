@@ -12,7 +12,7 @@ export interface DataSource {
   /** The value of `data.kind` that selects this source. */
   readonly name: string;
   /** How to recognize the source's files. Null if the samples are generated, in which case no path is needed. */
-  readonly files: FileForm | null;
+  readonly files: FileConvention | null;
   /** The default model from the zoo for this kind of data. */
   readonly model: string;
   /** The task, if it is the same for all data of this kind. Undefined if it must be inferred from the data. */
@@ -26,7 +26,7 @@ export interface DataSource {
   /** Downloads the data set into a folder. Undefined if the data set cannot be downloaded. */
   fetch?(folder: string, components: DownloadComponents, options: Partial<DownloadOptions>): Promise<void>;
   /** Throws CONFIG_INVALID, DATA_MISSING, DATA_CORRUPT. */
-  open(fields: DataFields, surroundings: Surroundings): Promise<Dataset>;
+  open(fields: DataFields, context: SourceContext): Promise<Dataset>;
   /** The `data` options that this source supports. The default is none. */
   readonly options?: readonly (keyof DataOptions)[];
 }
@@ -57,7 +57,7 @@ export const optionNames = [
 ] as const satisfies (keyof DataOptions)[];
 
 /** The options of a source that needs no shared statistics, so that each peer can train on its own private files. */
-export const ownShardOptions = ['shards', 'testPath', 'classes'] as const satisfies (keyof DataOptions)[];
+export const privateDataOptions = ['shards', 'testPath', 'classes'] as const satisfies (keyof DataOptions)[];
 
 /** The manifest fields that select the samples. */
 export interface DataFields extends SampleCounts, DataOptions {
@@ -72,7 +72,7 @@ export interface PlacedData extends DataFields {
 }
 
 /** The context that a source needs to open a data set. */
-export interface Surroundings extends Dealing {
+export interface SourceContext extends HoldoutOptions {
   readonly disk: Disk;
   /** The user's file or folder, or the cache folder for this kind of data. */
   readonly place: string;
@@ -83,14 +83,14 @@ export interface Surroundings extends Dealing {
 }
 
 /** How samples are split into a training set and a test set. */
-export interface Dealing {
+export interface HoldoutOptions {
   readonly seed: number;
   /** Whether to hold out test samples if the data has no test split. If false, both splits use all samples. */
   readonly holdsOut: boolean;
 }
 
 /** The file naming conventions of a source. */
-export interface FileForm {
+export interface FileConvention {
   /** Describes the files in error messages, for example "the four IDX files of MNIST". */
   readonly description: string;
   /** Returns which part of a data set a file name denotes, or null if the file does not belong to this source. */
@@ -99,7 +99,7 @@ export interface FileForm {
    * Whether the files together form a data set, regardless of naming conventions. `files` is either the one file that
    * the user named or the first few thousand files of a folder.
    */
-  takes?(files: readonly FoundFile[]): boolean;
+  accepts?(files: readonly FoundFile[]): boolean;
   /** Maps each required part to its usual file name. */
   readonly needed: Readonly<Record<string, string>>;
   /** The hint to show if none of the files is found. */
@@ -116,7 +116,7 @@ export interface SampleCounts {
  * Returns how many training samples to read when only the test set is needed. Tables and arrays need all of them
  * (null), because the classes and the scaling are inferred from the training data.
  */
-export function neededToTest({ task }: DataSource): number | null {
+export function trainCountForEvaluation({ task }: DataSource): number | null {
   return task === undefined ? null : 1;
 }
 
@@ -126,12 +126,17 @@ export function neededToTest({ task }: DataSource): number | null {
  * @param place the location of the samples, for error messages
  * @throws CONFIG_INVALID if more samples are requested than exist
  */
-export function usedSamples(split: keyof SampleCounts, asked: number | null, present: number, place: string): number {
-  if (asked === null || asked <= present) return asked ?? present;
+export function usedSamples(
+  split: keyof SampleCounts,
+  requested: number | null,
+  present: number,
+  place: string,
+): number {
+  if (requested === null || requested <= present) return requested ?? present;
   throw new MurmurError({
     code: 'CONFIG_INVALID',
     field: `data.${split}`,
-    problem: `${asked} samples were requested, but ${place} has only ${present}`,
+    problem: `${requested} samples were requested, but ${place} has only ${present}`,
     hint: `use at most ${present}, or null to use all samples`,
   });
 }

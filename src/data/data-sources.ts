@@ -7,7 +7,7 @@ import { digits } from './builtin/digits.ts';
 import { idx } from './builtin/idx-dataset.ts';
 import { mnist } from './builtin/mnist.ts';
 import { type DataOptions, type DataSource, optionNames } from './data-source.ts';
-import { pictures } from './images/images.ts';
+import { images } from './images/images.ts';
 import { table } from './tables/table.ts';
 import { text } from './text/text.ts';
 
@@ -17,7 +17,7 @@ const members = [
   ['cifar10', cifar10],
   ['cifar100', cifar100],
   ['idx', idx],
-  ['images', pictures],
+  ['images', images],
   ['text', text],
   ['table', table],
   ['arrays', arrays],

@@ -11,7 +11,7 @@ export interface EvaluationSamples {
 }
 
 /** The number of calibration samples. With this many, batch norm statistics barely depend on which ones are drawn. */
-const MEASURED = 1024;
+const CALIBRATION_SAMPLES = 1024;
 
 /**
  * Returns training samples for calibrating batch norm statistics. One sample is drawn at random from each equal slice
@@ -20,7 +20,7 @@ const MEASURED = 1024;
 export function measuringSamples(dataset: Dataset, random: Random): Pick<Minibatch, 'count' | 'inputs'> {
   const { measured: train = dataset.train } = dataset;
   const size = sampleSize(dataset);
-  const count = Math.min(MEASURED, train.count);
+  const count = Math.min(CALIBRATION_SAMPLES, train.count);
   const inputs = new Float32Array(count * size);
   for (let row = 0; row < count; row++) {
     train.read(Math.floor(((row + random.uniform()) * train.count) / count), inputs, row * size);
@@ -29,14 +29,14 @@ export function measuringSamples(dataset: Dataset, random: Random): Pick<Minibat
 }
 
 /** Shuffles the test set with `random`, and uses its first samples as the evaluation subset. */
-export function evaluationSamples(dataset: Dataset, standInCount: number, random: Random): EvaluationSamples {
+export function evaluationSamples(dataset: Dataset, subsetSize: number, random: Random): EvaluationSamples {
   const { count } = dataset.test;
   const order = random.shuffle(Uint32Array.from({ length: count }, (_, index) => index));
   let standIn: Minibatch | null = null;
   let whole: Minibatch | null = null;
   return {
     get standIn() {
-      standIn ??= standInCount < count ? testSamples(dataset, order.subarray(0, standInCount)) : this.whole;
+      standIn ??= subsetSize < count ? testSamples(dataset, order.subarray(0, subsetSize)) : this.whole;
       return standIn;
     },
     get whole() {

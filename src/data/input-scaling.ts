@@ -8,7 +8,7 @@ const CIFAR10_MEAN = [0.4914, 0.4822, 0.4465];
 const CIFAR10_DEVIATION = [0.247, 0.2435, 0.2616];
 const CIFAR10_SHAPE = [32, 32, 3];
 
-const GREY = 'grayscale pixels in row-major order, from 0 (black) to 1 (white): byte / 255';
+const GRAYSCALE = 'grayscale pixels in row-major order, from 0 (black) to 1 (white): byte / 255';
 const COLOR =
   'RGB pixels in row-major order: (byte / 255 - mean) / std, ' +
   `with mean ${CIFAR10_MEAN.join(', ')} and std ${CIFAR10_DEVIATION.join(', ')}`;
@@ -20,14 +20,14 @@ const COLOR =
 export function describeInput(inputShape: readonly number[]): string {
   if (inputShape.length === 3 && inputShape[2] === 3) return COLOR;
   const size = (shape: readonly number[]) => shape.reduce((product, side) => product * side, 1);
-  if (size(inputShape) !== size(CIFAR10_SHAPE)) return GREY;
-  return `if trained on CIFAR-10: ${COLOR}; if trained on grayscale images: ${GREY}`;
+  if (size(inputShape) !== size(CIFAR10_SHAPE)) return GRAYSCALE;
+  return `if trained on CIFAR-10: ${COLOR}; if trained on grayscale images: ${GRAYSCALE}`;
 }
 
 /**
  * Returns one lookup table per channel that maps a byte to its normalized value. `white` is the byte value of white.
  */
-export function numbersOfBytes(channels: number, white: number): Float32Array[] {
+export function normalizationTables(channels: number, white: number): Float32Array[] {
   const { mean, deviation } = scalingOf(channels);
   return mean.map((middle, channel) =>
     Float32Array.from({ length: 256 }, (_, byte) => (byte / white - middle) / deviation[channel]!),

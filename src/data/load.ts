@@ -1,13 +1,13 @@
 import { join } from 'node:path';
 import type { Disk } from '../support/disk.ts';
 import { isFailure, MurmurError } from '../support/errors.ts';
-import { augmented } from './augment.ts';
 import type { DownloadComponents, DownloadOptions } from './builtin/download.ts';
-import { type DataSource, neededToTest, type PlacedData } from './data-source.ts';
+import { type DataSource, type PlacedData, trainCountForEvaluation } from './data-source.ts';
 import { dataSourceOf, dataSources } from './data-sources.ts';
 import type { Dataset } from './dataset.ts';
 import { type FileSource, findFiles } from './discovery/find-files.ts';
-import { type OpenData, openOwnShard } from './own-shard.ts';
+import { augmented } from './images/augment.ts';
+import { type OpenData, openPrivateData } from './private-data.ts';
 
 /**
  * Loads the data set that a manifest specifies. If there is no path, files are read from `cacheFolder`, which
@@ -27,7 +27,7 @@ export async function loadDataset(
     return source.open(fields, { seed, disk, place, findFiles: () => findFiles(disk, place, search), ...others });
   };
   const all = { path: data.path, field: 'data.path', holdsOut: true, shared: null };
-  const dataset = data.shards === 'own' ? await openOwnShard(data, source, open) : await open(data, all);
+  const dataset = data.shards === 'own' ? await openPrivateData(data, source, open) : await open(data, all);
   return data.augment ? augmented(dataset) : dataset;
 }
 
@@ -43,7 +43,7 @@ export async function loadTestSet(place: string, seed: number, disk: Disk, field
   const kinds = await kindsAt(place, disk, field);
   const [source] = kinds.map(dataSourceOf) as [DataSource];
   const path = source.files === null ? null : place;
-  const counts = { train: neededToTest(source), test: null };
+  const counts = { train: trainCountForEvaluation(source), test: null };
   const load = (kind: string) => loadDataset({ kind, path, ...counts }, seed, { disk, cacheFolder: '' });
   const dataset = await firstReadable(kinds, load);
   if (['table', 'numbers'].includes(dataset.preparation?.input.kind ?? '')) {

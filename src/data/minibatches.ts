@@ -66,7 +66,7 @@ export class Minibatches {
   advance(samples: number): void {
     this.#drawn += samples;
     for (let left = samples; left > 0; ) {
-      this.#beginEpochWhereOver();
+      this.#startEpochIfNeeded();
       const step = Math.min(left, this.#order.length - this.#position);
       this.#position += step;
       left -= step;
@@ -74,11 +74,11 @@ export class Minibatches {
   }
 
   #nextIndex(): number {
-    this.#beginEpochWhereOver();
+    this.#startEpochIfNeeded();
     return this.#order[this.#position++]!;
   }
 
-  #beginEpochWhereOver(): void {
+  #startEpochIfNeeded(): void {
     if (this.#position < this.#order.length) return;
     this.#random.shuffle(this.#order);
     this.#position = 0;

@@ -6,7 +6,7 @@ import { tokensSchema } from './text/tokens.ts';
 const name = z.string().max(200);
 
 /** Image input. Each channel is normalized as (byte / 255 - mean) / deviation. */
-const picturesSchema = z.strictObject({
+const imageInputSchema = z.strictObject({
   kind: z.literal('pictures'),
   /** Height, width, channels. */
   shape: z.tuple([z.int().positive(), z.int().positive(), z.int().positive()]),
@@ -25,7 +25,7 @@ const scaleSchema = z.strictObject({ mean: z.number(), deviation: z.number().pos
 
 /** The preprocessing of a model's inputs and the names of its outputs. This is all that inference on raw data needs. */
 export const preparationSchema = z.strictObject({
-  input: z.discriminatedUnion('kind', [picturesSchema, textSchema, tablePreparationSchema, numbersPreparationSchema]),
+  input: z.discriminatedUnion('kind', [imageInputSchema, textSchema, tablePreparationSchema, numbersPreparationSchema]),
   /** The name of each output (a class, label or column), or null if the outputs have no names. */
   outputs: z.array(name).max(65_536).nullable(),
   /**

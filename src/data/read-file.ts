@@ -1,11 +1,11 @@
 import type { Disk, LargeFile } from '../support/disk.ts';
 import { MurmurError } from '../support/errors.ts';
 
-const PIECE_BYTES = 2 ** 20;
+const CHUNK_BYTES = 2 ** 20;
 
 /** Yields a byte range of a file in chunks. Chunks are read on demand, so stopping early saves the remaining reads. */
-export function* filePieces(file: LargeFile, from = 0, to = file.size): Generator<Uint8Array> {
-  for (let at = from; at < to; at += PIECE_BYTES) yield file.read(at, Math.min(PIECE_BYTES, to - at));
+export function* fileChunks(file: LargeFile, from = 0, to = file.size): Generator<Uint8Array> {
+  for (let at = from; at < to; at += CHUNK_BYTES) yield file.read(at, Math.min(CHUNK_BYTES, to - at));
 }
 
 /** Opens a file. Throws DATA_MISSING if it does not exist. */

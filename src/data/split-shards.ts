@@ -40,7 +40,7 @@ export function shardIndices({ count, labels, isText }: Shardable, sharding: Sha
     const to = Math.floor(((sharding.peer + 1) * count) / peers);
     return Uint32Array.from({ length: to - from }, (_, index) => from + index);
   }
-  if (labelsPerPeer === null) return dealEvenly(count, sharding, random);
+  if (labelsPerPeer === null) return splitEvenly(count, sharding, random);
   if (labels === null) {
     throw new MurmurError({
       code: 'CONFIG_INVALID',
@@ -50,9 +50,9 @@ export function shardIndices({ count, labels, isText }: Shardable, sharding: Sha
     });
   }
   const groups = groupByLabel(labels, random);
-  if (labelsPerPeer >= groups.length) return dealEvenly(count, sharding, random);
+  if (labelsPerPeer >= groups.length) return splitEvenly(count, sharding, random);
   const pieces = countPieces(groups, peers, labelsPerPeer);
-  return pieces ? dealLabels(groups, pieces, sharding, random) : dealSorted(groups, count, sharding, random);
+  return pieces ? splitByLabel(groups, pieces, sharding, random) : splitSorted(groups, count, sharding, random);
 }
 
 /**
@@ -107,7 +107,7 @@ export function shardOf(
   return { indices, skew: train.labels === null ? 0 : distance(countsOf(train.labels, classes), even) };
 }
 
-function dealEvenly(samples: number, { peers, peer }: Sharding, random: Random): Uint32Array {
+function splitEvenly(samples: number, { peers, peer }: Sharding, random: Random): Uint32Array {
   const all = new Uint32Array(samples).map((_, index) => index);
   return slice(random.shuffle(all), peer, peers).slice();
 }
@@ -156,7 +156,7 @@ function countPieces(groups: readonly Uint32Array[], peers: number, labelsPerPee
  * Assigns each label's pieces to different peers, preferring those with the most free slots (Gale and Ryser). Ties are
  * broken at random.
  */
-function dealLabels(
+function splitByLabel(
   groups: readonly Uint32Array[],
   pieces: Uint32Array,
   { peers, peer, labelsPerPeer }: Sharding,
@@ -177,7 +177,7 @@ function dealLabels(
 }
 
 /** Sorts the samples by label, cuts them into equal pieces, and assigns the pieces to peers at random. */
-function dealSorted(
+function splitSorted(
   groups: readonly Uint32Array[],
   samples: number,
   { peers, peer, labelsPerPeer }: Sharding,

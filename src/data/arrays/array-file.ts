@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import yauzl from 'yauzl';
 import type { Disk, LargeFile } from '../../support/disk.ts';
 import { MurmurError } from '../../support/errors.ts';
-import { filePieces, openExisting } from '../read-file.ts';
+import { fileChunks, openExisting } from '../read-file.ts';
 import { readNpy, readNpyHeader } from './npy.ts';
 import { corrupt, elementBytes, isText, type NpyArray, type NpyHeader } from './npy-array.ts';
 
@@ -36,7 +36,7 @@ export async function openArrays(disk: Disk, path: string, name: string): Promis
   const [first, second] = file.size < 2 ? [] : file.read(0, 2);
   if (first !== 0x50 || second !== 0x4b)
     return [
-      await storedArray({ name, file: path, bytes: file.size, fileBytes: file.size }, async () => filePieces(file)),
+      await storedArray({ name, file: path, bytes: file.size, fileBytes: file.size }, async () => fileChunks(file)),
     ];
   try {
     return await openZip(file);
@@ -110,6 +110,6 @@ class FileReader extends yauzl.RandomAccessReader {
   }
 
   override _readStreamForRange(start: number, end: number): Readable {
-    return Readable.from(filePieces(this.#file, start, end));
+    return Readable.from(fileChunks(this.#file, start, end));
   }
 }

@@ -1,4 +1,4 @@
-import type { FileForm } from '../data-source.ts';
+import type { FileConvention } from '../data-source.ts';
 
 /** The role of an array, as inferred from its name. */
 export interface ArrayRole {
@@ -51,7 +51,7 @@ export function arrayRole(name: string): ArrayRole {
 }
 
 /** Matches one .npz file with all arrays, one .npz file per split, or one .npy file per array. */
-export const arrayFiles: FileForm = {
+export const arrayFiles: FileConvention = {
   description: 'NumPy arrays (.npz or .npy)',
   partOf(name) {
     const [, stem, ending] = /^(.+)\.(npz|npy)$/i.exec(name) ?? [];
@@ -63,5 +63,5 @@ export const arrayFiles: FileForm = {
     return { set, part: isPacked || holds !== 'targets' ? place : `${place} targets`, rank };
   },
   needed: { train: 'x_train.npy' },
-  hint: 'give the path of an .npz file with x_train, y_train, x_test and y_test, or of a folder with these as .npy files',
+  hint: 'use an .npz file with x_train, y_train, x_test and y_test, or a folder with these as .npy files',
 };

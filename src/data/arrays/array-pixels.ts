@@ -1,13 +1,13 @@
-import type { LabeledPixels } from '../pixel-dataset.ts';
+import type { LabeledPixels } from '../images/pixel-dataset.ts';
 import type { NpyArray } from './npy-array.ts';
 
 /** Row widths that are treated as flattened images: those of MNIST and CIFAR-10. */
-const FLAT_PICTURES = [784, 3072];
+const FLAT_IMAGE_SIZES = [784, 3072];
 /** The brightest pixel of 8-bit images is at least this value. Binary images, whose white is 1, are the exception. */
-const DARKEST_WHITE = 64;
+const MIN_BRIGHTEST_PIXEL = 64;
 
 /** How images are laid out in an array. */
-export interface PictureLayout {
+export interface ImageLayout {
   /** [height, width], [height, width, 3], or [size] for flattened images. */
   readonly shape: readonly number[];
   /** Whether the channels come first, as in PyTorch. */
@@ -18,9 +18,9 @@ export interface PictureLayout {
  * Returns the layout of an array of 8-bit images, or null for other data. The values must be integers from 0 to 255,
  * and the samples must have two or three dimensions or a known flattened size.
  */
-export function pictureLayout({ shape, values }: NpyArray): PictureLayout | null {
+export function imageLayout({ shape, values }: NpyArray): ImageLayout | null {
   const sides = shape.slice(1);
-  if (sides.length < 2 && !FLAT_PICTURES.includes(sides[0] ?? 0)) return null;
+  if (sides.length < 2 && !FLAT_IMAGE_SIZES.includes(sides[0] ?? 0)) return null;
   if (!areBytes(values as ArrayLike<number>)) return null;
   if (sides.length < 3) return { shape: sides, isPlanar: false };
   const [first, , last] = sides as [number, number, number];
@@ -38,13 +38,13 @@ function areBytes(values: ArrayLike<number>): boolean {
     if (!Number.isInteger(value) || value < 0 || value > 255) return false;
     if (value > brightest) brightest = value;
   }
-  return brightest === 1 || brightest >= DARKEST_WHITE;
+  return brightest === 1 || brightest >= MIN_BRIGHTEST_PIXEL;
 }
 
 /** Copies the images in `rows` into a channels-last byte array. */
 export function pixelsOf(
   { file, shape, values }: NpyArray,
-  { isPlanar }: PictureLayout,
+  { isPlanar }: ImageLayout,
   rows: Uint32Array,
   labels: Int32Array,
 ): LabeledPixels {

@@ -40,8 +40,8 @@ export function arrayTargets(arrays: readonly NpyArray[], task?: string): ArrayT
   const [first] = arrays as [NpyArray];
   const size = sizeOf(first);
   const all = arrays.flatMap(({ values }) => [values]);
-  if (task === 'regression') return numbers(arrays, size);
-  if (size > 1) return manyNumbers(arrays, size, task);
+  if (task === 'regression') return regressionTargets(arrays, size);
+  if (size > 1) return vectorTargets(arrays, size, task);
   const different = new Set<number | string>();
   for (const values of all) {
     for (let at = 0; at < values.length && different.size <= MAX_CLASSES; at++) different.add(values[at]!);
@@ -51,7 +51,7 @@ export function arrayTargets(arrays: readonly NpyArray[], task?: string): ArrayT
   );
   const usual = first.isFloat ? FEW_NUMBERS : Math.max(FEW_NUMBERS, first.values.length / SAMPLES_PER_CLASS);
   const most = task === 'classification' ? MAX_CLASSES : usual;
-  if (!isClass || different.size > Math.min(most, MAX_CLASSES)) return numbers(arrays, 1);
+  if (!isClass || different.size > Math.min(most, MAX_CLASSES)) return regressionTargets(arrays, 1);
   if (different.size < 2)
     throw corrupt(first.file, `every sample has the same target (${[...different][0] ?? 'none'})`);
   const sorted = [...different].sort((a, b) => (typeof a === 'number' ? a - Number(b) : a < String(b) ? -1 : 1));
@@ -76,7 +76,7 @@ export function targetsAsIn({ task, preparation }: Usage): ArrayTargets {
   const outputs = classes?.length ?? scale.length;
   const placeOf = textFinder(classes ?? []);
   const classIn = (array: NpyArray, sample: number) =>
-    sizeOf(array) > 1 ? singleIn(array, sample) : placeOf(String(array.values[sample]));
+    sizeOf(array) > 1 ? oneHotIndex(array, sample) : placeOf(String(array.values[sample]));
   const numberIn = ({ values }: NpyArray, sample: number, place: number) => {
     const { mean, deviation } = scale[place] ?? { mean: 0, deviation: 1 };
     return (Number(values[sample * outputs + place]) - mean) / deviation;
@@ -86,14 +86,14 @@ export function targetsAsIn({ task, preparation }: Usage): ArrayTargets {
 }
 
 /** Returns the index of the 1 in a one-hot row, or -1 if the row has none. */
-function singleIn(array: NpyArray, sample: number): number {
+function oneHotIndex(array: NpyArray, sample: number): number {
   const size = sizeOf(array);
   return (array.values as Uint8Array).subarray(sample * size, (sample + 1) * size).indexOf(1);
 }
 
-function manyNumbers(arrays: readonly NpyArray[], size: number, task?: string): ArrayTargets {
+function vectorTargets(arrays: readonly NpyArray[], size: number, task?: string): ArrayTargets {
   const isBinary = arrays.every(({ values }) => areZerosAndOnes(values));
-  if (!isBinary) return numbers(arrays, size);
+  if (!isBinary) return regressionTargets(arrays, size);
   const names = Array.from({ length: size }, (_, at) => String(at));
   const isSingle = arrays.every(({ values }) => {
     const sums = new Uint32Array(values.length / size);
@@ -101,7 +101,7 @@ function manyNumbers(arrays: readonly NpyArray[], size: number, task?: string): 
     return sums.every((sum) => sum === 1);
   });
   if (isSingle && task !== 'labels')
-    return { task: 'classification', classes: names, size: 1, outputs: size, scale: [], read: singleIn };
+    return { task: 'classification', classes: names, size: 1, outputs: size, scale: [], read: oneHotIndex };
   const read: ArrayTargets['read'] = ({ values }, sample, place) => Number(values[sample * size + place]);
   return { task: 'labels', classes: names, size, outputs: size, scale: [], read };
 }
@@ -114,7 +114,7 @@ function areZerosAndOnes(values: NpyArray['values']): boolean {
 /**
  * Returns regression targets, standardized with the statistics of the first array, which holds the training targets.
  */
-function numbers(arrays: readonly NpyArray[], size: number): ArrayTargets {
+function regressionTargets(arrays: readonly NpyArray[], size: number): ArrayTargets {
   const [{ file, values }] = arrays as [NpyArray];
   const scale = Array.from({ length: size }, (_, place) => {
     let sum = 0;

@@ -1,13 +1,19 @@
 import { MurmurError } from '../../support/errors.ts';
-import { type DataFields, type DataSource, type Dealing, type Surroundings, usedSamples } from '../data-source.ts';
+import {
+  type DataFields,
+  type DataSource,
+  type HoldoutOptions,
+  type SourceContext,
+  usedSamples,
+} from '../data-source.ts';
 import type { Dataset, Split } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
-import { dealSamples, SAMPLES_PER_TEST } from '../held-out-rows.ts';
-import { unknownClass } from '../own-shard.ts';
-import { pixelDataset } from '../pixel-dataset.ts';
+import { pixelDataset } from '../images/pixel-dataset.ts';
+import { unknownClass } from '../private-data.ts';
+import { holdoutSplit, SAMPLES_PER_TEST } from '../sampling/holdout.ts';
 import { arrayFiles } from './array-names.ts';
-import { type ArrayPair, findPairs } from './array-parts.ts';
-import { pictureLayout, pixelsOf } from './array-pixels.ts';
+import { type ArrayPair, findPairs } from './array-pairs.ts';
+import { imageLayout, pixelsOf } from './array-pixels.ts';
 import { type ArrayTargets, arrayTargets, sizeOf, targetsAsIn } from './array-targets.ts';
 import type { NpyArray } from './npy-array.ts';
 import { type NumbersPreparation, prepareNumbers, writeNumbers } from './numbers-preparation.ts';
@@ -29,11 +35,14 @@ interface Part {
   readonly rows: Uint32Array;
 }
 
-async function openArrays(fields: DataFields, { disk, findFiles, shared, ...dealing }: Surroundings): Promise<Dataset> {
+async function openArrays(
+  fields: DataFields,
+  { disk, findFiles, shared, ...holdout }: SourceContext,
+): Promise<Dataset> {
   const pairs = await findPairs(disk, await findFiles());
   const { train, test, notes } =
     pairs.test === null
-      ? await dealtParts(pairs.train, fields, dealing)
+      ? await splitWithHoldout(pairs.train, fields, holdout)
       : {
           train: await readPart(pairs.train, 'train', fields),
           test: await readPart(pairs.test, 'test', fields),
@@ -41,14 +50,14 @@ async function openArrays(fields: DataFields, { disk, findFiles, shared, ...deal
         };
   const all = { notes: [...pairs.notes, ...notes] };
   const targets =
-    shared === null ? arrayTargets([train.targets, test.targets], fields.task) : commonTargets(shared, train);
+    shared === null ? arrayTargets([train.targets, test.targets], fields.task) : sharedTargets(shared, train);
   const common = shared?.preparation?.input.kind;
-  const layout = targets.task === 'classification' && common !== 'numbers' ? pictureLayout(train.samples) : null;
-  if (layout !== null && pictureLayout(test.samples) !== null) {
+  const layout = targets.task === 'classification' && common !== 'numbers' ? imageLayout(train.samples) : null;
+  if (layout !== null && imageLayout(test.samples) !== null) {
     const pixels = [train, test].map((part) => pixelsOf(part.samples, layout, part.rows, labelsOf(part, targets)!));
     return { ...pixelDataset(arrays.name, layout.shape, targets.classes!, pixels[0]!, pixels[1]!), ...all };
   }
-  const input = shared === null ? prepareNumbers(train.samples, train.rows) : numbersAsIn(shared, train.samples);
+  const input = shared === null ? prepareNumbers(train.samples, train.rows) : sharedScaling(shared, train.samples);
   return withDigest({
     name: arrays.name,
     task: targets.task,
@@ -70,27 +79,28 @@ async function readPart(pair: ArrayPair, name: 'train' | 'test', fields: DataFie
   return { samples, targets, rows: Uint32Array.from({ length: count }, (_, row) => row) };
 }
 
-async function dealtParts(pair: ArrayPair, fields: DataFields, dealing: Dealing) {
-  const dealt = dealSamples(pair.samples.shape[0]!, dealing, fields);
-  for (const name of ['train', 'test'] as const) usedSamples(name, fields[name], dealt[name].length, pair.samples.name);
-  const count = Math.max(dealt.train.at(-1) ?? 0, dealt.test.at(-1) ?? 0) + 1;
+async function splitWithHoldout(pair: ArrayPair, fields: DataFields, holdout: HoldoutOptions) {
+  const indices = holdoutSplit(pair.samples.shape[0]!, holdout, fields);
+  for (const name of ['train', 'test'] as const)
+    usedSamples(name, fields[name], indices[name].length, pair.samples.name);
+  const count = Math.max(indices.train.at(-1) ?? 0, indices.test.at(-1) ?? 0) + 1;
   const samples = await pair.samples.read(count);
   const targets = await pair.targets.read(count);
   return {
-    train: { samples, targets, rows: dealt.train },
-    test: { samples, targets, rows: dealt.test },
-    notes: dealing.holdsOut ? [`held out 1 in ${SAMPLES_PER_TEST} samples as the test set`] : [],
+    train: { samples, targets, rows: indices.train },
+    test: { samples, targets, rows: indices.test },
+    notes: holdout.holdsOut ? [`held out 1 in ${SAMPLES_PER_TEST} samples as the test set`] : [],
   };
 }
 
 /**
  * Interprets private targets like those of the shared data set. Throws DATA_CORRUPT or CONFIG_INVALID on a mismatch.
  */
-function commonTargets(shared: Dataset, { targets, rows }: Part): ArrayTargets {
+function sharedTargets(shared: Dataset, { targets, rows }: Part): ArrayTargets {
   const common = targetsAsIn({ task: shared.task, preparation: shared.preparation! });
   if (common.task !== 'classification') {
     if (sizeOf(targets) === common.size) return common;
-    throw unlike(targets, 'targets', `each sample has ${sizeOf(targets)} targets instead of ${common.size}`);
+    throw formatMismatch(targets, 'targets', `each sample has ${sizeOf(targets)} targets instead of ${common.size}`);
   }
   const strange = rows.find((row) => common.read(targets, row, 0) < 0);
   if (strange === undefined) return common;
@@ -98,19 +108,19 @@ function commonTargets(shared: Dataset, { targets, rows }: Part): ArrayTargets {
 }
 
 /** Returns the shared data set's scaling. Throws DATA_CORRUPT if the private samples have another type or shape. */
-function numbersAsIn({ preparation }: Dataset, samples: NpyArray): NumbersPreparation {
+function sharedScaling({ preparation }: Dataset, samples: NpyArray): NumbersPreparation {
   const { input } = preparation!;
-  if (input.kind !== 'numbers') throw unlike(samples, 'samples', 'the array does not hold 8-bit images');
+  if (input.kind !== 'numbers') throw formatMismatch(samples, 'samples', 'the array does not hold 8-bit images');
   const sides = samples.shape.length === 1 ? [1] : samples.shape.slice(1);
   if (sides.join() === input.shape.join()) return input;
-  throw unlike(
+  throw formatMismatch(
     samples,
     'samples',
     `each sample has the shape ${sides.join(' x ')} instead of ${input.shape.join(' x ')}`,
   );
 }
 
-function unlike({ file }: NpyArray, field: string, problem: string): MurmurError {
+function formatMismatch({ file }: NpyArray, field: string, problem: string): MurmurError {
   const hint = 'use the same format as the shared file in data.testPath';
   return new MurmurError({ code: 'DATA_CORRUPT', file, field, problem, hint });
 }

@@ -35,7 +35,10 @@ export async function readNpy(
   return elements.array();
 }
 
-/** Reads only the header, whatever the type of the elements, and returns it with its length in bytes. Throws DATA_CORRUPT. */
+/**
+ * Reads only the header, whatever the type of the elements, and returns it with its length in bytes. Throws
+ * DATA_CORRUPT.
+ */
 export async function readNpyHeader(
   file: string,
   pieces: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,

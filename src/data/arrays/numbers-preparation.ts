@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { corrupt, type NpyArray } from './npy-array.ts';
 
-const MAX_SIDES = 8;
+const MAX_DIMENSIONS = 8;
 const MAX_NUMBERS = 65_536;
 
 /**
@@ -10,7 +10,7 @@ const MAX_NUMBERS = 65_536;
  */
 export const numbersPreparationSchema = z.strictObject({
   kind: z.literal('numbers'),
-  shape: z.array(z.int().positive()).min(1).max(MAX_SIDES),
+  shape: z.array(z.int().positive()).min(1).max(MAX_DIMENSIONS),
   mean: z.array(z.number()).min(1).max(MAX_NUMBERS),
   deviation: z.array(z.number().positive()).min(1).max(MAX_NUMBERS),
 });

@@ -5,8 +5,8 @@ import { type SampleCounts, usedSamples } from '../data-source.ts';
 import { classesOf, type Dataset, type Split } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
 import type { FileSet } from '../discovery/file-sets.ts';
-import { numbersOfBytes } from '../input-scaling.ts';
-import { type Pictures, whiteLevel } from '../pixel-range.ts';
+import { type SplitPixels, whiteLevel } from '../images/pixel-range.ts';
+import { normalizationTables } from '../input-scaling.ts';
 
 const SIDE = 32;
 const PIXELS = SIDE * SIDE;
@@ -17,7 +17,7 @@ export const PICTURE_BYTES = CHANNELS * PIXELS;
  * The file layout of a CIFAR data set. Each record holds the label bytes, followed by the pixels in channels-first
  * order.
  */
-export interface CifarForm {
+export interface CifarLayout {
   readonly name: string;
   readonly classes: number;
   /** The number of label bytes per record. The last one is the target. */
@@ -35,10 +35,10 @@ export interface CifarForm {
  * Loads a CIFAR data set (Krizhevsky, "Learning multiple layers of features from tiny images", 2009). Reads only the
  * files that hold the requested samples, and keeps the pixels as bytes.
  */
-export async function readCifar(disk: Disk, form: CifarForm, found: FileSet, counts: SampleCounts): Promise<Dataset> {
+export async function readCifar(disk: Disk, form: CifarLayout, found: FileSet, counts: SampleCounts): Promise<Dataset> {
   const train = await readBatches(disk, form, found, form.train, counts.train);
   const test = await readBatches(disk, form, found, form.test, counts.test);
-  const numbers = numbersOfBytes(CHANNELS, whiteLevel(picturesOf(form, train), picturesOf(form, test)));
+  const numbers = normalizationTables(CHANNELS, whiteLevel(splitPixels(form, train), splitPixels(form, test)));
   const split = (name: keyof SampleCounts, batches: readonly Batch[]) => {
     const present = batches.reduce((sum, { bytes }) => sum + bytes.length / recordBytes(form), 0);
     const count = usedSamples(name, counts[name], present, found.folder);
@@ -58,7 +58,7 @@ export async function readCifar(disk: Disk, form: CifarForm, found: FileSet, cou
   });
 }
 
-function recordBytes({ labels }: CifarForm): number {
+function recordBytes({ labels }: CifarLayout): number {
   return labels + PICTURE_BYTES;
 }
 
@@ -70,15 +70,15 @@ interface Batch {
 /** Reads batch files in order until they hold the requested number of samples. */
 async function readBatches(
   disk: Disk,
-  form: CifarForm,
+  form: CifarLayout,
   { folder, files }: FileSet,
   parts: readonly string[],
-  asked: number | null,
+  requested: number | null,
 ): Promise<Batch[]> {
   const batches: Batch[] = [];
   let present = 0;
   for (const part of parts) {
-    if (asked !== null && present >= asked) break;
+    if (requested !== null && present >= requested) break;
     const file = files.get(part) ?? join(folder, `${part}.bin`);
     const bytes = await readBatch(disk, form, file);
     batches.push({ file, bytes });
@@ -87,12 +87,12 @@ async function readBatches(
   return batches;
 }
 
-function picturesOf(form: CifarForm, batches: readonly Batch[]): Pictures {
+function splitPixels(form: CifarLayout, batches: readonly Batch[]): SplitPixels {
   return { file: batches[0]!.file, pixels: pixelsOf(form, batches) };
 }
 
 /** Yields the pixels of each record, without the labels. */
-function* pixelsOf(form: CifarForm, batches: readonly Batch[]): Generator<Uint8Array> {
+function* pixelsOf(form: CifarLayout, batches: readonly Batch[]): Generator<Uint8Array> {
   for (const { bytes } of batches) {
     for (let end = recordBytes(form); end <= bytes.length; end += recordBytes(form)) {
       yield bytes.subarray(end - PICTURE_BYTES, end);
@@ -100,7 +100,7 @@ function* pixelsOf(form: CifarForm, batches: readonly Batch[]): Generator<Uint8A
   }
 }
 
-async function readBatch(disk: Disk, form: CifarForm, path: string): Promise<Uint8Array> {
+async function readBatch(disk: Disk, form: CifarLayout, path: string): Promise<Uint8Array> {
   const content = await disk.read(path, form.maxBytes);
   if (content === null) throw await missing(disk, form, path);
   const record = recordBytes(form);
@@ -122,7 +122,7 @@ async function readBatch(disk: Disk, form: CifarForm, path: string): Promise<Uin
   return content;
 }
 
-async function missing(disk: Disk, { maxBytes, hint }: CifarForm, path: string): Promise<MurmurError> {
+async function missing(disk: Disk, { maxBytes, hint }: CifarLayout, path: string): Promise<MurmurError> {
   const packed = await disk.read(`${path}.xz`, maxBytes);
   const unpack = `unpack ${path}.xz and the other .xz files first, for example with "xz --decompress"`;
   return new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: packed ? unpack : hint });
@@ -138,7 +138,7 @@ class RecordSplit implements Split {
   readonly #batches: readonly Uint8Array[];
   readonly #numbers: readonly Float32Array[];
 
-  constructor(batches: readonly Uint8Array[], form: CifarForm, count: number, numbers: readonly Float32Array[]) {
+  constructor(batches: readonly Uint8Array[], form: CifarLayout, count: number, numbers: readonly Float32Array[]) {
     this.count = count;
     this.labels = new Int32Array(count);
     this.#batchOf = new Uint8Array(count);

@@ -1,5 +1,5 @@
-import { type DataSource, ownShardOptions } from '../data-source.ts';
-import { type CifarForm, PICTURE_BYTES, readCifar } from './cifar.ts';
+import { type DataSource, privateDataOptions } from '../data-source.ts';
+import { type CifarLayout, PICTURE_BYTES, readCifar } from './cifar.ts';
 import { cifar10Archive, cifarMirrors } from './cifar-files.ts';
 import { downloadArchive } from './download-archive.ts';
 
@@ -9,7 +9,7 @@ export const RECORD_BYTES = 1 + PICTURE_BYTES;
 export const MAX_BATCH_BYTES = 10_000 * RECORD_BYTES;
 
 /** Only the first training file is required. The others are read if the requested samples need them. */
-const form: CifarForm = {
+const form: CifarLayout = {
   name: 'cifar10',
   classes: 10,
   labels: 1,
@@ -33,7 +33,7 @@ export const cifar10: DataSource = {
     needed: { data_batch_1: 'data_batch_1.bin', test_batch: 'test_batch.bin' },
     hint: form.hint,
   },
-  options: ['augment', ...ownShardOptions],
+  options: ['augment', ...privateDataOptions],
   shapes: () => ({ sampleShape: [32, 32, 3], outputShape: [10] }),
   fetch: (folder, components, options) =>
     downloadArchive(components, cifar10Archive, folder, { mirrors: cifarMirrors, ...options }),

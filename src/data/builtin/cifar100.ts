@@ -1,6 +1,6 @@
-import { type DataSource, ownShardOptions } from '../data-source.ts';
+import { type DataSource, privateDataOptions } from '../data-source.ts';
 import { picturePreparation } from '../input-scaling.ts';
-import { type CifarForm, PICTURE_BYTES, readCifar } from './cifar.ts';
+import { type CifarLayout, PICTURE_BYTES, readCifar } from './cifar.ts';
 import { cifar100Archive, cifarMirrors } from './cifar-files.ts';
 import { downloadArchive } from './download-archive.ts';
 
@@ -17,7 +17,7 @@ const CLASSES =
 /** The size of a record, which holds a coarse label, a fine label (the target) and one image. */
 const RECORD_BYTES = 2 + PICTURE_BYTES;
 
-const form: CifarForm = {
+const form: CifarLayout = {
   name: 'cifar100',
   classes: 100,
   labels: 2,
@@ -41,7 +41,7 @@ export const cifar100: DataSource = {
     needed: { train: 'train.bin', test: 'test.bin' },
     hint: form.hint,
   },
-  options: ['augment', ...ownShardOptions],
+  options: ['augment', ...privateDataOptions],
   shapes: () => ({ sampleShape: [32, 32, 3], outputShape: [100] }),
   fetch: (folder, components, options) =>
     downloadArchive(components, cifar100Archive, folder, { mirrors: cifarMirrors, ...options }),

@@ -2,7 +2,7 @@ import { MurmurError } from '../../support/errors.ts';
 import { type Random, seededRandom } from '../../support/random.ts';
 import type { DataSource } from '../data-source.ts';
 import { classesOf, type Dataset, type Split } from '../dataset.ts';
-import { scaleBytes } from '../pixel-range.ts';
+import { scaleBytes } from '../images/pixel-range.ts';
 import { DIGIT_SIDE, DigitPen } from './digits-pen.ts';
 
 /** The default number of training samples. A model with 100 hidden units does clearly worse on a quarter of them. */

@@ -1,6 +1,6 @@
-import { type DataSource, ownShardOptions, type SampleCounts } from '../data-source.ts';
+import { type DataSource, privateDataOptions, type SampleCounts } from '../data-source.ts';
 import type { Dataset } from '../dataset.ts';
-import { pixelDataset } from '../pixel-dataset.ts';
+import { pixelDataset } from '../images/pixel-dataset.ts';
 import { type IdxArrays, idxFiles, joinIdx, readIdxFiles } from './idx-files.ts';
 
 const DIGITS = '0123456789';
@@ -28,7 +28,7 @@ export const idx: DataSource = {
     description: 'four IDX files',
     hint: "set data.path (or --data) to the folder with the four files, which must be named like MNIST's",
   },
-  options: ['augment', ...ownShardOptions],
+  options: ['augment', ...privateDataOptions],
   open: async (counts, { disk, findFiles }) => {
     const found = await findFiles();
     return idxDataset(await readIdxFiles(disk, found), counts, found.set);

@@ -1,8 +1,8 @@
 import type { Disk } from '../../support/disk.ts';
 import { MurmurError } from '../../support/errors.ts';
-import { type FileForm, type SampleCounts, usedSamples } from '../data-source.ts';
+import { type FileConvention, type SampleCounts, usedSamples } from '../data-source.ts';
 import type { FileSet } from '../discovery/file-sets.ts';
-import type { LabeledPixels } from '../pixel-dataset.ts';
+import type { LabeledPixels } from '../images/pixel-dataset.ts';
 import { type IdxArray, MAX_IDX_BYTES, parseIdx } from './idx.ts';
 
 /**
@@ -13,7 +13,7 @@ const IDX_NAME =
   /^(?:(.+)[-_ ])?(train|t10k|test)[-_ ](images|labels)([-_. ])idx\d(?:[-_. ](?:u?byte|short|int|float|double))?(\.gz)?$/i;
 
 /** The file naming of MNIST and of the many data sets that use its format. */
-export const idxFiles: FileForm = {
+export const idxFiles: FileConvention = {
   description: 'the four IDX files of MNIST',
   partOf(name) {
     const [, set = '', split, content, divider, packed] = IDX_NAME.exec(name) ?? [];
@@ -75,14 +75,16 @@ export function joinIdx(
 ): { sampleShape: number[]; train: LabeledPixels; test: LabeledPixels } {
   const sampleShape = trainImages.shape.slice(1);
   if (testImages.shape.slice(1).join() !== sampleShape.join()) {
-    const problem = `the test images are ${testImages.shape.join('x')}, but the training images are ${trainImages.shape.join('x')}`;
-    throw unfitting(testImages, 'shape', problem);
+    const problem =
+      `the test images are ${testImages.shape.join('x')}, ` +
+      `but the training images are ${trainImages.shape.join('x')}`;
+    throw shapeMismatch(testImages, 'shape', problem);
   }
   const size = sampleShape.reduce((product, side) => product * side, 1);
   const splitOf = (name: keyof SampleCounts, images: IdxArray, labels: IdxArray): LabeledPixels => {
     const present = images.shape[0]!;
     if (labels.shape[0] !== present) {
-      throw unfitting(
+      throw shapeMismatch(
         labels,
         'shape[0]',
         `there are ${labels.shape[0]} labels, but ${images.file} has ${present} images`,
@@ -102,7 +104,7 @@ export function joinIdx(
   };
 }
 
-function unfitting(array: IdxArray, field: string, problem: string): MurmurError {
+function shapeMismatch(array: IdxArray, field: string, problem: string): MurmurError {
   const hint = 'use four files from the same data set';
   return new MurmurError({ code: 'DATA_CORRUPT', file: array.file, field, problem, hint });
 }

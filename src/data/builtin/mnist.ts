@@ -1,7 +1,7 @@
 import { MurmurError } from '../../support/errors.ts';
-import { type DataSource, ownShardOptions, type SampleCounts } from '../data-source.ts';
+import { type DataSource, privateDataOptions, type SampleCounts } from '../data-source.ts';
 import type { Dataset } from '../dataset.ts';
-import { pixelDataset } from '../pixel-dataset.ts';
+import { pixelDataset } from '../images/pixel-dataset.ts';
 import { downloadFiles } from './download.ts';
 import type { IdxArray } from './idx.ts';
 import { type IdxArrays, idxFiles, joinIdx, readIdxFiles } from './idx-files.ts';
@@ -15,7 +15,7 @@ export const mnist: DataSource = {
   model: 'lenet-300-100',
   task: 'classification',
   files: idxFiles,
-  options: ['augment', ...ownShardOptions],
+  options: ['augment', ...privateDataOptions],
   shapes: () => ({ sampleShape: [28, 28], outputShape: [10] }),
   fetch: (folder, components, options) =>
     downloadFiles(components, mnistFiles, folder, { mirrors: mnistMirrors, ...options }),

@@ -1,7 +1,7 @@
 import { basename, dirname, extname, join } from 'node:path';
 import type { Disk } from '../../support/disk.ts';
 import { isFailure, MurmurError } from '../../support/errors.ts';
-import type { DataSource, FileForm } from '../data-source.ts';
+import type { DataSource, FileConvention } from '../data-source.ts';
 import { findImageColumn, findMetadata, openImageTable } from '../images/image-metadata.ts';
 import { openExisting } from '../read-file.ts';
 import { openRecords, RECORDS_NAME } from '../records/open-records.ts';
@@ -10,31 +10,31 @@ import { kindOfRecords } from '../records/text-field.ts';
 import { CARD_NAME, type Splits, splitsOf, tableFiles, tableName } from '../tables/table-files.ts';
 import { type FileSet, type FileSets, fileSets, type SetFile } from './file-sets.ts';
 import { type FolderTree, type FoundFile, folderTree } from './folder-tree.ts';
-import { tellOtherForm } from './unsupported-formats.ts';
+import { unsupportedFormatHint } from './unsupported-formats.ts';
 
 /** The maximum number of data sets that a message lists. */
-const MAX_TOLD = 8;
+const MAX_LISTED = 8;
 const SAMPLE_NAME = /\.(png|jpe?g|webp|bmp|txt)$/i;
 /** With fewer image or text files than this, the files probably illustrate a README and are not the data. */
 const MIN_SAMPLE_FILES = 4;
 
 export interface FileSource extends DataSource {
-  readonly files: FileForm;
+  readonly files: FileConvention;
 }
 
 /** The parts of a data source that a search uses. */
-type Sought = Pick<FileSource, 'name' | 'files'>;
+type SearchedSource = Pick<FileSource, 'name' | 'files'>;
 
 export interface FoundSet extends FileSet {
   /** The sources that can read these files, most specific first. For example, `mnist` comes before `idx`. */
-  readonly sources: readonly Sought[];
+  readonly sources: readonly SearchedSource[];
 }
 
 /** The kinds of data to search for. */
 export interface Search {
-  readonly sources: readonly Sought[];
+  readonly sources: readonly SearchedSource[];
   /** Other kinds of data. If their files are found instead, the error message suggests the right `data.kind`. */
-  readonly others: readonly Sought[];
+  readonly others: readonly SearchedSource[];
   /** The flag or scenario field that the path came from, for error messages. */
   readonly field: string;
 }
@@ -138,7 +138,7 @@ async function locate(
   const hasData =
     incidental.length > 0 ||
     testOnly !== null ||
-    tellOtherForm(data.filter(({ name }) => !/\.(png|jpe?g|gif)$/i.test(name))) !== null;
+    unsupportedFormatHint(data.filter(({ name }) => !/\.(png|jpe?g|gif)$/i.test(name))) !== null;
   const whole = wholeSet(hasData ? data : files, place, search);
   if (whole !== null) return whole;
   if (incidental.length > 0) return onlyOne(incidental, place, search);
@@ -179,7 +179,7 @@ async function setOfFile(
   // A file with an unknown extension, such as iris.data, is read as a table if the user sets data.kind=table.
   const isDeclared =
     search.sources.length === 1 &&
-    tellOtherForm([file]) === null &&
+    unsupportedFormatHint([file]) === null &&
     !search.others.some(({ files }) => files.partOf(name) !== null);
   const table = (isDeclared ? search.sources : sources).find(({ files }) => files === tableFiles);
   const alone = table && { folder, set: '', files: new Map([['train', path]]), sources: [table] };
@@ -245,11 +245,11 @@ async function withKindOfContent(disk: Disk, found: FoundSet, { sources }: Searc
 
 /** Returns the files as one data set if a source accepts them regardless of naming conventions, or else null. */
 function wholeSet(files: FolderTree['files'], place: string, search: Search): FoundSet | null {
-  const sources = search.sources.filter((source) => source.files.takes?.(files));
+  const sources = search.sources.filter((source) => source.files.accepts?.(files));
   return sources.length === 0 ? null : { folder: place, set: '', files: new Map(), sources };
 }
 
-function setsIn(files: FolderTree['files'], sources: readonly Sought[]): FoundSet[] {
+function setsIn(files: FolderTree['files'], sources: readonly SearchedSource[]): FoundSet[] {
   const found = new Map<string, FoundSet>();
   for (const source of sources) {
     for (const set of setsOf(files, source.files).whole) {
@@ -260,7 +260,7 @@ function setsIn(files: FolderTree['files'], sources: readonly Sought[]): FoundSe
   return [...found.values()];
 }
 
-function setsOf(files: FolderTree['files'], form: FileForm): FileSets {
+function setsOf(files: FolderTree['files'], form: FileConvention): FileSets {
   return fileSets(files, form.partOf, Object.keys(form.needed));
 }
 
@@ -271,11 +271,14 @@ function onlyOne(found: readonly FoundSet[], place: string, search: Search): Fou
   const isTopLevel = usual?.folder === join(dirname(place), basename(place));
   if (usual && alsoUsual.length === 0 && found.every(isBeside) && (isTopLevel || usual.files.has('train'))) {
     const unused = found.filter((set) => set !== usual).map(({ set }) => set);
-    return { ...usual, notes: [`ignored other data sets in ${usual.folder}: ${unused.slice(0, MAX_TOLD).join(', ')}`] };
+    return {
+      ...usual,
+      notes: [`ignored other data sets in ${usual.folder}: ${unused.slice(0, MAX_LISTED).join(', ')}`],
+    };
   }
   const names = found.map(({ folder, set }) => (set === '' ? folder : join(folder, set))).sort();
-  const more = names.length > MAX_TOLD ? ` and ${names.length - MAX_TOLD} more` : '';
-  const problem = `${place} holds ${found.length} data sets: ${names.slice(0, MAX_TOLD).join(', ')}${more}`;
+  const more = names.length > MAX_LISTED ? ` and ${names.length - MAX_LISTED} more` : '';
+  const problem = `${place} holds ${found.length} data sets: ${names.slice(0, MAX_LISTED).join(', ')}${more}`;
   const [example] = found[0]!.files.values();
   if (found.some(({ shards }) => (shards?.get('train')?.length ?? 1) > 1)) {
     const hasFolders = new Set(found.map(({ folder }) => folder)).size === found.length;
@@ -309,7 +312,7 @@ function missing(files: FolderTree['files'], place: string, { sources, others, f
   const other = others.find(
     (source) =>
       !sources.includes(source) &&
-      (files.some(({ name }) => source.files.partOf(name) !== null) || source.files.takes?.(files)),
+      (files.some(({ name }) => source.files.partOf(name) !== null) || source.files.accepts?.(files)),
   );
   if (other !== undefined)
     return failure(
@@ -317,7 +320,7 @@ function missing(files: FolderTree['files'], place: string, { sources, others, f
       `found ${other.files.description}, so set data.kind=${other.name}`,
       'holds another kind of data',
     );
-  const otherForm = tellOtherForm(files);
+  const otherForm = unsupportedFormatHint(files);
   if (otherForm !== null) return failure(place, otherForm, 'is in an unsupported format');
   if (files.some(({ folder, name }) => join(folder.path, name) === join(place))) {
     const kinds = 'set data.kind=table if it holds rows, or data.kind=text if it holds plain text';

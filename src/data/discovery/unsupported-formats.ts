@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import type { FoundFile } from './folder-tree.ts';
 
 /** A common data format that is not supported, and how to convert it. */
-interface OtherForm {
+interface UnsupportedFormat {
   readonly names: RegExp;
   readonly description: string;
   readonly hint: string;
@@ -12,7 +12,7 @@ const asArrays = 'save the arrays with numpy.savez and set data.kind=arrays';
 const unpack = 'unpack them first';
 
 /** The first match is reported, so specific data sets come before general formats. */
-const otherForms: readonly OtherForm[] = [
+const unsupportedFormats: readonly UnsupportedFormat[] = [
   {
     names: /^(data_batch_\d|test_batch)$/i,
     description: "CIFAR-10's Python version",
@@ -54,8 +54,8 @@ const otherForms: readonly OtherForm[] = [
 /**
  * Returns a hint that names the unsupported format of the files and how to convert it, or null if none is recognized.
  */
-export function tellOtherForm(files: readonly FoundFile[]): string | null {
-  for (const { names, description, hint } of otherForms) {
+export function unsupportedFormatHint(files: readonly FoundFile[]): string | null {
+  for (const { names, description, hint } of unsupportedFormats) {
     const file = files.find(({ name }) => names.test(name));
     if (file !== undefined) {
       return `found ${description} (${join(file.folder.path, file.name)}): ${hint}`;

@@ -1,8 +1,8 @@
 import type { Dataset } from '../dataset.ts';
-import type { PictureFolder } from './image-folder.ts';
+import type { ImageListing } from './image-folder.ts';
 import { pictureFormat } from './image-formats.ts';
-import type { PictureFile } from './image-order.ts';
-import { openPicture, type PictureReader } from './open-image.ts';
+import type { ImageFile } from './image-order.ts';
+import { type ImageReader, openPicture } from './open-image.ts';
 import { isInvisibleOn, type RenderedImage, type Rendering, WHITE } from './raster.ts';
 import { LeftOut } from './skipped-files.ts';
 
@@ -27,7 +27,7 @@ const STRIDE = 4_000_037;
 type ImageStatistics = Pick<RenderedImage, 'peak' | 'foreground'>;
 
 /** Picks the images from which the rendering is detected. They depend neither on the seed nor on the sample counts. */
-export function renderingSample({ train, test }: PictureFolder): PictureFile[] {
+export function renderingSample({ train, test }: ImageListing): ImageFile[] {
   const files = [...train, ...(test ?? [])];
   return Array.from(
     { length: Math.min(files.length, FULL_SAMPLE) },
@@ -35,11 +35,8 @@ export function renderingSample({ train, test }: PictureFolder): PictureFile[] {
   );
 }
 
-export function detectRendering(
-  sample: readonly PictureFile[],
-  reader: Pick<PictureReader, 'disk' | 'decode'>,
-): Rendering {
-  const decode: PictureReader['decode'] = (content) => {
+export function detectRendering(sample: readonly ImageFile[], reader: Pick<ImageReader, 'disk' | 'decode'>): Rendering {
+  const decode: ImageReader['decode'] = (content) => {
     if (pictureFormat(content) === 'JPEG') throw new Error('has neither transparency nor 16-bit samples');
     return reader.decode(content);
   };

@@ -8,10 +8,10 @@ export type DecodePicture = (content: Uint8Array, rendering?: Rendering) => Rend
 
 export async function pictureDecoder(): Promise<DecodePicture> {
   const [decodeJpeg, decodeWebp, { decodePng }, { decodeBmp }] = await Promise.all([
-    import('./jpeg.ts').then(({ jpegDecoder }) => jpegDecoder()),
-    import('./webp.ts').then(({ webpDecoder }) => webpDecoder()),
-    import('./png.ts'),
-    import('./bmp.ts'),
+    import('./decoders/jpeg.ts').then(({ jpegDecoder }) => jpegDecoder()),
+    import('./decoders/webp.ts').then(({ webpDecoder }) => webpDecoder()),
+    import('./decoders/png.ts'),
+    import('./decoders/bmp.ts'),
   ]);
   return (content, rendering = {}) => {
     const format = pictureFormat(content);

@@ -11,7 +11,7 @@ import {
   SIGNATURE_BYTES,
   SUPPORTED_FORMATS,
 } from './image-formats.ts';
-import { inOrder, type PictureFile } from './image-order.ts';
+import { type ImageFile, inOrder } from './image-order.ts';
 import { LeftOut } from './skipped-files.ts';
 
 /** The maximum number of files in a data set. For comparison, ImageNet has 1.3 million. */
@@ -29,25 +29,25 @@ const HELD_OUT = [named('test|testing'), named('val|valid|validation|dev|eval|ev
 const HINT = 'put the images in one folder per class, optionally inside "train" and "test" folders';
 
 /** Whether any subfolder holds image files, which suggests one folder per class. */
-export function hasPictures(files: readonly FoundFile[]): boolean {
+export function hasImages(files: readonly FoundFile[]): boolean {
   return files.some(({ folder, name }) => folder.parent !== null && isImageName(name));
 }
 
 /** The listing of an image data set. */
-export interface PictureFolder {
+export interface ImageListing {
   /** The class names in label order. */
   readonly classes: readonly string[];
-  readonly train: readonly PictureFile[];
+  readonly train: readonly ImageFile[];
   /** Null if the data set has no separate test split. */
-  readonly test: readonly PictureFile[] | null;
-  readonly leftOut: LeftOut;
+  readonly test: readonly ImageFile[] | null;
+  readonly skipped: LeftOut;
   /** Loads images that are embedded in a table, so that they can be opened. Undefined for images in folders. */
-  load?(files: readonly PictureFile[]): Promise<void>;
+  load?(files: readonly ImageFile[]): Promise<void>;
 }
 
 interface ClassFolder {
   readonly name: string;
-  readonly files: readonly Omit<PictureFile, 'label'>[];
+  readonly files: readonly Omit<ImageFile, 'label'>[];
 }
 
 /**
@@ -55,12 +55,12 @@ interface ClassFolder {
  *
  * @throws DATA_MISSING if there are no class folders
  */
-export async function pictureFolder(disk: Disk, place: string): Promise<PictureFolder> {
-  const leftOut = new LeftOut();
-  const lister = new Lister(disk, leftOut);
+export async function listImageFolder(disk: Disk, place: string): Promise<ImageListing> {
+  const skipped = new LeftOut();
+  const lister = new Lister(disk, skipped);
   const { path: root, folders } = await lister.descend(place);
   const [trainFolder] = await foldersOfClasses(lister, root, folders, TRAINING);
-  if (trainFolder === undefined) return numbered(await lister.classes(root), null, leftOut);
+  if (trainFolder === undefined) return numbered(await lister.classes(root), null, skipped);
   const train = await lister.classes(trainFolder.path);
   const known = new Set(train.map(({ name }) => foldCase(name)));
   const used = [trainFolder.name];
@@ -74,8 +74,8 @@ export async function pictureFolder(disk: Disk, place: string): Promise<PictureF
     }
   }
   for (const name of folders)
-    if (!used.includes(name)) leftOut.add('folders outside the training and test splits', name);
-  return numbered(train, test, leftOut);
+    if (!used.includes(name)) skipped.add('folders outside the training and test splits', name);
+  return numbered(train, test, skipped);
 }
 
 /**
@@ -91,7 +91,7 @@ async function foldersOfClasses(lister: Lister, root: string, folders: readonly 
   return found;
 }
 
-function numbered(train: readonly ClassFolder[], test: readonly ClassFolder[] | null, leftOut: LeftOut): PictureFolder {
+function numbered(train: readonly ClassFolder[], test: readonly ClassFolder[] | null, skipped: LeftOut): ImageListing {
   const own = new Set(train.map(({ name }) => name));
   const others = new Set(test?.map(({ name }) => name));
   /** Maps a test class to the training class that differs only in case, unless the test split has both spellings. */
@@ -104,7 +104,7 @@ function numbered(train: readonly ClassFolder[], test: readonly ClassFolder[] | 
   const numbers = new Map(classes.map((name, number) => [name, number]));
   const labeled = (folders: readonly ClassFolder[]) =>
     inOrder(folders.map(({ name, files }) => files.map((file) => ({ ...file, label: numbers.get(nameOf(name))! }))));
-  return { classes, train: labeled(train), test: test && labeled(test), leftOut };
+  return { classes, train: labeled(train), test: test && labeled(test), skipped };
 }
 
 /** Normalizes a class name for comparison across splits. */
@@ -120,16 +120,16 @@ export function byName(a: string, b: string): number {
 
 class Lister {
   readonly #disk: Disk;
-  readonly #leftOut: LeftOut;
+  readonly #skipped: LeftOut;
   /** Caches the few folders that are listed twice. */
   readonly #seen = new Map<string, Promise<FolderEntry[]>>();
   #left = MAX_FILES;
   /** The first image found in an unsupported format. */
   #unsupported: { readonly file: string; readonly format: string } | null = null;
 
-  constructor(disk: Disk, leftOut: LeftOut) {
+  constructor(disk: Disk, skipped: LeftOut) {
     this.#disk = disk;
-    this.#leftOut = leftOut;
+    this.#skipped = skipped;
   }
 
   /** Skips wrapper folders that hold nothing but one subfolder, as unpacked archives often do. */
@@ -153,12 +153,12 @@ class Lister {
     const classes: ClassFolder[] = [];
     for (const { name, kind } of entries) {
       if (kind === 'folder') {
-        const files: Omit<PictureFile, 'label'>[] = [];
+        const files: Omit<ImageFile, 'label'>[] = [];
         const others = await this.#collect(join(path, name), files, 0);
         // An empty folder is a class whose images are elsewhere. A folder with only other files is not a class.
         if (files.length > 0 || others === 0) classes.push({ name: name.normalize('NFC'), files });
-        else this.#leftOut.add('folders without a supported image', name);
-      } else this.#leftOut.add(isImageName(name) ? 'images outside a class folder' : 'non-image files', name);
+        else this.#skipped.add('folders without a supported image', name);
+      } else this.#skipped.add(isImageName(name) ? 'images outside a class folder' : 'non-image files', name);
     }
     if (classes.some(({ files }) => files.length > 0)) return classes;
     if (this.#unsupported !== null) {
@@ -176,7 +176,7 @@ class Lister {
   }
 
   /** Adds the images in a folder and its subfolders to `into`. Returns the number of other files. */
-  async #collect(folder: string, into: Omit<PictureFile, 'label'>[], depth: number): Promise<number> {
+  async #collect(folder: string, into: Omit<ImageFile, 'label'>[], depth: number): Promise<number> {
     let others = 0;
     for (const { name, kind } of await this.#list(folder)) {
       if (kind === 'folder' && depth < MAX_DEPTH) others += await this.#collect(join(folder, name), into, depth + 1);
@@ -184,7 +184,7 @@ class Lister {
         into.push({ folder, name });
       } else {
         others++;
-        if (kind !== 'file') this.#leftOut.add('linked or too deeply nested folders', name);
+        if (kind !== 'file') this.#skipped.add('linked or too deeply nested folders', name);
       }
     }
     return others;
@@ -197,10 +197,10 @@ class Lister {
     const detected = pictureFormat(opened?.read(0, Math.min(opened.size, SIGNATURE_BYTES)) ?? new Uint8Array());
     if (detected !== undefined && isSupportedFormat(detected)) return true;
     const format = detected ?? (isImageName(name) ? extname(name).slice(1).toUpperCase() : null);
-    if (format === null) this.#leftOut.add('non-image files', name);
+    if (format === null) this.#skipped.add('non-image files', name);
     else {
       this.#unsupported ??= { file, format };
-      this.#leftOut.add(`${format} images, which must be converted to ${SUPPORTED_FORMATS}`, file);
+      this.#skipped.add(`${format} images, which must be converted to ${SUPPORTED_FORMATS}`, file);
     }
     return false;
   }
@@ -221,7 +221,7 @@ class Lister {
       throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.path', problem, hint: 'use a smaller folder' });
     }
     const visible = entries.filter(({ name }) => {
-      if (isSystemName(name)) this.#leftOut.add('hidden files', name);
+      if (isSystemName(name)) this.#skipped.add('hidden files', name);
       return !isSystemName(name);
     });
     return visible.sort((a, b) => (a.name < b.name ? -1 : 1));

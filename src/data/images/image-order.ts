@@ -1,5 +1,5 @@
 /** A listed image that has not been decoded yet. */
-export interface PictureFile {
+export interface ImageFile {
   readonly folder: string;
   readonly name: string;
   /** The class index. */
@@ -13,13 +13,13 @@ export interface PictureFile {
  * numbers, they give the order, which restores that of the original data set. Otherwise the classes are interleaved in
  * proportion to their sizes.
  */
-export function inOrder(classes: readonly (readonly PictureFile[])[]): PictureFile[] {
-  const keys = new Map<PictureFile, number>();
+export function inOrder(classes: readonly (readonly ImageFile[])[]): ImageFile[] {
+  const keys = new Map<ImageFile, number>();
   const numbers = new Set<number>();
   for (const files of classes) {
     for (const file of files) {
       const number = Number(/^(\d{1,15})\.\w+$/.exec(file.name)?.[1]);
-      if (Number.isNaN(number) || numbers.has(number)) return inTurns(classes);
+      if (Number.isNaN(number) || numbers.has(number)) return interleaved(classes);
       numbers.add(number);
       keys.set(file, number);
     }
@@ -27,7 +27,7 @@ export function inOrder(classes: readonly (readonly PictureFile[])[]): PictureFi
   return [...keys.keys()].sort((a, b) => keys.get(a)! - keys.get(b)!);
 }
 
-function inTurns(classes: readonly (readonly PictureFile[])[]): PictureFile[] {
+function interleaved(classes: readonly (readonly ImageFile[])[]): ImageFile[] {
   const placed = classes.flatMap((files) => files.map((file, at) => ({ file, place: (at + 0.5) / files.length })));
   // The sort is stable, so ties keep the class order.
   return placed.sort((a, b) => a.place - b.place).map(({ file }) => file);

@@ -5,10 +5,10 @@ import { unreadable } from '../read-file.ts';
 import { isObject, type RecordColumn, type RecordFile } from '../records/records.ts';
 import { missingShardsNote } from '../records/shards.ts';
 import type { Splits } from '../tables/table-files.ts';
-import { byName, MAX_FILES, type PictureFolder } from './image-folder.ts';
+import { byName, type ImageListing, MAX_FILES } from './image-folder.ts';
 import { isImageName } from './image-formats.ts';
 import { findImageColumn, openImageTable, splitOfFolder } from './image-metadata.ts';
-import { inOrder, type PictureFile } from './image-order.ts';
+import { type ImageFile, inOrder } from './image-order.ts';
 import { findLabelColumn, labelColumnNotes, noLabelColumn } from './label-column.ts';
 import { LeftOut } from './skipped-files.ts';
 
@@ -24,7 +24,7 @@ const UNUSED_VALIDATION = 'the validation split, because there is a test split';
 /**
  * A labeled row. `folder` and `name` refer to the table and the row until `loadImages` finds the image's bytes or file.
  */
-interface ImageRow extends PictureFile {
+interface ImageRow extends ImageFile {
   folder: string;
   name: string;
   label: number;
@@ -38,20 +38,20 @@ interface ImageRow extends PictureFile {
  *
  * @throws CONFIG_INVALID if there is no usable label column, DATA_CORRUPT
  */
-export async function imageRecords(disk: Disk, splits: Splits, target: string | undefined): Promise<PictureFolder> {
+export async function imageRecords(disk: Disk, splits: Splits, target: string | undefined): Promise<ImageListing> {
   const first = await openImageTable(disk, splits.train[0]!);
   const image = findImageColumn(first)!;
   const label = findLabelColumn(first, target);
   if (label === null) throw noLabelColumn(first, target);
-  const leftOut = new LeftOut();
-  leftOut.notes.push(
+  const skipped = new LeftOut();
+  skipped.notes.push(
     ...missingShardsNote(splits.train),
     ...(target === undefined ? labelColumnNotes(first, label) : []),
   );
   for (const { name, type } of first.columns) {
-    if (type === 'image' && name !== image.name) leftOut.add(`image columns other than ${image.name}`, name);
+    if (type === 'image' && name !== image.name) skipped.add(`image columns other than ${image.name}`, name);
   }
-  const reader = new LabelReader(disk, label, leftOut);
+  const reader = new LabelReader(disk, label, skipped);
   let train = await reader.read(splits.train);
   if (train.length === 0) throw invalidLabels(`the column ${label.name} in ${first.path} has no labels`);
   if (target === undefined && label.classNames === null && reader.classes.size > Math.max(20, train.length / 2)) {
@@ -60,21 +60,21 @@ export async function imageRecords(disk: Disk, splits: Splits, target: string | 
   }
   let test: ImageRow[] = [];
   for (const paths of [splits.test, splits.validation].filter((paths) => paths.length > 0)) {
-    if (test.length > 0) leftOut.add(UNUSED_VALIDATION, paths[0]!);
+    if (test.length > 0) skipped.add(UNUSED_VALIDATION, paths[0]!);
     else test = await reader.read(paths);
-    if (test.length > 0 && paths[0] === test[0]!.table.path) leftOut.notes.push(...missingShardsNote(paths));
+    if (test.length > 0 && paths[0] === test[0]!.table.path) skipped.notes.push(...missingShardsNote(paths));
   }
   const all = [...train, ...test];
   if (test.length === 0 && image.name === 'file_name') {
     await loadImages(all, image.name);
-    ({ train, test } = splitByFolder(all, leftOut));
+    ({ train, test } = splitByFolder(all, skipped));
   }
   const classes = label.classNames === null ? sortClasses([...reader.classes.keys()], all) : [...reader.classes.keys()];
   return {
     classes,
     train: mixed(train, classes.length),
     test: test.length === 0 ? null : mixed(test, classes.length),
-    leftOut,
+    skipped,
     load(files) {
       const wanted = new Set(files);
       return loadImages(
@@ -90,13 +90,13 @@ class LabelReader {
   readonly classes = new Map<string, number>();
   readonly #disk: Disk;
   readonly #column: string;
-  readonly #leftOut: LeftOut;
+  readonly #skipped: LeftOut;
   #count = 0;
 
-  constructor(disk: Disk, label: RecordColumn, leftOut: LeftOut) {
+  constructor(disk: Disk, label: RecordColumn, skipped: LeftOut) {
     this.#disk = disk;
     this.#column = label.name;
-    this.#leftOut = leftOut;
+    this.#skipped = skipped;
     for (const name of distinctNames(label.classNames ?? [])) this.#numberOf(name);
   }
 
@@ -107,7 +107,7 @@ class LabelReader {
       const table = await openImageTable(this.#disk, path);
       const column = table.columns.find(({ name }) => name === this.#column);
       if (column === undefined) {
-        this.#leftOut.add(`files without the column ${this.#column}`, path);
+        this.#skipped.add(`files without the column ${this.#column}`, path);
         continue;
       }
       const names = column.classNames && distinctNames(column.classNames);
@@ -118,7 +118,7 @@ class LabelReader {
         }
         const place = `${path}, ${location}`;
         const name = this.#classOf(value, names, place);
-        if (name === null) this.#leftOut.add('images without a label', place);
+        if (name === null) this.#skipped.add('images without a label', place);
         else rows.push({ folder: path, name: location, label: this.#numberOf(name), table, index });
         index++;
         return true;
@@ -157,7 +157,7 @@ class LabelReader {
 }
 
 /** One metadata file may list the images of several splits, as in `train/1.png` and `test/2.png`. */
-function splitByFolder(rows: ImageRow[], leftOut: LeftOut): Record<'train' | 'test', ImageRow[]> {
+function splitByFolder(rows: ImageRow[], skipped: LeftOut): Record<'train' | 'test', ImageRow[]> {
   const splits = { train: [] as ImageRow[], validation: [] as ImageRow[], test: [] as ImageRow[] };
   for (const row of rows) {
     const folders = relative(dirname(row.table.path), row.folder).split(sep);
@@ -166,7 +166,7 @@ function splitByFolder(rows: ImageRow[], leftOut: LeftOut): Record<'train' | 'te
   const { train, validation, test } = splits;
   if (train.length === 0) return { train: rows, test: [] };
   if (test.length === 0) return { train, test: validation };
-  if (validation.length > 0) leftOut.add(UNUSED_VALIDATION, validation[0]!.folder);
+  if (validation.length > 0) skipped.add(UNUSED_VALIDATION, validation[0]!.folder);
   return { train, test };
 }
 
@@ -189,7 +189,7 @@ function sortClasses(names: readonly string[], rows: readonly ImageRow[]): strin
 }
 
 /** Interleaves rows that are sorted by class, so that the first samples cover all classes. */
-function mixed(rows: readonly ImageRow[], classes: number): readonly PictureFile[] {
+function mixed(rows: readonly ImageRow[], classes: number): readonly ImageFile[] {
   const runs = rows.filter((row, at) => row.label !== rows[at - 1]?.label).length;
   if (runs > classes) return rows;
   const byClass = Array.from({ length: classes }, (): ImageRow[] => []);
@@ -228,7 +228,7 @@ async function loadImages(rows: readonly ImageRow[], column: string): Promise<vo
  * Returns the image that a cell refers to. The cell can hold bytes, base64, a path relative to the table, or Hugging
  * Face's `{bytes, path}`.
  */
-export function sourceOf(cell: unknown, table: string): Partial<PictureFile> {
+export function sourceOf(cell: unknown, table: string): Partial<ImageFile> {
   const value = isObject(cell) && !(cell instanceof Uint8Array) ? (cell['bytes'] ?? cell['path']) : cell;
   // Copy the bytes, so that the Parquet page that holds the cell can be freed.
   if (value instanceof Uint8Array) return { content: new Uint8Array(value) };

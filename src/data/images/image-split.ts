@@ -2,8 +2,8 @@ import { MurmurError } from '../../support/errors.ts';
 import type { Split } from '../dataset.ts';
 import { type Picture, withChannels } from './image.ts';
 import { SUPPORTED_FORMATS } from './image-formats.ts';
-import type { PictureFile } from './image-order.ts';
-import { openPicture, type PictureReader } from './open-image.ts';
+import type { ImageFile } from './image-order.ts';
+import { type ImageReader, openPicture } from './open-image.ts';
 import { resized } from './resize.ts';
 
 /** The number of substitutes that are tried for an unreadable image before giving an error. */
@@ -11,10 +11,10 @@ const MAX_TRIES = 100;
 /**
  * The size of the cache of decoded images, which holds 43,000 RGB images of 64 x 64. Others are decoded on every read.
  */
-const MAX_KEPT_BYTES = 2 ** 29;
+const MAX_CACHE_BYTES = 2 ** 29;
 
 /** The size, channels and normalization that every image is converted to. */
-export interface PictureForm {
+export interface ImageShape {
   readonly height: number;
   readonly width: number;
   readonly channels: 1 | 3;
@@ -23,21 +23,21 @@ export interface PictureForm {
 }
 
 /** A split of encoded images. Each image is decoded when it is first read. */
-export class PictureSplit implements Split {
+export class ImageSplit implements Split {
   readonly count: number;
   readonly labels: Int32Array;
-  readonly #files: readonly PictureFile[];
-  readonly #reader: PictureReader;
-  readonly #form: PictureForm;
+  readonly #files: readonly ImageFile[];
+  readonly #reader: ImageReader;
+  readonly #form: ImageShape;
   readonly #kept = new Map<number, Uint8Array>();
   readonly #broken = new Set<number>();
-  #room = MAX_KEPT_BYTES;
+  #room = MAX_CACHE_BYTES;
 
   /** @param opened the images that are already decoded, by index. Null marks an unreadable image. */
   constructor(
-    files: readonly PictureFile[],
-    reader: PictureReader,
-    form: PictureForm,
+    files: readonly ImageFile[],
+    reader: ImageReader,
+    form: ImageShape,
     opened: ReadonlyMap<number, Picture | null>,
   ) {
     this.count = files.length;
@@ -45,9 +45,9 @@ export class PictureSplit implements Split {
     this.#files = files;
     this.#reader = reader;
     this.#form = form;
-    for (const [index, picture] of opened) {
-      if (picture === null) this.#broken.add(index);
-      else this.#keep(index, picture);
+    for (const [index, image] of opened) {
+      if (image === null) this.#broken.add(index);
+      else this.#keep(index, image);
     }
   }
 
@@ -61,12 +61,12 @@ export class PictureSplit implements Split {
   }
 
   #pixelsOf(index: number): Uint8Array {
-    return this.#kept.get(index) ?? this.#keep(index, this.#soundPicture(index));
+    return this.#kept.get(index) ?? this.#keep(index, this.#readableImage(index));
   }
 
-  #keep(index: number, picture: Picture): Uint8Array {
+  #keep(index: number, image: Picture): Uint8Array {
     const { height, width, channels } = this.#form;
-    const { pixels } = resized(withChannels(picture, channels), width, height);
+    const { pixels } = resized(withChannels(image, channels), width, height);
     if (pixels.length <= this.#room) {
       this.#room -= pixels.length;
       this.#kept.set(index, pixels);
@@ -78,14 +78,14 @@ export class PictureSplit implements Split {
    * Decodes an image. If it is unreadable, uses the next image of the same class, so that one bad file cannot stop a
    * run.
    */
-  #soundPicture(index: number): Picture {
+  #readableImage(index: number): Picture {
     for (let step = 0, tries = 0; step < this.count && tries < MAX_TRIES; step++) {
       const at = (index + step) % this.count;
       if (this.labels[at] !== this.labels[index]) continue;
       tries++;
       if (this.#broken.has(at)) continue;
-      const picture = openPicture(this.#files[at]!, this.#reader);
-      if (picture !== null) return picture;
+      const image = openPicture(this.#files[at]!, this.#reader);
+      if (image !== null) return image;
       this.#broken.add(at);
     }
     const { folder } = this.#files[index]!;
@@ -94,7 +94,7 @@ export class PictureSplit implements Split {
     throw new MurmurError({
       code: 'DATA_CORRUPT',
       file: folder,
-      field: 'pictures',
+      field: 'images',
       problem,
       hint: `save them as ${SUPPORTED_FORMATS}`,
     });

@@ -20,7 +20,7 @@ export function requirePixels(width: number, height: number): void {
 }
 
 /** Whether every pixel is gray, as in a grayscale image that was saved as RGB. */
-export function isGrey({ channels, pixels }: Picture): boolean {
+export function isGrayscale({ channels, pixels }: Picture): boolean {
   if (channels === 1) return true;
   for (let at = 0; at < pixels.length; at += 3) {
     if (pixels[at] !== pixels[at + 1] || pixels[at] !== pixels[at + 2]) return false;
@@ -29,9 +29,9 @@ export function isGrey({ channels, pixels }: Picture): boolean {
 }
 
 /** Converts an image to grayscale (ITU-R BT.601 luma) or to RGB. */
-export function withChannels(picture: Picture, channels: 1 | 3): Picture {
-  if (picture.channels === channels) return picture;
-  const { pixels: from, width, height } = picture;
+export function withChannels(image: Picture, channels: 1 | 3): Picture {
+  if (image.channels === channels) return image;
+  const { pixels: from, width, height } = image;
   const pixels = new Uint8Array(width * height * channels);
   for (let pixel = 0; pixel < width * height; pixel++) {
     if (channels === 3) pixels.fill(from[pixel]!, 3 * pixel, 3 * pixel + 3);

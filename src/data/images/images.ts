@@ -2,39 +2,39 @@ import { MurmurError } from '../../support/errors.ts';
 import {
   type DataFields,
   type DataSource,
-  type Dealing,
-  ownShardOptions,
-  type Surroundings,
+  type HoldoutOptions,
+  privateDataOptions,
+  type SourceContext,
   usedSamples,
 } from '../data-source.ts';
 import { classesOf, type Dataset } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
-import { dealSamples } from '../held-out-rows.ts';
-import { numbersOfBytes, picturePreparation } from '../input-scaling.ts';
-import { whiteLevel } from '../pixel-range.ts';
+import { normalizationTables, picturePreparation } from '../input-scaling.ts';
+import { holdoutSplit } from '../sampling/holdout.ts';
 import { describeRendering, detectRendering, renderingOf, renderingSample } from './choose-rendering.ts';
 import { pictureDecoder } from './decode.ts';
-import { isGrey, type Picture } from './image.ts';
-import { hasPictures, type PictureFolder } from './image-folder.ts';
+import { isGrayscale, type Picture } from './image.ts';
+import { hasImages, type ImageListing } from './image-folder.ts';
 import { SUPPORTED_FORMATS } from './image-formats.ts';
-import type { PictureFile } from './image-order.ts';
-import { type PictureForm, PictureSplit } from './image-split.ts';
-import { openPicture, type PictureReader } from './open-image.ts';
+import type { ImageFile } from './image-order.ts';
+import { type ImageShape, ImageSplit } from './image-split.ts';
+import { type ImageReader, openPicture } from './open-image.ts';
+import { whiteLevel } from './pixel-range.ts';
 
 /** The number of evenly spaced images per split that are inspected to choose the input size and channels. */
-const LOOKED_AT = 16;
+const INSPECTED_IMAGES = 16;
 /** If all images have the same size, they keep it, provided that neither side is longer than this. */
-const MAX_OWN_SIDE = 128;
+const MAX_NATIVE_SIDE = 128;
 /**
  * Otherwise images are resized to squares of this size, which is enough to recognize objects and can be trained on a
  * CPU.
  */
-const USUAL_SIDE = 64;
+const DEFAULT_SIDE = 64;
 
 /**
  * The data source for images, either in one folder per class (like torchvision's `ImageFolder`) or listed in a table.
  */
-export const pictures: DataSource = {
+export const images: DataSource = {
   model: 'resnet-20',
   name: 'images',
   task: 'classification',
@@ -42,19 +42,19 @@ export const pictures: DataSource = {
     description: 'images in one folder per class',
     partOf: () => null,
     needed: {},
-    takes: hasPictures,
+    accepts: hasImages,
     hint: 'give the path of a folder that has one subfolder of PNG, JPEG, WebP or BMP files per class',
   },
-  options: ['target', 'size', 'augment', ...ownShardOptions],
-  open: openPictures,
+  options: ['target', 'size', 'augment', ...privateDataOptions],
+  open: openImages,
 };
 
-async function openPictures(fields: DataFields, surroundings: Surroundings): Promise<Dataset> {
-  const { disk, place: folder, shared } = surroundings;
+async function openImages(fields: DataFields, context: SourceContext): Promise<Dataset> {
+  const { disk, place: folder, shared } = context;
   const { listImages } = await import('./list-images.ts');
-  const listed = await listImages(surroundings, fields.target);
-  const { classes, leftOut } = listed;
-  const { train, test } = withTest(listed, surroundings);
+  const listed = await listImages(context, fields.target);
+  const { classes, skipped } = listed;
+  const { train, test } = withTest(listed, context);
   const used = {
     train: train.slice(0, usedSamples('train', fields.train, train.length, folder)),
     test: test.slice(0, usedSamples('test', fields.test, test.length, folder)),
@@ -63,47 +63,52 @@ async function openPictures(fields: DataFields, surroundings: Surroundings): Pro
   await listed.load?.([...used.train, ...used.test, ...sample]);
   const decode = await pictureDecoder();
   const rendering = shared === null ? detectRendering(sample, { disk, decode }) : renderingOf(shared);
-  leftOut.notes.push(...describeRendering(rendering));
-  const reader: PictureReader = { disk, decode, leftOut, rendering };
-  const looked = { train: lookAt(used.train, reader, folder), test: lookAt(used.test, reader, folder) };
-  const form = formOf(looked.train, looked.test, fields.size);
+  skipped.notes.push(...describeRendering(rendering));
+  const reader: ImageReader = { disk, decode, leftOut: skipped, rendering };
+  const inspected = { train: inspect(used.train, reader, folder), test: inspect(used.test, reader, folder) };
+  const form = chooseShape(inspected.train, inspected.test, fields.size);
   const { height, width, channels } = form;
   const sampleShape = channels === 1 ? [height, width] : [height, width, channels];
   const preparation = picturePreparation(sampleShape, classes);
   return withDigest({
-    name: pictures.name,
+    name: images.name,
     sampleShape,
     ...classesOf(classes.length),
     preparation: { ...preparation, input: { ...preparation.input, ...rendering } },
-    notes: leftOut.notes,
-    train: new PictureSplit(used.train, reader, form, looked.train.opened),
-    test: new PictureSplit(used.test, reader, form, looked.test.opened),
+    notes: skipped.notes,
+    train: new ImageSplit(used.train, reader, form, inspected.train.opened),
+    test: new ImageSplit(used.test, reader, form, inspected.test.opened),
   });
 }
 
 /** Returns the training and test images. If there is no test split, part of the training images is held out. */
-function withTest({ train, test }: PictureFolder, dealing: Dealing): Record<'train' | 'test', readonly PictureFile[]> {
+function withTest(
+  { train, test }: ImageListing,
+  holdout: HoldoutOptions,
+): Record<'train' | 'test', readonly ImageFile[]> {
   if (test !== null) return { train, test };
-  const dealt = dealSamples(train.length, dealing, { train: null, test: null });
+  const indices = holdoutSplit(train.length, holdout, { train: null, test: null });
   const of = (places: Uint32Array) => Array.from(places, (place) => train[place]!);
-  return { train: of(dealt.train), test: of(dealt.test) };
+  return { train: of(indices.train), test: of(indices.test) };
 }
 
-interface Looked {
+interface Inspected {
   readonly file: string;
-  readonly sound: readonly Picture[];
+  readonly readable: readonly Picture[];
   /** The inspected images by index. Null marks an unreadable image. */
   readonly opened: ReadonlyMap<number, Picture | null>;
 }
 
 /** Decodes a few evenly spaced images. Throws DATA_CORRUPT if none can be decoded. */
-function lookAt(files: readonly PictureFile[], reader: PictureReader, folder: string): Looked {
+function inspect(files: readonly ImageFile[], reader: ImageReader, folder: string): Inspected {
   if (files.length === 0)
     throw corrupt(folder, 'there are too few images for a training and a test split', 'add more images');
-  const places = Array.from({ length: LOOKED_AT }, (_, at) => Math.floor((at * files.length) / LOOKED_AT));
+  const places = Array.from({ length: INSPECTED_IMAGES }, (_, at) =>
+    Math.floor((at * files.length) / INSPECTED_IMAGES),
+  );
   const opened = new Map([...new Set(places)].map((place) => [place, openPicture(files[place]!, reader)]));
-  const sound = [...opened.values()].filter((picture) => picture !== null);
-  if (sound.length > 0) return { file: folder, sound, opened };
+  const readable = [...opened.values()].filter((image) => image !== null);
+  if (readable.length > 0) return { file: folder, readable, opened };
   const problem = `none of the inspected images could be decoded: ${reader.leftOut.notes.at(-1)}`;
   throw corrupt(folder, problem, `save them as ${SUPPORTED_FORMATS}`);
 }
@@ -111,19 +116,19 @@ function lookAt(files: readonly PictureFile[], reader: PictureReader, folder: st
 /**
  * Chooses the input size (`size` if given) and the channels. The input is grayscale only if all inspected images are.
  */
-function formOf(train: Looked, test: Looked, size: number | undefined): PictureForm {
-  const all = [...train.sound, ...test.sound];
-  const channels = all.every(isGrey) ? 1 : 3;
-  const pixelsOf = ({ file, sound }: Looked) => ({ file, pixels: sound.map(({ pixels }) => pixels) });
-  const numbers = numbersOfBytes(channels, whiteLevel(pixelsOf(train), pixelsOf(test)));
+function chooseShape(train: Inspected, test: Inspected, size: number | undefined): ImageShape {
+  const all = [...train.readable, ...test.readable];
+  const channels = all.every(isGrayscale) ? 1 : 3;
+  const pixelsOf = ({ file, readable }: Inspected) => ({ file, pixels: readable.map(({ pixels }) => pixels) });
+  const numbers = normalizationTables(channels, whiteLevel(pixelsOf(train), pixelsOf(test)));
   const [{ width, height }] = all as [Picture];
   const isOwn = all.every((each) => each.width === width && each.height === height);
-  if (size === undefined && isOwn && Math.max(width, height) <= MAX_OWN_SIDE)
+  if (size === undefined && isOwn && Math.max(width, height) <= MAX_NATIVE_SIDE)
     return { width, height, channels, numbers };
-  const side = size ?? USUAL_SIDE;
+  const side = size ?? DEFAULT_SIDE;
   return { width: side, height: side, channels, numbers };
 }
 
 function corrupt(file: string, problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'DATA_CORRUPT', file, field: 'pictures', problem, hint });
+  return new MurmurError({ code: 'DATA_CORRUPT', file, field: 'images', problem, hint });
 }

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Disk } from '../../support/disk.ts';
 import type { DecodePicture } from './decode.ts';
-import type { PictureFile } from './image-order.ts';
+import type { ImageFile } from './image-order.ts';
 import { isInvisibleOn, type RenderedImage, type Rendering, WHITE } from './raster.ts';
 import type { LeftOut } from './skipped-files.ts';
 
@@ -9,7 +9,7 @@ import type { LeftOut } from './skipped-files.ts';
 const MAX_FILE_BYTES = 2 ** 28;
 
 /** The components that are needed to read and decode images, and to record the unreadable ones. */
-export interface PictureReader {
+export interface ImageReader {
   readonly disk: Disk;
   readonly decode: DecodePicture;
   readonly leftOut: LeftOut;
@@ -17,7 +17,7 @@ export interface PictureReader {
 }
 
 /** Reads and decodes an image. If that fails, records the file as skipped and returns null. */
-export function openPicture(file: PictureFile, reader: PictureReader): RenderedImage | null {
+export function openPicture(file: ImageFile, reader: ImageReader): RenderedImage | null {
   const { disk, decode, leftOut, rendering = {} } = reader;
   const path = file.content === undefined ? join(file.folder, file.name) : `${file.folder}, ${file.name}`;
   try {
@@ -36,5 +36,5 @@ export function openPicture(file: PictureFile, reader: PictureReader): RenderedI
 function renderingProblem(image: RenderedImage, { bitDepth = 16, background = WHITE }: Rendering): string | null {
   if ((image.peak ?? 0) >= 2 ** bitDepth) return `images with values above ${2 ** bitDepth - 1} are clipped to white`;
   if (!isInvisibleOn(background, image)) return null;
-  return `transparent images look blank on the background (gray level ${background}), so save them without transparency`;
+  return `transparent images look blank on gray level ${background}, so save them with a background`;
 }

@@ -3,23 +3,23 @@ import type { Picture } from './image.ts';
 /**
  * The filter for one output row or column: the index of the first source row or column, and the weights from there on.
  */
-interface Mixture {
+interface Filter {
   readonly first: number;
   readonly weights: Float64Array;
 }
 
 /** Resizes an image with antialiased bilinear interpolation, as Pillow and torchvision do. */
-export function resized(picture: Picture, width: number, height: number): Picture {
-  if (width === picture.width && height === picture.height) return picture;
-  const { channels } = picture;
-  const low = lower(picture, height);
+export function resized(image: Picture, width: number, height: number): Picture {
+  if (width === image.width && height === image.height) return image;
+  const { channels } = image;
+  const low = resizeVertically(image, height);
   const pixels = new Uint8Array(width * height * channels);
-  const mixed = mixtures(picture.width, width);
+  const mixed = filters(image.width, width);
   for (let column = 0; column < width; column++) {
     const { first, weights } = mixed[column]!;
     for (let row = 0; row < height; row++) {
       for (let channel = 0; channel < channels; channel++) {
-        let from = (row * picture.width + first) * channels + channel;
+        let from = (row * image.width + first) * channels + channel;
         let sum = 0;
         for (let at = 0; at < weights.length; at++, from += channels) sum += weights[at]! * low[from]!;
         pixels[(row * width + column) * channels + channel] = Math.round(sum);
@@ -32,10 +32,10 @@ export function resized(picture: Picture, width: number, height: number): Pictur
 /**
  * Resizes an image vertically. This pass does most of the work, and comes first because it reads memory sequentially.
  */
-function lower({ width, height: oldHeight, channels, pixels }: Picture, height: number): Float32Array {
+function resizeVertically({ width, height: oldHeight, channels, pixels }: Picture, height: number): Float32Array {
   const line = width * channels;
   const low = new Float32Array(line * height);
-  const mixed = mixtures(oldHeight, height);
+  const mixed = filters(oldHeight, height);
   for (let row = 0; row < height; row++) {
     const { first, weights } = mixed[row]!;
     for (let at = 0; at < weights.length; at++) {
@@ -48,7 +48,7 @@ function lower({ width, height: oldHeight, channels, pixels }: Picture, height: 
   return low;
 }
 
-function mixtures(oldSize: number, newSize: number): Mixture[] {
+function filters(oldSize: number, newSize: number): Filter[] {
   const scale = oldSize / newSize;
   const reach = Math.max(1, scale);
   return Array.from({ length: newSize }, (_, place) => {

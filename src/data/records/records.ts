@@ -23,7 +23,8 @@ export interface RecordFile {
   /** Notes for the user. More may be added while the file is read. */
   readonly notes: readonly string[];
   /**
-   * Visits the named columns of each row, in order. Binary values are `Uint8Array`s, and missing values are null or undefined.
+   * Visits the named columns of each row, in order. Binary values are `Uint8Array`s, and missing values are null or
+   * undefined.
    *
    * @throws DATA_CORRUPT
    */

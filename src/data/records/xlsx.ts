@@ -3,7 +3,7 @@ import yauzl from 'yauzl';
 import type { LargeFile } from '../../support/disk.ts';
 import { unreadable } from '../read-file.ts';
 import { isBlank } from '../tables/parse-rows.ts';
-import { headerNotes, headOf } from '../tables/table-form.ts';
+import { findHeader, headerNotes } from '../tables/table-layout.ts';
 import type { TableRows } from '../tables/table-rows.ts';
 
 /** The maximum size of a workbook, compressed or not. The library holds all of it in memory. */
@@ -32,7 +32,7 @@ export async function openWorkbook(file: LargeFile): Promise<TableRows> {
   const used = sheet.data[0]!.map((_, at) => at).filter((at) => sheet.data.some((row) => row[at] !== null));
   const cellsOf = (row: readonly unknown[]) => used.map((at) => cellOf(row[at]));
   const top = sheet.data.findIndex((row) => row.some((value) => value !== null));
-  const form = headOf(file.path, sheet.data.slice(top, top + HEAD_ROWS).map(cellsOf), used.length);
+  const form = findHeader(file.path, sheet.data.slice(top, top + HEAD_ROWS).map(cellsOf), used.length);
   const notes = headerNotes(form);
   if (sheets.length > 1) {
     const others = sheets.filter((each) => each !== sheet).map(({ name }) => JSON.stringify(name));

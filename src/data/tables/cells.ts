@@ -2,11 +2,11 @@
 export type DecimalMark = '.' | ',';
 
 /** The format in which a column's cells are parsed as numbers. Dates are converted to days since 1970. */
-export type Reading =
+export type CellFormat =
   | { readonly kind: 'number'; readonly decimal: DecimalMark }
   | { readonly kind: 'date'; readonly dayFirst: boolean };
 
-export const readings: readonly Reading[] = [
+export const cellFormats: readonly CellFormat[] = [
   { kind: 'number', decimal: '.' },
   { kind: 'number', decimal: ',' },
   { kind: 'date', dayFirst: true },
@@ -61,8 +61,8 @@ export function isMissingNumber(text: string): boolean {
 }
 
 /** Parses a trimmed cell as a number or date. Returns NaN if the cell does not match the format. */
-export function readCell(text: string, reading: Reading): number {
-  return reading.kind === 'date' ? dateOf(text, reading.dayFirst) : numberOf(text, reading.decimal);
+export function parseCell(text: string, format: CellFormat): number {
+  return format.kind === 'date' ? dateOf(text, format.dayFirst) : numberOf(text, format.decimal);
 }
 
 const OTHER_BASE = /^0[xbo]/i;

@@ -24,8 +24,8 @@ export interface ColumnSummary {
 const MAX_NAMES_SHOWN = 40;
 
 /**
- * Returns a function that finds a column by name, or null. An exact match wins. Otherwise case, Unicode form, spaces and
- * punctuation are ignored, provided that only one column matches.
+ * Returns a function that finds a column by name, or null. An exact match wins. Otherwise case, Unicode form, spaces
+ * and punctuation are ignored, provided that only one column matches.
  */
 export function columnFinder<T extends { readonly name: string }>(columns: readonly T[]): (name: string) => T | null {
   const exact = new Map<string, T>();
@@ -45,7 +45,9 @@ export function columnFinder<T extends { readonly name: string }>(columns: reado
   };
 }
 
-/** Maps column positions to the types in `data.columns`. Throws CONFIG_INVALID for a name that the table does not have. */
+/**
+ * Maps column positions to the types in `data.columns`. Throws CONFIG_INVALID for a name that the table does not have.
+ */
 export function resolveColumnTypes(names: readonly string[], types: ColumnTypes = {}): Map<number, ColumnType> {
   const find = columnFinder(names.map((name, index) => ({ name, index })));
   return new Map(

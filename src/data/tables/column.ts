@@ -1,12 +1,12 @@
-import { isMissingNumber, type Reading, readCell } from './cells.ts';
+import { type CellFormat, isMissingNumber, parseCell } from './cells.ts';
 
 /** The maximum number of distinct values stored per column. A column with more is either numeric or free text. */
-export const MAX_DIFFERENT = 4096;
-/** The placeholder for all values beyond `MAX_DIFFERENT`. */
+export const MAX_DISTINCT = 4096;
+/** The placeholder for all values beyond `MAX_DISTINCT`. */
 const OTHERS = '\0';
 
-/** A column of a wide table is stored as numbers from this many distinct values on, because a `Text` takes ten times the memory. */
-const MAX_DIFFERENT_IF_WIDE = 32;
+/** The same limit for wide tables. It is lower because a `DistinctValue` takes ten times the memory of a number. */
+const MAX_DISTINCT_IF_WIDE = 32;
 
 const NO_NUMBERS = new Float64Array(0);
 
@@ -19,14 +19,14 @@ export interface Cell {
 /** The callbacks through which a column infers its number format and locates its rows. */
 export interface ColumnContext {
   /** Infers the column's number format from the cells read so far. Returns null for a text column. */
-  readingOf(column: Column): Reading | null;
-  /** Like `readingOf`, but returns null unless every cell so far is an unambiguous number. */
-  certainReading(column: Column): Reading | null;
+  inferFormat(column: Column): CellFormat | null;
+  /** Like `inferFormat`, but returns null unless every cell so far is an unambiguous number. */
+  unambiguousFormat(column: Column): CellFormat | null;
   placeOf(row: number): string;
 }
 
 /** One distinct value of a column. */
-export interface Text {
+export interface DistinctValue {
   readonly text: string;
   /** The location of the value's first occurrence. */
   readonly place: string;
@@ -45,15 +45,15 @@ export class Column {
   readonly isIndex: boolean;
   count = 0;
   /** The distinct values in order of first occurrence. */
-  readonly texts: Text[] = [];
+  readonly texts: DistinctValue[] = [];
   /** The first non-numeric cell of a column that is stored as numbers. */
-  stray: Text | null = null;
+  stray: DistinctValue | null = null;
   /** The number format, once the column is stored as numbers. Null while it is stored as strings. */
-  reading: Reading | null = null;
+  format: CellFormat | null = null;
   /** The error from inferring the number format. It is thrown only if the column is used. */
   failure: unknown = null;
   /** Maps both the raw and the trimmed text of a cell to its distinct value. */
-  readonly #known = new Map<string, Text>();
+  readonly #known = new Map<string, DistinctValue>();
   readonly #context: ColumnContext;
   readonly #isCompact: boolean;
   #codes: Uint8Array | Uint16Array = new Uint8Array(64);
@@ -67,25 +67,25 @@ export class Column {
   }
 
   append(cell: string, place: string): void {
-    const text = this.reading === null ? (this.#known.get(cell) ?? this.#learn(cell, place)) : null;
+    const text = this.format === null ? (this.#known.get(cell) ?? this.#learn(cell, place)) : null;
     if (text !== null) {
       text.cells++;
       if (this.count === this.#codes.length) this.#codes = grown(this.#codes);
       this.#codes[this.count++] = text.code;
-    } else this.#appendNumber(cell, this.reading!, place);
+    } else this.#appendNumber(cell, this.format!, place);
   }
 
   /** Returns the value in a row, or null if the column is stored as numbers. */
-  textAt(row: number): Text | null {
-    return this.reading === null ? this.texts[this.#codes[row]!]! : null;
+  textAt(row: number): DistinctValue | null {
+    return this.format === null ? this.texts[this.#codes[row]!]! : null;
   }
 
   /** The text of a row. In a column that is stored as numbers, it is the formatted number. */
   cellAt(row: number): string {
-    if (this.reading === null) return this.textAt(row)!.text;
+    if (this.format === null) return this.textAt(row)!.text;
     const value = this.#numbers[row]!;
     if (Number.isNaN(value)) return '';
-    return this.reading.kind === 'date' ? new Date(value * 86_400_000).toISOString() : String(value);
+    return this.format.kind === 'date' ? new Date(value * 86_400_000).toISOString() : String(value);
   }
 
   placeOf(row: number): string {
@@ -93,8 +93,8 @@ export class Column {
   }
 
   /** Returns the cell in `rows` whose number is furthest from `center`, or null if no cell has a number. */
-  extremeCell(reading: Reading, center: number, rows: Uint32Array): Cell | null {
-    const valueAt = this.numbers(reading);
+  extremeCell(format: CellFormat, center: number, rows: Uint32Array): Cell | null {
+    const valueAt = this.numbers(format);
     let extreme = -1;
     let greatest = -1;
     for (const row of rows) {
@@ -107,31 +107,31 @@ export class Column {
   }
 
   /** Applies `numberFor` once to each distinct value, and returns a function that looks up the result by row. */
-  codes(numberFor: (text: Text) => number): (row: number) => number {
+  codes(numberFor: (text: DistinctValue) => number): (row: number) => number {
     const values = this.texts.map(numberFor);
     const codes = this.#codes;
     return (row) => values[codes[row]!]!;
   }
 
   /** Returns a function that gives the number in a row, or NaN if the cell is not a number. */
-  numbers(reading: Reading): (row: number) => number {
-    if (this.reading === null) return this.codes(({ text }) => readCell(text, reading));
+  numbers(format: CellFormat): (row: number) => number {
+    if (this.format === null) return this.codes(({ text }) => parseCell(text, format));
     const numbers = this.#numbers;
     return (row) => numbers[row]!;
   }
 
-  #learn(cell: string, place: string): Text | null {
+  #learn(cell: string, place: string): DistinctValue | null {
     const trimmed = cell.trim();
     const known = this.#known.get(trimmed);
     if (known !== undefined) return known;
-    if (this.texts.length > MAX_DIFFERENT) return this.texts[MAX_DIFFERENT]!;
-    const isFull = this.texts.length === MAX_DIFFERENT;
-    if (isFull) this.reading = this.#finalReading();
-    else if (this.#isCompact && this.texts.length === MAX_DIFFERENT_IF_WIDE) {
-      this.reading = this.#context.certainReading(this);
+    if (this.texts.length > MAX_DISTINCT) return this.texts[MAX_DISTINCT]!;
+    const isFull = this.texts.length === MAX_DISTINCT;
+    if (isFull) this.format = this.#finalReading();
+    else if (this.#isCompact && this.texts.length === MAX_DISTINCT_IF_WIDE) {
+      this.format = this.#context.unambiguousFormat(this);
     }
-    if (this.reading !== null) {
-      this.#becomeNumbers(this.reading);
+    if (this.format !== null) {
+      this.#becomeNumbers(this.format);
       return null;
     }
     const text = { text: isFull ? OTHERS : trimmed, place, cells: 0, code: this.texts.length };
@@ -143,26 +143,26 @@ export class Column {
     return text;
   }
 
-  #finalReading(): Reading | null {
+  #finalReading(): CellFormat | null {
     try {
-      return this.#context.readingOf(this);
+      return this.#context.inferFormat(this);
     } catch (error) {
       this.failure = error;
       return null;
     }
   }
 
-  #becomeNumbers(reading: Reading): void {
-    this.stray = this.texts.find(({ text }) => !isMissingNumber(text) && Number.isNaN(readCell(text, reading))) ?? null;
-    const numbers = this.codes(({ text }) => readCell(text, reading));
+  #becomeNumbers(format: CellFormat): void {
+    this.stray = this.texts.find(({ text }) => !isMissingNumber(text) && Number.isNaN(parseCell(text, format))) ?? null;
+    const numbers = this.codes(({ text }) => parseCell(text, format));
     this.#numbers = Float64Array.from({ length: 2 * this.count }, (_, row) => (row < this.count ? numbers(row) : 0));
     this.#codes = new Uint8Array(0);
     this.#known.clear();
   }
 
-  #appendNumber(cell: string, reading: Reading, place: string): void {
+  #appendNumber(cell: string, format: CellFormat, place: string): void {
     const text = cell.trim();
-    const value = readCell(text, reading);
+    const value = parseCell(text, format);
     if (Number.isNaN(value) && this.stray === null && !isMissingNumber(text)) {
       this.stray = { text, place, cells: 1, code: 0 };
     }

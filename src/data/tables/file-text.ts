@@ -2,13 +2,13 @@ import { Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { encodingOf } from '../../support/decode-text.ts';
 import type { LargeFile } from '../../support/disk.ts';
-import { filePieces, unreadable } from '../read-file.ts';
+import { fileChunks, unreadable } from '../read-file.ts';
 
 /** The usual legacy encoding in Western Europe and the Americas. It is a superset of Latin-1. */
-const FORMER_ENCODING = 'windows-1252';
+const LEGACY_ENCODING = 'windows-1252';
 
 /** Bytes that are undefined in Windows-1252. If they occur, the file uses some other encoding. */
-const NO_LETTERS = /[\x81\x8d\x8f\x90\x9d]/;
+const UNDEFINED_BYTES = /[\x81\x8d\x8f\x90\x9d]/;
 
 /** Thrown if a file is not valid Unicode, so that the caller can retry with the legacy encoding. */
 export class NotUnicode extends Error {}
@@ -19,15 +19,15 @@ export class NotUnicode extends Error {}
  * @param legacy whether to decode the file as Windows-1252
  * @throws NotUnicode, DATA_CORRUPT
  */
-export async function* fileText(file: LargeFile, former: boolean): AsyncGenerator<string> {
+export async function* fileText(file: LargeFile, legacy: boolean): AsyncGenerator<string> {
   let decoder: InstanceType<typeof TextDecoder> | null = null;
   let last: Uint8Array = new Uint8Array(0);
   try {
-    for await (const bytes of isPacked(file) ? unpacked(file) : filePieces(file)) {
-      decoder ??= new TextDecoder(former ? FORMER_ENCODING : encodingOf(bytes), { fatal: true });
+    for await (const bytes of isGzipped(file) ? gunzipped(file) : fileChunks(file)) {
+      decoder ??= new TextDecoder(legacy ? LEGACY_ENCODING : encodingOf(bytes), { fatal: true });
       last = bytes;
       const text = decoder.decode(bytes, { stream: true });
-      if (former && NO_LETTERS.test(text)) throw notWestern(file);
+      if (legacy && UNDEFINED_BYTES.test(text)) throw unknownEncoding(file);
       yield text;
     }
     if (decoder !== null) yield decoder.decode();
@@ -47,18 +47,18 @@ function damaged(file: LargeFile): Error {
   return unreadable(file.path, 'encoding', 'the file is UTF-8 but has invalid bytes', 'save it again as UTF-8');
 }
 
-function notWestern(file: LargeFile): Error {
+function unknownEncoding(file: LargeFile): Error {
   return unreadable(file.path, 'encoding', 'the file is neither Unicode nor Windows-1252', 'save it as UTF-8');
 }
 
-function isPacked(file: LargeFile): boolean {
+function isGzipped(file: LargeFile): boolean {
   const [first, second] = file.size < 2 ? [] : file.read(0, 2);
   return first === 0x1f && second === 0x8b;
 }
 
-async function* unpacked(file: LargeFile): AsyncGenerator<Uint8Array> {
+async function* gunzipped(file: LargeFile): AsyncGenerator<Uint8Array> {
   try {
-    yield* Readable.from(filePieces(file)).pipe(createGunzip({ chunkSize: 2 ** 18 }));
+    yield* Readable.from(fileChunks(file)).pipe(createGunzip({ chunkSize: 2 ** 18 }));
   } catch (error) {
     const reason = error instanceof Error ? error.message : error;
     throw unreadable(file.path, 'gzip', `the file cannot be decompressed (${reason})`, 'download or copy it again');

@@ -1,8 +1,8 @@
 import type { Disk } from '../../support/disk.ts';
 import { MurmurError } from '../../support/errors.ts';
-import { type DataFields, type Surroundings, usedSamples } from '../data-source.ts';
-import { heldOut, SAMPLES_PER_TEST } from '../held-out-rows.ts';
+import { type DataFields, type SourceContext, usedSamples } from '../data-source.ts';
 import { missingShardsNote } from '../records/shards.ts';
+import { holdoutSelector, SAMPLES_PER_TEST } from '../sampling/holdout.ts';
 import { openShards } from './open-rows.ts';
 import { labelOfPictures } from './pixel-table.ts';
 import { readColumns } from './read-columns.ts';
@@ -23,11 +23,11 @@ export interface TrainAndTest {
  *
  * @throws CONFIG_INVALID, DATA_MISSING, DATA_CORRUPT
  */
-export async function readTrainAndTest(fields: DataFields, around: Surroundings): Promise<TrainAndTest> {
-  const found = await around.findFiles();
+export async function readTrainAndTest(fields: DataFields, context: SourceContext): Promise<TrainAndTest> {
+  const found = await context.findFiles();
   const splits = splitsOf(found);
   const path = splits.train[0]!;
-  const rows = await openShards(around.disk, splits.train);
+  const rows = await openShards(context.disk, splits.train);
   requireNoImages(path, rows, fields.target);
   const { index, note } = targetOf(rows, fields);
   const name = rows.names[index]!;
@@ -38,7 +38,7 @@ export async function readTrainAndTest(fields: DataFields, around: Surroundings)
       notes.push(`ignored ${shards[0]} because there is a test split`);
       continue;
     }
-    test = await readTest(around.disk, shards, name, fields.test);
+    test = await readTest(context.disk, shards, name, fields.test);
     notes.push(
       ...(test === null
         ? [`ignored ${shards[0]} because it has no values for the target ${name}`]
@@ -46,11 +46,11 @@ export async function readTrainAndTest(fields: DataFields, around: Surroundings)
     );
   }
 
-  const holdsOut = around.holdsOut && test === null;
-  const isForBoth = !around.holdsOut && test === null;
+  const holdsOut = context.holdsOut && test === null;
+  const isForBoth = !context.holdsOut && test === null;
   const most = fields.train === null || fields.test === null ? null : Math.max(fields.train, fields.test);
   const wanted = { train: isForBoth ? most : fields.train, test: holdsOut ? fields.test : 0 };
-  const isHeldOut = holdsOut ? heldOut(around.seed) : () => false;
+  const isHeldOut = holdsOut ? holdoutSelector(context.seed) : () => false;
   const read = await readColumns(path, rows, { target: index, wanted, next: () => (isHeldOut() ? 'test' : 'train') });
   const column = read.columns[index]!;
   const rowsFor = (part: 'train' | 'test') =>
@@ -79,9 +79,12 @@ function requireNoImages(path: string, { names, imageColumns = [] }: TableRows, 
 }
 
 function targetOf(rows: TableRows, fields: DataFields): { index: number; note: string[] } {
-  const pictures = rows.headed || fields.target !== undefined ? null : labelOfPictures(rows.head);
-  if (pictures !== null)
-    return { index: pictures, note: [`using column ${pictures + 1} as the target and the other columns as pixels`] };
+  const labelColumn = rows.headed || fields.target !== undefined ? null : labelOfPictures(rows.head);
+  if (labelColumn !== null)
+    return {
+      index: labelColumn,
+      note: [`using column ${labelColumn + 1} as the target and the other columns as pixels`],
+    };
   const { index, note } = targetColumn(rows, fields);
   return { index, note: note === null ? [] : [note] };
 }

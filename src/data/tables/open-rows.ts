@@ -16,7 +16,7 @@ export async function openRows(file: LargeFile): Promise<TableRows> {
     const problem = 'the file is an .xls workbook or is password-protected';
     throw unreadable(file.path, 'content', problem, 'save the sheet as CSV, or as .xlsx without a password');
   }
-  return (await import('./text-rows.ts')).openText(file);
+  return (await import('./csv.ts')).openText(file);
 }
 
 /** Opens the table at a path. Throws DATA_MISSING, DATA_CORRUPT. */

@@ -4,7 +4,7 @@ import { unreadable } from '../read-file.ts';
 import { isMissingNumber } from './cells.ts';
 
 /** The cell and line delimiters of a text table. */
-export interface Marks {
+export interface Delimiters {
   readonly separator: string;
   readonly newline: '\n' | '\r';
 }
@@ -14,15 +14,15 @@ export interface ParsedRows {
   /** The offset in the text at which the next row starts. */
   readonly end: number;
   /** The row and text offset of the first malformed quote, if any. */
-  readonly misfit: { readonly row: number; readonly index: number } | null;
+  readonly badQuote: { readonly row: number; readonly index: number } | null;
 }
 
 /** Parses the rows in `text`. Unless `whole` is true, the last row may be incomplete and is left unparsed. */
-export function parseRows(text: string, { separator, newline }: Marks, whole: boolean): ParsedRows {
+export function parseRows(text: string, { separator, newline }: Delimiters, whole: boolean): ParsedRows {
   const { data, meta, errors } = new Papa.Parser({ delimiter: separator, newline }).parse(text, 0, !whole);
   const rows = data as string[][];
   if (newline === '\n') for (const row of rows) withoutReturn(row);
-  return { rows, end: meta.cursor, misfit: (errors as ParsedRows['misfit'][])[0] ?? null };
+  return { rows, end: meta.cursor, badQuote: (errors as ParsedRows['badQuote'][])[0] ?? null };
 }
 
 /** Removes the carriage return that a Windows line ending leaves in the last cell. */

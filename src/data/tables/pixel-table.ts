@@ -1,4 +1,4 @@
-import { readCell } from './cells.ts';
+import { parseCell } from './cells.ts';
 import type { Column } from './column.ts';
 
 /** A table of bytes with this many input columns is treated as MNIST-like images, whatever the column names are. */
@@ -8,7 +8,7 @@ const MIN_SIDE = 8;
 /** Matches `pixel17`, `px_17`, `pixel_0_17` and `1x17`. */
 const PIXEL_NAME = /^(pixel|px|pix)[ _-]?\d+([ _x-]\d+)?$|^\d+x\d+$/i;
 /** The brightest pixel of 8-bit images is at least this value. Binary images, whose white is 1, are the exception. */
-const DARKEST_WHITE = 64;
+const MIN_BRIGHTEST_PIXEL = 64;
 
 const POINT = { kind: 'number', decimal: '.' } as const;
 
@@ -16,20 +16,20 @@ const POINT = { kind: 'number', decimal: '.' } as const;
  * Returns the image width if the columns are the pixels of square images, or null for an ordinary table. All cells must
  * be bytes, and the columns must either have pixel names or number 784, as in MNIST.
  */
-export function pictureSide(columns: readonly Column[]): number | null {
+export function imageSide(columns: readonly Column[]): number | null {
   const side = Math.sqrt(columns.length);
   if (!Number.isInteger(side) || side < MIN_SIDE) return null;
   if (columns.length !== MNIST_PIXELS && !columns.every(({ name }) => PIXEL_NAME.test(name))) return null;
   let brightest = 0;
-  for (const { texts, reading } of columns) {
-    if (reading !== null || texts.length > 256) return null;
+  for (const { texts, format } of columns) {
+    if (format !== null || texts.length > 256) return null;
     for (const { text } of texts) {
       const value = byteOf(text);
       if (value === null) return null;
       brightest = Math.max(brightest, value);
     }
   }
-  return brightest === 1 || brightest >= DARKEST_WHITE ? side : null;
+  return brightest === 1 || brightest >= MIN_BRIGHTEST_PIXEL ? side : null;
 }
 
 /** Returns the concatenated images in `rows`. */
@@ -56,6 +56,6 @@ export function labelOfPictures(rows: readonly (readonly string[])[]): number | 
 }
 
 function byteOf(text: string): number | null {
-  const value = readCell(text, POINT);
+  const value = parseCell(text, POINT);
   return Number.isInteger(value) && value >= 0 && value <= 255 ? value : null;
 }

@@ -1,9 +1,9 @@
 import { MurmurError } from '../../support/errors.ts';
 import { unreadable } from '../read-file.ts';
-import { isMissing, isMissingNumber, type Reading } from './cells.ts';
-import { type Column, MAX_DIFFERENT, type Text } from './column.ts';
+import { type CellFormat, isMissing, isMissingNumber } from './cells.ts';
+import { type Column, type DistinctValue, MAX_DISTINCT } from './column.ts';
 import type { ColumnSummary, ColumnType } from './column-types.ts';
-import { type FileColumns, readingOf, requireNumbers, unitOf } from './readings.ts';
+import { type FileColumns, inferFormat, requireNumbers, unitOf } from './readings.ts';
 import { rowIndexReason } from './row-index.ts';
 import { mergeSpellings } from './spellings.ts';
 import { spreadOf } from './spread.ts';
@@ -76,7 +76,7 @@ export function inputSummary(column: PreparedColumn): ColumnSummary {
 
 /** Whether a column holds codes: strings of digits, some of which have a leading zero. */
 export function hasLeadingZeros({ texts }: Column): boolean {
-  const isCode = ({ text }: Text) => /^0\d+(-\d{4})?$/.test(text) && /[1-9]/.test(text);
+  const isCode = ({ text }: DistinctValue) => /^0\d+(-\d{4})?$/.test(text) && /[1-9]/.test(text);
   return texts.some(isCode) && !texts.some(({ text }) => /^[-+]\d|\d[.,]\d/.test(text));
 }
 
@@ -87,24 +87,24 @@ function decide(table: FileColumns, column: Column, rows: Uint32Array, type: Col
   const indexReason = rowIndexReason(column, column === table.columns[0] && table.columns.length > 2);
   if (indexReason !== null) return { type: 'index', dropped: indexReason };
   if (hasLeadingZeros(column) || POSTAL_CODE_NAME.test(column.name)) return codesOf(column, rows);
-  const reading = readingOf(column, table);
-  return reading === null ? categoriesOf(column, rows) : numbersOf(table, column, reading, rows);
+  const format = inferFormat(column, table);
+  return format === null ? categoriesOf(column, rows) : numbersOf(table, column, format, rows);
 }
 
-function numbersOf(table: FileColumns, column: Column, reading: Reading | null, rows: Uint32Array): Decision {
-  const spread = reading === null ? null : spreadOf(column.numbers(reading), rows);
-  if (reading === null || spread === null) return { type: 'empty', dropped: 'is empty' };
+function numbersOf(table: FileColumns, column: Column, format: CellFormat | null, rows: Uint32Array): Decision {
+  const spread = format === null ? null : spreadOf(column.numbers(format), rows);
+  if (format === null || spread === null) return { type: 'empty', dropped: 'is empty' };
   const { mean, deviation, missing, maxDeviations } = spread;
   if (!Number.isFinite(deviation)) {
     const hint = 'correct the cell, or drop the column with data.columns';
-    const { text, place } = column.extremeCell(reading, 0, rows)!;
+    const { text, place } = column.extremeCell(format, 0, rows)!;
     throw unreadable(table.file, place, `${column.name} is ${quoted(text)}, which is too large to standardize`, hint);
   }
   // Treat a column as constant if it varies only by rounding errors.
   if (deviation <= Math.abs(mean) * 1e-12) {
     return missing ? categoriesOf(column, rows) : { type: 'number', dropped: 'is the same in all rows' };
   }
-  const unit = unitOf(column, reading);
+  const unit = unitOf(column, format);
   return {
     input: { kind: 'number', name: column.name, mean, deviation, missing, maxDeviations, ...(unit && { unit }) },
   };
@@ -134,8 +134,8 @@ function categoriesOf(column: Column, rows: Uint32Array, type?: ColumnType): Dec
     });
   };
   const tooMany = `has more than ${MAX_CATEGORIES} distinct values`;
-  if (column.reading !== null) return unusable(`has more than ${column.texts.length} distinct numbers`);
-  if (column.texts.length > MAX_DIFFERENT) return unusable(tooMany);
+  if (column.format !== null) return unusable(`has more than ${column.texts.length} distinct numbers`);
+  if (column.texts.length > MAX_DISTINCT) return unusable(tooMany);
   const texts = textsIn(column, rows);
   const present = texts.filter(({ text }) => !isMissing(text));
   const missing = present.length < texts.length;
@@ -153,7 +153,7 @@ function categoriesOf(column: Column, rows: Uint32Array, type?: ColumnType): Dec
 }
 
 /** Whether a column holds free text. Only nonempty cells count, so a sparse comment column is also detected. */
-function isFreeText(column: Column, rows: Uint32Array, present: readonly Text[], categories: number): boolean {
+function isFreeText(column: Column, rows: Uint32Array, present: readonly DistinctValue[], categories: number): boolean {
   const isFilled = column.codes(({ text }) => Number(!isMissing(text)));
   const filled = rows.reduce((sum, row) => sum + isFilled(row), 0);
   if (categories * ROWS_PER_CATEGORY > filled) return true;
@@ -165,7 +165,7 @@ function isFreeText(column: Column, rows: Uint32Array, present: readonly Text[],
 }
 
 /** Returns the distinct values that occur in `rows`. */
-export function textsIn(column: Column, rows: Uint32Array): Text[] {
+export function textsIn(column: Column, rows: Uint32Array): DistinctValue[] {
   const seen = new Uint8Array(column.texts.length);
   const codeOf = column.codes(({ code }) => code);
   for (const row of rows) seen[codeOf(row)] = 1;

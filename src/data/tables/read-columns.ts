@@ -1,7 +1,7 @@
 import { unreadable } from '../read-file.ts';
 import { isMissing } from './cells.ts';
 import { Column, type ColumnContext } from './column.ts';
-import { certainReading, type FileColumns, storageReading } from './readings.ts';
+import { type FileColumns, storageFormat, unambiguousFormat } from './readings.ts';
 import { RowPlaces } from './row-places.ts';
 import { MAX_TEXT_LENGTH } from './table-preparation.ts';
 import type { TableRows } from './table-rows.ts';
@@ -38,8 +38,8 @@ export async function readColumns(
   const table: FileColumns = { file, columns, separator };
   const places = new RowPlaces();
   const context: ColumnContext = {
-    readingOf: (column) => storageReading(column, table),
-    certainReading,
+    inferFormat: (column) => storageFormat(column, table),
+    unambiguousFormat,
     placeOf: (row) => places.at(row),
   };
   const indexes = new Set(indexColumns);

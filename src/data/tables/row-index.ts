@@ -1,5 +1,5 @@
-import { isMissing, readCell } from './cells.ts';
-import { type Column, MAX_DIFFERENT } from './column.ts';
+import { isMissing, parseCell } from './cells.ts';
+import { type Column, MAX_DISTINCT } from './column.ts';
 import { MAX_CATEGORIES } from './table-preparation.ts';
 
 /** The names that pandas, Dask, R and readr give to a row index that had none. */
@@ -31,7 +31,10 @@ export function isIdName(name: string): boolean {
   return INDEX_NAME.test(name) || ID_NAMES.some((pattern) => pattern.test(name));
 }
 
-/** Whether a column is a row index or an ID according to its file or its name. Such a column is never the default target. */
+/**
+ * Whether a column is a row index or an ID according to its file or its name. Such a column is never the default
+ * target.
+ */
 export function isNamedIndex(column: Column): boolean {
   if (column.isIndex || INDEX_NAME.test(column.name)) return true;
   if (!isIdName(column.name)) return false;
@@ -58,8 +61,8 @@ export function countsRows(column: Column): boolean {
 }
 
 /**
- * Returns why a column identifies rows instead of describing them, or null if it does not. An index leaks the target whenever
- * the table was once sorted by it.
+ * Returns why a column identifies rows instead of describing them, or null if it does not. An index leaks the target
+ * whenever the table was once sorted by it.
  *
  * @param mayBeSubset whether the column is the first of several inputs, where an index with gaps is likely
  */
@@ -77,14 +80,14 @@ export function rowIndexReason(column: Column, mayBeSubset: boolean): string | n
 
 /** The sorted values of a column that has a different integer in every row, or null. */
 function distinctIntegers(column: Column): Float64Array | null {
-  if (column.reading === null && column.texts.length < Math.min(column.count, MAX_DIFFERENT)) return null;
+  if (column.format === null && column.texts.length < Math.min(column.count, MAX_DISTINCT)) return null;
   const integers = sortedIntegers(column);
   return integers !== null && distinctCount(integers) === column.count ? integers : null;
 }
 
 /** The sorted values of a column that holds only integers and missing cells, or null. */
 function sortedIntegers(column: Column): Float64Array | null {
-  if (!column.texts.every(({ text }) => isMissing(text) || Number.isInteger(readCell(text, POINT)))) return null;
+  if (!column.texts.every(({ text }) => isMissing(text) || Number.isInteger(parseCell(text, POINT)))) return null;
   const valueAt = column.numbers(POINT);
   const values = new Float64Array(column.count).map((_, row) => valueAt(row)).filter((value) => !Number.isNaN(value));
   return values.every(Number.isInteger) ? values.sort() : null;

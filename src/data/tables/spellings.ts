@@ -1,4 +1,4 @@
-import type { Text } from './column.ts';
+import type { DistinctValue } from './column.ts';
 import { examples, quoted } from './wording.ts';
 
 /** A column with this many single letters in both cases is an alphabet, in which case is significant. */
@@ -28,7 +28,7 @@ export interface Categories {
 }
 
 /** Merges texts that differ only in whitespace, Unicode form or, unless `caseSensitive` is set, case. */
-export function mergeSpellings(texts: readonly Text[], caseSensitive: boolean): Categories {
+export function mergeSpellings(texts: readonly DistinctValue[], caseSensitive: boolean): Categories {
   const counts = new Map<string, number>();
   for (const { text, cells } of texts) counts.set(text, (counts.get(text) ?? 0) + cells);
   const keyOf = caseSensitive || isAlphabet(counts) ? normalized : folded;

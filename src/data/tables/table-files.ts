@@ -1,4 +1,4 @@
-import type { FileForm } from '../data-source.ts';
+import type { FileConvention } from '../data-source.ts';
 import type { FileSet } from '../discovery/file-sets.ts';
 
 /** File extensions in order of preference, for a table that exists in several formats. */
@@ -14,7 +14,7 @@ export const SPLITS = 'train|training|test|testing|val|valid|validation|dev|eval
 const SPLIT_NAME = new RegExp(`^(?:(.+?)[-_. ])?(${SPLITS})(?:[-_. ](set|data|0+-of-0+1(?:-[0-9a-f]+)?))?$`, 'is');
 
 /** Matches a single table, or one table per split. */
-export const tableFiles: FileForm = {
+export const tableFiles: FileConvention = {
   description: 'a table (CSV, TSV, Parquet, JSON Lines or .xlsx)',
   partOf(name) {
     const table = tableName(name);

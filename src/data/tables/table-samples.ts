@@ -60,8 +60,8 @@ function columnWriter(table: FileColumns, column: Column | null, prepared: Prepa
 function numberWriter(table: FileColumns, column: Column, prepared: NumberColumn): RowWriter {
   const { mean, deviation, missing } = prepared;
   const limit = clipLimit(prepared.maxDeviations);
-  const reading = requireNumbers(column, table);
-  const numberIn = reading === null ? () => Number.NaN : column.numbers(reading);
+  const format = requireNumbers(column, table);
+  const numberIn = format === null ? () => Number.NaN : column.numbers(format);
   return (row, into, offset) => {
     const value = numberIn(row);
     if (!Number.isNaN(value)) into[offset] = clipped((value - mean) / deviation, limit);
@@ -83,10 +83,13 @@ function categoryWriter(column: Column, prepared: CategoryColumn): RowWriter {
 export function categoryReader(column: Column, { values, missing }: CategoryColumn): (row: number) => number {
   const placeOf = textFinder(values);
   const inputOf = (text: string) => (isMissing(text) ? (missing ? values.length : -1) : placeOf(text));
-  return column.reading === null ? column.codes(({ text }) => inputOf(text)) : (row) => inputOf(column.cellAt(row));
+  return column.format === null ? column.codes(({ text }) => inputOf(text)) : (row) => inputOf(column.cellAt(row));
 }
 
-/** Increasingly loose comparisons of texts. The last one is for spreadsheets, which turn 02139 into 2139, and pandas, which turns 1 into 1.0. */
+/**
+ * Increasingly loose keys for comparing strings. The last one handles spreadsheets, which turn 02139 into 2139, and
+ * pandas, which turns 1 into 1.0.
+ */
 const TEXT_KEYS: readonly ((text: string) => string)[] = [
   (text) => text,
   (text) => text.toLowerCase(),
@@ -95,7 +98,10 @@ const TEXT_KEYS: readonly ((text: string) => string)[] = [
   (text) => /^0*(\d+?)(\.0+)?$/.exec(text.length > 64 ? '' : text)?.[1] ?? text,
 ];
 
-/** Returns a function that finds the index of a text in `values`, or -1. Another spelling matches if it fits only one value. */
+/**
+ * Returns a function that finds the index of a text in `values`, or -1. Another spelling matches if it fits only one
+ * value.
+ */
 export function textFinder(values: readonly string[]): (text: string) => number {
   const indexes: Map<string, number>[] = [];
   const indexBy = (keyOf: (text: string) => string) => {

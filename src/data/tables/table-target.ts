@@ -1,12 +1,12 @@
 import { MurmurError } from '../../support/errors.ts';
 import type { DataFields } from '../data-source.ts';
 import type { Dataset } from '../dataset.ts';
-import { unknownClass } from '../own-shard.ts';
-import { type Reading, readCell } from './cells.ts';
+import { unknownClass } from '../private-data.ts';
+import { type CellFormat, parseCell } from './cells.ts';
 import { Column } from './column.ts';
 import { type ColumnType, columnFinder, resolveColumnTypes, unknownColumn } from './column-types.ts';
 import { hasLeadingZeros, textsIn } from './prepare-columns.ts';
-import { type FileColumns, majorityReading, readingOf, requireNumbers } from './readings.ts';
+import { type FileColumns, inferFormat, majorityReading, requireNumbers } from './readings.ts';
 import { countsRows, isNamedIndex } from './row-index.ts';
 import { mergeSpellings } from './spellings.ts';
 import { spreadOf } from './spread.ts';
@@ -74,7 +74,7 @@ export function targetColumn(
 }
 
 function looksLikeIndex({ names, head }: TableRows, at: number): boolean {
-  const column = new Column(names[at]!, { readingOf: () => null, certainReading: () => null, placeOf: () => '' });
+  const column = new Column(names[at]!, { inferFormat: () => null, unambiguousFormat: () => null, placeOf: () => '' });
   for (const cells of head.slice(0, SAMPLED_ROWS)) column.append(cells[at] ?? '', '');
   return isNamedIndex(column) || (column.count >= MIN_COUNTED_ROWS && countsRows(column));
 }
@@ -111,10 +111,10 @@ export function targetOf(files: readonly LabeledRows[], train: Uint32Array, opti
   }
   const isCategory = type === 'category' || type === 'case-sensitive-category';
   const task = type === undefined ? options.task : isCategory ? 'classification' : 'regression';
-  const isText = column.reading === null && task !== 'regression' && hasLeadingZeros(column);
-  const reading = isText ? null : targetReading(table, column, type);
-  if (reading === null) {
-    if (files.some((each) => each.column.reading !== null)) {
+  const isText = column.format === null && task !== 'regression' && hasLeadingZeros(column);
+  const format = isText ? null : targetFormat(table, column, type);
+  if (format === null) {
+    if (files.some((each) => each.column.format !== null)) {
       throw refuse(`has more than ${MAX_CLASSES} distinct values`, otherColumnHint);
     }
     const texts = files.flatMap((each) => textsIn(each.column, each.rows));
@@ -141,9 +141,9 @@ export function targetOf(files: readonly LabeledRows[], train: Uint32Array, opti
     }
     return { classes, scale: null, merged };
   }
-  const classes = numberClasses(files, reading, task);
+  const classes = numberClasses(files, format, task);
   if (classes !== null && classes.length > 1) return { classes, scale: null };
-  const spread = spreadOf(column.numbers(reading), train);
+  const spread = spreadOf(column.numbers(format), train);
   if (spread === null || spread.deviation === 0) {
     throw refuse(`is ${quoted(column.cellAt(train[0]!))} in every row that was read`, constantHint);
   }
@@ -154,10 +154,10 @@ export function targetOf(files: readonly LabeledRows[], train: Uint32Array, opti
 /**
  * Returns the target's number format, or null for class names. Integer classes are parsed, so that 1 and 1.0 are equal.
  */
-function targetReading(table: FileColumns, column: Column, type: ColumnType | undefined): Reading | null {
-  if (type === undefined) return readingOf(column, table);
+function targetFormat(table: FileColumns, column: Column, type: ColumnType | undefined): CellFormat | null {
+  if (type === undefined) return inferFormat(column, table);
   if (type === 'number') return requireNumbers(column, table);
-  const isWhole = column.reading === null && column.texts.every(({ text }) => /^-?\d+(\.0)?$/.test(text));
+  const isWhole = column.format === null && column.texts.every(({ text }) => /^-?\d+(\.0)?$/.test(text));
   return isWhole ? { kind: 'number', decimal: '.' } : null;
 }
 
@@ -185,11 +185,11 @@ export function targetAsIn({ task, preparation }: Dataset, { table, column, rows
 }
 
 /** Returns the class names of a numeric target column, or null if it is a regression target. */
-function numberClasses(files: readonly LabeledRows[], reading: Reading, task?: string): string[] | null {
+function numberClasses(files: readonly LabeledRows[], format: CellFormat, task?: string): string[] | null {
   if (task === 'regression') return null;
-  if (reading.kind === 'date' || files.some(({ column }) => column.reading !== null)) return null;
+  if (format.kind === 'date' || files.some(({ column }) => column.format !== null)) return null;
   const texts = files.flatMap(({ column, rows }) => textsIn(column, rows));
-  const present = texts.map(({ text }) => readCell(text, reading)).filter((number) => !Number.isNaN(number));
+  const present = texts.map(({ text }) => parseCell(text, format)).filter((number) => !Number.isNaN(number));
   const numbers = [...new Set(present)].sort((a, b) => a - b);
   return areClasses(numbers, task === 'classification' || CLASS_NAMES.test(files[0]!.column.name))
     ? numbers.map(String)
@@ -207,20 +207,20 @@ function areClasses(numbers: readonly number[], areCalledSo: boolean): boolean {
  */
 export function targetReader(table: FileColumns, column: Column, { classes, scale }: Target): (row: number) => number {
   if (classes === null) {
-    const reading = requireNumbers(column, table);
-    const valueIn = reading === null ? () => Number.NaN : column.numbers(reading);
+    const format = requireNumbers(column, table);
+    const valueIn = format === null ? () => Number.NaN : column.numbers(format);
     return (row) => (valueIn(row) - scale!.mean) / scale!.deviation;
   }
   const placeOf = textFinder(classes);
   // Classes that are whole numbers may be written in other ways, such as 1,0 or 1e0.
   const areNumbers = classes.every((name) => /^(0|-?[1-9]\d*)$/.test(name));
-  const reading = areNumbers ? majorityReading(column, table) : null;
+  const format = areNumbers ? majorityReading(column, table) : null;
   const classOf = (text: string) => {
-    const number = reading === null ? Number.NaN : readCell(text, reading);
+    const number = format === null ? Number.NaN : parseCell(text, format);
     const place = placeOf(Number.isNaN(number) ? text : String(number));
     return place < 0 ? Number.NaN : place;
   };
-  return column.reading === null ? column.codes(({ text }) => classOf(text)) : (row) => classOf(column.cellAt(row));
+  return column.format === null ? column.codes(({ text }) => classOf(text)) : (row) => classOf(column.cellAt(row));
 }
 
 function invalid(problem: string, hint: string): MurmurError {

@@ -1,13 +1,13 @@
 import type { MurmurError } from '../../support/errors.ts';
-import type { DataFields, DataSource, Surroundings } from '../data-source.ts';
+import type { DataFields, DataSource, SourceContext } from '../data-source.ts';
 import type { Dataset, Split } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
-import { pixelDataset } from '../pixel-dataset.ts';
+import { pixelDataset } from '../images/pixel-dataset.ts';
 import { unreadable } from '../read-file.ts';
 import type { Column } from './column.ts';
 import { type ColumnSummary, columnFinder, resolveColumnTypes } from './column-types.ts';
 import { readTrainAndTest, type TrainAndTest } from './labeled-rows.ts';
-import { pictureSide, pixelsOf } from './pixel-table.ts';
+import { imageSide, pixelsOf } from './pixel-table.ts';
 import { inputSummary, type PreparedColumns, prepareColumns } from './prepare-columns.ts';
 import { majorityReading, unitOf } from './readings.ts';
 import { isNamedIndex } from './row-index.ts';
@@ -28,25 +28,26 @@ export const table: DataSource = {
   open: openTable,
 };
 
-async function openTable(fields: DataFields, surroundings: Surroundings): Promise<Dataset> {
-  const { shared } = surroundings;
-  const common = shared?.preparation?.input;
-  const name = fields.target ?? (common?.kind === 'table' ? common.target : undefined);
-  const { train, test, notes } = await readTrainAndTest({ ...fields, target: name }, surroundings);
+async function openTable(fields: DataFields, context: SourceContext): Promise<Dataset> {
+  const { shared } = context;
+  const sharedInput = shared?.preparation?.input;
+  const name = fields.target ?? (sharedInput?.kind === 'table' ? sharedInput.target : undefined);
+  const { train, test, notes } = await readTrainAndTest({ ...fields, target: name }, context);
   // A private table is preprocessed like the shared table, so it may omit the columns that are dropped there.
   const names = train.table.columns.map((column) => column.name);
-  const types = resolveColumnTypes(names, common?.kind === 'table' ? {} : fields.columns);
+  const types = resolveColumnTypes(names, sharedInput?.kind === 'table' ? {} : fields.columns);
   const options = { task: fields.task, type: types.get(names.indexOf(train.column.name)), isNamed: name !== undefined };
   const target = shared === null ? targetOf([train, test], train.rows, options) : targetAsIn(shared, train);
   const merged = target.merged ? [`column ${quoted(train.column.name)}: ${target.merged}`] : [];
   const dropped = new Set(names.filter((_, at) => types.get(at) === 'drop'));
-  const side = target.classes === null || common?.kind === 'table' ? null : pictureSide(pixelColumns(train, dropped));
-  if (side !== null) return pictures({ train, test, notes: [...notes, ...merged] }, target, side, dropped);
-  if (common?.kind === 'pictures') throw unlikePictures(train);
+  const side =
+    target.classes === null || sharedInput?.kind === 'table' ? null : imageSide(pixelColumns(train, dropped));
+  if (side !== null) return imageDataset({ train, test, notes: [...notes, ...merged] }, target, side, dropped);
+  if (sharedInput?.kind === 'pictures') throw notImages(train);
 
   const prepared =
-    common?.kind === 'table'
-      ? followingCommon(train, common)
+    sharedInput?.kind === 'table'
+      ? sharedColumns(train, sharedInput)
       : prepareColumns(train.table, train.column, train.rows, types);
   const input: TablePreparation = { kind: 'table', columns: prepared.columns, target: train.column.name };
   const numeric = target.scale === null ? null : (shared?.numericTarget ?? numericTarget(train, target.scale));
@@ -79,7 +80,7 @@ async function openTable(fields: DataFields, surroundings: Surroundings): Promis
 }
 
 /** Returns the columns of a private table, which uses the preprocessing of the shared table. */
-function followingCommon({ table, column: target }: LabeledRows, { columns }: TablePreparation): PreparedColumns {
+function sharedColumns({ table, column: target }: LabeledRows, { columns }: TablePreparation): PreparedColumns {
   const find = columnFinder(table.columns);
   const inputs = new Map(columns.map((prepared) => [find(prepared.name), prepared]));
   const summaries = table.columns.flatMap((column): ColumnSummary[] => {
@@ -95,9 +96,9 @@ function followingCommon({ table, column: target }: LabeledRows, { columns }: Ta
 
 /** Describes a regression target like a numeric input, so that it is clipped and checked in the same way. */
 function numericTarget({ table, column, rows }: LabeledRows, scale: NonNullable<Target['scale']>): NumberColumn {
-  const reading = majorityReading(column, table)!;
-  const { maxDeviations } = spreadOf(column.numbers(reading), rows)!;
-  return { kind: 'number', name: column.name, ...scale, missing: false, maxDeviations, unit: unitOf(column, reading) };
+  const format = majorityReading(column, table)!;
+  const { maxDeviations } = spreadOf(column.numbers(format), rows)!;
+  return { kind: 'number', name: column.name, ...scale, missing: false, maxDeviations, unit: unitOf(column, format) };
 }
 
 function targetSummary(name: string, { classes }: Target, numeric: NumberColumn | null): ColumnSummary {
@@ -117,7 +118,7 @@ function distinctFiles(train: LabeledRows, test: LabeledRows): LabeledRows[] {
   return [{ ...train, rows: new Uint32Array(train.column.count).map((_, row) => row) }];
 }
 
-function pictures(
+function imageDataset(
   { train, test, notes }: TrainAndTest,
   target: Target,
   side: number,
@@ -138,7 +139,7 @@ function pictures(
   };
 }
 
-function unlikePictures({ table: { file } }: LabeledRows): MurmurError {
+function notImages({ table: { file } }: LabeledRows): MurmurError {
   const problem = 'the shared file in data.testPath holds images, but these columns are not pixels';
   return unreadable(file, 'columns', problem, 'write each pixel as an integer from 0 to 255');
 }

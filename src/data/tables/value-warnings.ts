@@ -1,4 +1,4 @@
-import { isMissing, isMissingNumber, type Reading, readCell } from './cells.ts';
+import { type CellFormat, isMissing, isMissingNumber, parseCell } from './cells.ts';
 import type { Column } from './column.ts';
 import { columnFinder } from './column-types.ts';
 import { textsIn } from './prepare-columns.ts';
@@ -94,15 +94,15 @@ function categoryProblems(column: Column, prepared: CategoryColumn, rows: Uint32
 
 function numberProblems(
   column: Column,
-  reading: Reading | null,
+  format: CellFormat | null,
   prepared: NumberColumn,
   rows: Uint32Array,
   effect = prepared.missing ? 'read as missing' : 'replaced by the mean',
 ): string[] {
-  const values = reading === null ? new Float64Array(0) : presentValues(column.numbers(reading), rows);
-  const problems = [gapProblem(column, reading, prepared, rows, rows.length - values.length, effect)];
-  if (reading !== null && values.length > 0) {
-    problems.push(rangeProblem(column, reading, prepared, rows, values) ?? mixedPercentProblem(column, reading, rows));
+  const values = format === null ? new Float64Array(0) : presentValues(column.numbers(format), rows);
+  const problems = [gapProblem(column, format, prepared, rows, rows.length - values.length, effect)];
+  if (format !== null && values.length > 0) {
+    problems.push(rangeProblem(column, format, prepared, rows, values) ?? mixedPercentProblem(column, format, rows));
   }
   return problems.filter((problem) => problem !== null);
 }
@@ -110,15 +110,15 @@ function numberProblems(
 /** Reports cells that cannot be parsed, and missing cells in a column that had none. */
 function gapProblem(
   column: Column,
-  reading: Reading | null,
+  format: CellFormat | null,
   { missing, unit }: NumberColumn,
   rows: Uint32Array,
   gaps: number,
   effect: string,
 ): string | null {
   if (gaps === 0) return null;
-  const isGap = (text: string) => reading === null || Number.isNaN(readCell(text, reading));
-  const texts = column.reading === null ? textsIn(column, rows).filter(({ text }) => isGap(text)) : [];
+  const isGap = (text: string) => format === null || Number.isNaN(parseCell(text, format));
+  const texts = column.format === null ? textsIn(column, rows).filter(({ text }) => isGap(text)) : [];
   const stray = column.stray ?? texts.find(({ text }) => !isMissingNumber(text));
   if (missing && stray === undefined) return null;
   const shown = stray ?? texts.find(({ text }) => text !== '');
@@ -128,7 +128,7 @@ function gapProblem(
 
 function rangeProblem(
   column: Column,
-  reading: Reading,
+  format: CellFormat,
   prepared: NumberColumn,
   rows: Uint32Array,
   values: Float64Array,
@@ -137,7 +137,7 @@ function rangeProblem(
   const beyond = (deviations: number) =>
     values.reduce((count, value) => count + Number(Math.abs(value - mean) > deviations * deviation), 0);
   const describe = (count: number, what: string, hint: string) => {
-    const { text, place } = column.extremeCell(reading, mean, rows)!;
+    const { text, place } = column.extremeCell(format, mean, rows)!;
     const limit = clipLimit(maxDeviations);
     const clipping = beyond(limit) > 0 ? `; values are clipped to ${limit} standard deviations` : '';
     const reference = `the reference data has ${statistics(prepared)}`;
@@ -145,7 +145,7 @@ function rangeProblem(
   };
   const distant = (deviations: number) => `more than ${deviations} standard deviations from the mean`;
 
-  const unit = unitOf(column, reading);
+  const unit = unitOf(column, format);
   if (prepared.unit === 'date' && unit !== 'date') {
     return describe(values.length, 'not written as a date', 'write dates as YYYY-MM-DD, not as serial numbers');
   }
@@ -193,9 +193,9 @@ function unitFactor(
   return agreement < tolerance && agreement > 1 / tolerance ? factor : null;
 }
 
-function mixedPercentProblem(column: Column, reading: Reading, rows: Uint32Array): string | null {
-  if (column.reading !== null || !column.texts.some(({ text }) => text.endsWith('%'))) return null;
-  const isBare = (text: string) => !text.endsWith('%') && Math.abs(readCell(text, reading)) > 1;
+function mixedPercentProblem(column: Column, format: CellFormat, rows: Uint32Array): string | null {
+  if (column.format !== null || !column.texts.some(({ text }) => text.endsWith('%'))) return null;
+  const isBare = (text: string) => !text.endsWith('%') && Math.abs(parseCell(text, format)) > 1;
   const bare = textsIn(column, rows).find(({ text }) => isBare(text));
   if (bare === undefined) return null;
   const count = countRows(

@@ -2,7 +2,7 @@ import type { TextFile } from './text-file.ts';
 import { sizeOf, type TextFiles } from './text-files.ts';
 
 /** The share of the text that is used for training if there is no validation split, as in nanoGPT. */
-const TRAINED_ON = 0.9;
+const TRAINING_SHARE = 0.9;
 /** The number of pieces that are sampled from a long text to estimate its statistics. */
 const PIECES = 256;
 
@@ -53,22 +53,22 @@ export class LongPassage {
  * @param maxBytes texts up to this size are read into memory
  * @throws DATA_CORRUPT if the encoding is not supported
  */
-export function passagesOf({ train, heldOut }: TextFiles, mostBytes: number): [Passage, Passage] {
-  if (heldOut !== null) return [wholeOf(train, mostBytes), wholeOf(heldOut, mostBytes)];
-  const all = wholeOf(train, mostBytes);
+export function passagesOf({ train, heldOut }: TextFiles, maxBytes: number): [Passage, Passage] {
+  if (heldOut !== null) return [wholeOf(train, maxBytes), wholeOf(heldOut, maxBytes)];
+  const all = wholeOf(train, maxBytes);
   if (typeof all === 'string') {
-    const place = Math.floor(TRAINED_ON * all.length);
+    const place = Math.floor(TRAINING_SHARE * all.length);
     // Do not split a surrogate pair.
     const cut = place + (all.codePointAt(place - 1)! > 0xffff ? 1 : 0);
     return [all.slice(0, cut), all.slice(cut)];
   }
-  const cut = Math.floor(TRAINED_ON * all.size);
+  const cut = Math.floor(TRAINING_SHARE * all.size);
   const rest = new LongPassage(train, cut, all.size);
-  return [new LongPassage(train, 0, cut), rest.size > mostBytes ? rest : rest.read(0, rest.size, true)];
+  return [new LongPassage(train, 0, cut), rest.size > maxBytes ? rest : rest.read(0, rest.size, true)];
 }
 
-function wholeOf(files: readonly TextFile[], mostBytes: number): Passage {
+function wholeOf(files: readonly TextFile[], maxBytes: number): Passage {
   const size = sizeOf(files);
   const passage = new LongPassage(files, 0, size);
-  return size > mostBytes ? passage : passage.read(0, size, true);
+  return size > maxBytes ? passage : passage.read(0, size, true);
 }

@@ -5,7 +5,7 @@ import { MurmurError } from '../../support/errors.ts';
 
 const NEWLINE = 0x0a;
 /** The number of bytes on each side of an invalid byte that an error message shows. */
-const TOLD_BYTES = 16;
+const EXCERPT_BYTES = 16;
 /** The number of leading bytes that are inspected to distinguish text from binary files. */
 const HEAD_BYTES = 4096;
 /** The control characters that are allowed in text: whitespace, backspace, and the escape of terminal colors. */
@@ -75,7 +75,7 @@ export class TextFile {
       if (!isUtf8(bytes.subarray(wrong, wrong + length))) break;
       if (bytes[wrong] === NEWLINE) line++;
     }
-    const around = bytes.subarray(Math.max(0, wrong - TOLD_BYTES), wrong + TOLD_BYTES);
+    const around = bytes.subarray(Math.max(0, wrong - EXCERPT_BYTES), wrong + EXCERPT_BYTES);
     const excerpt = new TextDecoder('windows-1252').decode(around);
     return new MurmurError({
       code: 'DATA_CORRUPT',

@@ -3,7 +3,7 @@ import type { Disk } from '../../support/disk.ts';
 import { MurmurError } from '../../support/errors.ts';
 import { findRecordSplits, type RecordSplits } from '../discovery/find-files.ts';
 import { type FoundFile, folderTree } from '../discovery/folder-tree.ts';
-import { tellOtherForm } from '../discovery/unsupported-formats.ts';
+import { unsupportedFormatHint } from '../discovery/unsupported-formats.ts';
 import { LeftOut } from '../images/skipped-files.ts';
 import { openRecords, openRecordsAt, RECORDS_NAME, requireDownloaded } from '../records/open-records.ts';
 import { missingShardsNote } from '../records/shards.ts';
@@ -61,7 +61,7 @@ export async function findText(disk: Disk, place: string, field: string, textFie
     const file = new TextFile(single);
     if (!file.isText()) {
       const problem = 'the file holds binary data, not text';
-      const hint = tellOtherForm([{ folder: { path: dirname(place), parent: null }, name: basename(place) }]);
+      const hint = unsupportedFormatHint([{ folder: { path: dirname(place), parent: null }, name: basename(place) }]);
       throw new MurmurError({
         code: 'DATA_CORRUPT',
         file: place,
@@ -78,12 +78,13 @@ export async function findText(disk: Disk, place: string, field: string, textFie
     if (splits !== null) return recordText(disk, splits, textField);
   }
   requireNoField(place, textField);
-  const leftOut = new LeftOut();
-  const texts = await textsIn(disk, files, leftOut);
+  const skipped = new LeftOut();
+  const texts = await textsIn(disk, files, skipped);
   const plain = texts.filter(({ path }) => /\.txt$/i.test(path));
   const chosen = 2 * sizeOf(plain) > sizeOf(texts) ? plain : texts;
   if (chosen.length === 0) {
-    const hint = tellOtherForm(files) ?? 'give the path of a text file, or of a folder of uncompressed text files';
+    const hint =
+      unsupportedFormatHint(files) ?? 'give the path of a text file, or of a folder of uncompressed text files';
     throw new MurmurError({
       code: 'DATA_MISSING',
       field,
@@ -93,9 +94,9 @@ export async function findText(disk: Disk, place: string, field: string, textFie
     });
   }
   for (const file of chosen === plain ? texts : []) {
-    if (!/\.txt$/i.test(file.path)) leftOut.add('other files, because most of the text is in .txt files', file.path);
+    if (!/\.txt$/i.test(file.path)) skipped.add('other files, because most of the text is in .txt files', file.path);
   }
-  return { ...splitByName(chosen, place, chosen === plain, leftOut), notes: leftOut.notes };
+  return { ...splitByName(chosen, place, chosen === plain, skipped), notes: skipped.notes };
 }
 
 export function sizeOf(files: readonly TextFile[]): number {
@@ -148,7 +149,7 @@ async function filesIn(disk: Disk, place: string, field: string): Promise<readon
   return tree?.files ?? [];
 }
 
-async function textsIn(disk: Disk, files: readonly FoundFile[], leftOut: LeftOut): Promise<TextFile[]> {
+async function textsIn(disk: Disk, files: readonly FoundFile[], skipped: LeftOut): Promise<TextFile[]> {
   let texts: TextFile[] = [];
   for (const { folder, name } of files) {
     if (name === TOKENIZER_NAME) continue;
@@ -156,14 +157,15 @@ async function textsIn(disk: Disk, files: readonly FoundFile[], leftOut: LeftOut
     if (file === null || file.size === 0) continue;
     if (/\.txt$/i.test(name)) requireDownloaded(file);
     const text = new TextFile(file);
-    if (!text.isText()) leftOut.add('binary files', text.path);
-    else if (/\.(jsonl|ndjson)$/i.test(name)) leftOut.add('JSON Lines files in a folder of plain text', text.path);
+    if (!text.isText()) skipped.add('binary files', text.path);
+    else if (/\.(jsonl|ndjson)$/i.test(name)) skipped.add('JSON Lines files in a folder of plain text', text.path);
     else texts.push(text);
   }
   const isCard = ({ path }: TextFile) => CARD_NAME.test(basename(path)) || METADATA_NAME.test(basename(path));
-  const isAllCards = texts.every((text) => isCard(text) && !text.path.endsWith('.py')) && tellOtherForm(files) !== null;
+  const isAllCards =
+    texts.every((text) => isCard(text) && !text.path.endsWith('.py')) && unsupportedFormatHint(files) !== null;
   if (isAllCards || (await isDatasetRepository(disk, files))) {
-    for (const { path } of texts.filter(isCard)) leftOut.add('files that describe the data set', path);
+    for (const { path } of texts.filter(isCard)) skipped.add('files that describe the data set', path);
     texts = texts.filter((text) => !isCard(text));
   }
   return texts.sort((a, b) => (a.path < b.path ? -1 : 1));
@@ -181,7 +183,7 @@ async function isDatasetRepository(disk: Disk, files: readonly FoundFile[]): Pro
  * Assigns files to splits by their file or folder names. Source code also has files called "train" and "test", so
  * unless the files are `plain` .txt files, the names count only if every file belongs to a split.
  */
-function splitByName(files: readonly TextFile[], place: string, plain: boolean, leftOut: LeftOut) {
+function splitByName(files: readonly TextFile[], place: string, plain: boolean, skipped: LeftOut) {
   const splits = new Map<string, TextFile[]>();
   for (const file of files) {
     const [, name] = SPLIT.exec(relative(place, file.path)) ?? [];
@@ -194,7 +196,7 @@ function splitByName(files: readonly TextFile[], place: string, plain: boolean, 
     return { train: files, heldOut: null };
   for (const file of files) {
     if (!train.includes(file) && !heldOut.includes(file))
-      leftOut.add('files outside the training and held-out splits', file.path);
+      skipped.add('files outside the training and held-out splits', file.path);
   }
   return { train, heldOut };
 }

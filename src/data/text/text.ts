@@ -18,9 +18,9 @@ const DEFAULT_CONTEXT = 64;
 /** The number of distinct characters in Tiny Shakespeare. */
 const SHAKESPEARE_CHARACTERS = 65;
 /** The largest text that is read into memory. This takes about a second, and twice this much memory. */
-const MOST_WHOLE_BYTES = 2 ** 26;
+const MAX_IN_MEMORY_BYTES = 2 ** 26;
 /** The same limit for a tokenizer.json, which tokenizes a hundred times more slowly. */
-const MOST_TOKENIZED_BYTES = 2 ** 22;
+const MAX_TOKENIZED_BYTES = 2 ** 22;
 /** The size of each piece that is sampled from a long text to build its character vocabulary (4 MB in total). */
 const PIECE_BYTES = 2 ** 14;
 
@@ -49,7 +49,7 @@ export const text: DataSource = {
     description: 'text files',
     partOf: () => null,
     needed: {},
-    takes: (files) => 2 * files.filter(({ name }) => TEXT_NAME.test(name)).length > files.length,
+    accepts: (files) => 2 * files.filter(({ name }) => TEXT_NAME.test(name)).length > files.length,
     hint: 'give the path of a text file, or of a folder of text files',
   },
   options: ['target', 'context', 'tokens', 'shards', 'testPath'],
@@ -64,20 +64,20 @@ export const text: DataSource = {
 };
 
 async function openText(fields: DataFields, place: string, disk: Disk): Promise<Dataset> {
-  const { tokens: asked = 'characters', context = DEFAULT_CONTEXT } = fields;
-  if (fields.shards === 'own' && asked === 'characters') {
+  const { tokens: requested = 'characters', context = DEFAULT_CONTEXT } = fields;
+  if (fields.shards === 'own' && requested === 'characters') {
     const problem = 'with private text, each peer would build a different character vocabulary';
     const hint = 'set data.tokens to "bytes", or to a tokenizer.json that every peer has';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.tokens', problem, hint });
   }
-  const isSimple = asked === 'characters' || asked === 'bytes';
-  const mostBytes = isSimple ? MOST_WHOLE_BYTES : MOST_TOKENIZED_BYTES;
+  const isSimple = requested === 'characters' || requested === 'bytes';
+  const maxBytes = isSimple ? MAX_IN_MEMORY_BYTES : MAX_TOKENIZED_BYTES;
   const found = await findText(disk, place, 'data.path', fields.target);
-  const passages = passagesOf(found, mostBytes);
-  const tokens = await tokensOf(asked, passages, place, disk);
+  const passages = passagesOf(found, maxBytes);
+  const tokens = await tokensOf(requested, passages, place, disk);
   const tokenizer = tokenizerOf(tokens);
   const windows = (split: 'train' | 'test', passage: Passage) =>
-    windowsOf(passage, { tokenizer, context, split, asked: fields[split], place });
+    windowsOf(passage, { tokenizer, context, split, requested: fields[split], place });
   return withDigest({
     name: text.name,
     task: 'next-token',
@@ -91,9 +91,9 @@ async function openText(fields: DataFields, place: string, disk: Disk): Promise<
   });
 }
 
-async function tokensOf(asked: string, passages: readonly Passage[], place: string, disk: Disk): Promise<Tokens> {
-  if (asked === 'bytes') return { kind: 'bytes' };
-  if (asked !== 'characters') return { kind: 'tokenizer', json: await readTokenizer(asked, place, disk) };
+async function tokensOf(requested: string, passages: readonly Passage[], place: string, disk: Disk): Promise<Tokens> {
+  if (requested === 'bytes') return { kind: 'bytes' };
+  if (requested !== 'characters') return { kind: 'tokenizer', json: await readTokenizer(requested, place, disk) };
   const whole = passages.every((passage) => typeof passage === 'string');
   const characters = charactersOf(piecesOf(passages), whole, MAX_CHARACTERS);
   return { kind: 'characters', characters };

@@ -8,7 +8,7 @@ import type { Tokenizer } from './tokenizer.ts';
  * The default limit on training samples, which keeps the shuffled index small. In a longer text, each sample starts at
  * a random offset within its own stretch of the text.
  */
-const MAX_PLACES = 2 ** 20;
+const MAX_TRAIN_WINDOWS = 2 ** 20;
 /**
  * The default limit on test windows. With this many, the standard error of the loss is below its last printed digit.
  */
@@ -27,8 +27,8 @@ export interface WindowOptions {
   readonly context: number;
   /** The split that the windows belong to. */
   readonly split: keyof SampleCounts;
-  /** The requested number of windows. Null means all, up to `MAX_PLACES` or `MAX_TEST_WINDOWS`. */
-  readonly asked: number | null;
+  /** The requested number of windows. Null means all, up to `MAX_TRAIN_WINDOWS` or `MAX_TEST_WINDOWS`. */
+  readonly requested: number | null;
   /** The path of the text, for error messages. */
   readonly place: string;
 }
@@ -42,12 +42,12 @@ export function windowsOf(passage: Passage, options: WindowOptions): Split {
   return typeof passage === 'string' ? shortSplit(passage, options) : longSplit(passage, options);
 }
 
-function shortSplit(text: string, { tokenizer, context, split, asked, place }: WindowOptions): Split {
+function shortSplit(text: string, { tokenizer, context, split, requested, place }: WindowOptions): Split {
   const tokens = tokenizer.encode(text);
   const last = tokens.length - context - 1;
   if (last < 0) throw tooShort(tokens.length, context, place);
   const present = Math.floor(last / context) + 1;
-  const count = countOf(split, asked, present, place);
+  const count = countOf(split, requested, present, place);
   return splitOf(count, context, (index, draw) => {
     const start = context * (split === 'test' ? Math.floor((index * present) / count) : index);
     const moved = draw === undefined ? 0 : (draw >>> 0) % Math.min(context, last - start + 1);
@@ -56,20 +56,20 @@ function shortSplit(text: string, { tokenizer, context, split, asked, place }: W
 }
 
 function longSplit(text: LongPassage, options: WindowOptions): Split {
-  const { tokenizer, context, split, asked, place } = options;
+  const { tokenizer, context, split, requested, place } = options;
   const bytesPerToken = measure(text, tokenizer);
   const present = Math.floor(text.size / bytesPerToken / context);
-  const count = countOf(split, asked, present, place);
-  const counted = split === 'train' && asked !== null ? present : count;
+  const count = countOf(split, requested, present, place);
+  const counted = split === 'train' && requested !== null ? present : count;
   return splitOf(count, context, (index, draw = 0) => {
     const from = Math.floor(((index + (draw >>> 0) / 2 ** 32) * text.size) / counted);
     return { tokens: tokensAt(text, from, bytesPerToken, options), start: 0 };
   });
 }
 
-function countOf(split: keyof SampleCounts, asked: number | null, present: number, place: string): number {
-  if (asked !== null) return usedSamples(split, asked, present, place);
-  return Math.min(present, split === 'test' ? MAX_TEST_WINDOWS : MAX_PLACES);
+function countOf(split: keyof SampleCounts, requested: number | null, present: number, place: string): number {
+  if (requested !== null) return usedSamples(split, requested, present, place);
+  return Math.min(present, split === 'test' ? MAX_TEST_WINDOWS : MAX_TRAIN_WINDOWS);
 }
 
 /** A token sequence and the position at which a window starts in it. */

@@ -5,7 +5,7 @@ import { topologyOf } from '../../../src/models/zoo.ts';
 
 const digits = digitsDataset({ seed: 1, train: 10, test: 10 });
 
-test('a model for other samples is refused by the field that is at fault', () => {
+test('a model with the wrong input shape is refused with the field to fix', () => {
   expect(() => requireFit(topologyOf('mlp-100').topology, digits, modelAtFault)).not.toThrow();
   expect(() => requireFit(topologyOf('cifar10-cnn').topology, digits, modelAtFault)).toThrow(
     /^model: the digits data needs 784 inputs and 10 outputs, but the model has 3072 inputs and 10 outputs; /,

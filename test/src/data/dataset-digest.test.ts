@@ -13,7 +13,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true }));
 
-/** The digest of some pictures in two levels, written with these names, labels and level of white. */
+/** Returns the digest of some binary images that are written with the given names, labels and white level. */
 async function digestOf(
   spell: (part: string, rank: number) => string,
   { labels = [7, 8], white = 255, isFirstBlack = false } = {},
@@ -34,19 +34,19 @@ async function digestOf(
 
 const published = (part: string, rank: number) => `${part}-idx${rank}-ubyte`;
 
-test('the same data have one digest, in whatever files they came', async () => {
+test('the same data has the same digest in any file format', async () => {
   const digest = await digestOf(published);
   expect(digest).toMatch(/^[0-9a-f]{16}$/);
   expect(await digestOf((part, rank) => `${part}.idx${rank}-ubyte.gz`)).toBe(digest);
   expect(await digestOf(published, { white: 1 })).toBe(digest);
 });
 
-test('other targets, other samples and another number of them have another one', async () => {
+test('different targets, samples or counts change the digest', async () => {
   const others = [{}, { labels: [7, 9] }, { labels: [7, 8, 8] }, { isFirstBlack: true }];
   const digests = await Promise.all(others.map((other) => digestOf(published, other)));
   expect(new Set(digests).size).toBe(others.length);
 });
 
-test('generated data have none: nothing can differ', () => {
+test('generated data has no digest', () => {
   expect(digitsDataset({ seed: 1, train: 10, test: 10 }).digest).toBeNull();
 });

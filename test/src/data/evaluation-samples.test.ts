@@ -7,7 +7,7 @@ const dataset = digitsDataset({ seed: 3, train: 10, test: 60 });
 const samplesOf = (count: number, seed = 1) => evaluationSamples(dataset, count, seededRandom(seed));
 const row = (inputs: Float32Array, index: number) => inputs.subarray(index * 784, (index + 1) * 784).join();
 
-test('the whole is every test sample once, with its own label', () => {
+test('the whole set has every test sample once, with its label', () => {
   const { whole } = samplesOf(20);
   const expected = new Map<string, number>();
   const sample = new Float32Array(784);
@@ -20,7 +20,7 @@ test('the whole is every test sample once, with its own label', () => {
   expect(read).toEqual(expected);
 });
 
-test('the stand-in is a fixed random part of it, the same for equal seeds', () => {
+test('the evaluation subset is random, and is the same for equal seeds', () => {
   const { whole, standIn } = samplesOf(20);
   expect([standIn.count, standIn.inputs.length, standIn.targets.length]).toEqual([20, 20 * 784, 20]);
   expect(standIn.inputs).toEqual(whole.inputs.subarray(0, 20 * 784));
@@ -28,7 +28,7 @@ test('the stand-in is a fixed random part of it, the same for equal seeds', () =
   expect(samplesOf(20, 2).standIn.inputs).not.toEqual(standIn.inputs);
 });
 
-test('a stand-in larger than the test set is the test set', () => {
+test('a subset that is larger than the test set is the whole test set', () => {
   const { whole, standIn } = samplesOf(1000);
   expect(standIn).toEqual(whole);
 });

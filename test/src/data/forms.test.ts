@@ -11,7 +11,7 @@ import { writePictures } from '../../support/picture-folder.ts';
 import { npyBytes } from './arrays/npy-bytes.ts';
 import { idxBytes } from './idx-bytes.ts';
 
-/** As many that every class is in both parts. */
+/** Enough samples for every class to be in both splits. */
 const digits = digitsDataset({ seed: 1, train: 60, test: 30 });
 const parts = [['train', digits.train] as const, ['t10k', digits.test] as const];
 
@@ -24,7 +24,7 @@ afterAll(() => rm(folder, { recursive: true }));
 type Spelling = (part: string, content: string, rank: number) => string;
 const published: Spelling = (part, content, rank) => `${part}-${content}-idx${rank}-ubyte`;
 
-/** The four files, with labels that count from `first` on. */
+/** Returns the four IDX files, with labels that start at `first`. */
 const idx = (spell: Spelling, first = 0) =>
   parts.flatMap(([part, split]) => {
     const labels = Uint8Array.from(split.labels!, (label) => label + first);
@@ -51,7 +51,7 @@ const arrays = [['train', digits.train] as const, ['test', digits.test] as const
   [`y_${part}.npy`, npyBytes('<i4', [split.count], split.labels!)] as const,
 ]);
 
-/** Forms in which people have the same digits. */
+/** The same digits in several common formats. */
 const forms: readonly (readonly [string, string, readonly (readonly [string, string | Uint8Array])[]])[] = [
   ['as published', 'mnist', idx(published)],
   ['in a folder below, packed', 'mnist', idx((...part) => `MNIST/raw/${published(...part)}.gz`)],
@@ -64,7 +64,7 @@ const forms: readonly (readonly [string, string, readonly (readonly [string, str
   ["as NumPy's arrays", 'arrays', arrays],
 ];
 
-test('the same digits have one digest in every form', async () => {
+test('the same digits have the same digest in every format', async () => {
   const digests: [string, string | null][] = [];
   for (const [at, [form, kind, files]] of forms.entries()) {
     for (const [name, content] of files) {
@@ -75,7 +75,7 @@ test('the same digits have one digest in every form', async () => {
     digests.push([form, (await openData(kind, join(folder, String(at)))).digest]);
   }
   await writePictures(join(folder, 'png'), digits);
-  digests.push(['as pictures', (await openData('images', join(folder, 'png'))).digest]);
+  digests.push(['as images', (await openData('images', join(folder, 'png'))).digest]);
   const [[, digest]] = digests as [[string, string]];
   expect(digest).toMatch(/^[0-9a-f]{16}$/);
   expect(digests).toEqual(digests.map(([form]) => [form, digest]));

@@ -16,7 +16,7 @@ const diskOf = (files: Readonly<Record<string, Uint8Array>>): Disk => ({
   open: async (path) => (path.replace('/data/', '') in files ? Promise.reject(new Error('opens')) : null),
   replace: () => Promise.reject(new Error('writes')),
 });
-/** White pictures of class 0. */
+/** White images of class 0. */
 const whiteRecords = (count: number) =>
   new Uint8Array(count * RECORD_BYTES).map((_, at) => (at % RECORD_BYTES === 0 ? 0 : 255));
 const idx = {
@@ -26,7 +26,7 @@ const idx = {
   't10k-labels-idx1-ubyte': idxBytes([5], new Uint8Array(5)),
 };
 
-test('the data set of a folder is known by its files', async () => {
+test('the kind of data in a folder is detected from its files', async () => {
   const mnist = await loadTestSet('/data', 1, diskOf(idx), '--data');
   expect([mnist.name, mnist.test.count]).toEqual(['mnist', 5]);
   const records = {
@@ -37,7 +37,7 @@ test('the data set of a folder is known by its files', async () => {
   expect([cifar10.name, cifar10.test.count]).toEqual(['cifar10', 3]);
 });
 
-test('a folder without one is refused by the name of the flag, and a broken file by its own', async () => {
+test('an empty folder is refused with the flag name, and a damaged file with its path', async () => {
   const missing = await failureOf(loadTestSet('/data', 1, diskOf({}), '--data'), 'DATA_MISSING');
   expect(missing.failure).toMatchObject({ field: '--data', path: '/data' });
   const broken = diskOf({ ...idx, 't10k-images-idx3-ubyte': new Uint8Array(9) });
@@ -45,7 +45,7 @@ test('a folder without one is refused by the name of the flag, and a broken file
   expect(failure).toMatchObject({ file: '/data/t10k-images-idx3-ubyte' });
 });
 
-test('rows that mean nothing without those that were trained on are refused, with what scores them', async () => {
+test('tabular data is refused with a pointer to the commands that support it', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'murmur-rows-'));
   const rows = Array.from({ length: 40 }, (_, i) => `${i % 7}.5,${i % 3}.25,${i % 2 === 0 ? 'red' : 'white'}`);
   await writeFile(join(folder, 'wine.csv'), ['alcohol,ash,class', ...rows].join('\n'));

@@ -45,7 +45,7 @@ describe('a data set', () => {
     await expect(load({ ...digits, kind: 'mnist' })).rejects.toMatchObject({ failure });
   });
 
-  it('takes the cached files as they are: whoever filled the cache has checked their sums', async () => {
+  it('does not verify the checksums of cached files again', async () => {
     await mkdir(join(cacheFolder, 'mnist'));
     for (const [split, labels] of Object.entries({ train: [1, 2, 3], t10k: [4] })) {
       const files = {

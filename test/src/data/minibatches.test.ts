@@ -33,7 +33,7 @@ function draw(minibatches: Minibatches, samples: number, batch: number): number[
 }
 
 describe('Minibatches', () => {
-  it('goes on anywhere in its stream', () => {
+  it('can resume at any position', () => {
     fc.assert(
       fc.property(fc.nat(200), (drawn) => {
         const shard = Uint32Array.from({ length: 17 }, (_, index) => index);
@@ -45,7 +45,7 @@ describe('Minibatches', () => {
     );
   });
 
-  it('takes every sample of the shard once an epoch, whatever the batch', () => {
+  it('visits every sample once per epoch, for any batch size', () => {
     const shards = fc.uniqueArray(fc.nat(99), { minLength: 1, maxLength: 40 });
     fc.assert(
       fc.property(shards, fc.integer({ min: 1, max: 90 }), fc.nat(), (members, batch, seed) => {
@@ -61,7 +61,7 @@ describe('Minibatches', () => {
     );
   });
 
-  it('orders each epoch anew, and alike for like seeds', () => {
+  it('reshuffles every epoch, reproducibly', () => {
     const shard = Uint32Array.from({ length: 50 }, (_, index) => 2 * index);
     const drawn = draw(stream(shard, 10), 100, 10);
     expect(drawn.slice(0, 50)).not.toEqual(drawn.slice(50));

@@ -16,7 +16,7 @@ function labelsOf(labels: Int32Array, shard: Uint32Array): Set<number> {
 const balanced = Int32Array.from({ length: 2000 }, (_, index) => index % 10);
 
 describe('shardIndices', () => {
-  it('partitions the set: every sample at one peer, no peer without', () => {
+  it('assigns every sample to one peer, and leaves no peer empty', () => {
     const cases = fc.record({
       labels: fc.int32Array({ minLength: 1, maxLength: 400, min: 0, max: 12 }),
       peers: fc.integer({ min: 1, max: 40 }),
@@ -35,7 +35,7 @@ describe('shardIndices', () => {
     );
   });
 
-  it('gives no peer more labels than asked for where the peers have room for all', () => {
+  it('respects labelsPerPeer if the peers can cover all labels', () => {
     const cases = fc.record({
       peers: fc.integer({ min: 1, max: 40 }),
       labelsPerPeer: fc.integer({ min: 1, max: 9 }),
@@ -51,17 +51,17 @@ describe('shardIndices', () => {
     );
   });
 
-  it('deals equal shards of two labels to ten peers', () => {
+  it('gives ten peers equal shards of two labels', () => {
     expect(allShards(balanced, 10, 2).map((shard) => shard.length)).toEqual(new Array(10).fill(200));
   });
 
-  it('falls back to sorted pieces where the peers have no room for every label', () => {
+  it('falls back to sorted pieces if the peers cannot cover all labels', () => {
     const shards = allShards(balanced, 4, 2);
     expect(shards.map((shard) => shard.length)).toEqual([500, 500, 500, 500]);
     for (const shard of shards) expect(labelsOf(balanced, shard).size).toBeLessThanOrEqual(4);
   });
 
-  it('deals evenly without labelsPerPeer: sizes differ by one at most', () => {
+  it('splits evenly without labelsPerPeer, with sizes that differ by at most one', () => {
     const sizes = allShards(balanced, 7, null).map((shard) => shard.length);
     expect(Math.max(...sizes) - Math.min(...sizes)).toBeLessThanOrEqual(1);
   });
@@ -111,7 +111,7 @@ describe('labelSkew', () => {
     expect(labelSkew(labels, Uint32Array.of(0, 1, 2), 4)).toBeCloseTo(0.5, 12);
   });
 
-  it('tells like shards from unlike ones', () => {
+  it('distinguishes IID shards from skewed ones', () => {
     const skews = (labelsPerPeer: number | null) =>
       allShards(balanced, 10, labelsPerPeer).map((shard) => labelSkew(balanced, shard, 10));
     expect(Math.max(...skews(null))).toBeLessThan(0.25);

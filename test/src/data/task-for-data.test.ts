@@ -7,19 +7,19 @@ const split = (labels: number[]): Split => ({
   labels: Int32Array.from(labels),
   read: () => {},
 });
-/** Three classes, of which one has no sample to learn from. */
+/** A data set with three classes, one of which has no training samples. */
 const dataset: Dataset = {
   ...{ name: 'beads', sampleShape: [1], digest: null, ...classesOf(3) },
   ...{ train: split([0, 0, 0, 1]), test: split([2]) },
 };
 const logits = Float32Array.of(0, 0, 0);
 
-test('the data say what a run trains for where its manifest does not', () => {
+test('the task defaults to that of the data set', () => {
   expect(taskForData({}, dataset).name).toBe('classification');
   expect(taskForData({}, { ...dataset, task: 'regression', outputShape: [1] }).name).toBe('regression');
 });
 
-test('an error is told in the units that numbers were scaled from', () => {
+test('regression errors are reported in the original units', () => {
   const input = { kind: 'pictures', shape: [1, 1, 1], mean: [0], deviation: [1] } as const;
   const preparation = { input: { ...input, shape: [1, 1, 1] as [number, number, number] }, outputs: null };
   const scale = [{ mean: 50, deviation: 20 }];
@@ -28,7 +28,7 @@ test('an error is told in the units that numbers were scaled from', () => {
   expect(scores).toEqual({ loss: 4, error: 40 });
 });
 
-test('balanced classes count alike, and a sample 1 on average', () => {
+test('balanced weights give each class the same total, with a mean sample weight of 1', () => {
   const task = taskForData({ task: { name: 'classification', classWeights: 'balanced' } }, dataset);
   const lossOf = (label: number) => task.loss(logits, Float32Array.of(label)) / Math.log(3);
   expect(lossOf(0)).toBeCloseTo(4 / (2 * 3), 6);
@@ -36,7 +36,7 @@ test('balanced classes count alike, and a sample 1 on average', () => {
   expect(lossOf(2)).toBeCloseTo(1, 6);
 });
 
-test('what does not go with the data is refused by name', () => {
+test('a task that does not fit the data is refused with the field name', () => {
   const refusals: [Parameters<typeof taskForData>[0]['task'], RegExp][] = [
     [{ name: 'regression' }, /^task.name: the beads data has targets for the task classification, not for regression/],
     [

@@ -16,33 +16,33 @@ const COUNT = 10;
 const labels = Uint8Array.from({ length: COUNT }, (_, at) => at % 3);
 const y = npyBytes('|u1', [COUNT], labels);
 
-describe('arrays of pictures', () => {
+describe('arrays of images', () => {
   const pixels = Uint8Array.from({ length: COUNT * 2 * 3 }, (_, at) => (at * 41) % 256);
-  const pictures = (type: string, shape: readonly number[], elements: ArrayBufferView = pixels) => ({
+  const images = (type: string, shape: readonly number[], elements: ArrayBufferView = pixels) => ({
     'x_train.npy': npyBytes(type, shape, elements),
     'y_train.npy': y,
     'x_test.npy': npyBytes(type, shape, elements),
     'y_test.npy': y,
   });
 
-  it('are scaled as all pictures are, whatever type their bytes were saved in', async () => {
-    const bytes = await open(pictures('|u1', [COUNT, 2, 3]));
+  it('are normalized like other images, whatever their dtype', async () => {
+    const bytes = await open(images('|u1', [COUNT, 2, 3]));
     expect(bytes).toMatchObject({ name: 'arrays', task: 'classification', sampleShape: [2, 3], outputShape: [3] });
     expect(samplesOf(bytes, bytes.train)[0]).toEqual(
       [...pixels.slice(0, 6)].map((byte) => Math.round((byte / 255) * 1000) / 1000).concat(0),
     );
-    const floats = await open(pictures('<f4', [COUNT, 2, 3, 1], Float32Array.from(pixels)));
+    const floats = await open(images('<f4', [COUNT, 2, 3, 1], Float32Array.from(pixels)));
     expect(floats.digest).toBe(bytes.digest);
   });
 
-  it('may have one color behind the other', async () => {
+  it('may be channels-first', async () => {
     const shape = [COUNT / 5, 2, 5, 3];
     const planar = new Uint8Array(pixels.length);
     for (let at = 0; at < pixels.length; at++)
       planar[Math.floor(at / 30) * 30 + (at % 3) * 10 + Math.floor((at % 30) / 3)] = pixels[at]!;
     const two = { 'y_train.npy': npyBytes('|u1', [2], labels), 'y_test.npy': npyBytes('|u1', [2], labels) };
-    const first = await open({ ...pictures('|u1', shape), ...two });
-    const second = await open({ ...pictures('|u1', [2, 3, 2, 5], planar), ...two });
+    const first = await open({ ...images('|u1', shape), ...two });
+    const second = await open({ ...images('|u1', [2, 3, 2, 5], planar), ...two });
     expect(first.sampleShape).toEqual([2, 5, 3]);
     expect(second.digest).toBe(first.digest);
   });
@@ -55,7 +55,7 @@ describe('arrays of numbers', () => {
     Float64Array.from({ length: COUNT * 2 }, (_, at) => at * 10),
   );
 
-  it('are scaled column by column, and some are held out to test on', async () => {
+  it('are standardized per column, and some rows are held out', async () => {
     const dataset = await open({ 'x.npy': x, 'y.npy': y });
     expect([dataset.train.count, dataset.test.count]).toEqual([8, 2]);
     const train = samplesOf(dataset, dataset.train);
@@ -102,7 +102,7 @@ describe('arrays of numbers', () => {
     for (const sample of samplesOf(dataset, dataset.train)) for (const value of sample) expect(value).not.toBeNaN();
   });
 
-  it('are refused where counts differ, or nothing tells what they are', async () => {
+  it('are refused if the counts differ or the names do not identify them', async () => {
     const few = open({ 'x.npy': x, 'y.npy': npyBytes('|u1', [3], labels) });
     expect((await failureOf(few, 'DATA_CORRUPT')).failure).toMatchObject({
       problem: expect.stringContaining('10 samples'),
@@ -122,11 +122,11 @@ it.each([
   ['arr_1', 'targets', null],
   ['X', 'samples', null],
   ['extra', null, null],
-])('the name %s says %s, %s', (name, holds, part) => {
+])('the name %s means %s, %s', (name, holds, part) => {
   expect(arrayRole(name)).toMatchObject({ holds, part });
 });
 
-it('targets are what the user says that they are', async () => {
+it('targets follow the task that the user sets', async () => {
   const x = npyBytes(
     '<f4',
     [COUNT, 2],

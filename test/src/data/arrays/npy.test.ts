@@ -16,7 +16,7 @@ const swapped = (array: Int32Array | Float64Array) => {
   return array.BYTES_PER_ELEMENT === 4 ? buffer.swap32() : buffer.swap64();
 };
 
-describe('an array of NumPy', () => {
+describe('a NumPy array', () => {
   const big = 2 ** 40;
   it.each<[string, ArrayBufferView, readonly number[]]>([
     ['|b1', Uint8Array.of(0, 1), [0, 1]],
@@ -33,7 +33,7 @@ describe('an array of NumPy', () => {
     ['<f4', Float32Array.of(0.5, -3), [0.5, -3]],
     ['<f8', Float64Array.of(0.5, -3), [0.5, -3]],
     ['>f8', swapped(Float64Array.of(0.5, -3)), [0.5, -3]],
-  ])('of type %s is read, whatever the pieces in which it comes', async (type, elements, numbers) => {
+  ])('of type %s is read with any chunk size', async (type, elements, numbers) => {
     const bytes = npyBytes(type, [numbers.length], elements);
     for (const piece of [bytes.length, 7]) {
       const { shape, values } = await read(bytes, undefined, piece);
@@ -41,7 +41,7 @@ describe('an array of NumPy', () => {
     }
   });
 
-  it('of texts is read', async () => {
+  it('of strings is read', async () => {
     const letters = Uint32Array.from('abÄ\0', (letter) => letter.codePointAt(0)!);
     expect((await read(npyBytes('<U2', [2], letters))).values).toEqual(['ab', 'Ä']);
     expect((await read(npyBytes('|S3', [2], Buffer.from('one\0\0\0')))).values).toEqual(['one', '']);
@@ -56,7 +56,7 @@ describe('an array of NumPy', () => {
     expect((await read(fortran, 1)).values).toEqual(rows.subarray(0, 6));
   });
 
-  it('is read no further than the samples that are wanted', async () => {
+  it('is read only up to the requested samples', async () => {
     const bytes = npyBytes('|u1', [1000, 2], new Uint8Array(8), { version: 2 });
     expect(await read(bytes, 4)).toMatchObject({ shape: [4, 2] });
     expect((await failureOf(read(bytes, 5), 'DATA_CORRUPT')).failure).toMatchObject({ field: 'elements' });

@@ -50,7 +50,7 @@ describe('CIFAR-10', () => {
     expect([...dataset.test.labels!]).toEqual([7, 8, 9]);
   });
 
-  it('brings the channels of a pixel together and normalizes each, at the offset', async () => {
+  it('converts to channels-last and normalizes each channel', async () => {
     await writeAll();
     const { train } = await openData('cifar10', folder, all);
     const row = new Float32Array(3074).fill(-100);
@@ -69,7 +69,7 @@ describe('CIFAR-10', () => {
     expect([row[0], sampleSize({ sampleShape: [32, 32, 3] } as never)]).toEqual([-100, 3072]);
   });
 
-  it('reads no more files than the asked samples need', async () => {
+  it('reads only the files that the requested samples need', async () => {
     await writeAll();
     for (const file of trainFiles.slice(2)) await rm(join(folder, file));
     const { train, test } = await openData('cifar10', folder, { train: 3, test: 1 });
@@ -82,7 +82,7 @@ describe('CIFAR-10', () => {
     await expect(asked).rejects.toEqual(failing({ code: 'CONFIG_INVALID', field: 'data.train' }));
   });
 
-  it('names a missing file, and says where it only needs unpacking', async () => {
+  it('names a missing file, and reports if it only needs unpacking', async () => {
     await writeAll();
     const path = join(folder, 'data_batch_4.bin');
     await rm(path);

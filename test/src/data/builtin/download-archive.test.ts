@@ -16,7 +16,7 @@ function described(name: string, content: Uint8Array) {
   return { name, bytes: content.length, sha256: createHash('sha256').update(content).digest('hex') };
 }
 
-/** An archive of these files, and what is published of it. */
+/** Returns an archive of these files, with its published sizes and checksums. */
 function published(files: Record<string, Uint8Array>, packed: Uint8Array = gzipSync(tarBytes(files))) {
   const members = Object.entries(contents).map(([name, content]) => described(name, content));
   return { packed, archive: { archive: described('all.tar.gz', packed), members } satisfies PublishedArchive };
@@ -41,7 +41,7 @@ function download({ packed, archive }: ReturnType<typeof published>, mirrors = [
 describe('downloadArchive', () => {
   const good = published({ 'folder/one.bin': contents['one.bin'], 'folder/two.bin': contents['two.bin'] });
 
-  it('fills the folder with the members alone, once', async () => {
+  it('extracts only the members, and only once', async () => {
     for (let time = 0; time < 2; time++) await download(good);
     expect((await readdir(folder)).sort()).toEqual(['one.bin', 'two.bin']);
     for (const [name, content] of Object.entries(contents)) {
@@ -50,7 +50,7 @@ describe('downloadArchive', () => {
     expect(requests).toEqual(['http://home/all.tar.gz']);
   });
 
-  it('mends a damaged member', async () => {
+  it('replaces a damaged member', async () => {
     await download(good);
     await writeFile(join(folder, 'two.bin'), 'tow');
     await download(good);
@@ -67,7 +67,7 @@ describe('downloadArchive', () => {
     await expect(download(wrong)).rejects.toEqual(expect.objectContaining({ failure }));
   });
 
-  it('refuses an archive of other bytes than were published', async () => {
+  it('refuses an archive with the wrong checksum', async () => {
     const { archive } = good;
     const failure = expect.objectContaining({ code: 'DATA_CORRUPT', field: 'sha256' });
     const packed = new Uint8Array(archive.archive.bytes);
@@ -76,7 +76,7 @@ describe('downloadArchive', () => {
   });
 });
 
-describe('what is published of CIFAR-10', () => {
+describe('the published CIFAR-10 download', () => {
   it('is one archive with six files, at a mirror that ends in a slash', () => {
     const { archive, members } = cifar10Archive;
     expect([archive, ...members].map(({ sha256 }) => sha256.length)).toEqual(Array(7).fill(64));

@@ -28,7 +28,7 @@ const systemClock: Clock = {
     return () => clearTimeout(timer);
   },
 };
-/** A clock by which every wait is over at once. */
+/** A clock whose timers fire immediately. */
 const hastyClock: Clock = { ...systemClock, after: (_, action) => systemClock.after(0, action) };
 
 let folder: string;
@@ -94,7 +94,7 @@ async function expectWhole(): Promise<void> {
 }
 
 describe('downloadFiles', () => {
-  it('fills the folder, tells how far it is, and asks for nothing twice', async () => {
+  it('fills the folder, reports progress, and downloads nothing twice', async () => {
     const mirror = await serve(good);
     const progress: [string, number, number][] = [];
     await download([mirror], systemClock, (...step) => progress.push(step));
@@ -110,7 +110,7 @@ describe('downloadFiles', () => {
     ['cut short', Buffer.from('lab')],
     ['changed', Buffer.from('babels')],
     ['too large', Buffer.alloc(100)],
-  ])('fetches anew a file that lies there %s', async (_, damaged) => {
+  ])('downloads a cached file again if it is %s', async (_, damaged) => {
     await writeFile(join(folder, 'labels.gz'), damaged);
     await download([await serve(good)]);
     await expectWhole();
@@ -121,7 +121,7 @@ describe('downloadFiles', () => {
     ['breaks off', truncated],
     ['sends other bytes', wrong],
     ['sends too much', endless],
-  ])('goes on to the next mirror where one %s', async (_, listener) => {
+  ])('tries the next mirror if one %s', async (_, listener) => {
     await download([await serve(listener), await serve(good)]);
     await expectWhole();
   });
@@ -129,7 +129,7 @@ describe('downloadFiles', () => {
   it.each([
     ['404', absent],
     ['a truncated answer', truncated],
-  ])('says how to give the files by hand after %s', async (_, listener) => {
+  ])('explains how to supply the files manually after %s', async (_, listener) => {
     const hint = expect.stringContaining('set data.path (or --data) to');
     const failure = { code: 'DATA_MISSING', field: 'data.path', path: join(folder, 'images.gz'), hint };
     await expect(download([await serve(listener)])).rejects.toEqual(failing(failure));
@@ -152,7 +152,7 @@ describe('downloadFiles', () => {
     expect(await readdir(folder)).toEqual([]);
   });
 
-  it('asks for the bytes as they are, so that nothing unpacks them on the way', async () => {
+  it('requests the raw bytes, so that they are not decompressed in transit', async () => {
     const encodings: unknown[] = [];
     const mirror = await serve((request, response) => {
       encodings.push(request.headers['accept-encoding']);
@@ -162,11 +162,11 @@ describe('downloadFiles', () => {
     expect(encodings).toEqual(['identity', 'identity']);
   });
 
-  it('gives up a mirror that is silent', async () => {
+  it('abandons a mirror that stops sending', async () => {
     await expect(download([await serve(silent)], hastyClock)).rejects.toEqual(failing({ code: 'DATA_MISSING' }));
   });
 
-  it('ends early when it is told to, and asks no other mirror', async () => {
+  it('stops when it is aborted, without trying another mirror', async () => {
     const stop = new AbortController();
     const silence = await serve((...exchange) => {
       silent(...exchange);
@@ -178,13 +178,13 @@ describe('downloadFiles', () => {
     expect(await readdir(folder)).toEqual([]);
   });
 
-  it('gives up a mirror that does not answer', async () => {
+  it('abandons a mirror that does not respond', async () => {
     const mirror = await serve(good);
     await new Promise((resolve) => servers.pop()!.close(resolve));
     await expect(download([mirror])).rejects.toEqual(failing({ code: 'DATA_MISSING' }));
   });
 
-  it('says so where the folder cannot be made', async () => {
+  it('reports a folder that cannot be created', async () => {
     await writeFile(join(folder, 'occupied'), '');
     const options = { mirrors: [await serve(good)] };
     const place = join(folder, 'occupied', 'cache');
@@ -192,15 +192,15 @@ describe('downloadFiles', () => {
     await expect(running).rejects.toEqual(failing({ code: 'DATA_MISSING', path: join(place, 'images.gz') }));
   });
 
-  it('may run many times at once', async () => {
+  it('can run concurrently', async () => {
     const mirror = await serve(good);
     await Promise.all(Array.from({ length: 8 }, () => download([mirror])));
     await expectWhole();
   });
 });
 
-describe('what is published of MNIST', () => {
-  it('is four files with their sums, at mirrors that end in a slash', () => {
+describe('the published MNIST download', () => {
+  it('is four files with checksums, at mirrors that end in a slash', () => {
     expect(mnistFiles.map(({ sha256 }) => sha256.length)).toEqual([64, 64, 64, 64]);
     for (const mirror of mnistMirrors) expect(mirror).toMatch(/^https:.*\/$/);
   });

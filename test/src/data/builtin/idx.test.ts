@@ -44,7 +44,7 @@ describe('parseIdx', () => {
     });
   });
 
-  it('reads content that does not begin at the start of its memory', () => {
+  it('reads content at an offset within its buffer', () => {
     const memory = new Uint8Array(20);
     memory.set(idxBytes([3], Uint8Array.of(7, 8, 9)), 5);
     expect(parseIdx('f', memory.subarray(5, 16), 1).bytes).toEqual(Uint8Array.of(7, 8, 9));
@@ -66,7 +66,7 @@ describe('parseIdx', () => {
     expect(corruptField(labels.subarray(0, 9), 1)).toBe('elements');
   });
 
-  /** One after the other, as a type has them. */
+  /** Encodes the values consecutively in the given element type. */
   const written = (bytes: number, write: (view: DataView, at: number, value: number) => void, values: number[]) => {
     const view = new DataView(new ArrayBuffer(bytes * values.length));
     values.forEach((value, at) => {
@@ -84,7 +84,7 @@ describe('parseIdx', () => {
     expect([...parseIdx('f', idxBytes([1, 2, 2], float32(...shares), 13), 3).bytes]).toEqual([0, 7, 128, 255]);
   });
 
-  it('refuses labels and pixels that are no bytes, and says from where to where they go', () => {
+  it('refuses labels and pixels that are not bytes, and reports their range', () => {
     expect(corruptField(idxBytes([2], int32(0, 256), 12), 1)).toBe('labels');
     expect(corruptField(idxBytes([2], float32(0, 0.5), 13), 1)).toBe('labels');
     expect(corruptField(idxBytes([1, 1, 2], float32(-1, 1), 13), 3)).toBe('pixels');
@@ -95,7 +95,7 @@ describe('parseIdx', () => {
     );
   });
 
-  it('reads colored pictures, their channels last', () => {
+  it('reads colored images, their channels last', () => {
     const elements = Uint8Array.from({ length: 18 }, (_, at) => at);
     expect(parseIdx('f', idxBytes([2, 1, 3, 3], elements), 3).shape).toEqual([2, 1, 3, 3]);
     expect(corruptField(idxBytes([1, 3, 3, 2], elements), 3)).toBe('shape[3]');

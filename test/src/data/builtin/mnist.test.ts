@@ -49,7 +49,7 @@ describe('mnistDataset', () => {
     expect([...row]).toEqual([-1, ...[30, 35, 40, 45, 50, 55].map((byte) => Math.fround(byte / 255)), -1]);
   });
 
-  it('takes the first samples where asked for fewer', () => {
+  it('uses the first samples if fewer are requested', () => {
     const { train, test } = mnistDataset(arrays(), { train: 3, test: 1 });
     expect([train.count, test.count]).toEqual([3, 1]);
     expect([...train.labels!]).toEqual([3, 0, 9]);
@@ -67,7 +67,7 @@ describe('mnistDataset', () => {
     expect(() => mnistDataset(arrays({ testLabels }), all)).toThrow(failing(failure));
   });
 
-  it('tells the labels of another data set, and which kind takes them', () => {
+  it('reports the label range of another data set, and suggests data.kind=idx', () => {
     const testLabels = parseIdx('test-labels', idxBytes([2], Uint8Array.of(1, 26)), 1);
     const failure = {
       problem: expect.stringContaining('range from 1 to 26'),
@@ -76,7 +76,7 @@ describe('mnistDataset', () => {
     expect(() => mnistDataset(arrays({ testLabels }), all)).toThrow(failing(failure));
   });
 
-  it('reads pictures that were saved as 0 and 1 as black and white', () => {
+  it('reads images that were saved as 0 and 1 as black and white', () => {
     const binary = (file: string, count: number) =>
       parseIdx(
         file,
@@ -156,7 +156,7 @@ describe('MNIST in a folder', () => {
     await expect(openData('mnist', folder, all)).rejects.toEqual(failing(failure));
   });
 
-  it('takes a folder in place of a file for a missing file', async () => {
+  it('treats a folder in place of a file as a missing file', async () => {
     await mkdir(join(folder, 'train-images-idx3-ubyte'));
     await expect(openData('mnist', folder, all)).rejects.toEqual(failing({ code: 'DATA_MISSING' }));
   });

@@ -25,7 +25,7 @@ describe('readTar', () => {
     );
   });
 
-  it('leaves out folders and whatever else is no plain file', () => {
+  it('skips folders and other entries that are not regular files', () => {
     expect(
       readTar(
         'it.tar',
@@ -46,7 +46,7 @@ describe('readTar', () => {
     );
   });
 
-  it('takes any bytes: refuses them, or finds files inside them', () => {
+  it('either refuses arbitrary bytes or returns files within them', () => {
     const damaged = fc.tuple(files, fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 8 }), fc.nat());
     fc.assert(
       fc.property(damaged, ([given, changes, cut]) => {

@@ -24,7 +24,7 @@ async function write(files: Record<string, Uint8Array | string>): Promise<void> 
   }
 }
 
-/** A set of two pictures and one, whose first label is `label`. */
+/** Returns a data set of two training images and one test image, whose first label is `label`. */
 function idxSet(label: number): Record<'images' | 'labels', Record<'train' | 'test', Uint8Array>> {
   const images = (count: number) => idxBytes([count, 1, 2], new Uint8Array(2 * count).fill(255));
   return {
@@ -72,7 +72,7 @@ describe('IDX files are found', () => {
     expect(await labelsAt(spell('test', 'images', 3))).toEqual([7, 8, 9]);
   });
 
-  it('once, where an archive has them side by side and in a folder each', async () => {
+  it('only once if an archive has them both at the top level and in subfolders', async () => {
     await writeIdx((...part) => `archive/${published(...part)}/${published(...part)}`);
     await writeIdx((...part) => `archive/${published(...part).replace('-idx', '.idx')}`);
     expect(await labelsAt('')).toEqual([7, 8, 9]);
@@ -85,7 +85,7 @@ describe('IDX files are found', () => {
     expect(await labelsAt('')).toEqual([7, 8, 9]);
   });
 
-  it('as links, but not by way of links to folders, which may lead in a circle', async () => {
+  it('through links to files, but not through links to folders, which may form a cycle', async () => {
     await writeIdx((...part) => `.blobs/${published(...part)}`);
     await mkdir(join(folder, 'data'));
     for (const part of [['train', 'images', 3] as const, ['train', 'labels', 1] as const]) {
@@ -101,8 +101,8 @@ describe('IDX files are found', () => {
   });
 });
 
-describe('where there are several data sets', () => {
-  it('says which, and takes the one that a file of it names', async () => {
+describe('with several data sets', () => {
+  it('lists them, and uses the one whose file is named', async () => {
     const emnist = (set: string) => (split: string, content: string, rank: number) =>
       `emnist-${set}-${split}-${content}-idx${rank}-ubyte.gz`;
     for (const [label, set] of ['balanced', 'digits', 'mnist'].entries()) await writeIdx(emnist(set), label);
@@ -112,7 +112,7 @@ describe('where there are several data sets', () => {
     expect(await labelsAt('emnist-digits-test-labels-idx1-ubyte.gz')).toEqual([1, 8, 9]);
   });
 
-  it('keeps those apart that lie in a folder each', async () => {
+  it('keeps data sets in separate folders apart', async () => {
     for (const [label, set] of ['fashion', 'mnist'].entries()) {
       await writeIdx((...part) => `${set}/${published(...part)}/${published(...part)}`, label);
     }
@@ -122,7 +122,7 @@ describe('where there are several data sets', () => {
   });
 });
 
-describe('what is not read is named with its hint', () => {
+describe('unsupported data is reported with a hint', () => {
   it.each([
     ['png/train/0/00001.png', 'images in one folder per class', 'data.kind=images'],
     ['00001.png', 'image files', 'one folder per class'],
@@ -137,7 +137,7 @@ describe('what is not read is named with its hint', () => {
     expect(failure).toMatchObject({ path: folder, hint: expect.stringMatching(`^found .*${found}.*${hint}`) });
   });
 
-  it('a file that a set lacks, by its place', async () => {
+  it('a missing file of a data set, with its path', async () => {
     await writeIdx((split, content, rank) => `gzip/emnist-digits-${split}-${content}-idx${rank}-ubyte`);
     await rm(join(folder, 'gzip/emnist-digits-train-labels-idx1-ubyte'));
     const { failure } = await failureOf(labelsAt(''), 'DATA_MISSING');
@@ -145,14 +145,14 @@ describe('what is not read is named with its hint', () => {
   });
 });
 
-describe('the search ends', () => {
+describe('the search stops', () => {
   it('four folders down', async () => {
     await writeIdx((...part) => `1/2/3/4/5/${published(...part)}`);
     await failureOf(labelsAt(''), 'DATA_MISSING');
     expect(await labelsAt('1')).toEqual([7, 8, 9]);
   });
 
-  it('after ten thousand files, and then does not guess that it has seen all data sets', async () => {
+  it('after ten thousand files, and does not assume that it has found every data set', async () => {
     await writeIdx((...part) => `a/${published(...part)}`);
     const disk = {
       ...nodeDisk,

@@ -8,7 +8,7 @@ import { pngBytes } from './png-bytes.ts';
 const decode = await pictureDecoder();
 const fixture = (name: string) => readFile(new URL(name, import.meta.url));
 
-/** An EXIF block that says nothing but how the camera was held. */
+/** Returns an EXIF block that holds only the orientation. */
 const exif = (orientation: number) => [
   ...[0x4d, 0x4d, 0, 42, 0, 0, 0, 8],
   ...[0, 1, 1, 0x12, 0, 3, 0, 0, 0, 1, 0, orientation, 0, 0],
@@ -17,7 +17,7 @@ const exif = (orientation: number) => [
 describe('PNG', () => {
   const one = { width: 1, height: 1 };
   test.each([
-    ['grey', { width: 3, height: 1, depth: 8, type: 0 }, [[0, 7, 255]], {}, 1, [0, 7, 255]],
+    ['gray', { width: 3, height: 1, depth: 8, type: 0 }, [[0, 7, 255]], {}, 1, [0, 7, 255]],
     ['in 16 bits', { width: 2, height: 1, depth: 16, type: 0 }, [[7, 7, 255, 255]], {}, 1, [7, 255]],
     ['in color', { ...one, depth: 8, type: 2 }, [[1, 2, 3]], {}, 3, [1, 2, 3]],
     [
@@ -37,7 +37,7 @@ describe('PNG', () => {
       [4, 5, 6, 1, 2, 3],
     ],
     ['half clear, as on white', { ...one, depth: 8, type: 6 }, [[0, 51, 255, 51]], {}, 3, [204, 214, 255]],
-    ['grey and clear', { width: 2, height: 1, depth: 8, type: 4 }, [[0, 0, 9, 255]], {}, 1, [255, 9]],
+    ['gray and clear', { width: 2, height: 1, depth: 8, type: 4 }, [[0, 0, 9, 255]], {}, 1, [255, 9]],
     ['with one clear shade', { width: 2, height: 1, depth: 8, type: 0 }, [[5, 6]], { tRNS: [0, 5] }, 1, [255, 6]],
     [
       'with clear colors of its palette',
@@ -53,13 +53,13 @@ describe('PNG', () => {
     expect([...decode(pngBytes(layout, rows, chunks)).pixels]).toEqual(pixels);
   });
 
-  test('reads past what editors add, and past bytes behind the picture', () => {
+  test('ignores metadata chunks and trailing bytes', () => {
     const layout = { width: 1, height: 1, depth: 8, type: 0 };
     const file = pngBytes(layout, [[9]], { iCCP: [1, 2, 3], tEXt: [255] });
     expect([...decode(Buffer.concat([file, Buffer.alloc(100)])).pixels]).toEqual([9]);
   });
 
-  test('a few bytes do not become many', () => {
+  test('stops decompression bombs', () => {
     const layout = { width: 1, height: 1, depth: 8, type: 0 };
     expect(() => decode(pngBytes(layout, [new Array(10_000).fill(0)]))).toThrow('damaged');
     expect(() => decode(pngBytes({ ...layout, width: MAX_PIXELS + 1 }, [[0]]))).toThrow(
@@ -81,7 +81,7 @@ describe('JPEG', () => {
     near(pixels.subarray(-3), 0, 0, 255);
   });
 
-  test('is turned as the camera was', async () => {
+  test('applies the EXIF orientation', async () => {
     const file = await fixture('red-blue.jpg');
     const block = Buffer.from([...Buffer.from('Exif\0\0'), ...exif(8)]);
     const held = Buffer.concat([
@@ -92,12 +92,12 @@ describe('JPEG', () => {
     ]);
     const { width, height, pixels } = decode(held);
     expect([width, height]).toEqual([8, 16]);
-    // A quarter to the left: what was at the right end is above.
+    // After a quarter turn to the left, the right end is at the top.
     near(pixels, 0, 0, 255);
     near(pixels.subarray(-3), 255, 0, 0);
   });
 
-  test('goes on after broken files', async () => {
+  test('still decodes after damaged files', async () => {
     const file = await fixture('red-blue.jpg');
     for (let length = 2; length < file.length; length += 20) {
       expect(() => decode(file.subarray(0, length))).toThrow('damaged, truncated');
@@ -115,8 +115,8 @@ test.each([
   expect(() => decode(Buffer.from(content))).toThrow(problem);
 });
 
-test('the eight ways to hold a camera', () => {
-  // Pixels by where they are seen: 1 2 above 3 4 above 5 6.
+test('all eight EXIF orientations are applied', () => {
+  // The upright image has the rows [1, 2], [3, 4] and [5, 6].
   const seen = [1, 2, 3, 4, 5, 6];
   const stored = [
     [
@@ -158,12 +158,12 @@ test('the eight ways to hold a camera', () => {
   ];
   stored.forEach((rows, at) => {
     const layout = { width: rows[0]!.length, height: rows.length, depth: 8, type: 0 };
-    const picture = decode(pngBytes(layout, rows, { eXIf: exif(at + 1) }));
-    expect([picture.width, picture.height, ...picture.pixels]).toEqual([2, 3, ...seen]);
+    const image = decode(pngBytes(layout, rows, { eXIf: exif(at + 1) }));
+    expect([image.width, image.height, ...image.pixels]).toEqual([2, 3, ...seen]);
   });
 });
 
-test('damaged files give a picture or an error with words', async () => {
+test('damaged files give an image or an error with a message', async () => {
   const files = [
     await fixture('red-blue.jpg'),
     pngBytes({ width: 2, height: 2, depth: 8, type: 2 }, [

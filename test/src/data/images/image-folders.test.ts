@@ -29,7 +29,7 @@ describe('16-bit images', () => {
     expect((dataset.preparation!.input as { bitDepth?: number }).bitDepth).toBe(bits === 16 ? undefined : bits);
   });
 
-  test('are judged against the background at their own bit depth', async () => {
+  test('are compared with the background at their own bit depth', async () => {
     const white = pngBytes({ width: 2, height: 1, depth: 16, type: 4 }, [[3, 255, 255, 255, 0, 0, 0, 0]]);
     const dataset = await openImages(await twoClasses(white, white));
     expect(samplesOf(dataset)[0]).toEqual(['a', 255, 0]);

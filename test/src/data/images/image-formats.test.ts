@@ -86,7 +86,7 @@ test.each([
   expect(() => decode(Buffer.from(head, 'latin1'))).toThrow(`is ${format} file`);
 });
 
-test('a damaged file gives a whole image or says what it is', () => {
+test('a damaged file gives a complete image or a descriptive error', () => {
   const files = fc.constantFrom(LOSSLESS_WEBP, LOSSY_WEBP, BMP, fixture('cmyk.jpg'));
   const outcome = (file: Uint8Array) => {
     try {

@@ -10,12 +10,12 @@ import { pngBytes } from './png-bytes.ts';
 
 let folder: string;
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'murmur-pictures-'));
+  folder = await mkdtemp(join(tmpdir(), 'murmur-images-'));
 });
 afterEach(() => rm(folder, { recursive: true }));
 
-/** A picture of one shade of grey. */
-const grey = (level: number, width = 2, height = 2) =>
+/** Returns an image of a single gray level. */
+const gray = (level: number, width = 2, height = 2) =>
   pngBytes({ width, height, depth: 8, type: 0 }, Array(height).fill(Array(width).fill(level)));
 
 async function write(files: Readonly<Record<string, string | Uint8Array>>): Promise<void> {
@@ -42,12 +42,12 @@ function levels({ sampleShape, ...dataset }: Dataset, split: 'train' | 'test' = 
 
 const classesOf = ({ preparation }: Dataset) => preparation!.outputs;
 
-describe('folders by class', () => {
-  test('are read as they lie, to train and to test on', async () => {
+describe('class folders', () => {
+  test('are read as a training and a test split', async () => {
     await write({
-      'train/cat/a.png': grey(100),
-      'train/dog/b.png': grey(200),
-      'test/dog/c.png': grey(150),
+      'train/cat/a.png': gray(100),
+      'train/dog/b.png': gray(200),
+      'test/dog/c.png': gray(150),
     });
     const dataset = await open();
     expect(dataset).toMatchObject({ name: 'images', sampleShape: [2, 2], outputShape: [2], notes: [] });
@@ -63,21 +63,21 @@ describe('folders by class', () => {
     ['cats.train', 'cats.valid'],
   ])('are found in %s and %s', async (train, test) => {
     await write({
-      [`${train}/cat/a.png`]: grey(100),
-      [`${train}/dog/2020/may/b.png`]: grey(200),
-      [`${test}/Dog/c.png`]: grey(150),
+      [`${train}/cat/a.png`]: gray(100),
+      [`${train}/dog/2020/may/b.png`]: gray(200),
+      [`${test}/Dog/c.png`]: gray(150),
     });
     const dataset = await open();
     expect(classesOf(dataset)).toEqual(['cat', 'dog']);
     expect([...dataset.test.labels!]).toEqual([1]);
   });
 
-  test('test pictures without a class are not used, and those to validate on are', async () => {
+  test('unlabeled test images are skipped in favor of the validation split', async () => {
     await write({
-      'train/cat/a.png': grey(100),
-      'train/dog/b.png': grey(200),
-      'test/unknown/c.png': grey(1),
-      'valid/cat/d.png': grey(150),
+      'train/cat/a.png': gray(100),
+      'train/dog/b.png': gray(200),
+      'test/unknown/c.png': gray(1),
+      'valid/cat/d.png': gray(150),
     });
     const dataset = await open();
     expect([dataset.outputShape, levels(dataset, 'test')]).toEqual([[2], [150]]);
@@ -86,32 +86,32 @@ describe('folders by class', () => {
 
   test('a class may be called train', async () => {
     await write(
-      Object.fromEntries(['car/a', 'car/b', 'car/c', 'train/d', 'train/e'].map((name) => [`${name}.png`, grey(100)])),
+      Object.fromEntries(['car/a', 'car/b', 'car/c', 'train/d', 'train/e'].map((name) => [`${name}.png`, gray(100)])),
     );
     expect(classesOf(await open())).toEqual(['car', 'train']);
   });
 
-  test('numbers come in their order, capitals before small letters, and both cases may be classes', async () => {
+  test('numeric names sort by value, uppercase sorts first, and names may differ only in case', async () => {
     const names = ['10/a', '9/a', '0/a', '0/b', '0/c'];
-    await write(Object.fromEntries(names.map((name) => [`${name}.png`, grey(100)])));
+    await write(Object.fromEntries(names.map((name) => [`${name}.png`, gray(100)])));
     expect(classesOf(await open())).toEqual(['0', '9', '10']);
-    await write({ 'b/a.png': grey(100), 'B/a.png': grey(100) });
+    await write({ 'b/a.png': gray(100), 'B/a.png': gray(100) });
     expect(classesOf(await open())).toEqual(['0', '9', '10', 'B', 'b']);
   });
 
-  test('the first samples are of all classes', async () => {
+  test('the first samples cover all classes', async () => {
     const names = Array.from({ length: 12 }, (_, at) => String.fromCharCode(97 + at));
-    await write(Object.fromEntries(names.map((name) => [`train/cat/${name}.png`, grey(100)])));
-    await write(Object.fromEntries(names.slice(0, 4).map((name) => [`train/dog/${name}.png`, grey(200)])));
-    await write({ 'test/cat/a.png': grey(100) });
+    await write(Object.fromEntries(names.map((name) => [`train/cat/${name}.png`, gray(100)])));
+    await write(Object.fromEntries(names.slice(0, 4).map((name) => [`train/dog/${name}.png`, gray(200)])));
+    await write({ 'test/cat/a.png': gray(100) });
     const { train } = await open({ train: 8 });
     expect([...train.labels!].filter((label) => label === 1)).toHaveLength(2);
   });
 });
 
-describe('without pictures to test on', () => {
-  test('a fifth is held out, by the seed', async () => {
-    for (let at = 0; at < 50; at++) await write({ [`${at % 2 ? 'cat' : 'dog'}/${at}.png`]: grey(100 + at) });
+describe('without a test split', () => {
+  test('a fifth is held out, depending on the seed', async () => {
+    for (let at = 0; at < 50; at++) await write({ [`${at % 2 ? 'cat' : 'dog'}/${at}.png`]: gray(100 + at) });
     const dataset = await open();
     const again = await open();
     expect([dataset.train.count, dataset.test.count]).toEqual([40, 10]);
@@ -122,27 +122,27 @@ describe('without pictures to test on', () => {
   });
 });
 
-describe('the form of all', () => {
-  const classes = (...pictures: Uint8Array[]) =>
+describe('the input shape', () => {
+  const classes = (...images: Uint8Array[]) =>
     write(
       Object.fromEntries(
-        pictures.flatMap((file, at) => ['train', 'test'].map((part) => [`${part}/${at}/${at}.png`, file])),
+        images.flatMap((file, at) => ['train', 'test'].map((part) => [`${part}/${at}/${at}.png`, file])),
       ),
     );
 
-  test('is their own size where they have one, and else 64 x 64, or what is asked for', async () => {
-    await classes(grey(100, 7, 3), grey(200, 7, 3));
+  test('is the common image size if there is one, and otherwise 64 x 64 or data.size', async () => {
+    await classes(gray(100, 7, 3), gray(200, 7, 3));
     expect((await open()).sampleShape).toEqual([3, 7]);
     expect((await open({ size: 5 })).sampleShape).toEqual([5, 5]);
-    await classes(grey(100, 7, 3), grey(200, 8, 3));
+    await classes(gray(100, 7, 3), gray(200, 8, 3));
     expect((await open()).sampleShape).toEqual([64, 64]);
-    await classes(grey(100, 500, 3), grey(200, 500, 3));
+    await classes(gray(100, 500, 3), gray(200, 500, 3));
     expect((await open()).sampleShape).toEqual([64, 64]);
   });
 
-  test('is grey where grey pictures were saved in color, and color where one has any', async () => {
+  test('is grayscale for gray images saved as RGB, and RGB if any image has color', async () => {
     const colored = (...pixel: number[]) => pngBytes({ width: 1, height: 1, depth: 8, type: 2 }, [pixel]);
-    await classes(colored(100, 100, 100), grey(200, 1, 1));
+    await classes(colored(100, 100, 100), gray(200, 1, 1));
     const dataset = await open();
     expect([dataset.sampleShape, levels(dataset)]).toEqual([
       [1, 1],
@@ -160,41 +160,41 @@ describe('the form of all', () => {
   });
 });
 
-describe('what is not a PNG, JPEG, WebP or BMP image', () => {
-  test('is left out and told', async () => {
+describe('a file that is not a PNG, JPEG, WebP or BMP image', () => {
+  test('is skipped with a note', async () => {
     await write({
-      'train/cat/a.png': grey(100),
+      'train/cat/a.png': gray(100),
       'train/cat/.DS_Store': '',
       'train/cat/Thumbs.db': '',
       'train/cat/notes.txt': '',
-      'train/.ipynb_checkpoints/a.png': grey(1),
-      'train/dog/b.jpg': grey(200),
+      'train/.ipynb_checkpoints/a.png': gray(1),
+      'train/dog/b.jpg': gray(200),
       'train/dog/c.gif': '',
       'train/masks/d.txt': '',
-      'train/e.png': grey(1),
+      'train/e.png': gray(1),
       'train/bird/.keep': '',
-      'test/cat/f.png': grey(100),
+      'test/cat/f.png': gray(100),
       'README.md': '',
     });
     const dataset = await open();
-    // An empty folder names a class.
+    // An empty folder still defines a class.
     expect(classesOf(dataset)).toEqual(['bird', 'cat', 'dog']);
     expect(levels(dataset)).toEqual([100, 200]);
     expect([...dataset.notes!].sort()).toEqual([
       `skipped GIF images, which must be converted to PNG, JPEG, WebP or BMP (${join(folder, 'train/dog/c.gif')})`,
       'skipped folders without a supported image (masks)',
       'skipped hidden files (.ipynb_checkpoints and 3 more)',
-      'skipped non-image files (notes.txt and 1 more)',
       'skipped images outside a class folder (e.png)',
+      'skipped non-image files (notes.txt and 1 more)',
     ]);
   });
 
-  test('a broken picture is noted when it is read, and the next one of its class takes its place', async () => {
-    const sound = Array.from({ length: 40 }, (_, at) => [`train/${at % 2}/${100 + at}.png`, grey(100 + at)] as const);
+  test('is noted when it is read, and is replaced by the next image of its class', async () => {
+    const sound = Array.from({ length: 40 }, (_, at) => [`train/${at % 2}/${100 + at}.png`, gray(100 + at)] as const);
     await write({
       ...Object.fromEntries(sound),
-      'test/0/1.png': grey(100),
-      'train/1/103.png': grey(103).subarray(0, 50),
+      'test/0/1.png': gray(100),
+      'train/1/103.png': gray(103).subarray(0, 50),
     });
     const dataset = await open();
     expect(dataset.notes).toEqual([]);
@@ -203,7 +203,7 @@ describe('what is not a PNG, JPEG, WebP or BMP image', () => {
     expect(dataset.notes).toEqual([`skipped unreadable images (${broken} is damaged or truncated)`]);
   });
 
-  test('a set of broken pictures is refused, and so is a folder without classes', async () => {
+  test('is refused if all images are unreadable, as is a folder without classes', async () => {
     await write({ 'cat/a.png': 'a', 'dog/b.png': 'b' });
     const broken = await failureOf(open(), 'DATA_CORRUPT');
     expect(broken.failure).toMatchObject({
@@ -212,7 +212,7 @@ describe('what is not a PNG, JPEG, WebP or BMP image', () => {
     });
     await rm(join(folder, 'cat'), { recursive: true });
     await rm(join(folder, 'dog'), { recursive: true });
-    await write({ 'a.png': grey(100) });
+    await write({ 'a.png': gray(100) });
     const flat = await failureOf(open(), 'DATA_MISSING');
     expect(flat.failure).toMatchObject({ path: folder, hint: expect.stringContaining('one folder per class') });
   });

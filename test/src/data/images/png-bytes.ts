@@ -1,12 +1,12 @@
 import { deflateSync } from 'node:zlib';
-import { pngChunk } from '../../../../src/data/images/png.ts';
+import { pngChunk } from '../../../../src/data/images/decoders/png.ts';
 
 interface Layout {
   readonly width: number;
   readonly height: number;
-  /** Bits of a channel. */
+  /** Bits per channel. */
   readonly depth: number;
-  /** 0 grey, 2 color, 3 with a palette, 4 grey and 6 color with alpha. */
+  /** The PNG color type: 0 gray, 2 RGB, 3 palette, 4 gray with alpha, 6 RGB with alpha. */
   readonly type: number;
 }
 

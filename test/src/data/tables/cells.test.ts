@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { isMissing, isMissingNumber, readCell } from '../../../../src/data/tables/cells.ts';
+import { isMissing, isMissingNumber, parseCell } from '../../../../src/data/tables/cells.ts';
 
-const point = (text: string) => readCell(text, { kind: 'number', decimal: '.' });
-const comma = (text: string) => readCell(text, { kind: 'number', decimal: ',' });
-const date = (text: string, dayFirst = true) => readCell(text, { kind: 'date', dayFirst });
+const point = (text: string) => parseCell(text, { kind: 'number', decimal: '.' });
+const comma = (text: string) => parseCell(text, { kind: 'number', decimal: ',' });
+const date = (text: string, dayFirst = true) => parseCell(text, { kind: 'date', dayFirst });
 
 describe('a cell as a number', () => {
   it.each([
@@ -49,7 +49,7 @@ describe('a cell as a date', () => {
     ['2/1/1970 6:00 PM', 1.75],
   ])('%s is day %d', (text, day) => expect(date(text)).toBeCloseTo(day, 9));
 
-  it('has day and month in the order that is told', () => {
+  it('uses the given order of day and month', () => {
     expect([date('2/1/1970'), date('2/1/1970', false)]).toEqual([1, 31]);
   });
 
@@ -58,7 +58,7 @@ describe('a cell as a date', () => {
   });
 });
 
-it('knows the spellings of a missing value, more of them among numbers', () => {
+it('recognizes missing values, with extra placeholders in numeric columns', () => {
   const both = ['', 'NA', 'n/a', '#N/A', 'NaN', 'null', 'NULL', '?', '#DIV/0!'];
   expect(both.filter((text) => !isMissing(text) || !isMissingNumber(text))).toEqual([]);
   const amongNumbers = ['-', 'none', '.', 'unknown'];

@@ -204,7 +204,7 @@ describe('wide tables', () => {
     expect(heads(all)).toEqual(heads(few));
   });
 
-  // No cell tells the decimal mark, so each column consults all others.
+  // No cell decides the decimal separator, so each column scans all others.
   test('of 20,000 ambiguous columns are read', async () => {
     const columns = wide(20_000, (column, row) => `${1 + (row % 9)}.${101 + (column % 800)}`);
     expect((await openTable(csv([...columns, ['label', (row) => row % 2]], 10))).sampleShape).toEqual([20_000]);

@@ -3,7 +3,7 @@ import { type Dataset, readTargets, type Split, sampleSize } from '../../../../s
 import { loadDataset } from '../../../../src/data/load.ts';
 import { memoryDisk } from '../../../support/memory-disk.ts';
 
-/** The data set of a table, or of a folder with more than one. */
+/** Loads a table, or a folder of tables, as a data set. */
 export function openTable(
   files: Uint8Array | string | Readonly<Record<string, Uint8Array | string>>,
   fields: Partial<DataFields> = {},
@@ -13,7 +13,7 @@ export function openTable(
   return loadDataset(data, 1, { disk: memoryDisk(all), cacheFolder: '' });
 }
 
-/** Inputs and target of each sample, rounded so that they can be read. */
+/** Returns the inputs and target of each sample, rounded for readability. */
 export function samplesOf(dataset: Dataset, split: Split): number[][] {
   const size = sampleSize(dataset);
   return Array.from({ length: split.count }, (_, index) => {

@@ -17,7 +17,7 @@ const written = (separator = ',', end = '\n', cells = rows) => cells.map((row) =
 const clean = await openTable(written());
 
 describe('a table', () => {
-  it('becomes samples: numbers around 0, an input for each text, and a class', () => {
+  it('becomes standardized numbers, one-hot categories and a label', () => {
     expect(clean).toMatchObject({ name: 'table', task: 'classification', sampleShape: [4], outputShape: [2] });
     expect([clean.train.count, clean.test.count]).toEqual([8, 2]);
     expect(clean.preparation?.outputs).toEqual(['apple', 'pear']);
@@ -69,13 +69,13 @@ describe('a table', () => {
         .map((line, at) => (line ? `${at === 0 ? '' : at - 1},${line}` : ''))
         .join('\n'),
     ],
-  ])('%s gives the same', async (_, text) => {
+  ])('%s gives the same data set', async (_, text) => {
     const dataset = await openTable(text);
     expect(samplesOf(dataset, dataset.train)).toEqual(samplesOf(clean, clean.train));
     expect(dataset.digest).toBe(clean.digest);
   });
 
-  it('is read in Latin-1 where it is not Unicode, and says so', async () => {
+  it('is read as Windows-1252 with a note if it is not Unicode', async () => {
     const text = written().replaceAll('apple', 'Äpfel');
     const dataset = await openTable(new Uint8Array(Buffer.from(text, 'latin1')));
     expect(dataset.preparation?.outputs).toEqual(['pear', 'Äpfel']);
@@ -96,13 +96,13 @@ describe('a table', () => {
     expect(failure).toMatchObject({ problem: expect.stringContaining(problem) });
   });
 
-  it('may have no header: its columns go by their numbers', async () => {
+  it('has numbered columns if it has no header', async () => {
     const dataset = await openTable(written(',', '\n', rows.slice(1)), { target: '4' });
     expect(samplesOf(dataset, dataset.train)).toEqual(samplesOf(clean, clean.train));
     expect(dataset.notes).toContainEqual(expect.stringContaining('no header'));
   });
 
-  it('reads no more rows than are asked for', async () => {
+  it('is read only up to the requested number of rows', async () => {
     const dataset = await openTable(`${written()}1,2\n`, { train: 4, test: 1 });
     expect([dataset.train.count, dataset.test.count]).toEqual([4, 1]);
     expect((await failureOf(openTable(`${written()}1,2\n`), 'DATA_CORRUPT')).failure).toMatchObject({
@@ -116,8 +116,8 @@ describe('a table', () => {
   });
 });
 
-describe('the column to learn', () => {
-  it('is the one that is called so, or else the last one, which is told', async () => {
+describe('the target column', () => {
+  it('is chosen by name, or else is the last column, with a note', async () => {
     expect(clean.notes).toContainEqual(expect.stringContaining('kind as the target because it is the last column'));
     const text = 'y,a\n'.concat(...Array.from({ length: 10 }, (_, at) => `${at % 2},${at * at}\n`));
     const dataset = await openTable(text);
@@ -125,7 +125,7 @@ describe('the column to learn', () => {
     expect(dataset.notes?.join()).not.toContain('last column');
   });
 
-  it('has numbers to say where there are many', async () => {
+  it('is a regression target if it has many distinct numbers', async () => {
     const text = 'a,price\n'.concat(...Array.from({ length: 40 }, (_, at) => `${at % 7},${at * 2.5}\n`));
     const dataset = await openTable(text);
     expect(dataset).toMatchObject({ task: 'regression', outputShape: [1], train: { labels: null } });
@@ -135,7 +135,7 @@ describe('the column to learn', () => {
     expect((target[0]! * deviation + mean) % 2.5).toBeCloseTo(0, 3);
   });
 
-  it('is refused where there is none of its name, or it is the same in all rows', async () => {
+  it('is refused if it does not exist or is constant', async () => {
     const { failure } = await failureOf(openTable(written(), { target: 'taste' }), 'CONFIG_INVALID');
     expect(failure).toMatchObject({
       field: 'data.target',
@@ -144,13 +144,13 @@ describe('the column to learn', () => {
     await failureOf(openTable('a,y\n1,5\n2,5\n3,5\n4,5\n5,5\n6,5\n'), 'CONFIG_INVALID');
   });
 
-  it('is no name that each row has another of', async () => {
+  it('is refused if its text differs in every row', async () => {
     const text = 'a,name\n'.concat(...Array.from({ length: 10 }, (_, at) => `${at % 3},row ${at}\n`));
     const { failure } = await failureOf(openTable(text), 'CONFIG_INVALID');
     expect(failure).toMatchObject({ field: 'data.target', problem: expect.stringContaining('10 distinct values') });
   });
 
-  it('leaves out rows that lack it', async () => {
+  it('causes rows without a value to be skipped', async () => {
     const dataset = await openTable(`${written()}100.5,red,1500,\n100.5,red,1500,?\n`);
     expect(dataset.digest).toBe(clean.digest);
     expect(dataset.notes).toContainEqual(expect.stringContaining('2 rows'));
@@ -158,7 +158,7 @@ describe('the column to learn', () => {
 });
 
 describe('columns', () => {
-  it('that tell nothing are left out, and told', async () => {
+  it('that carry no information are dropped with a note', async () => {
     const names = 'id,customer,note,source,empty,a,y\n';
     const text = names.concat(
       ...Array.from(
@@ -178,7 +178,7 @@ describe('columns', () => {
     for (const each of told) expect(dataset.notes).toContainEqual(expect.stringContaining(`dropped column ${each}`));
   });
 
-  it('with gaps have the mean there, and an input that says so', async () => {
+  it('with missing values get the mean and an indicator input', async () => {
     const cells = ['1', 'NA', '3', '', '5', 'n/a', '7', '-', '9', '1'];
     const dataset = await openTable('a,y\n'.concat(...cells.map((cell, at) => `${cell},${at % 2}\n`)));
     const samples = [...samplesOf(dataset, dataset.train), ...samplesOf(dataset, dataset.test)];
@@ -186,7 +186,7 @@ describe('columns', () => {
     expect(samples.filter(([, isMissing]) => isMissing === 0)).toHaveLength(6);
   });
 
-  it('of dates are numbers where the dates are unmistakable', async () => {
+  it('of unambiguous dates become numbers', async () => {
     const days = [3, 13, 23, 4, 14, 24, 5, 15, 25, 6];
     const open = (write: (day: string) => string) =>
       openTable('when,y\n'.concat(...days.map((day, at) => `${write(String(day).padStart(2, '0'))},${at % 2}\n`)));
@@ -202,7 +202,7 @@ describe('columns', () => {
   });
 });
 
-describe('what is ambiguous is refused with line, value and mend', () => {
+describe('an ambiguous cell is refused with its line, its value and the fix', () => {
   const withCells = (cells: readonly string[], separator = ';') =>
     openTable(`a${separator}y\n`.concat(...cells.map((cell, at) => `${cell}${separator}${at % 2}\n`)));
   const some = (cell: string) => Array.from({ length: 10 }, (_, at) => cell.replace('#', String(at)));
@@ -228,7 +228,7 @@ describe('what is ambiguous is refused with line, value and mend', () => {
     });
   });
 
-  it('and settled by one other cell of the file', async () => {
+  it('unless another cell in the file decides the format', async () => {
     const sizes = async (cells: readonly string[]) => (await withCells(cells)).preparation!.input;
     expect(await sizes([...some('1.23#'), '0.5'])).toMatchObject({ columns: [{ mean: expect.closeTo(1.15, 1) }] });
     expect(await sizes([...some('1.23#'), '1.234,5'])).toMatchObject({ columns: [{ mean: expect.closeTo(1234, -1) }] });
@@ -258,7 +258,7 @@ describe('two files', () => {
     expect(samplesOf(dataset, dataset.test)).toEqual(samplesOf(same, same.test));
   });
 
-  it('of a competition: the one for testing does not say what is right, and others are held out', async () => {
+  it('of a competition have an unlabeled test file, so test rows are held out', async () => {
     const dataset = await openTable({ 'train.csv': written(), 'test.csv': 'weight,color,price\n1.5,red,1\n' });
     expect(dataset.digest).toBe(clean.digest);
     expect(dataset.notes).toContainEqual(
@@ -267,16 +267,16 @@ describe('two files', () => {
   });
 });
 
-describe('whole numbers to learn', () => {
+describe('integer targets', () => {
   const table = (different: number) =>
     `size,points\n${Array.from({ length: 90 }, (_, at) => `${at}.5,${3 * (at % different)}\n`).join('')}`;
 
-  it('are classes where they are few, and numbers where they are many', async () => {
+  it('are classes if there are few distinct values, and regression targets otherwise', async () => {
     expect(await openTable(table(6))).toMatchObject({ task: 'classification', outputShape: [6] });
     expect(await openTable(table(30))).toMatchObject({ task: 'regression', outputShape: [1] });
   });
 
-  it('are what the user says that they are', async () => {
+  it('follow the task that the user sets', async () => {
     const points = await openTable(table(6), { task: 'regression' });
     expect(points).toMatchObject({ task: 'regression', outputShape: [1], train: { labels: null } });
     const [{ mean, deviation }] = points.preparation!.scale as [{ mean: number; deviation: number }];

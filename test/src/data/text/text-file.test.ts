@@ -33,7 +33,7 @@ test.each(forms.slice(0, 5))('%s can be cut anywhere: no character is lost, brok
   expect(bytewise.join('')).toBe(TEXT);
 });
 
-test('Latin-1 is told by its line, with how to convert it', async () => {
+test('Latin-1 is reported with its line and a conversion command', async () => {
   const file = fileOf(Buffer.from('one\ntwo\nl’été'.replace('’', "'"), 'latin1'));
   const { failure } = await failureOf(() => file.read(0, file.size, true), 'DATA_CORRUPT');
   expect(failure).toMatchObject({ file: '/data/a.txt', field: 'line 3' });
@@ -45,7 +45,7 @@ test('Latin-1 is told by its line, with how to convert it', async () => {
   expect(later.failure).toMatchObject({ field: 'byte 10' });
 });
 
-test('what has bytes that text never has is no text', () => {
+test('binary files are not text', () => {
   expect(fileOf(Uint8Array.of(0x89, 0x50, 0x4e, 0x47, 0, 0, 0, 13)).isText()).toBe(false);
   expect(fileOf(Buffer.from(`\u{FEFF}a\0`, 'utf16le')).isText()).toBe(false);
 });

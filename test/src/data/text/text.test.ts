@@ -36,7 +36,7 @@ const load = (path: string, { train, test, ...options }: Options = {}) =>
     cacheFolder: '',
   });
 
-/** The text of a sample, and that of what is right of it. */
+/** Decodes the inputs and the targets of a sample. */
 function textsOf({ preparation, sampleShape }: Dataset, split: Split, index: number, draw?: number): [string, string] {
   if (preparation?.input.kind !== 'text') return expect.fail('is no text');
   const { decode } = tokenizerOf(preparation.input.tokens);
@@ -47,11 +47,11 @@ function textsOf({ preparation, sampleShape }: Dataset, split: Split, index: num
   return [decode(inputs), decode(targets)];
 }
 
-/** Different everywhere, so that a place can be told by what stands there. */
+/** Every line differs, so a window's content identifies its position. */
 const VERSES = Array.from({ length: 400 }, (_, line) => `${line} times ${line} are ${line * line}.\n`).join('');
 
 describe('a text', () => {
-  test('that only one peer has is cut as any other, and judged by what all have', async () => {
+  test('that is private is windowed as usual, and is evaluated on the shared text', async () => {
     const own = await write({ 'a.txt': VERSES });
     const shared = await write({ 'b.txt': `of all ${VERSES}` });
     const options = { context: 20, tokens: 'bytes', shards: 'own' } as const;
@@ -66,7 +66,7 @@ describe('a text', () => {
     );
   });
 
-  test('is cut into windows, each with the characters behind its own', async () => {
+  test('is cut into windows whose targets are the next characters', async () => {
     const dataset = await load(await write({ 'a.txt': VERSES }), { context: 20 });
     expect(dataset).toMatchObject({ task: 'next-token', sampleShape: [20], targetSize: 20 });
     expect(dataset.outputShape).toEqual([20, new Set(VERSES).size]);
@@ -77,14 +77,14 @@ describe('a text', () => {
     expect(textsOf(dataset, dataset.test, 2)[0]).toEqual(VERSES.slice(cut + 40, cut + 60));
   });
 
-  test('has whole characters where it is cut, too', async () => {
+  test('is never cut inside a character', async () => {
     for (const start of ['', 'a']) {
       const { outputShape } = await load(await write({ 'a.txt': start + '😀'.repeat(99) }), { context: 1 });
       expect(outputShape).toEqual([1, start.length + 1]);
     }
   });
 
-  test('is seen from every offset in training, but never behind its end', async () => {
+  test('is sampled at every offset in training, but never past its end', async () => {
     const place = await write({ 'train.txt': VERSES.slice(0, 95), 'val.txt': VERSES });
     const { train, ...dataset } = await load(place, { context: 10 });
     const random = seededRandom(1);
@@ -97,7 +97,7 @@ describe('a text', () => {
     expect(seen.size).toBe(95 - 10);
   });
 
-  test('is judged by windows from all over what is held out', async () => {
+  test('is evaluated on windows from the whole held-out text', async () => {
     const dataset = await load(await write({ 'train.txt': 'abc'.repeat(99), 'val.txt': VERSES }), {
       context: 10,
       test: 3,
@@ -115,12 +115,12 @@ describe('a text', () => {
     expect((await load(await write({ 'a.txt': VERSES.slice(0, -64) }))).digest).not.toBe(digest);
   });
 
-  test('is read as bytes or as a tokenizer.json cuts it', async () => {
+  test('is tokenized as bytes or with a tokenizer.json', async () => {
     const place = await write({ 'a.txt': `the end of the é\n`.repeat(100), 'tokenizer.json': smallTokenizer() });
     const bytes = await load(join(place, 'a.txt'), { tokens: 'bytes', context: 18 });
     expect(bytes.outputShape).toEqual([18, 256]);
     expect(textsOf(bytes, bytes.train, 1)).toEqual(['the end of the é\n', 'he end of the é\nt']);
-    // It is known by its path, and by its name where it lies with the text.
+    // The tokenizer is found by its path, or by its name if it is next to the text.
     const ways = [join(place, 'tokenizer.json'), place, 'tokenizer.json'];
     for (const [path, tokens] of [
       ...ways.map((way) => [join(place, 'a.txt'), way] as const),
@@ -141,10 +141,10 @@ describe('a folder', () => {
     return { train: all(dataset.train), test: all(dataset.test) };
   };
 
-  test('is one text, of files in the order of their names', async () => {
+  test('is read as one text, in file name order', async () => {
     const files = { 'b/c.py': 'third\n', 'a.md': 'first', 'b/a.md': 'second\n', 'z.png': Uint8Array.of(1, 0, 0, 7) };
     const { train, test } = await contentOf(files);
-    // Nothing comes behind the last character of each, so that it is in no sample.
+    // The last character of each text has no successor, so it is not the input of any sample.
     expect([train, test]).toEqual(['first\nsecond\nthi', 'd']);
   });
 
@@ -152,24 +152,24 @@ describe('a folder', () => {
     ['nanoGPT', 'train.txt', 'val.txt'],
     ['WikiText', 'wiki.train.tokens', 'wiki.valid.tokens'],
     ['folders', 'train/1.txt', 'test/1.txt'],
-  ])('has what is held out in files of its own, as in %s', async (_name, train, heldOut) => {
+  ])('has separate files for the held-out text, as in %s', async (_name, train, heldOut) => {
     expect(await contentOf({ [train]: 'to learn.', [heldOut]: 'to tell.' })).toEqual({
       train: 'to learn',
       test: 'to tell',
     });
   });
 
-  test('of programs is not split by their names', async () => {
+  test('of source code is not split by file names', async () => {
     const { train, test } = await contentOf({ 'train.py': 'one()\n', 'test.py': 'two()\n', 'model.py': 'three()\n' });
     expect(train + test).toContain('three');
   });
 
-  test('with one text and notes on it is that text', async () => {
+  test('with one text and some notes uses only the text', async () => {
     const files = { 'input.txt': 'abcdefghijklmnopqrstuvwxyz', 'readme.md': 'notes', 'prepare.py': 'program' };
     expect(await contentOf(files)).toEqual({ train: 'abcdefghijklmnopqrstuv', test: 'xy' });
   });
 
-  test('tells what of it is left out', async () => {
+  test('reports the skipped files', async () => {
     const place = await write({ 'train.txt': VERSES, 'val.txt': VERSES, 'test.txt': 'a', 'a.md': 'b', 'a.png': '\0' });
     expect((await load(place)).notes).toEqual([
       `skipped binary files (${join(place, 'a.png')})`,
@@ -179,14 +179,14 @@ describe('a folder', () => {
   });
 });
 
-describe('refused is', () => {
+describe('invalid input is refused', () => {
   test('text in an unknown encoding', async () => {
     const place = await write({ 'a.txt': Buffer.from('né\n'.repeat(100), 'latin1') });
     const { failure } = await failureOf(load(place), 'DATA_CORRUPT');
     expect(failure).toMatchObject({ file: join(place, 'a.txt'), field: 'line 1' });
   });
 
-  test('a file that is no text, a folder without any, and a path to nothing', async () => {
+  test('a binary file, a folder without text, and a missing path', async () => {
     const place = await write({ 'a.png': Uint8Array.of(0x89, 0x50, 0, 0) });
     expect((await failureOf(load(join(place, 'a.png')), 'DATA_CORRUPT')).failure).toMatchObject({ field: 'content' });
     for (const path of [place, join(place, 'absent')]) {
@@ -201,7 +201,7 @@ describe('refused is', () => {
     expect(many.failure).toMatchObject({ field: 'data.train' });
   });
 
-  test('a tokenizer.json that is not there, or is something else', async () => {
+  test('a missing or invalid tokenizer.json', async () => {
     const place = await write({ 'a.txt': VERSES, 'b.json': 'model' });
     for (const [name, code] of [['c.json', 'DATA_MISSING'] as const, ['b.json', 'CONFIG_INVALID'] as const]) {
       const { failure } = await failureOf(load(join(place, 'a.txt'), { tokens: join(place, name) }), code);
@@ -216,7 +216,7 @@ test.skipIf(!existsSync(published))(
   async () => {
     const cacheFolder = await write({ 'text/input.txt': await readFile(published) });
     const data = { kind: 'text', path: null, train: null, test: null };
-    // Asks nobody: the file is there as it was published.
+    // Nothing is downloaded, because the cached file has the published checksum.
     const fetch = () => Promise.reject(new Error('asks'));
     await fetchDataset(data, cacheFolder, { fetch, disk: nodeDisk, clock: new VirtualClock() });
     const { outputShape, train, test } = await loadDataset(data, 1, { disk: nodeDisk, cacheFolder });
@@ -231,7 +231,7 @@ describe('a text of gigabytes', () => {
   beforeAll(async () => {
     place = join(await write({}), 'large.txt');
     const file = await open(place, 'w');
-    // Zeros between, which take no room on the disk.
+    // The gaps are zeros, which take no disk space in a sparse file.
     for (let at = 0; at < GIGABYTES; at++) await file.write(PHRASE.repeat(2000), at * 2 ** 30);
     await file.truncate(GIGABYTES * 2 ** 30);
     await file.close();

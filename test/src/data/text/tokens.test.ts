@@ -6,7 +6,7 @@ import { smallTokenizer } from '../../../support/small-tokenizer.ts';
 
 const TEXT = 'the cat and the dog, then é 漢 😀!\n\nthe end<|endoftext|>and';
 
-test('every tokenizer gives text back as it was, from what is kept of it', () => {
+test('every tokenizer round-trips text when it is rebuilt from its stored form', () => {
   const all = [
     { kind: 'characters', characters: charactersOf([TEXT], true, 100) },
     { kind: 'bytes' },
@@ -30,7 +30,7 @@ test('characters are numbered by their code points', () => {
   expect(decode([3, 0])).toBe('😀\n');
 });
 
-test('one character stands for those that are rare or have not been seen', () => {
+test('rare and unseen characters become the unknown character', () => {
   expect(charactersOf(['aaabbc'], true, 2)).toBe('a\u{FFFD}');
   const { encode } = tokenizerOf({ kind: 'characters', characters: charactersOf(['ba'], false, 100) });
   expect([...(encode('abc') as Uint16Array)]).toEqual([0, 1, 2]);
@@ -38,12 +38,12 @@ test('one character stands for those that are rare or have not been seen', () =>
 
 test("a tokenizer.json cuts as Hugging Face's own library does", () => {
   const { encode } = tokenizerOf({ kind: 'tokenizer', json: smallTokenizer() });
-  // Of tokenizers 0.22 for Python, from the same file.
+  // The expected IDs come from Python's tokenizers 0.22 with the same file.
   const expected = [257, 32, 99, 97, 116, 261, 258, 32, 100, 111, 103, 44, 258, 110, 32, 195, 169];
   expect(Array.from(encode('the cat and the dog, then é'))).toEqual(expected);
 });
 
-test('what is no tokenizer.json is refused by the name of the field', async () => {
+test('an invalid tokenizer.json is refused with the field name', async () => {
   for (const json of ['{}', '{"model":{"type":"BPE"}}', '[]', 'null']) {
     const { failure } = await failureOf(() => tokenizerOf({ kind: 'tokenizer', json }), 'CONFIG_INVALID');
     expect(failure).toMatchObject({ field: 'data.tokens' });

@@ -1,8 +1,8 @@
 import { deflateSync, inflateSync } from 'node:zlib';
 import { convertIndexedToRgb, type DecodedPng, decode } from 'fast-png';
-import { requirePixels } from './image.ts';
+import { requirePixels } from '../image.ts';
+import { type Raster, type RenderedImage, type Rendering, render, WHITE } from '../raster.ts';
 import { orientationOf, upright } from './orientation.ts';
-import { type Raster, type RenderedImage, type Rendering, render, WHITE } from './raster.ts';
 
 const SIGNATURE_BYTES = 8;
 const CHANNELS: Readonly<Record<number, number>> = { 0: 1, 2: 3, 3: 1, 4: 2, 6: 4 };
@@ -69,11 +69,11 @@ function inflate(packed: readonly Uint8Array[], maxOutputLength: number): Uint8A
 function rasterOf(png: DecodedPng): Raster {
   const { width, height, depth } = png;
   if (png.palette === undefined && depth >= 8) return { width, height, data: png.data, colorKey: png.transparency };
-  return { width, height, data: convertIndexedToRgb({ ...png, palette: png.palette ?? greys(depth) }) };
+  return { width, height, data: convertIndexedToRgb({ ...png, palette: png.palette ?? grayPalette(depth) }) };
 }
 
 /** Returns the grayscale palette for a bit depth below 8. */
-function greys(depth: number): number[][] {
+function grayPalette(depth: number): number[][] {
   const most = 2 ** depth - 1;
   return Array.from({ length: most + 1 }, (_, level) => Array(3).fill((level * WHITE) / most));
 }

@@ -6,18 +6,18 @@ import { memoryDisk } from '../../support/memory-disk.ts';
 import { npyBytes } from './arrays/npy-bytes.ts';
 import { samplesOf } from './tables/open-table.ts';
 
-/** What a peer opens who alone has the file `own`, where all have `shared`. */
+/** Loads a peer's data set. The first file is private, and the second is shared by all peers. */
 const open = (kind: string, files: Readonly<Record<string, string | Uint8Array>>, fields: Partial<DataFields> = {}) => {
   const [own, shared] = Object.keys(files).map((name) => `/data/${name}`);
   const data = { kind, path: own!, train: null, test: null, shards: 'own' as const, testPath: shared, ...fields };
   return loadDataset(data, 1, { disk: memoryDisk(files), cacheFolder: '' });
 };
 
-describe('a table that only one peer has', () => {
+describe('a private table', () => {
   const shared = 'age,blood,sick\n20,A,yes\n40,B,no\n30,A,no\n50,B,yes\n';
 
-  test('means what the one says that all have', async () => {
-    // In another order, without one kind of blood, and of the old alone.
+  test('is preprocessed like the shared table', async () => {
+    // The columns are in another order, one blood type is absent, and all patients are old.
     const dataset = await open('table', { 'own.csv': 'sick,age,blood\nno,90,B\nyes,70,B\n', 'shared.csv': shared });
     expect(dataset).toMatchObject({ task: 'classification', sampleShape: [3], outputShape: [2] });
     expect(dataset.preparation?.outputs).toEqual(['no', 'yes']);
@@ -34,7 +34,7 @@ describe('a table that only one peer has', () => {
     ]);
   });
 
-  test('has numbers to be said on the scale of all', async () => {
+  test('has its regression target scaled like the shared one', async () => {
     const files = { 'own.csv': 'x,price\n1,300\n2,100\n', 'shared.csv': 'x,price\n1,100.5\n3,200.5\n2,150.5\n' };
     const dataset = await open('table', files, { task: 'regression' });
     expect(samplesOf(dataset, dataset.train).map((row) => row.at(-1))).toEqual([3.662, -1.237]);
@@ -52,19 +52,19 @@ describe('a table that only one peer has', () => {
     await expect(open('table', { 'own.csv': own, 'shared.csv': shared })).rejects.toThrow(problem);
   });
 
-  test('asks for one that all have', async () => {
+  test('requires a shared table', async () => {
     const failure = await failureOf(open('table', { 'own.csv': shared }, { testPath: undefined }), 'CONFIG_INVALID');
     expect(failure.message).toContain('data.testPath: this field is required for private table data');
   });
 });
 
-describe('arrays that only one peer has', () => {
+describe('private arrays', () => {
   const pair = (x: readonly number[], y: readonly number[]) => {
     const samples = npyBytes('<f8', [y.length, 2], Float64Array.from(x));
     return { samples, targets: npyBytes('<i4', [y.length], Int32Array.from(y)) };
   };
 
-  test('are scaled and numbered as those that all have', async () => {
+  test('use the scaling and the class indices of the shared arrays', async () => {
     const own = pair([50, 50, 70, 50], [7, 7]);
     const shared = pair([10, 0, 30, 100, 20, 50], [3, 5, 7]);
     const disk = folders({ own, shared });

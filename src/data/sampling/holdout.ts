@@ -1,5 +1,5 @@
-import { seededRandom } from '../support/random.ts';
-import type { Dealing, SampleCounts } from './data-source.ts';
+import { seededRandom } from '../../support/random.ts';
+import type { HoldoutOptions, SampleCounts } from '../data-source.ts';
 
 /** If the data has no test split, one sample in each group of this many consecutive samples is held out for testing. */
 export const SAMPLES_PER_TEST = 5;
@@ -9,7 +9,7 @@ export const SAMPLES_PER_TEST = 5;
  * group of five. A file that is sorted by class therefore has every class in both splits, and reading only the start of
  * a file gives the same assignment.
  */
-export function heldOut(seed: number): () => boolean {
+export function holdoutSelector(seed: number): () => boolean {
   const random = seededRandom(seed).fork('samples to test on');
   let place = 0;
   let drawn = 0;
@@ -22,9 +22,9 @@ export function heldOut(seed: number): () => boolean {
 }
 
 /** Splits the indices below `present` into training and test indices, up to the `wanted` counts. */
-export function dealSamples(
+export function holdoutSplit(
   present: number,
-  { seed, holdsOut }: Dealing,
+  { seed, holdsOut }: HoldoutOptions,
   wanted: SampleCounts,
 ): { readonly train: Uint32Array; readonly test: Uint32Array } {
   if (!holdsOut) {
@@ -32,7 +32,7 @@ export function dealSamples(
       Uint32Array.from({ length: Math.min(count ?? present, present) }, (_, row) => row);
     return { train: first(wanted.train), test: first(wanted.test) };
   }
-  const isHeldOut = heldOut(seed);
+  const isHeldOut = holdoutSelector(seed);
   const rows = { train: [] as number[], test: [] as number[] };
   const isFull = (part: 'train' | 'test') => rows[part].length >= (wanted[part] ?? present);
   for (let row = 0; row < present && !(isFull('train') && isFull('test')); row++) {

@@ -1,6 +1,6 @@
 import { decode } from 'bmp-ts';
-import { requirePixels } from './image.ts';
-import { type RenderedImage, type Rendering, render } from './raster.ts';
+import { requirePixels } from '../image.ts';
+import { type RenderedImage, type Rendering, render } from '../raster.ts';
 
 /** The combined size of the file header and the smallest supported info header. */
 const HEADER_BYTES = 54;

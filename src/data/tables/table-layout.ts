@@ -1,6 +1,6 @@
 import { unreadable } from '../read-file.ts';
-import { isMissingNumber, readCell, readings } from './cells.ts';
-import { fitted, isBlank, type Marks, misquoted, parseRows } from './parse-rows.ts';
+import { cellFormats, isMissingNumber, parseCell } from './cells.ts';
+import { type Delimiters, fitted, isBlank, misquoted, parseRows } from './parse-rows.ts';
 import { MAX_COLUMNS, tooWide } from './table-rows.ts';
 
 /** The maximum number of lines above the header, such as a title or a date. */
@@ -11,7 +11,7 @@ const ROWS_COMPARED = 200;
 const USUAL_SHARE = 0.8;
 
 /** How a text file is laid out as a table. */
-export interface TableForm extends Marks {
+export interface TableLayout extends Delimiters {
   /** The offset after Excel's optional `sep=` line. */
   readonly start: number;
   /** The number of rows between `start` and the first data row. */
@@ -33,15 +33,15 @@ export interface TableForm extends Marks {
  * @param whole whether `text` is the entire file, so that its last line is complete
  * @throws DATA_CORRUPT if the text is not a table
  */
-export function tableForm(file: string, text: string, whole: boolean): TableForm {
+export function detectLayout(file: string, text: string, whole: boolean): TableLayout {
   const newline = text.includes('\n') ? '\n' : '\r';
   const named = /^"?sep=(.)"?\r?[\r\n]/i.exec(text);
   const start = named?.[0].length ?? 0;
   const candidates = named === null ? [',', ';', '\t', '|', ' '] : [named[1]!];
-  let firstMisfit: { index: number } | null = null;
+  let firstBadQuote: { index: number } | null = null;
   const parsed = candidates.flatMap((separator) => {
-    const { rows, misfit } = parseRows(text.slice(start), { separator, newline }, whole);
-    firstMisfit ??= misfit;
+    const { rows, badQuote } = parseRows(text.slice(start), { separator, newline }, whole);
+    firstBadQuote ??= badQuote;
     const width = usualWidth(rows);
     if (width > MAX_COLUMNS && separator !== ' ') throw tooWide(file);
     return width < 2 || width > MAX_COLUMNS ? [] : [{ separator, rows, width, score: scoreOf(rows, width, separator) }];
@@ -54,8 +54,8 @@ export function tableForm(file: string, text: string, whole: boolean): TableForm
     const problem = `the first two lines are longer than ${text.length} characters`;
     throw unreadable(file, 'the lines', problem, 'keep fewer columns, or save the table as Parquet');
   }
-  if (best === null && firstMisfit !== null) {
-    throw misquoted(file, text.slice(0, start + (firstMisfit as { index: number }).index).split(newline).length);
+  if (best === null && firstBadQuote !== null) {
+    throw misquoted(file, text.slice(0, start + (firstBadQuote as { index: number }).index).split(newline).length);
   }
   if (best === null) {
     const problem = 'no delimiter splits the lines into a consistent number of columns (two or more)';
@@ -67,7 +67,7 @@ export function tableForm(file: string, text: string, whole: boolean): TableForm
     );
   }
   const { separator, rows, width } = best;
-  return { separator, newline, start, ...headOf(file, rows, width) };
+  return { separator, newline, start, ...findHeader(file, rows, width) };
 }
 
 /** Returns the most common row width, without the empty trailing columns that spreadsheets save for cleared cells. */
@@ -98,7 +98,7 @@ function scoreOf(rows: readonly string[][], width: number, separator: string): n
 }
 
 /** Finds the titles and the header among the first rows of a table. Throws DATA_CORRUPT. */
-export function headOf(file: string, all: readonly string[][], width: number) {
+export function findHeader(file: string, all: readonly string[][], width: number) {
   const isTitle = (row: string[]) => fitted(row, width) === null || isBlank(row.slice(1));
   let first = all.findIndex((row) => !isBlank(row) && !isTitle(row));
   if (first < 0)
@@ -134,14 +134,14 @@ export function headOf(file: string, all: readonly string[][], width: number) {
 }
 
 /** Returns notes about skipped title lines and a missing header. */
-export function headerNotes({ titles, headed, names }: Pick<TableForm, 'titles' | 'headed' | 'names'>): string[] {
+export function headerNotes({ titles, headed, names }: Pick<TableLayout, 'titles' | 'headed' | 'names'>): string[] {
   const notes = titles.map((title) => `skipped a line above the header: ${JSON.stringify(title.slice(0, 80))}`);
   return headed ? notes : [...notes, `found no header, so the columns are named 1 to ${names.length}`];
 }
 
 /**
- * The position of the header if rows such as "Exported,2024-05-01,," stand above it, or else `first`. Spreadsheets pad such rows
- * to the table's width.
+ * Returns the index of the header if caption rows such as "Exported,2024-05-01,," precede it, or else `first`.
+ * Spreadsheets pad such rows to the table's width.
  */
 function belowCaptions(all: readonly string[][], first: number, width: number): number {
   const isCaption = (row: readonly string[]) =>
@@ -189,7 +189,7 @@ function areCounted(numbers: readonly number[]): boolean {
 }
 
 function isNumber(text: string): boolean {
-  return readings.some((reading) => !Number.isNaN(readCell(text, reading)));
+  return cellFormats.some((format) => !Number.isNaN(parseCell(text, format)));
 }
 
 /** Makes column names unique, and names unnamed columns by their position. */

@@ -1,4 +1,4 @@
-import type { Picture } from './image.ts';
+import type { Picture } from '../image.ts';
 
 /** The ID of the "Orientation" tag (EXIF 2.32). */
 const ORIENTATION = 0x0112;
@@ -23,23 +23,23 @@ export function orientationOf(exif: Uint8Array): number {
 }
 
 /** Rotates and mirrors an image according to its EXIF orientation. */
-export function upright<T extends Picture>(picture: T, orientation: number): T {
-  if (orientation === UPRIGHT) return picture;
-  const { width, height, channels, pixels: from } = picture;
+export function upright<T extends Picture>(image: T, orientation: number): T {
+  if (orientation === UPRIGHT) return image;
+  const { width, height, channels, pixels: from } = image;
   // Orientations 5 to 8 transpose the image. Each group of four covers every combination of horizontal and vertical
   // flips.
-  const isTurned = orientation >= 5;
+  const isTransposed = orientation >= 5;
   const isMirrored = [2, 3, 7, 8].includes(orientation);
   const isFlipped = [3, 4, 6, 7].includes(orientation);
-  const [newWidth, newHeight] = isTurned ? [height, width] : [width, height];
+  const [newWidth, newHeight] = isTransposed ? [height, width] : [width, height];
   const pixels = new Uint8Array(from.length);
   let to = 0;
   for (let row = 0; row < newHeight; row++) {
     for (let column = 0; column < newWidth; column++) {
-      const [x, y] = isTurned ? [row, column] : [column, row];
+      const [x, y] = isTransposed ? [row, column] : [column, row];
       const source = (isFlipped ? height - 1 - y : y) * width + (isMirrored ? width - 1 - x : x);
       for (let channel = 0; channel < channels; channel++) pixels[to++] = from[source * channels + channel]!;
     }
   }
-  return { ...picture, width: newWidth, height: newHeight, pixels };
+  return { ...image, width: newWidth, height: newHeight, pixels };
 }

@@ -1,9 +1,9 @@
 import { createRequire } from 'node:module';
 import webpModule from '@jsquash/webp/codec/dec/webp_dec.js';
-import { nodeDisk } from '../../support/disk.ts';
-import { requirePixels } from './image.ts';
+import { nodeDisk } from '../../../support/disk.ts';
+import { requirePixels } from '../image.ts';
+import { type Raster, type RenderedImage, type Rendering, render } from '../raster.ts';
 import { orientationOf, upright } from './orientation.ts';
-import { type Raster, type RenderedImage, type Rendering, render } from './raster.ts';
 
 /** The part of libwebp that is used. */
 interface Decoder {

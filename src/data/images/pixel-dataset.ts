@@ -1,6 +1,6 @@
-import { classesOf, type Dataset, type Split } from './dataset.ts';
-import { withDigest } from './dataset-digest.ts';
-import { numbersOfBytes, picturePreparation } from './input-scaling.ts';
+import { classesOf, type Dataset, type Split } from '../dataset.ts';
+import { withDigest } from '../dataset-digest.ts';
+import { normalizationTables, picturePreparation } from '../input-scaling.ts';
 import { whiteLevel } from './pixel-range.ts';
 
 /** Concatenated 8-bit images and their labels. */
@@ -26,7 +26,7 @@ export function pixelDataset(
   test: LabeledPixels,
 ): Dataset {
   const white = whiteLevel({ file: train.file, pixels: [train.pixels] }, { file: test.file, pixels: [test.pixels] });
-  const numbers = numbersOfBytes(sampleShape[2] ?? 1, white);
+  const numbers = normalizationTables(sampleShape[2] ?? 1, white);
   const size = sampleShape.reduce((product, side) => product * side, 1);
   const splitOf = ({ pixels, labels }: LabeledPixels): Split => ({
     count: labels.length,

@@ -1,15 +1,14 @@
 import { expect, it } from 'vitest';
-import { whiteLevel } from '../../../src/data/pixel-range.ts';
-import { failureOf } from '../../support/failures.ts';
+import { whiteLevel } from '../../../../src/data/images/pixel-range.ts';
+import { failureOf } from '../../../support/failures.ts';
 
-const pictures = (file: string, ...pixels: number[]) => ({
+const images = (file: string, ...pixels: number[]) => ({
   file,
   pixels: [Uint8Array.from(pixels), new Uint8Array(4)],
 });
-const levelOf = async (train: number[], test = train) =>
-  whiteLevel(pictures('train', ...train), pictures('test', ...test));
+const levelOf = async (train: number[], test = train) => whiteLevel(images('train', ...train), images('test', ...test));
 
-it('is that of bytes, or 1 where all pictures are of 0 and 1', async () => {
+it('is 255, or 1 for binary images', async () => {
   expect(await levelOf([0, 255, 3])).toBe(255);
   expect(await levelOf([0, 64], [200])).toBe(255);
   expect(await levelOf([0, 1, 1], [1])).toBe(1);
@@ -24,7 +23,7 @@ it.each([
     [0, 1],
     { file: 'test', problem: expect.stringContaining('a different range') },
   ],
-])('refuses pictures that are %s', async (_, train, test, failure) => {
+])('refuses images that are %s', async (_, train, test, failure) => {
   const error = await failureOf(levelOf(train, test), 'DATA_CORRUPT');
   expect(error.failure).toMatchObject({ field: 'pixels', ...failure });
 });

@@ -1,4 +1,4 @@
-import { MurmurError } from '../support/errors.ts';
+import { MurmurError } from '../../support/errors.ts';
 
 const WHITE = 255;
 /**
@@ -6,10 +6,10 @@ const WHITE = 255;
  * reaches 94.0% on MNIST in 1,500 steps, but only 90.7% if the pixels range up to 63, 85.4% up to 15, and 11.4% up to
  * 1.
  */
-const DARKEST_WHITE = 64;
+const MIN_BRIGHTEST_PIXEL = 64;
 
 /** The pixel data of a whole split. */
-export interface Pictures {
+export interface SplitPixels {
   /** The file name for error messages. */
   readonly file: string;
   readonly pixels: Iterable<Uint8Array>;
@@ -20,19 +20,19 @@ export interface Pictures {
  *
  * @throws DATA_CORRUPT if the pixels use another range, or if the training and test images use different ranges
  */
-export function whiteLevel(train: Pictures, test: Pictures): number {
+export function whiteLevel(train: SplitPixels, test: SplitPixels): number {
   const white = whiteOf(train);
   if (whiteOf(test) === white) return white;
   const problem = `the values use a different range than those in ${train.file}`;
   throw corrupt(test.file, problem, 'use training and test files from the same data set');
 }
 
-function whiteOf({ file, pixels }: Pictures): number {
+function whiteOf({ file, pixels }: SplitPixels): number {
   let brightest = 0;
   for (const some of pixels) {
     for (let at = 0; at < some.length; at++) {
       // This nearly always returns within the first image.
-      if (some[at]! >= DARKEST_WHITE) return WHITE;
+      if (some[at]! >= MIN_BRIGHTEST_PIXEL) return WHITE;
       if (some[at]! > brightest) brightest = some[at]!;
     }
   }

@@ -2,7 +2,7 @@ import type { LargeFile } from '../../support/disk.ts';
 import { unreadable } from '../read-file.ts';
 import { fileText, NotUnicode } from './file-text.ts';
 import { fitted, isBlank, misquoted, parseRows } from './parse-rows.ts';
-import { headerNotes, type TableForm, tableForm } from './table-form.ts';
+import { detectLayout, headerNotes, type TableLayout } from './table-layout.ts';
 import type { RowTaker, TableRows } from './table-rows.ts';
 
 /** The number of characters at the start of a file that are used to detect the table's layout. */
@@ -23,33 +23,33 @@ export async function openText(file: LargeFile): Promise<TableRows> {
   }
 }
 
-async function openEncoded(file: LargeFile, former: boolean): Promise<TableRows> {
+async function openEncoded(file: LargeFile, legacy: boolean): Promise<TableRows> {
   let text = '';
   let whole = true;
   let size = HEAD_CHARACTERS;
   const hasFewLines = () => text.slice(0, size).split(/[\r\n]+/, HEAD_LINES).length < HEAD_LINES;
-  for await (const piece of fileText(file, former)) {
+  for await (const piece of fileText(file, legacy)) {
     text += piece;
     while (text.length >= size && size < MAX_HEAD_CHARACTERS && hasFewLines()) size *= 2;
     whole = text.length < size;
     if (!whole) break;
   }
   if (text.trim() === '') throw unreadable(file.path, 'content', 'the file is empty', 'check the path');
-  const form = tableForm(file.path, text.slice(0, size), whole);
+  const form = detectLayout(file.path, text.slice(0, size), whole);
   const notes = headerNotes(form);
-  if (former) notes.push('the file is not valid Unicode, so it was read as Windows-1252');
+  if (legacy) notes.push('the file is not valid Unicode, so it was read as Windows-1252');
   return {
     ...form,
     head: form.rows,
     notes,
-    read: (take, options) => readText(file, former, form, take, options?.keepBlankRows ?? false),
+    read: (take, options) => readText(file, legacy, form, take, options?.keepBlankRows ?? false),
   };
 }
 
 async function readText(
   file: LargeFile,
-  former: boolean,
-  form: TableForm,
+  legacy: boolean,
+  form: TableLayout,
   take: RowTaker,
   keepBlankRows: boolean,
 ): Promise<void> {
@@ -59,26 +59,26 @@ async function readText(
   let line = form.start > 0 ? 2 : 1;
   let start = form.start;
   const takeRows = (whole: boolean): boolean => {
-    const { rows, end, misfit } = parseRows(rest, form, whole);
+    const { rows, end, badQuote } = parseRows(rest, form, whole);
     const isQuoted = rest.includes('"');
     for (const [at, row] of rows.entries()) {
-      if (misfit?.row === at) throw misquoted(file.path, line);
+      if (badQuote?.row === at) throw misquoted(file.path, line);
       const place = `line ${line}`;
       line += 1 + (isQuoted ? linesWithin(row, newline) : 0);
       if (skip > 0) skip--;
       else if (!isBlank(row)) {
-        if (!take(fitted(row, names.length) ?? unfitting(file.path, place, row, names), place)) return false;
+        if (!take(fitted(row, names.length) ?? wrongWidth(file.path, place, row, names), place)) return false;
       } else if (keepBlankRows && row.length > 1) {
         const cells = names.map((_, column) => row[column] ?? '');
         if (!take(cells, place)) return false;
       }
     }
     rest = rest.slice(end);
-    if (rest.length > MAX_ROW_CHARACTERS || (whole && misfit !== null)) throw misquoted(file.path, line);
+    if (rest.length > MAX_ROW_CHARACTERS || (whole && badQuote !== null)) throw misquoted(file.path, line);
     return true;
   };
   try {
-    for await (const piece of fileText(file, former)) {
+    for await (const piece of fileText(file, legacy)) {
       rest += piece.slice(start);
       start = 0;
       if (!takeRows(false)) return;
@@ -95,7 +95,7 @@ function linesWithin(row: readonly string[], newline: string): number {
   return row.reduce((sum, cell) => sum + cell.split(newline).length - 1, 0);
 }
 
-function unfitting(file: string, place: string, row: readonly string[], names: readonly string[]): never {
+function wrongWidth(file: string, place: string, row: readonly string[], names: readonly string[]): never {
   const cells = `${row.length} ${row.length === 1 ? 'cell' : 'cells'}`;
   const problem = `this row has ${cells}, but the table has ${names.length} columns`;
   const hint = 'give it one cell per column and quote any cell that contains the delimiter, or delete it';

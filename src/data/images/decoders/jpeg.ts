@@ -1,5 +1,5 @@
 import jpegJs from 'jpeg-js';
-import { type Picture, requirePixels } from './image.ts';
+import { type Picture, requirePixels } from '../image.ts';
 import { DAMAGED_JPEG, type NormalizedJpeg, normalizeJpeg } from './jpeg-segments.ts';
 import { type JpegTurbo, loadJpegTurbo } from './jpeg-turbo.ts';
 import { orientationOf, upright } from './orientation.ts';

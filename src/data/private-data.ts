@@ -1,11 +1,17 @@
 import { MurmurError } from '../support/errors.ts';
-import { type DataFields, type DataSource, neededToTest, type PlacedData, type Surroundings } from './data-source.ts';
+import {
+  type DataFields,
+  type DataSource,
+  type PlacedData,
+  type SourceContext,
+  trainCountForEvaluation,
+} from './data-source.ts';
 import type { Dataset, Split } from './dataset.ts';
 
 /** Opens the data at `path`. Errors name `field` as the setting that the path came from. */
 export type OpenData = (
   fields: DataFields,
-  place: { readonly path: string | null; readonly field: string } & Pick<Surroundings, 'holdsOut' | 'shared'>,
+  place: { readonly path: string | null; readonly field: string } & Pick<SourceContext, 'holdsOut' | 'shared'>,
 ) => Promise<Dataset>;
 
 /**
@@ -14,19 +20,19 @@ export type OpenData = (
  *
  * @throws CONFIG_INVALID if the classes or the sample shape differ from those of the run
  */
-export async function openOwnShard(data: PlacedData, source: DataSource, open: OpenData): Promise<Dataset> {
+export async function openPrivateData(data: PlacedData, source: DataSource, open: OpenData): Promise<Dataset> {
   const { path, testPath, classes } = data;
   const own = { path, field: 'data.path' };
   if (testPath === undefined) {
     if (source.task === undefined) {
-      const problem = `this field is required for private ${source.name} data, so that all peers scale their inputs alike`;
+      const problem = `this field is required for private ${source.name} data, so that all peers use one scaling`;
       const hint = 'set it to a file that every peer has, which then defines the classes, the scaling and the test set';
       throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.testPath', problem, hint });
     }
     // Private data differs between peers by design, so there is no digest to compare.
     return { ...withClasses(await open(data, { ...own, holdsOut: true, shared: null }), classes), digest: null };
   }
-  const counts = { shards: undefined, train: neededToTest(source) };
+  const counts = { shards: undefined, train: trainCountForEvaluation(source) };
   const common = { path: testPath, field: 'data.testPath', holdsOut: false, shared: null };
   const shared = withClasses(await open({ ...data, ...counts }, common), classes);
   const alone = withClasses(await open({ ...data, test: 1 }, { ...own, holdsOut: false, shared }), classes);

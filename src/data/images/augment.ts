@@ -1,8 +1,8 @@
-import { type Dataset, type Split, sampleSize } from './dataset.ts';
+import { type Dataset, type Split, sampleSize } from '../dataset.ts';
 
 /** The maximum shift in each direction, in pixels. */
-const REACH = 4;
-const PLACES = 2 * REACH + 1;
+const MAX_SHIFT = 4;
+const SHIFTS_PER_AXIS = 2 * MAX_SHIFT + 1;
 
 /**
  * Returns the data set with augmented training images. Each image is shifted randomly, and color images are also
@@ -17,15 +17,15 @@ export function augmented(dataset: Dataset): Dataset {
   const read: Split['read'] = (index, into, offset, draw) => {
     if (draw === undefined) return train.read(index, into, offset);
     train.read(index, original, 0);
-    const isTurned = channels > 1 && draw % 2 === 1;
+    const isFlipped = channels > 1 && draw % 2 === 1;
     const places = Math.floor(draw / 2);
-    const right = (places % PLACES) - REACH;
-    const down = (Math.floor(places / PLACES) % PLACES) - REACH;
+    const right = (places % SHIFTS_PER_AXIS) - MAX_SHIFT;
+    const down = (Math.floor(places / SHIFTS_PER_AXIS) % SHIFTS_PER_AXIS) - MAX_SHIFT;
     let to = offset;
     for (let row = 0; row < height; row++) {
       const y = row - down;
       for (let column = 0; column < width; column++) {
-        const x = (isTurned ? width - 1 - column : column) - right;
+        const x = (isFlipped ? width - 1 - column : column) - right;
         const isInside = x >= 0 && x < width && y >= 0 && y < height;
         const from = (y * width + x) * channels;
         for (let channel = 0; channel < channels; channel++) into[to++] = isInside ? original[from + channel]! : 0;

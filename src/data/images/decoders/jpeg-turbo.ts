@@ -60,8 +60,8 @@ export class JpegTurbo {
   }
 
   /**
-   * An exception leaves the WebAssembly stack pointer where it was thrown, so repeated failures would break the library.
-   * `ccall` restores the pointer after any call that has an array argument.
+   * An exception leaves the WebAssembly stack pointer where it was thrown, so repeated failures would break the
+   * library. `ccall` restores the pointer after any call that has an array argument.
    */
   #attempt(content: Uint8Array, step: 'readHeader' | 'decode'): boolean {
     this.#decoder.getEncodedBuffer(content.length).set(content);

@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
-import { augmented } from '../../../src/data/augment.ts';
-import type { Dataset } from '../../../src/data/dataset.ts';
-import { pixelDataset } from '../../../src/data/pixel-dataset.ts';
-import { seededRandom } from '../../../src/support/random.ts';
+import type { Dataset } from '../../../../src/data/dataset.ts';
+import { augmented } from '../../../../src/data/images/augment.ts';
+import { pixelDataset } from '../../../../src/data/images/pixel-dataset.ts';
+import { seededRandom } from '../../../../src/support/random.ts';
 
 const HEIGHT = 10;
 const WIDTH = 12;
 
-/** One picture: every pixel of it differs. */
-function picture(channels: 1 | 3): Dataset {
+/** Returns a data set with one image, in which every pixel is different. */
+function image(channels: 1 | 3): Dataset {
   const part = {
     file: 'a',
     pixels: Uint8Array.from({ length: HEIGHT * WIDTH * channels }, (_, at) => 255 - Math.floor(at / channels)),
@@ -26,9 +26,9 @@ const read = ({ train }: Dataset, channels: number, draw?: number) => {
 };
 
 test.each([1, 3] as const)(
-  'a picture of %i channels is moved by up to 4 pixels, and turned round only in color',
+  'an image of %i channels is moved by up to 4 pixels, and turned round only in color',
   (channels) => {
-    const dataset = picture(channels);
+    const dataset = image(channels);
     const varied = augmented(dataset);
     const plain = read(dataset, channels);
     const places = new Map<number, number>();
@@ -37,7 +37,7 @@ test.each([1, 3] as const)(
     const random = seededRandom(1);
     for (let time = 0; time < 3000; time++) {
       const row = read(varied, channels, random.below(2 ** 31) * 2 + (time % 2));
-      // The middle is inside wherever the picture went.
+      // The center pixel stays inside the image for every shift.
       const middle = 5 * WIDTH + 6;
       const from = places.get(row[middle * channels]!)!;
       const next = places.get(row[(middle + 1) * channels]!)!;
@@ -52,8 +52,8 @@ test.each([1, 3] as const)(
   },
 );
 
-test('the same draw gives the same picture, and none leaves it as it is, as in testing', () => {
-  const dataset = picture(3);
+test('the same draw gives the same image, and without a draw the image is unchanged', () => {
+  const dataset = image(3);
   const varied = augmented(dataset);
   expect(read(varied, 3, 12_345)).toEqual(read(varied, 3, 12_345));
   expect(read(varied, 3)).toEqual(read(dataset, 3));
