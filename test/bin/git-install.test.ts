@@ -5,10 +5,11 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { expectApiToWork } from '../api/installed.ts';
 
 const run = promisify(execFile);
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
-const SOURCE_FOLDERS = ['bin', 'peer', 'protocols', 'scenarios', 'src'];
+const SOURCE_FOLDERS = ['api', 'bin', 'peer', 'protocols', 'runner', 'scenarios', 'src', 'test'];
 /** The test installs all dependencies and builds the package. */
 const TIMEOUT_MS = 1_200_000;
 
@@ -49,7 +50,7 @@ async function installGlobally(prefix: string): Promise<void> {
   });
 }
 
-test('npm install --global git+URL installs a command that works', { timeout: TIMEOUT_MS }, async () => {
+test('npm install --global git+URL installs a command and a library that work', { timeout: TIMEOUT_MS }, async () => {
   const prefix = join(folder, 'prefix');
   await installGlobally(prefix);
   expect((await lstat(join(prefix, 'lib/node_modules/murmuration'))).isDirectory()).toBe(true);
@@ -59,6 +60,8 @@ test('npm install --global git+URL installs a command that works', { timeout: TI
   }
   const { stdout } = await run(join(prefix, 'bin/murmur'), ['data', 'images', '--json'], { cwd: folder });
   expect(JSON.parse(stdout)).toMatchObject({ kind: 'pictures', shape: [8, 16, 3] });
+
+  await expectApiToWork(join(prefix, 'lib'));
 });
 
 test('a failed build prints the commands that install from a clone', { timeout: TIMEOUT_MS }, async () => {

@@ -5,12 +5,13 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { expectApiToWork } from '../api/installed.ts';
 import { shellOf } from '../support/container-file.ts';
 
 const run = promisify(execFile);
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
-/** A package of thirty megabytes is packed and unpacked, by machines that do other things, too. */
-const PATIENCE_MS = 1_200_000;
+/** Packing and installing 30 MB is slow on a busy machine. */
+const TIMEOUT_MS = 1_200_000;
 
 interface Lock {
   readonly packages: Readonly<Record<string, { readonly version: string; readonly resolved?: string }>>;
@@ -35,7 +36,7 @@ test('what the lock file names runs on this version of Node, and comes from what
 });
 
 test('a container gets from the packed package the versions that are tested here, and runs it', {
-  timeout: PATIENCE_MS,
+  timeout: TIMEOUT_MS,
 }, async () => {
   await run('npm', ['pack', '--silent', '--ignore-scripts', '--pack-destination', folder], { cwd: checkout });
   const root = join(folder, 'root');
@@ -44,9 +45,9 @@ test('a container gets from the packed package the versions that are tested here
   const { stderr } = await run('sh', ['-ec', shellOf('installed', root)], { cwd: folder, env });
   expect(stderr).not.toContain('EBADENGINE');
   const place = join(root, 'opt', 'murmuration', 'lib');
-  const shipped = await readdir(join(place, 'node_modules', 'murmuration', 'dist', 'scenarios'));
-  expect(shipped).toContain('index.js');
-  expect(shipped.filter((name) => name === 'campaign' || name === 'studies')).toEqual([]);
+  const packed = await readdir(join(place, 'node_modules', 'murmuration', 'dist'), { recursive: true });
+  expect(packed).toEqual(expect.arrayContaining(['api/index.js', 'api/swarm.js']));
+  expect(packed.filter((path) => /^test\b|\b(campaign|studies)$/.test(path))).toEqual([]);
 
   const tested = new Set(Object.entries(lock.packages).map(([path, { version }]) => `${nameIn(path)}@${version}`));
   const installed = await installedBelow(place);
@@ -63,6 +64,8 @@ test('a container gets from the packed package the versions that are tested here
   await writeFile(join(place, 'scenario.ts'), scenario);
   await murmur('plan', join(place, 'scenario.ts'));
   expect(JSON.parse(await readFile(join(root, 'state', 'manifest.json'), 'utf8'))).toMatchObject({ name: 'elsewhere' });
+
+  await expectApiToWork(place);
 });
 
 const scenario = `
@@ -79,7 +82,7 @@ const scenario: ScenarioDefinition = defineScenario({
 export default scenario;
 `;
 
-/** `NAME@VERSION` of every package, also of those within others. */
+/** `NAME@VERSION` of every installed package, including nested ones. */
 async function installedBelow(place: string): Promise<string[]> {
   const found: string[] = [];
   for (const path of await readdir(place, { recursive: true })) {
@@ -90,7 +93,7 @@ async function installedBelow(place: string): Promise<string[]> {
   return found;
 }
 
-/** Of the package that a path in a lock file stands for. */
+/** Returns the package name for a path in a lock file. */
 function nameIn(path: string): string {
   return path.slice(path.lastIndexOf('node_modules/') + 'node_modules/'.length);
 }

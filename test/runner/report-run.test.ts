@@ -63,7 +63,7 @@ describe('logs as they are saved', () => {
 
   test('cut short tell what there is, and that they are', async () => {
     const { summary, remarks } = await told({ '0.jsonl': first, '1.jsonl': second.slice(0, -300), '2.jsonl': third });
-    expect(remarks).toEqual(['1.jsonl: an event in it is cut short']);
+    expect(remarks).toEqual(['1.jsonl: contains a truncated event']);
     expect(summary).toMatchObject({ converged: true, vectorsEqual: true });
     expect(summary.peers[1]).toMatchObject({ ending: 'lost', samples: 7000 });
   });
@@ -73,18 +73,18 @@ describe('logs as they are saved', () => {
     const anew = swarmLogs([abc[0]!, { name: 'd', shard: 1 }, abc[2]!], { startMs: START_MS + 6500 })[1]!;
     const cut = `${text(b.slice(0, 8))}${b[8]!.slice(0, 100)}${text(anew)}`;
     const { summary, remarks } = await told({ '0.jsonl': text(a), '1.jsonl': cut, '2.jsonl': text(c) });
-    expect(remarks).toEqual(['1.jsonl: an event in it is cut short']);
+    expect(remarks).toEqual(['1.jsonl: contains a truncated event']);
     expect(summary.peers[1]).toMatchObject({ peer: 'd', shard: 1, starts: 2, ending: 'finished' });
   });
 
   test('without a word of a peer are named', async () => {
     const { remarks } = await told({ '0.jsonl': first, '1.jsonl': '', '2.jsonl': `hello\n${third}` });
     expect(remarks).toEqual([
-      '1.jsonl: has no events of a peer',
-      '2.jsonl: 1 line is no event of a peer',
-      'there is no log of peer 2',
+      '1.jsonl: contains no peer events',
+      '2.jsonl: skipped 1 line that is not a peer event',
+      'no log was found for peer 2',
     ]);
-    await expect(told({ 'nothing.jsonl': 'hello\n' })).rejects.toThrow(/nothing\.jsonl: has no events of a peer/);
+    await expect(told({ 'nothing.jsonl': 'hello\n' })).rejects.toThrow(/nothing\.jsonl: contains no peer events/);
   });
 });
 
@@ -99,7 +99,7 @@ describe('clocks that differ', () => {
     expect(summary.timeToTargetSeconds).toBeCloseTo(9.1, 1);
     expect(summary.samplesPerSecond).toBeCloseTo(30_000 / 8, -2);
     expect(remarks).toEqual([
-      expect.stringMatching(/^clocks differ: peer 2 \(shard 1\) was 1 h 0 min ahead; times are/),
+      expect.stringMatching(/^clocks differ: peer 2 \(shard 1\) was 1 h 0 min ahead; timestamps were/),
     ]);
     expect(summary.peers.map(({ updateAgeSeconds }) => updateAgeSeconds)).toEqual([null, null, null]);
     expect(await readFile(reportFile, 'utf8')).toContain(remarks[0]!);
@@ -131,7 +131,7 @@ describe('logs of more than one run', () => {
     const expected = await told(files(swarmLogs(abc)));
     const { summary, remarks } = await told({ 'old.jsonl': text(old[0]!), ...files(swarmLogs(abc)) });
     expect(remarks).toEqual([
-      'old.jsonl: a peer of another run left out: met none of the other peers, and ran at another time',
+      'old.jsonl: ignored a peer that never connected to the other peers and ran at a different time',
     ]);
     expect(summary).toEqual(expected.summary);
   });
@@ -140,7 +140,7 @@ describe('logs of more than one run', () => {
     const logs = swarmLogs(abc.slice(0, 2));
     const { summary, remarks } = await told(files(logs.map((lines, index) => [...old[index]!, ...lines])));
     expect(remarks).toHaveLength(3);
-    expect(remarks[0]).toMatch(/^0\.jsonl: a peer of another run left out/);
+    expect(remarks[0]).toMatch(/^0\.jsonl: ignored a peer that never connected/);
     expect(summary.peers.map(({ peer }) => peer)).toEqual(['a', 'b', null]);
     expect(summary.timeToTargetSeconds).toBe(9.1);
   });
@@ -148,14 +148,14 @@ describe('logs of more than one run', () => {
   test('with another model are refused', async () => {
     const [other] = swarmLogs([{ name: 'x', shard: 0 }], { parameters: 266_610 });
     await expect(told({ 'other.jsonl': text(other!) })).rejects.toThrow(
-      /other\.jsonl: a peer of another run left out: ran with another manifest: its model has 266,610 parameters, not 79,510/,
+      /other\.jsonl: ignored a peer that ran with a different manifest \(the model has 266,610 parameters, not 79,510\)/,
     );
   });
 
   test('with another manifest are refused, whatever it says', async () => {
     const [own, other] = [manifestDigest(manifest), manifestDigest({ ...manifest, seed: 7 })];
     expect((await told(files(swarmLogs(abc, { digest: own })))).remarks).toEqual([]);
-    await expect(told(files(swarmLogs(abc, { digest: other })))).rejects.toThrow(/left out: ran with another manifest/);
+    await expect(told(files(swarmLogs(abc, { digest: other })))).rejects.toThrow(/ignored 3 peers that ran with a different manifest|ignored a peer that ran with a different manifest/);
   });
 
   test("that another manifest's folder holds are refused", async () => {
@@ -170,7 +170,7 @@ describe('logs of more than one run', () => {
     const [stranger] = swarmLogs([{ name: 'x', shard: 1 }], { startMs: START_MS + 100 });
     const { remarks } = await told({ ...files(swarmLogs(abc)), 'stranger.jsonl': text(stranger!) });
     expect(remarks).toEqual([
-      'stranger.jsonl: a peer of another run left out: met none of the other peers, and one of them has its shard',
+      'stranger.jsonl: ignored a peer that never connected to the other peers and used the same shard as one of them',
     ]);
   });
 });
@@ -180,7 +180,7 @@ test('what is told twice counts once', async () => {
   const expected = await told(logs);
   const { summary, remarks } = await told({ ...logs, 'copy.jsonl': logs['1.jsonl']! });
   expect(summary).toEqual(expected.summary);
-  expect(remarks).toEqual(['copy.jsonl: tells nothing that the other files do not, and counts once']);
+  expect(remarks).toEqual(['copy.jsonl: only repeats events from the other files, which are counted once']);
 });
 
 test('a peer that was started again is one peer, and counts on', async () => {
@@ -201,7 +201,7 @@ test('a peer that was started again is one peer, and counts on', async () => {
 test('two peers that had one shard are two peers, and it is said', async () => {
   const swarm = [abc[0]!, { name: 'b', shard: 1 }, { name: 'c', shard: 1 }];
   const { summary, remarks } = await told(files(swarmLogs(swarm)));
-  expect(remarks).toEqual(['peer 2, peer 3 had the same shard, 1: other data was left unseen']);
+  expect(remarks).toEqual(['peer 2, peer 3 trained on the same shard (1), so some data went unused']);
   expect(summary.peers.map(({ peer, shard }) => [peer, shard])).toEqual([
     ['a', 0],
     ['b', 1],

@@ -1,0 +1,41 @@
+import { execFile } from 'node:child_process';
+import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
+import { expect, onTestFinished, test } from 'vitest';
+
+const exec = promisify(execFile);
+const examples = fileURLToPath(new URL('../../examples', import.meta.url));
+const tsx = pathToFileURL(createRequire(import.meta.url).resolve('tsx')).href;
+
+const outputs: Record<string, RegExp> = {
+  'table.ts': /^accuracy: (1|0\.9\d*)\npredictions: apple, lime, lemon\n$/,
+  'image-folder.ts': /^accuracy: (1|0\.9\d*)\npredictions: vertical, horizontal\n$/,
+  'text.ts': /^(\d+ samples: loss [\d.]+\n)+the quick brown fox jumps over the lazy dog\.\n$/,
+  'two-peers.ts': /^converged: true\naccuracy: 0\.[7-9]\d*\n$/,
+  'compare.ts': /^partial: [\d.]+ s, \d+ bytes\ndense: [\d.]+ s, \d+ bytes\n$/,
+};
+
+test.each(Object.entries(outputs))('%s runs in an empty folder', { timeout: 600_000 }, async (name, output) => {
+  const cwd = await mkdtemp(join(tmpdir(), 'murmur-example-'));
+  onTestFinished(() => rm(cwd, { recursive: true }));
+  const { stdout, stderr } = await exec(process.execPath, ['--import', tsx, join(examples, name)], { cwd });
+  expect(stdout).toMatch(output);
+  expect(stderr).toBe('');
+});
+
+test('every example is tested and listed in the README', async () => {
+  const names = (await readdir(examples)).filter((name) => name.endsWith('.ts'));
+  // test/api/swarm.test.ts runs the custom learner.
+  expect(names.sort()).toEqual([...Object.keys(outputs), 'custom-learner.ts'].sort());
+  const readme = await readFile(join(examples, 'README.md'), 'utf8');
+  for (const name of names) expect(readme).toContain(`(${name})`);
+});
+
+test('the examples pass tsc --strict against the built type declarations', async () => {
+  const { stdout } = await exec('npx', ['tsc', '-p', examples], { cwd: examples }).catch((error) => error);
+  expect(stdout).toBe('');
+});
