@@ -1,37 +1,43 @@
 import { Packr } from 'msgpackr';
 
-/** No records and no references between values: the bytes mean the same to every msgpack library. */
+/** Plain msgpack, without msgpackr's records or references, so that any msgpack library can read the bytes. */
 const packr = new Packr({ useRecords: false, structuredClone: false });
 
-/** Numbers, null, text, byte strings and lists of these in msgpack, in a buffer of its own that may be transferred. */
+/**
+ * Encodes a list of numbers, nulls, strings, byte strings and nested lists as msgpack. The result owns its buffer, so
+ * it can be transferred to another thread.
+ */
 export function packTuple(fields: readonly unknown[]): Uint8Array {
-  // msgpackr's results share a pool.
+  // Copy the result, because msgpackr returns a view into a shared pool.
   return new Uint8Array(packr.pack(fields));
 }
 
-/** Byte strings of this length are handed over as they are: to copy them takes longer than to keep one piece more. */
+/** Byte strings at least this long are passed by reference, because copying costs more than an extra piece. */
 const LONG_BYTES = 2 ** 12;
-/** Of a list, of a number, or before a byte string. */
-const MAX_HEAD_BYTES = 5;
+/** Maximum size of a list header, a byte string header or an integer. */
+const MAX_HEADER_BYTES = 5;
 
 /**
- * `packTuple(fields)` for counts below 2^32 and byte strings, in pieces that follow one another: long byte strings are
- * pieces themselves, and not copied. By hand, as every update is packed for every receiver.
+ * Like `packTuple`, but only for unsigned 32-bit integers and byte strings, and returns pieces to be concatenated. Each
+ * long byte string is a piece of its own and is not copied. This is a hot path (every update is packed once per
+ * receiver), so it bypasses msgpackr.
  */
 export function packTuplePieces(fields: readonly (number | Uint8Array)[]): Uint8Array[] {
-  const isOwn = (field: number | Uint8Array) => typeof field !== 'number' && field.length >= LONG_BYTES;
-  let most = MAX_HEAD_BYTES;
-  for (const field of fields) most += MAX_HEAD_BYTES + (typeof field === 'number' || isOwn(field) ? 0 : field.length);
-  const packed = new Uint8Array(most);
+  const isSeparatePiece = (field: number | Uint8Array) => typeof field !== 'number' && field.length >= LONG_BYTES;
+  let capacity = MAX_HEADER_BYTES;
+  for (const field of fields)
+    capacity += MAX_HEADER_BYTES + (typeof field === 'number' || isSeparatePiece(field) ? 0 : field.length);
+  const packed = new Uint8Array(capacity);
   const pieces: Uint8Array[] = [];
-  let [from, at] = [0, writeListHead(packed, fields.length)];
+  let from = 0;
+  let at = writeListHeader(packed, fields.length);
   for (const field of fields) {
     if (typeof field === 'number') {
       at = writeCount(packed, at, field);
       continue;
     }
-    at = writeHead(packed, at, 0xc4, field.length);
-    if (isOwn(field)) {
+    at = writeTypedInteger(packed, at, 0xc4, field.length);
+    if (isSeparatePiece(field)) {
       pieces.push(packed.subarray(from, at), field);
       from = at;
     } else {
@@ -43,7 +49,7 @@ export function packTuplePieces(fields: readonly (number | Uint8Array)[]): Uint8
   return pieces;
 }
 
-function writeListHead(into: Uint8Array, length: number): number {
+function writeListHeader(into: Uint8Array, length: number): number {
   if (length >= 16) {
     into[0] = 0xdc;
     return writeBigEndian(into, 1, length, 2);
@@ -53,13 +59,13 @@ function writeListHead(into: Uint8Array, length: number): number {
 }
 
 function writeCount(into: Uint8Array, at: number, count: number): number {
-  if (count >= 0x80) return writeHead(into, at, 0xcc, count);
+  if (count >= 0x80) return writeTypedInteger(into, at, 0xcc, count);
   into[at] = count;
   return at + 1;
 }
 
-/** A number behind the kind of head that its size asks for, `first` being that for one byte. */
-function writeHead(into: Uint8Array, at: number, first: number, value: number): number {
+/** Writes a type byte and `value` in 1, 2 or 4 bytes. `first` is the type byte of the 1-byte variant. */
+function writeTypedInteger(into: Uint8Array, at: number, first: number, value: number): number {
   const size = value < 2 ** 8 ? 0 : value < 2 ** 16 ? 1 : 2;
   into[at] = first + size;
   return writeBigEndian(into, at + 1, value, 1 << size);
@@ -70,14 +76,15 @@ function writeBigEndian(into: Uint8Array, at: number, value: number, bytes: numb
   return at + bytes;
 }
 
-/** Lists within lists, the tuple counted: a vector's entries in a message, and no message has more. */
+/** Maximum list nesting, including the outer tuple. The deepest case is an entry of a version vector in a message. */
 const MAX_DEPTH = 3;
 
 /**
- * Reads what `packTuple` wrote; null for anything else. msgpackr builds whatever bytes ask for (maps, records,
- * extensions, deep nests), so they are first walked over: one list passes, complete, with nothing behind it, of at
- * most `maxTokens` values (itself and all lists counted) and `MAX_DEPTH` lists deep. Byte strings in the result are
- * views of `bytes`.
+ * Decodes the output of `packTuple`. Returns null for any other input.
+ *
+ * msgpackr would build whatever the bytes describe (maps, records, extensions, deep nesting), so the input is validated
+ * first. It must be exactly one complete list with at most `maxTokens` values (lists count as values) and at most
+ * `MAX_DEPTH` levels. Byte strings in the result are views of `bytes`.
  */
 export function unpackTuple(bytes: Uint8Array, maxTokens: number): unknown[] | null {
   if (!isTuple(bytes, maxTokens)) return null;
@@ -88,37 +95,37 @@ export function unpackTuple(bytes: Uint8Array, maxTokens: number): unknown[] | n
   }
 }
 
-/** Looks at no byte behind the first that does not fit. */
+/** Validates the structure of `bytes`, stopping at the first invalid byte. */
 function isTuple(bytes: Uint8Array, maxTokens: number): boolean {
-  /** Values that are still to come in each open list, the innermost last. */
-  const owed = new Uint16Array(MAX_DEPTH);
+  /** Number of values remaining in each open list, innermost last. */
+  const remaining = new Uint16Array(MAX_DEPTH);
   let depth = 0;
   let at = 0;
   for (let tokens = 0; tokens < maxTokens; tokens++) {
     const values = listLength(bytes, at);
     at += tokenLength(bytes, at);
-    // Of the values owed, too, none takes less than a byte.
+    // Each announced list item needs at least one byte.
     if (!(at + Math.max(0, values) <= bytes.length)) return false;
-    if (depth > 0) owed[depth - 1]!--;
+    if (depth > 0) remaining[depth - 1]!--;
     else if (values < 0) return false;
     if (values > 0) {
       if (depth === MAX_DEPTH) return false;
-      owed[depth++] = values;
+      remaining[depth++] = values;
     }
-    while (depth > 0 && owed[depth - 1] === 0) depth--;
+    while (depth > 0 && remaining[depth - 1] === 0) depth--;
     if (depth === 0) return at === bytes.length;
   }
   return false;
 }
 
-/** Values in the list whose head is at `at`; -1 where there is no list. */
+/** Returns the length of the list whose header is at `at`, or -1 if no list starts there. */
 function listLength(bytes: Uint8Array, at: number): number {
   const kind = bytes[at]!;
   if (kind >= 0x90 && kind <= 0x9f) return kind & 0x0f;
   return kind === 0xdc ? unsigned(bytes, at + 1, 2) : -1;
 }
 
-/** Bytes of the token at `at`: of a list its head only, of a byte string all; NaN where the kind is not allowed. */
+/** Returns the size in bytes of the token at `at` (for a list, only its header), or NaN for a forbidden type. */
 function tokenLength(bytes: Uint8Array, at: number): number {
   const kind = bytes[at]!;
   if (kind <= 0x7f || kind >= 0xe0) return 1; // small integer
@@ -152,7 +159,7 @@ function tokenLength(bytes: Uint8Array, at: number): number {
   }
 }
 
-/** NaN where the bytes end before. */
+/** Reads a big-endian unsigned integer. Returns NaN if the input is too short. */
 function unsigned(bytes: Uint8Array, at: number, length: number): number {
   let value = 0;
   for (let i = at; i < at + length; i++) value = value * 256 + bytes[i]!;

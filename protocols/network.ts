@@ -2,99 +2,99 @@ import type { PeerName } from '../src/sum/origin.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import type { BytesByKind } from './traffic.ts';
 
-/** Whole messages in order between two peers. */
+/** An ordered, bidirectional stream of messages between two peers. */
 export interface Channel {
   readonly remote: PeerName;
   /**
-   * Sends one message, in pieces that arrive as one; resolves when the channel takes more (back-pressure). Rejects with
-   * STREAM_CLOSED. The caller does not change the bytes afterwards.
+   * Sends the concatenation of `pieces` as one message. Resolves when the channel can accept more (backpressure).
+   * Rejects with STREAM_CLOSED. The caller must not modify the bytes afterward.
    */
   send(...pieces: readonly Uint8Array[]): Promise<void>;
   /**
-   * Messages as they arrive; ends when the remote closes, throws STREAM_CLOSED on reset and MESSAGE_INVALID when a
-   * message is longer than the handler's bound. A reader that does not ask for more slows only this channel.
+   * Yields incoming messages until the remote peer closes the channel. Throws STREAM_CLOSED on a reset, and
+   * MESSAGE_INVALID if a message exceeds `maxMessageBytes`. A slow reader slows down only this channel.
    */
   messages(): AsyncIterable<Uint8Array>;
-  /** Sends what is queued, then closes this direction. */
+  /** Flushes queued messages, then closes the sending direction. */
   close(): Promise<void>;
-  /** Ends both directions at once. */
+  /** Closes both directions immediately. */
   abort(): void;
 }
 
 export interface ChannelOptions {
-  /** A longer incoming message aborts the channel before it is buffered. */
+  /** An incoming message longer than this aborts the channel before it is buffered. */
   readonly maxMessageBytes: number;
   readonly signal?: AbortSignal;
 }
 
-/** Bytes handed to and taken from the transport, encryption, multiplexing and chatter included. */
+/** Byte counts at the transport level, including encryption, multiplexing and control traffic. */
 export interface Traffic {
   readonly bytesSent: number;
   readonly bytesReceived: number;
-  /** `bytesSent` by what it was for. */
+  /** `bytesSent`, broken down by purpose. */
   readonly sentByKind: BytesByKind;
-  /** About what the packets' heads take beside `bytesSent`, of those that only say that they came, too; left out where there are none. */
+  /** Estimated bytes of packet headers and TCP acknowledgments, on top of `bytesSent`. Omitted if not applicable. */
   readonly headBytes?: number;
 }
 
-/** Tells whose bytes are whose, also where others have passed them on. */
+/** Signs and verifies data, so that its author can be checked even if another peer relayed it. */
 export interface Signer {
-  /** As this peer. A signature has 64 bytes. */
+  /** Returns this peer's 64-byte signature of `bytes`. */
   sign(bytes: Uint8Array): Uint8Array;
-  /** Whether that peer has signed these bytes. */
+  /** Returns whether `signature` is a valid signature of `bytes` by `peer`. */
   verify(peer: PeerName, bytes: Uint8Array, signature: Uint8Array): boolean;
 }
 
-/** What a peer can do on a network. The libp2p one and the simulated one meet one contract suite. */
+/** A peer's interface to the network. The libp2p and simulated implementations pass the same contract tests. */
 export interface Network {
   readonly self: PeerName;
   readonly signer: Signer;
-  /** Addresses that others can dial, complete with the peer's name; empty before `start`. */
+  /** Addresses that other peers can dial, each ending in this peer's name. Empty before `start`. */
   readonly addresses: readonly string[];
-  /** Peers connected at this moment. */
+  /** The currently connected peers. */
   readonly connected: ReadonlySet<PeerName>;
   traffic(): Traffic;
   /** Binds the listening addresses. Throws ADDRESS_UNAVAILABLE. */
   start(): Promise<void>;
-  /** Closes everything in reverse order; idempotent. */
+  /** Shuts down in the reverse order of startup. Idempotent. */
   stop(): Promise<void>;
   /**
-   * Dials addresses, of one peer or of several, side by side: who answers first is connected and told, the others are given
-   * up. Tells `self` where an address leads to this very peer and nobody else answers. Throws JOIN_FAILED where nobody does,
-   * and CONFIG_INVALID at once where one of them is no address.
+   * Dials the addresses concurrently, connects to the first peer that answers, and returns its name. The addresses may
+   * belong to different peers. Returns `self` if an address points to this peer and no other peer answers. Throws
+   * JOIN_FAILED if no peer answers, and CONFIG_INVALID immediately if an address is malformed.
    */
   dial(addresses: string | readonly string[], signal?: AbortSignal): Promise<PeerName>;
-  /** Ends the connections to a peer, at once and for both; it may dial again. */
+  /** Aborts all connections to a peer. The peer may reconnect. */
   disconnect(peer: PeerName): void;
-  /** Serves a protocol: called once for every channel that a remote peer opens. Register before `start`. */
+  /** Registers `serve` to be called for every channel that a remote peer opens for `protocol`. Call before `start`. */
   handle(protocol: string, options: ChannelOptions, serve: (channel: Channel) => void): void;
-  /** Opens a channel to a connected peer. Throws STREAM_CLOSED where it is not connected or lacks the protocol. */
+  /** Opens a channel to a peer. Throws STREAM_CLOSED if the peer is not connected or does not support `protocol`. */
   open(peer: PeerName, protocol: string, options: ChannelOptions): Promise<Channel>;
-  /** Listens to a topic of the gossip mesh. `from` is the verified author. Register before `start`. */
+  /** Subscribes to a gossip topic. `from` is the verified author of each message. Call before `start`. */
   subscribe(topic: string, receive: (from: PeerName, data: Uint8Array) => void): void;
-  /** Sends to everyone subscribed, best effort. Throws MESSAGE_INVALID above MAX_GOSSIP_BYTES. */
+  /** Sends `data` to all subscribers, best effort. Throws MESSAGE_INVALID if it exceeds `MAX_GOSSIP_BYTES`. */
   publish(topic: string, data: Uint8Array): void;
-  /** Calls back on every first connection to a peer and on the loss of the last one. */
+  /** Calls `listener` when the first connection to a peer opens and when the last one closes. */
   onConnection(listener: (peer: PeerName, connected: boolean) => void): void;
 }
 
-/** Longest gossip message: a status takes about 150 bytes, the rest is room to grow. */
+/** Maximum size of a gossip message. A status message takes about 150 bytes; the rest is headroom. */
 export const MAX_GOSSIP_BYTES = 2 ** 16;
 
-/** Throws MESSAGE_INVALID for a message that others would refuse, and its author with it. */
+/** Throws MESSAGE_INVALID if `data` is too large to gossip. Receivers would drop both the message and its sender. */
 export function assertGossipBound(data: Uint8Array): void {
   if (data.byteLength <= MAX_GOSSIP_BYTES) return;
-  const problem = `${data.byteLength} bytes, at most ${MAX_GOSSIP_BYTES} are taken`;
+  const problem = `${data.byteLength} bytes exceeds the limit of ${MAX_GOSSIP_BYTES}`;
   throw new MurmurError({ code: 'MESSAGE_INVALID', message: 'gossip', field: 'length', problem });
 }
 
-/** A channel, or the connection under it, is gone. */
+/** Creates the error for a channel or connection that has been closed or lost. */
 export function streamClosed(peer: PeerName, problem: string): MurmurError {
   return new MurmurError({ code: 'STREAM_CLOSED', peer, problem });
 }
 
-/** A message is above its handler's bound; `bytes` is as much of its length as was read. */
+/** Creates the error for an oversized message. `bytes` is a lower bound, as the length may be only partly read. */
 export function messageTooLong(bytes: number, maxMessageBytes: number): MurmurError {
-  const problem = `${bytes} bytes or more, at most ${maxMessageBytes} are taken`;
+  const problem = `at least ${bytes} bytes, which exceeds the limit of ${maxMessageBytes}`;
   return new MurmurError({ code: 'MESSAGE_INVALID', message: 'channel message', field: 'length', problem });
 }

@@ -4,15 +4,16 @@ import { MAX_TOTAL } from '../src/sum/version-vector.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { unpackTuple } from './flat-tuple.ts';
 
-/** Longest text form of a libp2p peer id that is taken: ed25519 ids have 52 characters, RSA ones 46, with room to spare. */
+/** Maximum length of a peer name. libp2p peer IDs have 52 characters for Ed25519 keys and 46 for RSA keys. */
 const MAX_NAME_CHARACTERS = 128;
-/** Largest sequence number, sum of these, and count of samples. */
+/** Upper limit for sequence numbers, sums of sequence numbers, and sample counts. */
 export const MAX_COUNT = MAX_TOTAL;
 
 /**
- * Decodes and checks a control message. Throws MESSAGE_INVALID naming the field, whatever the bytes are.
+ * Decodes and validates a control message. Malformed input always throws MESSAGE_INVALID, naming the bad field.
  *
- * @param maxTokens values and lists in it; none takes less than a byte, but in memory an empty list takes 32
+ * @param maxTokens maximum number of values and lists. This bounds memory: an empty list takes 1 byte on the wire but
+ * 32 bytes once decoded.
  */
 export function decodeTuple<T>(
   message: string,
@@ -21,9 +22,9 @@ export function decodeTuple<T>(
   maxBytes: number,
   maxTokens = maxBytes,
 ): T {
-  if (bytes.length > maxBytes) throw invalid(message, 'body', `${bytes.length} bytes where ${maxBytes} are the most`);
+  if (bytes.length > maxBytes) throw invalid(message, 'body', `${bytes.length} bytes exceeds the limit of ${maxBytes}`);
   const value = unpackTuple(bytes, maxTokens);
-  if (value === null) throw invalid(message, 'body', 'is not a tuple');
+  if (value === null) throw invalid(message, 'body', 'is not a valid msgpack tuple');
   const parsed = schema.safeParse(value);
   if (parsed.success) return parsed.data;
   const issue = parsed.error.issues[0]!;
@@ -35,7 +36,8 @@ function invalid(message: string, field: string, problem: string): MurmurError {
   return new MurmurError({ code: 'MESSAGE_INVALID', message, field, problem });
 }
 
-/** Fields that several messages share. */
+// Schemas for fields that several messages share.
+
 export const peerNameField: z.ZodType<string> = z
   .string()
   .max(MAX_NAME_CHARACTERS)
@@ -46,14 +48,17 @@ export const originField: z.ZodType<OriginKey> = z
   .max(MAX_NAME_CHARACTERS + 17)
   .regex(/^[A-Za-z0-9-]+\/[0-9a-f]{16}$/)
   .transform(interned);
-/** So many bytes, read as twice as many hexadecimal digits. */
+/** A byte string of fixed length, decoded to hexadecimal. */
 export const hexField = (bytes: number): z.ZodType<string> =>
   z
     .instanceof(Uint8Array)
     .refine(({ length }) => length === bytes, `is not ${bytes} bytes long`)
     .transform((value) => Buffer.from(value).toString('hex'));
 export const countField: z.ZodType<number> = z.number().int().min(0).max(MAX_COUNT);
-/** A long list. It is refused at its first wrong item: what is wrong with all of a hostile one overflows zod's stack. */
+/**
+ * A potentially long list. Validation stops at the first invalid item, because collecting the errors of every item in a
+ * hostile list overflows zod's stack.
+ */
 export const listField = <T>(item: z.ZodType<T>, maxItems: number): z.ZodType<T[]> =>
   z
     .array(z.unknown())
@@ -71,6 +76,6 @@ export const listField = <T>(item: z.ZodType<T>, maxItems: number): z.ZodType<T[
       }
       return list;
     });
-/** A version vector, entry by entry. */
+/** A version vector, as a list of `[origin, sequence]` pairs. */
 export const vectorField = (maxOrigins: number): z.ZodType<[OriginKey, number][]> =>
   listField(z.tuple([originField, countField]), maxOrigins);

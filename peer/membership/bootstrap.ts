@@ -10,21 +10,22 @@ import { type EventReporter, MAX_TOLD_SHARDS } from '../events/event-reporter.ts
 import type { Connector } from './connector.ts';
 import type { Members } from './members.ts';
 
-/** Before an address at which nobody answered is dialed again: its peer may still be starting. Twice as long each time, up to the latter. */
-const [FIRST_RETRY_MS, JOIN_RETRY_MS] = [50, 500];
+/** Exponential backoff for redialing a join address, whose peer may still be starting. */
+const FIRST_RETRY_MS = 50;
+const MAX_RETRY_MS = 500;
 /**
- * A peer looks this long for somebody of its run, and then waits as long for all planned peers to meet; so much more for each of
- * them, as many on one machine come one after the other: 64 took 280 s on two processors with thirty other things to do.
+ * Timeout for finding a first peer, and again for waiting until all planned peers have joined. It grows with the swarm
+ * because peers on one machine start one after another: 64 peers took 280 s on two heavily loaded cores.
  */
-const MEETING_PATIENCE_MS = 120_000;
-const MEETING_PATIENCE_MS_PER_PEER = 4_000;
-export function meetingPatienceMs(planned: number): number {
-  return MEETING_PATIENCE_MS + MEETING_PATIENCE_MS_PER_PEER * planned;
+const STARTUP_TIMEOUT_MS = 120_000;
+const STARTUP_TIMEOUT_MS_PER_PEER = 4_000;
+export function startupTimeoutMs(planned: number): number {
+  return STARTUP_TIMEOUT_MS + STARTUP_TIMEOUT_MS_PER_PEER * planned;
 }
 
-/** Between two reports of whom a peer waits for. */
+/** Interval between `waiting` events. */
 export const WAITING_MS = 10_000;
-/** A peer that is there for so long and not ready is named. */
+/** After this long, a warning is reported for each peer that has joined but is not ready. */
 const LATE_MS = 30_000;
 
 export interface BootstrapComponents {
@@ -33,105 +34,104 @@ export interface BootstrapComponents {
   readonly members: Members;
   readonly connector: Connector;
   readonly reporter: EventReporter;
-  /** Null where nothing is exchanged. */
-  /** Whether a peer's updates have caught up here. Null if nothing is exchanged. */
+  /** Reports whether this peer has caught up on another peer's updates. Null if no updates are exchanged. */
   readonly feeds: { reaches(owner: PeerName): boolean } | null;
 }
 
 export interface BootstrapInit {
-  /** Peers of the run, this one included. */
+  /** Planned number of peers, including this one. */
   readonly planned: number;
-  /** This peer's shard; null before it is agreed. */
+  /** Returns this peer's shard, or null if none is assigned yet. */
   readonly shard: () => number | null;
-  /** Whether peers are known without a connection. */
+  /** True for the gossip topology, in which peers can be members without a direct connection. */
   readonly byGossip: boolean;
   readonly signal: AbortSignal;
 }
 
-/** How a peer finds the run and the run starts: joining somebody, then waiting until all have met. */
+/** The startup sequence of a peer: connects to the swarm, then waits for the other peers to be ready. */
 export class Bootstrap {
   readonly #components: BootstrapComponents;
   readonly #planned: number;
   readonly #shard: () => number | null;
-  readonly #patienceMs: number;
+  readonly #timeoutMs: number;
   readonly #byGossip: boolean;
   readonly #signal: AbortSignal;
-  /** When somebody was first known to train. */
+  /** Time at which another peer was first seen training. */
   #trainingMs: number | null = null;
-  /** Why an address has led to nobody, the latest time. */
+  /** The most recent error from dialing a join address. */
   #failure: MurmurError | null = null;
-  /** Peers that were told of as late. */
+  /** Peers that have already been reported as late. */
   readonly #late = new Set<PeerName>();
 
   constructor(components: BootstrapComponents, { planned, shard, byGossip, signal }: BootstrapInit) {
     this.#components = components;
     this.#planned = planned;
     this.#shard = shard;
-    this.#patienceMs = meetingPatienceMs(planned);
+    this.#timeoutMs = startupTimeoutMs(planned);
     this.#byGossip = byGossip;
     this.#signal = signal;
   }
 
   /**
-   * Dials all addresses until somebody who runs the same manifest is met, at one of them or because it came here. Those that
-   * lead to this very peer are left out: with no others it is the first one. Throws JOIN_FAILED when nobody is met before
-   * patience ends, MANIFEST_MISMATCH and CONFIG_INVALID at once.
+   * Dials all addresses until a peer with the same manifest is connected, whichever side dialed. Addresses that point
+   * to this peer are ignored; if there are no others, this peer is the first in the swarm. Throws JOIN_FAILED on
+   * timeout. Throws MANIFEST_MISMATCH and CONFIG_INVALID immediately.
    */
   async join(addresses: readonly string[]): Promise<void> {
     const { clock, members } = this.#components;
     const end = linkedAbort(this.#signal);
-    const patience = new Timeout(clock, this.#patienceMs);
-    const stopTelling = this.#tellWaiting();
+    const timeout = new Timeout(clock, this.#timeoutMs);
+    const stopReporting = this.#startReporting();
     const reaching = addresses.map((address) => this.#reach(address, end.signal));
     const isMet = () => members.live().length > 0;
     const meeting = async () => {
-      while (!end.signal.aborted && !patience.isOver && !isMet()) {
-        await firstNotified([members.changes, patience], end.signal);
+      while (!end.signal.aborted && !timeout.isOver && !isMet()) {
+        await firstNotified([members.changes, timeout], end.signal);
       }
     };
     try {
       await Promise.race([meeting(), Promise.all(reaching)]);
-      if (patience.isOver && !isMet() && this.#failure !== null) throw this.#failure;
+      if (timeout.isOver && !isMet() && this.#failure !== null) throw this.#failure;
     } finally {
       end.abort();
-      patience.cancel();
-      stopTelling();
+      timeout.cancel();
+      stopReporting();
     }
   }
 
   /**
-   * Waits until all planned peers are ready and their feeds open, or until one trains already: who comes later has to
-   * catch up first.
+   * Waits until all planned peers are ready and their feeds are open, or until some peer is already training. In that
+   * case, this peer is a late joiner and has to catch up first.
    *
-   * @param ready called once the feeds from all whom this peer knows are level, or when it is late for that
-   * @returns whether they came before patience ended
+   * @param ready called once the feeds from all known peers have caught up (true), or the wait for them ends (false)
+   * @returns false if the wait timed out
    */
-  async meetAll(ready: (level: boolean) => void): Promise<boolean> {
+  async meetAll(ready: (caughtUp: boolean) => void): Promise<boolean> {
     const { clock, members } = this.#components;
     const signal = this.#signal;
-    const patience = new Timeout(clock, this.#patienceMs);
-    const stopTelling = this.#tellWaiting();
-    // Once, rather than with every wait: each word of everybody ends one.
-    const giveUp = () => patience.notify();
-    signal.addEventListener('abort', giveUp);
+    const timeout = new Timeout(clock, this.#timeoutMs);
+    const stopReporting = this.#startReporting();
+    // Add one abort listener up front instead of one per wait, because every status message ends a wait.
+    const onAbort = () => timeout.notify();
+    signal.addEventListener('abort', onAbort);
     const until = async (test: () => boolean) => {
-      while (!signal.aborted && !patience.isOver && !test()) await firstNotified([members.changes, patience]);
+      while (!signal.aborted && !timeout.isOver && !test()) await firstNotified([members.changes, timeout]);
     };
     await until(() => members.anyTrains() || this.#reachesAll());
     ready(this.#reachesAll());
     await until(() => this.#allMet());
-    signal.removeEventListener('abort', giveUp);
-    patience.cancel();
-    stopTelling();
-    return !patience.isOver;
+    signal.removeEventListener('abort', onAbort);
+    timeout.cancel();
+    stopReporting();
+    return !timeout.isOver;
   }
 
-  /** Returns once this address has led to a peer of the run, or to this very one. */
+  /** Dials an address until it leads to a peer of this run, or to this peer itself. */
   async #reach(address: string, signal: AbortSignal): Promise<void> {
     const { clock, network, connector } = this.#components;
-    for (let retryMs = FIRST_RETRY_MS; !signal.aborted; retryMs = Math.min(2 * retryMs, JOIN_RETRY_MS)) {
+    for (let retryMs = FIRST_RETRY_MS; !signal.aborted; retryMs = Math.min(2 * retryMs, MAX_RETRY_MS)) {
       try {
-        // One that is under way goes on once another has led to somebody: its peer, too, is to be met.
+        // Pass the outer signal, so that a dial in progress still completes after another address has succeeded.
         const peer = await connector.dialer.reach(address, this.#signal);
         if (peer !== network.self) await connector.meet(peer);
         return;
@@ -144,16 +144,16 @@ export class Bootstrap {
     }
   }
 
-  /** Says at intervals for whom this peer waits, until the returned function is called. */
-  #tellWaiting(): () => void {
+  /** Emits periodic `waiting` events until the returned function is called. */
+  #startReporting(): () => void {
     const { clock } = this.#components;
     const startMs = clock.nowMs();
     const tasks = new PeriodicTasks(clock);
-    tasks.after(WAITING_MS, () => tasks.every(WAITING_MS, () => this.#tell(clock.nowMs() - startMs)));
+    tasks.after(WAITING_MS, () => tasks.every(WAITING_MS, () => this.#reportWaiting(clock.nowMs() - startMs)));
     return () => tasks.stop();
   }
 
-  /** Some of the shards of which no peer is ready. */
+  /** Returns the first few shards that have no ready peer. */
   missingShards(): number[] {
     const live = this.#components.members.live();
     const ready = new Set(live.map(({ status }) => (status?.state === 'joining' ? null : status?.shard)));
@@ -162,7 +162,7 @@ export class Bootstrap {
     return shards.filter((shard) => !ready.has(shard)).slice(0, MAX_TOLD_SHARDS);
   }
 
-  #tell(waitedMs: number): void {
+  #reportWaiting(waitedMs: number): void {
     const { members, reporter } = this.#components;
     const live = members.live();
     reporter.say({
@@ -171,14 +171,14 @@ export class Bootstrap {
       planned: this.#planned,
       shards: this.missingShards(),
       waitedSeconds: waitedMs / 1000,
-      patienceSeconds: this.#patienceMs / 1000,
+      patienceSeconds: this.#timeoutMs / 1000,
       ...(live.length === 0 && this.#failure !== null && { problem: this.#failure.message }),
     });
     if (waitedMs < LATE_MS) return;
     for (const member of live) {
       if (member.status?.state !== 'joining' || this.#late.has(member.name)) continue;
       this.#late.add(member.name);
-      reporter.late(member, 'is there, and not ready yet');
+      reporter.late(member, 'has joined but is not ready yet');
     }
   }
 
@@ -187,7 +187,7 @@ export class Bootstrap {
     const areAll = members.contributing() >= this.#planned;
     if (members.anyTrains()) {
       this.#trainingMs ??= clock.nowMs();
-      // Everyone has said a word by then; before, its steps would weigh as those of one of a few.
+      // Wait until every peer has had time to send a status. Otherwise, steps would be scaled for too small a swarm.
       return !this.#byGossip || areAll || clock.nowMs() - this.#trainingMs >= statusMaxIntervalMs(this.#planned);
     }
     return areAll && this.#reachesAll();

@@ -9,50 +9,53 @@ import { Dialer } from './dialer.ts';
 import { MAX_MEMBERS, type Members } from './members.ts';
 import { PeerBans } from './peer-bans.ts';
 
-/** Before a hello that got lost is asked for again; doubles while none comes, up to a minute. */
-const REGREET_MS = 1_000;
-const MAX_REGREET_MS = 60_000;
+/** Initial delay before retrying a failed handshake. The delay doubles on each failure, up to a minute. */
+const HANDSHAKE_RETRY_MS = 1_000;
+const MAX_HANDSHAKE_RETRY_MS = 60_000;
 /**
- * Peers that are followed on the word of others, for they left before this one came: each costs a subscription now and
- * then at everyone else, and names are free to make up.
+ * Maximum number of peers known only from other peers' version vectors, typically because they left before this peer
+ * joined. Each costs occasional subscriptions to every other peer, and anyone can invent names.
  */
 export const MAX_MENTIONED = 64;
 
 export interface ConnectorInit {
-  /** Whether everybody is to be connected, and so is dialed when heard of. */
+  /** True for the direct topology, in which every discovered peer is dialed. */
   readonly dialsAll: boolean;
-  /** Whether any of the first so many updates of an origin is missing here; none ever is of the one that this peer publishes under. */
+  /** Returns whether this peer is missing any of an origin's first `sequence` updates. False for its current origin. */
   readonly lacks: (origin: OriginKey, sequence: number) => boolean;
   readonly onAdmitted: (peer: PeerName) => void;
-  /** An admitted peer holds so many updates of one that may have left before this one came, or of this one's former processes. */
+  /**
+   * Called when an admitted peer has updates that this peer lacks. They may come from a peer that has left, or from
+   * this peer before a restart.
+   */
   readonly onMentioned: (origin: OriginKey, sequence: number) => void;
-  /** A peer was turned away, with the reason. */
+  /** Called when a handshake with a peer is rejected or times out. */
   readonly onRefused: (peer: PeerName, error: MurmurError) => void;
-  /** A peer is there and cannot be dialed: what it says and publishes comes through others. */
+  /** Called when a live peer cannot be dialed, so that its messages have to be relayed by other peers. */
   readonly onOutOfReach: (peer: PeerName) => void;
-  /** A peer is not talked to for `BAN_MS`, for it has broken the protocols too often. */
+  /** Called when a peer is banned for `BAN_MS` after repeated protocol violations. */
   readonly onBanned: (peer: PeerName) => void;
 }
 
-/** How peers come to know each other: a hello on every connection, and a dial to whoever is known from others alone. */
+/** Admits peers to the swarm: runs the handshake on every connection, and dials peers discovered through gossip. */
 export class Connector {
   readonly #network: Network;
   readonly #hello: Hello;
   readonly #members: Members;
   readonly #init: ConnectorInit;
   readonly #peerBans: PeerBans;
-  /** Hellos in a row that each connected peer has not answered. */
+  /** Number of consecutive failed handshakes for each connected peer. */
   readonly #unanswered = new Map<PeerName, number>();
   readonly #mentioned = new Set<PeerName>();
   readonly #admitted = new Set<PeerName>();
-  readonly #meeting = new Map<PeerName, Promise<void>>();
-  /** Of each peer that is to be asked for its hello again, what takes that back. */
-  readonly #regreets = new Map<PeerName, () => void>();
+  readonly #handshakes = new Map<PeerName, Promise<void>>();
+  /** For each peer with a scheduled handshake retry, the function that cancels the retry. */
+  readonly #retries = new Map<PeerName, () => void>();
   readonly #tasks: PeriodicTasks;
-  /** Connects to those who are known and not connected. */
+  /** Dials peers that are known but not connected. */
   readonly dialer: Dialer;
 
-  /** Listens for connections: create it before the network starts. */
+  /** Registers a connection listener, so it must be called before the network starts. */
   constructor(components: { network: Network; hello: Hello; clock: Clock; members: Members }, init: ConnectorInit) {
     this.#network = components.network;
     this.#hello = components.hello;
@@ -62,7 +65,7 @@ export class Connector {
     this.#tasks = new PeriodicTasks(components.clock);
     this.dialer = new Dialer(components, {
       onRelayed: init.onAdmitted,
-      // Where peers need no connection, nobody misses one.
+      // An unreachable peer is only worth reporting in the direct topology.
       onOutOfReach: (peer) => init.dialsAll && init.onOutOfReach(peer),
       bans: (peer) => this.#peerBans.bans(peer),
     });
@@ -70,7 +73,7 @@ export class Connector {
       if (!connected) this.#forget(peer);
       else if (this.#peerBans.met(peer)) this.#ban(peer);
       else if (this.#peerBans.bans(peer)) this.#network.disconnect(peer);
-      else this.#introduce(peer);
+      else this.#startHandshake(peer);
     });
   }
 
@@ -78,36 +81,39 @@ export class Connector {
     return this.#admitted.has(peer);
   }
 
-  /** Whether it admits the peer once their hello is over: of two that meet, one knows the other first, and asks it for something. */
+  /**
+   * Like `admits`, but first waits for a handshake in progress. The remote peer may finish its side of the handshake
+   * first and send a request right away.
+   */
   async admitsSoon(peer: PeerName): Promise<boolean> {
-    await this.#meeting.get(peer)?.catch(() => {});
+    await this.#handshakes.get(peer)?.catch(() => {});
     return this.admits(peer);
   }
 
-  /** A message of `peer` broke its format or its protocol; after too many it is sent away. */
+  /** Records a protocol violation by `peer`, and bans it after too many. */
   offended(peer: PeerName): void {
     if (this.#peerBans.offended(peer)) this.#ban(peer);
   }
 
-  /** Has nothing to do with a peer any more, however it behaves. */
+  /** Disconnects a peer and bans it permanently. */
   expel(peer: PeerName): void {
     this.#peerBans.expel(peer);
     this.#forget(peer);
     this.#network.disconnect(peer);
   }
 
-  /** Asks a connected peer which run it is in, and admits it. Throws what `Hello.greet` throws. */
+  /** Runs the handshake with a connected peer and admits it. Throws the same errors as `Hello.greet`. */
   meet(peer: PeerName): Promise<void> {
-    const meeting = this.#meeting.get(peer) ?? this.#greet(peer).finally(() => this.#meeting.delete(peer));
-    this.#meeting.set(peer, meeting);
-    return meeting;
+    const pending = this.#handshakes.get(peer) ?? this.#greet(peer).finally(() => this.#handshakes.delete(peer));
+    this.#handshakes.set(peer, pending);
+    return pending;
   }
 
   async #greet(peer: PeerName): Promise<void> {
     await this.#hello.greet(peer);
     if (this.#admitted.has(peer) || !this.#network.connected.has(peer)) return;
     if (!this.#members.admit(peer)) {
-      const problem = `is one more than the ${MAX_MEMBERS} that are kept in mind`;
+      const problem = `the swarm already has the maximum of ${MAX_MEMBERS} members`;
       throw new MurmurError({ code: 'MESSAGE_INVALID', message: 'hello', field: 'peer', problem });
     }
     this.#admitted.add(peer);
@@ -115,7 +121,7 @@ export class Connector {
     this.#init.onAdmitted(peer);
   }
 
-  /** A status came by gossip: its author may be new here, and so may those be whose updates it holds. */
+  /** Handles a status message, which may reveal a new peer or origins whose updates this peer lacks. */
   heard(from: PeerName, status: Status): void {
     if (this.#peerBans.bans(from)) return;
     this.#members.heard(from, status);
@@ -124,18 +130,18 @@ export class Connector {
   }
 
   /**
-   * An admitted peer holds so many updates of an origin. What a former process of this peer published, and nobody else
-   * brings, it has to ask for itself.
+   * Records that an admitted peer has `sequence` updates from `origin`. This includes this peer's own origins from
+   * before a restart, whose updates no regular feed delivers.
    */
   mention(origin: OriginKey, sequence: number): void {
     if (!this.#init.lacks(origin, sequence)) return;
     const peer = peerOf(origin);
-    if (peer !== this.#network.self && !this.#isWelcome(peer)) return;
+    if (peer !== this.#network.self && !this.#shouldFollow(peer)) return;
     this.#init.onMentioned(origin, sequence);
   }
 
-  /** Whether it is a member, or among the few others that are followed on the word of others. */
-  #isWelcome(peer: PeerName): boolean {
+  /** Returns whether to fetch a peer's updates: always for members, and for up to `MAX_MENTIONED` other peers. */
+  #shouldFollow(peer: PeerName): boolean {
     if (this.#members.get(peer) !== undefined) return true;
     if (this.#mentioned.size < MAX_MENTIONED) this.#mentioned.add(peer);
     return this.#mentioned.has(peer);
@@ -155,36 +161,36 @@ export class Connector {
   #forget(peer: PeerName): void {
     this.#admitted.delete(peer);
     this.#unanswered.delete(peer);
-    this.#regreets.get(peer)?.();
-    this.#regreets.delete(peer);
+    this.#retries.get(peer)?.();
+    this.#retries.delete(peer);
     this.#members.disconnected(peer);
   }
 
-  /** Meets a peer that has connected; again, where its hello got lost. */
-  #introduce(peer: PeerName): void {
+  /** Starts the handshake with a connected peer, and schedules a retry if it gets no response. */
+  #startHandshake(peer: PeerName): void {
     if (this.#tasks.stopped || this.#admitted.has(peer) || !this.#network.connected.has(peer)) return;
     this.meet(peer).catch((error) => {
       if (!isFailure(error)) throw error;
       const lost = error.code === 'STREAM_CLOSED' || error.code === 'TIMED_OUT';
-      if (lost) this.#regreet(peer, error);
+      if (lost) this.#retryHandshake(peer, error);
       else this.#refuse(peer, error);
     });
   }
 
-  /** Asks again, ever more seldom; of a peer that is there and never answers it is told once. */
-  #regreet(peer: PeerName, error: MurmurError): void {
+  /** Retries a handshake with exponential backoff. A timeout is reported only on the first attempt. */
+  #retryHandshake(peer: PeerName, error: MurmurError): void {
     const times = this.#unanswered.get(peer) ?? 0;
     if (error.code === 'TIMED_OUT' && times === 0) this.#init.onRefused(peer, error);
-    // A new connection begins with a hello of its own.
+    // No retry is needed after a disconnect, because a new connection starts its own handshake.
     if (!this.#network.connected.has(peer)) return;
     this.#unanswered.set(peer, times + 1);
-    this.#regreets.get(peer)?.();
-    const waitMs = Math.min(MAX_REGREET_MS, REGREET_MS * 2 ** Math.min(times, 16));
-    this.#regreets.set(
+    this.#retries.get(peer)?.();
+    const waitMs = Math.min(MAX_HANDSHAKE_RETRY_MS, HANDSHAKE_RETRY_MS * 2 ** Math.min(times, 16));
+    this.#retries.set(
       peer,
       this.#tasks.after(waitMs, () => {
-        this.#regreets.delete(peer);
-        this.#introduce(peer);
+        this.#retries.delete(peer);
+        this.#startHandshake(peer);
       }),
     );
   }

@@ -5,17 +5,17 @@ import { type FailureCode, isFailure } from '../../src/support/errors.ts';
 import { PeriodicTasks } from '../../src/support/periodic-tasks.ts';
 import { MAX_MEMBERS, type Members } from './members.ts';
 
-/** The peer with the lower name dials first; the other tries this much later, in case only it can reach the first. */
+/** The peer with the lower name dials first. The other dials after this delay, in case only that direction works. */
 const SECOND_DIAL_MS = 2_000;
-/** What a peer publishes that does not answer a dial for so long comes through others, until it does. */
+/** If a dial takes longer than this, the peer's updates are relayed through other peers until it connects. */
 const RELAYED_AFTER_MS = 1_000;
-/** Peers dialed at a time that only others told of: anybody can make them up. */
+/** Maximum number of concurrent dials to peers discovered through gossip, since anyone can invent peers. */
 const MAX_DIALING = 64;
-/** Of these, such as were dialed in vain before: however many are not there, newcomers are dialed, too. */
+/** Maximum number of those dials that are retries, so that unreachable peers cannot crowd out new ones. */
 const MAX_REDIALING = 32;
-/** Between two attempts to dial the same peer. */
+/** Minimum delay between two dials to the same peer. */
 const REDIAL_MS = 3_000;
-/** Peers remembered as dialed in vain, and addresses that answered: both are free to make up, so the oldest goes for a newer one. */
+/** Size limit for the maps of failed peers and resolved addresses. The oldest entry is evicted first. */
 const MAX_REMEMBERED = MAX_MEMBERS;
 
 export interface DialerComponents {
@@ -25,15 +25,15 @@ export interface DialerComponents {
 }
 
 export interface DialerInit {
-  /** A peer that cannot be connected to at present is a member by what it says through others. */
+  /** Called when an unreachable peer is admitted on the basis of its relayed status messages. */
   readonly onRelayed: (peer: PeerName) => void;
-  /** A peer is there and cannot be dialed. */
+  /** Called when a live peer cannot be dialed. */
   readonly onOutOfReach: (peer: PeerName) => void;
-  /** Whether a peer is not to be talked to at present. */
+  /** Returns whether a peer is currently banned. */
   readonly bans: (peer: PeerName) => boolean;
 }
 
-/** Connects to peers that are known from their statuses, and to whoever is at an address. */
+/** Dials peers, either by name at the addresses in their status messages, or by address alone. */
 export class Dialer {
   readonly #network: Network;
   readonly #clock: Clock;
@@ -41,16 +41,16 @@ export class Dialer {
   readonly #init: DialerInit;
   readonly #tasks: PeriodicTasks;
   readonly #dialing = new Set<PeerName>();
-  /** Addresses that are being dialed, or were until a moment ago, whoever is there. */
+  /** Addresses that are being dialed, or were dialed within the last `REDIAL_MS`. */
   readonly #calling = new Set<string>();
-  /** Who was found at an address, by nothing but that. */
+  /** The peer that last answered at each address dialed without a name. */
   readonly #found = new Map<string, PeerName>();
-  /** Dialed in vain when they were last, the latest last; from when on their statuses tell that they are there. */
-  readonly #vain = new Map<PeerName, number>();
-  /** Those of them that are there all the same, and were told of. */
+  /** Peers whose last dial failed, oldest first, with the time after which a status message proves them alive. */
+  readonly #failed = new Map<PeerName, number>();
+  /** Peers that have already been reported as alive but unreachable. */
   readonly #outOfReach = new Set<PeerName>();
 
-  /** Listens for connections: create it before the network starts. */
+  /** Registers a connection listener, so it must be called before the network starts. */
   constructor({ network, clock, members }: DialerComponents, init: DialerInit) {
     this.#network = network;
     this.#clock = clock;
@@ -59,32 +59,32 @@ export class Dialer {
     this.#tasks = new PeriodicTasks(clock);
     network.onConnection((peer, connected) => {
       if (!connected) return;
-      this.#vain.delete(peer);
+      this.#failed.delete(peer);
       this.#outOfReach.delete(peer);
     });
   }
 
-  /** Dials a peer that is known only from its status. */
+  /** Dials a peer at the addresses from its status message, unless it is connected, banned or recently dialed. */
   seek(peer: PeerName, addresses: readonly string[]): void {
     if (this.#tasks.stopped || this.#dialing.size >= MAX_DIALING) return;
     if (this.#dialing.has(peer) || this.#network.connected.has(peer) || this.#init.bans(peer)) return;
-    if (this.#vain.has(peer) && this.#redialing() >= MAX_REDIALING) return;
+    if (this.#failed.has(peer) && this.#redialing() >= MAX_REDIALING) return;
     this.#dialing.add(peer);
     const waitMs = this.#network.self < peer ? 0 : SECOND_DIAL_MS;
     this.#tasks.after(waitMs, () => void this.#dial(peer, addresses));
   }
 
-  /** Whether a peer is being dialed, or was until a moment ago. */
+  /** Returns whether a peer is being dialed, or was dialed within the last `REDIAL_MS`. */
   seeks(peer: PeerName): boolean {
     return this.#dialing.has(peer);
   }
 
-  /** Whether a peer was dialed in vain when it was last. */
+  /** Returns whether the last dial to a peer failed. */
   missed(peer: PeerName): boolean {
-    return this.#vain.has(peer);
+    return this.#failed.has(peer);
   }
 
-  /** Dials addresses, whoever is there; not those where somebody was found who is connected still. */
+  /** Dials each address in the background, skipping those whose peer is still connected. */
   call(addresses: readonly string[]): void {
     for (const address of addresses) {
       if (this.#tasks.stopped || this.#calling.has(address) || this.#isAnswered(address)) continue;
@@ -93,7 +93,7 @@ export class Dialer {
     }
   }
 
-  /** Connects to whoever is at an address, which may be this very peer. Throws what `Network.dial` throws. */
+  /** Connects to the peer at an address, which may be this peer. Throws the same errors as `Network.dial`. */
   async reach(address: string, signal?: AbortSignal): Promise<PeerName> {
     const peer = await this.#network.dial(address, signal);
     remember(this.#found, address, peer);
@@ -116,11 +116,11 @@ export class Dialer {
       if (!this.#network.connected.has(peer) && this.#members.admitUnmet(peer)) this.#init.onRelayed(peer);
     });
     await this.#tryDial(peer, addresses);
-    if (!this.#network.connected.has(peer)) this.#miss(peer, startMs);
+    if (!this.#network.connected.has(peer)) this.#recordFailure(peer, startMs);
     this.#tasks.after(REDIAL_MS, () => this.#dialing.delete(peer));
   }
 
-  /** Addresses come from others: a bad one is no failure of ours, and keeps the good ones from nothing. */
+  /** Dials a peer and ignores failures. If one of its addresses is malformed, tries each address separately. */
   async #tryDial(peer: PeerName, addresses: readonly string[]): Promise<void> {
     const failure = await failureOf(this.#network.dial(addresses));
     if (failure !== 'CONFIG_INVALID' || addresses.length < 2) return;
@@ -131,10 +131,13 @@ export class Dialer {
     await failureOf(this.reach(address));
   }
 
-  /** A peer was dialed in vain. Who goes on speaking is there, and out of reach: its last statuses before a crash are on their way. */
-  #miss(peer: PeerName, startMs: number): void {
-    const sinceMs = this.#vain.get(peer) ?? startMs + RELAYED_AFTER_MS;
-    remember(this.#vain, peer, sinceMs);
+  /**
+   * Records a failed dial, and reports the peer as unreachable if it is still sending status messages. Messages from
+   * just after the dial do not count, since they may have been sent before a crash.
+   */
+  #recordFailure(peer: PeerName, startMs: number): void {
+    const sinceMs = this.#failed.get(peer) ?? startMs + RELAYED_AFTER_MS;
+    remember(this.#failed, peer, sinceMs);
     this.#members.unreachable(peer);
     if (this.#outOfReach.has(peer) || !this.#members.isLive(peer) || this.#members.heardMs(peer)! <= sinceMs) return;
     this.#outOfReach.add(peer);
@@ -142,11 +145,11 @@ export class Dialer {
   }
 
   #redialing(): number {
-    return [...this.#dialing].filter((peer) => this.#vain.has(peer)).length;
+    return [...this.#dialing].filter((peer) => this.#failed.has(peer)).length;
   }
 }
 
-/** The code of what went wrong in a way that we know; null where nothing did. */
+/** Awaits `action` and returns its error code, or null on success. Rethrows unexpected errors. */
 async function failureOf(action: Promise<unknown>): Promise<FailureCode | null> {
   try {
     await action;
@@ -157,7 +160,7 @@ async function failureOf(action: Promise<unknown>): Promise<FailureCode | null> 
   }
 }
 
-/** As the latest. */
+/** Stores an entry as the newest in the map, and evicts the oldest if the map is full. */
 function remember<T>(known: Map<string, T>, name: string, value: T): void {
   known.delete(name);
   known.set(name, value);

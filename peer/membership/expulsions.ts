@@ -11,15 +11,15 @@ export interface ExpulsionsComponents {
 
 export interface ExpulsionsInit {
   readonly self: PeerName;
-  /** Peers of the run, this one included. */
+  /** Planned number of peers, including this one. */
   readonly planned: number;
-  /** Has everyone hear at once whom this peer accuses. */
+  /** Broadcasts this peer's status immediately. */
   readonly announce: () => void;
 }
 
-/** How an untrusted swarm gets rid of peers that do harm: more than half of the planned ones must say so, each for itself. */
+/** Expels peers that send harmful updates in an untrusted swarm, if a majority of the planned peers accuse them. */
 export class Expulsions {
-  /** Whom this peer finds to do harm, and tells in its statuses. */
+  /** The peers that this peer accuses in its status messages. */
   accused: readonly PeerName[] = [];
   readonly #components: ExpulsionsComponents;
   readonly #init: ExpulsionsInit;
@@ -31,14 +31,14 @@ export class Expulsions {
   }
 
   accuse(harmful: readonly PeerName[]): void {
-    // Who is gone stays accused: others may not have voted yet.
+    // Keep accusing expelled peers, because other peers may not have counted the vote yet.
     const accused = [...new Set([...harmful, ...this.accused.filter((peer) => this.#expelled.has(peer))])];
-    const isNews = accused.some((peer) => !this.accused.includes(peer));
+    const hasNewAccusation = accused.some((peer) => !this.accused.includes(peer));
     this.accused = accused;
-    if (isNews) this.#init.announce();
+    if (hasNewAccusation) this.#init.announce();
   }
 
-  /** Counts the votes; returns who is expelled from now on. */
+  /** Counts the votes, and returns the other peers that are newly expelled. */
   decide(): readonly PeerName[] {
     const { members, connector, reporter } = this.#components;
     const { self, planned } = this.#init;
@@ -55,10 +55,16 @@ export class Expulsions {
     for (const peer of expelled) {
       this.#expelled.add(peer);
       if (peer === self) {
-        reporter.warn('EXPELLED', 'the others find that the updates of this peer do harm, and take no more');
+        reporter.warn(
+          'EXPELLED',
+          "a majority of peers flagged this peer's updates as harmful and no longer accept them",
+        );
         continue;
       }
-      reporter.warn('PEER_EXPELLED', `more than half of all peers find that the updates of ${peer} do harm`);
+      reporter.warn(
+        'PEER_EXPELLED',
+        `peer ${peer} was expelled because a majority of peers flagged its updates as harmful`,
+      );
       connector.expel(peer);
     }
     return expelled.filter((peer) => peer !== self);

@@ -3,39 +3,45 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
 import type { Notifier } from '../../src/support/notifier.ts';
 
-/** A peer of whom nothing is heard for so many of the longest intervals between statuses is suspected. */
+/** A peer is suspected to have failed after this many maximum status intervals without a message. */
 const SILENT_INTERVALS = 3;
-/** Where peers are few. */
+/** The failure detection timeout in a small swarm. */
 export const SILENT_AFTER_MS = SILENT_INTERVALS * STATUS_MAX_INTERVAL_MS;
 
-/** Nobody is silent for a longest interval and so much more who is there: time for a status to spread. */
-const SPREAD_MS = 2_000;
-/** Or for so many times the longest of its late pauses: where a machine is overloaded all are late, and dials are work. */
+/** Time allowed for a status message to propagate. A peer is overdue after the maximum interval plus this much. */
+const PROPAGATION_MS = 2_000;
+/**
+ * A peer is also given this multiple of its longest recent pause. On an overloaded machine every peer is late, and
+ * dialing them all would add to the load.
+ */
 const QUIET_PAUSES = 1.5;
 
 /**
- * A peer that trains says something in every round, and at intervals beside: of whom nothing is heard for this long, or
- * for three times the longest of its late pauses where those are longer, nobody waits before the next round. Frozen, it
- * holds the others up for no longer; taken for frozen in a long evaluation, it is only not waited for.
+ * Rounds stop waiting for a peer that has sent nothing for this long, or for three times its longest recent pause if
+ * that is longer. A training peer sends a message every round, so this bounds the delay that a frozen peer causes. A
+ * false positive, such as a long evaluation, only means that the peer is not waited for.
  */
 export const STALLED_AFTER_MS = 5_000;
 const PAUSES = 3;
-/** With every message of a peer what counts of its longest pause shrinks to this. */
-const KEPT_PAUSE = 0.9;
+/** Decay factor applied to a peer's longest recent pause with each of its messages. */
+const PAUSE_DECAY = 0.9;
 
 /**
- * Looks for silent peers that are further apart tell that this one itself stood still, or its machine is overloaded: what
- * others said meanwhile waits to be read, and that time is not held against them.
+ * A gap longer than this between two failure checks means that this process was suspended or overloaded. Messages may
+ * be waiting unread, so the excess time does not count as silence from other peers.
  */
-export const AWAKE_MS = 2_000;
+export const MAX_CHECK_GAP_MS = 2_000;
 
-/** When something was last heard of a peer, and what its silence means. Times are whole milliseconds. */
+/**
+ * Timeout-based failure detection for one peer: tracks when its last message arrived and classifies its silence. Times
+ * are whole milliseconds.
+ */
 export class FailureDetector {
   #lastMs: number;
-  /** The longest of its late silences. */
+  /** The longest recent gap between two messages. */
   #pauseMs = 0;
 
-  /** The least that the clock here was ahead of its clock when something came that tells the time; null before. */
+  /** The smallest observed receive time minus send time (clock offset plus latency). Null until the first sample. */
   clockLeadMs: number | null = null;
 
   constructor(nowMs: number) {
@@ -46,51 +52,52 @@ export class FailureDetector {
     return this.#lastMs;
   }
 
-  /** It has sent something. */
+  /** Records a message from the peer. */
   note(nowMs: number): void {
-    this.#pauseMs = Math.max(nowMs - this.#lastMs, Math.floor(KEPT_PAUSE * this.#pauseMs));
+    this.#pauseMs = Math.max(nowMs - this.#lastMs, Math.floor(PAUSE_DECAY * this.#pauseMs));
     this.#lastMs = nowMs;
   }
 
-  /** It said by its clock when it spoke, which is heard at `nowMs` by the one here. */
+  /** Updates `clockLeadMs` from a message sent at `sentAtMs` (remote clock) and received at `nowMs` (local clock). */
   compare(nowMs: number, sentAtMs: number): void {
     const leadMs = Math.round(nowMs - sentAtMs);
     if (this.clockLeadMs === null || leadMs < this.clockLeadMs) this.clockLeadMs = leadMs;
   }
 
-  /** Begins anew, as if it had always been there. */
+  /** Restarts the timeout without recording the gap as a pause. */
   renew(nowMs: number): void {
     this.#lastMs = nowMs;
   }
 
-  /** Does not hold time against it in which nobody listened. */
+  /** Extends the timeout by a period in which this process was not running. */
   forgive(sleptMs: number, nowMs: number): void {
     this.#lastMs = Math.min(nowMs, this.#lastMs + sleptMs);
   }
 
-  /** Whether it is worth waiting for its next message. */
+  /** Returns whether the peer was active recently enough that a round should wait for it. */
   isLively(nowMs: number): boolean {
     return nowMs - this.#lastMs < Math.min(SILENT_AFTER_MS, Math.max(STALLED_AFTER_MS, PAUSES * this.#pauseMs));
   }
 
   /**
-   * Whether it should have spoken by now.
+   * Returns whether the peer's next status message is overdue.
    *
-   * @param intervalMs the longest between two statuses
+   * @param intervalMs the maximum interval between status messages
    */
   isQuiet(nowMs: number, intervalMs: number): boolean {
-    return nowMs - this.#lastMs > Math.max(intervalMs + SPREAD_MS, QUIET_PAUSES * this.#pauseMs);
+    return nowMs - this.#lastMs > Math.max(intervalMs + PROPAGATION_MS, QUIET_PAUSES * this.#pauseMs);
   }
 
-  /** Whether it is to be taken for gone. */
+  /** Returns whether the peer has been silent long enough to be considered failed. */
   isSilent(nowMs: number, intervalMs: number): boolean {
     return nowMs - this.#lastMs > SILENT_INTERVALS * intervalMs;
   }
 }
 
 /**
- * A controller that aborts with `signal` and once `source` is no longer live, and has to be aborted at the end: a frozen
- * peer's connection may stand for minutes, and what is asked of it makes room for asking somebody who answers.
+ * Returns a controller that aborts when `signal` does, or when `source` is no longer live. A frozen peer's connection
+ * can stay open for minutes, so use this to cancel a request and try another peer. The caller must abort the controller
+ * when done.
  */
 export function whileLive(
   members: { readonly changes: Notifier; isLive(name: PeerName): boolean },

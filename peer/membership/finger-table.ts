@@ -3,28 +3,28 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import type { Members } from './members.ts';
 
-/** Every this often one of the fingers moves on: each stays for a minute with six of them. */
-const TURN_MS = 10_000;
-/** Or so much a planned peer, where that is longer: whoever subscribes anew tells where it stands with all of them. */
-const TURN_MS_PER_PEER = 20;
-const MAX_TURN_MS = 20_000;
+/** Interval at which one finger rotates to another peer. With six fingers, each lasts a minute. */
+const ROTATION_MS = 10_000;
+/** In a large swarm, the interval is this much per peer, because each new subscription sends a full version vector. */
+const ROTATION_MS_PER_PEER = 20;
+const MAX_ROTATION_MS = 20_000;
 
-/** It is the same for all peers of a run, who take their turns together. */
+/** Returns the rotation interval. It is the same for all peers of a run, so they rotate together. */
 export function turnMs(plannedPeers: number): number {
-  return Math.max(TURN_MS, Math.min(MAX_TURN_MS, TURN_MS_PER_PEER * plannedPeers));
+  return Math.max(ROTATION_MS, Math.min(MAX_ROTATION_MS, ROTATION_MS_PER_PEER * plannedPeers));
 }
 
-/** Names in the order in which they follow a place upwards on the ring. */
+/** Sorts names by their clockwise distance from a ring position. */
 export function upwards(place: number, names: readonly PeerName[]): PeerName[] {
   const ahead = names.map((name) => ({ name, steps: distance(place, placeOf(name)) }));
   return ahead.sort((a, b) => a.steps - b.steps || (a.name < b.name ? -1 : 1)).map(({ name }) => name);
 }
 
 /**
- * Cuts a list into at most `count` classes that grow by one factor: whoever takes one of each halves, or better, the way
- * to anybody in the list with every step. (Chord's fingers, Stoica et al., SIGCOMM 2001, by rank.)
+ * Splits a list into at most `count` buckets of geometrically growing size. With one neighbor per bucket, each hop at
+ * least halves the distance to any peer. These are Chord's fingers (Stoica et al., SIGCOMM 2001), chosen by rank.
  */
-export function growingClasses<T>(list: readonly T[], count: number): T[][] {
+export function geometricBuckets<T>(list: readonly T[], count: number): T[][] {
   const classes: T[][] = [];
   for (let first = 0, i = 1; first < list.length; i++) {
     const end = i >= count ? list.length : Math.max(first + 1, Math.floor(list.length ** ((i - 1) / (count - 1))));
@@ -35,9 +35,8 @@ export function growingClasses<T>(list: readonly T[], count: number): T[][] {
 }
 
 /**
- * Whom a peer takes as neighbors: of each class of distance one after the other, at the rank at which everybody takes
- * its own at that time. So each peer is taken by one other of each class, and all relay alike: taken at random, some
- * would pass on twice the mean, and some hardly anything.
+ * Chooses a peer's gossip neighbors, one per distance bucket. All peers pick the same rank within a bucket at the same
+ * time, so the relay load is even. With random picks, some peers would relay twice the mean and others almost nothing.
  */
 export class FingerTable {
   readonly self: PeerName;
@@ -48,8 +47,8 @@ export class FingerTable {
   #made: { readonly key: string; readonly classes: PeerName[][] } = { key: '', classes: [] };
 
   /**
-   * @param init.count classes, and neighbors to take updates from
-   * @param init.planned peers of the run
+   * @param init.count number of buckets, which is also the number of neighbors to subscribe to
+   * @param init.planned planned number of peers
    */
   constructor(
     { clock, members }: { clock: Clock; members: Members },
@@ -62,7 +61,9 @@ export class FingerTable {
     this.#turnMs = turnMs(planned);
   }
 
-  /** The live peers by distance, the nearest first; within each class whoever is preferred at present comes first. */
+  /**
+   * Returns the live peers in distance buckets, nearest first. Each bucket starts with its currently preferred peer.
+   */
   classes(): readonly (readonly PeerName[])[] {
     const turn = Math.floor(this.#clock.nowMs() / this.#turnMs);
     const key = `${turn} ${this.#members.generation}`;
@@ -75,7 +76,7 @@ export class FingerTable {
       placeOf(this.self),
       this.#members.live().map(({ name }) => name),
     );
-    return growingClasses(live, this.#count).map((names, index) => {
+    return geometricBuckets(live, this.#count).map((names, index) => {
       const first = placeOf(`${index} ${Math.floor((turn + index) / this.#count)}`) % names.length;
       return [...names.slice(first), ...names.slice(0, first)];
     });

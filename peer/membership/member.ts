@@ -2,55 +2,55 @@ import { type PeerState, peerStates, type Status } from '../../protocols/status/
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { FailureDetector } from './failure-detector.ts';
 
-/** What is known of another peer of the run. */
+/** This peer's record of another peer in the run. */
 export interface Member {
   readonly name: PeerName;
-  /** Of its name, on the ring. */
+  /** The peer's position on the ring. */
   readonly place: number;
-  /** Its latest status; null between its hello and the first one. */
+  /** The latest status message, or null if none has arrived since the handshake. */
   status: Status | null;
-  /** Its last ones under earlier origins. */
+  /** The last status message from each of the peer's earlier origins. */
   past: readonly Status[];
-  /** Highest count of its samples that it has told, in a status or a frame. */
+  /** The highest sample count that the peer has reported in a status message or frame. */
   samples: number;
   readonly failureDetector: FailureDetector;
-  /** It has said hello on a connection, now or earlier; others are known by their statuses alone. */
+  /** True if the peer has ever completed the handshake, false if it is known only from status messages. */
   met: boolean;
-  /** Heard of lately, and not known to be gone. */
+  /** True unless the peer has left or is suspected to have failed. */
   live: boolean;
 }
 
 export type MemberChange = 'joined' | 'silent' | 'back' | 'left';
 
 /**
- * States in which a peer's steps are in the sum or on their way. Whoever is finishing is among them: the last to stop
- * would otherwise weigh their own steps as if they were alone.
+ * States in which a peer counts as contributing to the shared sum. `finishing` is included, or else the last peers to
+ * stop would scale their steps as if they were training alone.
  */
 const CONTRIBUTING: readonly PeerState[] = ['ready', 'training', 'finishing'];
 
 /**
- * States in which a peer's next message may be what a round of the others waits for. Who is ready begins a moment after the first: if nobody
- * waited for it, updates would fill slow lines before all train.
+ * States in which other peers' rounds may wait for a peer. `ready` is included because such a peer starts a moment
+ * after the first one, and updates would otherwise saturate slow links before all peers are training.
  */
 const AWAITED: readonly PeerState[] = ['ready', 'training', 'finishing'];
 
-/** Whether a live peer of this latest status has steps in the sum or on their way. */
+/** Returns whether a live peer with this status contributes to the shared sum. */
 export function contributes(status: Status | null): boolean {
   return status !== null && CONTRIBUTING.includes(status.state);
 }
 
-/** Whether others' rounds may wait for it. */
+/** Returns whether other peers' rounds may wait for a peer with this status. */
 export function isAwaited(status: Status | null): boolean {
   return status !== null && AWAITED.includes(status.state);
 }
 
-/** Of each peer the last statuses under so many origins that it has left behind are kept, the latest first: few restart as often. */
+/** Number of earlier origins per peer whose last status is kept. Few peers restart more often than this. */
 const MAX_PAST_STATUSES = 8;
 
 /**
- * Whether a status tells anything new beside the latest one and those of `past`. Gossip may bring an older one after a newer
- * one, and anybody may repeat it: what was said under an origin that the peer has left behind counts no more, unless the
- * peer goes on under it after all, and the other origin was the older one.
+ * Returns whether a status message is current, given the peer's `latest` and `past` ones. Gossip can reorder messages
+ * and anyone can replay them. A message from an origin in `past` therefore counts only if it shows new progress, which
+ * means that this origin is the peer's current one after all.
  */
 export function isNews(status: Status, latest: Status, past: readonly Status[]): boolean {
   if (status.origin === latest.origin) return !isOlder(status, latest);
@@ -58,13 +58,13 @@ export function isNews(status: Status, latest: Status, past: readonly Status[]):
   return last === undefined || (!isOlder(status, last) && isOlder(last, status));
 }
 
-/** The past of a peer that has told of another origin since its latest status. */
+/** Returns `past` with `latest` added at the front. Call when a peer switches to a new origin. */
 export function pastWith(latest: Status, past: readonly Status[]): readonly Status[] {
   const others = past.filter(({ origin }) => origin !== latest.origin);
   return [{ ...latest, vector: null }, ...others].slice(0, MAX_PAST_STATUSES);
 }
 
-/** Of two statuses under one origin: a peer goes through its states in order, and forgets nothing. */
+/** Compares two status messages from the same origin. A peer's state and counters only move forward. */
 function isOlder(status: Status, known: Status): boolean {
   if (known.state === 'left') return true;
   const order = (state: Status['state']) => peerStates.indexOf(state);

@@ -5,53 +5,56 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import { MAX_PEERS } from '../../src/swarm-config.ts';
-import { AWAKE_MS, FailureDetector, STALLED_AFTER_MS } from './failure-detector.ts';
+import { FailureDetector, MAX_CHECK_GAP_MS, STALLED_AFTER_MS } from './failure-detector.ts';
 import { contributes, isAwaited, isNews, type Member, type MemberChange, pastWith } from './member.ts';
 import { UnmetPeers } from './unmet-peers.ts';
 
-/** Peers kept in mind, gone ones included, for their samples count on. */
+/** Maximum number of members, including departed ones, whose samples still count toward the total. */
 export const MAX_MEMBERS = MAX_PEERS;
 
-/** Lost peers that let the next ones go first each time: fewer than are dialed at a time. */
-const LOST_TURN = 16;
+/** How far the list of lost peers rotates on each call to `lost`. It is below the limit on concurrent dials. */
+const LOST_ROTATION = 16;
 
 /**
- * Live members that never said hello, where everybody is to be connected: others pass on what they say. Names are free to make
- * up, and each costs a feed; in a topology of about 16 peers more can hardly be out of reach.
+ * Maximum number of live members admitted without a handshake in the direct topology. Anyone can invent names, and each
+ * one costs a feed. That topology is meant for about 16 peers, so more can hardly be unreachable.
  */
 const MAX_UNMET = 16;
 
 const NO_PAST: readonly Status[] = [];
 
-/** Who else is in the run, how far they are, and who has fallen silent. Knows no network: it is told. */
+/**
+ * The membership table: the other peers in the run, their progress, and failure detection for each of them. It does no
+ * I/O; callers report network events to it.
+ */
 export class Members {
   readonly #clock: Clock;
   readonly #startMs: number;
   readonly #members = new Map<PeerName, Member>();
   readonly #unmetPeers = new UnmetPeers();
   #timesLost = 0;
-  /** When silent peers were looked for last; null before. */
-  #lookedMs: number | null = null;
+  /** Time of the last failure check, or null before the first. */
+  #lastCheckMs: number | null = null;
   readonly #byGossip: boolean;
-  /** Another number whenever other peers are live. */
+  /** Incremented whenever the set of live peers changes. */
   generation = 0;
-  /** When that was last another one. */
+  /** Time of the last change to the set of live peers. */
   changedMs = 0;
-  /** Another number with every status that counts. */
+  /** Incremented for every accepted status message. */
   statuses = 0;
-  /** Nobody who is live was heard of last before this: so nobody needs to be gone through before somebody can be silent. */
+  /** A lower bound on the last message time of every live peer. It lets most failure checks skip the full scan. */
   #heardSinceMs = 0;
-  /** Live ones, and those in such states; kept up by `#become`, as everybody asks for them at every message of everybody. */
+  /** Counts of live members, in total and by state. They are read on every message, so they are kept incrementally. */
   #live = 0;
   #contributing = 0;
   #training = 0;
   readonly #onChange: (member: Member, change: MemberChange) => void;
-  /** Rings on every status and every change of who is live. */
+  /** Notified on every status message and every change to the set of live peers. */
   readonly changes = new Notifier();
 
   /**
-   * @param byHearsay whether peers need no connection: who is heard of is a member, and silent only after a while. Anybody
-   *   who may publish on the run's topic can then make up members, as many as are kept in mind.
+   * @param byGossip true for the gossip topology, in which a status message is enough to become a member and a lost
+   * connection is not a failure. Anyone who can publish on the run's topic can then invent up to `MAX_MEMBERS` members.
    */
   constructor(clock: Clock, onChange: (member: Member, change: MemberChange) => void, byGossip = false) {
     this.#clock = clock;
@@ -76,7 +79,7 @@ export class Members {
     return this.#members.get(name)?.live ?? false;
   }
 
-  /** Whether the others' rounds wait for it: it trains, and has said something of late. */
+  /** Returns whether rounds should wait for a peer: it is live, in an awaited state, and recently active. */
   isAwaited(name: PeerName): boolean {
     const member = this.#members.get(name);
     if (!member?.live || !isAwaited(member.status)) return false;
@@ -87,29 +90,29 @@ export class Members {
     return [...this.all()].filter((member) => member.live);
   }
 
-  /** Live peers that train already. Those that only begin have nothing that their feeds do not bring. */
+  /** Returns the live peers that have started training. Peers with no samples yet have nothing to catch up on. */
   trainers(): Member[] {
     if (!this.anyTrains()) return [];
     return this.live().filter(({ status }) => status?.state === 'training' && status.samples > 0);
   }
 
-  /** Whether a test holds for all live ones. */
+  /** Returns whether `test` holds for every live member. */
   everyLive(test: (member: Member) => boolean): boolean {
     for (const member of this.all()) if (member.live && !test(member)) return false;
     return true;
   }
 
-  /** Peers whose steps go into the sum at present, this one included. */
+  /** Returns the number of peers that currently contribute to the shared sum, including this one. */
   contributing(): number {
     return 1 + this.#contributing;
   }
 
-  /** Whether any other live peer trains. */
+  /** Returns whether any other live peer is training. */
   anyTrains(): boolean {
     return this.#training > 0;
   }
 
-  /** A peer has said the same manifest's hello, on a connection that stands. False where there is no room for another. */
+  /** Admits a connected peer that has completed the handshake. Returns false if the table is full. */
   admit(name: PeerName): boolean {
     if (!this.#members.has(name) && this.#members.size >= MAX_MEMBERS) return false;
     const member = this.#members.get(name) ?? this.#add(name);
@@ -121,14 +124,14 @@ export class Members {
     return true;
   }
 
-  /** The last connection to a peer is gone: what it has to say must come another way. */
+  /** Call when the last connection to a peer closes. In the direct topology, this marks the peer as failed. */
   disconnected(name: PeerName): void {
     const member = this.#members.get(name);
     if (member?.live && !this.#byGossip) this.#suspect(member);
     else this.changes.notify();
   }
 
-  /** A status came by gossip. Of a peer that has not said hello it is kept until then, and counts for nothing. */
+  /** Handles a status message. In the direct topology, one from a non-member is held until the handshake completes. */
   heard(name: PeerName, status: Status): void {
     const isWelcome = this.#byGossip && status.state !== 'left' && this.#members.size < MAX_MEMBERS;
     const member = this.#members.get(name) ?? (isWelcome ? this.#add(name) : undefined);
@@ -140,7 +143,7 @@ export class Members {
     const { status: latest } = member;
     if (latest !== null && !isNews(status, latest, member.past)) return;
     if (latest !== null && latest.origin !== status.origin) member.past = pastWith(latest, member.past);
-    this.#become(member, member.live && status.state !== 'left', status);
+    this.#setState(member, member.live && status.state !== 'left', status);
     this.statuses++;
     member.samples = Math.max(member.samples, status.samples);
     member.failureDetector.note(this.#ageMs);
@@ -152,110 +155,113 @@ export class Members {
     this.changes.notify();
   }
 
-  /** A peer itself has sent something. */
+  /** Records that a message arrived directly from a peer. */
   seen(name: PeerName): void {
     this.#members.get(name)?.failureDetector.note(this.#ageMs);
   }
 
-  /** Suspects whoever has been silent for too long, and rings where somebody may not be awaited any more. Call at intervals. */
+  /** Runs failure detection, and notifies `changes` if a peer may have stalled. Call periodically. */
   suspectSilent(): void {
-    this.#forgiveSleep();
-    const [nowMs, intervalMs] = [this.#ageMs, this.#intervalMs];
-    if (!this.#haveSpoken(intervalMs)) {
-      for (const member of this.all())
+    this.#discountSuspension();
+    const nowMs = this.#ageMs;
+    const intervalMs = this.#intervalMs;
+    if (!this.#allActiveWithin(intervalMs)) {
+      for (const member of this.all()) {
         if (member.live && member.failureDetector.isSilent(nowMs, intervalMs)) this.#suspect(member);
+      }
     }
     if (nowMs - this.#heardSinceMs >= STALLED_AFTER_MS) this.changes.notify();
   }
 
   /**
-   * Peers that are gone without having said so, with where they could be reached: after a partition nobody else dials.
-   * Each time another one comes first, as not all may be dialed at once.
+   * Returns the peers that disappeared without announcing it, to be redialed in case a network partition has healed.
+   * The order rotates between calls, because they cannot all be dialed at once.
    */
   lost(): { readonly name: PeerName; readonly addresses: readonly string[] }[] {
     if (this.#live === this.#members.size) return [];
     const lost = [...this.all()].flatMap(({ name, live, status }) =>
       live || status === null || status.state === 'left' ? [] : [{ name, addresses: status.addresses }],
     );
-    const first = lost.length === 0 ? 0 : (LOST_TURN * this.#timesLost++) % lost.length;
+    const first = lost.length === 0 ? 0 : (LOST_ROTATION * this.#timesLost++) % lost.length;
     return [...lost.slice(first), ...lost.slice(0, first)];
   }
 
-  /** Live peers of whom nothing was heard though they should have spoken: whether they are there a dial tells sooner. */
+  /** Returns the live peers whose status is overdue. Dialing them detects a failure sooner than the timeout does. */
   quiet(): { readonly name: PeerName; readonly addresses: readonly string[] }[] {
-    if (this.#haveSpoken(this.#intervalMs)) return [];
+    if (this.#allActiveWithin(this.#intervalMs)) return [];
     const quiet = this.live().filter((member) => this.isQuiet(member));
     quiet.sort((a, b) => a.failureDetector.lastMs - b.failureDetector.lastMs);
     return quiet.map(({ name, status }) => ({ name, addresses: status?.addresses ?? [] }));
   }
 
-  /** A dial has found nobody: who is quiet as well is gone. Others may be out of reach, and speak through their neighbors. */
+  /** Call after a failed dial. In the gossip topology, marks the peer as failed if its status is also overdue. */
   unreachable(name: PeerName): void {
     const member = this.#members.get(name);
     if (this.#byGossip && member?.live && this.isQuiet(member)) this.#suspect(member);
   }
 
-  /** Takes a peer in that cannot be connected to and speaks through others, without a hello. Tells whether it did. */
+  /** Admits an unreachable peer without a handshake, based on its relayed status. Returns whether it was admitted. */
   admitUnmet(name: PeerName): boolean {
-    const rumor = this.#unmetPeers.get(name);
-    if (rumor === undefined || rumor.status.state === 'left') return false;
-    if (this.#ageMs - rumor.heardMs > this.#intervalMs || this.#unmetMembers() >= MAX_UNMET) return false;
+    const held = this.#unmetPeers.get(name);
+    if (held === undefined || held.status.state === 'left') return false;
+    if (this.#ageMs - held.heardMs > this.#intervalMs || this.#unmetMembers() >= MAX_UNMET) return false;
     this.#add(name);
     this.heard(name, this.#unmetPeers.take(name)!);
     return true;
   }
 
-  /** When a member last said anything; null for others. */
+  /** Returns the time of a member's last message, or null for a non-member. */
   heardMs(name: PeerName): number | null {
     const member = this.#members.get(name);
     return member === undefined ? null : this.#startMs + member.failureDetector.lastMs;
   }
 
-  /** Live members that have never said hello. */
+  /** Returns the number of live members that never completed the handshake. */
   #unmetMembers(): number {
     return this.live().filter(({ met }) => !met).length;
   }
 
-  #forgiveSleep(): void {
+  #discountSuspension(): void {
     const nowMs = this.#ageMs;
-    const sleptMs = nowMs - (this.#lookedMs ?? nowMs) - AWAKE_MS;
-    this.#lookedMs = nowMs;
+    const sleptMs = nowMs - (this.#lastCheckMs ?? nowMs) - MAX_CHECK_GAP_MS;
+    this.#lastCheckMs = nowMs;
     if (sleptMs <= 0) return;
     for (const { failureDetector } of this.all()) failureDetector.forgive(sleptMs, nowMs);
   }
 
-  /** Whether all live peers were heard of within so long. */
-  #haveSpoken(withinMs: number): boolean {
+  /** Returns whether every live peer has sent a message within the last `withinMs`. */
+  #allActiveWithin(withinMs: number): boolean {
     const nowMs = this.#ageMs;
     if (nowMs - this.#heardSinceMs < withinMs) return true;
     this.#heardSinceMs = nowMs;
-    for (const { live, failureDetector } of this.all())
+    for (const { live, failureDetector } of this.all()) {
       if (live) this.#heardSinceMs = Math.min(this.#heardSinceMs, failureDetector.lastMs);
+    }
     return nowMs - this.#heardSinceMs < withinMs;
   }
 
-  /** Whether nothing was heard of a peer though it should have spoken. */
+  /** Returns whether a member's next status message is overdue. */
   isQuiet({ failureDetector }: Member): boolean {
     return failureDetector.isQuiet(this.#ageMs, this.#intervalMs);
   }
 
   /**
-   * Since this began. Engines keep small whole numbers where a member's are, and others each in a place of its own: with every
-   * update of a large swarm that would be waited for.
+   * Whole milliseconds since this table was created. V8 stores small integers inline but boxes other numbers, which
+   * would slow down every update in a large swarm.
    */
   get #ageMs(): number {
     return Math.round(this.#clock.nowMs() - this.#startMs);
   }
 
-  /** The longest between two statuses of a peer, in a swarm of all that are known. */
+  /** The maximum interval between a peer's status messages, at the current swarm size. */
   get #intervalMs(): number {
     return statusMaxIntervalMs(this.#members.size + 1);
   }
 
   #add(name: PeerName): Member {
     const failureDetector = new FailureDetector(this.#ageMs);
-    const standing = { status: null, past: NO_PAST, samples: 0, met: false, live: true };
-    const member: Member = { name, place: placeOf(name), failureDetector, ...standing };
+    const initial = { status: null, past: NO_PAST, samples: 0, met: false, live: true };
+    const member: Member = { name, place: placeOf(name), failureDetector, ...initial };
     this.#members.set(name, member);
     this.#count(member, 1);
     this.#onChange(member, 'joined');
@@ -265,17 +271,17 @@ export class Members {
   #revive(member: Member): void {
     member.failureDetector.renew(this.#ageMs);
     if (member.live) return;
-    this.#become(member, true);
+    this.#setState(member, true);
     this.#onChange(member, 'back');
   }
 
   #suspect(member: Member): void {
-    this.#become(member, false);
+    this.#setState(member, false);
     this.#onChange(member, 'silent');
     this.changes.notify();
   }
 
-  #become(member: Member, live: boolean, status: Status | null = member.status): void {
+  #setState(member: Member, live: boolean, status: Status | null = member.status): void {
     this.#count(member, -1);
     member.live = live;
     member.status = status;

@@ -6,25 +6,29 @@ import type { Dialer } from './dialer.ts';
 import type { FingerTable } from './finger-table.ts';
 import type { Members } from './members.ts';
 
-/** Of each class of distance so many are dialed at most, the next one where the one before it was not reached. */
-const DIALED_PER_CLASS = 2;
+/** Maximum number of peers dialed per distance bucket. The second is tried only if the first is unreachable. */
+const DIALS_PER_BUCKET = 2;
 /**
- * Where there are neighbors enough. Until those whom the others have joined are relieved, they relay for all: it must not
- * take a minute.
+ * Rate limit on dialing preferred neighbors once there are enough neighbors. It cannot be much lower, because the
+ * bootstrap peers relay for the whole swarm until better neighbors replace them.
  */
-const BETTERMENTS: Rate = { perSecond: 0.5, burst: 2 };
+const UPGRADE_RATE: Rate = { perSecond: 0.5, burst: 2 };
 /**
- * And only once nobody has come or gone for this long. As a swarm grows, who comes first in a class changes all the time:
- * 64 peers that started together on two processors made 32 connections each, and began after 65 s instead of 38.
+ * Preferred neighbors are dialed only after membership has been stable for this long, because they keep changing while
+ * a swarm grows. Without the delay, 64 peers on two cores made 32 connections each and took 65 s to start instead of 38
+ * s.
  */
-export const CALM_MS = 3_000;
-/** Where there is never calm this is how long a peer waits for it before each. */
-export const CHURN_PATIENCE_MS = 30_000;
-/** Of the peers that are gone without a word, or are not heard of of late, so many of each are dialed at a time. */
-const CALLED = 4;
-/** Connections beyond which those that nobody uses are ended: in a swarm of any size each finger is used by as many. */
+export const STABLE_MS = 3_000;
+/** If membership never stabilizes, a preferred neighbor is dialed after this long anyway. */
+export const CHURN_TIMEOUT_MS = 30_000;
+/** Number of lost peers, and of overdue peers, that are dialed at a time. */
+const MAX_REDIALS = 4;
+/**
+ * Above this many connections, idle ones are closed. The number of peers that use a finger does not grow with the
+ * swarm.
+ */
 export const MAX_IDLE_NEIGHBORS = 32;
-/** Time for a new neighbor to subscribe. */
+/** A connection is idle after this long without use, which gives a new neighbor time to subscribe. */
 export const IDLE_MS = 10_000;
 
 export interface NeighborsComponents {
@@ -33,84 +37,86 @@ export interface NeighborsComponents {
   readonly members: Members;
   readonly dialer: Dialer;
   readonly exchange: {
-    /** Null where everybody is to be connected. */
+    /** Null for the direct topology. */
     readonly fingerTable: FingerTable | null;
-    /** Whether updates pass between this peer and that one. */
+    /** Returns whether updates flow between this peer and `peer`, in either direction. */
     isInUse(peer: PeerName): boolean;
   };
 }
 
-/** Keeps a peer connected: to everybody or, where it has fingers, to these and to those whose finger it is. */
+/** Maintains a peer's connections: to all peers in the direct topology, or to its neighbors in the gossip topology. */
 export class Neighbors {
   readonly #components: NeighborsComponents;
   readonly #planned: number;
-  /** When each connection was last in use. */
+  /** Time at which each connection was last in use. */
   readonly #usedMs = new Map<PeerName, number>();
-  readonly #betterments = new RateLimit(BETTERMENTS);
-  /** When it last looked for a better one, or first wanted to. */
-  #betteredMs: number | null = null;
+  readonly #upgrades = new RateLimit(UPGRADE_RATE);
+  /** Time of the last dial to a preferred neighbor, or of the first time that one was wanted. */
+  #lastUpgradeMs: number | null = null;
 
-  /** @param planned peers of the run, this one included */
+  /** @param planned planned number of peers, including this one */
   constructor(components: NeighborsComponents, planned: number) {
     this.#components = components;
     this.#planned = planned;
   }
 
   /**
-   * Call at intervals.
+   * Dials missing peers and closes idle connections. Call periodically.
    *
-   * @param join addresses that lead into the run: where peers are missing, somebody may have come there
+   * @param join the join addresses, which are redialed while the swarm has fewer peers than planned
    */
   tend(join: readonly string[]): void {
     const { members, dialer, exchange } = this.#components;
     const { fingerTable } = exchange;
-    // Nobody else joins the halves of a network that fell apart, or brings back a peer that has lost everybody.
+    // Redialing lost peers is the only way to heal a network partition or reconnect an isolated peer.
     const lost =
-      fingerTable === null ? members.lost() : [...members.quiet().slice(0, CALLED), ...members.lost().slice(0, CALLED)];
+      fingerTable === null
+        ? members.lost()
+        : [...members.quiet().slice(0, MAX_REDIALS), ...members.lost().slice(0, MAX_REDIALS)];
     for (const { name, addresses } of lost) {
       dialer.seek(name, addresses);
-      // Somebody else may have taken its place: a peer that was started anew without its state.
+      // A peer that restarted without its state has the same address but a new name.
       if (dialer.missed(name)) dialer.call(addresses.map(withoutName));
     }
-    // Where everybody is to be connected, who was heard of by others may still not be.
+    // In the direct topology, also dial members that are known only through other peers.
     if (fingerTable === null) {
       for (const { name, status } of members.live()) dialer.seek(name, status?.addresses ?? []);
     }
     if (members.contributing() < this.#planned) dialer.call(join);
     if (fingerTable === null) return;
-    this.#reach(fingerTable);
-    this.#endIdle(fingerTable);
+    this.#dialFingers(fingerTable);
+    this.#closeIdle(fingerTable);
   }
 
-  #reach(fingerTable: FingerTable): void {
+  #dialFingers(fingerTable: FingerTable): void {
     const { members, dialer, network } = this.#components;
     const classes = fingerTable.classes();
     const isConnected = (name: PeerName) => network.connected.has(name);
     const areEnough = () => classes.flat().filter(isConnected).length >= classes.length;
     for (const names of classes) {
-      for (const name of names.slice(0, DIALED_PER_CLASS)) {
+      for (const name of names.slice(0, DIALS_PER_BUCKET)) {
         if (isConnected(name)) break;
         const isServed = () => names.some(isConnected) || areEnough();
-        const mayDial = !dialer.seeks(name) && (!isServed() || this.#betters());
+        const mayDial = !dialer.seeks(name) && (!isServed() || this.#mayUpgrade());
         if (mayDial) dialer.seek(name, members.get(name)?.status?.addresses ?? []);
         if (!dialer.missed(name)) break;
       }
     }
   }
 
-  /** Whether it is time to look for a better neighbor than there is. */
-  #betters(): boolean {
+  /** Returns whether a preferred neighbor may be dialed now, and if so, counts the dial against the rate limit. */
+  #mayUpgrade(): boolean {
     const { clock, members } = this.#components;
     const nowMs = clock.nowMs();
-    this.#betteredMs ??= nowMs;
-    const isTime = nowMs - members.changedMs >= CALM_MS || nowMs - this.#betteredMs >= CHURN_PATIENCE_MS;
-    if (!isTime || !this.#betterments.allows('', nowMs)) return false;
-    this.#betteredMs = nowMs;
+    this.#lastUpgradeMs ??= nowMs;
+    const isTime = nowMs - members.changedMs >= STABLE_MS || nowMs - this.#lastUpgradeMs >= CHURN_TIMEOUT_MS;
+    if (!isTime || !this.#upgrades.allows('', nowMs)) return false;
+    this.#lastUpgradeMs = nowMs;
     return true;
   }
 
-  /** Those that have been idle for longest go first. */
-  #endIdle(fingerTable: FingerTable): void {
+  /** Closes surplus idle connections, starting with those idle the longest. */
+  #closeIdle(fingerTable: FingerTable): void {
     const { clock, network, exchange } = this.#components;
     const nowMs = clock.nowMs();
     const wanted = new Set(fingerTable.classes().map(([first]) => first));
@@ -124,7 +130,7 @@ export class Neighbors {
   }
 }
 
-/** An address at which whoever is there will do. */
+/** Strips the peer ID from an address, so that dialing it accepts any peer. */
 function withoutName(address: string): string {
   return address.replace(/\/p2p\/[^/]+$/, '');
 }

@@ -2,47 +2,47 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { type Rate, RateLimit } from '../../src/support/rate-limit.ts';
 
-/** Invalid messages that are put up with: bits do fall over, though none does so often. */
-const OFFENCE_RATE: Rate = { perSecond: 1 / 3600, burst: 8 };
-/** New connections of one peer: a bad link breaks every few seconds, and dials are three seconds apart. */
-const MEETING_RATE: Rate = { perSecond: 0.5, burst: 16 };
-/** Longer than a restart with a mended version takes; short beside a run. */
+/** Tolerated rate of invalid messages per peer. Random corruption happens, but far less often than this. */
+const VIOLATION_RATE: Rate = { perSecond: 1 / 3600, burst: 8 };
+/** Tolerated rate of new connections per peer. A bad link may drop every few seconds, and redials are 3 s apart. */
+const CONNECTION_RATE: Rate = { perSecond: 0.5, burst: 16 };
+/** Duration of a ban: longer than it takes to restart with a fixed version, but short compared with a run. */
 export const BAN_MS = 600_000;
-/** Peers remembered as banned; names are free to make up, so the oldest is let go for a newer one. */
+/** Maximum number of stored bans. Anyone can invent names, so the oldest ban is evicted when the map is full. */
 const MAX_BANNED = 4096;
 
-/** How others behave, and who is not talked to for a while because of it. */
+/** Bans peers that send too many invalid messages or reconnect too often. */
 export class PeerBans {
   readonly #clock: Clock;
-  readonly #offences = new RateLimit(OFFENCE_RATE);
-  readonly #meetings = new RateLimit(MEETING_RATE);
+  readonly #violations = new RateLimit(VIOLATION_RATE);
+  readonly #connections = new RateLimit(CONNECTION_RATE);
   readonly #bannedUntilMs = new Map<PeerName, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Whether `peer` is not to be talked to at present. */
+  /** Returns whether `peer` is currently banned. */
   bans(peer: PeerName): boolean {
     return (this.#bannedUntilMs.get(peer) ?? 0) > this.#clock.nowMs();
   }
 
-  /** `peer` is not to be talked to ever again. */
+  /** Bans `peer` permanently. */
   expel(peer: PeerName): void {
     this.#bannedUntilMs.set(peer, Number.POSITIVE_INFINITY);
   }
 
-  /** A message of `peer` broke the protocol. Tells whether it is banned for that from now on. */
+  /** Records a protocol violation by `peer`. Returns true if this triggers a ban. */
   offended(peer: PeerName): boolean {
-    return this.#judge(peer, this.#offences);
+    return this.#record(peer, this.#violations);
   }
 
-  /** `peer` has connected once more. Tells whether it is banned for doing so all the time. */
+  /** Records a new connection from `peer`. Returns true if this triggers a ban. */
   met(peer: PeerName): boolean {
-    return this.#judge(peer, this.#meetings);
+    return this.#record(peer, this.#connections);
   }
 
-  #judge(peer: PeerName, limit: RateLimit): boolean {
+  #record(peer: PeerName, limit: RateLimit): boolean {
     const nowMs = this.#clock.nowMs();
     if (this.bans(peer) || limit.allows(peer, nowMs)) return false;
     this.#bannedUntilMs.delete(peer);

@@ -4,30 +4,33 @@ import type { Member } from './member.ts';
 import type { Members } from './members.ts';
 import { freeShards, type OwnShard } from './shard-assignment.ts';
 
-/** Two peers with one shard are told of once the other has spoken so long after it was first seen: it may have died before. */
-const RIVAL_MS = 2_000;
-/** Rivals come with a change of who is there, and have spoken by then: in a large swarm nobody goes through all every second. */
+/**
+ * A shard conflict is reported only if the other peer is still sending this long after it was first seen with the
+ * shard. Otherwise, it may be a crashed predecessor.
+ */
+const CONFIRM_MS = 2_000;
+/** Shard conflicts arise from membership changes, so the scan stops this long after the last change. */
 const SETTLED_MS = 60_000;
 
 export interface PeerConflictsInit {
-  /** Planned peers, and so the shards there are. */
+  /** Planned number of peers, which is also the number of shards. */
   readonly planned: number;
   readonly shard: OwnShard;
 }
 
 /**
- * Finds peers of the run whose data do not go with this one's: they learn from the same shard while another one is nobody's, or
- * hold other files. Each is told of once.
+ * Detects peers that train on the same shard as this peer while another shard is unassigned, and peers that have a
+ * different data set. Each conflict is reported once.
  */
 export class PeerConflicts {
   readonly #members: Members;
   readonly #reporter: EventReporter;
   readonly #init: PeerConflictsInit;
-  /** When each peer with this one's shard was first seen. */
+  /** Time at which each peer was first seen with this peer's shard. */
   readonly #seenMs = new Map<PeerName, number>();
-  readonly #rivals = new Set<PeerName>();
+  readonly #reported = new Set<PeerName>();
   readonly #withOtherData = new Set<PeerName>();
-  /** Of this peer's data; null before they are read, and where they follow from the manifest. */
+  /** Digest of this peer's data set. Null until the data is loaded, and for data generated from the manifest. */
   dataDigest: string | null = null;
 
   constructor(members: Members, reporter: EventReporter, init: PeerConflictsInit) {
@@ -36,7 +39,7 @@ export class PeerConflicts {
     this.#init = init;
   }
 
-  /** Looks at a peer's data. Call with every status that came. */
+  /** Compares a peer's data digest with this peer's. Call for every status message. */
   heard(from: PeerName): void {
     const member = this.#members.get(from);
     const theirs = member?.status?.dataDigest ?? null;
@@ -46,7 +49,7 @@ export class PeerConflicts {
     this.#reporter.otherData(member);
   }
 
-  /** Looks at all peers' shards. Call at intervals. */
+  /** Reports peers that have the same shard as this peer. Call periodically. */
   findRivals(nowMs: number): void {
     const { planned, shard } = this.#init;
     const found: Member[] = [];
@@ -59,14 +62,14 @@ export class PeerConflicts {
       }
       const seenMs = this.#seenMs.get(name) ?? nowMs;
       this.#seenMs.set(name, seenMs);
-      if (!this.#rivals.has(name) && this.#members.heardMs(name)! >= seenMs + RIVAL_MS) found.push(member);
+      if (!this.#reported.has(name) && this.#members.heardMs(name)! >= seenMs + CONFIRM_MS) found.push(member);
     }
     if (found.length === 0) return;
     const taken = [...this.#members.all()].map(({ status }) => status?.shard);
     const free = freeShards([shard.known, ...taken], planned);
     if (free.length === 0) return;
     for (const rival of found) {
-      this.#rivals.add(rival.name);
+      this.#reported.add(rival.name);
       this.#reporter.rival(rival, free);
     }
   }

@@ -1,64 +1,67 @@
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
-import { meetingPatienceMs } from './bootstrap.ts';
+import { startupTimeoutMs } from './bootstrap.ts';
 import type { Members } from './members.ts';
 
-/** Who joins a run in training has heard of everybody by then, or soon finds a rival. */
-const HEARD_OUT_MS = 3_000;
-/** The shard that a peer learns from: given, kept by its checkpoint, or agreed on before its replica starts. */
+/**
+ * How long a peer that joins a running swarm collects status messages before it picks a shard. Any conflict that
+ * remains is reported by `PeerConflicts`.
+ */
+const DISCOVERY_MS = 3_000;
+/** This peer's data shard. It is configured, restored from a checkpoint, or negotiated before training starts. */
 export class OwnShard {
-  /** Null before it is settled. */
+  /** The shard index, or null if none is assigned yet. */
   known: number | null;
 
   constructor(given: number | null) {
     this.known = given;
   }
 
-  /** Once it is settled. */
+  /** The shard index. Throws if none is assigned yet. */
   get number(): number {
-    if (this.known === null) throw new Error('the shard is not settled yet');
+    if (this.known === null) throw new Error('no shard has been assigned yet');
     return this.known;
   }
 }
 
 export interface ShardAgreementInit {
   readonly self: PeerName;
-  /** Shards there are: one for each planned peer. */
+  /** Planned number of peers, which is also the number of shards. */
   readonly planned: number;
   readonly signal: AbortSignal;
 }
 
 /**
- * The shard of a peer that was given none: those without one take what is free in the order of their names, once all planned
- * peers are known. Whoever has decided sooner has come to the same, and its shard is no longer free.
+ * Picks a shard for a peer that was not given one. Once all planned peers are known, those without a shard take the
+ * free shards in name order. Every peer computes the same assignment, even if some have already taken their shard.
  */
 export async function agreeOnShard(
   { clock, members }: { clock: Clock; members: Members },
   { self, planned, signal }: ShardAgreementInit,
 ): Promise<number> {
-  const patience = new Timeout(clock, meetingPatienceMs(planned));
-  const heardOut = new Timeout(clock, HEARD_OUT_MS);
+  const deadline = new Timeout(clock, startupTimeoutMs(planned));
+  const discovery = new Timeout(clock, DISCOVERY_MS);
   const areAllKnown = () => {
     const live = members.live();
     if (live.some(({ status }) => status === null)) return false;
-    return live.length + 1 >= planned || (members.anyTrains() && heardOut.isOver);
+    return live.length + 1 >= planned || (members.anyTrains() && discovery.isOver);
   };
-  while (!signal.aborted && !patience.isOver && !areAllKnown()) {
-    await firstNotified([members.changes, patience, heardOut], signal);
+  while (!signal.aborted && !deadline.isOver && !areAllKnown()) {
+    await firstNotified([members.changes, deadline, discovery], signal);
   }
-  for (const timeout of [patience, heardOut]) timeout.cancel();
+  for (const timeout of [deadline, discovery]) timeout.cancel();
   const others = members.live().filter(({ status }) => status !== null && status.shard === null);
   const turn = [self, ...others.map(({ name }) => name)].sort().indexOf(self);
   const free = freeShards(
     members.live().map(({ status }) => status?.shard),
     planned,
   );
-  // More peers than planned share what there is.
+  // If there are more peers than planned, shards are reused.
   return free[turn] ?? turn % planned;
 }
 
-/** Shards that are not among these. */
+/** Returns the shard indices that are not in `taken`. */
 export function freeShards(taken: readonly (number | null | undefined)[], planned: number): number[] {
   const shards = Array.from({ length: planned }, (_, shard) => shard);
   return shards.filter((shard) => !taken.includes(shard));

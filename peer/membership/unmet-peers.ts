@@ -2,32 +2,35 @@ import type { Status } from '../../protocols/status/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { MAX_PEERS } from '../../src/swarm-config.ts';
 
-/** The latest word of a peer that has not said hello. */
-export interface Rumor {
+/** The latest status message from a peer that has not completed the handshake. */
+export interface HeldStatus {
   readonly status: Status;
   readonly heardMs: number;
 }
 
-/** What peers say that have not said hello: anybody can make up names, so they count for nothing until they do. */
+/**
+ * Holds the status messages of peers that have not completed the handshake. Anyone can invent names, so these peers are
+ * not members yet.
+ */
 export class UnmetPeers {
-  /** The latest last. */
-  readonly #rumors = new Map<PeerName, Rumor>();
+  /** Ordered from oldest to newest. */
+  readonly #statuses = new Map<PeerName, HeldStatus>();
 
-  /** Without the vector, which takes most of a status, and at the cost of whoever has said nothing for longest. */
+  /** Stores a status message without its large version vector, and evicts the oldest if the map is full. */
   note(name: PeerName, status: Status, heardMs: number): void {
-    this.#rumors.delete(name);
-    this.#rumors.set(name, { status: { ...status, vector: null }, heardMs });
-    if (this.#rumors.size > MAX_PEERS) this.#rumors.delete(this.#rumors.keys().next().value!);
+    this.#statuses.delete(name);
+    this.#statuses.set(name, { status: { ...status, vector: null }, heardMs });
+    if (this.#statuses.size > MAX_PEERS) this.#statuses.delete(this.#statuses.keys().next().value!);
   }
 
-  get(name: PeerName): Rumor | undefined {
-    return this.#rumors.get(name);
+  get(name: PeerName): HeldStatus | undefined {
+    return this.#statuses.get(name);
   }
 
-  /** The last word of a peer that counts from now on. */
+  /** Removes and returns a peer's status message. Call when the peer is admitted. */
   take(name: PeerName): Status | undefined {
-    const rumor = this.#rumors.get(name);
-    this.#rumors.delete(name);
-    return rumor?.status;
+    const held = this.#statuses.get(name);
+    this.#statuses.delete(name);
+    return held?.status;
   }
 }

@@ -1,20 +1,20 @@
 import type { Rate } from '../../src/support/rate-limit.ts';
 
-/** Asked once on every new connection, before anything else: is this the same run? */
+/** The handshake that runs first on every new connection, to check that both peers belong to the same run. */
 export const HELLO_PROTOCOL = '/murmuration/hello/1';
 /**
- * Of all that peers say to each other: another one with every change after which two versions would not understand each other.
- * Peers of different ones are told so in their hellos, as a difference in the section `murmuration`.
+ * Version of the whole set of wire protocols. Increment it on every incompatible change. The handshake reports a
+ * version mismatch as a difference in the `murmuration` section.
  */
 export const PROTOCOLS_VERSION = 2;
-/** A digest per manifest section takes about 250 bytes; four times that leaves room for new sections. */
+/** The digests of all manifest sections take about 250 bytes. The limit leaves room for new sections. */
 export const HELLO_MAX_BYTES = 1024;
-/** A peer that loads a large data set in another thread still answers in milliseconds; a dead one never does. */
+/** A live peer answers within milliseconds, even while another of its threads loads a large data set. */
 export const HELLO_TIMEOUT_MS = 10_000;
 /**
- * Hellos that one peer is told: it asks once a connection, and again a second after an answer got lost. What it asks
- * beyond that is not answered.
+ * Rate limit on handshake requests from one peer; excess requests are aborted. A well-behaved peer sends one per
+ * connection, and retries after a second if the response is lost.
  */
 export const HELLO_RATE: Rate = { perSecond: 1, burst: 8 };
-/** Bytes of each section's SHA-256 that are compared: a chance of 2^-64 to miss a difference. */
+/** Number of bytes compared of each section's SHA-256. A difference is missed with probability 2^-64. */
 export const HELLO_DIGEST_BYTES = 8;

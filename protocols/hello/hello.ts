@@ -12,38 +12,38 @@ export interface HelloComponents {
   readonly clock: Clock;
 }
 
-/** Tells every peer that asks which manifest this one runs, and asks others. */
+/** The handshake protocol: serves this peer's manifest digests, and checks those of other peers against them. */
 export class Hello {
   readonly #components: HelloComponents;
   readonly #digests: Readonly<Record<ManifestSection, string>>;
 
-  /** Registers the protocol: create it before the network starts. */
+  /** Registers the protocol handler, so it must be called before the network starts. */
   constructor(components: HelloComponents, digests: Readonly<Record<ManifestSection, string>>) {
     this.#components = components;
     this.#digests = digests;
-    const asked = new RateLimit(HELLO_RATE);
+    const requests = new RateLimit(HELLO_RATE);
     components.network.handle(HELLO_PROTOCOL, { maxMessageBytes: HELLO_MAX_BYTES }, async (channel) => {
-      if (!asked.allows(channel.remote, components.clock.nowMs())) return channel.abort();
+      if (!requests.allows(channel.remote, components.clock.nowMs())) return channel.abort();
       try {
         await channel.send(encodeHello(digests));
         await channel.close();
       } catch {
-        // The asker went away: it needs no answer.
+        // The requester has disconnected, so no response is needed.
         channel.abort();
       }
     });
   }
 
   /**
-   * Throws MANIFEST_MISMATCH where `peer` runs something else, STREAM_CLOSED or TIMED_OUT where it does not answer,
-   * MESSAGE_INVALID where the answer makes no sense.
+   * Performs the handshake with `peer`. Throws MANIFEST_MISMATCH if its manifest differs, STREAM_CLOSED or TIMED_OUT if
+   * it does not respond, and MESSAGE_INVALID if the response is malformed.
    */
   async greet(peer: PeerName): Promise<void> {
     const { network, clock } = this.#components;
     const channel = await network.open(peer, HELLO_PROTOCOL, { maxMessageBytes: HELLO_MAX_BYTES });
-    let late = false;
+    let timedOut = false;
     const cancel = clock.after(HELLO_TIMEOUT_MS, () => {
-      late = true;
+      timedOut = true;
       channel.abort();
     });
     try {
@@ -51,18 +51,22 @@ export class Hello {
         const sections = differingSections(message, this.#digests);
         if (sections.length === 0) return;
         const hint = sections.includes('murmuration')
-          ? 'install the same version of murmuration everywhere'
-          : 'start it with the same manifest file as the others';
+          ? 'install the same version of murmuration on every machine'
+          : 'start all peers with the same manifest file';
         throw new MurmurError({ code: 'MANIFEST_MISMATCH', peer, sections, hint });
       }
-      throw new MurmurError({ code: 'STREAM_CLOSED', peer, problem: 'closed without a hello' });
+      throw new MurmurError({
+        code: 'STREAM_CLOSED',
+        peer,
+        problem: 'closed the stream before completing the handshake',
+      });
     } catch (error) {
-      if (!late) throw error;
+      if (!timedOut) throw error;
       throw new MurmurError({
         code: 'TIMED_OUT',
-        waitedFor: `the hello of ${peer}`,
+        waitedFor: `the handshake with peer ${peer}`,
         timeoutMs: HELLO_TIMEOUT_MS,
-        hint: 'see whether it is overloaded',
+        hint: 'check whether that peer is overloaded',
       });
     } finally {
       cancel();

@@ -10,12 +10,12 @@ const digestField = z
   .refine((digest) => digest.length === HELLO_DIGEST_BYTES, 'has the wrong length');
 const schema = z.array(z.tuple([z.string().max(32), digestField])).max(64);
 
-/** What a peer runs: `[section, first bytes of its SHA-256]` for every section of its manifest. */
+/** Encodes the handshake response: `[section, truncated SHA-256]` for every section of the manifest. */
 export function encodeHello(digests: Readonly<Record<ManifestSection, string>>): Uint8Array {
   return packTuple(manifestSections.map((section) => [section, Buffer.from(comparedDigest(section, digests), 'hex')]));
 }
 
-/** Sections in which a hello differs from the own digests, sections that only one side knows included. */
+/** Returns the manifest sections in which a handshake response differs from `own`, or that only one side has. */
 export function differingSections(bytes: Uint8Array, own: Readonly<Record<ManifestSection, string>>): string[] {
   const theirs = new Map(
     decodeTuple('hello', bytes, schema, HELLO_MAX_BYTES).map(([name, digest]) => [
@@ -23,12 +23,12 @@ export function differingSections(bytes: Uint8Array, own: Readonly<Record<Manife
       Buffer.from(digest).toString('hex'),
     ]),
   );
-  // A map, for a name such as `constructor` is found in every object.
+  // Use a Map, because a remote section name such as `constructor` would be found on any plain object.
   const ours = new Map<string, string>(manifestSections.map((section) => [section, comparedDigest(section, own)]));
   return [...new Set([...ours.keys(), ...theirs.keys()])].filter((name) => theirs.get(name) !== ours.get(name));
 }
 
-/** What stands for a section, in hexadecimal. The version of the protocols counts as one of the manifest's format. */
+/** Returns a section's truncated digest in hexadecimal. The `murmuration` digest also covers the protocol version. */
 function comparedDigest(section: ManifestSection, digests: Readonly<Record<ManifestSection, string>>): string {
   const versioned = `${digests.murmuration.slice(0, 2 * HELLO_DIGEST_BYTES)} ${PROTOCOLS_VERSION}`;
   const digest = section === 'murmuration' ? createHash('sha256').update(versioned).digest('hex') : digests[section];

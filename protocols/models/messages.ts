@@ -7,24 +7,24 @@ import { MurmurError } from '../../src/support/errors.ts';
 import { packTuple } from '../flat-tuple.ts';
 import { countField, decodeTuple, originField } from '../tuples.ts';
 
-/** A channel for models and parts of them, and for what is answered. */
+/** The protocol over which baseline strategies exchange models or fragments of models. */
 export const MODELS_PROTOCOL = '/murmuration/models/1';
 
-/** The most parts that a model is cut into. */
+/** Maximum number of fragments that a model can be split into. */
 export const MAX_FRAGMENTS = 64;
-/** Of the longest name and counts around the integers, rounded up. */
+/** Upper bound on the bytes in a message other than the weights. */
 const ENVELOPE_BYTES = 256;
 const TOKENS = 8;
 
-/** Every so many-th entry of a peer's model, from one of them on. */
+/** A strided fragment of a peer's weights: entries `fragment`, `fragment + fragments`, and so on. */
 export interface ModelPart {
   readonly origin: OriginKey;
-  /** That the peer has trained on so far. */
+  /** Number of samples that the peer has trained on so far. */
   readonly samples: number;
-  /** Which of so many it is; 0 of 1 is the whole model. */
+  /** Index of this fragment. Fragment 0 of 1 is the whole model. */
   readonly fragment: number;
   readonly fragments: number;
-  /** In fixed point. */
+  /** The weights, in fixed point. */
   readonly values: Int32Array;
 }
 
@@ -40,10 +40,10 @@ export function encodeModelPart({ origin, samples, fragment, fragments, values }
   return packTuple([origin, samples, fragment, fragments, bytesOfEntries(values)]);
 }
 
-/** @throws MESSAGE_INVALID where it is no part of a model of so many parameters */
+/** Decodes a fragment of a model with `size` parameters. Throws MESSAGE_INVALID. */
 export function decodeModelPart(bytes: Uint8Array, size: number): ModelPart {
   const [origin, samples, fragment, fragments, payload] = decodeTuple(
-    'part of a model',
+    'model fragment',
     bytes,
     schema,
     maxModelBytes(size),
@@ -51,8 +51,8 @@ export function decodeModelPart(bytes: Uint8Array, size: number): ModelPart {
   );
   const values = readIntegers(payload);
   const isWhole = fragment < fragments && values?.length === fragmentLength(size, fragment, fragments);
-  if (!isWhole) throw invalid('is not as long as its fragment');
-  if (!isWithin(values, MAX_FIXED_POINT_VALUE)) throw invalid('is out of bounds');
+  if (!isWhole) throw invalid('the number of values does not match the fragment');
+  if (!isWithin(values, MAX_FIXED_POINT_VALUE)) throw invalid('a weight is out of bounds');
   return { origin, samples, fragment, fragments, values };
 }
 
@@ -65,5 +65,5 @@ export function fragmentLength(size: number, fragment: number, fragments: number
 }
 
 function invalid(problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'part of a model', field: 'values', problem });
+  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'model fragment', field: 'values', problem });
 }

@@ -4,27 +4,27 @@ import { type Channel, type Network, streamClosed } from '../network.ts';
 import { decodeModelPart, encodeModelPart, MODELS_PROTOCOL, type ModelPart, maxModelBytes } from './messages.ts';
 
 export interface ModelChannelsInit {
-  /** Parameters. */
+  /** Number of model parameters. */
   readonly size: number;
   readonly admits: (peer: PeerName) => Promise<boolean>;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
-  /** Takes what another peer sends, and gives the answer to it, if there is one. */
+  /** Handles a fragment from another peer. Resolves with the response, or null to send none. */
   readonly receive: (part: ModelPart, from: PeerName) => Promise<ModelPart | null>;
 }
 
-interface Conversation {
+interface OutgoingChannel {
   readonly channel: Channel;
-  readonly answers: AsyncIterator<Uint8Array>;
+  readonly responses: AsyncIterator<Uint8Array>;
 }
 
-/** Takes models from other peers and to them. A channel is opened for the first, and stays open. */
+/** Exchanges model fragments with other peers. The channel to each peer is opened on first use and kept open. */
 export class ModelChannels {
   readonly #network: Network;
   readonly #init: ModelChannelsInit;
-  readonly #conversations = new Map<PeerName, Promise<Conversation>>();
+  readonly #outgoing = new Map<PeerName, Promise<OutgoingChannel>>();
   readonly #incoming = new Set<Channel>();
 
-  /** Registers the protocol: create it before the network starts. */
+  /** Registers the protocol handler, so it must be called before the network starts. */
   constructor(network: Network, init: ModelChannelsInit) {
     this.#network = network;
     this.#init = init;
@@ -33,40 +33,43 @@ export class ModelChannels {
     });
   }
 
-  /** Throws STREAM_CLOSED. */
+  /** Sends a fragment without waiting for a response. Throws STREAM_CLOSED. */
   async tell(to: PeerName, part: ModelPart): Promise<void> {
-    await this.#converse(to, ({ channel }) => channel.send(encodeModelPart(part)));
+    await this.#withChannel(to, ({ channel }) => channel.send(encodeModelPart(part)));
   }
 
-  /** Tells it, and resolves with the answer. One at a time for each peer. Throws STREAM_CLOSED, MESSAGE_INVALID. */
+  /**
+   * Sends a fragment and resolves with the response. Only one request per peer may be outstanding. Throws STREAM_CLOSED
+   * or MESSAGE_INVALID.
+   */
   ask(to: PeerName, part: ModelPart): Promise<ModelPart> {
-    return this.#converse(to, async ({ channel, answers }) => {
+    return this.#withChannel(to, async ({ channel, responses }) => {
       await channel.send(encodeModelPart(part));
-      const { done, value } = await answers.next();
-      if (done) throw streamClosed(to, 'gives no model');
+      const { done, value } = await responses.next();
+      if (done) throw streamClosed(to, 'closed the stream without sending its model');
       return this.#read(to, value);
     });
   }
 
   stop(): void {
     for (const channel of this.#incoming) channel.abort();
-    for (const conversation of this.#conversations.values()) {
-      conversation.then(
+    for (const opening of this.#outgoing.values()) {
+      opening.then(
         ({ channel }) => channel.abort(),
         () => {},
       );
     }
   }
 
-  /** One that breaks off is opened anew the next time. */
-  async #converse<T>(to: PeerName, say: (conversation: Conversation) => Promise<T>): Promise<T> {
-    const conversation = this.#conversations.get(to) ?? this.#open(to);
-    this.#conversations.set(to, conversation);
+  /** Runs `action` on the channel to a peer. After a failure the channel is discarded, and the next call reopens it. */
+  async #withChannel<T>(to: PeerName, action: (opening: OutgoingChannel) => Promise<T>): Promise<T> {
+    const opening = this.#outgoing.get(to) ?? this.#open(to);
+    this.#outgoing.set(to, opening);
     try {
-      return await say(await conversation);
+      return await action(await opening);
     } catch (error) {
-      this.#conversations.delete(to);
-      conversation.then(
+      this.#outgoing.delete(to);
+      opening.then(
         ({ channel }) => channel.abort(),
         () => {},
       );
@@ -74,10 +77,10 @@ export class ModelChannels {
     }
   }
 
-  async #open(to: PeerName): Promise<Conversation> {
+  async #open(to: PeerName): Promise<OutgoingChannel> {
     const maxMessageBytes = maxModelBytes(this.#init.size);
     const channel = await this.#network.open(to, MODELS_PROTOCOL, { maxMessageBytes });
-    return { channel, answers: channel.messages()[Symbol.asyncIterator]() };
+    return { channel, responses: channel.messages()[Symbol.asyncIterator]() };
   }
 
   async #serve(channel: Channel): Promise<void> {
@@ -86,8 +89,8 @@ export class ModelChannels {
     try {
       if (!(await admits(channel.remote))) return;
       for await (const message of channel.messages()) {
-        const answer = await receive(this.#read(channel.remote, message), channel.remote);
-        if (answer !== null) await channel.send(encodeModelPart(answer));
+        const response = await receive(this.#read(channel.remote, message), channel.remote);
+        if (response !== null) await channel.send(encodeModelPart(response));
       }
     } catch (error) {
       if (!isFailure(error)) throw error;

@@ -5,45 +5,45 @@ import { bytesOfEntries } from '../../src/support/bytes.ts';
 import { packTuple } from '../flat-tuple.ts';
 import { countField, decodeTuple, listField, originField } from '../tuples.ts';
 
-/** A channel for parts of sums, from whoever opens it. */
+/** The all-reduce protocol. Messages flow one way, from the peer that opens the channel. */
 export const REDUCE_PROTOCOL = '/murmuration/reduce/1';
 
-/** Bytes around the integers and shares of a message, and of a share with the longest name and count, both rounded up. */
+/** Upper bounds on the fixed overhead of a message and on the size of one contribution record. */
 const ENVELOPE_BYTES = 64;
 const SHARE_BYTES = 192;
 const BYTES_PER_ENTRY = 4;
 
-/** What a peer tells of itself with its vector. */
+/** The metadata that a peer sends with its vector. */
 export interface Share {
   readonly origin: OriginKey;
-  /** That it has trained on so far. */
+  /** Number of samples that the peer has trained on so far. */
   readonly samples: number;
 }
 
-/** A stretch of a sum on its way, and whose vectors are in it that its receiver may not know of. */
+/** One all-reduce message: a chunk of the partial sum, and the contributors that the receiver may not know yet. */
 export interface Part {
-  /** Of all sums that the sender has taken part in. */
+  /** Number of all-reduces that the sender completed before this one. */
   readonly turn: number;
   readonly step: number;
   readonly shares: readonly Share[];
   readonly values: Int32Array;
 }
 
-/** What no part of a run exceeds. */
-export interface PartBounds {
-  /** Peers of the run. */
+/** The run parameters that limit the size of a message. */
+export interface ChunkBounds {
+  /** Number of peers in the run. */
   readonly peers: number;
-  /** Parameters. */
+  /** Number of model parameters. */
   readonly size: number;
 }
 
-export function encodePart({ turn, step, shares, values }: Part): Uint8Array {
-  const told = shares.map(({ origin, samples }) => [origin, samples]);
-  return packTuple([turn, step, told, bytesOfEntries(values)]);
+export function encodeChunk({ turn, step, shares, values }: Part): Uint8Array {
+  const contributions = shares.map(({ origin, samples }) => [origin, samples]);
+  return packTuple([turn, step, contributions, bytesOfEntries(values)]);
 }
 
-/** Throws MESSAGE_INVALID; null where the bytes are of no whole integers. */
-export function decodePart(bytes: Uint8Array, bounds: PartBounds): Part | null {
+/** Decodes a message. Returns null if the payload is not a whole number of integers. Throws MESSAGE_INVALID. */
+export function decodeChunk(bytes: Uint8Array, bounds: ChunkBounds): Part | null {
   const schema = z.tuple([
     countField,
     countField,
@@ -51,11 +51,17 @@ export function decodePart(bytes: Uint8Array, bounds: PartBounds): Part | null {
     z.instanceof(Uint8Array),
   ]);
   const tokens = 5 + 3 * bounds.peers;
-  const [turn, step, told, payload] = decodeTuple('part of a sum', bytes, schema, maxPartBytes(bounds), tokens);
+  const [turn, step, contributions, payload] = decodeTuple(
+    'all-reduce message',
+    bytes,
+    schema,
+    maxChunkBytes(bounds),
+    tokens,
+  );
   const values = readIntegers(payload);
-  return values && { turn, step, shares: told.map(([origin, samples]) => ({ origin, samples })), values };
+  return values && { turn, step, shares: contributions.map(([origin, samples]) => ({ origin, samples })), values };
 }
 
-export function maxPartBytes({ peers, size }: PartBounds): number {
+export function maxChunkBytes({ peers, size }: ChunkBounds): number {
   return ENVELOPE_BYTES + SHARE_BYTES * peers + BYTES_PER_ENTRY * size;
 }

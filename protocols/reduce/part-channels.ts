@@ -2,9 +2,9 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import type { Channel, Network } from '../network.ts';
-import { decodePart, encodePart, maxPartBytes, type Part, type PartBounds, REDUCE_PROTOCOL } from './messages.ts';
+import { type ChunkBounds, decodeChunk, encodeChunk, maxChunkBytes, type Part, REDUCE_PROTOCOL } from './messages.ts';
 
-export interface PartChannelsInit extends PartBounds {
+export interface ReduceChannelsInit extends ChunkBounds {
   readonly admits: (peer: PeerName) => Promise<boolean>;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
 }
@@ -14,20 +14,20 @@ interface Incoming {
   readonly messages: AsyncIterator<Uint8Array>;
 }
 
-/** Takes parts of sums from other peers and to them, in order. A channel is opened for the first, and stays open. */
+/** Exchanges all-reduce messages in order. The channel to each peer is opened on first use and kept open. */
 export class PartChannels {
   readonly #network: Network;
-  readonly #init: PartChannelsInit;
+  readonly #init: ReduceChannelsInit;
   readonly #incoming = new Map<PeerName, Incoming>();
   readonly #opened = new Notifier();
   readonly #outgoing = new Map<PeerName, Promise<Channel>>();
   #isStopped = false;
 
-  /** Registers the protocol: create it before the network starts. */
-  constructor(network: Network, init: PartChannelsInit) {
+  /** Registers the protocol handler, so it must be called before the network starts. */
+  constructor(network: Network, init: ReduceChannelsInit) {
     this.#network = network;
     this.#init = init;
-    network.handle(REDUCE_PROTOCOL, { maxMessageBytes: maxPartBytes(init) }, async (channel) => {
+    network.handle(REDUCE_PROTOCOL, { maxMessageBytes: maxChunkBytes(init) }, async (channel) => {
       if (this.#incoming.has(channel.remote) || !(await init.admits(channel.remote))) return channel.abort();
       this.#incoming.set(channel.remote, { channel, messages: channel.messages()[Symbol.asyncIterator]() });
       this.#opened.notify();
@@ -38,16 +38,16 @@ export class PartChannels {
     return this.#network.self;
   }
 
-  /** Throws STREAM_CLOSED. */
+  /** Sends a message to a peer. Throws STREAM_CLOSED. */
   async send(to: PeerName, part: Part): Promise<void> {
     const opening = this.#outgoing.get(to) ?? this.#network.open(to, REDUCE_PROTOCOL, { maxMessageBytes: 0 });
     this.#outgoing.set(to, opening);
-    await (await opening).send(encodePart(part));
+    await (await opening).send(encodeChunk(part));
   }
 
   /**
-   * The next part from a peer, which is to be so long, of this turn and step. Throws MESSAGE_INVALID where it is another one, and
-   * STREAM_CLOSED where none comes any more or `signal` aborts.
+   * Receives the next message from a peer. Throws MESSAGE_INVALID if it does not have the given turn, step and length,
+   * and STREAM_CLOSED if the channel closes or `signal` aborts.
    */
   async receive(
     from: PeerName,
@@ -56,8 +56,10 @@ export class PartChannels {
   ): Promise<Part> {
     const part = await this.#next(from, signal).catch((error) => this.#refuse(from, error));
     if (part.turn === turn && part.step === step && part.values.length === length) return part;
-    const problem = `is ${part.values.length} integers of step ${part.step} of sum ${part.turn}, where ${length} of ${step} of ${turn} come next`;
-    const failure = { code: 'MESSAGE_INVALID', message: 'part of a sum', field: 'step', problem } as const;
+    const problem =
+      `expected ${length} values for step ${step} of all-reduce ${turn}, ` +
+      `but got ${part.values.length} for step ${part.step} of all-reduce ${part.turn}`;
+    const failure = { code: 'MESSAGE_INVALID', message: 'all-reduce message', field: 'step', problem } as const;
     return this.#refuse(from, new MurmurError(failure));
   }
 
@@ -85,9 +87,9 @@ export class PartChannels {
     signal.addEventListener('abort', end, { once: true });
     try {
       const message = signal.aborted ? undefined : await incoming?.messages.next();
-      const part = message && !message.done ? decodePart(message.value, this.#init) : null;
+      const part = message && !message.done ? decodeChunk(message.value, this.#init) : null;
       if (part !== null) return part;
-      throw new MurmurError({ code: 'STREAM_CLOSED', peer: from, problem: 'takes no more part in sums' });
+      throw new MurmurError({ code: 'STREAM_CLOSED', peer: from, problem: 'stopped participating in the all-reduce' });
     } finally {
       signal.removeEventListener('abort', end);
     }

@@ -1,57 +1,60 @@
-/** A receiver opens one stream for each try; see README.md. */
+/** The snapshot transfer protocol (see README.md). The receiver opens one stream per attempt. */
 export const REPLICA_PROTOCOL = '/murmuration/replica/1';
 
-/** Version of the snapshot's format, the first field of its head. */
+/** Version of the snapshot format, stored as the first field of the header. */
 export const SNAPSHOT_VERSION = 1;
 
-/** Origins in a snapshot: the longest list that a message takes, some 4,096 peers in 16 incarnations each. */
+/** Maximum number of origins in a snapshot: the longest list a message allows, or 4,096 peers x 16 incarnations. */
 export const MAX_SNAPSHOT_ORIGINS = 65_535;
 
-/** Peers whose samples are told: those of a swarm of `MAX_PEERS`, and as many that have left. */
+/** Maximum number of per-peer sample counts in a header: `MAX_PEERS` live peers and as many that have left. */
 export const MAX_SAMPLES_PEERS = 8192;
 
 /**
- * The head of a transfer, and that of a snapshot: 157 bytes an origin with its sequence, 10 more with its fingerprint,
- * 140 a peer with its samples, rounded up.
+ * Maximum size of a transfer header or snapshot header, rounded up from 157 bytes per origin and sequence number, 10
+ * per fingerprint, and 140 per peer and sample count.
  */
 export const MAX_HEAD_BYTES = 2 ** 24;
 
-/** Values and lists in either head: five an origin, three a peer with its samples, and a few of its own. */
+/** Maximum number of msgpack values and lists in either header: five per origin, three per peer, and a few more. */
 export const MAX_HEAD_TOKENS = 5 * MAX_SNAPSHOT_ORIGINS + 16;
 
-/** What a receiver says: a kind and a hash or a number, with room to spare. */
+/** Maximum size of a receiver's message, which holds only a type and a hash or an offset. */
 export const MAX_REQUEST_BYTES = 64;
 
 /**
- * A snapshot travels in pieces of this size: few enough that what surrounds a piece does not count, small enough that a
- * stream that carries updates beside it waits for milliseconds.
+ * Size of the pieces in which a snapshot is sent. It is large enough to make the overhead negligible, and small enough
+ * to delay updates on the same connection by only milliseconds.
  */
 export const PIECE_BYTES = 2 ** 16;
 
-/** Transfers that a source serves at once: each takes its share of the uplink from the updates of everybody. */
+/** Maximum number of concurrent transfers per source. Each one takes upload bandwidth away from updates. */
 export const MAX_TRANSFERS = 4;
 
-/** Who asks within this time gets the snapshot made last: joiners often come together, and the log covers two seconds. */
+/**
+ * Requests within this time reuse the latest snapshot. Peers often join together, and the update log covers the two
+ * seconds in between.
+ */
 export const SHARE_SNAPSHOT_MS = 2_000;
 
-/** How long after its last use a snapshot can be continued: as long as the tries of a receiver take, a stall included. */
+/** How long a snapshot is kept after its last use, so that a receiver can resume. Covers all retries and a stall. */
 export const KEEP_SNAPSHOT_MS = 60_000;
 
-/** Snapshots kept at a source beside those under way: the newest, and the one before, which some may not have whole yet. */
+/** Number of snapshots cached at a source: the newest, and the previous one for receivers that need to resume. */
 export const KEPT_SNAPSHOTS = 2;
 
-/** No step of a transfer, a piece of 64 KiB at most, takes longer on any link that can carry a run. */
+/** Timeout for one step of a transfer (at most one 64 KiB piece). Any link fast enough for training meets it. */
 export const STALL_TIMEOUT_MS = 30_000;
 
-/** Streams opened for one transfer: the first, and those that go on where one broke or the source was busy. */
+/** Maximum number of attempts per transfer, including retries after a broken stream or a busy source. */
 export const MAX_TRIES = 6;
 
-/** Wait before the second try; each later one waits this much longer: 15 s in all. */
+/** Delay before the first retry. Each further retry waits this much longer, for a total of 15 s. */
 export const RETRY_DELAY_MS = 1_000;
 
 /**
- * No snapshot of a model of so many parameters is longer. Brotli adds four bytes to every 16 KiB that it cannot compress; a
- * thousandth is four times as much.
+ * Returns an upper bound on the snapshot size for a model. Brotli adds four bytes per 16 KiB of incompressible input;
+ * the 0.1% margin is four times that.
  */
 export function maxSnapshotBytes(parameters: number): number {
   return MAX_HEAD_BYTES + Math.ceil(4.004 * parameters) + 64;

@@ -10,30 +10,33 @@ import {
   MAX_SNAPSHOT_ORIGINS,
 } from './constants.ts';
 
-/** What a source says of a snapshot before any of it comes. The snapshot itself tells its vector again, and that one is checked. */
+/**
+ * The header that a source sends before a snapshot. The snapshot repeats the version vector, and only that copy is
+ * verified.
+ */
 export interface ReplicaHead {
-  /** What is applied to the replica, per origin. */
+  /** Version vector of the updates in the snapshot. */
   readonly vector: readonly (readonly [OriginKey, number])[];
-  /** Samples that each peer has trained on, as far as the source knows: the swarm's clock. */
+  /** The source's latest sample count for each peer. Schedules follow the total. */
   readonly samples: readonly (readonly [PeerName, number])[];
   readonly snapshotBytes: number;
   /** SHA-256 of the snapshot, in hexadecimal. */
   readonly snapshotHash: string;
 }
 
-/** What a receiver says. */
+/** A message from the receiver to the source. */
 export type ReceiverMessage =
-  /** The first message: asks for the snapshot of that hash, to go on with it; else, or where it is gone, for a new one. */
+  /** The first message. Requests the snapshot with this hash to resume it, or a new one if null or expired. */
   | { readonly kind: 'ask'; readonly snapshotHash: string | null }
-  /** The snapshot is wanted, from this byte on. */
+  /** Accepts the snapshot and requests its bytes from `offset` on. */
   | { readonly kind: 'send'; readonly offset: number };
 
-/** What a source says. */
+/** A message from the source to the receiver. */
 export type SourceMessage =
   | { readonly kind: 'head'; readonly head: ReplicaHead }
-  /** The next `PIECE_BYTES` of the snapshot, fewer only at its end. */
+  /** The next `PIECE_BYTES` bytes of the snapshot. Only the last piece may be shorter. */
   | { readonly kind: 'piece'; readonly bytes: Uint8Array }
-  /** Too many transfers are under way. */
+  /** The source is already serving the maximum number of transfers. */
   | { readonly kind: 'busy' };
 
 const ASK = 0;
@@ -44,7 +47,9 @@ const BUSY = 4;
 
 const HASH_BYTES = 32;
 
-const hashField = z.instanceof(Uint8Array).refine(({ length }) => length === HASH_BYTES, `is not ${HASH_BYTES} bytes`);
+const hashField = z
+  .instanceof(Uint8Array)
+  .refine(({ length }) => length === HASH_BYTES, `is not ${HASH_BYTES} bytes long`);
 const receiverSchema = z.union([
   z.tuple([z.literal(ASK), hashField.nullable()]),
   z.tuple([z.literal(SEND), countField]),
@@ -68,12 +73,12 @@ export function encodeReceiverMessage(message: ReceiverMessage): Uint8Array {
 
 /** Throws MESSAGE_INVALID. */
 export function decodeReceiverMessage(bytes: Uint8Array): ReceiverMessage {
-  const fields = decodeTuple('replica request', bytes, receiverSchema, MAX_REQUEST_BYTES);
+  const fields = decodeTuple('snapshot request', bytes, receiverSchema, MAX_REQUEST_BYTES);
   if (fields[0] === SEND) return { kind: 'send', offset: fields[1] };
   return { kind: 'ask', snapshotHash: fields[1] === null ? null : hexadecimal(fields[1]) };
 }
 
-/** In pieces to be sent one behind the other: one of the snapshot, which goes to many receivers, is not copied. */
+/** Returns the message as buffers to be concatenated. Snapshot data is not copied, as many receivers may share it. */
 export function encodeSourceMessage(message: SourceMessage): readonly Uint8Array[] {
   switch (message.kind) {
     case 'head': {
@@ -89,7 +94,7 @@ export function encodeSourceMessage(message: SourceMessage): readonly Uint8Array
 
 /** Throws MESSAGE_INVALID. A piece in the result is a view of `bytes`. */
 export function decodeSourceMessage(bytes: Uint8Array): SourceMessage {
-  const fields = decodeTuple('replica transfer', bytes, sourceSchema, MAX_HEAD_BYTES, MAX_HEAD_TOKENS);
+  const fields = decodeTuple('snapshot transfer', bytes, sourceSchema, MAX_HEAD_BYTES, MAX_HEAD_TOKENS);
   switch (fields[0]) {
     case HEAD: {
       const [, vector, samples, snapshotBytes, hash] = fields;

@@ -3,26 +3,26 @@ import type { OriginKey } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { KEEP_SNAPSHOT_MS, KEPT_SNAPSHOTS, SHARE_SNAPSHOT_MS } from './constants.ts';
 
-/** A snapshot as the replica gives it, and its applied vector, both of one instant. */
+/** An encoded snapshot and its version vector, captured at the same instant. */
 export interface MadeSnapshot {
   readonly bytes: Uint8Array;
   readonly vector: readonly (readonly [OriginKey, number])[];
 }
 
-export interface KeptSnapshot extends MadeSnapshot {
+export interface CachedSnapshot extends MadeSnapshot {
   /** SHA-256 in hexadecimal. */
   readonly hash: string;
 }
 
-/** The snapshots that a source made last: shared by receivers that come together, and kept for those whose stream breaks. */
+/** A source's cache of recent snapshots, shared by receivers that join together and used to resume transfers. */
 export class RecentSnapshots {
   readonly #clock: Clock;
   readonly #make: () => Promise<MadeSnapshot>;
-  /** The newest last. */
-  readonly #kept: { readonly snapshot: KeptSnapshot; madeAtMs: number; forget: () => void }[] = [];
-  #making: Promise<KeptSnapshot> | null = null;
-  /** How often the replica has gone elsewhere than forward. */
-  #moves = 0;
+  /** Ordered from oldest to newest. */
+  readonly #cache: { readonly snapshot: CachedSnapshot; madeAtMs: number; cancelEviction: () => void }[] = [];
+  #making: Promise<CachedSnapshot> | null = null;
+  /** Incremented by `invalidate`. */
+  #generation = 0;
   #closed = false;
 
   constructor(clock: Clock, make: () => Promise<MadeSnapshot>) {
@@ -30,60 +30,63 @@ export class RecentSnapshots {
     this.#make = make;
   }
 
-  /** The newest where it is not older than `SHARE_SNAPSHOT_MS`, or else a new one, the same for all who ask meanwhile. */
-  async current(): Promise<KeptSnapshot> {
+  /**
+   * Returns the newest snapshot if it is at most `SHARE_SNAPSHOT_MS` old, or else creates one. Concurrent callers share
+   * the result.
+   */
+  async current(): Promise<CachedSnapshot> {
     if (this.#making !== null) return this.#making;
-    const newest = this.#kept.at(-1);
+    const newest = this.#cache.at(-1);
     if (newest !== undefined && this.#clock.nowMs() - newest.madeAtMs <= SHARE_SNAPSHOT_MS) return newest.snapshot;
-    const making = this.#makeAndKeep(this.#moves).finally(() => {
+    const making = this.#createAndCache(this.#generation).finally(() => {
       if (this.#making === making) this.#making = null;
     });
     this.#making = making;
     return making;
   }
 
-  /** The replica stands elsewhere: what was made before, or is being made, is only for those whose stream breaks. */
+  /** Marks all cached and pending snapshots as stale. They can still be resumed, but are not offered again. */
   outdate(): void {
-    this.#moves++;
+    this.#generation++;
     this.#making = null;
-    for (const kept of this.#kept) kept.madeAtMs = Number.NEGATIVE_INFINITY;
+    for (const entry of this.#cache) entry.madeAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** The snapshot of that hash while it is kept, which this prolongs. */
-  find(hash: string): KeptSnapshot | null {
-    const kept = this.#kept.find(({ snapshot }) => snapshot.hash === hash);
-    if (kept === undefined) return null;
-    kept.forget();
-    kept.forget = this.#forgetLater(hash);
-    return kept.snapshot;
+  /** Returns the cached snapshot with this hash and extends its lifetime, or returns null. */
+  find(hash: string): CachedSnapshot | null {
+    const entry = this.#cache.find(({ snapshot }) => snapshot.hash === hash);
+    if (entry === undefined) return null;
+    entry.cancelEviction();
+    entry.cancelEviction = this.#scheduleEviction(hash);
+    return entry.snapshot;
   }
 
-  /** Keeps nothing from now on, and leaves no timer. */
+  /** Clears the cache, cancels its timers, and stops caching. */
   close(): void {
     this.#closed = true;
-    for (const { forget } of this.#kept.splice(0)) forget();
+    for (const { cancelEviction } of this.#cache.splice(0)) cancelEviction();
   }
 
-  async #makeAndKeep(moves: number): Promise<KeptSnapshot> {
+  async #createAndCache(generation: number): Promise<CachedSnapshot> {
     const made = await this.#make();
     const hash = createHash('sha256').update(made.bytes).digest('hex');
     const snapshot = { ...made, hash };
     if (this.#closed) return snapshot;
-    // The same again where nothing was applied since.
+    // The hash is already cached if no update was applied since the last snapshot.
     this.#drop(hash);
-    if (this.#kept.length === KEPT_SNAPSHOTS) this.#drop(this.#kept[0]!.snapshot.hash);
-    const madeAtMs = moves === this.#moves ? this.#clock.nowMs() : Number.NEGATIVE_INFINITY;
-    this.#kept.push({ snapshot, madeAtMs, forget: this.#forgetLater(hash) });
+    if (this.#cache.length === KEPT_SNAPSHOTS) this.#drop(this.#cache[0]!.snapshot.hash);
+    const madeAtMs = generation === this.#generation ? this.#clock.nowMs() : Number.NEGATIVE_INFINITY;
+    this.#cache.push({ snapshot, madeAtMs, cancelEviction: this.#scheduleEviction(hash) });
     return snapshot;
   }
 
   #drop(hash: string): void {
-    const at = this.#kept.findIndex(({ snapshot }) => snapshot.hash === hash);
-    if (at >= 0) for (const { forget } of this.#kept.splice(at, 1)) forget();
+    const at = this.#cache.findIndex(({ snapshot }) => snapshot.hash === hash);
+    if (at >= 0) for (const { cancelEviction } of this.#cache.splice(at, 1)) cancelEviction();
   }
 
-  /** Returns what cancels it. */
-  #forgetLater(hash: string): () => void {
+  /** Schedules a snapshot's eviction. Returns a function that cancels it. */
+  #scheduleEviction(hash: string): () => void {
     return this.#clock.after(KEEP_SNAPSHOT_MS, () => this.#drop(hash));
   }
 }

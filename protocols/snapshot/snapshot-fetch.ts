@@ -5,22 +5,22 @@ import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { type Channel, type Network, streamClosed } from '../network.ts';
 import { MAX_HEAD_BYTES, MAX_TRIES, PIECE_BYTES, REPLICA_PROTOCOL, RETRY_DELAY_MS } from './constants.ts';
 import { decodeSourceMessage, encodeReceiverMessage, type ReceiverMessage, type ReplicaHead } from './messages.ts';
-import { beforeStall } from './stall.ts';
+import { withStallTimeout } from './stall.ts';
 
 export type { ReplicaHead } from './messages.ts';
 
 export interface ReplicaFetchInit {
   readonly source: PeerName;
-  /** The most that this model's snapshot can take: `maxSnapshotBytes` of its parameters. */
+  /** Size limit for this model's snapshots: `maxSnapshotBytes(parameters)`. */
   readonly maxSnapshotBytes: number;
-  /** Decides on the head, before the bulk comes; asked again where the source has another snapshot by then. */
+  /** Decides from the header whether to download the snapshot. Called again if a retry finds a different one. */
   readonly wants: (head: ReplicaHead) => boolean;
   readonly onProgress?: (receivedBytes: number, totalBytes: number) => void;
   readonly signal: AbortSignal;
 }
 
 export interface FetchedReplica extends ReplicaHead {
-  /** A snapshot for `decodeSnapshot`; its hash was compared, its content not looked at. */
+  /** The input for `decodeSnapshot`. Its hash has been verified, but its content has not been validated. */
   readonly bytes: Uint8Array;
 }
 
@@ -30,25 +30,26 @@ interface Components {
 }
 
 /**
- * Fetches the replica of a connected peer, going on where a stream breaks; null where `wants` says no. Throws
- * MESSAGE_INVALID where the source breaks the protocol or the snapshot does not have its hash; STREAM_CLOSED or TIMED_OUT
- * where `MAX_TRIES` streams were not enough; STREAM_CLOSED after an abort.
+ * Downloads a snapshot from a connected peer, resuming if the stream breaks. Returns null if `wants` declines it.
+ *
+ * Throws MESSAGE_INVALID if the source violates the protocol or the hash does not match, STREAM_CLOSED or TIMED_OUT
+ * after `MAX_TRIES` failed attempts, and STREAM_CLOSED if `signal` aborts.
  */
 export async function fetchReplica(components: Components, init: ReplicaFetchInit): Promise<FetchedReplica | null> {
-  const fetch = new ReplicaFetch(components, init);
+  const fetch = new SnapshotFetch(components, init);
   for (let tries = 1; ; tries++) {
     try {
       return await fetch.attempt();
     } catch (error) {
-      const passing = isFailure(error, 'STREAM_CLOSED') || isFailure(error, 'TIMED_OUT');
-      if (!passing || tries === MAX_TRIES || init.signal.aborted) throw error;
+      const isTransient = isFailure(error, 'STREAM_CLOSED') || isFailure(error, 'TIMED_OUT');
+      if (!isTransient || tries === MAX_TRIES || init.signal.aborted) throw error;
     }
     await sleep(components.clock, tries * RETRY_DELAY_MS, init.signal);
   }
 }
 
-/** What there is of a snapshot, over all streams that bring it. */
-class ReplicaFetch {
+/** The state of one snapshot download, preserved across attempts. */
+class SnapshotFetch {
   readonly #network: Network;
   readonly #clock: Clock;
   readonly #init: ReplicaFetchInit;
@@ -65,30 +66,30 @@ class ReplicaFetch {
   async attempt(): Promise<FetchedReplica | null> {
     const channel = await this.#open();
     try {
-      const replica = await this.#receive(channel);
+      const snapshot = await this.#receive(channel);
       channel.close().catch(() => channel.abort());
-      return replica;
+      return snapshot;
     } catch (error) {
       channel.abort();
       throw error;
     }
   }
 
-  /** Opening may take long where the source is frozen: an abort does not wait for it. */
+  /** Opens the channel. Rejects as soon as the signal aborts, because opening can hang if the source is frozen. */
   async #open(): Promise<Channel> {
     const { source, signal } = this.#init;
-    const givenUp = streamClosed(source, 'the transfer of its replica was given up');
-    if (signal.aborted) throw givenUp;
-    let giveUp = () => {};
+    const canceled = streamClosed(source, 'the snapshot transfer was canceled');
+    if (signal.aborted) throw canceled;
+    let onAbort = () => {};
     const aborted = new Promise<never>((_, reject) => {
-      giveUp = () => reject(givenUp);
+      onAbort = () => reject(canceled);
     });
-    signal.addEventListener('abort', giveUp, { once: true });
+    signal.addEventListener('abort', onAbort, { once: true });
     try {
       const options = { maxMessageBytes: MAX_HEAD_BYTES, signal };
       return await Promise.race([aborted, this.#network.open(source, REPLICA_PROTOCOL, options)]);
     } finally {
-      signal.removeEventListener('abort', giveUp);
+      signal.removeEventListener('abort', onAbort);
     }
   }
 
@@ -101,7 +102,7 @@ class ReplicaFetch {
     await this.#send(channel, { kind: 'send', offset: this.#received });
     while (this.#received < head.snapshotBytes) await this.#readPiece(channel, messages);
     const hash = createHash('sha256').update(this.#snapshot).digest('hex');
-    if (hash !== head.snapshotHash) throw violation('hash', 'is not that of the snapshot');
+    if (hash !== head.snapshotHash) throw violation('hash', 'does not match the received snapshot');
     return { ...head, bytes: this.#snapshot };
   }
 
@@ -110,8 +111,9 @@ class ReplicaFetch {
   }
 
   #begins(head: ReplicaHead): boolean {
-    if (head.snapshotBytes > this.#init.maxSnapshotBytes)
-      throw violation('length', 'exceeds any snapshot of this model');
+    if (head.snapshotBytes > this.#init.maxSnapshotBytes) {
+      throw violation('length', 'exceeds the maximum snapshot size for this model');
+    }
     if (!this.#init.wants(head)) return false;
     this.#snapshot = new Uint8Array(head.snapshotBytes);
     this.#received = 0;
@@ -120,33 +122,33 @@ class ReplicaFetch {
 
   async #readHead(channel: Channel, messages: AsyncIterator<Uint8Array>): Promise<ReplicaHead> {
     const message = decodeSourceMessage(await this.#next(channel, messages));
-    if (message.kind === 'busy') throw streamClosed(channel.remote, 'serves its replica to too many others at once');
-    if (message.kind !== 'head') throw violation('kind', 'is not that of a head');
+    if (message.kind === 'busy') throw streamClosed(channel.remote, 'is busy sending snapshots to other peers');
+    if (message.kind !== 'head') throw violation('kind', 'expected a header');
     return message.head;
   }
 
-  /** Whole pieces only, so that a source cannot draw a transfer out by crumbs. */
+  /** Requires full-size pieces, so that a source cannot drag out a transfer by sending a few bytes at a time. */
   async #readPiece(channel: Channel, messages: AsyncIterator<Uint8Array>): Promise<void> {
     const message = decodeSourceMessage(await this.#next(channel, messages));
-    if (message.kind !== 'piece') throw violation('kind', 'is not that of a piece');
+    if (message.kind !== 'piece') throw violation('kind', 'expected a piece of the snapshot');
     const expected = Math.min(PIECE_BYTES, this.#snapshot.length - this.#received);
-    if (message.bytes.length !== expected) throw violation('piece', 'is of another length');
+    if (message.bytes.length !== expected) throw violation('piece', 'has the wrong length');
     this.#snapshot.set(message.bytes, this.#received);
     this.#received += expected;
     this.#init.onProgress?.(this.#received, this.#snapshot.length);
   }
 
   #send(channel: Channel, message: ReceiverMessage): Promise<void> {
-    return beforeStall(this.#clock, channel, channel.send(encodeReceiverMessage(message)));
+    return withStallTimeout(this.#clock, channel, channel.send(encodeReceiverMessage(message)));
   }
 
   async #next(channel: Channel, messages: AsyncIterator<Uint8Array>): Promise<Uint8Array> {
-    const { done, value } = await beforeStall(this.#clock, channel, messages.next());
-    if (done) throw streamClosed(channel.remote, 'closed in the transfer of its replica');
+    const { done, value } = await withStallTimeout(this.#clock, channel, messages.next());
+    if (done) throw streamClosed(channel.remote, 'closed the stream during a snapshot transfer');
     return value;
   }
 }
 
 function violation(field: string, problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'replica transfer', field, problem });
+  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'snapshot transfer', field, problem });
 }

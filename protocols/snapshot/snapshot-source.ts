@@ -4,29 +4,29 @@ import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import type { Channel, Network } from '../network.ts';
 import { MAX_REQUEST_BYTES, MAX_TRANSFERS, PIECE_BYTES, REPLICA_PROTOCOL } from './constants.ts';
 import { decodeReceiverMessage, encodeSourceMessage, type ReceiverMessage, type SourceMessage } from './messages.ts';
-import { type KeptSnapshot, type MadeSnapshot, RecentSnapshots } from './recent-snapshots.ts';
-import { beforeStall } from './stall.ts';
+import { type CachedSnapshot, type MadeSnapshot, RecentSnapshots } from './recent-snapshots.ts';
+import { withStallTimeout } from './stall.ts';
 
 export interface ReplicaSourceInit {
-  /** Receivers that have not said the same manifest's hello are turned away. */
+  /** Returns whether `peer` has completed the handshake. Requests from other peers are rejected. */
   readonly admits: (peer: PeerName) => boolean;
-  /** The replica now: its snapshot and the applied vector, read at one instant. Costs the replica a moment. */
+  /** Takes a snapshot of the shared sum, together with its version vector. Briefly pauses training. */
   readonly snapshot: () => Promise<MadeSnapshot>;
-  /** The swarm's clock: samples per peer, so that a joiner is at once where the others are. */
+  /** Returns the sample count of each peer, so that a joining peer starts at the right point in the schedule. */
   readonly samples: () => readonly (readonly [PeerName, number])[];
   readonly onInvalid: (peer: PeerName, problem: string) => void;
 }
 
-/** Serves this peer's replica, whole, to those that joined late or fell too far behind. */
+/** Serves snapshots of the shared sum to peers that joined late or fell too far behind. */
 export class ReplicaSource {
   readonly #clock: Clock;
   readonly #init: ReplicaSourceInit;
   readonly #snapshots: RecentSnapshots;
-  /** One a receiver. */
+  /** Active transfers, at most one per receiver. */
   readonly #transfers = new Map<PeerName, Channel>();
   #stopped = false;
 
-  /** Registers the protocol: create it before the network starts. */
+  /** Registers the protocol handler, so it must be called before the network starts. */
   constructor({ network, clock }: { network: Network; clock: Clock }, init: ReplicaSourceInit) {
     this.#clock = clock;
     this.#init = init;
@@ -36,12 +36,12 @@ export class ReplicaSource {
     });
   }
 
-  /** The replica has gone somewhere else than forward: who asks now is to see where it stands. */
+  /** Call after the shared sum has been replaced, so that new requests get a fresh snapshot. */
   moved(): void {
     this.#snapshots.outdate();
   }
 
-  /** Ends all transfers and keeps nothing. */
+  /** Aborts all transfers and clears the snapshot cache. */
   stop(): void {
     this.#stopped = true;
     for (const channel of this.#transfers.values()) channel.abort();
@@ -51,7 +51,7 @@ export class ReplicaSource {
   async #serve(channel: Channel): Promise<void> {
     const { remote } = channel;
     if (this.#stopped || !this.#init.admits(remote)) return channel.abort();
-    // A receiver asks anew when it has given up a stream; that may be known only here yet.
+    // A new request means that the receiver has abandoned its previous stream, even if that still looks open here.
     this.#transfers.get(remote)?.abort();
     this.#transfers.delete(remote);
     const busy = this.#transfers.size >= MAX_TRANSFERS;
@@ -62,7 +62,7 @@ export class ReplicaSource {
     } catch (error) {
       channel.abort();
       if (isFailure(error, 'MESSAGE_INVALID')) this.#init.onInvalid(remote, error.message);
-      // Any other failure is the link's, or the replica's own, which its peer tells of.
+      // Other expected failures come from the link or the local replica, and the peer reports those elsewhere.
       else if (!isFailure(error)) throw error;
     } finally {
       if (this.#transfers.get(remote) === channel) this.#transfers.delete(remote);
@@ -71,15 +71,15 @@ export class ReplicaSource {
 
   async #refuse(channel: Channel): Promise<void> {
     await this.#send(channel, { kind: 'busy' });
-    await beforeStall(this.#clock, channel, channel.close());
+    await withStallTimeout(this.#clock, channel, channel.close());
   }
 
-  /** Until the receiver closes, which it may do before the snapshot or after it. */
+  /** Serves one transfer until the receiver closes the stream, which it may do without downloading the snapshot. */
   async #transfer(channel: Channel): Promise<void> {
     const messages = channel.messages()[Symbol.asyncIterator]();
     const first = await this.#next(channel, messages);
     if (first === null) return channel.close();
-    if (first.kind !== 'ask') throw violation('must ask first');
+    if (first.kind !== 'ask') throw violation('the first message must be a request');
     const kept = first.snapshotHash === null ? null : this.#snapshots.find(first.snapshotHash);
     const snapshot = kept ?? (await this.#snapshots.current());
     const { vector, bytes, hash } = snapshot;
@@ -87,31 +87,33 @@ export class ReplicaSource {
     await this.#send(channel, { kind: 'head', head });
     const answer = await this.#next(channel, messages);
     if (answer !== null) await this.#sendPieces(channel, snapshot, answer);
-    await beforeStall(this.#clock, channel, channel.close());
-    if (answer !== null && (await this.#next(channel, messages)) !== null) throw violation('speaks on');
+    await withStallTimeout(this.#clock, channel, channel.close());
+    if (answer !== null && (await this.#next(channel, messages)) !== null) {
+      throw violation('unexpected message after the transfer');
+    }
   }
 
-  async #sendPieces(channel: Channel, { bytes, hash }: KeptSnapshot, answer: ReceiverMessage): Promise<void> {
-    if (answer.kind !== 'send') throw violation('asks once');
-    if (answer.offset > bytes.length) throw violation('starts beyond the end');
+  async #sendPieces(channel: Channel, { bytes, hash }: CachedSnapshot, answer: ReceiverMessage): Promise<void> {
+    if (answer.kind !== 'send') throw violation('only one request is allowed per stream');
+    if (answer.offset > bytes.length) throw violation('the offset is beyond the end of the snapshot');
     for (let at = answer.offset; at < bytes.length; at += PIECE_BYTES) {
       await this.#send(channel, { kind: 'piece', bytes: bytes.subarray(at, at + PIECE_BYTES) });
     }
-    // Should the rest be lost on the way, the receiver is soon back for it.
+    // Extend the snapshot's lifetime, in case the last pieces are lost and the receiver needs to resume.
     this.#snapshots.find(hash);
   }
 
   #send(channel: Channel, message: SourceMessage): Promise<void> {
-    return beforeStall(this.#clock, channel, channel.send(...encodeSourceMessage(message)));
+    return withStallTimeout(this.#clock, channel, channel.send(...encodeSourceMessage(message)));
   }
 
-  /** Null where the receiver has closed. */
+  /** Returns the next message, or null if the receiver has closed the stream. */
   async #next(channel: Channel, messages: AsyncIterator<Uint8Array>): Promise<ReceiverMessage | null> {
-    const { done, value } = await beforeStall(this.#clock, channel, messages.next());
+    const { done, value } = await withStallTimeout(this.#clock, channel, messages.next());
     return done ? null : decodeReceiverMessage(value);
   }
 }
 
 function violation(problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'replica request', field: 'kind', problem });
+  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'snapshot request', field: 'kind', problem });
 }

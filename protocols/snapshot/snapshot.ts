@@ -16,7 +16,7 @@ import {
   SNAPSHOT_VERSION,
 } from './constants.ts';
 
-/** A snapshot begins with as much of the SHA-256 of the rest: names and sequences are in no fingerprint. */
+/** Length of the leading checksum (truncated SHA-256). Fingerprints do not cover origins or sequence numbers. */
 const CHECKSUM_BYTES = 8;
 const HEAD_LENGTH_BYTES = 4;
 const HEAD_AT = CHECKSUM_BYTES + HEAD_LENGTH_BYTES;
@@ -34,10 +34,13 @@ const headSchema = z.tuple([
   listField(z.tuple([originField, countField, laneField, laneField]), MAX_SNAPSHOT_ORIGINS),
 ]);
 
-/** Tells one start vector from another, whatever the run's own seed is. */
+/** Hashes the initial weights. The seed is fixed, so that the hash does not depend on the run's seed. */
 const startHash = new LinearHash(0);
 
-/** S - `start`, compressed, and what is known of S; a snapshot is read with the same start. */
+/**
+ * Encodes the shared sum as its compressed difference from the initial weights `start`, along with its version vector
+ * and fingerprints. Decoding requires the same `start`.
+ */
 export function encodeSnapshot({ values, vector, fingerprints }: SumSnapshot, start: Int32Array): Uint8Array {
   const hashes = new Map(fingerprints);
   const origins = vector.map(([origin, sequence]) => [origin, sequence, ...(hashes.get(origin) ?? zeroFingerprint)]);
@@ -52,10 +55,10 @@ export function encodeSnapshot({ values, vector, fingerprints }: SumSnapshot, st
 }
 
 /**
- * Reads a snapshot, every part checked, and the fingerprint equation with it, so that no S is adopted that is not the sum
- * of its origins' updates (but for a chance of 2^-64). Throws MESSAGE_INVALID.
+ * Decodes and validates a snapshot. The fingerprint check ensures that the values equal the initial weights plus the
+ * listed updates, with an error probability of 2^-64. Throws MESSAGE_INVALID.
  *
- * @param init the start vector and the hash's seed, equal at all peers of a run
+ * `start` (the initial weights) and `hashSeed` are the same for all peers of a run.
  */
 export function decodeSnapshot(
   bytes: Uint8Array,
@@ -69,15 +72,19 @@ export function decodeSnapshot(
     MAX_HEAD_BYTES,
     MAX_HEAD_TOKENS,
   );
-  if (parameters !== start.length) throw invalid('parameters', `are ${parameters}, the model has ${start.length}`);
-  if (!sameFingerprint(startHash.ofVector(start), startLanes)) throw invalid('start', 'is not that of this run');
-  if (new Set(origins.map(([origin]) => origin)).size < origins.length) throw invalid('origins', 'hold one twice');
+  if (parameters !== start.length) {
+    throw invalid('parameters', `the snapshot has ${parameters}, but the model has ${start.length}`);
+  }
+  if (!sameFingerprint(startHash.ofVector(start), startLanes)) {
+    throw invalid('start', 'the initial weights differ from those of this run');
+  }
+  if (new Set(origins.map(([origin]) => origin)).size < origins.length) throw invalid('origins', 'contain a duplicate');
 
   const values = decompress(body, start);
   const hash = new LinearHash(hashSeed);
   let expected = hash.ofVector(start);
   for (const [, , first, second] of origins) expected = addFingerprints(expected, [first, second]);
-  if (!sameFingerprint(hash.ofVector(values), expected)) throw invalid('fingerprint', 'is not that of the values');
+  if (!sameFingerprint(hash.ofVector(values), expected)) throw invalid('fingerprint', 'does not match the weights');
   return {
     values,
     vector: origins.map(([origin, sequence]) => [origin, sequence]),
@@ -85,7 +92,10 @@ export function decodeSnapshot(
   };
 }
 
-/** The same of a snapshot that was told to stand at a vector before it came: what is replayed goes on from there. */
+/**
+ * Like `decodeSnapshot`, but also checks that the snapshot has the version vector announced in the transfer header,
+ * because updates are replayed from that point.
+ */
 export function decodeToldSnapshot(
   bytes: Uint8Array,
   vector: SumSnapshot['vector'],
@@ -93,16 +103,18 @@ export function decodeToldSnapshot(
 ): SumSnapshot {
   const snapshot = decodeSnapshot(bytes, context);
   if (new VersionVector(snapshot.vector).equals(new VersionVector(vector))) return snapshot;
-  throw invalid('vector', 'is not the one that was told before it came');
+  throw invalid('vector', 'differs from the version vector announced before the transfer');
 }
 
-/** Head and body of a snapshot that came whole. */
+/** Verifies a snapshot's length and checksum, and splits it into header and body. */
 function unwrap(bytes: Uint8Array, parameters: number): { head: Uint8Array; body: Uint8Array } {
-  if (bytes.length > maxSnapshotBytes(parameters)) throw invalid('length', 'exceeds any snapshot of this model');
-  if (bytes.length < HEAD_AT) throw invalid('length', 'is below that of any snapshot');
-  if (!checksum(bytes).every((byte, at) => byte === bytes[at])) throw invalid('checksum', 'is not that of the bytes');
+  if (bytes.length > maxSnapshotBytes(parameters)) {
+    throw invalid('length', 'exceeds the maximum snapshot size for this model');
+  }
+  if (bytes.length < HEAD_AT) throw invalid('length', 'is too short for a snapshot');
+  if (!checksum(bytes).every((byte, at) => byte === bytes[at])) throw invalid('checksum', 'does not match the data');
   const bodyAt = HEAD_AT + new DataView(bytes.buffer, bytes.byteOffset).getUint32(CHECKSUM_BYTES);
-  if (bodyAt > bytes.length) throw invalid('head', 'ends early');
+  if (bodyAt > bytes.length) throw invalid('head', 'is truncated');
   return { head: bytes.subarray(HEAD_AT, bodyAt), body: bytes.subarray(bodyAt) };
 }
 
@@ -111,10 +123,9 @@ function checksum(bytes: Uint8Array): Uint8Array {
 }
 
 /**
- * The differences zigzag coded (the sign in the lowest bit, so that small ones are small numbers), their lowest bytes
- * first, then the next ones and so on: the high bytes of weights that hardly moved are runs of zeros. Brotli at its
- * second lowest quality makes of this a fourth to a half of four bytes an entry, at some hundred megabytes a second;
- * README.md has what else was tried.
+ * Compresses `values - start`. The differences are zigzag-encoded and split into four byte planes, so the high bytes of
+ * weights that barely changed form runs of zeros. Brotli at quality 1 shrinks the planes to between a quarter and a
+ * half of their size, at a few hundred MB/s. See README.md for measurements.
  */
 function compress(values: Int32Array, start: Int32Array): Uint8Array {
   const size = values.length;
@@ -127,7 +138,7 @@ function compress(values: Int32Array, start: Int32Array): Uint8Array {
     planes[2 * size + i] = zigzag >>> 16;
     planes[3 * size + i] = zigzag >>> 24;
   }
-  // No larger a window than there is to see: to prepare the usual one takes longer than a small snapshot.
+  // Limit the window to the input size: allocating the default window takes longer than compressing a small snapshot.
   const windowBits = Math.min(
     constants.BROTLI_DEFAULT_WINDOW,
     Math.max(constants.BROTLI_MIN_WINDOW_BITS, Math.ceil(Math.log2(planes.length)) + 1),
@@ -148,25 +159,26 @@ function decompress(body: Uint8Array, start: Int32Array): Int32Array {
     const low = planes[i]! | (planes[size + i]! << 8);
     const zigzag = low | (planes[2 * size + i]! << 16) | (planes[3 * size + i]! << 24);
     const value = (start[i]! + ((zigzag >>> 1) ^ -(zigzag & 1))) | 0;
-    if (value > MAX_FIXED_POINT_VALUE || value < -MAX_FIXED_POINT_VALUE)
-      throw invalid('values', 'hold one out of range');
+    if (value > MAX_FIXED_POINT_VALUE || value < -MAX_FIXED_POINT_VALUE) {
+      throw invalid('values', 'a weight is out of range');
+    }
     values[i] = value;
   }
   return values;
 }
 
-/** Exactly `length` bytes out of all of `body`; takes memory for no more, whatever the body is. */
+/** Decompresses all of `body` into exactly `length` bytes. Never allocates more, even for hostile input. */
 function inflate(body: Uint8Array, length: number): Uint8Array {
   try {
-    // The types do not know that `info` makes the result a pair.
+    // Node's type definitions do not reflect that `info: true` changes the return type.
     const options = { maxOutputLength: length, info: true };
     const result = brotliDecompressSync(body, options) as unknown;
     const { buffer, engine } = result as { buffer: Uint8Array; engine: { bytesWritten: number } };
     if (buffer.length === length && engine.bytesWritten === body.length) return buffer;
   } catch {
-    // Not what Brotli writes, cut off, or more than `length`.
+    // The body is not valid Brotli, is truncated, or expands beyond `length`.
   }
-  throw invalid('values', `are not ${length} compressed bytes`);
+  throw invalid('values', `do not decompress to ${length} bytes`);
 }
 
 function invalid(field: string, problem: string): MurmurError {

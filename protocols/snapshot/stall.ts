@@ -4,10 +4,10 @@ import type { Channel } from '../network.ts';
 import { STALL_TIMEOUT_MS } from './constants.ts';
 
 /**
- * Settles as `step` does, a step on `channel`; one that takes longer than `STALL_TIMEOUT_MS` ends with the channel
- * aborted, and throws TIMED_OUT.
+ * Awaits `step`, an operation on `channel`. Aborts the channel and throws TIMED_OUT if the operation takes longer than
+ * `STALL_TIMEOUT_MS`.
  */
-export async function beforeStall<T>(clock: Clock, channel: Channel, step: Promise<T>): Promise<T> {
+export async function withStallTimeout<T>(clock: Clock, channel: Channel, step: Promise<T>): Promise<T> {
   let stalled = false;
   const cancel = clock.after(STALL_TIMEOUT_MS, () => {
     stalled = true;
@@ -17,8 +17,8 @@ export async function beforeStall<T>(clock: Clock, channel: Channel, step: Promi
     return await step;
   } catch (error) {
     if (!stalled) throw error;
-    const waitedFor = `peer ${channel.remote} in the transfer of a replica`;
-    const hint = 'see whether it or its network is overloaded';
+    const waitedFor = `peer ${channel.remote} during a snapshot transfer`;
+    const hint = 'check whether that peer or its link is overloaded';
     throw new MurmurError({ code: 'TIMED_OUT', waitedFor, timeoutMs: STALL_TIMEOUT_MS, hint });
   } finally {
     cancel();

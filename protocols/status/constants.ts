@@ -1,48 +1,52 @@
 import type { Rate } from '../../src/support/rate-limit.ts';
 import { MAX_PEERS } from '../../src/swarm-config.ts';
 
-/** Gossip topic of a run: the digest keeps runs that share a network apart. */
+/** Returns a run's gossip topic. The manifest digest separates runs that share a network. */
 export const statusTopic = (manifestDigest: string): string => `/murmuration/status/1/${manifestDigest.slice(0, 16)}`;
-/** Shortest time between two unasked statuses: often enough for a live view. */
+/** Minimum interval between periodic status messages, short enough for a live dashboard. */
 export const STATUS_MIN_INTERVAL_MS = 1_000;
-/** Longest time where peers are few: a third of the silence after which a peer is suspected. */
+/** Maximum interval in a small swarm: one third of the failure detection timeout. */
 export const STATUS_MAX_INTERVAL_MS = 10_000;
 /**
- * Where they are many it is so much a peer: up to 75 peers each then passes two or three statuses a second on. At six a second
- * 64 peers that shared two processors spent more time on them, signatures and all, than on their gradients.
+ * In a large swarm, the maximum interval grows by this much per peer, so that each of up to 75 peers forwards two or
+ * three status messages per second. At six per second, 64 peers on two cores spent more time on status messages and
+ * their signatures than on gradients.
  */
 export const STATUS_INTERVAL_MS_PER_PEER = 400;
-/** Up to here: who is gone without a word is known to be before two minutes have passed. */
-export const STATUS_WIDE_INTERVAL_MS = 30_000;
+/** Cap on the interval for any swarm size, so that a crashed peer is detected within two minutes. */
+export const STATUS_INTERVAL_CAP_MS = 30_000;
 
-/** Longest time between two unasked statuses in a swarm of so many peers. */
+/** Returns the maximum interval between periodic status messages in a swarm of the given size. */
 export function statusMaxIntervalMs(peers: number): number {
-  return Math.min(STATUS_WIDE_INTERVAL_MS, Math.max(STATUS_MAX_INTERVAL_MS, STATUS_INTERVAL_MS_PER_PEER * peers));
+  return Math.min(STATUS_INTERVAL_CAP_MS, Math.max(STATUS_MAX_INTERVAL_MS, STATUS_INTERVAL_MS_PER_PEER * peers));
 }
 
-/** Share of a peer's egress that its statuses may take. */
+/** Fraction of a peer's outgoing traffic that status messages may use. */
 export const STATUS_EGRESS_SHARE = 0.01;
-/** What gossipsub, noise and yamux add to a status on its way, measured on a mesh of four: signature, key, topic, ids. */
+/** Per-message overhead of gossipsub, Noise and yamux (signature, key, topic, IDs), measured with four peers. */
 export const STATUS_OVERHEAD_BYTES = 320;
-/** Statuses asked for within this time leave as one. */
-export const STATUS_GATHER_MS = 20;
-/** Or within so much a peer of the swarm, where that is longer: then nobody hears more than 500 statuses a second. */
-export const STATUS_GATHER_MS_PER_PEER = 2;
+/** Announcements within this window are coalesced into one status message. */
+export const STATUS_COALESCE_MS = 20;
+/** In a large swarm, the coalescing window is this much per peer, so no peer receives over 500 messages a second. */
+export const STATUS_COALESCE_MS_PER_PEER = 2;
 /**
- * Statuses of one peer that are read: none sends them closer than `STATUS_GATHER_MS`, and a link that stood for five
- * seconds brings them all at once. The rest is dropped unread.
+ * Rate limit on status messages from one peer; the excess is dropped without being decoded. Peers send at most one per
+ * `STATUS_COALESCE_MS`, and the burst allows for a link that stalls for five seconds.
  */
-export const STATUS_RATE: Rate = { perSecond: 1000 / STATUS_GATHER_MS, burst: 5000 / STATUS_GATHER_MS };
+export const STATUS_RATE: Rate = { perSecond: 1000 / STATUS_COALESCE_MS, burst: 5000 / STATUS_COALESCE_MS };
 /**
- * Statuses that are read of all those together who have not said hello, for anybody can make up names: a swarm of the
- * largest size at the longest interval, which may all have started at once.
+ * Shared rate limit for all peers that have not completed the handshake, since anyone can invent peer names. It allows
+ * for a swarm of the maximum size whose peers all start at once.
  */
-export const STRANGERS_STATUS_RATE: Rate = { perSecond: (1000 * MAX_PEERS) / STATUS_MAX_INTERVAL_MS, burst: MAX_PEERS };
-/** A status with a vector of 256 origins fits. */
+export const UNKNOWN_PEERS_STATUS_RATE: Rate = {
+  perSecond: (1000 * MAX_PEERS) / STATUS_MAX_INTERVAL_MS,
+  burst: MAX_PEERS,
+};
+/** Maximum size of a status message, enough for a version vector of 256 origins. */
 export const STATUS_MAX_BYTES = 32_768;
-/** Origins in a status's vector: 16 directly connected peers in 16 incarnations each. */
+/** Maximum number of origins in a status message: 16 directly connected peers with 16 incarnations each. */
 export const STATUS_MAX_ORIGINS = 256;
-/** Peers that one may accuse: more than half of a swarm as large as everybody connects to. */
+/** Maximum number of peers that one status message can accuse: over half of any swarm with the direct topology. */
 export const STATUS_MAX_ACCUSED = 64;
-/** Addresses a peer announces: a machine has few that others reach. */
+/** Maximum number of addresses that a peer announces. A machine rarely has more reachable ones. */
 export const STATUS_MAX_ADDRESSES = 8;

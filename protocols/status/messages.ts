@@ -5,32 +5,38 @@ import { packTuple } from '../flat-tuple.ts';
 import { countField, decodeTuple, hexField, peerNameField, vectorField } from '../tuples.ts';
 import { STATUS_MAX_ACCUSED, STATUS_MAX_ADDRESSES, STATUS_MAX_BYTES, STATUS_MAX_ORIGINS } from './constants.ts';
 
-/** Where a peer is in its life, in the order in which it goes through them. */
+/** The lifecycle states of a peer, in order. */
 export const peerStates = ['joining', 'ready', 'training', 'finishing', 'left'] as const;
 export type PeerState = (typeof peerStates)[number];
 
-/** What a peer tells everyone about itself. */
+/** The status message that each peer broadcasts about itself. */
 export interface Status {
   readonly origin: OriginKey;
   readonly state: PeerState;
-  /** Which share of the data it learns from; null where that is not agreed yet. */
+  /** Index of the data shard that the peer trains on, or null if none is assigned yet. */
   readonly shard: number | null;
-  /** When it says so, by its own clock. */
+  /** Send time, by the sender's clock. */
   readonly sentAtMs: number;
   readonly samples: number;
-  /** Updates published. */
+  /** Number of updates that the peer has published. */
   readonly published: number;
-  /** Swarm samples at which the shared replica last reached the target on the whole test set; null before. */
+  /** The swarm's sample count when the shared weights last met the target on the full test set, or null if never. */
   readonly confirmedAtSamples: number | null;
-  /** Where others can dial this peer; complete with its name. */
+  /** Addresses at which the peer can be dialed, each ending in its name. */
   readonly addresses: readonly string[];
-  /** Updates that are applied, and their vector's digest; only once finishing, when it is what the others wait for. */
+  /**
+   * Number of applied updates and the digest of their version vector. Sent only once the peer is finishing, so that
+   * peers can wait until they all have the same updates.
+   */
   readonly applied: { readonly updates: number; readonly digest: string } | null;
-  /** What is applied, per origin, for those who do not know of all of them; only together with `applied`, and not in gossip. */
+  /**
+   * The full version vector, for peers that do not know every origin. Sent only with `applied`, and never in the gossip
+   * topology.
+   */
   readonly vector: readonly (readonly [OriginKey, number])[] | null;
-  /** Of the data that it has read; null before, and where they follow from the manifest. */
+  /** Digest of the peer's data set. Null until the data is loaded, and for data generated from the manifest. */
   readonly dataDigest: string | null;
-  /** Peers whose updates it finds to do harm, in an untrusted swarm; left out where there are none. */
+  /** Peers whose updates this peer's poisoning detector has flagged (untrusted swarms only). Omitted if empty. */
   readonly accused?: readonly PeerName[] | undefined;
 }
 
@@ -60,7 +66,7 @@ const schema = z.tuple([
   z.array(peerNameField).max(STATUS_MAX_ACCUSED).optional(),
 ]);
 
-/** Without its author's name, which comes with it by gossip, and with which every address ends. */
+/** Encodes a status message. The author's name is stripped from the origin and addresses, as gossip supplies it. */
 export function encodeStatus(status: Status): Uint8Array {
   const { origin, state, shard, sentAtMs, samples, published, confirmedAtSamples } = status;
   const { addresses, applied, vector, dataDigest, accused = [] } = status;
@@ -83,14 +89,14 @@ export function encodeStatus(status: Status): Uint8Array {
   ]);
 }
 
-/** Throws MESSAGE_INVALID. */
+/** Decodes a status message from `author`. Throws MESSAGE_INVALID. */
 export function decodeStatus(bytes: Uint8Array, author: PeerName): Status {
   const fields = decodeTuple('status', bytes, schema, STATUS_MAX_BYTES);
   const [, incarnation, state, shard, sentAtMs, samples, published, confirmedAtSamples, ...rest] = fields;
-  const [places, standing, vector, dataDigest = null, accused] = rest;
+  const [addressPrefixes, appliedPair, vector, dataDigest = null, accused] = rest;
   const origin = `${author}/${incarnation}`;
-  const addresses = places.map((place) => place + author);
-  const applied = standing && { updates: standing[0], digest: standing[1] };
+  const addresses = addressPrefixes.map((prefix) => prefix + author);
+  const applied = appliedPair && { updates: appliedPair[0], digest: appliedPair[1] };
   const progress = { samples, published, confirmedAtSamples, addresses, applied, vector, dataDigest };
   return { origin, state: peerStates[state]!, shard, sentAtMs, ...progress, ...(accused && { accused }) };
 }

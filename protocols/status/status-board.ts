@@ -5,40 +5,40 @@ import { RateLimit } from '../../src/support/rate-limit.ts';
 import type { Network } from '../network.ts';
 import { placeOf } from '../updates/scope.ts';
 import {
+  STATUS_COALESCE_MS,
+  STATUS_COALESCE_MS_PER_PEER,
   STATUS_EGRESS_SHARE,
-  STATUS_GATHER_MS,
-  STATUS_GATHER_MS_PER_PEER,
   STATUS_MIN_INTERVAL_MS,
   STATUS_OVERHEAD_BYTES,
   STATUS_RATE,
-  STRANGERS_STATUS_RATE,
   statusMaxIntervalMs,
+  UNKNOWN_PEERS_STATUS_RATE,
 } from './constants.ts';
 import { decodeStatus, encodeStatus, type Status } from './messages.ts';
 
 export interface StatusBoardInit {
   readonly topic: string;
-  /** This peer's status at the moment of sending. */
+  /** Returns this peer's current status. */
   readonly compose: () => Status;
-  /** Peers in the run at present. */
+  /** Returns the current number of peers in the run. */
   readonly peers: () => number;
-  /** Whether a peer has said the same manifest's hello. */
+  /** Returns whether `peer` has completed the handshake. */
   readonly knows: (peer: PeerName) => boolean;
   readonly receive: (from: PeerName, status: Status) => void;
-  /** Left out, `decodeStatus`, from which it must not differ. */
+  /** An equivalent replacement for `decodeStatus`, which is the default. */
   readonly decode?: typeof decodeStatus | undefined;
-  /** An invalid message came in and was dropped. */
+  /** Called when an invalid message is dropped. */
   readonly onInvalid: (from: PeerName, problem: string) => void;
 }
 
-/** Puts up this peer's status and takes down everybody else's: at intervals, and at once where something changed. */
+/** Broadcasts this peer's status, periodically and on changes, and receives the status messages of other peers. */
 export class StatusBoard {
   readonly #network: Network;
   readonly #clock: Clock;
   readonly #init: StatusBoardInit;
   readonly #members = new RateLimit(STATUS_RATE);
-  readonly #strangers = new RateLimit(STRANGERS_STATUS_RATE);
-  /** This peer's part of the interval, by its name: from 0 up to 1. */
+  readonly #unknownPeers = new RateLimit(UNKNOWN_PEERS_STATUS_RATE);
+  /** This peer's offset within the interval, in [0, 1), derived from its name. */
   readonly #phase: number;
   #cancel: (() => void) | null = null;
   #announcing = false;
@@ -46,13 +46,13 @@ export class StatusBoard {
   #startMs = 0;
   #startBytes = 0;
 
-  /** Subscribes to the topic: create it before the network starts. */
+  /** Subscribes to the topic, so it must be called before the network starts. */
   constructor(components: { network: Network; clock: Clock }, init: StatusBoardInit) {
     this.#network = components.network;
     this.#clock = components.clock;
     this.#init = init;
     this.#phase = placeOf(this.#network.self) / 2 ** 32;
-    this.#network.subscribe(init.topic, (from, bytes) => this.#take(from, bytes));
+    this.#network.subscribe(init.topic, (from, bytes) => this.#onMessage(from, bytes));
   }
 
   start(): void {
@@ -61,30 +61,30 @@ export class StatusBoard {
     this.#send();
   }
 
-  /** Sends a status soon, whatever the interval. */
+  /** Sends a status message soon, without waiting for the next interval. */
   announce(): void {
     if (this.#announcing || this.#stopped) return;
     this.#announcing = true;
-    const gatherMs = Math.max(STATUS_GATHER_MS, STATUS_GATHER_MS_PER_PEER * this.#init.peers());
+    const coalesceMs = Math.max(STATUS_COALESCE_MS, STATUS_COALESCE_MS_PER_PEER * this.#init.peers());
     this.#cancel?.();
-    this.#cancel = this.#clock.after(gatherMs, () => this.#send());
+    this.#cancel = this.#clock.after(coalesceMs, () => this.#send());
   }
 
   /**
-   * Sends one last status, where it has sent any, and no more.
+   * Stops broadcasting. If broadcasting had started, sends one final status message first.
    *
-   * @param says whether it does: who is not the only one of its name would say for the other one that it leaves
+   * @param sendFinal pass false after an identity clash, or the message would report the other peer as leaving
    */
-  stop(says = true): void {
+  stop(sendFinal = true): void {
     if (this.#stopped) return;
-    if (says && this.#startMs > 0) this.#send();
+    if (sendFinal && this.#startMs > 0) this.#send();
     this.#stopped = true;
     this.#cancel?.();
   }
 
   #send(): void {
     if (this.#stopped) return;
-    // Peers announce the same things at the same time: what follows is spread over the interval, or it would come in waves.
+    // Peers tend to announce at the same time. Stagger the next periodic message to avoid synchronized bursts.
     const share = this.#announcing ? this.#phase : 1;
     this.#announcing = false;
     const bytes = encodeStatus(this.#init.compose());
@@ -94,9 +94,9 @@ export class StatusBoard {
     this.#cancel = this.#clock.after(waitMs, () => this.#send());
   }
 
-  /** In a gossip mesh every peer passes everyone's statuses on once on average: the interval grows with their number. */
+  /** Each peer forwards every status message about once, so the interval grows with the number of peers. */
   #intervalMs(statusBytes: number): number {
-    // Whoever is connected may not have said yet that it is in the run, and in gossip most are not connected.
+    // A connected peer may not be a member yet, and in the gossip topology most members are not connected.
     const peers = Math.max(this.#init.peers(), this.#network.connected.size + 1);
     const elapsedMs = this.#clock.nowMs() - this.#startMs;
     const egress = this.#network.traffic().bytesSent - this.#startBytes;
@@ -106,12 +106,12 @@ export class StatusBoard {
   }
 
   /**
-   * What comes too fast is dropped before it is read, and held against nobody: whoever passes messages on may send old
-   * ones of others again.
+   * Handles an incoming message. Messages over the rate limit are dropped undecoded. Their author is not penalized,
+   * because any relay can replay old messages.
    */
-  #take(from: PeerName, bytes: Uint8Array): void {
+  #onMessage(from: PeerName, bytes: Uint8Array): void {
     const nowMs = this.#clock.nowMs();
-    if (!(this.#init.knows(from) ? this.#members.allows(from, nowMs) : this.#strangers.allows('', nowMs))) return;
+    if (!(this.#init.knows(from) ? this.#members.allows(from, nowMs) : this.#unknownPeers.allows('', nowMs))) return;
     try {
       this.#init.receive(from, (this.#init.decode ?? decodeStatus)(bytes, from));
     } catch (error) {

@@ -3,50 +3,50 @@ import { MurmurError } from '../../src/support/errors.ts';
 import { MAX_NAMES_ASKED } from './constants.ts';
 import { type Alias, aliasOf, type ShortVector } from './short-vector.ts';
 
-/** Where an origin stands in a receiver's vector, which is the number that stands for it, and what the receiver has of it. */
-interface Place {
+/** An entry in a receiver's version vector: its index, which identifies the origin on the stream, and its count. */
+interface VectorEntry {
   readonly number: number;
   readonly count: number;
 }
 
-/** A receiver's vector as its source sees it: which origins are in it shows as these become known to the source. */
+/** The source's view of a receiver's version vector. Aliases are resolved as the source encounters each origin. */
 export class AliasedVector {
   readonly #salt: number;
-  readonly #strangers: Map<Alias, Place>;
-  /** Names that the receiver has still to tell. */
+  readonly #unresolved: Map<Alias, VectorEntry>;
+  /** Number of origin names requested from the receiver and not yet received. */
   #awaited = 0;
 
   constructor(vector: ShortVector, salt: number) {
     this.#salt = salt;
-    this.#strangers = new Map(vector.map(([alias, count], number) => [alias, { number, count }]));
+    this.#unresolved = new Map(vector.map(([alias, count], number) => [alias, { number, count }]));
   }
 
-  /** The place of an origin that is known here and was not recognized before; null where it has none. */
-  recognize(origin: OriginKey): Place | null {
-    if (this.#strangers.size === 0) return null;
+  /** Resolves an origin's alias and returns its entry. Returns null if there is none, or if already resolved. */
+  recognize(origin: OriginKey): VectorEntry | null {
+    if (this.#unresolved.size === 0) return null;
     const alias = aliasOf(origin, this.#salt);
-    const place = this.#strangers.get(alias);
-    this.#strangers.delete(alias);
-    return place ?? null;
+    const entry = this.#unresolved.get(alias);
+    this.#unresolved.delete(alias);
+    return entry ?? null;
   }
 
-  /** Numbers of those that are not known here, whose names the receiver is to tell: the ones with the fewest updates. */
+  /** Returns the indices of unresolved entries, lowest counts first, whose names to request from the receiver. */
   ask(): number[] {
-    const numbers = [...this.#strangers.values()].slice(0, MAX_NAMES_ASKED).map(({ number }) => number);
+    const numbers = [...this.#unresolved.values()].slice(0, MAX_NAMES_ASKED).map(({ number }) => number);
     this.#awaited = numbers.length;
     return numbers;
   }
 
-  /** What the receiver has of origins that it has named. Throws MESSAGE_INVALID where it was not asked for so many. */
+  /** Returns the receiver's counts for the origins it named. Throws MESSAGE_INVALID if it named more than requested. */
   named(origins: readonly OriginKey[]): (readonly [OriginKey, number])[] {
     this.#awaited -= origins.length;
     if (this.#awaited < 0) {
-      const problem = 'are told that nobody asked for';
+      const problem = 'received more origin names than were requested';
       throw new MurmurError({ code: 'MESSAGE_INVALID', message: 'subscription', field: 'names', problem });
     }
     return origins.flatMap((origin) => {
-      const place = this.#strangers.get(aliasOf(origin, this.#salt));
-      return place === undefined ? [] : [[origin, place.count] as const];
+      const entry = this.#unresolved.get(aliasOf(origin, this.#salt));
+      return entry === undefined ? [] : [[origin, entry.count] as const];
     });
   }
 }

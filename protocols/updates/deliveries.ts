@@ -3,89 +3,90 @@ import type { LogEntry, UpdateLog } from '../../src/sum/update-log.ts';
 import { MAX_MERGED, MERGE_ABOVE } from './constants.ts';
 import type { SourceMessage } from './messages.ts';
 
-/** How far a receiver is with one origin. */
+/** A receiver's progress through the updates of one origin. */
 export interface Delivery {
   readonly origin: OriginKey;
-  /** What stands for the origin on this stream; null before anything of it is sent that is not in the vector. */
+  /** The origin's index on this stream. If it is not in the receiver's vector, null until its first update is sent. */
   number: number | null;
-  /** Highest sequences. */
+  /** Highest sequence number sent. */
   sent: number;
+  /** Highest sequence number acknowledged. */
   taken: number;
-  /** Up to here its updates cannot be merged. */
+  /** Merging failed for the updates up to this sequence number and is not retried. */
   unmergeableTo: number;
-  /** The log no longer reaches back to what was sent. */
+  /** True if the log no longer holds the next update that the receiver needs. */
   isBeyondReach: boolean;
 }
 
-/** The next update for the receiver, or word that there is one which the log no longer holds. */
-export type Finding = { readonly delivery: Delivery; readonly entry: LogEntry } | { readonly notice: SourceMessage };
+/** The next update to send, or a notice that the next update is no longer in the log. */
+export type NextItem = { readonly delivery: Delivery; readonly entry: LogEntry } | { readonly notice: SourceMessage };
 
 export interface DeliveriesComponents {
   readonly log: UpdateLog;
-  /** Joins consecutive updates of one origin; null where they cannot be, or nothing is saved. */
+  /** Merges consecutive updates of one origin. Returns null if that is impossible or saves no bytes. */
   readonly merge: (entries: readonly LogEntry[]) => LogEntry | null;
   readonly receiver: PeerName;
-  /** Where an origin stands in the receiver's vector, and its number there; null where it is not in it. */
-  readonly standing: (origin: OriginKey) => { readonly number: number; readonly count: number } | null;
-  /** There may be something to send. */
-  readonly onStirred: () => void;
+  /** Returns an origin's index and count in the receiver's version vector, or null if it is not listed. */
+  readonly vectorEntry: (origin: OriginKey) => { readonly number: number; readonly count: number } | null;
+  /** Called when there may be something new to send. */
+  readonly onPending: () => void;
 }
 
-/** What one receiver has been sent of every origin that it asks for, and what comes next. */
+/** Tracks what one receiver has been sent from each origin, and picks the next update to send. */
 export class Deliveries {
   readonly #components: DeliveriesComponents;
   readonly #deliveries = new Map<OriginKey, Delivery>();
-  /** Those of which the log may hold what was not sent; who was sent something goes to the end. */
-  readonly #stirred = new Set<Delivery>();
+  /** Origins that may have unsent updates in the log, served round-robin. */
+  readonly #pending = new Set<Delivery>();
   #beyondReach = 0;
-  /** What did not fit the last message, and is first in the next one: to merge it takes a while. */
-  #leftOver: Finding | null = null;
+  /** The update that did not fit in the previous message. It is kept because merging it again would be slow. */
+  #deferred: NextItem | null = null;
 
   constructor(components: DeliveriesComponents) {
     this.#components = components;
   }
 
-  /** Whether the log reaches back to where the receiver stands, with every origin. */
+  /** Whether the log still holds the next update that the receiver needs from every origin. */
   get areWithinReach(): boolean {
     return this.#beyondReach === 0;
   }
 
-  /** Highest sequence of an origin that the receiver has taken. */
+  /** Returns the highest sequence number that the receiver has acknowledged for an origin. */
   taken(origin: OriginKey): number {
     return this.#deliveries.get(origin)?.taken ?? 0;
   }
 
-  /** The log may hold more of an origin than was sent. */
-  stir(origin: OriginKey): void {
-    this.#stirred.add(this.#deliveries.get(origin) ?? this.#begin(origin));
-    this.#components.onStirred();
+  /** Marks an origin as possibly having unsent updates. */
+  markPending(origin: OriginKey): void {
+    this.#pending.add(this.#deliveries.get(origin) ?? this.#begin(origin));
+    this.#components.onPending();
   }
 
-  /** The log has changed altogether: it may hold no more what it did. Stir all origins. */
+  /** Call after the log has been replaced, and then call `markPending` for every origin. */
   reset(): void {
-    this.#leftOver = null;
+    this.#deferred = null;
   }
 
-  /** What comes next; null where all is sent, or the next update does not fit. */
-  next(fits: (entry: LogEntry) => boolean): Finding | null {
-    const found = this.#leftOver ?? this.#find();
+  /** Returns the next item to send, or null if there is none or the next update does not satisfy `fits`. */
+  next(fits: (entry: LogEntry) => boolean): NextItem | null {
+    const found = this.#deferred ?? this.#find();
     const isSent = found === null || 'notice' in found || fits(found.entry);
-    this.#leftOver = isSent ? null : found;
+    this.#deferred = isSent ? null : found;
     return isSent ? found : null;
   }
 
-  #find(): Finding | null {
-    for (const delivery of this.#stirred) {
-      this.#stirred.delete(delivery);
+  #find(): NextItem | null {
+    for (const delivery of this.#pending) {
+      this.#pending.delete(delivery);
       const { origin, sent } = delivery;
       const { floor, entries } = this.#components.log.beyond(origin, sent, MAX_MERGED);
       if (sent >= floor) {
-        // It may reach again: a source that adopts another's replica goes on from where that one stood.
+        // The gap can close again: after loading a snapshot, the source's log continues from that snapshot.
         this.#reaches(delivery, true);
-        const entry = entries.length > MERGE_ABOVE ? this.#joint(delivery, entries) : (entries[0] ?? null);
+        const entry = entries.length > MERGE_ABOVE ? this.#mergeOrFirst(delivery, entries) : (entries[0] ?? null);
         if (entry === null) continue;
         const isAll = entries.length < MAX_MERGED && entry.to === entries.at(-1)!.to;
-        if (!isAll) this.#stirred.add(delivery);
+        if (!isAll) this.#pending.add(delivery);
         return { delivery, entry };
       }
       if (delivery.isBeyondReach) continue;
@@ -96,8 +97,9 @@ export class Deliveries {
   }
 
   #begin(origin: OriginKey): Delivery {
-    const standing = this.#components.standing(origin);
-    const [number, count] = [standing?.number ?? null, standing?.count ?? 0];
+    const vectorEntry = this.#components.vectorEntry(origin);
+    const number = vectorEntry?.number ?? null;
+    const count = vectorEntry?.count ?? 0;
     const delivery: Delivery = {
       origin,
       number,
@@ -116,12 +118,12 @@ export class Deliveries {
     this.#beyondReach += reaches ? -1 : 1;
   }
 
-  /** Many that follow what was sent, merged where they can be. Its own updates a receiver takes back one by one. */
-  #joint(delivery: Delivery, entries: readonly LogEntry[]): LogEntry {
+  /** Merges `entries` if possible, or else returns the first. A receiver's own updates are never merged. */
+  #mergeOrFirst(delivery: Delivery, entries: readonly LogEntry[]): LogEntry {
     const { origin, sent, unmergeableTo } = delivery;
     if (peerOf(origin) === this.#components.receiver || sent < unmergeableTo) return entries[0]!;
-    const joint = this.#components.merge(entries);
-    if (joint === null) delivery.unmergeableTo = entries.at(-1)!.to;
-    return joint ?? entries[0]!;
+    const merged = this.#components.merge(entries);
+    if (merged === null) delivery.unmergeableTo = entries.at(-1)!.to;
+    return merged ?? entries[0]!;
   }
 }

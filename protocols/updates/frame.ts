@@ -9,47 +9,47 @@ import { packTuple, unpackTuple } from '../flat-tuple.ts';
 import { MAX_COUNT } from '../tuples.ts';
 import { FRAME_VERSION, MAX_RESIDUAL_MS, maxFrameBytes, SIGNATURE_BYTES } from './constants.ts';
 
-/** One published update, or consecutive ones of one origin merged. The stream that carries it names the origin. */
+/** One published update, or several consecutive updates merged. The stream that carries it identifies the origin. */
 export interface Frame {
-  /** Sequence before the first update within. */
+  /** Sequence number preceding the first update in the frame. */
   readonly from: number;
-  /** Sequence of the last update within: `from + 1` where there is one. */
+  /** Sequence number of the last update in the frame: `from + 1` unless the frame is merged. */
   readonly to: number;
-  /** Samples that the origin has trained on so far. */
+  /** Number of samples that the origin has trained on so far. */
   readonly samples: number;
-  /** When it was published by the origin's clock, in whole milliseconds since the Unix epoch. */
+  /** Publication time by the origin's clock, in whole milliseconds since the Unix epoch. */
   readonly publishedAtMs: number;
-  /** Mean time that its content had waited in the origin's `residual`, in whole milliseconds. */
+  /** Mean time that the values spent in the origin's residual before publication, in whole milliseconds. */
   readonly residualMs: number;
-  /** Which of `partitions` near-equal slices of the parameter vector it changes. */
+  /** Index of the slice that the frame updates, out of `partitions` near-equal slices of the parameter vector. */
   readonly partition: number;
   readonly partitions: number;
-  /** Number of the update code. */
+  /** ID of the codec that encoded the payload. */
   readonly code: number;
-  /** Fixed-point magnitudes, one per tensor touched, in layout order. */
+  /** Fixed-point magnitudes, one per updated tensor, in layout order. */
   readonly magnitudes: readonly number[];
   readonly payload: Uint8Array;
-  /** Hash of all that the origin has published up to `to`, where it is sent along. */
+  /** Fingerprint of all updates that the origin has published up to `to`, or null if not included. */
   readonly fingerprint: Fingerprint | null;
-  /** The origin's signature over its hash chain, where relays are not trusted. */
+  /** The origin's signature of the frame. Only used in untrusted swarms. */
   readonly signature: Uint8Array | null;
 }
 
-/** What a receiver knows when it reads a frame. */
+/** The receiver's state needed to decode a frame. */
 export interface FrameContext {
   readonly layout: TensorLayout;
-  /** The receiver's clock. */
+  /** The current time by the receiver's clock. */
   readonly nowMs: number;
 }
 
-/** Fields of the tuple with and without the two optional ones at its end. */
+/** Number of tuple fields without and with the two optional trailing fields. */
 const MIN_FIELDS = 11;
 const MAX_FIELDS = 13;
 
-/** A frame's bytes, in a buffer of their own that may be transferred. */
+/** Encodes a frame. The result owns its buffer, so it can be transferred to another thread. */
 export function encodeFrame(frame: Frame): Uint8Array {
   const { from, to, samples, publishedAtMs, residualMs, partition, partitions, code, magnitudes, payload } = frame;
-  // The origin's clock travels as its lowest 32 bits.
+  // Only the low 32 bits of the timestamp are sent.
   const publishedAt = Math.round(publishedAtMs) >>> 0;
   const residual = Math.min(Math.round(residualMs), MAX_RESIDUAL_MS);
   const span = to - from;
@@ -61,17 +61,17 @@ export function encodeFrame(frame: Frame): Uint8Array {
 }
 
 /**
- * Reads a frame, every field checked; throws MESSAGE_INVALID. The payload and the signature returned are views of
- * `bytes`. The payload's own form is checked by `decodeUpdate`.
+ * Decodes a frame and validates every field except the payload, which `decodeUpdate` validates. The returned payload
+ * and signature are views of `bytes`. Throws MESSAGE_INVALID.
  */
 export function decodeFrame(bytes: Uint8Array, { layout, nowMs }: FrameContext): Frame {
-  if (bytes.length > maxFrameBytes(layout)) throw invalid('length', 'exceeds any frame of this model');
+  if (bytes.length > maxFrameBytes(layout)) throw invalid('length', 'exceeds the maximum frame size for this model');
   const tensors = layout.tensors.length;
-  // The tuple's head, its fields, and what the two lists among them hold.
+  // Token limit: the tuple, its fields, one magnitude per tensor, and the two halves of the fingerprint.
   const fields = unpackTuple(bytes, 1 + MAX_FIELDS + tensors + 2);
-  if (fields === null) throw invalid('form', 'is not a tuple of the fields of a frame');
-  if (fields[0] !== FRAME_VERSION) throw invalid('version', 'is not known here');
-  if (fields.length < MIN_FIELDS || fields.length > MAX_FIELDS) throw invalid('form', 'has another number of fields');
+  if (fields === null) throw invalid('form', 'is not a valid msgpack tuple');
+  if (fields[0] !== FRAME_VERSION) throw invalid('version', 'is not supported');
+  if (fields.length < MIN_FIELDS || fields.length > MAX_FIELDS) throw invalid('form', 'has the wrong number of fields');
 
   const to = integer('to', fields[1], 1, MAX_COUNT);
   const span = integer('span', fields[2], 1, to);
@@ -93,12 +93,12 @@ export function decodeFrame(bytes: Uint8Array, { layout, nowMs }: FrameContext):
   };
 }
 
-/** Bytes of coded entries within a frame that `encodeFrame` made. */
+/** Returns the payload size of a frame produced by `encodeFrame`. */
 export function payloadBytes(frame: Uint8Array): number {
   return (unpackTuple(frame, frame.length)![MIN_FIELDS - 1] as Uint8Array).length;
 }
 
-/** What a frame adds to the shared sum; throws MESSAGE_INVALID where its code is unknown or its payload malformed. */
+/** Decodes the delta that a frame adds to the shared sum. Throws MESSAGE_INVALID for a bad codec ID or payload. */
 export function decodeUpdate(frame: Frame, layout: TensorLayout, unit: number): Delta {
   const range = partitionRange(frame.partition, frame.partitions, layout.size);
   return updateCode(frame.code).decode(frame, { layout, range, unit });
@@ -108,10 +108,10 @@ function invalid(field: string, problem: string): MurmurError {
   return new MurmurError({ code: 'MESSAGE_INVALID', message: 'frame', field, problem });
 }
 
-function integer(field: string, value: unknown, least: number, most: number): number {
-  if (!Number.isInteger(value)) throw invalid(field, 'is not a whole number');
+function integer(field: string, value: unknown, min: number, max: number): number {
+  if (!Number.isInteger(value)) throw invalid(field, 'is not an integer');
   const number = value as number;
-  if (number < least || number > most) throw invalid(field, `is not within ${least} to ${most}`);
+  if (number < min || number > max) throw invalid(field, `is not between ${min} and ${max}`);
   return number;
 }
 
@@ -122,8 +122,8 @@ function bytesOf(field: string, value: unknown): Uint8Array {
 
 function magnitudesOf(value: unknown, tensors: number): number[] {
   if (!Array.isArray(value)) throw invalid('magnitudes', 'are not a list');
-  if (value.length > tensors) throw invalid('magnitudes', 'are more than the model has tensors');
-  if (!value.every(isMagnitude)) throw invalid('magnitudes', 'hold one out of bounds');
+  if (value.length > tensors) throw invalid('magnitudes', 'there are more magnitudes than tensors in the model');
+  if (!value.every(isMagnitude)) throw invalid('magnitudes', 'a magnitude is out of bounds');
   return value;
 }
 
@@ -140,7 +140,7 @@ function signatureOf(value: unknown): Uint8Array | null {
   return signature;
 }
 
-/** The time nearest to `nowMs`, within 24 days, whose lowest 32 bits are `lowBits`. */
+/** Reconstructs a timestamp from its low 32 bits, assuming that it is within 24 days of `nowMs`. */
 function unwrapNear(lowBits: number, nowMs: number): number {
   const now = Math.round(nowMs);
   return now + ((lowBits - now) | 0);

@@ -5,19 +5,19 @@ import type { Signer } from '../network.ts';
 import { decodeFrame, encodeFrame, type Frame, type FrameContext } from './frame.ts';
 import type { ReadUpdate, UpdateReader } from './update-reader.ts';
 
-/** What signatures are made and checked with. */
+/** The context for signing and verifying frames. */
 export interface Signing {
-  /** The run's manifest, by its digest: nobody can pass an update off as one of another run. */
+  /** The digest of the run's manifest. Signing it prevents replaying an update in another run. */
   readonly run: string;
   readonly signer: Signer;
 }
 
-/** Reads the updates of an untrusted swarm: each is its origin's own, whoever brings it, and no longer than the run allows. */
+/** A reader for untrusted swarms, which also verifies each update's signature and enforces the norm limit. */
 export class GuardedReader implements UpdateReader {
   readonly #reader: UpdateReader;
   readonly #guard: Signing & { readonly longest: number };
 
-  /** @param guard `longest` is Euclidean, in units of fixed point */
+  /** @param guard `longest` is the maximum L2 norm of an update, in fixed-point units */
   constructor(reader: UpdateReader, guard: Signing & { readonly longest: number }) {
     this.#reader = reader;
     this.#guard = guard;
@@ -28,15 +28,15 @@ export class GuardedReader implements UpdateReader {
     const { frame, delta } = read;
     const { signature } = frame;
     const { run, signer, longest } = this.#guard;
-    if (frame.to - frame.from !== 1) throw invalid('span', 'must be one update');
-    if (lengthOf(delta) > longest) throw invalid('magnitudes', 'are beyond what the run allows');
+    if (frame.to - frame.from !== 1) throw invalid('span', 'merged updates are not allowed in an untrusted swarm');
+    if (lengthOf(delta) > longest) throw invalid('magnitudes', "the update's norm exceeds the limit for this run");
     const isOwn = signature !== null && signer.verify(peerOf(origin), signedPart(run, origin, frame), signature);
-    if (!isOwn) throw invalid('signature', "is not its origin's");
+    if (!isOwn) throw invalid('signature', "is missing or was not made with the origin's key");
     return read;
   }
 }
 
-/** A frame of this peer's own with its signature. */
+/** Returns one of this peer's own frames with a signature added. */
 export function signedFrame(
   { origin, bytes }: { readonly origin: OriginKey; readonly bytes: Uint8Array },
   { run, signer }: Signing,
@@ -46,7 +46,7 @@ export function signedFrame(
   return encodeFrame({ ...frame, signature: signer.sign(signedPart(run, origin, frame)) });
 }
 
-/** All that the others believe of an update. */
+/** Returns the bytes that a signature covers: the run, the origin, and the unsigned frame. */
 function signedPart(run: string, origin: OriginKey, frame: Frame): Uint8Array {
   return Buffer.concat([
     Buffer.from(`murmuration update\n${run}\n${origin}\n`),

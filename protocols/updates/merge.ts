@@ -7,7 +7,7 @@ import { isFailure } from '../../src/support/errors.ts';
 import { maxFrameBytes } from './constants.ts';
 import { decodeFrame, decodeUpdate, encodeFrame, type Frame } from './frame.ts';
 
-/** What a source knows when it joins frames. */
+/** The source's state needed to merge frames. */
 export interface MergeContext {
   readonly layout: TensorLayout;
   readonly unit: number;
@@ -15,9 +15,10 @@ export interface MergeContext {
 }
 
 /**
- * Joins consecutive updates of one origin into one that adds what they add together (docs/algorithm.md, Merging). Null
- * where that is not to be had: nothing would be saved, one is dense or signed, or a sum is larger than an update may be.
- * The frame carries the last one's hash of all that its origin has published, where that has one.
+ * Merges consecutive updates of one origin into a single update with the same total effect (see docs/algorithm.md). The
+ * merged frame carries the last frame's fingerprint, if any.
+ *
+ * Returns null if merging saves no bytes, if an update is dense or signed, or if a sum exceeds `MAX_MAGNITUDE`.
  */
 export function merged(entries: readonly LogEntry[], context: MergeContext): LogEntry | null {
   const { layout, unit } = context;
@@ -33,14 +34,15 @@ export function merged(entries: readonly LogEntry[], context: MergeContext): Log
   }
   const sum = sparse(sums);
   if (sum === null) return null;
-  const bytes = encodeFrame(joint(frames, sum, layout.size));
+  const bytes = encodeFrame(mergedFrame(frames, sum, layout.size));
   const parts = entries.reduce((total, entry) => total + entry.bytes.length, 0);
   if (bytes.length >= parts || bytes.length > maxFrameBytes(layout)) return null;
-  const [first, last] = [entries[0]!, entries.at(-1)!];
+  const first = entries[0]!;
+  const last = entries.at(-1)!;
   return { origin: last.origin, from: first.from, to: last.to, bytes };
 }
 
-/** Null for what is no sound frame. */
+/** Decodes a frame, or returns null if it is invalid. */
 function readFrame(bytes: Uint8Array, context: MergeContext): Frame | null {
   try {
     return decodeFrame(bytes, context);
@@ -50,7 +52,7 @@ function readFrame(bytes: Uint8Array, context: MergeContext): Frame | null {
   }
 }
 
-/** Null where an entry is larger than any may be. */
+/** Converts dense sums to a sparse delta. Returns null if an entry exceeds `MAX_MAGNITUDE`. */
 function sparse(sums: Float64Array): Delta | null {
   const count = sums.reduce((total, value) => total + (value === 0 ? 0 : 1), 0);
   const positions = new Uint32Array(count);
@@ -65,8 +67,8 @@ function sparse(sums: Float64Array): Delta | null {
   return { positions, offset: 0, values };
 }
 
-/** The content is as old, on average, as that of the frames when the last one was published. */
-function joint(frames: readonly Frame[], { positions, values }: Delta, size: number): Frame {
+/** Builds the merged frame. Its `residualMs` is the mean age of the frames' values when the last was published. */
+function mergedFrame(frames: readonly Frame[], { positions, values }: Delta, size: number): Frame {
   const last = frames.at(-1)!;
   const waits = frames.map((frame) => frame.residualMs + Math.max(0, last.publishedAtMs - frame.publishedAtMs));
   return {

@@ -14,39 +14,39 @@ import {
 import { RING, type Scope } from './scope.ts';
 import { decodeShortVector, encodeShortVector, type ShortVector } from './short-vector.ts';
 
-/** What a receiver says. */
+/** A message from the receiver to the source. */
 export type ReceiverMessage =
-  /** The first message: which peers' updates, from where on, and how many bytes may be on their way at once. */
+  /** The first message: whose updates to send, where to start, and how many bytes may be in flight. */
   | {
       readonly kind: 'subscribe';
       readonly scope: Scope;
-      /** What the receiver has within the scope: the source's numbers of these origins are their places in it. */
+      /** The receiver's version vector within the scope. The source refers to these origins by their index in it. */
       readonly vector: ShortVector;
       readonly windowBytes: number;
-      /** 32 bits, others for each subscription, with which the vector's aliases are made. */
+      /** The 32-bit salt for the aliases in `vector`. It differs for each subscription. */
       readonly salt: number;
     }
-  /** This many more of the updates sent were taken: their bytes are free again. */
+  /** Acknowledges this many more updates, which frees their bytes in the flow-control window. */
   | { readonly kind: 'taken'; readonly updates: number }
-  /** Who they are that the source has asked for. */
+  /** The origin names that the source requested with `who`. */
   | { readonly kind: 'names'; readonly origins: readonly OriginKey[] };
 
-/** An update, and the number that stands for its origin. */
+/** An encoded frame and the index of its origin on this stream. */
 export interface NumberedFrame {
   readonly origin: number;
   readonly frame: Uint8Array;
 }
 
-/** What a source says. */
+/** A message from the source to the receiver. */
 export type SourceMessage =
-  /** The next numbers, first the one behind the vector, stand for these origins: names are long, and said once. */
+  /** Assigns the next free indices to these origins, so that each long name is sent only once. */
   | { readonly kind: 'origins'; readonly origins: readonly OriginKey[] }
   | { readonly kind: 'updates'; readonly updates: readonly NumberedFrame[] }
-  /** Who are those of these numbers? They are in the receiver's vector, and not known to the source. */
+  /** Requests the names of these entries in the receiver's vector, whose aliases the source cannot resolve. */
   | { readonly kind: 'who'; readonly numbers: readonly number[] }
-  /** Nothing more within the scope for now. */
+  /** The receiver has caught up: every update in the scope has been sent. */
   | { readonly kind: 'level' }
-  /** The log starts at `floor`, beyond where the receiver stands: only a replica transfer can help. */
+  /** The log starts at `floor`, past the receiver's position, so the receiver needs a snapshot. */
   | { readonly kind: 'too-far-behind'; readonly origin: OriginKey; readonly floor: number };
 
 const SUBSCRIBE = 0;
@@ -59,12 +59,12 @@ const WHO = 6;
 const NAMES = 7;
 
 const windowField = z.number().int().min(1).max(MAX_WINDOW_BYTES);
-const wordField = z
+const uint32Field = z
   .number()
   .int()
   .min(0)
   .max(2 ** 32 - 1);
-const placeField = wordField.max(RING - 1);
+const placeField = uint32Field.max(RING - 1);
 const placeInVector = z
   .number()
   .int()
@@ -72,7 +72,7 @@ const placeInVector = z
   .max(MAX_FEED_ORIGINS - 1);
 const bytesField = z.instanceof(Uint8Array);
 
-/** The frequent ones first: each that does not fit is looked at in vain. */
+/** zod tries the variants in order, so the most frequent comes first. */
 const receiverSchema = z.union([
   z.tuple([z.literal(TAKEN), z.number().int().min(1).max(MAX_WINDOW_BYTES)]),
   z.tuple([
@@ -80,22 +80,22 @@ const receiverSchema = z.union([
     z.array(peerNameField).min(1).max(MAX_SCOPE_PEERS),
     bytesField,
     windowField,
-    wordField,
+    uint32Field,
   ]),
-  // By arc; the peers are those that are left out.
+  // A subscription to an arc of the ring. Here the peer list holds the excluded peers.
   z.tuple([
     z.literal(SUBSCRIBE),
     z.array(peerNameField).max(MAX_SCOPE_PEERS),
     bytesField,
     windowField,
-    wordField,
+    uint32Field,
     placeField,
     placeField,
   ]),
   z.tuple([z.literal(NAMES), listField(originField, MAX_NAMES_ASKED)]),
 ]);
 
-/** All but `updates`. */
+/** Every source message except `updates`. */
 const noticeSchema = z.union([
   z.tuple([z.literal(LEVEL)]),
   z.tuple([z.literal(ORIGINS), listField(originField, MAX_NAMES_TOLD)]),
@@ -123,7 +123,7 @@ export function decodeReceiverMessage(bytes: Uint8Array, maxBytes: number): Rece
   return { kind: 'subscribe', scope, vector: decodeShortVector(vector), windowBytes, salt };
 }
 
-/** In pieces to be sent one behind the other: a long frame is itself among them. */
+/** Returns the message as buffers to be concatenated. Long frames are not copied. */
 export function encodeSourceMessage(message: SourceMessage): readonly Uint8Array[] {
   switch (message.kind) {
     case 'origins':
@@ -150,7 +150,7 @@ function encodeUpdates(updates: readonly NumberedFrame[]): readonly Uint8Array[]
   return packTuplePieces(fields);
 }
 
-/** By hand, as they come a thousand times for each of the others; null for anything but updates. */
+/** Parses an `updates` message, or returns null for anything else. This hot path bypasses msgpackr and zod. */
 function readUpdates(bytes: Uint8Array, maxBytes: number): SourceMessage | null {
   const isShort = bytes[0]! >= 0x90 && bytes[0]! <= 0x9f;
   if (bytes.length > maxBytes || !(isShort || bytes[0] === 0xdc)) return null;
@@ -165,7 +165,7 @@ function readUpdates(bytes: Uint8Array, maxBytes: number): SourceMessage | null 
     const headBytes = lengthBytes(bytes[at]!, 0xc4);
     const from = at + 1 + headBytes;
     at = from + bigEndian(bytes, from - headBytes, headBytes);
-    // Beyond the end of the bytes all of these are NaN.
+    // Reading past the end of the input yields NaN, which fails these comparisons.
     if (!(origin < MAX_ORIGIN_NUMBERS && headBytes > 0 && at <= bytes.length)) return null;
     if (numberBytes === 0 && origin > 0x7f) return null;
     updates.push({ origin, frame: bytes.subarray(from, at) });
@@ -173,7 +173,7 @@ function readUpdates(bytes: Uint8Array, maxBytes: number): SourceMessage | null 
   return at === bytes.length ? { kind: 'updates', updates } : null;
 }
 
-/** Bytes of the number behind a head, where `first` is that of a number of one byte; 0 for other heads. */
+/** Returns the size of the integer after a msgpack type byte: 1, 2 or 4 for `first` to `first + 2`, otherwise 0. */
 function lengthBytes(head: number, first: number): number {
   return head >= first && head <= first + 2 ? 1 << (head - first) : 0;
 }

@@ -1,18 +1,18 @@
 import { interned, type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 
-/** Places on the ring of names are 32-bit numbers. */
+/** Size of the hash ring. Each peer name maps to a 32-bit position on it. */
 export const RING = 2 ** 32;
 
-/** Places from `from` on up to before `to`, upwards and around; all of them where the two are equal. */
+/** The ring positions in [`from`, `to`), wrapping around. Covers the whole ring if `from` equals `to`. */
 export interface Arc {
   readonly from: number;
   readonly to: number;
 }
 
-/** Whose updates a feed brings: those of the peers named, or of all whose places lie on an arc, but for those named. */
+/** The peers whose updates a feed carries: either a list, or an arc of the ring excluding the peers in `but`. */
 export type Scope = readonly PeerName[] | { readonly arc: Arc; readonly but: readonly PeerName[] };
 
-/** Where a name lies on the ring: FNV-1a with the finalizer of MurmurHash3, so that like names lie far apart. */
+/** Returns a name's position on the ring: FNV-1a, then the MurmurHash3 finalizer to spread out similar names. */
 export function placeOf(name: PeerName): number {
   let hash = 0x811c9dc5;
   for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193);
@@ -21,7 +21,7 @@ export function placeOf(name: PeerName): number {
   return (hash ^ (hash >>> 16)) >>> 0;
 }
 
-/** Steps from one place up to another. */
+/** Returns the clockwise distance between two ring positions. */
 export function distance(from: number, to: number): number {
   return (to - from) >>> 0;
 }
@@ -30,12 +30,12 @@ export function isOnArc({ from, to }: Arc, place: number): boolean {
   return from === to || distance(from, place) < distance(from, to);
 }
 
-/** Of a peer; its place is found where it is not given. */
+/** Tests whether a peer is in a scope. Pass the peer's ring position, if known, to avoid recomputing it. */
 export type ScopeTest = (peer: PeerName, place?: number) => boolean;
 
 /**
- * Whether a peer's updates are within a scope. `receiver` is never on its own arc: it has its updates before anybody.
- * What an earlier process of it published it asks for by name.
+ * Returns the membership test for a scope. An arc never includes `receiver`, which already has its own updates. To
+ * recover updates from before a restart, the receiver lists its own name explicitly.
  */
 export function scopeTest(scope: Scope, receiver: PeerName): ScopeTest {
   if (!('arc' in scope)) {
@@ -46,7 +46,7 @@ export function scopeTest(scope: Scope, receiver: PeerName): ScopeTest {
   return (peer, place = placeOf(peer)) => isOnArc(scope.arc, place) && !out.has(peer);
 }
 
-/** Whether two scopes of one receiver could both hold some peer, heard of or not. */
+/** Returns whether any peer, known or not, could be in both of a receiver's scopes. */
 export function overlap(one: Scope, other: Scope, receiver: PeerName): boolean {
   if (!('arc' in one)) return someOf(one, scopeTest(other, receiver));
   if (!('arc' in other)) return someOf(other, scopeTest(one, receiver));
@@ -59,28 +59,32 @@ function someOf(names: readonly PeerName[], test: ScopeTest): boolean {
 
 export function sameScope(one: Scope, other: Scope): boolean {
   if ('arc' in one !== 'arc' in other) return false;
-  const [names, others] = ['arc' in one ? one.but : one, 'arc' in other ? other.but : other];
+  const names = 'arc' in one ? one.but : one;
+  const others = 'arc' in other ? other.but : other;
   if ('arc' in one && 'arc' in other && (one.arc.from !== other.arc.from || one.arc.to !== other.arc.to)) return false;
   return names.length === others.length && names.every((name, index) => name === others[index]);
 }
 
 export interface Author {
   readonly peer: PeerName;
-  /** On the ring. */
+  /** The peer's position on the ring. */
   readonly place: number;
 }
 
-/** Origins kept in mind: of the largest run, with restarts. Names are free to make up, so that all are forgotten where there are more. */
-export const MAX_REMEMBERED = 2 ** 14;
-const remembered = new Map<OriginKey, Author>();
+/**
+ * Size of the `authorOf` cache: enough for the largest run with restarts. Anyone can invent origins, so the cache is
+ * cleared when full.
+ */
+export const MAX_CACHED_AUTHORS = 2 ** 14;
+const authorCache = new Map<OriginKey, Author>();
 
-/** Who publishes under an origin. Asked with every update, and the same for all peers of a process: it is found once for them. */
+/** Returns the peer that publishes under an origin. This runs for every update, so it is cached per process. */
 export function authorOf(origin: OriginKey): Author {
-  const known = remembered.get(origin);
+  const known = authorCache.get(origin);
   if (known !== undefined) return known;
   const peer = interned(peerOf(origin));
   const publisher = { peer, place: placeOf(peer) };
-  if (remembered.size === MAX_REMEMBERED) remembered.clear();
-  remembered.set(origin, publisher);
+  if (authorCache.size === MAX_CACHED_AUTHORS) authorCache.clear();
+  authorCache.set(origin, publisher);
   return publisher;
 }

@@ -5,67 +5,67 @@ import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { FrameReader, type ReadUpdate, type UpdateReader } from './update-reader.ts';
 
 /**
- * Least memory for the updates that are remembered: in a swarm of a thousand that learns a small model some ten rounds of each
- * are on their way at any moment.
+ * Minimum cache size. With a thousand peers and a small model, about ten rounds of updates from each peer are in flight
+ * at any time.
  */
-const LEAST_BYTES = 32 * 2 ** 20;
-/** And the most, for peers that send whole models. */
-const MOST_BYTES = 256 * 2 ** 20;
-/** Rounds of all peers that are on their way then. */
+const MIN_CACHE_BYTES = 32 * 2 ** 20;
+/** Maximum cache size, reached when peers send whole models. */
+const MAX_CACHE_BYTES = 256 * 2 ** 20;
+/** Between those limits, the cache holds this many rounds of updates from every peer. */
 const ROUNDS = 3;
-/** Of an entry as it came, and as an integer. */
-const BYTES_AN_ENTRY = 8;
-/** What an update takes beside its bytes and entries, about. */
+/** Bytes cached per entry: its encoded form plus the decoded integer. */
+const BYTES_PER_ENTRY = 8;
+/** Approximate object overhead of a cached update. */
 const OBJECT_BYTES = 500;
-/** A frame tells the lowest 32 bits of its time: within this of the time read, any reader reads the same. */
+/** A frame holds only the low 32 bits of its timestamp. Readers within this distance of it decode the same time. */
 const SAME_TIME_MS = 2 ** 31 - 1;
 
-/** Of a frame that are hashed. */
+/** Number of bytes hashed at each end of a frame. */
 const HEAD_BYTES = 20;
 const TAIL_BYTES = 12;
 
-/** What all peers of one process, or of a simulation, read updates with. */
+/** Creates the update reader that all peers in one process or simulation share. */
 export function sharedReader({ peers, layout, exchange }: SwarmConfig): UpdateReader {
   const { latticeBits, density, partitions } = exchange;
-  const update = (BYTES_AN_ENTRY * density * layout.size) / partitions;
-  const mostBytes = Math.min(MOST_BYTES, Math.max(LEAST_BYTES, ROUNDS * peers * update));
-  return new SharedReader(new FrameReader(layout, fixedPointUnit(latticeBits)), mostBytes);
+  const update = (BYTES_PER_ENTRY * density * layout.size) / partitions;
+  const maxBytes = Math.min(MAX_CACHE_BYTES, Math.max(MIN_CACHE_BYTES, ROUNDS * peers * update));
+  return new SharedReader(new FrameReader(layout, fixedPointUnit(latticeBits)), maxBytes);
 }
 
 /**
- * One reader for many peers: equal bytes are read and checked once, however many take them, and kept once.
- * What it answers is what the reader behind it would, so that no peer can tell.
+ * A FIFO cache in front of another reader, so that peers in one process decode, validate and store each frame
+ * only once. The results are identical to those of the wrapped reader.
  */
 export class SharedReader implements UpdateReader {
   readonly #reader: UpdateReader;
-  /** By hash, in the order in which they were first read; of two with one hash the later one is remembered. */
-  readonly #read = new Map<number, ReadUpdate>();
-  readonly #mostBytes: number;
-  #rememberedBytes = 0;
+  /** Decoded updates by frame hash, oldest first. On a hash collision, the newer update replaces the older. */
+  readonly #cache = new Map<number, ReadUpdate>();
+  readonly #maxBytes: number;
+  #cachedBytes = 0;
 
-  constructor(reader: UpdateReader, mostBytes = LEAST_BYTES) {
+  constructor(reader: UpdateReader, maxBytes = MIN_CACHE_BYTES) {
     this.#reader = reader;
-    this.#mostBytes = mostBytes;
+    this.#maxBytes = maxBytes;
   }
 
   read(origin: OriginKey, bytes: Uint8Array, nowMs: number): ReadUpdate {
     const key = hashOf(bytes);
-    const known = this.#read.get(key);
+    const known = this.#cache.get(key);
     if (known !== undefined && isOf(known, origin, bytes) && isNear(known, nowMs)) return known;
-    // A copy, for what is remembered must not hold on to a whole message.
+    // Copy the frame, so that the cache does not keep the whole message alive.
     const read = this.#reader.read(origin, bytes.slice(), nowMs);
-    this.#forget(key);
-    this.#read.set(key, read);
-    this.#rememberedBytes += bytesOf(read);
-    while (this.#rememberedBytes > this.#mostBytes) this.#forget(this.#read.keys().next().value!);
+    this.#evict(key);
+    this.#cache.set(key, read);
+    this.#cachedBytes += bytesOf(read);
+    while (this.#cachedBytes > this.#maxBytes) this.#evict(this.#cache.keys().next().value!);
     return read;
   }
 
-  #forget(key: number): void {
-    const read = this.#read.get(key);
+  #evict(key: number): void {
+    const read = this.#cache.get(key);
     if (read === undefined) return;
-    this.#read.delete(key);
-    this.#rememberedBytes -= bytesOf(read);
+    this.#cache.delete(key);
+    this.#cachedBytes -= bytesOf(read);
   }
 }
 
@@ -81,7 +81,7 @@ function isNear({ frame }: ReadUpdate, nowMs: number): boolean {
   return Math.abs(frame.publishedAtMs - nowMs) < SAME_TIME_MS;
 }
 
-/** FNV-1a, 32 bits (Fowler, Noll and Vo), of where frames differ: numbers and times at their head, entries at their end. */
+/** Returns the 32-bit FNV-1a hash of a frame's first and last bytes, which are the ones most likely to differ. */
 function hashOf(bytes: Uint8Array): number {
   const { length } = bytes;
   let hash = 0x811c9dc5;

@@ -5,21 +5,21 @@ import { MurmurError } from '../../src/support/errors.ts';
 import { MAX_COUNT } from '../tuples.ts';
 import { ALIAS_BYTES, MAX_DIFFERENCE_BYTES, MAX_FEED_ORIGINS } from './constants.ts';
 
-/** What stands for an origin within one subscription, where both sides know it: `ALIAS_BYTES` as hexadecimal digits. */
+/** A short identifier for an origin, valid within one subscription: `ALIAS_BYTES` bytes in hexadecimal. */
 export type Alias = string & { readonly brand?: 'Alias' };
 
 /**
- * The first bytes of SHA-256 over a subscription's salt and the origin. Nobody can make up two origins of one alias who
- * does not know the salt beforehand.
+ * Returns an origin's alias: the truncated SHA-256 of the subscription's salt and the origin. An attacker cannot
+ * prepare colliding origins without knowing the salt in advance.
  */
 export function aliasOf(origin: OriginKey, salt: number): Alias {
   return hash('sha256', `${salt}/${origin}`, 'hex').slice(0, 2 * ALIAS_BYTES);
 }
 
-/** A version vector's entries, the smallest count first. */
+/** A version vector keyed by alias, sorted by ascending count. */
 export type ShortVector = readonly (readonly [Alias, number])[];
 
-/** Each entry as its alias, and what its count is higher than the one before: one byte in a swarm that keeps together. */
+/** Encodes each entry as its alias and the difference from the previous count, which usually fits in one byte. */
 export function encodeShortVector(vector: ShortVector): Uint8Array {
   const bytes = new Uint8Array(vector.length * (ALIAS_BYTES + MAX_DIFFERENCE_BYTES));
   let end = 0;
@@ -47,14 +47,14 @@ export function decodeShortVector(bytes: Uint8Array): ShortVector {
     vector.push([alias, count]);
     at = end;
   }
-  if (new Map(vector).size < vector.length) throw invalid('has one origin twice');
+  if (new Map(vector).size < vector.length) throw invalid('contains a duplicate origin');
   return vector;
 }
 
-/** Behind the first byte from `at` on that says that no other belongs to its number. */
+/** Returns the offset just past the LEB128 number that starts at `at`. */
 function endOfDifference(bytes: Uint8Array, at: number): number {
   for (let i = at; i < Math.min(bytes.length, at + MAX_DIFFERENCE_BYTES); i++) if (bytes[i]! <= 0x7f) return i + 1;
-  throw invalid('has a number without an end');
+  throw invalid('contains an unterminated number');
 }
 
 function invalid(problem: string): MurmurError {

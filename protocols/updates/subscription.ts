@@ -4,6 +4,7 @@ import { MurmurError } from '../../src/support/errors.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import type { Channel } from '../network.ts';
 import { AliasedVector } from './aliased-vector.ts';
+import type { BatchTimer } from './batch-timer.ts';
 import {
   MAX_BATCH_BYTES,
   MAX_BATCH_UPDATES,
@@ -11,12 +12,11 @@ import {
   MAX_SUBSCRIPTION_BYTES,
   MAX_UPDATE_ENVELOPE_BYTES,
 } from './constants.ts';
-import { Deliveries, type DeliveriesComponents, type Delivery, type Finding } from './deliveries.ts';
-import type { Gathering } from './gathering.ts';
+import { Deliveries, type DeliveriesComponents, type Delivery, type NextItem } from './deliveries.ts';
 import { decodeReceiverMessage, encodeSourceMessage, type NumberedFrame, type SourceMessage } from './messages.ts';
 import { type Author, authorOf, type ScopeTest, scopeTest } from './scope.ts';
 
-/** What is on its way, without its bytes: the log may have let them go long before the receiver says `taken`. */
+/** An unacknowledged update. Its bytes are not kept, as the log may evict them long before the acknowledgment. */
 interface InFlight {
   readonly delivery: Delivery;
   readonly to: number;
@@ -26,19 +26,19 @@ interface InFlight {
 export interface SubscriptionComponents {
   readonly channel: Channel;
   readonly log: UpdateLog;
-  /** Shared with the source's other subscriptions. */
-  readonly gathering: Gathering;
+  /** The batch timer shared by all of the source's subscriptions. */
+  readonly batchTimer: BatchTimer;
   readonly merge: DeliveriesComponents['merge'];
-  /** The receiver has so many updates of an origin. */
-  readonly onTold: (origin: OriginKey, sequence: number) => void;
+  /** Called with the receiver's update count for each origin in its version vector. */
+  readonly onRemoteCount: (origin: OriginKey, sequence: number) => void;
 }
 
-/** The source's end of one feed: what one receiver has been sent, and what it has taken. */
+/** The source's side of one feed. Sends updates to one receiver and tracks its acknowledgments. */
 export class Subscription {
   readonly #channel: Channel;
   readonly #log: UpdateLog;
-  readonly #gathering: Gathering;
-  readonly #onTold: SubscriptionComponents['onTold'];
+  readonly #batchTimer: BatchTimer;
+  readonly #onRemoteCount: SubscriptionComponents['onRemoteCount'];
   readonly #progress: Notifier;
   readonly #wake = new Notifier();
   #isInScope: ScopeTest = () => false;
@@ -47,74 +47,74 @@ export class Subscription {
   #windowBytes = 0;
   #inFlightBytes = 0;
   readonly #inFlight: InFlight[] = [];
-  /** The next that is not given yet. */
+  /** The next unassigned origin index. */
   #nextNumber = 0;
-  /** Numbers that the receiver was not told of. */
+  /** Origins that have been assigned an index that the receiver has not been sent yet. */
   readonly #unnamed: OriginKey[] = [];
-  #gathers = false;
-  #wasLevel = false;
+  #delaysBatches = false;
+  #hasCaughtUp = false;
   #isStopped = false;
-  #endGathering = () => {};
+  #cancelBatchWait = () => {};
 
-  /** @param progress rung whenever the receiver has taken something */
+  /** @param progress notified whenever the receiver acknowledges updates */
   constructor(components: SubscriptionComponents, progress: Notifier) {
     this.#channel = components.channel;
     this.#log = components.log;
-    this.#gathering = components.gathering;
-    this.#onTold = components.onTold;
+    this.#batchTimer = components.batchTimer;
+    this.#onRemoteCount = components.onRemoteCount;
     this.#progress = progress;
     const { log, merge } = components;
-    const standing = (origin: OriginKey) => this.#standing(origin);
-    const onStirred = () => this.#wake.notify();
-    this.#deliveries = new Deliveries({ log, merge, receiver: this.remote, standing, onStirred });
+    const vectorEntry = (origin: OriginKey) => this.#vectorEntry(origin);
+    const onPending = () => this.#wake.notify();
+    this.#deliveries = new Deliveries({ log, merge, receiver: this.remote, vectorEntry, onPending });
   }
 
   get remote(): PeerName {
     return this.#channel.remote;
   }
 
-  /** Whether a peer's updates are asked for. */
+  /** Returns whether a peer's updates are in this subscription's scope. */
   covers({ peer, place }: Author): boolean {
     return this.#isInScope(peer, place);
   }
 
-  /** Highest sequence of an origin that the receiver has taken. */
+  /** Returns the highest sequence number that the receiver has acknowledged for an origin. */
   taken(origin: OriginKey): number {
     return this.#deliveries.taken(origin);
   }
 
-  /** Whether the receiver has once had all that it asks for, so that it can be waited for. */
+  /** Whether the receiver caught up once and the log can still serve it. The source waits only for such receivers. */
   get keepsUp(): boolean {
-    return this.#wasLevel && this.#deliveries.areWithinReach;
+    return this.#hasCaughtUp && this.#deliveries.areWithinReach;
   }
 
-  /** The log has grown by updates of an origin that is within the scope. */
-  stir(origin: OriginKey): void {
-    this.#deliveries.stir(origin);
+  /** Call after the log gains updates from an origin in the scope. */
+  markPending(origin: OriginKey): void {
+    this.#deliveries.markPending(origin);
   }
 
-  /** The log has changed altogether. */
+  /** Call after the log has been replaced. */
   logChanged(): void {
     this.#deliveries.reset();
     for (const origin of this.#log.origins()) {
-      if (this.covers(authorOf(origin))) this.stir(origin);
+      if (this.covers(authorOf(origin))) this.markPending(origin);
     }
   }
 
   stop(): void {
     this.#isStopped = true;
-    this.#endGathering();
+    this.#cancelBatchWait();
     this.#wake.notify();
   }
 
-  /** Until the receiver closes. Throws STREAM_CLOSED, or MESSAGE_INVALID where the receiver breaks the protocol. */
+  /** Serves the feed until the receiver closes it. Throws STREAM_CLOSED, or MESSAGE_INVALID on a protocol violation. */
   async run(): Promise<void> {
     const messages = this.#channel.messages()[Symbol.asyncIterator]();
     const first = await messages.next();
     if (first.done) return this.#channel.close();
     this.#begin(first.value);
     try {
-      // Both at once: a receiver that breaks the protocol is dropped even while it reads nothing and sending waits.
+      // Read and send concurrently, so that a protocol violation is caught even while sending is blocked.
       const listening = this.#listen(messages).then(() => this.stop());
       await Promise.all([this.#send().then(() => this.#channel.close()), listening]);
     } finally {
@@ -124,8 +124,8 @@ export class Subscription {
 
   #begin(bytes: Uint8Array): void {
     const message = decodeReceiverMessage(bytes, MAX_SUBSCRIPTION_BYTES);
-    if (message.kind !== 'subscribe') throw violation('must come first');
-    this.#gathers = 'arc' in message.scope;
+    if (message.kind !== 'subscribe') throw violation('the first message must be a subscription request');
+    this.#delaysBatches = 'arc' in message.scope;
     this.#isInScope = scopeTest(message.scope, this.remote);
     this.#windowBytes = message.windowBytes;
     this.#vector = new AliasedVector(message.vector, message.salt);
@@ -134,22 +134,22 @@ export class Subscription {
     this.#progress.notify();
   }
 
-  /** Where an origin stands in the receiver's vector, from when it is known here. */
-  #standing(origin: OriginKey) {
+  /** Looks up a newly encountered origin in the receiver's version vector. */
+  #vectorEntry(origin: OriginKey) {
     const place = this.#vector.recognize(origin);
-    if (place !== null) this.#onTold(origin, place.count);
+    if (place !== null) this.#onRemoteCount(origin, place.count);
     return place;
   }
 
   async #listen(messages: AsyncIterator<Uint8Array>): Promise<void> {
     for (let next = await messages.next(); !next.done; next = await messages.next()) {
       const message = decodeReceiverMessage(next.value, MAX_SUBSCRIPTION_BYTES);
-      if (message.kind === 'subscribe') throw violation('comes once');
+      if (message.kind === 'subscribe') throw violation('only one subscription request is allowed per stream');
       if (message.kind === 'names') {
-        for (const [origin, count] of this.#vector.named(message.origins)) this.#onTold(origin, count);
+        for (const [origin, count] of this.#vector.named(message.origins)) this.#onRemoteCount(origin, count);
         continue;
       }
-      if (message.updates > this.#inFlight.length) throw violation('takes more than was sent');
+      if (message.updates > this.#inFlight.length) throw violation('more updates were acknowledged than were sent');
       for (const { delivery, to, length } of this.#inFlight.splice(0, message.updates)) {
         this.#inFlightBytes -= length;
         delivery.taken = to;
@@ -161,29 +161,29 @@ export class Subscription {
 
   async #send(): Promise<void> {
     const numbers = this.#vector.ask();
-    if (numbers.length > 0) await this.#say({ kind: 'who', numbers });
+    if (numbers.length > 0) await this.#sendMessage({ kind: 'who', numbers });
     while (!this.#isStopped) {
       const found = this.#next();
       if (found === null) {
-        // Nothing may come between the look and the wait, or what the log takes up meanwhile wakes nobody.
-        if (this.#wasLevel || !this.#hasRoom) await this.#wake.wait();
+        // Do not await between the check above and this wait, or a wakeup for a new log entry could be missed.
+        if (this.#hasCaughtUp || !this.#hasRoom) await this.#wake.wait();
         else {
-          this.#wasLevel = true;
-          await this.#say({ kind: 'level' });
+          this.#hasCaughtUp = true;
+          await this.#sendMessage({ kind: 'level' });
         }
       } else if ('notice' in found) {
-        await this.#say(found.notice);
+        await this.#sendMessage(found.notice);
       } else {
-        await this.#sendBatch(this.#number(found.delivery, found.entry));
+        await this.#sendBatch(this.#recordSent(found.delivery, found.entry));
       }
     }
   }
 
-  #say(message: SourceMessage): Promise<void> {
+  #sendMessage(message: SourceMessage): Promise<void> {
     return this.#channel.send(...encodeSourceMessage(message));
   }
 
-  /** Sends an update, and others that wait with it. */
+  /** Sends `first` in one message with as many other queued updates as fit. */
   async #sendBatch(first: NumberedFrame): Promise<void> {
     const updates = [first];
     let bytes = batchedBytes(first.frame);
@@ -191,33 +191,33 @@ export class Subscription {
       const found = this.#next((entry) => bytes + batchedBytes(entry.bytes) <= MAX_BATCH_BYTES);
       if (found === null) break;
       if ('notice' in found) {
-        await this.#say(found.notice);
+        await this.#sendMessage(found.notice);
         continue;
       }
       bytes += batchedBytes(found.entry.bytes);
-      updates.push(this.#number(found.delivery, found.entry));
+      updates.push(this.#recordSent(found.delivery, found.entry));
     }
     while (this.#unnamed.length > 0) {
-      await this.#say({ kind: 'origins', origins: this.#unnamed.splice(0, MAX_NAMES_TOLD) });
+      await this.#sendMessage({ kind: 'origins', origins: this.#unnamed.splice(0, MAX_NAMES_TOLD) });
     }
-    await this.#say({ kind: 'updates', updates });
-    // Nothing is held back before it is level: where many publish, an interval without an update is long in coming.
-    if (this.#gathers && this.#wasLevel && !this.#isStopped) await this.#gather();
+    await this.#sendMessage({ kind: 'updates', updates });
+    // Delay batches only after the receiver has caught up. With many publishers, it might otherwise never catch up.
+    if (this.#delaysBatches && this.#hasCaughtUp && !this.#isStopped) await this.#awaitBatchInterval();
   }
 
-  /** Waits while what is to be sent gathers for the next message. */
-  #gather(): Promise<void> {
+  /** Waits for the batch interval to end, so that updates accumulate for the next message. */
+  #awaitBatchInterval(): Promise<void> {
     return new Promise((resolve) => {
-      const cancel = this.#gathering.onceOver(resolve);
-      this.#endGathering = () => {
+      const cancel = this.#batchTimer.onIntervalEnd(resolve);
+      this.#cancelBatchWait = () => {
         cancel();
         resolve();
       };
     });
   }
 
-  /** Counts an update as sent. */
-  #number(delivery: Delivery, { to, bytes }: LogEntry): NumberedFrame {
+  /** Records an update as sent, and assigns an index to its origin if needed. */
+  #recordSent(delivery: Delivery, { to, bytes }: LogEntry): NumberedFrame {
     if (delivery.number === null) {
       delivery.number = this.#nextNumber++;
       this.#unnamed.push(delivery.origin);
@@ -232,8 +232,8 @@ export class Subscription {
     return this.#inFlightBytes < this.#windowBytes;
   }
 
-  /** What comes next within the scope; null where the receiver has no room, or has been sent all that fits. */
-  #next(fits: (entry: LogEntry) => boolean = () => true): Finding | null {
+  /** Returns the next item to send, or null if the window is full or no queued update satisfies `fits`. */
+  #next(fits: (entry: LogEntry) => boolean = () => true): NextItem | null {
     return this.#hasRoom ? this.#deliveries.next(fits) : null;
   }
 }

@@ -16,47 +16,47 @@ import { aliasOf } from './short-vector.ts';
 
 export interface UpdateFeedInit {
   readonly source: PeerName;
-  /** Peers whose updates this feed brings; no other feed may do so at the same time. */
+  /** The peers whose updates this feed carries. It must not overlap the scope of another open feed. */
   readonly scope: Scope;
   readonly windowBytes: number;
   readonly maxMessageBytes: number;
   /**
-   * The source is told once so many updates an origin were taken, or half a window: so often that it never waits for word
-   * alone.
+   * Send an acknowledgment after this many updates per origin, or after half a window of bytes. This must be frequent
+   * enough that the source never stalls merely for lack of an acknowledgment.
    */
   readonly tellEvery: number;
-  /** The vector of what has arrived, read when the feed opens. */
+  /** The version vector of received updates, which determines where the feed starts. */
   readonly arrived: VersionVector;
-  /** One more update, in the order of its stream. Throws MESSAGE_INVALID where it cannot be right: the feed ends. */
+  /** Called for each update, in stream order. Throwing MESSAGE_INVALID closes the feed. */
   readonly receive: (origin: OriginKey, frame: Uint8Array, feed: UpdateFeed) => void;
-  /** All updates of one message were received. */
+  /** Called after all updates in one message have been passed to `receive`. */
   readonly onReceived?: () => void;
   readonly onLevel?: () => void;
   readonly onTooFarBehind: (origin: OriginKey, floor: number) => void;
 }
 
-/** The receiver's end of a subscription: opens, asks for what lies beyond its vector, and reads until one side closes. */
+/** The receiver's side of a subscription. Requests the updates that it lacks and reads until either side closes. */
 export class UpdateFeed {
   readonly #network: Network;
   readonly #clock: Clock;
   readonly #init: UpdateFeedInit;
   readonly #isInScope: (peer: PeerName) => boolean;
-  /** By their numbers. */
+  /** Origins by their index on this stream. */
   readonly #origins: OriginKey[] = [];
-  /** Where the receiver stood when it subscribed. */
-  readonly #asked = new VersionVector();
-  /** Origins in the vector whose names the source may still ask for. */
-  #untoldNames = 0;
+  /** The version vector sent in the subscription request. */
+  readonly #requested = new VersionVector();
+  /** Number of vector entries whose names the source may still request. */
+  #requestableNames = 0;
   #timesTooFarBehind = 0;
-  /** Bytes received and not taken yet. */
+  /** Bytes received but not yet consumed. */
   #heldBytes = 0;
-  /** Taken since the source was told last. */
-  #untoldUpdates = 0;
-  #untoldBytes = 0;
-  /** Word of what was taken is on its way: a source that does not read would have any number of them wait here. */
-  #isTelling = false;
-  /** There is more to tell as soon as it has gone. */
-  #tellsMore = false;
+  /** Updates and bytes consumed since the last acknowledgment. */
+  #unackedUpdates = 0;
+  #unackedBytes = 0;
+  /** True while an acknowledgment is being sent. Sending one at a time bounds the queue if the source stops reading. */
+  #isSendingAck = false;
+  /** True if another acknowledgment is due once the current one has been sent. */
+  #isAckDue = false;
   #channel: Channel | null = null;
 
   constructor(components: { network: Network; clock: Clock }, init: UpdateFeedInit) {
@@ -71,8 +71,8 @@ export class UpdateFeed {
   }
 
   /**
-   * Runs until the source has closed: after an abort of `signal` this waits for the source's own close, so that a feed
-   * opened next cannot overlap, or gives the channel up after `CLOSE_TIMEOUT_MS`. Throws STREAM_CLOSED, MESSAGE_INVALID.
+   * Runs until the source closes the stream. After `signal` aborts, waits up to `CLOSE_TIMEOUT_MS` for the source to
+   * acknowledge the close, so that the next feed cannot overlap this one. Throws STREAM_CLOSED or MESSAGE_INVALID.
    */
   async run(signal: AbortSignal): Promise<void> {
     const channel = await this.#open(signal);
@@ -88,7 +88,7 @@ export class UpdateFeed {
     try {
       await channel.send(this.#subscription());
       if (signal.aborted) close();
-      for await (const message of channel.messages()) this.#take(message, signal);
+      for await (const message of channel.messages()) this.#onMessage(message, signal);
       await channel.close();
     } catch (error) {
       channel.abort();
@@ -100,37 +100,37 @@ export class UpdateFeed {
     }
   }
 
-  /** One update of this many bytes was taken. */
+  /** Records that an update of the given size was consumed, and sends an acknowledgment if one is due. */
   taken(bytes: number): void {
     this.#heldBytes -= bytes;
-    this.#untoldUpdates++;
-    this.#untoldBytes += bytes;
+    this.#unackedUpdates++;
+    this.#unackedBytes += bytes;
     const { tellEvery, windowBytes } = this.#init;
-    const most = tellEvery * Math.max(1, this.#origins.length);
-    if (this.#untoldUpdates >= most || 2 * this.#untoldBytes >= windowBytes) this.tell();
+    const limit = tellEvery * Math.max(1, this.#origins.length);
+    if (this.#unackedUpdates >= limit || 2 * this.#unackedBytes >= windowBytes) this.tell();
   }
 
-  /** Tells the source what was taken. A feed that has ended has nobody to tell. */
+  /** Acknowledges all consumed updates. Does nothing if the feed is closed. */
   tell(): void {
-    if (this.#channel === null || this.#untoldUpdates === 0) return;
-    this.#tellsMore = this.#isTelling;
-    if (this.#isTelling) return;
-    const updates = this.#untoldUpdates;
-    this.#untoldUpdates = 0;
-    this.#untoldBytes = 0;
-    this.#isTelling = true;
-    void this.#say({ kind: 'taken', updates }).then(() => {
-      this.#isTelling = false;
-      if (this.#tellsMore) this.tell();
+    if (this.#channel === null || this.#unackedUpdates === 0) return;
+    this.#isAckDue = this.#isSendingAck;
+    if (this.#isSendingAck) return;
+    const updates = this.#unackedUpdates;
+    this.#unackedUpdates = 0;
+    this.#unackedBytes = 0;
+    this.#isSendingAck = true;
+    void this.#send({ kind: 'taken', updates }).then(() => {
+      this.#isSendingAck = false;
+      if (this.#isAckDue) this.tell();
     });
   }
 
-  async #say(message: ReceiverMessage): Promise<void> {
+  async #send(message: ReceiverMessage): Promise<void> {
     const channel = this.#channel;
     await channel?.send(encodeReceiverMessage(message)).catch(() => channel.abort());
   }
 
-  /** Opening may take long where the source is frozen: an abort does not wait for it, and gives null. */
+  /** Opens the channel. Returns null as soon as `signal` aborts, because opening can hang if the source is frozen. */
   async #open(signal: AbortSignal): Promise<Channel | null> {
     const { source, maxMessageBytes } = this.#init;
     const opening = this.#network.open(source, UPDATES_PROTOCOL, { maxMessageBytes });
@@ -144,26 +144,27 @@ export class UpdateFeed {
     return channel;
   }
 
-  /** The first message: what has arrived until now, in order of counts. */
+  /** Encodes the subscription request, with the current version vector sorted by count. */
   #subscription(): Uint8Array {
     const { scope, windowBytes, arrived } = this.#init;
     const known = [...arrived.entries()].filter(([origin, count]) => count > 0 && this.#isInScope(peerOf(origin)));
     known.sort(([, a], [, b]) => a - b);
-    this.#asked.replace(known);
+    this.#requested.replace(known);
     for (const [origin] of known) this.#origins.push(origin);
-    this.#untoldNames = known.length;
-    // Whoever wants two origins of one alias would have to know the moment beforehand.
+    this.#requestableNames = known.length;
+    // Salt with the current time, so that an attacker cannot prepare an alias collision in advance.
     const salt = Math.round(this.#clock.nowMs()) >>> 0;
     const vector = known.map(([origin, count]) => [aliasOf(origin, salt), count] as const);
     return encodeReceiverMessage({ kind: 'subscribe', scope, vector, windowBytes, salt });
   }
 
-  #take(bytes: Uint8Array, signal: AbortSignal): void {
+  #onMessage(bytes: Uint8Array, signal: AbortSignal): void {
     const message = decodeSourceMessage(bytes, this.#init.maxMessageBytes);
     switch (message.kind) {
       case 'origins':
-        if (this.#origins.length + message.origins.length > MAX_ORIGIN_NUMBERS)
-          throw violation('origin', 'are too many');
+        if (this.#origins.length + message.origins.length > MAX_ORIGIN_NUMBERS) {
+          throw violation('origin', 'the source announced too many origins');
+        }
         for (const origin of message.origins) this.#checkScope(origin);
         this.#origins.push(...message.origins);
         return;
@@ -172,7 +173,7 @@ export class UpdateFeed {
         if (!signal.aborted) this.#init.onReceived?.();
         return;
       case 'who':
-        this.#tellNames(message.numbers);
+        this.#sendNames(message.numbers);
         return;
       case 'level':
         this.#init.onLevel?.();
@@ -180,44 +181,46 @@ export class UpdateFeed {
       case 'too-far-behind':
         this.#checkScope(message.origin);
         this.#checkFloor(message.origin, message.floor);
-        // Where a vector has moved on by another way than this feed, the log reaches after all.
+        // Ignore the notice if the missing updates have since arrived some other way.
         if (message.floor > this.#init.arrived.get(message.origin)) {
           this.#init.onTooFarBehind(message.origin, message.floor);
         }
     }
   }
 
-  /** Once, as the source has the vector once. */
-  #tellNames(numbers: readonly number[]): void {
-    if (numbers.some((number) => number >= this.#untoldNames))
-      throw violation('who', 'are asked for that are not unknown');
-    this.#untoldNames = 0;
+  /** Answers a `who` request. The source may send only one, because it receives the version vector only once. */
+  #sendNames(numbers: readonly number[]): void {
+    if (numbers.some((number) => number >= this.#requestableNames)) {
+      throw violation('who', 'the request is repeated or refers to an origin that is not in the version vector');
+    }
+    this.#requestableNames = 0;
     const origins = numbers.map((number) => this.#origins[number]!);
-    void this.#say({ kind: 'names', origins });
+    void this.#send({ kind: 'names', origins });
   }
 
   #receive({ origin: number, frame }: NumberedFrame, signal: AbortSignal): void {
     const { windowBytes, maxMessageBytes, receive } = this.#init;
     const origin = this.#origins[number];
-    if (origin === undefined) throw violation('origin', 'has a number that was not given');
+    if (origin === undefined) throw violation('origin', 'the index was never assigned');
     this.#heldBytes += frame.length;
-    if (this.#heldBytes > windowBytes + maxMessageBytes) throw violation('window', 'is exceeded');
-    // What is still under way when the feed is being handed over is dropped; the next feed brings it again.
+    if (this.#heldBytes > windowBytes + maxMessageBytes)
+      throw violation('window', 'the source sent more bytes than allowed');
+    // Drop updates that arrive while the feed is closing. The next feed delivers them again.
     if (!signal.aborted) receive(origin, frame, this);
   }
 
-  /** A source goes on from where the receiver asked it to, and says of each origin only what it has not said. */
+  /** Validates a `too-far-behind` notice. It must report a real gap, and the number of notices is limited. */
   #checkFloor(origin: OriginKey, floor: number): void {
-    if (floor <= this.#asked.get(origin)) throw violation('floor', 'is not beyond what was asked for');
+    if (floor <= this.#requested.get(origin)) throw violation('floor', 'is not past the requested starting point');
     const { scope } = this.#init;
-    const most = 'arc' in scope ? MAX_FEED_ORIGINS : MAX_INCARNATIONS * scope.length;
-    if (++this.#timesTooFarBehind > most) {
-      throw violation('floor', 'is told of too many origins');
+    const limit = 'arc' in scope ? MAX_FEED_ORIGINS : MAX_INCARNATIONS * scope.length;
+    if (++this.#timesTooFarBehind > limit) {
+      throw violation('floor', 'the source reported gaps for too many origins');
     }
   }
 
   #checkScope(origin: OriginKey): void {
-    if (!this.#isInScope(peerOf(origin))) throw violation('origin', 'is out of scope');
+    if (!this.#isInScope(peerOf(origin))) throw violation('origin', 'is outside the scope of the subscription');
   }
 }
 

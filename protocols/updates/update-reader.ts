@@ -4,27 +4,28 @@ import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { LogEntry } from '../../src/sum/update-log.ts';
 import { decodeFrame, decodeUpdate, type Frame } from './frame.ts';
 
-/** A frame read whole, and what it adds to the shared sum. */
+/** A decoded frame and the delta that it adds to the shared sum. */
 export interface ReadUpdate {
   readonly frame: Frame;
   readonly delta: Delta;
-  /** For the log. Its bytes are as a reader wants them kept: equal to those given, and perhaps others'. */
+  /** The entry for the update log. Its bytes equal the input, but may be a copy or be shared with other peers. */
   readonly entry: LogEntry;
 }
 
-/** Reads frames of one model, every byte checked. */
+/** Decodes and fully validates the frames of one model. */
 export interface UpdateReader {
   /**
-   * Throws MESSAGE_INVALID.
-   * @param nowMs the receiver's clock
+   * Decodes a frame. Throws MESSAGE_INVALID.
+   *
+   * @param nowMs the current time by the receiver's clock
    */
   read(origin: OriginKey, bytes: Uint8Array, nowMs: number): ReadUpdate;
 }
 
-/** A frame is copied out of a message so many times its size: in a log it would hold on to all of it. */
-const LARGEST_SURROUNDINGS = 2;
+/** A frame is copied if its buffer is over this many times its size, so the log does not keep the buffer alive. */
+const MAX_BUFFER_RATIO = 2;
 
-/** Reads every frame anew. */
+/** The basic reader, which decodes every frame without caching. */
 export class FrameReader implements UpdateReader {
   readonly #layout: TensorLayout;
   readonly #unit: number;
@@ -35,7 +36,7 @@ export class FrameReader implements UpdateReader {
   }
 
   read(origin: OriginKey, message: Uint8Array, nowMs: number): ReadUpdate {
-    const isSmallPart = LARGEST_SURROUNDINGS * message.length < message.buffer.byteLength;
+    const isSmallPart = MAX_BUFFER_RATIO * message.length < message.buffer.byteLength;
     const bytes = isSmallPart ? new Uint8Array(message) : message;
     const frame = decodeFrame(bytes, { layout: this.#layout, nowMs });
     const { from, to } = frame;

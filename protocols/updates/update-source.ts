@@ -6,13 +6,13 @@ import type { Clock } from '../../src/support/clock.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import type { Channel, Network } from '../network.ts';
+import { BatchTimer } from './batch-timer.ts';
 import {
   MAX_SUBSCRIPTION_BYTES,
   MAX_SUBSCRIPTIONS_PER_PEER,
-  STALL_PATIENCE_MS,
+  SUBSCRIBER_STALL_TIMEOUT_MS,
   UPDATES_PROTOCOL,
 } from './constants.ts';
-import { Gathering } from './gathering.ts';
 import { merged } from './merge.ts';
 import { type Author, authorOf } from './scope.ts';
 import { Subscription } from './subscription.ts';
@@ -20,36 +20,36 @@ import { Subscription } from './subscription.ts';
 export interface UpdateSourceInit {
   readonly layout: TensorLayout;
   readonly unit: number;
-  /** Whose updates `backlog` speaks of: this peer's own, under its present origin. */
+  /** This peer's identity. `backlog` counts the updates published under its current origin. */
   readonly identity: Identity;
-  /** Subscribers that have not said the same manifest's hello are turned away. */
+  /** Returns whether `peer` has completed the handshake. Subscriptions from other peers are rejected. */
   readonly admits: (peer: PeerName) => boolean;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
-  /** A subscriber has so many updates of an origin; this peer may have fewer. */
+  /** Called with a subscriber's update count for an origin, which may be higher than this peer's. */
   readonly onTold: (origin: OriginKey, sequence: number) => void;
 }
 
-/** Since when a subscriber has stood where it stands, with updates waiting for it. */
+/** A subscriber's last acknowledged sequence number, and the time since which it has made no progress. */
 interface Wait {
   readonly taken: number;
   readonly sinceMs: number;
 }
 
-/** Serves subscriptions to the updates in the log: this peer's own, and those of origins that have fallen silent. */
+/** Serves subscriptions from the update log, which holds both this peer's updates and those of other origins. */
 export class UpdateSource {
   readonly #components: { readonly network: Network; readonly clock: Clock; readonly log: UpdateLog };
   readonly #init: UpdateSourceInit;
   readonly #self: Author;
   readonly #subscriptions = new Set<Subscription>();
   readonly #waits = new WeakMap<Subscription, Wait>();
-  readonly #gathering: Gathering;
-  /** Rings when subscribers took updates, or came or went. */
+  readonly #batchTimer: BatchTimer;
+  /** Notified when a subscriber acknowledges updates, subscribes or leaves. */
   readonly progress = new Notifier();
 
-  /** Registers the protocol: create it before the network starts. */
+  /** Registers the protocol handler, so it must be called before the network starts. */
   constructor(components: { network: Network; clock: Clock; log: UpdateLog }, init: UpdateSourceInit) {
     this.#components = components;
-    this.#gathering = new Gathering(components);
+    this.#batchTimer = new BatchTimer(components);
     this.#init = init;
     this.#self = authorOf(init.identity.origin);
     components.network.handle(UPDATES_PROTOCOL, { maxMessageBytes: MAX_SUBSCRIPTION_BYTES }, (channel) => {
@@ -57,21 +57,22 @@ export class UpdateSource {
     });
   }
 
-  /** Call after the log has changed altogether. */
+  /** Call after the log has been replaced. */
   logChanged(): void {
     for (const subscription of this.#subscriptions) subscription.logChanged();
   }
 
-  /** Call after the log has grown by updates of one origin; gives the peer that publishes under it. */
+  /** Call after the log gains updates from `origin`. Returns the peer that publishes under that origin. */
   logGrew(origin: OriginKey): PeerName {
     const publisher = authorOf(origin);
-    for (const subscription of this.#subscriptions) if (subscription.covers(publisher)) subscription.stir(origin);
+    for (const subscription of this.#subscriptions)
+      if (subscription.covers(publisher)) subscription.markPending(origin);
     return publisher.peer;
   }
 
   /**
-   * Own updates, the newest being `published`, that the slowest subscriber among `peers` has still to take. One that
-   * still catches up is left out, and one that has taken none for `STALL_PATIENCE_MS` until it does.
+   * Returns how many of this peer's `published` updates the slowest subscriber among `peers` has yet to acknowledge.
+   * Ignores subscribers that are still catching up, or that have made no progress for `SUBSCRIBER_STALL_TIMEOUT_MS`.
    */
   backlog(published: number, peers: (peer: PeerName) => boolean, nowMs: number): number {
     let backlog = 0;
@@ -81,7 +82,7 @@ export class UpdateSource {
       const wait = this.#waits.get(subscription);
       if (wait === undefined || wait.taken !== taken || taken >= published) {
         this.#waits.set(subscription, { taken, sinceMs: nowMs });
-      } else if (nowMs - wait.sinceMs >= STALL_PATIENCE_MS) {
+      } else if (nowMs - wait.sinceMs >= SUBSCRIBER_STALL_TIMEOUT_MS) {
         continue;
       }
       if (peers(subscription.remote)) backlog = Math.max(backlog, published - taken);
@@ -89,13 +90,13 @@ export class UpdateSource {
     return backlog;
   }
 
-  /** Own updates that each subscriber among `peers` has taken, as the sequence of the newest. */
+  /** For each caught-up subscriber among `peers`, returns how many of this peer's updates it has acknowledged. */
   taken(peers: (peer: PeerName) => boolean): number[] {
     const { origin } = this.#init.identity;
     return [...this.#own()].filter(({ keepsUp, remote }) => keepsUp && peers(remote)).map((each) => each.taken(origin));
   }
 
-  /** Whether `peer` subscribes to this peer's own updates and has taken all up to `published`. */
+  /** Returns whether `peer` has acknowledged all of this peer's updates up to `published`. */
   hasTaken(peer: PeerName, published: number): boolean {
     for (const subscription of this.#own()) {
       if (subscription.remote === peer && subscription.taken(this.#init.identity.origin) >= published) return true;
@@ -103,31 +104,31 @@ export class UpdateSource {
     return false;
   }
 
-  /** Whether `peer` takes this peer's own updates from it. */
+  /** Returns whether `peer` subscribes to this peer's own updates. */
   serves(peer: PeerName): boolean {
     for (const subscription of this.#own()) if (subscription.remote === peer) return true;
     return false;
   }
 
-  /** Whether `peer` takes any updates from here. */
+  /** Returns whether `peer` has any subscription with this source. */
   feeds(peer: PeerName): boolean {
     return [...this.#subscriptions].some(({ remote }) => remote === peer);
   }
 
   stop(): void {
     for (const subscription of this.#subscriptions) subscription.stop();
-    this.#gathering.stop();
+    this.#batchTimer.stop();
   }
 
   *#own(): Generator<Subscription> {
     for (const subscription of this.#subscriptions) if (subscription.covers(this.#self)) yield subscription;
   }
 
-  #refuseOneTooMany(remote: PeerName): void {
+  #enforceSubscriptionLimit(remote: PeerName): void {
     let served = 0;
     for (const subscription of this.#subscriptions) if (subscription.remote === remote) served++;
     if (served < MAX_SUBSCRIPTIONS_PER_PEER) return;
-    const problem = `more than ${MAX_SUBSCRIPTIONS_PER_PEER} at a time`;
+    const problem = `a peer may have at most ${MAX_SUBSCRIPTIONS_PER_PEER} subscriptions at a time`;
     throw new MurmurError({ code: 'MESSAGE_INVALID', message: 'subscription', field: 'count', problem });
   }
 
@@ -136,10 +137,10 @@ export class UpdateSource {
     const { clock, log } = this.#components;
     const { layout, unit, onTold } = this.#init;
     const merge = (entries: readonly LogEntry[]) => merged(entries, { layout, unit, nowMs: clock.nowMs() });
-    const gathering = this.#gathering;
-    const subscription = new Subscription({ channel, log, gathering, merge, onTold }, this.progress);
+    const batchTimer = this.#batchTimer;
+    const subscription = new Subscription({ channel, log, batchTimer, merge, onRemoteCount: onTold }, this.progress);
     try {
-      this.#refuseOneTooMany(channel.remote);
+      this.#enforceSubscriptionLimit(channel.remote);
       this.#subscriptions.add(subscription);
       await subscription.run();
     } catch (error) {

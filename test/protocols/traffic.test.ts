@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { TrafficMeter, trafficKindOf, trafficKinds } from '../../protocols/traffic.ts';
 
-test('every protocol has its kind, by name and by who opened the channel', () => {
+test('traffic is classified by protocol name and by which side opened the channel', () => {
   const meter = new TrafficMeter();
   meter.sent(trafficKindOf('/murmuration/updates/4', false), 1);
   meter.sent(trafficKindOf('/murmuration/updates/4', true), 2);
@@ -16,7 +16,7 @@ test('every protocol has its kind, by name and by who opened the channel', () =>
   expect(Object.keys(meter.sentByKind(1000))).toEqual([...trafficKinds]);
 });
 
-test('what has not passed a socket yet leaves the transport nothing, never less', () => {
+test('transport bytes are never negative while data is still buffered', () => {
   const meter = new TrafficMeter();
   meter.sent(trafficKindOf('/murmuration/updates/4', false), 500);
   expect(meter.sentByKind(400)).toMatchObject({ updates: 500, transport: 0 });

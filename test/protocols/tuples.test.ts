@@ -6,7 +6,7 @@ import { packTuple, packTuplePieces, unpackTuple } from '../../protocols/flat-tu
 import { countField, decodeTuple, MAX_COUNT, originField, peerNameField, vectorField } from '../../protocols/tuples.ts';
 import { failureOf } from '../support/failures.ts';
 
-/** What a tuple may hold: no maps, no booleans, nothing that only one library reads. */
+/** Generates the values that a tuple may hold: no maps, booleans or library-specific types. */
 const { value: flat } = fc.letrec((tie) => ({
   value: fc.oneof(
     { depthSize: 'small', maxDepth: 2 },
@@ -19,7 +19,7 @@ const { value: flat } = fc.letrec((tie) => ({
   ),
 }));
 
-/** Byte strings come back as Buffers; -0 as it may. */
+/** Normalizes a value for comparison, since byte strings decode as Buffers and -0 may not be preserved. */
 const plain = (value: unknown): unknown => {
   if (value instanceof Uint8Array) return { bytes: Buffer.from(value).toString('hex') };
   if (Array.isArray(value)) return value.map(plain);
@@ -27,7 +27,7 @@ const plain = (value: unknown): unknown => {
 };
 
 describe('a tuple', () => {
-  test('is read as it was packed, in a buffer of its own', () => {
+  test('round-trips, in a buffer of its own', () => {
     fc.assert(
       fc.property(fc.array(flat, { maxLength: 20 }), (fields) => {
         const bytes = packTuple(fields);
@@ -37,7 +37,7 @@ describe('a tuple', () => {
     );
   });
 
-  test('of counts and byte strings is packed in pieces, with no copy of long byte strings', () => {
+  test('of integers and byte strings is packed in pieces without copying long byte strings', () => {
     const bytes = fc
       .constantFrom(0, 1, 255, 256, 4_095, 4_096, 65_535, 65_536)
       .map((length) => new Uint8Array(length).fill(7));
@@ -52,7 +52,7 @@ describe('a tuple', () => {
     );
   });
 
-  test('is refused where one token is missing, too many, or above the bound', () => {
+  test('is rejected if a token is missing or extra, or if there are too many', () => {
     fc.assert(
       fc.property(fc.array(flat, { minLength: 1, maxLength: 20 }), fc.nat(), (fields, at) => {
         const bytes = packTuple(fields);
@@ -80,7 +80,7 @@ describe('a tuple', () => {
     expect(unpackTuple(packTuple([1, [[2, [3]]]]), 100)).toBe(null);
   });
 
-  test('is not a list that claims more than is there, nor one as deep as a message is long', () => {
+  test('is rejected if a list overstates its length or nests too deeply', () => {
     const claims = new Uint8Array(30_000);
     for (let at = 0; at < claims.length; at += 3) claims.set([0xdc, 0xff, 0xff], at);
     const before = process.memoryUsage();
@@ -88,7 +88,7 @@ describe('a tuple', () => {
     expect(unpackTuple(new Uint8Array(2 ** 21).fill(0x91), 2 ** 21)).toBe(null);
     const after = process.memoryUsage();
     expect(after.heapUsed + after.external - before.heapUsed - before.external).toBeLessThan(2 ** 28);
-    // The reader is as good as before.
+    // The decoder still works afterward.
     expect(unpackTuple(packTuple([1, 'a', [2]]), 10)).toEqual([1, 'a', [2]]);
   });
 });
@@ -99,7 +99,7 @@ describe('decoding', () => {
   const sound = [7, 'a-B9', origin, [[origin, 1]]];
   const decode = (fields: unknown[], maxBytes = 1000) => decodeTuple('test', packTuple(fields), schema, maxBytes);
 
-  test('gives the fields', () => {
+  test('returns the fields', () => {
     expect(decode(sound)).toEqual(sound);
   });
 
@@ -135,7 +135,7 @@ describe('decoding', () => {
     expect(failure).toMatchObject({ message: 'test', field: expect.stringContaining(field) });
   });
 
-  test('names the first wrong item of a list in which all are wrong, however long it is', async () => {
+  test('reports the first invalid item of an arbitrarily long invalid list', async () => {
     const entries = Array.from({ length: 65_535 }, () => ['', '', '']);
     const bytes = packTuple([entries]);
     const vector = z.tuple([vectorField(65_535)]);
@@ -143,24 +143,24 @@ describe('decoding', () => {
     expect(failure).toMatchObject({ field: expect.stringMatching(/^\[0\]\[0\]/) });
   });
 
-  test('refuses more values than may be in it', async () => {
+  test('rejects too many values', async () => {
     const bytes = packTuple(sound);
     const values = 1 + 4 + 1 + 2;
     expect(decodeTuple('test', bytes, schema, 1000, values)).toEqual(sound);
     await failureOf(() => decodeTuple('test', bytes, schema, 1000, values - 1), 'MESSAGE_INVALID');
   });
 
-  test('takes MAX_COUNT, and names of MAX_NAME_CHARACTERS', () => {
+  test('accepts MAX_COUNT, and names of MAX_NAME_CHARACTERS', () => {
     const name = 'a'.repeat(128);
     const fields = [MAX_COUNT, name, `${name}/0123456789abcdef`, []];
     expect(decode(fields)).toEqual(fields);
     expect(Number.isSafeInteger(2 * MAX_COUNT)).toBe(true);
   });
 
-  test('refuses a message longer than its bound before anything else', async () => {
+  test('rejects an oversized message before parsing it', async () => {
     const bytes = packTuple(sound).length;
     expect(decode(sound, bytes)).toEqual(sound);
     const { failure } = await failureOf(() => decode(sound, bytes - 1), 'MESSAGE_INVALID');
-    expect(failure).toMatchObject({ problem: `${bytes} bytes where ${bytes - 1} are the most` });
+    expect(failure).toMatchObject({ problem: `${bytes} bytes exceeds the limit of ${bytes - 1}` });
   });
 });

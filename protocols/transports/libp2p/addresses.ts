@@ -4,7 +4,7 @@ import { MurmurError } from '../../../src/support/errors.ts';
 
 const HOSTS = ['ip4', 'ip6', 'dns', 'dns4', 'dns6'];
 
-/** Reads `/ip4/1.2.3.4/tcp/5000`, optionally with `/p2p/<peer>`. Throws CONFIG_INVALID naming `field`. */
+/** Parses an address like `/ip4/1.2.3.4/tcp/5000`, with an optional `/p2p/<peer>`. Throws CONFIG_INVALID. */
 export function parseAddress(address: string, field: string): Multiaddr {
   let problem = 'only TCP addresses are supported';
   try {
@@ -19,7 +19,7 @@ export function parseAddress(address: string, field: string): Multiaddr {
   throw new MurmurError({ code: 'CONFIG_INVALID', field, problem: `${address}: ${problem}`, hint });
 }
 
-/** The name of the peer that an address asks for, if it does. */
+/** Returns the peer ID in an address, if it has one. */
 export function nameIn(address: Multiaddr): PeerName | undefined {
   return address.getComponents().find(({ name }) => name === 'p2p')?.value;
 }

@@ -3,27 +3,27 @@ import type { LookupFunction } from 'node:net';
 import type { Transport, Upgrader } from '@libp2p/interface';
 import { CONNECT_TIMEOUT_MS } from './constants.ts';
 
-/** Gives a TCP connection `CONNECT_TIMEOUT_MS` to come about; what follows on it has the time that the caller gives. */
+/** Limits the TCP connect phase of each dial to `CONNECT_TIMEOUT_MS`. The caller's timeout covers the handshake. */
 export function limitConnects(transport: Transport): Transport {
   const dial = transport.dial.bind(transport);
   transport.dial = async (address, options) => {
     const ending = new AbortController();
     const end = () => ending.abort(options.signal.reason);
     options.signal.addEventListener('abort', end);
-    const wait = new Countdown(CONNECT_TIMEOUT_MS, end);
+    const countdown = new Countdown(CONNECT_TIMEOUT_MS, end);
     const { signal } = ending;
-    const upgrader = whenConnected(options.upgrader, () => wait.stop());
-    // The transport hands what it does not know on to `node:net`.
-    const limited = { ...options, signal, upgrader, lookup: outside(wait) };
-    wait.start();
+    const upgrader = whenConnected(options.upgrader, () => countdown.stop());
+    // The transport passes unknown options such as `lookup` through to `node:net`.
+    const limited = { ...options, signal, upgrader, lookup: lookupWithPause(countdown) };
+    countdown.start();
     try {
       options.signal.throwIfAborted();
       return await dial(address, limited);
     } catch (error) {
-      throw wait.isOver ? new Error(`no answer within ${CONNECT_TIMEOUT_MS / 1000} s`) : error;
+      throw countdown.isOver ? new Error(`no answer within ${CONNECT_TIMEOUT_MS / 1000} s`) : error;
     } finally {
-      wait.stop();
-      // The connection goes on listening to the signal of its dial, which must never abort from here on.
+      countdown.stop();
+      // The established connection keeps listening to the dial's signal, so that signal must not abort from now on.
       options.signal.removeEventListener('abort', end);
     }
   };
@@ -44,7 +44,7 @@ class Countdown {
 
   start(): void {
     this.#timer = setTimeout(() => {
-      // Where this thread was held up the connection may stand already, which is told between the two.
+      // If the event loop was blocked, the connection may already be up. Let pending I/O events run first.
       this.#check = setImmediate(() => {
         this.isOver = true;
         this.#onOver();
@@ -58,21 +58,21 @@ class Countdown {
   }
 }
 
-/** Looks names up while the countdown stands still: that takes as long as the name servers do. */
-function outside(wait: Countdown): LookupFunction {
+/** Returns a DNS lookup function that suspends the countdown, so that slow name servers do not cause a timeout. */
+function lookupWithPause(countdown: Countdown): LookupFunction {
   return (name, options, found) => {
-    wait.stop();
+    countdown.stop();
     lookup(name, options, (...result) => {
-      wait.start();
+      countdown.start();
       found(...result);
     });
   };
 }
 
-function whenConnected(upgrader: Upgrader, tell: () => void): Upgrader {
+function whenConnected(upgrader: Upgrader, onConnected: () => void): Upgrader {
   return Object.assign(Object.create(upgrader) as Upgrader, {
     upgradeOutbound(...[connection, options]: Parameters<Upgrader['upgradeOutbound']>) {
-      tell();
+      onConnected();
       return upgrader.upgradeOutbound(connection, options);
     },
   });

@@ -4,11 +4,11 @@ import { tcp } from '@libp2p/tcp';
 import type { Traffic } from '../../network.ts';
 import { type ByteSink, gatherWrites } from './gathered-writes.ts';
 
-/** What a packet carries on Ethernet, and its heads: Ethernet's, IP's and TCP's. */
+/** Payload and header size (Ethernet + IP + TCP) of a full packet. */
 const PACKET_BYTES = 1_448;
 const HEAD_BYTES = 14 + 20 + 32;
 
-/** Counts what passes the TCP sockets of one node: handshakes, encryption, multiplexing and chatter included. */
+/** Counts the bytes on one node's TCP sockets, including handshakes, encryption, multiplexing and control traffic. */
 export class SocketCounter {
   readonly #sockets = new Set<Socket>();
   #closedSent = 0;
@@ -24,7 +24,7 @@ export class SocketCounter {
     });
   }
 
-  /** Each write leaves in packets of its own, and the other side says once that it has come. */
+  /** Estimates the packets for one write, assuming that it is sent separately and triggers one TCP acknowledgment. */
   wrote(bytes: number): void {
     this.#packets += Math.ceil(bytes / PACKET_BYTES) + 1;
   }
@@ -41,8 +41,8 @@ export class SocketCounter {
 }
 
 /**
- * The TCP transport, its connections counted before their first byte. The upgrader is what every connection passes,
- * in both directions; a node's own counts cannot come from anything global, for several nodes may share a process.
+ * Returns a TCP transport that counts every connection's bytes from the start. It hooks into the upgrader, which all
+ * inbound and outbound connections pass through. Global counters would not work, as nodes can share a process.
  */
 export function countedTcp(counter: SocketCounter): (components: Parameters<ReturnType<typeof tcp>>[0]) => Transport {
   return (components) => {
@@ -75,7 +75,7 @@ function prepare(connection: MultiaddrConnection, counter: SocketCounter): void 
   gatherWrites(connection as unknown as ByteSink, socket, (bytes) => counter.wrote(bytes));
 }
 
-/** The transport keeps its socket to itself, and nothing else knows the bytes exactly; a test holds this to account. */
+/** Returns the transport's private socket, the only source of exact byte counts. A test checks that this works. */
 function socketOf(connection: MultiaddrConnection): Socket {
   return (connection as unknown as { socket: Socket }).socket;
 }

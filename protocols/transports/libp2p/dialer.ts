@@ -7,7 +7,7 @@ import { systemClock } from '../../../src/support/system-clock.ts';
 import { nameIn, withoutName } from './addresses.ts';
 import { CONNECT_HEAD_START_MS, DIAL_TIMEOUT_MS, HANDSHAKE_HEAD_START_MS } from './constants.ts';
 
-/** What a dialer needs of a libp2p node. */
+/** The parts of a libp2p node that the dialer uses. */
 export interface DialerComponents {
   readonly peerId: PeerId;
   readonly transportManager: {
@@ -22,15 +22,15 @@ interface DialOptions {
   readonly onProgress: (event: { type: string }) => void;
 }
 
-/** libp2p tells it once TCP stands. */
+/** The progress event that libp2p emits once the TCP connection is established. */
 const CONNECTED = 'upgrader:encrypt-outbound-connection';
 
-/** An address led to this very peer. */
+/** Thrown if a dialed address points to this peer. */
 class OwnAddressError extends Error {}
 
 /**
- * Dials addresses side by side. libp2p's own queue dials those of one peer one after the other, so that a dead one holds up
- * the live ones behind it.
+ * Dials several addresses concurrently. libp2p's own dial queue tries a peer's addresses in sequence, so one dead
+ * address delays all the others.
  */
 export class Dialer {
   readonly #self: PeerName;
@@ -42,15 +42,18 @@ export class Dialer {
     this.#components = components;
   }
 
-  /** Who answers first, or this peer where an address leads here and nobody else answers. Throws an AggregateError. */
+  /**
+   * Returns the first peer that answers, or this peer if an address points to it and no other peer answers. Otherwise
+   * throws an AggregateError.
+   */
   async dial(addresses: readonly Multiaddr[], signal?: AbortSignal): Promise<PeerName> {
     const connected = this.#connected(addresses);
     if (connected !== undefined) return connected;
     const race = linkedAbort(this.#stopping.signal);
-    const giveUp = () => race.abort();
-    if (signal?.aborted) giveUp();
-    signal?.addEventListener('abort', giveUp);
-    const cancel = systemClock.after(DIAL_TIMEOUT_MS, giveUp);
+    const abortDials = () => race.abort();
+    if (signal?.aborted) abortDials();
+    signal?.addEventListener('abort', abortDials);
+    const cancel = systemClock.after(DIAL_TIMEOUT_MS, abortDials);
     try {
       return await Promise.any(await this.#start(addresses, race));
     } catch (error) {
@@ -58,12 +61,12 @@ export class Dialer {
       throw error;
     } finally {
       cancel();
-      giveUp();
-      signal?.removeEventListener('abort', giveUp);
+      abortDials();
+      signal?.removeEventListener('abort', abortDials);
     }
   }
 
-  /** Gives up all dials, for good. */
+  /** Cancels all current and future dials. */
   stop(): void {
     this.#stopping.abort();
   }
@@ -74,19 +77,19 @@ export class Dialer {
     return open.map(({ remotePeer }) => remotePeer.toString()).find((name) => names.has(name));
   }
 
-  /** Gives each a head start on the next, for most have one that works: a handshake is work, and for the other side too. */
+  /** Starts the dials with staggered delays. The first address usually works, and handshakes cost both sides CPU. */
   async #start(addresses: readonly Multiaddr[], race: AbortController): Promise<Promise<PeerName>[]> {
     const dials: Promise<PeerName>[] = [];
     for (const address of addresses) {
       if (race.signal.aborted && dials.length > 0) break;
-      let stands = false;
+      let isTcpConnected = false;
       const dial = this.#dialOne(address, race, () => {
-        stands = true;
+        isTcpConnected = true;
       });
       dials.push(dial);
       const headStart = async () => {
         await sleep(systemClock, CONNECT_HEAD_START_MS, race.signal);
-        if (stands) await sleep(systemClock, HANDSHAKE_HEAD_START_MS, race.signal);
+        if (isTcpConnected) await sleep(systemClock, HANDSHAKE_HEAD_START_MS, race.signal);
       };
       if (dials.length < addresses.length) await Promise.race([dial.catch(() => {}), headStart()]);
     }
@@ -100,8 +103,9 @@ export class Dialer {
     };
     const connection = await this.#connect(address, { signal: race.signal, onProgress });
     const isLate = race.signal.aborted;
-    if (isLate || this.#isSecond(connection)) connection.abort(new Error('another connection was first'));
-    if (isLate) throw new Error('given up');
+    if (isLate || this.#isDuplicate(connection))
+      connection.abort(new Error('another connection was established first'));
+    if (isLate) throw new Error('the dial was canceled');
     race.abort();
     return connection.remotePeer.toString();
   }
@@ -114,16 +118,19 @@ export class Dialer {
     }
   }
 
-  /** Another host may have the same address on a network of its own: who is asked for by name is not here. */
+  /**
+   * Throws if this peer listens on `address`. If the address names another peer, it is not a self-dial: that peer has
+   * the same address on a different private network.
+   */
   #refuseOwn(address: Multiaddr): void {
     const place = withoutName(address);
     if (!this.#components.transportManager.getAddrs().some((own) => own.equals(place))) return;
     if ((nameIn(address) ?? this.#self) === this.#self) throw new OwnAddressError();
-    throw new Error('this peer itself listens there');
+    throw new Error('this peer is listening on that address itself');
   }
 
-  /** Of two dials at a time by different addresses. */
-  #isSecond(connection: Connection): boolean {
+  /** Returns whether a concurrent dial has already connected to the same peer through another address. */
+  #isDuplicate(connection: Connection): boolean {
     const all = this.#components.connectionManager.getConnections(connection.remotePeer);
     return all.some(
       ({ id, status, direction }) => id !== connection.id && status === 'open' && direction === 'outbound',

@@ -1,36 +1,38 @@
 import { leb128 } from '../../../src/support/bytes.ts';
 import { messageTooLong } from '../../network.ts';
 
-/** 2^35 - 1 is far above any bound on messages, and a sixth byte of length is never honest. */
+/** Five LEB128 bytes encode lengths up to 2^35 - 1, far above any message size limit. */
 const MAX_PREFIX_BYTES = 5;
 
-/** How many times what has come of it a message's buffer may be; each growth copies that once more. */
+/** Growth factor of a message buffer, relative to the bytes received so far. Each resize copies those bytes. */
 const GROWTH = 4;
 
-/** Bytes in a buffer of their own that the caller fills, every one: they are not zeroed before, which costs as much. */
+/**
+ * Allocates an uninitialized, unpooled buffer, which the caller must fill completely. Zeroing would double the cost.
+ */
 export function unfilledBytes(length: number): Uint8Array<ArrayBuffer> {
   return new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
 }
 
-/** What goes before a message of `length` bytes: its length as unsigned LEB128. */
+/** Encodes a message's length prefix as unsigned LEB128. */
 export function lengthPrefix(length: number): Uint8Array {
   return Uint8Array.from(leb128(length));
 }
 
 /**
- * Cuts a stream of bytes into messages. `read` moves what was pushed into the buffer of its message, which grows with
- * what has come of it: neither an announced length nor bytes in tiny chunks cost more memory than four times what was
- * received. A length above the bound throws MESSAGE_INVALID before any of its body is kept.
+ * Splits a byte stream into length-prefixed messages. A message's buffer grows as its bytes arrive, so neither a large
+ * declared length nor tiny chunks can use more than four times the memory actually received. `read` throws
+ * MESSAGE_INVALID for an oversized length before it buffers any of the body.
  */
 export class MessageDecoder {
   readonly #maxMessageBytes: number;
-  /** What was pushed and not moved yet, from `#taken` bytes into the chunk at `#next` on. */
+  /** Unconsumed input, starting at offset `#taken` in the chunk at index `#next`. */
   #chunks: Uint8Array[] = [];
   #next = 0;
   #taken = 0;
   #prefix = 0;
   #prefixBytes = 0;
-  /** Length of the message at the front, once its prefix was read. */
+  /** Length of the current message, or null until its prefix has been read. */
   #length: number | null = null;
   #body = new Uint8Array(0);
   #filled = 0;
@@ -39,7 +41,7 @@ export class MessageDecoder {
     this.#maxMessageBytes = maxMessageBytes;
   }
 
-  /** Whether bytes of an unfinished message are held. */
+  /** Whether part of an incomplete message is buffered. */
   get partial(): boolean {
     return this.#chunks.length > 0 || this.#prefixBytes > 0 || this.#length !== null;
   }
@@ -48,7 +50,7 @@ export class MessageDecoder {
     if (chunk.byteLength > 0) this.#chunks.push(chunk);
   }
 
-  /** The next whole message, which owns its buffer and so can be transferred to another thread; null if none is. */
+  /** Returns the next complete message, or null. The message owns its buffer and can be transferred to a thread. */
   read(): Uint8Array | null {
     this.#length ??= this.#readLength();
     if (this.#length === null) return null;
@@ -79,7 +81,7 @@ export class MessageDecoder {
     return null;
   }
 
-  /** Never makes the body larger than `length`, so that it is of just that size when it is whole. */
+  /** Appends to the current message. The buffer never exceeds `length`, so a complete message fills it exactly. */
   #append(part: Uint8Array, length: number): void {
     const filled = this.#filled + part.byteLength;
     if (filled > this.#body.byteLength) {
@@ -91,7 +93,7 @@ export class MessageDecoder {
     this.#filled = filled;
   }
 
-  /** At most `count` bytes from the front, as a view; null if there are none. */
+  /** Consumes up to `count` bytes and returns a view of them, or null if no input is left. */
   #take(count: number): Uint8Array | null {
     const first = this.#chunks[this.#next];
     if (first === undefined) return null;
@@ -99,7 +101,7 @@ export class MessageDecoder {
     this.#taken += part.byteLength;
     if (this.#taken === first.byteLength) {
       this.#taken = 0;
-      // Not `shift`, which moves all the rest of a long list.
+      // Use an index instead of `shift`, which takes linear time on long arrays.
       if (++this.#next === this.#chunks.length) {
         this.#chunks = [];
         this.#next = 0;

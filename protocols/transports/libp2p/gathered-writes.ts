@@ -1,15 +1,15 @@
 import type { Socket } from 'node:net';
 
-/** What a TCP connection of libp2p hands its bytes to. */
+/** The write method of a libp2p TCP connection. */
 export interface ByteSink {
   sendData(data: Iterable<Uint8Array>): { sentBytes: number; canSendMore: boolean };
 }
 
 /**
- * Makes a connection write what it is handed at once with one system call. libp2p's own makes one for every piece, and
- * an encrypted message comes in four or more: length, header, body, tag.
+ * Patches a connection to write all pieces of a send with one system call. By default, libp2p makes one call per piece,
+ * and an encrypted message has at least four: length, header, body and tag.
  *
- * @param onWrite told how many bytes went with each call
+ * @param onWrite called with the number of bytes in each write
  */
 export function gatherWrites(connection: ByteSink, socket: Socket, onWrite = (_bytes: number) => {}): void {
   connection.sendData = (data) => {
@@ -21,7 +21,7 @@ export function gatherWrites(connection: ByteSink, socket: Socket, onWrite = (_b
     }
     socket.uncork();
     onWrite(sentBytes);
-    // Not what `write` answers, which counts what is corked. A drain follows where this is false, or the socket's close.
+    // The result of `write` is unusable here, as it counts corked data. If this is false, `drain` or `close` follows.
     const canSendMore = !socket.destroyed && socket.writableLength < socket.writableHighWaterMark;
     return { sentBytes, canSendMore };
   };

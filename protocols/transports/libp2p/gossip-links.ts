@@ -6,43 +6,44 @@ type Registrar = GossipSubComponents['registrar'];
 type Topology = Parameters<Registrar['register']>[1];
 type StreamHandler = Parameters<Registrar['handle']>[1];
 
-/** Where what is said to a neighbor leaves. */
+/** The outbound gossip stream to a neighbor. */
 interface Link {
   readonly connection: Connection;
   readonly stream: Stream;
 }
 
 /**
- * Opens the streams on which gossipsub speaks to its neighbors. By itself it opens one after the other, so that one
- * neighbor who does not answer holds up all who come later; and none again where a pair has two connections and the one
- * with the stream is lost. Here each is opened by itself, on the newest connection, and anew on another as long as there is one.
+ * Manages gossipsub's outbound streams, to work around two problems. gossipsub opens streams sequentially, so one
+ * unresponsive neighbor blocks the rest. And if two peers have two connections and lose the one with the stream, it
+ * does not reopen the stream. This class opens streams concurrently, on the newest connection, and fails over to any
+ * remaining connection.
  */
 export class GossipLinks {
   readonly #connectionsOf: (peer: PeerId) => readonly Connection[];
   readonly #links = new Map<PeerName, Link>();
   readonly #opening = new WeakSet<Connection>();
-  /** Where a stream came to nothing: no other is opened there until the neighbor opens one. */
-  readonly #spent = new WeakSet<Connection>();
+  /** Connections whose stream failed. They are not retried until the neighbor opens a stream on them. */
+  readonly #failed = new WeakSet<Connection>();
   readonly #protocols = new Set<string>();
-  /** The router's ear for neighbors; it has the same one for all its protocols. */
+  /** The router's connect and disconnect callbacks, which are the same for all of its protocols. */
   #topology: Topology = {};
-  /** A neighbor can be spoken to from now on. */
+  /** Called when an outbound stream to a neighbor is ready. */
   onOpened: (peer: PeerName) => void = () => {};
 
   constructor({ connectionManager }: GossipSubComponents) {
     this.#connectionsOf = (peer) => connectionManager.getConnections(peer).filter(({ status }) => status === 'open');
   }
 
-  /** What the router has to have in the place of a node's registrar. */
+  /** Wraps the node's registrar. Pass the result to the gossipsub router. */
   between(registrar: Registrar): Registrar {
     const handle: Registrar['handle'] = (protocol, handler, options) => {
       this.#protocols.add(protocol);
-      return registrar.handle(protocol, this.#hearing(handler), options);
+      return registrar.handle(protocol, this.#wrapInbound(handler), options);
     };
     const register: Registrar['register'] = (protocol, topology) => {
       this.#topology = topology;
-      const onConnect = (peer: PeerId) => void this.#reach(peer);
-      // Told late, where the neighbor has come back meanwhile.
+      const onConnect = (peer: PeerId) => void this.#ensureStream(peer);
+      // This event can arrive after the neighbor has already reconnected.
       const onDisconnect = (peer: PeerId) => {
         if (this.#connectionsOf(peer).length === 0) topology.onDisconnect?.(peer);
       };
@@ -51,7 +52,7 @@ export class GossipLinks {
     return Object.assign(Object.create(registrar) as Registrar, { handle, register });
   }
 
-  /** Sends bytes to a neighbor; false where no stream leads there. */
+  /** Sends bytes to a neighbor. Returns false if there is no writable stream to it. */
   send(peer: PeerName, bytes: Uint8Array): boolean {
     const stream = this.#links.get(peer)?.stream;
     if (stream?.writeStatus !== 'writable') return false;
@@ -59,65 +60,68 @@ export class GossipLinks {
     return true;
   }
 
-  #hearing(handler: StreamHandler): StreamHandler {
+  #wrapInbound(handler: StreamHandler): StreamHandler {
     return (stream, connection) => {
-      handler(quietly(stream), withStream(connection, null));
-      this.#spent.delete(connection);
-      void this.#reach(connection.remotePeer);
+      handler(ignoringErrors(stream), withStream(connection, null));
+      this.#failed.delete(connection);
+      void this.#ensureStream(connection.remotePeer);
     };
   }
 
-  async #reach(peer: PeerId): Promise<void> {
+  async #ensureStream(peer: PeerId): Promise<void> {
     const name = peer.toString();
-    const connection = this.#connectionsOf(peer).findLast((each) => !this.#spent.has(each));
-    if (connection === undefined || this.#opening.has(connection) || this.#leadsBy(name, connection)) return;
+    const connection = this.#connectionsOf(peer).findLast((each) => !this.#failed.has(each));
+    if (connection === undefined || this.#opening.has(connection) || this.#hasStreamOn(name, connection)) return;
     this.#opening.add(connection);
     const stream = await connection.newStream([...this.#protocols]).catch(() => null);
     this.#opening.delete(connection);
-    if (stream !== null) return this.#lead(peer, { connection, stream });
-    this.#spent.add(connection);
-    return this.#reach(peer);
+    if (stream !== null) return this.#useStream(peer, { connection, stream });
+    this.#failed.add(connection);
+    return this.#ensureStream(peer);
   }
 
-  #leadsBy(name: PeerName, connection: Connection): boolean {
+  #hasStreamOn(name: PeerName, connection: Connection): boolean {
     const link = this.#links.get(name);
     return link?.connection === connection && link.stream.writeStatus === 'writable';
   }
 
-  #lead(peer: PeerId, link: Link): void {
+  #useStream(peer: PeerId, link: Link): void {
     const name = peer.toString();
     const { connection, stream } = link;
     const former = this.#links.get(name);
     this.#links.set(name, link);
-    // The router takes no other as long as this one is open.
-    former?.stream.abort(new Error('there is a newer one'));
+    // The router ignores a new stream while the old one is still open.
+    former?.stream.abort(new Error('replaced by a newer stream'));
     stream.addEventListener('close', () => {
       if (this.#links.get(name) !== link) return;
       this.#links.delete(name);
-      this.#spent.add(connection);
-      void this.#reach(peer);
+      this.#failed.add(connection);
+      void this.#ensureStream(peer);
     });
     this.#topology.onConnect?.(peer, withStream(connection, stream));
     this.onOpened(name);
   }
 }
 
-/** A connection on which the router finds its stream open already, or none. */
+/** Wraps a connection so that `newStream` returns the given stream, or fails if it is null or closed. */
 function withStream(connection: Connection, stream: Stream | null): Connection {
   const newStream = async () => {
-    if (stream?.status !== 'open') throw new Error('no stream is open there');
+    if (stream?.status !== 'open') throw new Error('the gossip stream is not open');
     return stream;
   };
   return Object.assign(Object.create(connection) as Connection, { newStream });
 }
 
-/** A stream whose loss looks like its end: at a loss the router would forget a neighbor who has another connection. */
-function quietly(stream: Stream): Stream {
+/**
+ * Wraps an inbound stream so that an error looks like a normal close. On an error, the router would drop the neighbor
+ * even if another connection to it remains.
+ */
+function ignoringErrors(stream: Stream): Stream {
   const bytes = async function* () {
     try {
       yield* stream;
     } catch {
-      // What was lost is lost; the next stream is on its way.
+      // Gossip is best effort, and the neighbor will open a new stream.
     }
   };
   const reading = {
@@ -125,6 +129,6 @@ function quietly(stream: Stream): Stream {
     abort: (error: Error) => stream.abort(error),
     [Symbol.asyncIterator]: bytes,
   };
-  // All that the router does with a stream on which it listens.
+  // The router uses only these methods of an inbound stream.
   return reading as unknown as Stream;
 }

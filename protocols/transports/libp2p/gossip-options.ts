@@ -3,21 +3,21 @@ import type { GossipsubOpts } from '@libp2p/gossipsub';
 import { MAX_GOSSIP_BYTES } from '../../network.ts';
 import * as limits from './constants.ts';
 
-/** As it comes over the wire, before anything of it is believed. */
+/** A raw gossipsub message, before validation. */
 type Message = Parameters<NonNullable<GossipsubOpts['fastMsgIdFn']>>[0];
 
-/** How statuses travel: small meshes, in which everything is said once. */
+/** gossipsub settings for status messages: a small mesh, and no retransmission. */
 export const gossipOptions: Partial<GossipsubOpts> = {
   D: limits.GOSSIP_DEGREE,
   Dlo: limits.GOSSIP_DEGREE - 1,
   Dhi: limits.MAX_GOSSIP_DEGREE,
   Dscore: 1,
   Dout: 1,
-  // No lists of what was heard: a lost status is replaced by the next one sooner than it could be asked for.
+  // Disable IHAVE gossip: the next status message replaces a lost one sooner than it could be requested.
   Dlazy: 0,
   gossipFactor: 0,
   floodPublish: true,
-  // Who may not join a full peer's neighborhood is told of others, whom it dials.
+  // Enable peer exchange, so that a pruned peer is referred to others that it can dial.
   doPX: true,
   prunePeers: limits.EXCHANGED_PEERS,
   scoreThresholds: { acceptPXThreshold: 0 },
@@ -34,15 +34,15 @@ export const gossipOptions: Partial<GossipsubOpts> = {
     maxIdontwantMessageIDs: limits.MAX_GOSSIP_PARTS,
     maxPeerInfos: limits.MAX_GOSSIP_PARTS,
   },
-  // Many peers of one machine are no attack here.
+  // Running many peers on one machine is normal, so do not penalize it.
   scoreParams: { IPColocationFactorWeight: 0 },
-  // So a message is told of as it was signed, for those whom the router cannot reach yet.
+  // `Gossip` needs the signed form of its own messages, to send them to neighbors that the router does not know yet.
   emitSelf: true,
 };
 
 /**
- * Tells a message that was here before by what it holds, signature included. gossipsub's own way is to verify the signature
- * of every copy first, which is most of what gossip costs.
+ * Hashes a message's content and signature for duplicate detection. Without this, gossipsub verifies the signature of
+ * every duplicate, which dominates the cost of gossip.
  */
 function contentHash({ from, seqno, data, signature }: Message): string {
   const hash = createHash('sha256');

@@ -6,20 +6,20 @@ import type { PeerName } from '../../../src/sum/origin.ts';
 import { lengthPrefix } from './framing.ts';
 import type { GossipLinks } from './gossip-links.ts';
 
-/** What a neighbor has missed that the router does not know yet: the newest message of each topic. */
+/** The newest packet per topic that a neighbor missed because the router did not know the neighbor yet. */
 type Missed = Map<string, Uint8Array>;
 
 /**
- * Topics over gossipsub, such that what is published right after a connection reaches the new neighbor too, and nobody
- * waits for one that is slow.
+ * Publish and subscribe over gossipsub. A message published right after a peer connects also reaches that peer, and a
+ * slow neighbor does not block the others.
  */
 export class Gossip {
   readonly #router: GossipSub;
   readonly #links: GossipLinks;
   readonly #receivers = new Map<string, (from: PeerName, data: Uint8Array) => void>();
-  /** Neighbors to whom the router has sent nothing yet. */
+  /** Neighbors to which the router has not sent anything yet. */
   readonly #newcomers = new Map<PeerName, Missed>();
-  /** This peer's own messages as they were signed, by their data. */
+  /** The signed form of this peer's own messages, keyed by payload. */
   readonly #signed = new WeakMap<Uint8Array, SignedMessage>();
 
   constructor(node: Libp2p<{ gossip: GossipSub; links: GossipLinks }>) {
@@ -34,10 +34,10 @@ export class Gossip {
       if (!listens) this.#newcomers.delete(detail.peerId.toString());
     });
     this.#router.addEventListener('message', ({ detail }) => {
-      // Strict signing has verified that the author signed this message.
+      // In strict signing mode, gossipsub has already verified the author's signature.
       if (detail.type !== 'signed') return;
       if (detail.from.equals(self)) this.#signed.set(detail.data, detail);
-      // A copy, for the data is a Node buffer within a larger one.
+      // Copy the data, because it is a view into a larger Node buffer.
       else this.#receivers.get(detail.topic)?.(detail.from.toString(), new Uint8Array(detail.data));
     });
   }
@@ -46,13 +46,13 @@ export class Gossip {
     this.#receivers.set(topic, receive);
   }
 
-  /** Joins the topics; the node has started. */
+  /** Subscribes to the registered topics. Call after the node has started. */
   start(): void {
     for (const topic of this.#receivers.keys()) this.#router.subscribe(topic);
   }
 
   publish(topic: string, data: Uint8Array): void {
-    // Best effort: who misses a message gets the next one.
+    // Best effort: the next status message supersedes a lost one.
     this.#publish(topic, data).catch(() => {});
   }
 
@@ -61,9 +61,9 @@ export class Gossip {
     const message = this.#signed.get(data);
     if (message === undefined || this.#newcomers.size === 0) return;
     const packet = packetOf(message);
-    const told = new Set(recipients.map(String));
+    const reached = new Set(recipients.map(String));
     for (const [newcomer, missed] of this.#newcomers) {
-      if (told.has(newcomer)) {
+      if (reached.has(newcomer)) {
         this.#newcomers.delete(newcomer);
       } else {
         missed.set(topic, packet);
@@ -78,7 +78,7 @@ export class Gossip {
   }
 }
 
-/** A message as gossipsub sends it. */
+/** Encodes a signed message as a length-prefixed gossipsub packet. */
 function packetOf({ from, data, sequenceNumber, topic, signature, key }: SignedMessage): Uint8Array {
   const seqno = new Uint8Array(8);
   new DataView(seqno.buffer).setBigUint64(0, sequenceNumber);

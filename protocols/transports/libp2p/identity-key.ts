@@ -1,10 +1,10 @@
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys';
 import type { PrivateKey } from '@libp2p/interface';
 
-/** The private key that gives a peer its name, in libp2p's own form, as its other tools read it. */
+/** The private key from which a peer's name is derived, in the protobuf format that other libp2p tools read. */
 export const identityKey = {
-  /** A new Ed25519 key. */
+  /** Generates and serializes a new Ed25519 key. */
   draw: async (): Promise<Uint8Array> => privateKeyToProtobuf(await generateKeyPair('Ed25519')),
-  /** Throws where it is none. */
+  /** Parses a serialized key. Throws if the bytes are not a valid key. */
   read: (bytes: Uint8Array): PrivateKey => privateKeyFromProtobuf(bytes),
 };

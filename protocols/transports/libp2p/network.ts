@@ -44,19 +44,19 @@ type Services = {
 };
 
 export interface Libp2pNetworkInit {
-  /** Addresses to listen on, `/ip4/0.0.0.0/tcp/0` for any port; none for a peer that only dials. */
+  /** Listen addresses, such as `/ip4/0.0.0.0/tcp/0` for any free port. Empty for a peer that only dials out. */
   readonly listen: readonly string[];
-  /** Addresses that others are told in place of these, where they reach this peer by others: behind a proxy or NAT. */
+  /** Addresses to advertise instead of the listen addresses, for a peer behind a proxy or NAT. */
   readonly announce?: readonly string[];
-  /** The peer's identity; left out, a new Ed25519 key is drawn. */
+  /** The peer's identity key. Defaults to a new Ed25519 key. */
   readonly privateKey?: PrivateKey;
-  /** 32 bytes that all peers have, and without which nobody gets beyond TCP; null or left out, everybody does. */
+  /** A 32-byte pre-shared key that every peer must have to connect. By default, no key is required. */
   readonly sharedKey?: Uint8Array | null;
-  /** Who may be connected, by name; null or left out, everybody. */
+  /** Allowlist of peer names. By default, any peer may connect. */
   readonly allowed?: ReadonlySet<PeerName> | null;
 }
 
-/** A network over TCP, encrypted by Noise, multiplexed by yamux. Throws CONFIG_INVALID for a malformed address. */
+/** Creates a network that uses TCP, Noise encryption and yamux. Throws CONFIG_INVALID for a malformed address. */
 export async function createLibp2pNetwork(init: Libp2pNetworkInit): Promise<Network> {
   const counter = new SocketCounter();
   for (const address of init.listen) parseAddress(address, '--listen');
@@ -92,7 +92,7 @@ class Libp2pNetwork implements Network {
     this.#counter = counter;
     this.#meter = meter;
     this.#listen = listen;
-    // Before the listeners below: what they publish is for the new neighbor, too.
+    // Create this before adding the listeners below, so that anything they publish also reaches the new neighbor.
     this.#gossip = new Gossip(node);
     node.addEventListener('peer:connect', ({ detail }) => this.#connectionChanged(detail.toString(), true));
     node.addEventListener('peer:disconnect', ({ detail }) => this.#connectionChanged(detail.toString(), false));
@@ -133,14 +133,14 @@ class Libp2pNetwork implements Network {
       const { errors } = error as AggregateError;
       const problem = errors.length === 0 ? 'no address was given' : [...new Set(errors.map(causeOf))].join(', ');
       const hint =
-        'check that a peer listens there, that firewalls let it be reached, and that both have the same --key or none';
+        'check that a peer is listening there, that no firewall blocks it, and that both use the same --key (or none)';
       throw new MurmurError({ code: 'JOIN_FAILED', address: targets.join(', '), problem, hint });
     }
   }
 
   disconnect(peer: PeerName): void {
-    const given = new Error('not talked to any more');
-    for (const connection of this.#node.getConnections(peerIdFromString(peer))) connection.abort(given);
+    const reason = new Error('the connection was closed by this peer');
+    for (const connection of this.#node.getConnections(peerIdFromString(peer))) connection.abort(reason);
   }
 
   handle(protocol: string, options: ChannelOptions, serve: (channel: Channel) => void): void {
@@ -154,7 +154,7 @@ class Libp2pNetwork implements Network {
 
   async open(peer: PeerName, protocol: string, options: ChannelOptions): Promise<Channel> {
     if (!this.connected.has(peer)) throw streamClosed(peer, 'not connected');
-    // The newest first: of a host that has lost its power the older one may still seem to stand.
+    // Try the newest connection first. After a remote host loses power, its old connection can still look open.
     const connections = this.#node.getConnections(peerIdFromString(peer)).filter(({ status }) => status === 'open');
     let problem = 'not connected';
     for (const connection of connections.reverse()) {
@@ -162,8 +162,8 @@ class Libp2pNetwork implements Network {
         const stream = await connection.newStream(protocol, { maxOutboundStreams: limits.MAX_STREAMS });
         return new StreamChannel(peer, stream, options);
       } catch (error) {
-        problem = `${protocol} did not open: ${causeOf(error)}`;
-        // What fails on a connection that stands would fail on another.
+        problem = `could not open a ${protocol} stream: ${causeOf(error)}`;
+        // If the connection is still open, the failure is not its fault, and another connection would fail too.
         if (connection.status === 'open') break;
       }
     }
@@ -183,7 +183,7 @@ class Libp2pNetwork implements Network {
     this.#connectionListeners.push(listener);
   }
 
-  /** Connections first: libp2p would tell nobody of their end once it stops. */
+  /** Closes connections before stopping the node, because a stopped node emits no disconnect events. */
   async #shutDown(): Promise<void> {
     this.#node.services.dialer.stop();
     const connections = this.#node.getConnections();
@@ -234,7 +234,7 @@ function libp2pOptions(
     services: {
       addresses: (components) => new OwnAddresses(components),
       dialer: (components) => new Dialer(components),
-      // Who is not identified within it is never found by gossip, however long its connection stands.
+      // Gossip never discovers a peer whose identify exchange times out, even if the connection stays open.
       identify: identify({ timeout: limits.OPEN_TIMEOUT_MS }),
       links: (components) => new GossipLinks(components),
       gossip: (components) => gossipsub(gossipOptions)(throughLinks(components)),
@@ -242,19 +242,19 @@ function libp2pOptions(
   };
 }
 
-/** A name is known once a connection is encrypted, and nothing else has been told by then. */
+/** Enforces the allowlist right after the encryption handshake, which reveals the peer's name and nothing else. */
 function gaterOf(allowed: ReadonlySet<PeerName>): ConnectionGater {
   const denies = (peer: PeerId) => !allowed.has(peer.toString());
   return { denyInboundEncryptedConnection: denies, denyOutboundEncryptedConnection: denies };
 }
 
-/** What the router is given of a node, its streams by way of the links. */
+/** Returns the node components for the gossipsub router, with its streams managed by `GossipLinks`. */
 function throughLinks(components: GossipSubComponents & { links: GossipLinks }): GossipSubComponents {
   const { privateKey, peerId, peerStore, connectionManager, logger, links, registrar } = components;
   return { privateKey, peerId, peerStore, connectionManager, logger, registrar: links.between(registrar) };
 }
 
-/** The cause in one line: libp2p wraps it in advice of its own, and adds the stack. */
+/** Extracts a one-line cause from an error. libp2p wraps the cause in its own advice and a stack trace. */
 function causeOf(error: unknown): string {
   const text = error instanceof Error ? error.message : String(error);
   return /Error: (.+)/.exec(text)?.[1] ?? text.split('\n')[0]!;

@@ -1,21 +1,20 @@
 import { lengthPrefix, unfilledBytes } from './framing.ts';
 
 /**
- * Messages on their way into a stream, in the pieces that they came in. Bytes are copied once at most, into the chunk in
- * which they leave: as each piece of a chunk takes calls of its own in encryption and socket, handing the pieces over
- * was not cheaper.
+ * Queues outgoing messages as lists of pieces. Each byte is copied at most once, into the chunk that is written.
+ * Passing the pieces on uncopied is no faster, because each one costs extra encryption and socket calls.
  */
 export class OutgoingQueue {
   #pieces: Uint8Array[] = [];
   #next = 0;
   #bytes = 0;
 
-  /** Bytes waiting, prefixes included. */
+  /** Number of queued bytes, including length prefixes. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** One message, behind its length. */
+  /** Queues one message with its length prefix. */
   push(pieces: readonly Uint8Array[]): void {
     let length = 0;
     for (const piece of pieces) length += piece.byteLength;
@@ -23,7 +22,7 @@ export class OutgoingQueue {
     for (const piece of pieces) if (piece.byteLength > 0) this.#append(piece);
   }
 
-  /** The first `count` bytes; a view where they lie in one piece. */
+  /** Removes and returns the first `count` bytes, without copying if they lie inside one piece. */
   take(count: number): Uint8Array {
     this.#bytes -= count;
     const first = this.#pieces[this.#next]!;
@@ -41,7 +40,7 @@ export class OutgoingQueue {
     this.#bytes += piece.byteLength;
   }
 
-  /** Moves what fits of the first piece to `at` in `chunk`; tells how much that was. */
+  /** Moves as much of the first piece as fits into `chunk` at offset `at`. Returns the number of bytes moved. */
   #move(chunk: Uint8Array, at: number): number {
     const piece = this.#pieces[this.#next]!;
     const room = chunk.byteLength - at;
@@ -51,7 +50,7 @@ export class OutgoingQueue {
       return room;
     }
     chunk.set(piece, at);
-    // Not `shift`, which moves all the rest of a long list.
+    // Use an index instead of `shift`, which takes linear time on long arrays.
     if (++this.#next === this.#pieces.length) {
       this.#pieces = [];
       this.#next = 0;

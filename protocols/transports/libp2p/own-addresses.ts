@@ -3,7 +3,7 @@ import type { PeerId } from '@libp2p/interface';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { withoutName } from './addresses.ts';
 
-/** What is needed of a libp2p node to tell where it listens. */
+/** The parts of a libp2p node that are needed to list its addresses. */
 export interface OwnAddressesComponents {
   readonly peerId: PeerId;
   readonly addressManager: {
@@ -13,17 +13,17 @@ export interface OwnAddressesComponents {
   readonly transportManager: { getAddrs(): Multiaddr[] };
 }
 
-/** From how far an address can be used, in the order in which others are told. */
+/** Address scopes, in the order they are advertised. `again` is a further address in an IPv6 network already seen. */
 const REACHES = ['everywhere', 'site', 'again', 'link', 'host'] as const;
 type Reach = (typeof REACHES)[number];
 
-const ofSite = subnets('10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10', 'fc00::/7');
-const ofLink = subnets('169.254.0.0/16', 'fe80::/10');
-const ofHost = subnets('127.0.0.0/8', '::1/128');
+const privateSubnets = subnets('10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10', 'fc00::/7');
+const linkLocalSubnets = subnets('169.254.0.0/16', 'fe80::/10');
+const loopbackSubnets = subnets('127.0.0.0/8', '::1/128');
 
 /**
- * Where others reach this peer. libp2p itself leaves public addresses and names out until other peers have tried them
- * (AutoNAT), of which a swarm that is about to meet has none.
+ * Lists the addresses at which this peer can be reached. libp2p omits public addresses and DNS names until other peers
+ * have verified them (AutoNAT), but a swarm that is just starting has no such peers.
  */
 export class OwnAddresses {
   readonly #components: OwnAddressesComponents;
@@ -32,7 +32,7 @@ export class OwnAddresses {
     this.#components = components;
   }
 
-  /** Those to announce, or else all that the peer listens on, those first that most others can use. */
+  /** Returns the announce addresses if any are set, or else the listen addresses, most widely reachable first. */
   all(): string[] {
     const { peerId, addressManager, transportManager } = this.#components;
     const announced = addressManager.getAnnounceAddrs();
@@ -40,7 +40,7 @@ export class OwnAddresses {
     return [...new Set(addresses.map((address) => `${withoutName(address)}/p2p/${peerId}`))];
   }
 
-  /** Has libp2p tell them too, where its protocols pass addresses on: gossip sends peers to each other so. */
+  /** Marks the listen addresses as verified, so that libp2p shares them in gossipsub's peer exchange. */
   confirm(): void {
     const { addressManager, transportManager } = this.#components;
     for (const address of transportManager.getAddrs()) {
@@ -49,12 +49,12 @@ export class OwnAddresses {
   }
 }
 
-/** Whether others than this very host reach an address. */
+/** Returns whether an address is reachable from other hosts, that is, not a loopback address. */
 export function isOpen(address: string): boolean {
   return reachOf(multiaddr(address), new Set()) !== 'host';
 }
 
-/** Exported for its test. */
+/** Sorts addresses so that the most widely reachable come first. */
 export function byReach(addresses: readonly Multiaddr[]): Multiaddr[] {
   const networks = new Set<string>();
   const reaches = new Map<Multiaddr, number>();
@@ -62,21 +62,21 @@ export function byReach(addresses: readonly Multiaddr[]): Multiaddr[] {
   return [...addresses].sort((one, other) => reaches.get(one)! - reaches.get(other)!);
 }
 
-/** @param networks IPv6 networks that an address was in before */
+/** Classifies an address. `networks` accumulates the IPv6 networks seen so far. */
 function reachOf(address: Multiaddr, networks: Set<string>): Reach {
   const [host, port] = address.getComponents();
   const { name, value = '' } = host!;
   if (name !== 'ip4' && name !== 'ip6') return value === 'localhost' ? 'host' : 'everywhere';
   const family = name === 'ip4' ? 'ipv4' : 'ipv6';
-  if (ofHost.check(value, family)) return 'host';
-  if (ofLink.check(value, family)) return 'link';
+  if (loopbackSubnets.check(value, family)) return 'host';
+  if (linkLocalSubnets.check(value, family)) return 'link';
   if (name === 'ip6') {
-    // A host has up to eight temporary addresses beside its own in each network: they would leave no room for others.
+    // A host can have eight temporary addresses per IPv6 network, which would crowd out its other addresses.
     const network = `${Buffer.from(address.bytes.subarray(1, 9)).toString('hex')} ${port?.value}`;
     if (networks.has(network)) return 'again';
     networks.add(network);
   }
-  return ofSite.check(value, family) ? 'site' : 'everywhere';
+  return privateSubnets.check(value, family) ? 'site' : 'everywhere';
 }
 
 function subnets(...all: readonly string[]): BlockList {

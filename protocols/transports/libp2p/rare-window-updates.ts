@@ -1,29 +1,30 @@
 import type { Stream, StreamMuxerFactory } from '@libp2p/interface';
 
-/** What a stream of yamux has, and libp2p's interface does not tell. */
+/** Internals of a yamux stream that libp2p's `Stream` interface does not expose. */
 export interface WindowedStream {
-  /** The most bytes that its sender may be ahead. */
+  /** Size of the receive window, in bytes. */
   recvWindow: number;
-  /** How many of them it may still send. */
+  /** Bytes of the window that the sender has not used yet. */
   recvWindowCapacity: number;
   state: number;
   sendWindowUpdate(): void;
 }
 
-/** What a muxer of libp2p calls for each stream that the remote opens. */
+/** The method that a libp2p muxer calls for each inbound stream. */
 interface RemoteStreams {
   onRemoteStream(stream: Stream): void;
 }
 
-/** In yamux' states; before it an update also opens the stream. */
+/** yamux's `Established` state. In earlier states, a window update also opens the stream and must not be delayed. */
 const ESTABLISHED = 3;
 
-/** The part of a window that is read before its sender is told. With half of it two chunks would not overlap (see `CHUNK_BYTES`). */
-const TOLD_PART = 1 / 4;
+/** Fraction of the window consumed before an update is sent. At 1/2, two chunks (`CHUNK_BYTES`) could not overlap. */
+const UPDATE_THRESHOLD = 1 / 4;
 
 /**
- * Has the streams of yamux tell of room in their windows only where a good part has been read, as its other implementations do. This one
- * tells after every message: a packet of its own, and one that says that it has come, for updates of two packets.
+ * Makes yamux streams send a window update only after a sizable part of the window has been consumed, as other yamux
+ * implementations do. The JavaScript one sends an update after every message, which costs two extra packets (the update
+ * and its TCP acknowledgment) for a frame that may itself be only two packets long.
  */
 export function withRareWindowUpdates(factory: StreamMuxerFactory): StreamMuxerFactory {
   return {
@@ -32,7 +33,7 @@ export function withRareWindowUpdates(factory: StreamMuxerFactory): StreamMuxerF
       const muxer = factory.createStreamMuxer(connection);
       const createStream = muxer.createStream.bind(muxer);
       muxer.createStream = async (options) => updateRarely(await createStream(options));
-      // Not by its event: a stream that comes before anybody listens for it is kept until then.
+      // Patch the method instead of listening for the event, because an early stream is held until a listener is added.
       const inbound = muxer as unknown as RemoteStreams;
       const onRemoteStream = inbound.onRemoteStream.bind(muxer);
       inbound.onRemoteStream = (stream) => onRemoteStream(updateRarely(stream));
@@ -46,7 +47,7 @@ function updateRarely<S extends Stream>(stream: S): S {
   const update = windowed.sendWindowUpdate.bind(windowed);
   windowed.sendWindowUpdate = () => {
     const read = windowed.recvWindow - windowed.recvWindowCapacity;
-    if (windowed.state !== ESTABLISHED || read >= TOLD_PART * windowed.recvWindow) update();
+    if (windowed.state !== ESTABLISHED || read >= UPDATE_THRESHOLD * windowed.recvWindow) update();
   };
   return stream;
 }

@@ -1,15 +1,16 @@
-/** The first lines of a key as libp2p's programs keep it, then how it is written. */
-const [HEADER, HEXADECIMAL] = ['/key/swarm/psk/1.0.0/', '/base16/'];
+/** The first line of a libp2p key file. The second line names the encoding. */
+const HEADER = '/key/swarm/psk/1.0.0/';
+const HEXADECIMAL = '/base16/';
 export const KEY_BYTES = 32;
 
-/** A run's key as a file of libp2p, the `swarm.key` that IPFS has too. */
+/** Formats a pre-shared key as a libp2p key file, the same format as IPFS's `swarm.key`. */
 export function formatSharedKey(key: Uint8Array): string {
   return `${HEADER}\n${HEXADECIMAL}\n${Buffer.from(key).toString('hex')}\n`;
 }
 
-/** Reads such a file, or its last line alone, as people put it into a variable; null where it is neither. */
+/** Parses a key file, or just its last line as stored in an environment variable. Returns null if invalid. */
 export function parseSharedKey(text: string): Uint8Array | null {
-  // Some tools keep the quotes of a variable, or write its line ends as `\n`.
+  // Some tools keep the quotes around a variable's value, or escape its newlines.
   const words = text
     .replace(/^\s*["']|["']\s*$/g, '')
     .split(/(?:\s|\\r|\\n)+/)

@@ -6,14 +6,14 @@ import { MessageDecoder } from './framing.ts';
 import { OutgoingQueue } from './outgoing-queue.ts';
 
 /**
- * Messages on a libp2p stream. The stream is paused except while a reader waits for more, so that what nobody reads
- * fills one window here and then holds the sender back.
+ * A message channel over a libp2p stream. The stream is paused unless a reader is waiting, so unread data fills at most
+ * one window before it blocks the sender.
  */
 export class StreamChannel implements Channel {
   readonly remote: PeerName;
   readonly #stream: Stream;
   readonly #decoder: MessageDecoder;
-  /** The remote said that it sends no more; an end without that is a loss. */
+  /** True once the remote peer has closed its side cleanly. Any other end of the stream is an error. */
   #remoteEnded: boolean;
   #lost: string | null;
   #wakeReader = () => {};
@@ -26,7 +26,7 @@ export class StreamChannel implements Channel {
     this.#stream = stream;
     this.#decoder = new MessageDecoder(options.maxMessageBytes);
     this.#remoteEnded = stream.status === 'open' && stream.remoteWriteStatus === 'closed';
-    this.#lost = stream.status === 'open' ? null : 'the channel was lost while it opened';
+    this.#lost = stream.status === 'open' ? null : 'the channel was lost while opening';
     this.#pause();
     this.#listen(options.signal);
   }
@@ -36,7 +36,7 @@ export class StreamChannel implements Channel {
     this.#outgoing.push(pieces);
     while (this.#outgoing.bytes >= CHUNK_BYTES) this.#write(CHUNK_BYTES);
     this.#flushSoon();
-    // Not stream.onDrain(): its promise stays resolved after the first drain and then holds nobody back.
+    // Avoid stream.onDrain(): its promise stays resolved after the first drain, so it applies no backpressure.
     while (this.#stream.writableNeedsDrain) {
       await new Promise<void>((resolve) => this.#waitingSenders.push(resolve));
       if (this.#lost !== null) throw this.#closed();
@@ -69,12 +69,12 @@ export class StreamChannel implements Channel {
   }
 
   abort(): void {
-    this.#stream.abort(streamClosed(this.remote, 'the channel was aborted here'));
+    this.#stream.abort(streamClosed(this.remote, 'the channel was aborted locally'));
   }
 
   /**
-   * What is sent from now on until all promises settled by then have run, and so a sender's loop is through or waits,
-   * leaves together: each write costs an encryption and a system call, whatever its size.
+   * Schedules a flush on the next tick, so that messages sent in a loop are written together. Every write costs an
+   * encryption and a system call, regardless of its size.
    */
   #flushSoon(): void {
     if (this.#flushing || this.#outgoing.bytes === 0) return;
@@ -85,7 +85,7 @@ export class StreamChannel implements Channel {
       try {
         this.#flush();
       } catch {
-        // The stream aborts itself with this, and its close tells whoever sends or reads.
+        // The stream aborts itself on this error, and its `close` event notifies senders and readers.
       }
     });
   }
@@ -135,7 +135,7 @@ export class StreamChannel implements Channel {
     }
   }
 
-  /** Lets bytes in; resolves when some came or the channel changed. */
+  /** Resumes the stream and waits until data arrives or the channel's state changes. */
   async #arrival(): Promise<void> {
     const arrived = new Promise<void>((resolve) => {
       this.#wakeReader = resolve;
@@ -143,7 +143,7 @@ export class StreamChannel implements Channel {
     try {
       if (this.#stream.readStatus === 'paused') this.#stream.resume();
     } catch {
-      // The stream hands over what it holds before it grants a new window, which fails on a lost connection.
+      // `resume` delivers the buffered data first. Only its window update fails if the connection has been lost.
     }
     await arrived;
   }
@@ -157,6 +157,6 @@ export class StreamChannel implements Channel {
   }
 
   #closed() {
-    return streamClosed(this.remote, this.#lost ?? 'the remote ended within a message');
+    return streamClosed(this.remote, this.#lost ?? 'closed the stream in the middle of a message');
   }
 }

@@ -1,7 +1,7 @@
 import type { Metrics, MultiaddrConnection, Stream } from '@libp2p/interface';
 import { type TrafficMeter, trafficKindOf } from '../../traffic.ts';
 
-/** A metric of any form that keeps nothing. */
+/** A no-op that can stand in for any kind of metric. */
 const ignored = {
   update: () => {},
   increment: () => {},
@@ -13,8 +13,8 @@ const ignored = {
 const ignore = () => ignored;
 
 /**
- * Tells a traffic meter what is sent on every stream of one node, gossip and libp2p's own included. A node's metrics
- * are the one place that hears of each stream once its protocol is agreed on; nothing else is measured here.
+ * Reports the bytes sent on each of a node's streams to a `TrafficMeter`, including gossip and libp2p's own streams. It
+ * implements `Metrics` only because that is the one hook that sees every stream after protocol negotiation.
  */
 export class StreamMeter implements Metrics {
   readonly #meter: TrafficMeter;

@@ -5,10 +5,10 @@ export function addressOf(peer: PeerName): string {
   return `/simulated/${peer}`;
 }
 
-/** Throws CONFIG_INVALID. */
+/** Returns the peer name in a simulated address. Throws CONFIG_INVALID. */
 export function parseAddress(address: string): PeerName {
   const name = /^\/simulated\/([^/]+)$/.exec(address)?.[1];
   if (name !== undefined) return name;
-  const problem = `${address} is not an address of this network`;
+  const problem = `${address} is not a simulated network address`;
   throw new MurmurError({ code: 'CONFIG_INVALID', field: '--join', problem, hint: 'use /simulated/<name>' });
 }

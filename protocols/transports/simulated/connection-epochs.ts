@@ -1,8 +1,8 @@
 import type { PeerName } from '../../../src/sum/origin.ts';
 
 /**
- * Numbers the connections of every pair of peers: those that begin before the end of one have its number, those that begin
- * later a higher one. So news of an end, which travels, does not end what has begun since.
+ * Assigns an epoch to the connections between each pair of peers. The epoch increases whenever a connection closes, so
+ * that a delayed close notification cannot close a newer connection.
  */
 export class ConnectionEpochs {
   readonly #current = new Map<string, number>();

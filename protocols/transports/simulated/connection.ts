@@ -5,22 +5,22 @@ import type { Lane, Link } from './link.ts';
 import { type Carrier, SimulatedChannel } from './simulated-channel.ts';
 import type { Trace } from './trace.ts';
 
-/** What both ends of a connection count and count with. */
+/** The parts of a peer's network that a connection uses. */
 export interface ConnectionEnd {
   readonly self: PeerName;
   readonly meter: TrafficMeter;
   readonly gossip: { readonly number: number };
-  /** Adds to what was sent, or has come. */
+  /** Adds to the peer's byte counters. */
   count(direction: 'sent' | 'received', bytes: number): void;
   readonly isRunning: boolean;
 }
 
-/** One peer's end of a connection, and its way to the other end. */
+/** One peer's end of a connection, with the link that carries its messages to the other end. */
 export class Connection<Remote extends ConnectionEnd> {
   readonly remote: Remote;
-  /** The remote's in the gossip. */
+  /** The remote peer's gossip index. */
   readonly number: number;
-  /** Which of the two peers' connections it is; see `ConnectionEpochs`. */
+  /** The epoch of this connection; see `ConnectionEpochs`. */
   readonly epoch: number;
   readonly link: Link;
   readonly #self: ConnectionEnd;
@@ -37,22 +37,22 @@ export class Connection<Remote extends ConnectionEnd> {
     this.#trace = init.trace;
   }
 
-  /** This peer's end of a new channel. */
+  /** Creates this peer's end of a new channel. */
   channel(
-    { protocol, asking, options }: { protocol: string; asking: boolean; options: ChannelOptions },
+    { protocol, isInitiator, options }: { protocol: string; isInitiator: boolean; options: ChannelOptions },
     lost?: (problem: string) => void,
   ): SimulatedChannel {
     const { self, meter } = this.#self;
     const remote = this.remote.self;
     const lane: Lane = { lastArrivalMs: 0 };
-    const kind = trafficKindOf(protocol, asking);
+    const kind = trafficKindOf(protocol, isInitiator);
     const carrier: Carrier = {
       carry: (bytes, arrive) => {
         this.#trace?.(self, `sends ${bytes} B of ${protocol} to ${remote}`);
         meter.sent(kind, bytes);
         this.carry(bytes, arrive, lane);
       },
-      spoiled: (message) => this.#spoiled(message, 'sends'),
+      maybeCorrupt: (message) => this.#maybeCorrupt(message, 'sends'),
     };
     const ended = (channel: SimulatedChannel, problem: string | null) => {
       this.#channels.delete(channel);
@@ -65,17 +65,17 @@ export class Connection<Remote extends ConnectionEnd> {
 
   gossip(data: Uint8Array, receive: (received: Uint8Array) => void): void {
     this.#self.meter.sent('status', data.byteLength);
-    const sent = this.#spoiled(data, 'gossips');
+    const sent = this.#maybeCorrupt(data, 'gossips');
     this.carry(sent.byteLength, () => receive(sent), this.#gossip);
   }
 
-  #spoiled(message: Uint8Array, does: string): Uint8Array {
-    const arriving = this.link.spoiled(message);
-    if (arriving !== message) this.#trace?.(this.#self.self, `${does} what will arrive with a byte wrong`);
+  #maybeCorrupt(message: Uint8Array, verb: string): Uint8Array {
+    const arriving = this.link.maybeCorrupt(message);
+    if (arriving !== message) this.#trace?.(this.#self.self, `${verb} a message that will arrive corrupted`);
     return arriving;
   }
 
-  /** What belongs to no channel comes before all that channels carry later. */
+  /** Sends bytes over the link. Without a `lane`, they arrive before any channel message that is sent later. */
   carry(bytes: number, arrive: () => void, lane?: Lane): void {
     const { remote } = this;
     const received = () => {

@@ -2,58 +2,58 @@ import type { PeerName } from '../../../src/sum/origin.ts';
 import type { Clock } from '../../../src/support/clock.ts';
 import { assertGossipBound } from '../../network.ts';
 
-/** To so many neighbors a message is passed on at once, as in the real network's mesh; its author tells all. */
+/** Number of neighbors to which a peer forwards a message, as over libp2p. The author sends to all its neighbors. */
 const GOSSIP_DEGREE = 3;
-/** After this much whoever has it passes it on to all whom it has not reached, as the real gossip does by its heartbeat. */
+/** After this delay, a message is forwarded to every neighbor it has not reached. This models gossipsub's heartbeat. */
 const GOSSIP_HEARTBEAT_MS = 1000;
 
-/** A message, and whom it has reached or is on its way to. */
-interface Rumor {
+/** A gossip message and the state of its propagation. */
+interface Broadcast {
   readonly author: PeerName;
   readonly topic: string;
   readonly data: Uint8Array;
-  /** By their numbers, and how many they are. */
+  /** Whether the message has been sent to each peer, by gossip index. */
   readonly reached: boolean[];
   reachedCount: number;
-  /** Whoever has it. */
+  /** The peers that have received the message. */
   readonly holders: SimulatedGossip[];
-  /** So many neighbors each passes it on to. */
+  /** Number of neighbors to which each peer forwards the message. */
   degree: number;
 }
 
-/** One of the peers that a peer is connected to. */
+/** A directly connected peer. */
 interface Neighbor {
   readonly remote: { readonly gossip: SimulatedGossip };
-  /** The remote's. */
+  /** The neighbor's gossip index. */
   readonly number: number;
   gossip(data: Uint8Array, receive: (received: Uint8Array) => void): void;
 }
 
-export interface GossipSurroundings {
+export interface SharedGossipState {
   readonly clock: Clock;
   readonly running: ReadonlyMap<PeerName, unknown>;
-  /** One for every name that there ever was, from 0 on: to ask thousands of times a second who has heard what. */
+  /** A dense index for every peer name seen so far, so that delivery can be tracked in fast arrays. */
   readonly numbers: Map<PeerName, number>;
 }
 
-/** A peer's part in an ideal gossip: every subscriber that can be reached through subscribers gets each message once. */
+/** One peer's part in an idealized gossip: each message reaches every connected subscriber exactly once. */
 export class SimulatedGossip {
   readonly number: number;
   readonly #network: { readonly self: PeerName; readonly isRunning: boolean };
-  readonly #around: GossipSurroundings;
+  readonly #shared: SharedGossipState;
   readonly #neighbors: () => Iterable<Neighbor>;
   readonly #receivers = new Map<string, (from: PeerName, data: Uint8Array) => void>();
 
   constructor(
     network: { readonly self: PeerName; readonly isRunning: boolean },
-    around: GossipSurroundings,
+    shared: SharedGossipState,
     neighbors: () => Iterable<Neighbor>,
   ) {
     this.#network = network;
-    this.#around = around;
+    this.#shared = shared;
     this.#neighbors = neighbors;
-    this.number = around.numbers.get(network.self) ?? around.numbers.size;
-    around.numbers.set(network.self, this.number);
+    this.number = shared.numbers.get(network.self) ?? shared.numbers.size;
+    shared.numbers.set(network.self, this.number);
   }
 
   subscribe(topic: string, receive: (from: PeerName, data: Uint8Array) => void): void {
@@ -63,38 +63,46 @@ export class SimulatedGossip {
   publish(topic: string, data: Uint8Array): void {
     assertGossipBound(data);
     const { self } = this.#network;
-    const { clock, running, numbers } = this.#around;
+    const { clock, running, numbers } = this.#shared;
     const everybody = Number.POSITIVE_INFINITY;
     const reached = new Array<boolean>(numbers.size).fill(false);
     reached[this.number] = true;
-    const rumor: Rumor = { author: self, topic, data, reached, reachedCount: 1, holders: [], degree: everybody };
-    this.#spread(rumor);
-    rumor.degree = GOSSIP_DEGREE;
+    const broadcast: Broadcast = {
+      author: self,
+      topic,
+      data,
+      reached,
+      reachedCount: 1,
+      holders: [],
+      degree: everybody,
+    };
+    this.#spread(broadcast);
+    broadcast.degree = GOSSIP_DEGREE;
     clock.after(GOSSIP_HEARTBEAT_MS, () => {
-      if (rumor.reachedCount >= running.size) return;
-      rumor.degree = everybody;
-      for (const holder of rumor.holders.splice(0)) if (holder.#network.isRunning) holder.#spread(rumor);
+      if (broadcast.reachedCount >= running.size) return;
+      broadcast.degree = everybody;
+      for (const holder of broadcast.holders.splice(0)) if (holder.#network.isRunning) holder.#spread(broadcast);
     });
   }
 
-  #spread(rumor: Rumor): void {
-    const { author, topic, data, reached, degree } = rumor;
-    let told = 0;
-    rumor.holders.push(this);
-    // Most who hear of it are the last to.
-    if (rumor.reachedCount >= this.#around.running.size) return;
+  #spread(broadcast: Broadcast): void {
+    const { author, topic, data, reached, degree } = broadcast;
+    let sent = 0;
+    broadcast.holders.push(this);
+    // Fast path: by the time most peers receive a message, it has already been sent to all the others.
+    if (broadcast.reachedCount >= this.#shared.running.size) return;
     for (const neighbor of this.#neighbors()) {
-      if (told === degree) return;
+      if (sent === degree) return;
       if (reached[neighbor.number]) continue;
       const { gossip } = neighbor.remote;
       const receive = gossip.#receivers.get(topic);
       if (receive === undefined) continue;
       reached[neighbor.number] = true;
-      rumor.reachedCount++;
-      told++;
+      broadcast.reachedCount++;
+      sent++;
       neighbor.gossip(data, (received) => {
         receive(author, received);
-        gossip.#spread(rumor);
+        gossip.#spread(broadcast);
       });
     }
   }

@@ -8,22 +8,22 @@ import { NetworkPartitions } from './network-partitions.ts';
 import { SimulatedNetwork, type Surroundings } from './simulated-network.ts';
 import type { Trace } from './trace.ts';
 
-/** A connection on which nothing is acknowledged is lost after this much: as long as peers wait for one that says nothing. */
+/** A blocked connection is dropped after this long, which matches the failure detection timeout. */
 export const SILENT_CONNECTION_MS = 30_000;
 
 export interface HubComponents {
   readonly clock: Clock;
   readonly random: Random;
-  /** Hears of every connection and message. */
+  /** Receives an event for every connection and message. */
   readonly trace?: Trace | undefined;
 }
 
-/** The networks of a simulation: peers of one process that reach each other through seeded links. */
+/** Connects the simulated networks of the peers in one process through seeded links, and injects faults. */
 export class SimulatedHub {
-  readonly #around: Surroundings;
+  readonly #shared: Surroundings;
 
   constructor({ clock, random, trace }: HubComponents, settings: LinkSettings | Links) {
-    this.#around = {
+    this.#shared = {
       clock,
       random,
       trace,
@@ -36,49 +36,49 @@ export class SimulatedHub {
     };
   }
 
-  /** A peer's network, to be started; a name that was stopped or cut may come back with a new one. */
+  /** Creates a peer's network, not yet started. The name of a stopped or crashed peer can be reused. */
   network(name: PeerName): Network {
-    return new SimulatedNetwork(name, this.#around);
+    return new SimulatedNetwork(name, this.#shared);
   }
 
-  /** Other links for all that is sent from now on. */
+  /** Changes the link settings for all messages sent from now on. */
   relink(settings: LinkSettings | Links): void {
-    this.#around.links = linksOf(settings);
+    this.#shared.links = linksOf(settings);
   }
 
-  /** Parts these peers from all others, connections and dials, until `part` is called again; with none, all are joined. */
+  /** Partitions these peers from all others, replacing any previous partition. Pass no names to heal the network. */
   part(...names: readonly PeerName[]): void {
-    this.#around.networkPartitions.part(names);
-    for (const network of this.#networks()) network.partAway();
+    this.#shared.networkPartitions.part(names);
+    for (const network of this.#networks()) network.applyPartition();
   }
 
   /**
-   * Lets nothing pass from the ones to the others while the way back is open, until `block` is called again; with none,
-   * nothing is held. As on TCP, what is sent that way waits, no connection can be made, and those there are get lost in time.
+   * Blocks traffic from `from` to `to` in that direction only, replacing any previous block. Pass empty lists to
+   * unblock. As with TCP, blocked messages are queued, new connections fail, and existing ones eventually time out.
    */
   block(from: readonly PeerName[], to: readonly PeerName[]): void {
-    const { networkPartitions, clock, ending } = this.#around;
+    const { networkPartitions, clock, ending } = this.#shared;
     networkPartitions.block(from, to);
     for (const network of this.#networks()) network.release();
     for (const link of [...ending]) link.release();
     const { blockade } = networkPartitions;
     clock.after(SILENT_CONNECTION_MS, () => {
       if (networkPartitions.blockade !== blockade) return;
-      for (const network of this.#networks()) network.giveUpSilent();
+      for (const network of this.#networks()) network.dropBlockedConnections();
     });
   }
 
-  /** Loses the connection between two peers, and what was underway on it; they may dial again. */
+  /** Drops the connection between two peers, losing the messages in flight. They may reconnect. */
   disconnect(one: PeerName, other: PeerName): void {
-    this.#around.running.get(one)?.disconnect(other);
+    this.#shared.running.get(one)?.disconnect(other);
   }
 
-  /** Crashes a peer: its connections are lost, and with them what it had sent and not yet delivered. */
+  /** Crashes a peer, dropping its connections and its undelivered messages. */
   cut(name: PeerName): void {
-    this.#around.running.get(name)?.cut();
+    this.#shared.running.get(name)?.cut();
   }
 
   #networks(): SimulatedNetwork[] {
-    return [...this.#around.running.values()];
+    return [...this.#shared.running.values()];
   }
 }

@@ -1,30 +1,32 @@
 import type { PeerName } from '../../../src/sum/origin.ts';
 
-/** A peer's own line to everybody; unlimited where left out. */
+/** The bandwidth of a peer's access link. Unlimited by default. */
 export interface LineSettings {
-  /** Shared by all that it sends. */
+  /** Upload bandwidth, shared by all of the peer's connections. */
   readonly bytesPerSecond?: number;
-  /** Shared by all that it receives. */
+  /** Download bandwidth, shared by all of the peer's connections. */
   readonly downBytesPerSecond?: number;
 }
 
-/** What lies between two peers, one way. */
+/** The properties of the one-way path from one peer to another. */
 export interface PathSettings {
   readonly latencyMs: number;
-  /** Added to the latency of each message, uniform between none and this much. */
+  /** Maximum random delay added to each message, uniformly distributed. */
   readonly jitterMs?: number;
-  /** Further time that a channel's message may take while other channels overtake it; in one order where left out. */
+  /** Maximum extra delay during which other channels can overtake a message. By default, there is no reordering. */
   readonly overtakingMs?: number;
-  /** Mean life of a connection, exponentially distributed; without end where left out. Told by the dialer's path. */
+  /** Mean connection lifetime (exponentially distributed), read from the dialer's path. Unlimited by default. */
   readonly connectionMs?: number;
-  /** Chance of a message to arrive with one byte flipped. */
+  /** Probability that a message arrives with one corrupted byte. */
   readonly corruption?: number;
 }
 
-/** The same for all. */
+/** Settings that apply to all peers and paths alike. */
 export interface LinkSettings extends LineSettings, PathSettings {}
 
-/** What each link costs. Asked anew for every message, so it may change with time, and should be quick. */
+/**
+ * Per-peer and per-path settings. These functions run for every message, so they may vary over time but must be fast.
+ */
 export interface Links {
   readonly lineOf: (peer: PeerName) => LineSettings;
   readonly pathOf: (from: PeerName, to: PeerName) => PathSettings;

@@ -2,7 +2,7 @@ import type { Clock } from '../../../src/support/clock.ts';
 import type { Random } from '../../../src/support/random.ts';
 import type { PathSettings } from './link-settings.ts';
 
-/** One direction of a peer's own line: bytes pass one after the other, at the rate in force when they come. */
+/** One direction of a peer's access link: a FIFO queue that serves each message at the rate in effect on arrival. */
 export class Line {
   readonly #clock: Clock;
   readonly #bytesPerSecond: () => number | undefined;
@@ -13,35 +13,35 @@ export class Line {
     this.#bytesPerSecond = bytesPerSecond;
   }
 
-  /** Queues bytes that are there now, and tells when the last of them has left. */
+  /** Queues outgoing bytes and returns the time at which the last one leaves. */
   leavesAtMs(bytes: number): number {
-    this.#freeAtMs = Math.max(this.#freeAtMs, this.#clock.nowMs()) + this.takesMs(bytes);
+    this.#freeAtMs = Math.max(this.#freeAtMs, this.#clock.nowMs()) + this.transmissionMs(bytes);
     return this.#freeAtMs;
   }
 
-  /** Queues bytes that have come over the last `spanMs`, and tells when all are in. */
-  areInAtMs(bytes: number, spanMs: number): number {
+  /** Queues incoming bytes that arrived over the past `spanMs`, and returns the time at which all are received. */
+  receivedAtMs(bytes: number, spanMs: number): number {
     const nowMs = this.#clock.nowMs();
-    // A message without bytes comes after those before it, too.
-    const endMs = Math.max(this.#freeAtMs, nowMs - spanMs) + this.takesMs(Math.max(1, bytes));
+    // Count an empty message as one byte, so that it stays behind earlier messages.
+    const endMs = Math.max(this.#freeAtMs, nowMs - spanMs) + this.transmissionMs(Math.max(1, bytes));
     this.#freeAtMs = Math.max(endMs, nowMs);
     return this.#freeAtMs;
   }
 
-  /** What bytes take that need not wait. */
-  takesMs(bytes: number): number {
+  /** Returns the transmission time for `bytes`, without queueing delay. */
+  transmissionMs(bytes: number): number {
     const rate = this.#bytesPerSecond();
     return rate === undefined ? 0 : (1000 * bytes) / rate;
   }
 }
 
 /**
- * Between two arrivals of one instant, so that what a sum of floating point loses does not swap them; where times are so
- * large that it is lost itself, the sums are exact.
+ * Minimum gap between two arrivals, so that floating-point rounding cannot reorder them. At times large enough to
+ * absorb the gap, the arithmetic is exact anyway.
  */
-const APART_MS = 2 ** -20;
+const MIN_GAP_MS = 2 ** -20;
 
-/** What arrives in the order in which it was sent: a channel's messages, or what makes and ends connections. */
+/** A sequence of messages that must arrive in order: those of one channel, or a connection's control messages. */
 export interface Lane {
   lastArrivalMs: number;
 }
@@ -50,29 +50,29 @@ export interface LinkComponents {
   readonly clock: Clock;
   readonly random: Random;
   readonly uplink: Line;
-  /** Of who is at the other end, where anybody is. */
+  /** Returns the remote peer's downlink, or undefined if that peer is not running. */
   readonly downlink: () => Line | undefined;
   readonly path: () => PathSettings;
-  /** Whether nothing passes at this moment. */
+  /** Returns whether this direction is currently blocked. */
   readonly isBlocked: () => boolean;
 }
 
-/** One direction of a connection: everything arrives, in order as on one TCP connection unless channels overtake. */
+/** One direction of a connection. Delivery is reliable and, unless `overtakingMs` is set, in order as over TCP. */
 export class Link {
   readonly #components: LinkComponents;
-  /** What all channels come after. */
+  /** The lane for control messages, which channel messages never overtake. */
   readonly #control: Lane = { lastArrivalMs: 0 };
   #latestArrivalMs = 0;
-  /** Counts cuts: what was sent in an earlier life is lost. */
-  #life = 0;
-  /** Arrived where nothing passes, in this order. */
+  /** Incremented by `cut`. Messages sent before the latest cut are dropped. */
+  #generation = 0;
+  /** Deliveries held back while the link is blocked, in order. */
   #held: (() => void)[] = [];
 
   constructor(components: LinkComponents) {
     this.#components = components;
   }
 
-  /** @param lane the channel's; left out, channels that send later do not overtake it */
+  /** Schedules a delivery. `lane` defaults to the control lane, which later messages cannot overtake. */
   carry(bytes: number, arrive: () => void, lane: Lane = this.#control): void {
     const { random, uplink, path } = this.#components;
     const { latencyMs, jitterMs = 0, overtakingMs = 0 } = path();
@@ -80,33 +80,33 @@ export class Link {
     if (jitterMs > 0) arrivesAtMs += jitterMs * random.uniform();
     if (overtakingMs > 0 && lane !== this.#control) arrivesAtMs += overtakingMs * random.uniform();
     const before = overtakingMs > 0 ? Math.max(lane.lastArrivalMs, this.#control.lastArrivalMs) : this.#latestArrivalMs;
-    const reach = () => this.#reach(bytes, uplink.takesMs(bytes), arrive);
-    this.#schedule(Math.max(arrivesAtMs, before + APART_MS), reach, lane);
+    const reach = () => this.#reach(bytes, uplink.transmissionMs(bytes), arrive);
+    this.#schedule(Math.max(arrivesAtMs, before + MIN_GAP_MS), reach, lane);
   }
 
-  /** After all else. */
+  /** Schedules a delivery after all messages already in flight. */
   carryLast(arrive: () => void): void {
     const { clock, path } = this.#components;
-    const arrivesAtMs = Math.max(clock.nowMs() + path().latencyMs, this.#latestArrivalMs + APART_MS);
+    const arrivesAtMs = Math.max(clock.nowMs() + path().latencyMs, this.#latestArrivalMs + MIN_GAP_MS);
     this.#schedule(arrivesAtMs, () => this.#reach(0, 0, arrive), this.#control);
   }
 
-  /** Loses what is underway. */
+  /** Drops all messages in flight. */
   cut(): void {
-    this.#life++;
+    this.#generation++;
     this.#held = [];
     this.#control.lastArrivalMs = 0;
     this.#latestArrivalMs = 0;
   }
 
-  /** Lets go on what was held, where messages pass again. */
+  /** Delivers the held messages, unless the link is still blocked. */
   release(): void {
     if (this.#components.isBlocked()) return;
     for (const arrive of this.#held.splice(0)) arrive();
   }
 
-  /** What arrives of a message: itself or, rarely, a copy with a byte flipped. */
-  spoiled(message: Uint8Array): Uint8Array {
+  /** Returns the message itself or, with probability `corruption`, a copy with one corrupted byte. */
+  maybeCorrupt(message: Uint8Array): Uint8Array {
     const { random, path } = this.#components;
     const { corruption = 0 } = path();
     if (corruption === 0 || message.length === 0 || random.uniform() >= corruption) return message;
@@ -119,25 +119,25 @@ export class Link {
   #schedule(arrivesAtMs: number, reach: () => void, lane: Lane): void {
     lane.lastArrivalMs = arrivesAtMs;
     this.#latestArrivalMs = Math.max(this.#latestArrivalMs, arrivesAtMs);
-    const life = this.#life;
+    const generation = this.#generation;
     this.#after(arrivesAtMs, () => {
-      if (life === this.#life) reach();
+      if (generation === this.#generation) reach();
     });
   }
 
-  /** At the remote's line, where it may have to wait for what else comes there. */
+  /** Passes a message through the remote peer's downlink, where it may queue behind other incoming traffic. */
   #reach(bytes: number, spanMs: number, arrive: () => void): void {
     const { clock, downlink, isBlocked } = this.#components;
     if (isBlocked() || this.#held.length > 0) {
       this.#held.push(() => this.#reach(bytes, spanMs, arrive));
       return;
     }
-    const areInAtMs = downlink()?.areInAtMs(bytes, spanMs) ?? 0;
-    const life = this.#life;
+    const receivedAtMs = downlink()?.receivedAtMs(bytes, spanMs) ?? 0;
+    const generation = this.#generation;
     const end = () => {
-      if (life === this.#life) arrive();
+      if (generation === this.#generation) arrive();
     };
-    if (areInAtMs > clock.nowMs()) this.#after(areInAtMs, end);
+    if (receivedAtMs > clock.nowMs()) this.#after(receivedAtMs, end);
     else end();
   }
 

@@ -2,28 +2,28 @@ import type { PeerName } from '../../../src/sum/origin.ts';
 import { sameBits } from '../../../src/support/bytes.ts';
 import { type Channel, type ChannelOptions, messageTooLong, streamClosed } from '../../network.ts';
 
-/** A channel's way to the other side. */
+/** Delivers a channel's messages to the other end. */
 export interface Carrier {
-  /** Brings so many bytes there and calls back. */
+  /** Simulates sending `bytes` bytes, and calls `arrive` on delivery. */
   carry(bytes: number, arrive: () => void): void;
-  /** What arrives of a message: itself or, rarely, a copy that is damaged. */
-  spoiled(message: Uint8Array): Uint8Array;
+  /** Returns the message itself or, if corruption is injected, a corrupted copy. */
+  maybeCorrupt(message: Uint8Array): Uint8Array;
 }
 
-/** Bytes that a sender may be ahead of its reader before it waits: as much as the real network's stream window. */
+/** A sender blocks once more than this many bytes are unread. This matches the libp2p transport's stream window. */
 export const MAX_UNREAD_BYTES = 2 ** 20;
 
-/** Called when nothing more can pass in either direction, with the reason where it is not that both closed. */
+/** Called when both directions of a channel are done. `problem` is null after a clean close. */
 export type Ended = (channel: SimulatedChannel, problem: string | null) => void;
 
-/** One end of a channel; `pair` joins two. */
+/** One end of a simulated channel. `pair` connects two ends. */
 export class SimulatedChannel implements Channel {
   readonly remote: PeerName;
   readonly #carrier: Carrier;
   readonly #maxMessageBytes: number;
   readonly #ended: Ended;
   readonly #inbox: Uint8Array[] = [];
-  /** Sent, and not yet taken by the reader at the other end. */
+  /** Bytes sent but not yet read at the other end. */
   #unreadBytes = 0;
   /** Set by `pair`, before anything is sent. */
   #other: SimulatedChannel | undefined;
@@ -52,8 +52,8 @@ export class SimulatedChannel implements Channel {
 
   async send(...pieces: readonly Uint8Array[]): Promise<void> {
     if (this.#closedHere || this.#lost !== null) throw this.#closed();
-    // Neither the sender nor a reader changes the bytes: what is in one piece needs no copy.
-    const sent = this.#carrier.spoiled(pieces.length === 1 ? pieces[0]! : joined(pieces));
+    // Neither side modifies the bytes, so a single piece does not need to be copied.
+    const sent = this.#carrier.maybeCorrupt(pieces.length === 1 ? pieces[0]! : joined(pieces));
     this.#unreadBytes += charge(sent);
     this.#carrier.carry(sent.byteLength, () => this.#other!.#receive(sent));
     while (this.#unreadBytes > MAX_UNREAD_BYTES) {
@@ -88,7 +88,7 @@ export class SimulatedChannel implements Channel {
     if (this.#closedHere || this.#lost !== null) return;
     this.#closedHere = true;
     this.#carrier.carry(0, () => {
-      // Not joined yet where the network stops while it is being opened.
+      // The channel is still unpaired if the network stops while it is opening.
       const other = this.#other;
       if (other !== undefined) other.#end();
     });
@@ -98,11 +98,11 @@ export class SimulatedChannel implements Channel {
   abort(): void {
     if (this.#lost !== null) return;
     this.#inbox.length = 0;
-    this.lose('the channel was aborted here');
-    this.#carrier.carry(0, () => this.#other?.lose('the remote aborted the channel'));
+    this.lose('the channel was aborted locally');
+    this.#carrier.carry(0, () => this.#other?.lose('aborted the channel'));
   }
 
-  /** The connection is gone, or one end was aborted. */
+  /** Fails the channel because the connection was lost or either end aborted. */
   lose(problem: string): void {
     if (this.#lost !== null) return;
     this.#lost = problem;
@@ -134,11 +134,11 @@ export class SimulatedChannel implements Channel {
   }
 
   #closed() {
-    return streamClosed(this.remote, this.#lost ?? 'the channel was closed here');
+    return streamClosed(this.remote, this.#lost ?? 'the channel was closed locally');
   }
 }
 
-/** What was joined last: a peer tells all others the same, one after the other. */
+/** Caches the last concatenation, because a peer usually sends the same message to several peers in a row. */
 let latest: { readonly pieces: readonly Uint8Array[]; readonly whole: Uint8Array } = {
   pieces: [],
   whole: new Uint8Array(0),
@@ -158,7 +158,7 @@ function joined(pieces: readonly Uint8Array[]): Uint8Array {
   return whole;
 }
 
-/** An empty message takes room, too. */
+/** Returns the window space that a message uses. Even an empty message uses one byte. */
 function charge(message: Uint8Array): number {
   return message.byteLength + 1;
 }

@@ -14,7 +14,7 @@ import { TrafficMeter } from '../../traffic.ts';
 import { addressOf, parseAddress } from './addresses.ts';
 import { Connection, type ConnectionEnd } from './connection.ts';
 import type { ConnectionEpochs } from './connection-epochs.ts';
-import { firstToAnswer, type Knock, type Wait } from './dial.ts';
+import { type ConnectAttempt, type DialState, firstToAnswer } from './dial.ts';
 import { SimulatedGossip } from './gossip.ts';
 import { Line, Link } from './link.ts';
 import type { Links } from './link-settings.ts';
@@ -23,10 +23,10 @@ import { SimulatedChannel } from './simulated-channel.ts';
 import { SimulatedSigner } from './simulated-signer.ts';
 import type { Trace } from './trace.ts';
 
-/** Between two knocks of a dial while nothing passes, as TCP repeats the first segment of a connection. */
-const KNOCK_AGAIN_MS = 1_000;
+/** Interval between connection attempts on a blocked path, like TCP's SYN retransmission. */
+const CONNECT_RETRY_MS = 1_000;
 
-/** What the networks of one hub share. */
+/** State shared by all networks of one hub. */
 export interface Surroundings {
   readonly clock: Clock;
   readonly random: Random;
@@ -34,9 +34,9 @@ export interface Surroundings {
   readonly networkPartitions: NetworkPartitions;
   readonly connectionEpochs: ConnectionEpochs;
   readonly trace: Trace | undefined;
-  /** Those of connections that are over here, while the news of it is on its way to the other end. */
+  /** Links of closed connections whose close notification is still in flight. */
   readonly ending: Set<Link>;
-  /** Started and neither stopped nor cut. */
+  /** The networks that have started and have not stopped or crashed. */
   readonly running: Map<PeerName, SimulatedNetwork>;
   readonly numbers: Map<PeerName, number>;
 }
@@ -46,14 +46,14 @@ interface Handler {
   readonly serve: (channel: Channel) => void;
 }
 
-/** A peer's network within one process. */
+/** One peer's `Network` in a simulation. */
 export class SimulatedNetwork implements Network, ConnectionEnd {
   readonly self: PeerName;
   readonly signer: Signer;
   readonly connected = new Set<PeerName>();
-  readonly #around: Surroundings;
+  readonly #shared: Surroundings;
   readonly #uplink: Line;
-  /** For all that comes. */
+  /** Shared by all incoming traffic. */
   readonly downlink: Line;
   readonly #connections = new Map<PeerName, Connection<SimulatedNetwork>>();
   readonly #handlers = new Map<string, Handler>();
@@ -63,13 +63,13 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
   #bytesSent = 0;
   #bytesReceived = 0;
 
-  constructor(self: PeerName, around: Surroundings) {
+  constructor(self: PeerName, shared: Surroundings) {
     this.self = self;
     this.signer = new SimulatedSigner(self);
-    this.#around = around;
-    this.#uplink = new Line(around.clock, () => around.links.lineOf(self).bytesPerSecond);
-    this.gossip = new SimulatedGossip(this, around, () => this.#connections.values());
-    this.downlink = new Line(around.clock, () => around.links.lineOf(self).downBytesPerSecond);
+    this.#shared = shared;
+    this.#uplink = new Line(shared.clock, () => shared.links.lineOf(self).bytesPerSecond);
+    this.gossip = new SimulatedGossip(this, shared, () => this.#connections.values());
+    this.downlink = new Line(shared.clock, () => shared.links.lineOf(self).downBytesPerSecond);
   }
 
   get addresses(): readonly string[] {
@@ -82,7 +82,7 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
   }
 
   get isRunning(): boolean {
-    return this.#around.running.get(this.self) === this;
+    return this.#shared.running.get(this.self) === this;
   }
 
   count(direction: 'sent' | 'received', bytes: number): void {
@@ -91,39 +91,40 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
   }
 
   async start(): Promise<void> {
-    if (this.#around.running.has(this.self)) {
+    if (this.#shared.running.has(this.self)) {
       const address = addressOf(this.self);
       const hint = 'choose another name';
-      throw new MurmurError({ code: 'ADDRESS_UNAVAILABLE', address, problem: 'the name is taken', hint });
+      throw new MurmurError({ code: 'ADDRESS_UNAVAILABLE', address, problem: 'the name is already in use', hint });
     }
-    this.#around.running.set(this.self, this);
+    this.#shared.running.set(this.self, this);
   }
 
   async stop(): Promise<void> {
     this.#leave((connection) => connection.closeChannels());
   }
 
-  /** A crash: what is underway is lost, and the others learn of it a latency later. */
+  /** Simulates a crash. Messages in flight are lost, and other peers notice after one link latency. */
   cut(): void {
     this.#leave(({ link }) => link.cut());
   }
 
-  /** Loses the connections to the other side of a partition. */
-  partAway(): void {
-    const { networkPartitions } = this.#around;
-    for (const peer of [...this.#connections.keys()])
+  /** Drops the connections that cross the current partition. */
+  applyPartition(): void {
+    const { networkPartitions } = this.#shared;
+    for (const peer of [...this.#connections.keys()]) {
       if (networkPartitions.parts(this.self, peer)) this.disconnect(peer);
+    }
   }
 
-  /** Lets go on what was held, where messages pass again. */
+  /** Delivers the held messages on links that are no longer blocked. */
   release(): void {
     for (const { link } of [...this.#connections.values()]) link.release();
   }
 
-  /** Gives the connections up on which nothing is acknowledged, without a word to those at the other end. */
-  giveUpSilent(): void {
+  /** Drops the connections that are blocked in either direction, without notifying the remote peers. */
+  dropBlockedConnections(): void {
     for (const connection of [...this.#connections.values()]) {
-      if (!this.#around.networkPartitions.silences(this.self, connection.remote.self)) continue;
+      if (!this.#shared.networkPartitions.silences(this.self, connection.remote.self)) continue;
       connection.link.cut();
       this.#disconnect(connection);
     }
@@ -134,20 +135,21 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
     const connected = peers.find((peer) => this.#connections.has(peer));
     if (connected !== undefined) return connected;
     const others = peers.filter((peer) => peer !== this.self);
-    const knock: Knock<SimulatedNetwork> = (peer, wait, answer) => this.#knock(peer, wait, answer);
-    const remote = await firstToAnswer(this.isRunning ? others : [], knock, { clock: this.#around.clock, signal });
+    const attempt: ConnectAttempt<SimulatedNetwork> = (peer, state, answer) =>
+      this.#attemptConnect(peer, state, answer);
+    const remote = await firstToAnswer(this.isRunning ? others : [], attempt, { clock: this.#shared.clock, signal });
     if (remote !== null) return remote.self;
     if (this.isRunning && others.length < peers.length && !signal?.aborted) return this.self;
     const address = [addresses].flat().join(', ');
-    const hint = 'check that a peer of that name has started';
-    throw new MurmurError({ code: 'JOIN_FAILED', address, problem: 'nobody answered', hint });
+    const hint = 'check that a peer with that name has started';
+    throw new MurmurError({ code: 'JOIN_FAILED', address, problem: 'no peer answered', hint });
   }
 
   disconnect(peer: PeerName): void {
     const connection = this.#connections.get(peer);
     if (connection === undefined) return;
     connection.link.cut();
-    this.#giveNotice(connection);
+    this.#notifyClosed(connection);
     this.#disconnect(connection);
   }
 
@@ -160,15 +162,15 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
       const connection = this.#connections.get(peer);
       if (connection === undefined) return reject(streamClosed(peer, 'not connected'));
       const lost = (problem: string) => reject(streamClosed(peer, problem));
-      const here = connection.channel({ protocol, asking: true, options }, lost);
-      this.#around.trace?.(this.self, `opens ${protocol} to ${peer}`);
+      const here = connection.channel({ protocol, isInitiator: true, options }, lost);
+      this.#shared.trace?.(this.self, `opens ${protocol} to ${peer}`);
       connection.carry(0, () => {
         const { remote } = connection;
         const back = remote.#connections.get(this.self);
         if (back?.remote !== this) return;
         const handler = remote.#handlers.get(protocol);
-        if (handler === undefined) return back.carry(0, () => here.lose(`${protocol} is not known there`));
-        const there = back.channel({ protocol, asking: false, options: handler.options });
+        if (handler === undefined) return back.carry(0, () => here.lose(`does not support ${protocol}`));
+        const there = back.channel({ protocol, isInitiator: false, options: handler.options });
         SimulatedChannel.pair(here, there);
         back.carry(0, () => resolve(here));
         handler.serve(there);
@@ -189,35 +191,37 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
   }
 
   /**
-   * Asks a peer for a connection; answers with it, or null where nobody is, or not at all. Asks again while nothing passes.
+   * Attempts to connect to a peer, retrying while the path is blocked. Calls `answer` with the peer, or with null if it
+   * is unreachable. If the response is lost, `answer` is never called.
    */
-  #knock(peer: PeerName, wait: Wait, answer: (remote: SimulatedNetwork | null) => void): void {
-    if (wait.isOver || !this.isRunning) return;
-    const { clock, networkPartitions, connectionEpochs, running } = this.#around;
-    const knockAgain = () => {
-      clock.after(KNOCK_AGAIN_MS, () => this.#knock(peer, wait, answer));
+  #attemptConnect(peer: PeerName, state: DialState, answer: (remote: SimulatedNetwork | null) => void): void {
+    if (state.isOver || !this.isRunning) return;
+    const { clock, networkPartitions, connectionEpochs, running } = this.#shared;
+    const retry = () => {
+      clock.after(CONNECT_RETRY_MS, () => this.#attemptConnect(peer, state, answer));
     };
     if (networkPartitions.silences(this.self, peer)) {
-      knockAgain();
+      retry();
       return;
     }
     const epoch = connectionEpochs.current(this.self, peer);
     const there = this.#link(peer);
     there.carry(0, () => {
       const remote = running.get(peer);
-      if (networkPartitions.silences(this.self, peer)) return knockAgain();
+      if (networkPartitions.silences(this.self, peer)) return retry();
       const isOver = () => epoch < connectionEpochs.current(this.self, peer);
-      if (remote === undefined || isOver() || networkPartitions.parts(this.self, peer))
+      if (remote === undefined || isOver() || networkPartitions.parts(this.self, peer)) {
         return there.carry(0, () => answer(null));
+      }
       const back = remote.#link(this.self);
-      // Leaves first, so that whatever the remote sends at once finds the connection standing here.
+      // Send the response first, so that the connection exists here before the remote peer's first message arrives.
       back.carry(0, () => {
-        const isWanted = this.isRunning && !wait.isWon;
+        const isWanted = this.isRunning && !state.isWon;
         if (!isWanted || networkPartitions.parts(this.self, peer)) return remote.#disconnectFrom(this, epoch);
-        // Of two dials at a time the one that came later may hear of it after the remote is gone.
+        // With two concurrent dials, the later response can arrive after the connection has already closed.
         if (isOver()) return answer(null);
         this.#connect(remote, epoch, there);
-        this.#wear(peer, epoch);
+        this.#scheduleDrop(peer, epoch);
         answer(remote);
       });
       remote.#connect(this, epoch, back);
@@ -225,13 +229,13 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
   }
 
   #link(peer: PeerName): Link {
-    const { clock, random, networkPartitions, running } = this.#around;
+    const { clock, random, networkPartitions, running } = this.#shared;
     return new Link({
       clock,
       random: random.fork(`${this.self}>${peer}`),
       uplink: this.#uplink,
       downlink: () => running.get(peer)?.downlink,
-      path: () => this.#around.links.pathOf(this.self, peer),
+      path: () => this.#shared.links.pathOf(this.self, peer),
       isBlocked: () => networkPartitions.blocks(this.self, peer),
     });
   }
@@ -240,28 +244,28 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
     const former = this.#connections.get(remote.self);
     if (former?.remote === remote && former.epoch >= epoch) return;
     if (former !== undefined) this.#disconnect(former);
-    const { trace } = this.#around;
+    const { trace } = this.#shared;
     this.#connections.set(remote.self, new Connection(this, { remote, epoch, link, trace }));
     this.connected.add(remote.self);
     trace?.(this.self, `is connected to ${remote.self}`);
     for (const listener of this.#connectionListeners) listener(remote.self, true);
   }
 
-  /** Loses a connection after its life, where connections have one. */
-  #wear(peer: PeerName, epoch: number): void {
-    const { clock, links, random } = this.#around;
+  /** Schedules a connection to drop after a random lifetime, if `connectionMs` is set. */
+  #scheduleDrop(peer: PeerName, epoch: number): void {
+    const { clock, links, random } = this.#shared;
     const meanMs = links.pathOf(this.self, peer).connectionMs;
     if (meanMs === undefined) return;
     const life = random.fork(`${this.self}>${peer} life ${epoch}`);
     clock.after(-meanMs * Math.log(1 - life.uniform()), () => {
-      const lasts = this.#around.links.pathOf(this.self, peer).connectionMs === undefined;
+      const lasts = this.#shared.links.pathOf(this.self, peer).connectionMs === undefined;
       if (!lasts && this.#connections.get(peer)?.epoch === epoch) this.disconnect(peer);
     });
   }
 
-  /** Tells the remote that a connection is over. */
-  #giveNotice({ remote, epoch, link }: Connection<SimulatedNetwork>): void {
-    const { ending } = this.#around;
+  /** Notifies the remote peer that a connection has closed. */
+  #notifyClosed({ remote, epoch, link }: Connection<SimulatedNetwork>): void {
+    const { ending } = this.#shared;
     ending.add(link);
     link.carryLast(() => {
       ending.delete(link);
@@ -279,18 +283,18 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
     if (this.#connections.get(remote.self) !== connection) return;
     this.#connections.delete(remote.self);
     this.connected.delete(remote.self);
-    this.#around.connectionEpochs.end(this.self, remote.self, epoch);
-    this.#around.trace?.(this.self, `is no longer connected to ${remote.self}`);
+    this.#shared.connectionEpochs.end(this.self, remote.self, epoch);
+    this.#shared.trace?.(this.self, `is no longer connected to ${remote.self}`);
     connection.loseChannels();
     for (const listener of this.#connectionListeners) listener(remote.self, false);
   }
 
-  #leave(gracefulShutdown: (connection: Connection<SimulatedNetwork>) => void): void {
+  #leave(closeConnection: (connection: Connection<SimulatedNetwork>) => void): void {
     if (!this.isRunning) return;
-    this.#around.running.delete(this.self);
+    this.#shared.running.delete(this.self);
     for (const connection of [...this.#connections.values()]) {
-      gracefulShutdown(connection);
-      this.#giveNotice(connection);
+      closeConnection(connection);
+      this.#notifyClosed(connection);
       this.#disconnect(connection);
     }
   }

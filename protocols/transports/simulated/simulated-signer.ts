@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import type { Signer } from '../../network.ts';
 
-/** As long as a real signature. In a simulation nobody forges any. */
+/** A fast stand-in for real signatures. They have the right length, but are not secure against forgery. */
 export class SimulatedSigner implements Signer {
   readonly #self: PeerName;
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { EventReporter } from '../../../peer/events/event-reporter.ts';
 import type { PeerEvent } from '../../../peer/events/events.ts';
-import { Bootstrap, meetingPatienceMs, WAITING_MS } from '../../../peer/membership/bootstrap.ts';
+import { Bootstrap, startupTimeoutMs, WAITING_MS } from '../../../peer/membership/bootstrap.ts';
 import { statusMaxIntervalMs } from '../../../protocols/status/constants.ts';
 import { failureOf } from '../../support/failures.ts';
 import { type Guest, guestOf } from '../../support/guest.ts';
@@ -20,21 +20,24 @@ const bootstrapOf = (
   return new Bootstrap(components, { planned, shard: () => 0, byGossip, signal: never });
 };
 
-test.each([4, 64])('one of %i peers looks for others as long as it waits for all, and says so', (planned) => {
-  const world = new SimulatedWorld();
-  return world.run(async () => {
-    const guest = await guestOf(world, 'a');
-    const startMs = world.clock.nowMs();
-    const events: PeerEvent[] = [];
-    const bootstrap = bootstrapOf(world, guest, planned, { emit: (event) => events.push(event) });
-    await failureOf(bootstrap.join(['/simulated/nobody']), 'JOIN_FAILED');
-    expect(world.clock.nowMs() - startMs).toBe(meetingPatienceMs(planned));
-    expect(events[0]).toMatchObject({ type: 'waiting', members: 1, planned, waitedSeconds: WAITING_MS / 1000 });
-    expect(events).toHaveLength(Math.ceil(meetingPatienceMs(planned) / WAITING_MS) - 1);
-  });
-});
+test.each([4, 64])(
+  'with %i planned peers, joining times out after the startup timeout and reports its progress',
+  (planned) => {
+    const world = new SimulatedWorld();
+    return world.run(async () => {
+      const guest = await guestOf(world, 'a');
+      const startMs = world.clock.nowMs();
+      const events: PeerEvent[] = [];
+      const bootstrap = bootstrapOf(world, guest, planned, { emit: (event) => events.push(event) });
+      await failureOf(bootstrap.join(['/simulated/nobody']), 'JOIN_FAILED');
+      expect(world.clock.nowMs() - startMs).toBe(startupTimeoutMs(planned));
+      expect(events[0]).toMatchObject({ type: 'waiting', members: 1, planned, waitedSeconds: WAITING_MS / 1000 });
+      expect(events).toHaveLength(Math.ceil(startupTimeoutMs(planned) / WAITING_MS) - 1);
+    });
+  },
+);
 
-test('who comes at last is joined, whether it was dialed or came by itself', () => {
+test('joins a late peer, whichever side dials', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const guest = await guestOf(world, 'a');
@@ -49,10 +52,11 @@ test('who comes at last is joined, whether it was dialed or came by itself', () 
   });
 });
 
-test('one command line serves all peers: who is told only its own address is the first one', () => {
+test('a peer whose only join address is its own becomes the first peer', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
-    const [a, b] = [await guestOf(world, 'a'), await guestOf(world, 'b')];
+    const a = await guestOf(world, 'a');
+    const b = await guestOf(world, 'b');
     await bootstrapOf(world, a, 2).join(['/simulated/a']);
     expect(world.clock.nowMs()).toBeLessThan(1_000);
     const addresses = ['/simulated/a', '/simulated/b'];
@@ -61,7 +65,7 @@ test('one command line serves all peers: who is told only its own address is the
   });
 });
 
-test('whoever is there and does not get ready is named by shard and address', () => {
+test('a peer that never becomes ready is reported with its shard and address', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const guest = await guestOf(world, 'a');
@@ -76,17 +80,17 @@ test('whoever is there and does not get ready is named by shard and address', ()
   });
 });
 
-test.each([4, 64])('%i planned peers are waited for, for so much longer the more they are', (planned) => {
+test.each([4, 64])('the startup timeout grows with the number of planned peers (%i)', (planned) => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const guest = await guestOf(world, 'a');
     const startMs = world.clock.nowMs();
     expect(await bootstrapOf(world, guest, planned).meetAll(() => {})).toBe(false);
-    expect(world.clock.nowMs() - startMs).toBe(meetingPatienceMs(planned));
+    expect(world.clock.nowMs() - startMs).toBe(startupTimeoutMs(planned));
   });
 });
 
-test('a start waits until all are ready, or somebody trains', () => {
+test('startup waits until all peers are ready or one is training', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const guest = await guestOf(world, 'a');
@@ -110,7 +114,7 @@ test('a start waits until all are ready, or somebody trains', () => {
   });
 });
 
-test('where peers are known by hearsay, who hears that somebody trains hears the others out', () => {
+test('in the gossip topology, a peer that sees training begin waits for all status messages', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const guest = await guestOf(world, 'a');

@@ -6,11 +6,12 @@ import { testManifest } from '../../support/manifest.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 import { statusOf } from '../../support/status.ts';
 
-describe('a hello on every connection', () => {
-  test('admits peers of the same run on both sides, once, and forgets them with their connection', () => {
+describe('the handshake on every connection', () => {
+  test('admits peers of the same run once on each side, and forgets them on disconnect', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
-      const [a, b] = [await guestOf(world, 'a'), await guestOf(world, 'b')];
+      const a = await guestOf(world, 'a');
+      const b = await guestOf(world, 'b');
       expect(a.connector.admits('b')).toBe(false);
       await a.network.dial('/simulated/b');
       await Promise.all([a.connector.meet('b'), a.connector.meet('b')]);
@@ -34,7 +35,8 @@ describe('a hello on every connection', () => {
   test('refuses peers of another run on both sides', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
-      const [a, b] = [await guestOf(world, 'a'), await guestOf(world, 'b', testManifest({ seed: 77 }))];
+      const a = await guestOf(world, 'a');
+      const b = await guestOf(world, 'b', testManifest({ seed: 77 }));
       await a.network.dial('/simulated/b');
       const { failure } = await failureOf(a.connector.meet('b'), 'MANIFEST_MISMATCH');
       expect(failure).toMatchObject({ peer: 'b', sections: ['seed'] });
@@ -44,7 +46,7 @@ describe('a hello on every connection', () => {
     });
   });
 
-  test('refuses a peer that never answers, and says nothing of one that is gone', () => {
+  test('refuses a peer that never answers, but does not report one that disconnected', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const a = await guestOf(world, 'a');
@@ -60,11 +62,13 @@ describe('a hello on every connection', () => {
   });
 });
 
-describe('a peer known from hearsay', () => {
-  test('is dialed at once by the one of the lower name, and later by the other', () => {
+describe('a peer discovered through gossip', () => {
+  test('is dialed immediately by the peer with the lower name, and later by the other', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
-      const [a, b, c] = [await guestOf(world, 'a'), await guestOf(world, 'b'), await guestOf(world, 'c')];
+      const a = await guestOf(world, 'a');
+      const b = await guestOf(world, 'b');
+      const c = await guestOf(world, 'c');
       a.connector.dialer.seek('b', ['/simulated/b']);
       b.connector.dialer.seek('a', ['/simulated/a']);
       c.connector.dialer.seek('a', ['/simulated/a']);
@@ -73,10 +77,11 @@ describe('a peer known from hearsay', () => {
     });
   });
 
-  test('is dialed at all addresses, a bad one among them, and not again while that goes on', () => {
+  test('is dialed at all its addresses even if one is malformed, with one dial at a time', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
-      const [a] = [await guestOf(world, 'a'), await guestOf(world, 'b')];
+      const a = await guestOf(world, 'a');
+      await guestOf(world, 'b');
       const addresses = ['not an address', '/simulated/nobody', '/simulated/b', '/simulated/b'];
       a.connector.dialer.seek('b', addresses);
       a.connector.dialer.seek('b', addresses);
@@ -89,7 +94,7 @@ describe('a peer known from hearsay', () => {
     });
   });
 
-  test('is dialed again with a later word of it', () => {
+  test('is dialed again on its next status message', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const a = await guestOf(world, 'a');
@@ -102,10 +107,11 @@ describe('a peer known from hearsay', () => {
     });
   });
 
-  test('is dialed however many others are not there, and these in turn', () => {
+  test('is dialed even if many other peers are unreachable, which are retried in turn', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
-      const [a] = [await guestOf(world, 'a'), await guestOf(world, 'z')];
+      const a = await guestOf(world, 'a');
+      await guestOf(world, 'z');
       for (let n = 0; n < 100; n++) {
         a.members.admit(`dead-${n}`);
         a.members.heard(`dead-${n}`, statusOf(`dead-${n}`));
@@ -126,10 +132,11 @@ describe('a peer known from hearsay', () => {
     });
   });
 
-  test('is found at an address alone, which is no name that was dialed in vain', () => {
+  test('can be found by address alone, without counting as a failed dial', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
-      const [a] = [await guestOf(world, 'a'), await guestOf(world, 'b')];
+      const a = await guestOf(world, 'a');
+      await guestOf(world, 'b');
       a.connector.dialer.call(['/simulated/b', '/simulated/nobody']);
       a.connector.dialer.call(['/simulated/b']);
       await world.until(() => a.connector.admits('b'));
@@ -139,10 +146,11 @@ describe('a peer known from hearsay', () => {
     });
   });
 
-  test('is not dialed after the stop', () => {
+  test('is not dialed after stop()', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
-      const [, b] = [await guestOf(world, 'a'), await guestOf(world, 'b')];
+      await guestOf(world, 'a');
+      const b = await guestOf(world, 'b');
       b.connector.dialer.seek('a', ['/simulated/a']);
       b.connector.stop();
       b.connector.dialer.seek('c', ['/simulated/c']);

@@ -3,7 +3,7 @@ import type { Connector } from '../../../peer/membership/connector.ts';
 import { Expulsions, type ExpulsionsComponents } from '../../../peer/membership/expulsions.ts';
 import { statusOf } from '../../support/status.ts';
 
-/** A peer `me` of five, and what it hears of the others' votes. */
+/** Sets up peer `me` in a swarm of five, with a way to feed it the other peers' votes. */
 function court() {
   const votes = new Map<string, readonly string[]>(['a', 'b', 'c', 'd'].map((name) => [name, []]));
   const happened: string[] = [];
@@ -28,14 +28,14 @@ describe('a peer is expelled', () => {
     expect(happened).toEqual(['announced', 'PEER_EXPELLED', 'expelled d']);
   });
 
-  test('not by two that say so again and again', () => {
+  test('not by two peers that repeat their accusation', () => {
     const { votes, expulsions } = court();
     votes.set('c', ['a', 'a', 'a', 'b']);
     votes.set('d', ['a', 'a', 'b', 'b']);
     expect(expulsions.decide()).toEqual([]);
   });
 
-  test('and stays accused, for others may not have voted yet', () => {
+  test('and stays accused, because other peers may not have voted yet', () => {
     const { votes, expulsions } = court();
     expulsions.accuse(['d']);
     for (const peer of ['a', 'b']) votes.set(peer, ['d']);
@@ -44,7 +44,7 @@ describe('a peer is expelled', () => {
     expect(expulsions.accused).toEqual(['d']);
   });
 
-  test('and hears of it', () => {
+  test('and gets a warning itself', () => {
     const { votes, happened, expulsions } = court();
     for (const peer of ['a', 'b', 'c']) votes.set(peer, ['me']);
     expect(expulsions.decide()).toEqual([]);

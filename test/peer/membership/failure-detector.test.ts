@@ -1,10 +1,10 @@
 import { beforeEach, expect, test } from 'vitest';
-import { AWAKE_MS, SILENT_AFTER_MS, STALLED_AFTER_MS } from '../../../peer/membership/failure-detector.ts';
+import { MAX_CHECK_GAP_MS, SILENT_AFTER_MS, STALLED_AFTER_MS } from '../../../peer/membership/failure-detector.ts';
 import { Members } from '../../../peer/membership/members.ts';
 import {
+  STATUS_INTERVAL_CAP_MS,
   STATUS_INTERVAL_MS_PER_PEER,
   STATUS_MAX_INTERVAL_MS,
-  STATUS_WIDE_INTERVAL_MS,
 } from '../../../protocols/status/constants.ts';
 import { sleep } from '../../../src/support/clock.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';
@@ -14,7 +14,7 @@ let clock: VirtualClock;
 let changes: string[];
 let members: Members;
 
-/** @param byHearsay whether peers need no connection */
+/** @param byGossip true for the gossip topology */
 function begin(byGossip: boolean): void {
   clock = new VirtualClock();
   changes = [];
@@ -22,21 +22,21 @@ function begin(byGossip: boolean): void {
 }
 beforeEach(() => begin(false));
 
-/** A status of a peer that has said hello. */
+/** Delivers a status message from an admitted peer. */
 function heard(name: string, status: Parameters<Members['heard']>[1]): void {
   if (members.get(name) === undefined) members.admit(name);
   members.heard(name, status);
 }
 
 const pass = (ms: number) => clock.run(sleep(clock, ms));
-/** Looks for silent peers all the time. */
+/** Advances the clock while running failure detection periodically. */
 const watched = async (ms: number) => {
   for (const endMs = clock.nowMs() + ms; clock.nowMs() < endMs; members.suspectSilent()) {
-    await pass(Math.min(AWAKE_MS, endMs - clock.nowMs()));
+    await pass(Math.min(MAX_CHECK_GAP_MS, endMs - clock.nowMs()));
   }
 };
 
-test('whoever is not heard of for SILENT_AFTER_MS is suspected, and is back with the next word', async () => {
+test('a peer is suspected after SILENT_AFTER_MS of silence, and recovers with its next message', async () => {
   expect(SILENT_AFTER_MS).toBeGreaterThanOrEqual(3 * STATUS_MAX_INTERVAL_MS);
   heard('a', statusOf('a'));
   await pass(SILENT_AFTER_MS / 2);
@@ -54,19 +54,19 @@ test('whoever is not heard of for SILENT_AFTER_MS is suspected, and is back with
   expect(members.isLive('a')).toBe(true);
 });
 
-test('nobody is suspected for a time in which this peer itself stood still', async () => {
+test('time during which this peer was suspended does not count as silence', async () => {
   heard('a', statusOf('a'));
-  await watched(AWAKE_MS);
+  await watched(MAX_CHECK_GAP_MS);
   await pass(2 * SILENT_AFTER_MS);
   members.suspectSilent();
   expect(members.isLive('a')).toBe(true);
-  await watched(SILENT_AFTER_MS - 2 * AWAKE_MS);
+  await watched(SILENT_AFTER_MS - 2 * MAX_CHECK_GAP_MS);
   expect(members.isLive('a')).toBe(true);
   await watched(1);
   expect(members.isLive('a')).toBe(false);
 });
 
-test('rounds wait for a peer that trains, or is about to, and has said something of late', async () => {
+test('rounds wait for a recently active peer that is ready or training', async () => {
   expect(members.isAwaited('a')).toBe(false);
   heard('a', statusOf('a', { state: 'joining' }));
   expect(members.isAwaited('a')).toBe(false);
@@ -82,7 +82,7 @@ test('rounds wait for a peer that trains, or is about to, and has said something
   members.changes.onNext(() => rings++);
   members.suspectSilent();
   expect(rings).toBe(1);
-  // Who has just been silent for so long may be so again.
+  // A long recent pause extends the timeout.
   members.seen('a');
   await pass(3 * STALLED_AFTER_MS - 1);
   expect(members.isAwaited('a')).toBe(true);
@@ -91,7 +91,7 @@ test('rounds wait for a peer that trains, or is about to, and has said something
   expect(members.isAwaited('a')).toBe(false);
 });
 
-test('of whoever is finishing, too, it rings when rounds wait for it no longer', async () => {
+test('listeners are notified when rounds stop waiting for a finishing peer', async () => {
   heard('a', statusOf('a', { state: 'finishing' }));
   let rings = 0;
   members.changes.onNext(() => rings++);
@@ -101,13 +101,13 @@ test('of whoever is finishing, too, it rings when rounds wait for it no longer',
   expect([members.isAwaited('a'), rings]).toEqual([false, 1]);
 });
 
-test('among many, whose statuses come more seldom, it is later suspected, and later quiet', async () => {
+test('in a large swarm, the longer status interval delays both timeouts', async () => {
   begin(true);
-  const peers = STATUS_WIDE_INTERVAL_MS / STATUS_INTERVAL_MS_PER_PEER;
+  const peers = STATUS_INTERVAL_CAP_MS / STATUS_INTERVAL_MS_PER_PEER;
   for (let n = 1; n < peers; n++) members.heard(`p${n}`, statusOf(`p${n}`));
-  await pass(STATUS_WIDE_INTERVAL_MS);
+  await pass(STATUS_INTERVAL_CAP_MS);
   expect(members.quiet()).toEqual([]);
-  await pass(2 * STATUS_WIDE_INTERVAL_MS);
+  await pass(2 * STATUS_INTERVAL_CAP_MS);
   members.suspectSilent();
   expect(members.live()).toHaveLength(peers - 1);
   expect(members.quiet()).toHaveLength(peers - 1);
@@ -116,7 +116,7 @@ test('among many, whose statuses come more seldom, it is later suspected, and la
   expect(members.live()).toEqual([]);
 });
 
-test('who is late as a rule is quiet only after one and a half of its pauses', async () => {
+test('a habitually late peer is overdue only after 1.5 times its longest pause', async () => {
   begin(true);
   members.heard('a', statusOf('a'));
   members.heard('b', statusOf('b'));

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { FingerTable, growingClasses, turnMs, upwards } from '../../../peer/membership/finger-table.ts';
+import { FingerTable, geometricBuckets, turnMs, upwards } from '../../../peer/membership/finger-table.ts';
 import { Members } from '../../../peer/membership/members.ts';
 import { distance, placeOf } from '../../../protocols/updates/scope.ts';
 import { sleep } from '../../../src/support/clock.ts';
@@ -8,11 +8,11 @@ import { VirtualClock } from '../../../src/support/virtual-clock.ts';
 import { MAX_FEEDS } from '../../../src/swarm-config.ts';
 import { statusOf } from '../../support/status.ts';
 
-test('classes hold everyone, are as many as asked for at the most, and the first is the nearest alone', () => {
+test('buckets cover all peers, do not exceed the requested count, and start with the nearest peer alone', () => {
   fc.assert(
     fc.property(fc.nat({ max: 5000 }), fc.integer({ min: 2, max: MAX_FEEDS }), (length, count) => {
       const list = Array.from({ length }, (_, n) => n);
-      const classes = growingClasses(list, count);
+      const classes = geometricBuckets(list, count);
       expect(classes.flat()).toEqual(list);
       expect(classes.length).toBe(Math.min(length, count));
       if (length > 0) expect(classes[0]).toEqual([0]);
@@ -21,7 +21,7 @@ test('classes hold everyone, are as many as asked for at the most, and the first
   );
 });
 
-/** Fingers of peers that all know each other, at one moment. */
+/** Builds the finger tables of a swarm with full membership, at one instant. */
 function everyones(clock: VirtualClock, count: number, peers: number): Map<string, FingerTable> {
   const names = Array.from({ length: peers }, (_, n) => `peer-${n}`);
   return new Map(
@@ -38,7 +38,7 @@ describe('fingers', () => {
     [16, 6, 6],
     [64, 6, 9],
     [256, MAX_FEEDS, 11],
-  ])('lead each of %i peers with %i of them to each other in %i hops at the most', (peers, count, most) => {
+  ])('connect %i peers with %i fingers each in at most %i hops', (peers, count, most) => {
     const fingerTable = everyones(new VirtualClock(), count, peers);
     const names = [...fingerTable.keys()];
     const sources = new Map(
@@ -66,7 +66,7 @@ describe('fingers', () => {
     expect(longest).toBeLessThanOrEqual(most);
   });
 
-  test.each([0, 3, 11])('take each of 64 peers once in each class, after %i turns', async (turns) => {
+  test.each([0, 3, 11])('pick each of 64 peers once per bucket, after %i rotations', async (turns) => {
     const clock = new VirtualClock();
     const fingerTable = everyones(clock, 6, 64);
     await clock.run(sleep(clock, turns * turnMs(64)));
@@ -76,7 +76,7 @@ describe('fingers', () => {
     }
   });
 
-  test('move on one after the other', () => {
+  test('rotate one at a time', () => {
     const clock = new VirtualClock();
     const fingerTable = everyones(clock, 4, 64).get('peer-0')!;
     const turns: string[][] = [];

@@ -16,13 +16,13 @@ beforeEach(() => {
   members = new Members(clock, ({ name }, change) => changes.push(`${name} ${change}`));
 });
 
-/** A status of a peer that has said hello. */
+/** Delivers a status message from an admitted peer. */
 function heard(name: string, status: Parameters<Members['heard']>[1]): void {
   if (members.get(name) === undefined) members.admit(name);
   members.heard(name, status);
 }
 
-test('a peer joins once, by its hello', () => {
+test('a peer joins once, through the handshake', () => {
   members.admit('a');
   members.admit('a');
   members.heard('a', statusOf('a'));
@@ -32,10 +32,10 @@ test('a peer joins once, by its hello', () => {
   expect(members.get('nobody')).toBe(undefined);
 });
 
-test('hearsay counts for nothing until its peer says hello, and is bounded by MAX_PEERS', () => {
+test('status messages are held until the handshake, for at most MAX_PEERS peers', () => {
   for (let n = 0; n < MAX_PEERS + 5; n++) {
     members.heard(`made-up-${n}`, statusOf(`made-up-${n}`, { state: 'ready' }));
-    // Whoever goes on talking is kept.
+    // A peer that keeps sending is not evicted.
     if (n === 100) members.heard('made-up-0', statusOf('made-up-0', { state: 'ready' }));
   }
   expect([...members.all()]).toEqual([]);
@@ -50,13 +50,13 @@ test('hearsay counts for nothing until its peer says hello, and is bounded by MA
   expect(members.get('made-up-6')!.status?.state).toBe('ready');
 });
 
-test('no more than MAX_MEMBERS are kept in mind', () => {
+test('the table holds at most MAX_MEMBERS peers', () => {
   for (let n = 0; n < MAX_MEMBERS; n++) expect(members.admit(`peer-${n}`)).toBe(true);
   expect([members.admit('another'), members.admit('peer-7')]).toEqual([false, true]);
   expect(members.get('another')).toBeUndefined();
 });
 
-test('of hearsay the vector is not kept', () => {
+test('a held status message loses its version vector', () => {
   members.heard('a', statusOf('a', { state: 'finishing', vector: [['b/0000000000000001', 4]] }));
   members.admit('a');
   expect(members.get('a')!.status).toMatchObject({ state: 'finishing', vector: null });
@@ -64,7 +64,7 @@ test('of hearsay the vector is not kept', () => {
   expect(members.get('a')!.status!.vector).toEqual([['b/0000000000000001', 4]]);
 });
 
-test('contributing are this peer and those that are ready, training or finishing, as long as they live', () => {
+test('contributing peers are this one and the live peers that are ready, training or finishing', () => {
   expect(members.contributing()).toBe(1);
   members.admit('without status');
   for (const state of ['joining', 'ready', 'training', 'finishing', 'left'] as const) {
@@ -75,7 +75,7 @@ test('contributing are this peer and those that are ready, training or finishing
   expect(members.contributing()).toBe(3);
 });
 
-test('whose connection is lost is silent at once, and back with a new hello', () => {
+test('a disconnected peer is suspected immediately, and recovers with a new handshake', () => {
   members.admit('a');
   members.disconnected('a');
   members.disconnected('a');
@@ -84,7 +84,7 @@ test('whose connection is lost is silent at once, and back with a new hello', ()
   expect(changes).toEqual(['a joined', 'a silent', 'a back']);
 });
 
-test('whoever has left does not come back by an old status, but does as another incarnation', () => {
+test('a departed peer is revived by a new incarnation, but not by an old status message', () => {
   heard('a', statusOf('a'));
   heard('a', statusOf('a', { state: 'left' }));
   heard('a', statusOf('a', { state: 'left' }));
@@ -97,11 +97,11 @@ test('whoever has left does not come back by an old status, but does as another 
   expect(changes).toEqual(['a joined', 'a left', 'a back']);
 });
 
-describe('under another origin', () => {
+describe('after a change of origin', () => {
   const under = (incarnation: number, replaced = {}) =>
     heard('a', statusOf('a', { origin: `a/000000000000000${incarnation}`, ...replaced }));
 
-  test('a peer is not gone by what it said before, however often that is repeated', () => {
+  test('replayed messages from the old origin do not remove a peer', () => {
     under(1, { samples: 100 });
     under(1, { samples: 100, state: 'left' });
     under(2);
@@ -113,7 +113,7 @@ describe('under another origin', () => {
     expect(members.get('a')!.status!.origin).toBe('a/0000000000000003');
   });
 
-  test('a peer goes on, though an older one was heard of later', () => {
+  test('a peer stays live if a message from an older origin arrives late', () => {
     under(2, { samples: 100 });
     under(1, { samples: 300, state: 'left' });
     under(2, { samples: 100 });
@@ -122,7 +122,7 @@ describe('under another origin', () => {
     expect([members.isLive('a'), members.get('a')!.status!.samples]).toEqual([true, 110]);
   });
 
-  test('of a peer that changes it all the time few last words are kept', () => {
+  test('only a few past origins are kept per peer', () => {
     for (let n = 0; n < 100; n++) {
       heard('a', statusOf('a', { origin: `a/${n.toString(16).padStart(16, '0')}` }));
     }
@@ -144,13 +144,13 @@ test('an older status does not undo a newer one', () => {
   expect(members.get('a')!.status!.applied!.updates).toBe(5);
 });
 
-test('samples are the most that a peer has told, over all its incarnations', () => {
+test('the sample count is the highest that a peer has reported in any incarnation', () => {
   heard('a', statusOf('a', { samples: 100 }));
   heard('a', statusOf('a', { samples: 60, origin: 'a/0000000000000002' }));
   expect(members.get('a')!.samples).toBe(100);
 });
 
-test('every status and every change of who is live rings', () => {
+test('every status message and liveness change notifies listeners', () => {
   let rings = 0;
   const count = () => {
     rings++;
@@ -165,7 +165,7 @@ test('every status and every change of who is live rings', () => {
   expect(rings).toBe(6);
 });
 
-test('another one of the lost comes first each time', () => {
+test('the list of lost peers rotates', () => {
   expect(members.lost()).toEqual([]);
   for (const name of ['a', 'b', 'c']) {
     heard(name, statusOf(name));
@@ -180,7 +180,7 @@ test('another one of the lost comes first each time', () => {
   expect(orders).toEqual(['abc', 'bca', 'cab', 'abc']);
 });
 
-test('who is gone without having said so is lost, with where it could be reached', () => {
+test('a peer that disappears unannounced is listed as lost, with its addresses', () => {
   for (const name of ['here', 'lost', 'gone']) heard(name, statusOf(name));
   members.admit('unheard');
   for (const name of ['lost', 'gone', 'unheard']) members.disconnected(name);
@@ -188,12 +188,12 @@ test('who is gone without having said so is lost, with where it could be reached
   expect(members.lost()).toEqual([{ name: 'lost', addresses: ['/simulated/lost'] }]);
 });
 
-describe('where peers need no connection', () => {
+describe('in the gossip topology', () => {
   beforeEach(() => {
     members = new Members(clock, ({ name }, change) => changes.push(`${name} ${change}`), true);
   });
 
-  test('who is heard of is a member, live until it falls silent', () => {
+  test('a status message makes a peer a member, live until it falls silent', () => {
     members.heard('a', statusOf('a'));
     expect([members.isLive('a'), members.contributing()]).toEqual([true, 2]);
     members.disconnected('a');
@@ -207,7 +207,7 @@ describe('where peers need no connection', () => {
     });
   });
 
-  test('who has left before is none, and there are no more than MAX_MEMBERS', () => {
+  test('departed peers are not added, and MAX_MEMBERS applies', () => {
     members.heard('gone', statusOf('gone', { state: 'left' }));
     expect(members.get('gone')).toBe(undefined);
     for (let n = 0; n <= MAX_MEMBERS; n++) members.heard(`p${n}`, statusOf(`p${n}`));

@@ -8,10 +8,11 @@ import { SimulatedWorld } from '../../support/simulated-world.ts';
 import { statusOf } from '../../support/status.ts';
 
 describe('a peer that misbehaves', () => {
-  test('is sent away after so many offences, told once, and admitted again when its time is over', () => {
+  test('is banned after repeated violations, reported once, and readmitted when the ban expires', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
-      const [a, b] = [await guestOf(world, 'a'), await guestOf(world, 'b')];
+      const a = await guestOf(world, 'a');
+      const b = await guestOf(world, 'b');
       await a.network.dial('/simulated/b');
       await world.until(() => a.connector.admits('b'));
       for (let n = 0; n < 50; n++) a.connector.offended('b');
@@ -19,7 +20,7 @@ describe('a peer that misbehaves', () => {
       expect(a.happened.slice(2)).toEqual(['b silent', 'banned b']);
       await world.pass(100);
       expect(b.network.connected.has('a')).toBe(false);
-      // What it says is not heeded, nobody dials it, and when it dials it is sent away before a hello.
+      // Its messages are ignored, it is not dialed, and its connections are closed before the handshake.
       a.connector.heard('b', statusOf('b', { samples: 7 }));
       await world.pass(10_000);
       expect([a.dials.length, a.members.get('b')!.samples, a.members.isLive('b')]).toEqual([1, 0, false]);
@@ -32,10 +33,11 @@ describe('a peer that misbehaves', () => {
     });
   });
 
-  test('is not dialed while it is banned, lost as it is', () => {
+  test('is not redialed while it is banned', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
-      const [a] = [await guestOf(world, 'a'), await guestOf(world, 'b')];
+      const a = await guestOf(world, 'a');
+      await guestOf(world, 'b');
       await a.network.dial('/simulated/b');
       await world.until(() => a.connector.admits('b'));
       a.members.heard('b', statusOf('b'));
@@ -51,7 +53,7 @@ describe('a peer that misbehaves', () => {
     });
   });
 
-  test('by breaking off hellos and connections is asked no more often than one that stays', () => {
+  test('by aborting handshakes and connections does not cause extra handshakes', () => {
     const world = new SimulatedWorld();
     let asked = 0;
     return world.run(async () => {
@@ -76,7 +78,7 @@ describe('a peer that misbehaves', () => {
     });
   });
 
-  test('by never answering is asked ever more seldom, and told of once', () => {
+  test('by never answering is retried with backoff and reported once', () => {
     const world = new SimulatedWorld();
     let asked = 0;
     return world.run(async () => {
@@ -90,10 +92,11 @@ describe('a peer that misbehaves', () => {
     });
   });
 
-  test('by naming peers that nobody has seen makes this one follow so many and no more', () => {
+  test('by inventing peers makes this peer follow only a bounded number of them', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
-      const [a] = [await guestOf(world, 'a'), await guestOf(world, 'b')];
+      const a = await guestOf(world, 'a');
+      await guestOf(world, 'b');
       const vectorOf = (batch: number) =>
         Array.from({ length: 50 }, (_, n) => [`ghost-${batch}-${n}/0000000000000001`, 2] as const);
       a.connector.heard('b', statusOf('b', { vector: vectorOf(0) }));
@@ -101,7 +104,7 @@ describe('a peer that misbehaves', () => {
       await world.until(() => a.connector.admits('b'));
       const mentions = () => a.happened.filter((each) => each.startsWith('mentioned'));
       expect(mentions()).toEqual([]);
-      // Those of whom everything is here take nobody's place.
+      // Origins with no missing updates do not count toward the limit.
       const gone = Array.from({ length: 100 }, (_, n) => [`gone-${n}/0000000000000001`, 1] as const);
       a.connector.heard('b', statusOf('b', { vector: gone }));
       expect(mentions()).toEqual([]);
@@ -117,7 +120,7 @@ describe('a peer that misbehaves', () => {
         }),
       );
       expect(mentions().filter((each) => !each.includes('ghost'))).toEqual(['mentioned b']);
-      // What an earlier process of its own published, and only others hold, it follows itself.
+      // A peer also follows its own earlier origin if only other peers have those updates.
       a.connector.heard('b', statusOf('b', { vector: [[formerOf('a'), 3]] }));
       expect(mentions().filter((each) => !each.includes('ghost'))).toEqual(['mentioned b', 'mentioned a']);
     });

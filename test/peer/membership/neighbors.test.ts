@@ -1,20 +1,21 @@
 import { expect, test } from 'vitest';
 import { FingerTable } from '../../../peer/membership/finger-table.ts';
 import { Members } from '../../../peer/membership/members.ts';
-import { CALM_MS, CHURN_PATIENCE_MS, Neighbors } from '../../../peer/membership/neighbors.ts';
+import { CHURN_TIMEOUT_MS, Neighbors, STABLE_MS } from '../../../peer/membership/neighbors.ts';
 import { guestOf } from '../../support/guest.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 import { statusOf } from '../../support/status.ts';
 
-test('who is heard of by others and not connected is dialed, where everybody is to be connected', () => {
+test('in the direct topology, a peer discovered through gossip is dialed', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
-    const [a, b] = [await guestOf(world, 'a'), await guestOf(world, 'b')];
+    const a = await guestOf(world, 'a');
+    const b = await guestOf(world, 'b');
     await a.network.dial('/simulated/b');
     await world.until(() => a.connector.admits('b') && b.connector.admits('a'));
     a.network.disconnect('b');
     await world.until(() => !a.connector.admits('b') && !b.connector.admits('a'));
-    // By a third peer, before anybody has dialed: it is live again, and was never lost for long.
+    // A relayed status message revives the peer before any dial, so it is not listed as lost.
     a.members.heard('b', statusOf('b', { samples: 1 }));
     expect(a.members.lost()).toEqual([]);
     const { network, members, connector } = a;
@@ -27,7 +28,7 @@ test('who is heard of by others and not connected is dialed, where everybody is 
   });
 });
 
-/** A peer that has found one neighbor for each of three classes while others came, and prefers others by now. */
+/** Sets up a peer with one neighbor in each of three buckets, whose preferred neighbors have since changed. */
 async function settling(world: SimulatedWorld) {
   const { clock } = world;
   const { network, connector, dials } = await guestOf(world, 'a');
@@ -39,7 +40,7 @@ async function settling(world: SimulatedWorld) {
   );
   const tend = async () => {
     neighbors.tend([]);
-    await world.pass(CALM_MS / 2);
+    await world.pass(STABLE_MS / 2);
   };
   const names = Array.from({ length: 7 }, (_, n) => `peer-${n}`);
   for (const name of names) await guestOf(world, name);
@@ -51,7 +52,7 @@ async function settling(world: SimulatedWorld) {
   return { network, members, fingerTable, dials, tend };
 }
 
-test('who has neighbors enough looks for better ones once nobody comes any more', () => {
+test('a peer with enough neighbors dials preferred ones once membership is stable', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const { network, fingerTable, tend } = await settling(world);
@@ -61,7 +62,7 @@ test('who has neighbors enough looks for better ones once nobody comes any more'
   });
 });
 
-test('where somebody comes and goes all the time it looks for them now and then all the same', () => {
+test('under constant churn, preferred neighbors are still dialed occasionally', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const { members, dials, tend } = await settling(world);
@@ -73,15 +74,16 @@ test('where somebody comes and goes all the time it looks for them now and then 
       await tend();
     }
     const tookMs = world.clock.nowMs() - startMs;
-    expect(tookMs).toBeGreaterThan(CHURN_PATIENCE_MS - 7 * CALM_MS);
-    expect(tookMs).toBeLessThanOrEqual(CHURN_PATIENCE_MS + CALM_MS);
+    expect(tookMs).toBeGreaterThan(CHURN_TIMEOUT_MS - 7 * STABLE_MS);
+    expect(tookMs).toBeLessThanOrEqual(CHURN_TIMEOUT_MS + STABLE_MS);
   });
 });
 
-test('where a peer is missing, whoever has taken its place is found by its address alone, and called no more then', () => {
+test('the replacement of a lost peer is found by address, which is then no longer dialed', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
-    const [a] = [await guestOf(world, 'a'), await guestOf(world, 'heir')];
+    const a = await guestOf(world, 'a');
+    await guestOf(world, 'heir');
     const { network, members, connector, dials } = a;
     members.admit('b');
     members.heard('b', statusOf('b', { addresses: ['/simulated/heir/p2p/b'] }));
@@ -95,7 +97,7 @@ test('where a peer is missing, whoever has taken its place is found by its addre
     }
     expect(connector.admits('heir')).toBe(true);
     const times = (address: string) => dials.filter((dial) => dial.startsWith(`${address} at`)).length;
-    // Its own address is no other peer's; an address where nobody was may be somebody's by now.
+    // The peer skips its own address, but retries an address that did not answer.
     expect([times('/simulated/heir'), times('/simulated/a')]).toEqual([1, 1]);
     expect(times('/simulated/nobody')).toBeGreaterThan(3);
   });

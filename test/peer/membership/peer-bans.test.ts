@@ -6,7 +6,7 @@ function pass(clock: VirtualClock, ms: number): Promise<void> {
   return clock.run(new Promise((resolve) => clock.after(ms, resolve)));
 }
 
-test('a few offences are put up with, more are answered by silence for a while, told once', async () => {
+test('a few violations are tolerated, and more cause a temporary ban that is reported once', async () => {
   const clock = new VirtualClock();
   const peerBans = new PeerBans(clock);
   const told = Array.from({ length: 20 }, () => peerBans.offended('liar'));
@@ -15,11 +15,11 @@ test('a few offences are put up with, more are answered by silence for a while, 
   expect([peerBans.bans('liar'), peerBans.bans('other')]).toEqual([true, false]);
   await pass(clock, BAN_MS + 1);
   expect(peerBans.bans('liar')).toBe(false);
-  // Who goes on is banned again at the first offence.
+  // After the ban, the next violation triggers a new one.
   expect(peerBans.offended('liar')).toBe(true);
 });
 
-test('offences that lie hours apart are forgotten', async () => {
+test('violations that are hours apart do not add up', async () => {
   const clock = new VirtualClock();
   const peerBans = new PeerBans(clock);
   for (let n = 0; n < 100; n++) {
@@ -28,7 +28,7 @@ test('offences that lie hours apart are forgotten', async () => {
   }
 });
 
-test('connections every few seconds are put up with, and such as never last are not', async () => {
+test('reconnecting every few seconds is tolerated, but reconnecting constantly is not', async () => {
   const clock = new VirtualClock();
   const peerBans = new PeerBans(clock);
   for (let n = 0; n < 100; n++) {
@@ -40,7 +40,7 @@ test('connections every few seconds are put up with, and such as never last are 
   expect(peerBans.bans('restless')).toBe(true);
 });
 
-test('of those banned so many are remembered and no more', () => {
+test('the number of stored bans is bounded', () => {
   const peerBans = new PeerBans(new VirtualClock());
   const ban = (name: string) => {
     while (!peerBans.offended(name));

@@ -7,7 +7,7 @@ import type { Status } from '../../../protocols/status/messages.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 import { statusOf } from '../../support/status.ts';
 
-/** A peer with shard 0 in a run of so many, and what it warns of. */
+/** Sets up a peer with shard 0 and collects its warnings. */
 function peerAmong(world: SimulatedWorld, planned: number) {
   const members = new Members(world.clock, () => {});
   const warnings: string[] = [];
@@ -16,7 +16,7 @@ function peerAmong(world: SimulatedWorld, planned: number) {
   const conflicts = new PeerConflicts(members, reporter, { planned, shard: new OwnShard(0) });
   const hear = (name: string, said: Partial<Status>) => {
     members.admit(name);
-    // As it goes on, it has more to tell.
+    // Increase the sample count, so that each status message is newer.
     members.heard(name, statusOf(name, { samples: world.clock.nowMs(), ...said }));
     conflicts.heard(name);
   };
@@ -27,13 +27,13 @@ function peerAmong(world: SimulatedWorld, planned: number) {
   return { conflicts, hear, look };
 }
 
-test('two peers with one shard are told of once, within seconds, while another shard is nobody’s', () => {
+test('a shared shard is reported once, within seconds, if another shard is unassigned', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const { hear, look } = peerAmong(world, 3);
     hear('b', { shard: 0 });
     hear('c', { shard: 1 });
-    // It may have died just before this one took its place.
+    // The other peer could be a predecessor that has just crashed.
     expect(look()).toEqual([]);
     await world.pass(10_000);
     expect(look()).toEqual([]);
@@ -43,7 +43,7 @@ test('two peers with one shard are told of once, within seconds, while another s
   });
 });
 
-test('a peer beyond the planned ones shares a shard without a word', () => {
+test('a surplus peer shares a shard without a warning', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const { hear, look } = peerAmong(world, 2);
@@ -56,11 +56,12 @@ test('a peer beyond the planned ones shares a shard without a word', () => {
   });
 });
 
-test('a peer with other data is told of once, as soon as both have read theirs', () => {
+test('a different data set is reported once, as soon as both peers have loaded theirs', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const { conflicts, hear, look } = peerAmong(world, 3);
-    const [mine, other] = ['0'.repeat(16), '1'.repeat(16)];
+    const mine = '0'.repeat(16);
+    const other = '1'.repeat(16);
     hear('b', { shard: 1, dataDigest: other });
     expect(look()).toEqual([]);
     conflicts.dataDigest = mine;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { meetingPatienceMs } from '../../../peer/membership/bootstrap.ts';
+import { startupTimeoutMs } from '../../../peer/membership/bootstrap.ts';
 import { Members } from '../../../peer/membership/members.ts';
 import { agreeOnShard } from '../../../peer/membership/shard-assignment.ts';
 import type { PeerState } from '../../../protocols/status/messages.ts';
@@ -12,7 +12,7 @@ function roomOf(world: SimulatedWorld) {
   const members = new Members(world.clock, () => {});
   const hear = (name: string, shard: number | null, state: PeerState = 'joining') => {
     members.admit(name);
-    // As it goes on, it has more to tell.
+    // Increase the sample count, so that each status message is newer.
     members.heard(name, statusOf(name, { shard, state, samples: world.clock.nowMs() }));
   };
   const agree = (self: string, planned: number) =>
@@ -20,7 +20,7 @@ function roomOf(world: SimulatedWorld) {
   return { hear, agree };
 }
 
-test('peers without a shard take the free ones by their names, in whatever order they decide', () => {
+test('peers take the free shards in name order, regardless of which decides first', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const names = ['b', 'd', 'a', 'c'];
@@ -34,11 +34,13 @@ test('peers without a shard take the free ones by their names, in whatever order
   });
 });
 
-test('a peer decides when all planned ones are known, when it has heard a run in training out, or when patience ends', () => {
+test('a peer picks a shard once all planned peers are known, after discovering a running swarm, or on timeout', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const decided: string[] = [];
-    const [all, late, few] = [roomOf(world), roomOf(world), roomOf(world)];
+    const all = roomOf(world);
+    const late = roomOf(world);
+    const few = roomOf(world);
     void all.agree('a', 2).then((shard) => decided.push(`all ${shard}`));
     void late.agree('a', 4).then((shard) => decided.push(`late ${shard}`));
     void few.agree('a', 4).then((shard) => decided.push(`few ${shard}`));
@@ -50,7 +52,7 @@ test('a peer decides when all planned ones are known, when it has heard a run in
     expect(decided).toEqual(['all 1']);
     await world.pass(2_000);
     expect(decided).toEqual(['all 1', 'late 1']);
-    await world.pass(meetingPatienceMs(4));
+    await world.pass(startupTimeoutMs(4));
     expect(decided).toEqual(['all 1', 'late 1', 'few 0']);
   });
 });

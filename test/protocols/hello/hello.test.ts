@@ -18,7 +18,7 @@ import { SimulatedWorld } from '../../support/simulated-world.ts';
 
 const own = testManifest();
 
-/** Greets a peer that serves the hello in some way. */
+/** Runs the handshake against a peer with a custom handler. */
 async function greet(serve: (network: Network, world: SimulatedWorld) => void): Promise<{ tookMs: number }> {
   const world = new SimulatedWorld();
   return world.run(async () => {
@@ -46,13 +46,13 @@ const saying = (serve: (channel: Channel) => Promise<void>) => (network: Network
   );
 };
 
-describe('a hello', () => {
+describe('the handshake', () => {
   test('admits a peer with an equal manifest, in one exchange', async () => {
-    // Opening, and the answer: two ways there and back at 10 ms a way.
+    // Two round trips (open and response) at 10 ms each way.
     expect((await greet(running(testManifest()))).tookMs).toBeLessThanOrEqual(40);
   });
 
-  test('ignores what is local to a machine', async () => {
+  test('ignores machine-local settings', async () => {
     await greet(running(testManifest({ data: { path: 'elsewhere' }, backend: 'cpu' })));
     await greet(running(testManifest({ data: { path: '/x' }, backend: null })));
   });
@@ -63,7 +63,7 @@ describe('a hello', () => {
     expect(failure).toMatchObject({ peer: 'other', sections: ['seed', 'training', 'limits'] });
   });
 
-  test('tells a peer of the release 7f0b7f7, whose protocols were others, that the version differs', async () => {
+  test('reports a version mismatch with release 7f0b7f7, which used older protocols', async () => {
     const digests = manifestDigests(own);
     const released = manifestSections.map((section) => [
       section,
@@ -76,7 +76,7 @@ describe('a hello', () => {
     expect(failure).toMatchObject({ sections: ['murmuration'], hint: expect.stringContaining('same version') });
   });
 
-  test('of a mute peer is waited for HELLO_TIMEOUT_MS', async () => {
+  test('times out after HELLO_TIMEOUT_MS if the peer does not respond', async () => {
     const world = new SimulatedWorld();
     await world.run(async () => {
       let ended = false;
@@ -111,11 +111,11 @@ describe('a hello', () => {
     ['digests that are too long', packTuple([['seed', new Uint8Array(HELLO_DIGEST_BYTES + 1)]])],
     ['a name that is too long', packTuple([['s'.repeat(33), new Uint8Array(HELLO_DIGEST_BYTES)]])],
     ['more than HELLO_MAX_BYTES', packTuple([new Uint8Array(HELLO_MAX_BYTES)])],
-  ])('of %s is refused', async (_what, bytes) => {
+  ])('rejects %s', async (_what, bytes) => {
     await failureOf(greet(saying(async (channel) => void (await channel.send(bytes)))), 'MESSAGE_INVALID');
   });
 
-  test('of a peer that closes, aborts or lacks the protocol is STREAM_CLOSED', async () => {
+  test('throws STREAM_CLOSED if the peer closes, aborts or lacks the protocol', async () => {
     await failureOf(greet(saying((channel) => channel.close())), 'STREAM_CLOSED');
     await failureOf(greet(saying(async (channel) => channel.abort())), 'STREAM_CLOSED');
     await failureOf(
@@ -124,7 +124,7 @@ describe('a hello', () => {
     );
   });
 
-  test('is given again and again, also to somebody who leaves at once', () => {
+  test('is served repeatedly, even if a requester disconnects immediately', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const other = await world.start('other', (network) => running(own)(network, world));
@@ -139,7 +139,7 @@ describe('a hello', () => {
     });
   });
 
-  test('is told so often and no more to one who asks without end, and as ever to others', () => {
+  test('is rate-limited per peer', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const other = await world.start('other', (network) => running(own)(network, world));
@@ -159,10 +159,10 @@ describe('a hello', () => {
   });
 });
 
-describe('a hello message', () => {
+describe('a handshake message', () => {
   const digests = manifestDigests(own);
 
-  test('fits HELLO_MAX_BYTES with room for as many sections again', () => {
+  test('fits in HELLO_MAX_BYTES even with twice as many sections', () => {
     expect(2 * encodeHello(digests).length).toBeLessThan(HELLO_MAX_BYTES);
   });
 
@@ -179,12 +179,12 @@ describe('a hello message', () => {
     }
   });
 
-  test('may name sections as every object has members', () => {
+  test('may use section names that are also Object.prototype members', () => {
     const digest = new Uint8Array(HELLO_DIGEST_BYTES);
     expect(differingSections(packTuple([['constructor', digest]]), digests)).toContain('constructor');
   });
 
-  test('names sections that only one side knows', () => {
+  test('reports sections that only one side has', () => {
     const digest = new Uint8Array(HELLO_DIGEST_BYTES);
     const [first, ...others] = manifestSections.map(
       (name) => [name, Buffer.from(digests[name], 'hex').subarray(0, HELLO_DIGEST_BYTES)] as const,

@@ -6,7 +6,7 @@ import { SimulatedWorld } from '../../support/simulated-world.ts';
 
 const SIZE = 7;
 
-/** Peers `asking` and `answering`, connected. */
+/** Sets up two connected peers, `asking` and `answering`. */
 async function meet(world: SimulatedWorld, init: Partial<ModelChannelsInit> = {}) {
   const start = async (name: string) => {
     let channels!: ModelChannels;
@@ -16,7 +16,8 @@ async function meet(world: SimulatedWorld, init: Partial<ModelChannelsInit> = {}
     });
     return { network, channels };
   };
-  const [asking, answering] = [await start('asking'), await start('answering')];
+  const asking = await start('asking');
+  const answering = await start('answering');
   await asking.network.dial(answering.network.addresses[0]!);
   return { asking, answering };
 }
@@ -27,7 +28,7 @@ function part(values: readonly number[], fragment = 0, fragments = 1): ModelPart
 
 const whole = part([1, -2, 3, 4, 5, 6, 2 ** 30]);
 
-test('a model arrives, and so does the answer to it; a peer that has gone is told', async () => {
+test('a model and its response arrive, and a departed peer causes an error', async () => {
   const world = new SimulatedWorld();
   await world.run(async () => {
     const heard: ModelPart[] = [];
@@ -54,7 +55,7 @@ test.each([
   ['of a fragment that there is not', encodeModelPart(part([1, 2], 3, 3))],
   ['with a weight out of bounds', encodeModelPart(part([0, 0, 0, 0, 0, 0, 2 ** 30 + 1]))],
   ['that is none', Uint8Array.of(1, 2, 3)],
-])('a model %s is refused, and its sender named', async (_, message) => {
+])('a model %s is rejected, and its sender is reported', async (_, message) => {
   const world = new SimulatedWorld();
   await world.run(async () => {
     const invalid: string[] = [];

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { describe, expect, test } from 'vitest';
 import type { Network } from '../../../protocols/network.ts';
-import { encodePart, REDUCE_PROTOCOL } from '../../../protocols/reduce/messages.ts';
+import { encodeChunk, REDUCE_PROTOCOL } from '../../../protocols/reduce/messages.ts';
 import { PartChannels } from '../../../protocols/reduce/part-channels.ts';
 import { type SumName, sums } from '../../../protocols/reduce/sums.ts';
 import { seededRandom } from '../../../src/support/random.ts';
@@ -18,7 +18,7 @@ interface Node {
 
 const bounds = { peers: 8, size: SIZE, admits: async () => true };
 
-/** Peers that are all connected, each with a vector of its own. */
+/** Sets up fully connected peers, each with its own vector. */
 async function meet(world: SimulatedWorld, count: number): Promise<Node[]> {
   const random = seededRandom(count);
   const nodes: Node[] = [];
@@ -39,7 +39,7 @@ const originOf = (name: string) => `${name}/0000000000000001`;
 const never = new AbortController().signal;
 setMaxListeners(0, never);
 
-/** All of them at once. */
+/** Runs the all-reduce on all peers concurrently. */
 function sumOf(kind: SumName, nodes: readonly Node[], turn = 0, signal = never) {
   const peers = nodes.map(({ name }) => name);
   return nodes.map(({ name, channels, vector: own }) =>
@@ -47,8 +47,8 @@ function sumOf(kind: SumName, nodes: readonly Node[], turn = 0, signal = never) 
   );
 }
 
-describe.each(['ring', 'server'] as const)('by a %s', (kind) => {
-  test('two peers with three numbers, by hand', async () => {
+describe.each(['ring', 'server'] as const)('%s all-reduce', (kind) => {
+  test('sums three numbers across two peers', async () => {
     const world = new SimulatedWorld();
     await world.run(async () => {
       const [a, b] = await meet(world, 2);
@@ -60,7 +60,7 @@ describe.each(['ring', 'server'] as const)('by a %s', (kind) => {
     });
   });
 
-  test.each([2, 3, 5, 8])('%i peers get the sum of all vectors, for as many bytes as it says', async (count) => {
+  test.each([2, 3, 5, 8])('%i peers get the sum of all vectors, with the expected traffic', async (count) => {
     const world = new SimulatedWorld();
     await world.run(async () => {
       const nodes = await meet(world, count);
@@ -76,7 +76,7 @@ describe.each(['ring', 'server'] as const)('by a %s', (kind) => {
         }
       }
       for (const [index, bytes] of sent().entries()) {
-        // In vectors: on a ring nobody sends two, and a server sends one to each.
+        // In units of one vector: a ring peer sends less than two, and a server sends one per worker.
         const vectors = kind === 'ring' ? (2 * (count - 1)) / count : index === 0 ? count - 1 : 1;
         const least = 3 * 4 * SIZE * vectors;
         expect(bytes - before[index]!).toBeGreaterThan(least - 100);
@@ -85,7 +85,7 @@ describe.each(['ring', 'server'] as const)('by a %s', (kind) => {
     });
   });
 
-  test('whoever waits is told that a peer has gone', async () => {
+  test('a waiting peer gets an error if another peer leaves', async () => {
     const world = new SimulatedWorld();
     await world.run(async () => {
       const nodes = await meet(world, 3);
@@ -96,7 +96,7 @@ describe.each(['ring', 'server'] as const)('by a %s', (kind) => {
     });
   });
 
-  test('and that it is to wait no longer', async () => {
+  test('a waiting peer gets an error if it is told to stop', async () => {
     const world = new SimulatedWorld();
     await world.run(async () => {
       const nodes = await meet(world, 2);
@@ -116,11 +116,11 @@ describe.each(['ring', 'server'] as const)('by a %s', (kind) => {
 const part = { turn: 0, step: 0, shares: [{ origin: originOf('rogue'), samples: 1 }], values: new Int32Array(SIZE) };
 
 test.each([
-  ['of another sum', encodePart({ ...part, turn: 4 })],
-  ['of another length', encodePart({ ...part, values: new Int32Array(9) })],
-  ['with more peers than the run has', encodePart({ ...part, shares: Array(9).fill(part.shares[0]) })],
+  ['of another sum', encodeChunk({ ...part, turn: 4 })],
+  ['of another length', encodeChunk({ ...part, values: new Int32Array(9) })],
+  ['with more peers than the run has', encodeChunk({ ...part, shares: Array(9).fill(part.shares[0]) })],
   ['that is none', Uint8Array.of(1, 2, 3)],
-])('a part %s is refused, and its sender named', async (_, message) => {
+])('a chunk %s is rejected, and its sender is reported', async (_, message) => {
   const world = new SimulatedWorld();
   await world.run(async () => {
     const invalid: string[] = [];

@@ -26,7 +26,7 @@ test.each<ReceiverMessage>([
   { kind: 'ask', snapshotHash },
   { kind: 'send', offset: 0 },
   { kind: 'send', offset: MAX_COUNT },
-])('a receiver that says %j is understood', (message) => {
+])('the receiver message %j round-trips', (message) => {
   const bytes = encodeReceiverMessage(message);
   expect(bytes.length).toBeLessThanOrEqual(MAX_REQUEST_BYTES);
   expect(decodeReceiverMessage(bytes)).toEqual(message);
@@ -49,13 +49,13 @@ test.each<[string, SourceMessage]>([
   ['a piece', { kind: 'piece', bytes: new Uint8Array(PIECE_BYTES).fill(7) }],
   ['an empty piece', { kind: 'piece', bytes: new Uint8Array(0) }],
   ['that it is busy', { kind: 'busy' }],
-])('a source that says %s is understood', (_what, message) => {
+])('a source message with %s round-trips', (_what, message) => {
   const bytes = new Uint8Array(Buffer.concat(encodeSourceMessage(message)));
   expect(bytes.length).toBeLessThanOrEqual(MAX_HEAD_BYTES);
   expect(decodeSourceMessage(bytes)).toEqual(message);
 });
 
-test('a head made of millions of empty lists is refused before they are', () => {
+test('a header with millions of empty lists is rejected before they are allocated', () => {
   const lists = Array.from({ length: 65_535 }, () => []);
   const hostile = packTuple([2, Array.from({ length: 200 }, () => lists), [], 1, new Uint8Array(32)]);
   expect(hostile.length).toBeLessThan(MAX_HEAD_BYTES);

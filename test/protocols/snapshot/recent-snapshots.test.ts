@@ -5,7 +5,7 @@ import { MurmurError } from '../../../src/support/errors.ts';
 import { failureOf } from '../../support/failures.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 
-/** Snapshots of one byte each, that count; the same as before while `frozen`. */
+/** Creates one-byte snapshots with a counter that stops while `frozen` is set. */
 function counted(world: SimulatedWorld) {
   const state = { made: 0, frozen: false };
   const snapshots = new RecentSnapshots(world.clock, async () => {
@@ -16,7 +16,7 @@ function counted(world: SimulatedWorld) {
   return { snapshots, state };
 }
 
-test('who comes within SHARE_SNAPSHOT_MS gets the same snapshot, who comes later a new one', () => {
+test('requests within SHARE_SNAPSHOT_MS share a snapshot, and later ones get a new one', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const { snapshots, state } = counted(world);
@@ -30,7 +30,7 @@ test('who comes within SHARE_SNAPSHOT_MS gets the same snapshot, who comes later
   });
 });
 
-test('who asks after the replica has moved gets a snapshot of where it stands, while others wait for one of before', () => {
+test('a request after invalidation gets a fresh snapshot, even while an older one is being created', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const { snapshots } = counted(world);
@@ -44,7 +44,7 @@ test('who asks after the replica has moved gets a snapshot of where it stands, w
   });
 });
 
-test('a snapshot is found for KEEP_SNAPSHOT_MS after its last use', () => {
+test('a snapshot is kept for KEEP_SNAPSHOT_MS after its last use', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const { snapshots } = counted(world);
@@ -59,7 +59,7 @@ test('a snapshot is found for KEEP_SNAPSHOT_MS after its last use', () => {
   });
 });
 
-test('no more than KEPT_SNAPSHOTS are kept, the newest', () => {
+test('only the newest KEPT_SNAPSHOTS are kept', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const { snapshots } = counted(world);
@@ -73,7 +73,7 @@ test('no more than KEPT_SNAPSHOTS are kept, the newest', () => {
   });
 });
 
-test('once closed nothing is kept, what is being made included, and nothing is left to happen', async () => {
+test('close() clears the cache, including pending snapshots, and leaves no timers', async () => {
   const world = new SimulatedWorld();
   await world.run(async () => {
     const { snapshots } = counted(world);
@@ -88,7 +88,7 @@ test('once closed nothing is kept, what is being made included, and nothing is l
   expect(world.clock.nowMs()).toBeLessThan(KEEP_SNAPSHOT_MS);
 });
 
-test('a snapshot that is the same again takes the place of the former', () => {
+test('an identical snapshot replaces the cached one', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const { snapshots, state } = counted(world);
@@ -103,7 +103,7 @@ test('a snapshot that is the same again takes the place of the former', () => {
   });
 });
 
-test('a snapshot that could not be made is tried again by who asks next', () => {
+test('a failed snapshot is retried on the next request', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     let tries = 0;

@@ -25,7 +25,7 @@ const bytes = snapshotBytes(PIECE_BYTES + 100);
 const snapshotHash = createHash('sha256').update(bytes).digest('hex');
 
 describe('a receiver', () => {
-  /** Fetches from a source that does as `serve` says; tells how often it was asked, and how long that took. */
+  /** Fetches from a source that runs `serve`. Returns the number of attempts and the elapsed time. */
   async function fetchOf(serve: (channel: Channel, world: SimulatedWorld) => Promise<void>, maxBytes?: number) {
     const world = new SimulatedWorld();
     return world.run(async () => {
@@ -66,7 +66,7 @@ describe('a receiver', () => {
         await channel.send(...(message instanceof Uint8Array ? [message] : encodeSourceMessage(message)));
     };
 
-  test('takes what is sound', async () => {
+  test('accepts a valid transfer', async () => {
     const { error, asked } = await fetchOf(saying(head(), piece(0), piece(PIECE_BYTES)));
     expect([error, asked]).toEqual([null, 1]);
   });
@@ -86,13 +86,13 @@ describe('a receiver', () => {
     ['garbage', [Uint8Array.of(1, 2, 3)]],
     ['nothing in a message', [new Uint8Array(0)]],
     ['more than a message holds', [packTuple([3, new Uint8Array(MAX_HEAD_BYTES)])]],
-  ])('does not ask a source twice that says %s', async (_what, said) => {
+  ])('does not retry a source that sends %s', async (_what, said) => {
     const { error, asked } = await fetchOf(saying(...said));
     expect(error).toMatchObject({ code: 'MESSAGE_INVALID' });
     expect(asked).toBe(1);
   });
 
-  test('refuses a snapshot that is longer than any of its model, before any of it comes', async () => {
+  test('rejects an oversized snapshot before downloading it', async () => {
     const limit = maxSnapshotBytes(1000);
     const { error } = await fetchOf(saying(head({ snapshotBytes: limit + 1 })), limit);
     expect(error).toMatchObject({ code: 'MESSAGE_INVALID', failure: { field: 'length' } });
@@ -101,7 +101,7 @@ describe('a receiver', () => {
   test.each<[string, (SourceMessage | Uint8Array)[]]>([
     ['after its head', [head()]],
     ['before it has said anything', []],
-  ])('gives up a source that stalls %s, and each of its tries', async (_when, said) => {
+  ])('times out on every attempt if the source stalls %s', async (_when, said) => {
     const { error, asked, tookMs } = await fetchOf(saying(...said));
     expect(error).toMatchObject({ code: 'TIMED_OUT', failure: { timeoutMs: STALL_TIMEOUT_MS } });
     expect(asked).toBe(MAX_TRIES);
@@ -113,13 +113,13 @@ describe('a receiver', () => {
     ['closes at once', (channel) => channel.close()],
     ['closes after its head', (channel) => saying(head())(channel).then(() => channel.close())],
     ['aborts', async (channel) => channel.abort()],
-  ])('asks a source that %s again, MAX_TRIES times', async (_what, serve) => {
+  ])('makes MAX_TRIES attempts with a source that %s', async (_what, serve) => {
     const { error, asked } = await fetchOf(serve);
     expect(error).toMatchObject({ code: 'STREAM_CLOSED', failure: { peer: 's' } });
     expect(asked).toBe(MAX_TRIES);
   });
 
-  test('is told where its source is not connected', async () => {
+  test('gets an error if the source is not connected', async () => {
     const world = new SimulatedWorld();
     await world.run(async () => {
       const network = await world.start('r');
@@ -131,7 +131,7 @@ describe('a receiver', () => {
 describe('a source', () => {
   const long = snapshotBytes(4 * 2 ** 20);
 
-  /** A source of `long`, and a receiver's channel to it that the test speaks on. */
+  /** Sets up a source that serves `long`, and a raw channel to it. */
   async function channelTo(world: SimulatedWorld) {
     let served!: ReturnType<typeof serveReplica>;
     let made = 0;
@@ -161,7 +161,7 @@ describe('a source', () => {
     ['speaks garbage', [Uint8Array.of(9, 9)]],
     ['asks for half a hash', [packTuple([0, new Uint8Array(16)])]],
     ['says too much', [new Uint8Array(MAX_REQUEST_BYTES + 1)]],
-  ])('cuts off and names a receiver that %s', async (_what, said) => {
+  ])('disconnects and reports a receiver that %s', async (_what, said) => {
     const world = new SimulatedWorld();
     await world.run(async () => {
       const { open, invalid } = await channelTo(world);
@@ -176,7 +176,7 @@ describe('a source', () => {
     });
   });
 
-  test('serves from any offset within', async () => {
+  test('serves from any valid offset', async () => {
     const world = new SimulatedWorld();
     await world.run(async () => {
       const { open, invalid } = await channelTo(world);
@@ -192,7 +192,7 @@ describe('a source', () => {
     });
   });
 
-  test('holds no more than a window for receivers that do not read, drops them, and has room again', async () => {
+  test('buffers at most one window for receivers that do not read, then drops them and frees their slots', async () => {
     const world = new SimulatedWorld();
     await world.run(async () => {
       const { open, network, made, invalid } = await channelTo(world);
@@ -215,7 +215,7 @@ describe('a source', () => {
     });
   });
 
-  test('waits for a request, for a decision and for the end no longer than a stall', async () => {
+  test('applies the stall timeout to the request, the decision and the close', async () => {
     const world = new SimulatedWorld();
     await world.run(async () => {
       const { open } = await channelTo(world);

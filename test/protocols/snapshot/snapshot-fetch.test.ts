@@ -18,11 +18,11 @@ import {
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 import { randomReplica, snapshotHashSeed } from '../../support/snapshots.ts';
 
-/** What a transfer says beside its pieces. */
+/** Allowance for the bytes of a transfer other than the snapshot itself. */
 const MAX_TALK_BYTES = 2_000;
 
-describe('a replica', () => {
-  test('comes whole, with what is known of it, and leaves nothing open', () => {
+describe('a snapshot', () => {
+  test('arrives complete with its header, and leaves no stream open', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const { fetch, invalid, network } = await meetReplica(world);
@@ -50,7 +50,7 @@ describe('a replica', () => {
     });
   });
 
-  test('of a real model is what it was at its source', () => {
+  test('of a real model matches the source', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const { start, snapshot } = randomReplica(seededRandom(3), { size: 40_000, origins: 3, updates: 10 });
@@ -64,7 +64,7 @@ describe('a replica', () => {
     });
   });
 
-  test('that is not wanted costs no more than its head', () => {
+  test('that is declined costs only its header', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const { fetch, network, channels } = await meetReplica(world);
@@ -75,7 +75,7 @@ describe('a replica', () => {
     });
   });
 
-  test('is fetched from where its stream broke: the second try brings the rest alone', () => {
+  test('resumes where its stream broke', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const { network, receiver } = await meetReplica(world);
@@ -100,7 +100,7 @@ describe('a replica', () => {
     });
   });
 
-  test('of which the source has a newer snapshot by then is still fetched to its end', () => {
+  test('is completed even if the source has a newer one by then', () => {
     const world = new SimulatedWorld({ latencyMs: 10, bytesPerSecond: 2 ** 18 });
     return world.run(async () => {
       let made = 0;
@@ -116,7 +116,7 @@ describe('a replica', () => {
     });
   });
 
-  test.each([true, false])('that the source no longer has starts over where the other one is wanted: %s', (wanted) => {
+  test.each([true, false])('that has expired at the source restarts only if the new one is wanted: %s', (wanted) => {
     const world = new SimulatedWorld();
     const others = snapshotBytes(2 ** 20, 'others');
     return world.run(async () => {
@@ -142,7 +142,7 @@ describe('a replica', () => {
     ['between pieces', {}],
     ['while the source thinks', { snapshot: () => new Promise(() => {}) }],
     ['between tries', { admits: () => false }],
-  ])('is given up when the signal aborts %s, at once', (_when, init) => {
+  ])('is abandoned immediately if the signal aborts %s', (_when, init) => {
     const world = new SimulatedWorld({ latencyMs: 10, bytesPerSecond: 1e6 });
     return world.run(async () => {
       const { fetch } = await meetReplica(world, init);
@@ -155,7 +155,7 @@ describe('a replica', () => {
     });
   });
 
-  test('is not asked for where the signal has aborted', () => {
+  test('is not requested if the signal has already aborted', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const { fetch, channels } = await meetReplica(world);

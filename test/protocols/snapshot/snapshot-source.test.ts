@@ -7,7 +7,7 @@ import { snapshotVector } from '../../support/replica-transfers.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 
 describe('a source', () => {
-  test('makes one snapshot for receivers that come together, and a newer one later', () => {
+  test('shares one snapshot among simultaneous receivers, and creates a new one later', () => {
     const world = new SimulatedWorld({ latencyMs: 10, bytesPerSecond: 1e8 });
     let made = 0;
     return world.run(async () => {
@@ -30,7 +30,8 @@ describe('a source', () => {
     const world = new SimulatedWorld({ latencyMs: 10, bytesPerSecond: 4e6 });
     return world.run(async () => {
       const { fetchAs } = await meetReplica(world);
-      let [served, most] = [0, 0];
+      let served = 0;
+      let most = 0;
       const counted = async (name: string) => {
         let started = false;
         const onProgress = () => {
@@ -48,19 +49,19 @@ describe('a source', () => {
     });
   });
 
-  test('that stays busy is left after MAX_TRIES', () => {
+  test('that stays busy is abandoned after MAX_TRIES', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const { fetch, fetchAs, channels } = await meetReplica(world, { snapshot: () => new Promise(() => {}) });
       for (let n = 0; n < MAX_TRANSFERS; n++) fetchAs(`r${n}`).catch(() => {});
       await world.pass(100);
       const { failure } = await failureOf(fetch(), 'STREAM_CLOSED');
-      expect(failure).toMatchObject({ peer: 's', problem: expect.stringContaining('too many') });
+      expect(failure).toMatchObject({ peer: 's', problem: expect.stringContaining('is busy') });
       expect(channels).toHaveLength(MAX_TRIES);
     });
   });
 
-  test('serves one transfer a receiver: a second one ends the first', () => {
+  test('serves one transfer per receiver, so a second one aborts the first', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const { fetch, channels } = await meetReplica(world);
@@ -76,7 +77,7 @@ describe('a source', () => {
     });
   });
 
-  test('turns away whom it does not admit, until it does', () => {
+  test('rejects a peer until it is admitted', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       let admitted = false;
@@ -91,7 +92,7 @@ describe('a source', () => {
     });
   });
 
-  test('whose replica cannot be read just then is asked again', () => {
+  test('that temporarily fails to take a snapshot is retried', () => {
     const world = new SimulatedWorld();
     let asked = 0;
     return world.run(async () => {
@@ -105,7 +106,7 @@ describe('a source', () => {
     });
   });
 
-  test('that stops ends what is under way, and serves nobody any more', () => {
+  test('that stops aborts its transfers and rejects new ones', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const { fetch, source, channels } = await meetReplica(world);
@@ -120,7 +121,7 @@ describe('a source', () => {
     });
   });
 
-  test('that dies while it is asked is waited for no longer than its stall takes', () => {
+  test('that crashes during a request is abandoned within the stall timeout', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const { fetch, channels } = await meetReplica(world, { snapshot: () => new Promise(() => {}) });

@@ -24,7 +24,7 @@ const entry = fc.oneof(
 );
 
 describe('a snapshot', () => {
-  test('is read as it was written, whatever was applied', () => {
+  test('round-trips after any updates', () => {
     fc.assert(
       fc.property(
         fc.array(fc.tuple(entry, entry), { minLength: 1, maxLength: 200 }),
@@ -56,7 +56,7 @@ describe('a snapshot', () => {
     expect(decoded(snapshotFrom(start, values), start).values).toEqual(values);
   });
 
-  test('of noise is not longer than maxSnapshotBytes, with the most origins that there can be', () => {
+  test('of random weights with the maximum number of origins fits in maxSnapshotBytes', () => {
     const random = seededRandom('noise');
     const start = new Int32Array(100_000);
     const values = start.map(() => random.below(2 ** 31) - 2 ** 30);
@@ -73,7 +73,7 @@ describe('a snapshot', () => {
     expect(decoded(snapshot, start).vector).toEqual(vector);
   });
 
-  test('is what README.md draws', () => {
+  test('matches the example in README.md', () => {
     const origin = 'p/0000000000000001';
     const start = Int32Array.of(100, -50, 0, 7);
     const drawn = `8b80363791202300 0000002e 94 01 04 92cec850f9b7ce6a16c2bb 91 94 b2${Buffer.from(origin).toString('hex')}
@@ -85,14 +85,14 @@ describe('a snapshot', () => {
     });
   });
 
-  test('of a model that has hardly moved is small', () => {
+  test('of a barely changed model is small', () => {
     const start = seededWeights(50_000);
     const values = start.slice();
     for (let i = 0; i < values.length; i += 50) values[i]! += 40_000;
     expect(encodeSnapshot(snapshotFrom(start, values), start).length).toBeLessThan(0.05 * 4 * values.length);
   });
 
-  test('leaves what it is made of as it was', () => {
+  test('does not modify its input', () => {
     const { start, snapshot } = randomReplica(seededRandom(1), { size: 100, origins: 2, updates: 5 });
     const before = structuredClone({ start, snapshot });
     decoded(snapshot, start);
@@ -100,7 +100,7 @@ describe('a snapshot', () => {
   });
 });
 
-describe('a damaged snapshot is refused', () => {
+describe('a corrupted snapshot is rejected', () => {
   const { start, snapshot } = randomReplica(seededRandom('damage'), { size: 64, origins: 3, updates: 9 });
   const startLanes = new LinearHash(0).ofVector(start);
   const sound = encodeSnapshot(snapshot, start);
@@ -115,7 +115,7 @@ describe('a damaged snapshot is refused', () => {
     }
   });
 
-  test('with any one bit flipped and a checksum that hides it: what may pass is said of S, and is not S', () => {
+  test('with one bit flipped and the checksum fixed up, unless only metadata changed', () => {
     for (let bit = 64; bit < 8 * sound.length; bit++) {
       const bytes = sound.slice();
       bytes[bit >> 3]! ^= 1 << (bit & 7);
@@ -124,17 +124,17 @@ describe('a damaged snapshot is refused', () => {
     }
   });
 
-  test.each([0, 7, 8, 11, 12, 60, sound.length - 1])('cut off after %i bytes', async (length) => {
+  test.each([0, 7, 8, 11, 12, 60, sound.length - 1])('if truncated to %i bytes', async (length) => {
     await refused(sound.slice(0, length));
     if (length > 8) await refused(sealSnapshot(sound.slice(0, length)));
   });
 
-  test('with bytes behind its end', async () => {
+  test('with trailing bytes', async () => {
     await refused(Uint8Array.of(...sound, 0));
     expect((await refused(sealSnapshot(Uint8Array.of(...sound, 0)))).failure).toMatchObject({ field: 'values' });
   });
 
-  test('where the start or the seed are others', async () => {
+  test('if the initial weights or the seed differ', async () => {
     const other = start.slice();
     other[7]! += 1;
     expect((await refused(sound, other)).failure).toMatchObject({ field: 'start' });
@@ -142,7 +142,7 @@ describe('a damaged snapshot is refused', () => {
     await failureOf(() => decodeSnapshot(sound, { start, hashSeed: hashSeed + 1 }), 'MESSAGE_INVALID');
   });
 
-  test('where the values are not those of its origins', async () => {
+  test('if the values do not match the fingerprints of its origins', async () => {
     for (const change of [1, -1, 2 ** 29]) {
       const values = snapshot.values.slice();
       values[3]! += change;
@@ -151,7 +151,7 @@ describe('a damaged snapshot is refused', () => {
     await refused(encodeSnapshot({ ...snapshot, fingerprints: snapshot.fingerprints.slice(1) }, start));
   });
 
-  test('where a value is out of range, although its hash is right', async () => {
+  test('if a value is out of range, even with a correct fingerprint', async () => {
     for (const value of [MAX_FIXED_POINT_VALUE + 1, -MAX_FIXED_POINT_VALUE - 1]) {
       const { failure } = await refused(encodeSnapshot(snapshotFrom(start, start.with(5, value)), start));
       expect(failure).toMatchObject({ field: 'values' });
@@ -176,7 +176,7 @@ describe('a damaged snapshot is refused', () => {
     ['less', brotliCompressSync(new Uint8Array(4 * 64 - 1))],
     ['a gigabyte of zeros', bomb(2 ** 30)],
     ['nothing', new Uint8Array(0)],
-  ])('where its body holds %s, in bounded memory', async (_what, body) => {
+  ])('if its body holds %s, using bounded memory', async (_what, body) => {
     const before = process.memoryUsage();
     const bytes = withHead(packTuple([SNAPSHOT_VERSION, 64, startLanes, []]), body);
     expect((await refused(bytes)).failure).toMatchObject({ field: 'values' });
@@ -184,7 +184,7 @@ describe('a damaged snapshot is refused', () => {
     expect(after.heapUsed + after.external - before.heapUsed - before.external).toBeLessThan(2 ** 24);
   });
 
-  test('beyond the longest of its model, before it is looked at', async () => {
+  test('if it is oversized, before it is parsed', async () => {
     expect((await refused(new Uint8Array(maxSnapshotBytes(64) + 1))).failure).toMatchObject({ field: 'length' });
   });
 
@@ -206,7 +206,7 @@ describe('a damaged snapshot is refused', () => {
 
 const twice = <T>(item: T): T[] => [item, item];
 
-/** Brotli of so many zeros, made of as few bytes as its encoder finds. */
+/** Returns a compact Brotli stream of zeros. */
 function bomb(length: number): Uint8Array {
   return brotliCompressSync(new Uint8Array(length), { params: { 1: 1 } });
 }
@@ -216,7 +216,7 @@ function seededWeights(size: number): Int32Array {
   return Int32Array.from({ length: size }, () => Math.round(random.normal() * 2 ** 20));
 }
 
-/** A snapshot whose hash fits, of one origin that has made `values` of `start`. */
+/** Builds a snapshot with a correct fingerprint, in which one origin has turned `start` into `values`. */
 function snapshotFrom(start: Int32Array, values: Int32Array): SumSnapshot {
   const origin = 'a/0000000000000001';
   const change = values.map((value, i) => (value - start[i]!) | 0);

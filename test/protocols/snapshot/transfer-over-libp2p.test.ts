@@ -18,7 +18,7 @@ describe('over libp2p', () => {
     return network;
   }
 
-  test('a replica comes whole, and the rest of it alone where its stream was cut', async () => {
+  test('a snapshot arrives complete, and resumes after its stream is cut', async () => {
     const network = await start((prepared) => void serveReplica(prepared, systemClock, largeSnapshot));
     const receiver = await start();
     await receiver.dial(network.addresses[0]!);
@@ -39,7 +39,7 @@ describe('over libp2p', () => {
     expect(second).toBeGreaterThan(half - 2 * PIECE_BYTES);
   });
 
-  test('one that is not wanted leaves the connection as it was', async () => {
+  test('declining a snapshot leaves the connection intact', async () => {
     const network = await start((prepared) => void serveReplica(prepared, systemClock, largeSnapshot));
     const receiver = await start();
     await receiver.dial(network.addresses[0]!);

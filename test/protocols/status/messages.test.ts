@@ -35,8 +35,8 @@ const statuses: fc.Arbitrary<Status> = originKeys.chain((origin) =>
   }),
 );
 
-describe('a status', () => {
-  test('is read as it was written', () => {
+describe('a status message', () => {
+  test('round-trips', () => {
     fc.assert(
       fc.property(statuses, (status) => {
         expect(decodeStatus(encodeStatus(status), peerOf(status.origin))).toEqual(status);
@@ -47,7 +47,7 @@ describe('a status', () => {
   const refused = (fields: Partial<Record<keyof Status, unknown>>) =>
     failureOf(() => decodeStatus(encodeStatus({ ...statusOf('a'), ...fields } as Status), 'a'), 'MESSAGE_INVALID');
 
-  test('is refused with a field out of its bounds', async () => {
+  test('is rejected if a field is out of bounds', async () => {
     for (const digits of ['', '0123456789abcd', '0123456789abcdef01']) await refused({ origin: `a/${digits}` });
     await refused({ state: 'asleep' });
     for (const shard of [-1, 0.5, MAX_PEERS, '0']) await refused({ shard });
@@ -63,7 +63,7 @@ describe('a status', () => {
     for (const dataDigest of ['', '0'.repeat(14), '0'.repeat(18)]) await refused({ dataDigest });
   });
 
-  test('tells STATUS_MAX_ADDRESSES addresses and STATUS_MAX_ORIGINS origins at the most, and all fit STATUS_MAX_BYTES', () => {
+  test('is truncated to STATUS_MAX_ADDRESSES and STATUS_MAX_ORIGINS, and then fits in STATUS_MAX_BYTES', () => {
     const origin = `${'1'.repeat(52)}/0123456789abcdef`;
     const many: Status = {
       ...statusOf('a'),
@@ -79,11 +79,11 @@ describe('a status', () => {
     expect([addresses.length, vector!.length]).toEqual([STATUS_MAX_ADDRESSES, STATUS_MAX_ORIGINS]);
   });
 
-  test('above STATUS_MAX_BYTES is refused', async () => {
+  test('larger than STATUS_MAX_BYTES is rejected', async () => {
     await failureOf(() => decodeStatus(new Uint8Array(STATUS_MAX_BYTES + 1), 'a'), 'MESSAGE_INVALID');
   });
 
-  test('has a topic of its own for each run', () => {
+  test('uses a separate topic for each run', () => {
     expect(statusTopic('ab'.repeat(32))).not.toBe(statusTopic('ac'.repeat(32)));
   });
 });

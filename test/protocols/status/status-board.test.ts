@@ -1,15 +1,15 @@
 import { describe, expect, test } from 'vitest';
 import type { Network } from '../../../protocols/network.ts';
 import {
+  STATUS_COALESCE_MS,
   STATUS_EGRESS_SHARE,
-  STATUS_GATHER_MS,
+  STATUS_INTERVAL_CAP_MS,
   STATUS_INTERVAL_MS_PER_PEER,
   STATUS_MAX_INTERVAL_MS,
   STATUS_MIN_INTERVAL_MS,
   STATUS_OVERHEAD_BYTES,
   STATUS_RATE,
-  STATUS_WIDE_INTERVAL_MS,
-  STRANGERS_STATUS_RATE,
+  UNKNOWN_PEERS_STATUS_RATE,
 } from '../../../protocols/status/constants.ts';
 import { encodeStatus, type Status } from '../../../protocols/status/messages.ts';
 import { StatusBoard } from '../../../protocols/status/status-board.ts';
@@ -49,19 +49,20 @@ async function post(
   return { network, board, received, invalid };
 }
 
-/** The boards of two peers that are connected. */
+/** Sets up the status boards of two connected peers. */
 async function pair(world: SimulatedWorld): Promise<[Posted, Posted]> {
-  const [a, b] = [await post(world, 'a'), await post(world, 'b')];
+  const a = await post(world, 'a');
+  const b = await post(world, 'b');
   await a.network.dial(b.network.addresses[0]!);
   return [a, b];
 }
 
 describe('a status board', () => {
-  test('brings statuses to the others, at once and then every STATUS_MIN_INTERVAL_MS at the soonest', () => {
+  test('broadcasts immediately, and then at most every STATUS_MIN_INTERVAL_MS', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const [a, b] = await pair(world);
-      // Traffic beside which statuses cost nothing.
+      // Add enough other traffic to make status messages negligible.
       b.network.handle('/bulk', { maxMessageBytes: 2 ** 30 }, () => {});
       const bulk = await a.network.open('b', '/bulk', { maxMessageBytes: 1 });
       a.board.start();
@@ -77,8 +78,8 @@ describe('a status board', () => {
 
   test.each([
     ['a member', true, STATUS_RATE],
-    ['strangers together', false, STRANGERS_STATUS_RATE],
-  ])('of %s are read at a bounded rate, and the rest is dropped unread', (_who, knows, { burst, perSecond }) => {
+    ['strangers together', false, UNKNOWN_PEERS_STATUS_RATE],
+  ])('rate-limits messages from %s and drops the excess undecoded', (_who, knows, { burst, perSecond }) => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const a = await world.start('a');
@@ -98,7 +99,7 @@ describe('a status board', () => {
     });
   });
 
-  test('grows its interval up to STATUS_MAX_INTERVAL_MS where statuses are all there is', () => {
+  test('backs off to STATUS_MAX_INTERVAL_MS if there is no other traffic', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const [a, b] = await pair(world);
@@ -113,20 +114,21 @@ describe('a status board', () => {
   test.each([
     [16, STATUS_MAX_INTERVAL_MS],
     [50, 50 * STATUS_INTERVAL_MS_PER_PEER],
-    [1000, STATUS_WIDE_INTERVAL_MS],
-  ])('of %d peers, few of whom are connected, up to %d ms', (peers, intervalMs) => {
+    [1000, STATUS_INTERVAL_CAP_MS],
+  ])('with %d mostly unconnected peers, backs off to %d ms', (peers, intervalMs) => {
     const world = new SimulatedWorld();
     return world.run(async () => {
-      const [a, b] = [await post(world, 'a', undefined, true, peers), await post(world, 'b')];
+      const a = await post(world, 'a', undefined, true, peers);
+      const b = await post(world, 'b');
       await a.network.dial(b.network.addresses[0]!);
       a.board.start();
-      await world.pass(10 * STATUS_WIDE_INTERVAL_MS);
+      await world.pass(10 * STATUS_INTERVAL_CAP_MS);
       const gaps = b.received.slice(1).map(({ atMs }, i) => atMs - b.received[i]!.atMs);
       expect(gaps.at(-1)).toBeCloseTo(intervalMs, 0);
     });
   });
 
-  test('spreads what follows where many announce the same at the same time', () => {
+  test('staggers the next messages after many peers announce at once', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const names = Array.from({ length: 20 }, (_, n) => `peer-${n}`);
@@ -157,7 +159,7 @@ describe('a status board', () => {
       });
       const bulk = await a.network.open('b', '/bulk', { maxMessageBytes: 1 });
       a.board.start();
-      // 20 kB a second: a share of a hundredth pays for less than one status of some 400 bytes, to two peers, in 4 s.
+      // At 20 kB/s, a 1% budget covers less than one 400-byte message to two peers every 4 s.
       for (let second = 0; second < 200; second++) {
         await bulk.send(new Uint8Array(20_000));
         await world.pass(1000);
@@ -168,7 +170,7 @@ describe('a status board', () => {
     });
   });
 
-  test('gathers what is announced within STATUS_GATHER_MS into one', () => {
+  test('coalesces announcements within STATUS_COALESCE_MS', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const [a, b] = await pair(world);
@@ -176,7 +178,7 @@ describe('a status board', () => {
       await world.pass(100);
       for (let n = 0; n < 5; n++) {
         a.board.announce();
-        await world.pass(STATUS_GATHER_MS / 10);
+        await world.pass(STATUS_COALESCE_MS / 10);
       }
       await world.pass(100);
       expect(b.received).toHaveLength(2);
@@ -186,20 +188,20 @@ describe('a status board', () => {
     });
   });
 
-  test('sends also while announcements never cease', () => {
+  test('still sends if announcements never stop', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const [a, b] = await pair(world);
       for (let n = 0; n < 20; n++) {
         a.board.announce();
-        await world.pass(STATUS_GATHER_MS / 2);
+        await world.pass(STATUS_COALESCE_MS / 2);
       }
       expect(b.received.length).toBeGreaterThanOrEqual(8);
       expect(b.received.length).toBeLessThanOrEqual(10);
     });
   });
 
-  test('says nothing more where the other one of its name goes on', () => {
+  test('sends no final message after an identity clash', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const [a, b] = await pair(world);
@@ -213,7 +215,7 @@ describe('a status board', () => {
     });
   });
 
-  test('says one last word when it stops, and no more', () => {
+  test('sends exactly one final message when it stops', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const [a, b] = await pair(world);
@@ -227,7 +229,7 @@ describe('a status board', () => {
     });
   });
 
-  test('takes all that a peer says for its own, and drops what makes no sense', () => {
+  test('attributes each message to its author, and drops malformed ones', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const [a, b] = await pair(world);

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
-import { STALL_PATIENCE_MS } from '../../../protocols/updates/constants.ts';
+import { SUBSCRIBER_STALL_TIMEOUT_MS } from '../../../protocols/updates/constants.ts';
 import { originOf } from '../../support/labeled-frames.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 import { UpdateReader } from '../../support/update-reader.ts';
 import { UpdateServer } from '../../support/update-server.ts';
 
 describe('a feed', () => {
-  test('that is slow does not slow another, and counts in the backlog alone', () => {
+  test('that is slow does not slow down another, and alone determines the backlog', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const server = await UpdateServer.start(world, 's');
@@ -41,7 +41,7 @@ describe('a feed', () => {
     });
   });
 
-  test('that takes nothing for STALL_PATIENCE_MS is left out of the backlog until it does', () => {
+  test('that acknowledges nothing for SUBSCRIBER_STALL_TIMEOUT_MS is excluded from the backlog until it resumes', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const server = await UpdateServer.start(world, 's');
@@ -54,7 +54,7 @@ describe('a feed', () => {
       await world.until(() => stalled.received.length === 5);
       const backlog = () => server.source.backlog(50, () => true, world.clock.nowMs());
       expect(backlog()).toBe(50);
-      await world.pass(STALL_PATIENCE_MS - 1);
+      await world.pass(SUBSCRIBER_STALL_TIMEOUT_MS - 1);
       expect(backlog()).toBe(50);
       await world.pass(1);
       expect(backlog()).toBe(0);
@@ -67,7 +67,7 @@ describe('a feed', () => {
     });
   });
 
-  test('of another scope says nothing about own updates', () => {
+  test('with another scope does not affect the backlog', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const server = await UpdateServer.start(world, 's');
@@ -79,7 +79,7 @@ describe('a feed', () => {
     });
   });
 
-  test('that is catching up is not waited for until it has once had everything', () => {
+  test('is not waited for until it has caught up once', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const server = await UpdateServer.start(world, 's');
@@ -99,7 +99,7 @@ describe('a feed', () => {
     });
   });
 
-  test('tells what was taken at half a window at the latest, so that source and receiver never wait for each other', () => {
+  test('acknowledges after half a window at the latest, so that it cannot deadlock with the source', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const server = await UpdateServer.start(world, 's');

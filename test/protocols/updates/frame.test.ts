@@ -70,7 +70,7 @@ function expectRefused(bytes: Uint8Array, field: string): void {
   expect(() => decodeFrame(bytes, context)).toThrow(expect.objectContaining({ failure }));
 }
 
-/** A frame as any sender might pack it: the typical one's fields with some replaced, or with others behind. */
+/** Packs the fields of a typical frame, with some replaced or appended. */
 function packed(replaced: Record<number, unknown>): Uint8Array {
   const { to, samples, partition, partitions, code, magnitudes, payload } = typical;
   const fields: unknown[] = [FRAME_VERSION, to, 1, samples, 0, 90, partition, partitions, code, magnitudes, payload];
@@ -79,7 +79,7 @@ function packed(replaced: Record<number, unknown>): Uint8Array {
 }
 
 describe('a frame', () => {
-  test('is read as it was written', () => {
+  test('round-trips', () => {
     fc.assert(
       fc.property(frames, (frame) => {
         const bytes = encodeFrame(frame);
@@ -91,7 +91,7 @@ describe('a frame', () => {
     );
   });
 
-  test('has these bytes, for whoever writes another implementation', () => {
+  test('matches the reference bytes for other implementations', () => {
     const plain = '9b01cd012c01ce00012c00cec45066245a02040192cda028cd59d8c403018840';
     expect(Buffer.from(encodeFrame(typical)).toString('hex')).toBe(plain);
     const signature = new Uint8Array(SIGNATURE_BYTES).fill(7);
@@ -102,7 +102,7 @@ describe('a frame', () => {
     expect(decodeFrame(whole, context).signature).toEqual(signature);
   });
 
-  test('has a head of 38 bytes at the most where it is typical', () => {
+  test('typically has a header of at most 38 bytes', () => {
     const payload = new Uint8Array(760);
     const frame = {
       ...typical,
@@ -115,7 +115,7 @@ describe('a frame', () => {
     expect(encodeFrame(frame).length - payload.length).toBeLessThanOrEqual(38);
   });
 
-  test('of whole parameters fits the bound', () => {
+  test('with all parameters fits the size limit', () => {
     const residual = new Float32Array(layout.size).fill(1);
     const signature = new Uint8Array(SIGNATURE_BYTES);
     for (const code of updateCodes) {
@@ -133,7 +133,7 @@ describe('a frame', () => {
     }
   });
 
-  test('gives its delta through the partition and the code that it names', () => {
+  test('decodes to a delta using its partition and codec', () => {
     const range = partitionRange(2, 4, layout.size);
     const residual = new Float32Array(layout.size).map((_, i) => Math.sin(i));
     const positions = Uint32Array.of(range.low, range.low + 7, range.high - 1);
@@ -142,7 +142,7 @@ describe('a frame', () => {
     expect(decodeUpdate(decodeFrame(bytes, context), layout, unit)).toEqual(delta);
   });
 
-  test('tells its time near the clock of its reader, before and after 32 bits wrap', () => {
+  test('recovers its timestamp on both sides of a 32-bit wraparound', () => {
     const wrap = 417 * 2 ** 32;
     for (const [publishedAtMs, receivedMs] of [
       [wrap - 5, wrap + 5],
@@ -155,8 +155,8 @@ describe('a frame', () => {
   });
 });
 
-describe('a frame is refused', () => {
-  test('longer than any of the model', () => {
+describe('a frame is rejected', () => {
+  test('if it exceeds the maximum size for the model', () => {
     expectRefused(new Uint8Array(maxFrameBytes(layout) + 1), 'length');
   });
 
@@ -164,22 +164,22 @@ describe('a frame is refused', () => {
     expectRefused(packed({ 0: 2 }), 'version');
   });
 
-  test('with another number of fields', () => {
+  test('with the wrong number of fields', () => {
     expectRefused(encodeFrame(typical).subarray(0, -1), 'form');
     expectRefused(packed({ 11: null, 12: null, 13: 1 }), 'form');
     expectRefused(new Packr().pack([FRAME_VERSION, 1, 1]), 'form');
   });
 
-  test('with bytes behind its end', () => {
+  test('with trailing bytes', () => {
     expectRefused(Buffer.concat([encodeFrame(typical), Buffer.of(0)]), 'form');
   });
 
-  test('with anything else than numbers, lists, text and byte strings', () => {
+  test('with anything other than numbers, lists, strings and byte strings', () => {
     const nest = Array.from({ length: 100 }).reduce<unknown>((inner) => [inner], 1);
     for (const odd of [{ a: 1 }, true, 1n << 60n, new Date(0), nest]) {
       expectRefused(packed({ 10: odd }), 'form');
     }
-    // A list that claims four billion members, and one that claims more than follow.
+    // One list declares four billion items, and another declares more than it has.
     expectRefused(Uint8Array.of(0xdd, 0xff, 0xff, 0xff, 0xff), 'form');
     expectRefused(Uint8Array.of(0xdc, 0xff, 0xff, 1), 'form');
     expectRefused(new Uint8Array(0), 'form');
@@ -204,13 +204,13 @@ describe('a frame is refused', () => {
     }
   });
 
-  test('with a code that is not known, when its update is asked for', () => {
+  test('with an unknown codec, when its update is decoded', () => {
     const frame = decodeFrame(packed({ 8: 200 }), context);
     expect(() => decodeUpdate(frame, layout, unit)).toThrow(/code/);
   });
 });
 
-test('a hundred thousand random and mutated frames give sound deltas or MESSAGE_INVALID, nothing else', () => {
+test('100,000 random and mutated frames yield only valid deltas or MESSAGE_INVALID', () => {
   const random = seededRandom('hostile frames');
   const seeds = updateCodes.flatMap(({ id }) => [0, 0.01, 0.3, 1].map((density) => soundFrame(id, density)));
   let sound = 0;
@@ -228,7 +228,7 @@ test('a hundred thousand random and mutated frames give sound deltas or MESSAGE_
       if (!isFailure(error, 'MESSAGE_INVALID')) throw error;
     }
   }
-  // Mutations that hit a number or a sign only leave a frame that can be read.
+  // A mutation that changes only a number or a sign leaves the frame valid.
   expect(sound).toBeGreaterThan(1000);
   expect(sound).toBeLessThan(75_000);
 
@@ -243,7 +243,7 @@ test('a hundred thousand random and mutated frames give sound deltas or MESSAGE_
 
   function randomBytes(): Uint8Array {
     const bytes = new Uint8Array(random.below(80)).map(() => random.below(256));
-    // Half of them begin as a frame does.
+    // Half of the inputs start with a valid frame prefix.
     if (random.below(2) === 0) bytes.set([0x9b + random.below(3), FRAME_VERSION].slice(0, bytes.length));
     return bytes;
   }

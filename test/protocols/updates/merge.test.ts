@@ -52,7 +52,7 @@ function applied(entries: readonly LogEntry[]): ReplicatedSum {
 }
 
 describe('a merged update', () => {
-  test('adds what its parts add one after the other, and merges again', () => {
+  test('equals the sum of its parts, and can be merged again', () => {
     fc.assert(
       fc.property(fc.nat(), fc.integer({ min: 12, max: MAX_MERGED }), fc.nat({ max: 10 }), (seed, count, first) => {
         const random = seededRandom(seed);
@@ -61,7 +61,8 @@ describe('a merged update', () => {
         const whole = merged(rest, context);
         if (whole === null) return;
         expect([whole.from, whole.to]).toEqual([first, count]);
-        const [alone, joint] = [applied(entries), applied([...entries.slice(0, first), whole])];
+        const alone = applied(entries);
+        const joint = applied([...entries.slice(0, first), whole]);
         expect(joint.values).toEqual(alone.values);
         expect(joint.fingerprint()).toEqual(alone.fingerprint());
         expect([...joint.vector.entries()]).toEqual([...alone.vector.entries()]);
@@ -69,7 +70,7 @@ describe('a merged update', () => {
         expect(whole.bytes.length).toBeLessThan(parts);
         const half = merged(entries.slice(0, count >> 1), context);
         if (half === null) return;
-        // Where most is merged already there may be nothing left to save.
+        // If most updates are already merged, merging again may save nothing.
         const second = entries.slice(count >> 1);
         const again = merged([half, ...second], context);
         expect(applied(again === null ? [half, ...second] : [again]).values).toEqual(alone.values);
@@ -78,7 +79,7 @@ describe('a merged update', () => {
     );
   });
 
-  test('tells what the last one tells, and how old all of it is', () => {
+  test('has the metadata of the last update and the mean age of all', () => {
     const random = seededRandom(1);
     const frame = decodeFrame(
       merged(
@@ -97,7 +98,7 @@ describe('a merged update', () => {
     });
   });
 
-  test('is not made of dense, signed or broken ones, where nothing is saved, or of a sum that no update may be', () => {
+  test('is not created from dense, signed or invalid frames, without savings, or if a sum is too large', () => {
     const random = seededRandom(2);
     const entries = [1, 2, 3].map((to) => entryOf(random, to));
     expect(merged(entries, context)).not.toBe(null);
@@ -121,14 +122,12 @@ describe('a merged update', () => {
   });
 });
 
-test('who is far behind gets merged updates, and passes them on; who stands within one is told so', () => {
+test('a lagging peer receives and relays merged updates, and a peer inside one gets too-far-behind', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
-    const [a, b, c] = [
-      await UpdateNode.start(world, 'a'),
-      await UpdateNode.start(world, 'b'),
-      await UpdateNode.start(world, 'c'),
-    ];
+    const a = await UpdateNode.start(world, 'a');
+    const b = await UpdateNode.start(world, 'b');
+    const c = await UpdateNode.start(world, 'c');
     a.publish(MERGE_ABOVE + 5);
     await b.meet(a);
     await c.meet(b);

@@ -75,7 +75,7 @@ const sourceMessages: fc.Arbitrary<SourceMessage> = fc.oneof(
 );
 
 describe('messages', () => {
-  test('of a receiver are read as they were written', () => {
+  test('from a receiver round-trip', () => {
     fc.assert(
       fc.property(receiverMessages, (message) => {
         expect(decodeReceiverMessage(encodeReceiverMessage(message), MAX_SUBSCRIPTION_BYTES)).toEqual(message);
@@ -83,7 +83,7 @@ describe('messages', () => {
     );
   });
 
-  test('of a source are read as they were written', () => {
+  test('from a source round-trip', () => {
     fc.assert(
       fc.property(sourceMessages, (message) => {
         expect(decodeSourceMessage(sourceMessageBytes(message), 10_000)).toEqual(message);
@@ -91,7 +91,7 @@ describe('messages', () => {
     );
   });
 
-  test('of one side are refused by the other', async () => {
+  test('are rejected by the decoder for the other direction', async () => {
     await failureOf(
       () => decodeSourceMessage(encodeReceiverMessage({ kind: 'taken', updates: 1 }), 100),
       'MESSAGE_INVALID',
@@ -104,7 +104,7 @@ describe('bounds', () => {
   const widest = {
     kind: 'subscribe' as const,
     scope: Array.from({ length: MAX_SCOPE_PEERS }, () => longestName),
-    // Differences that take as many bytes as any.
+    // Use differences of the maximum encoded size.
     vector: Array.from({ length: MAX_FEED_ORIGINS }, (_, i) => [alias(i), MAX_COUNT - MAX_FEED_ORIGINS + i] as const),
     windowBytes: MAX_WINDOW_BYTES,
     salt: 2 ** 32 - 1,
@@ -113,7 +113,7 @@ describe('bounds', () => {
     decodeReceiverMessage(encodeReceiverMessage(message), MAX_SUBSCRIPTION_BYTES);
   const refused = (message: ReceiverMessage) => failureOf(() => decode(message), 'MESSAGE_INVALID');
 
-  test('MAX_SUBSCRIPTION_BYTES holds the widest subscription, and no message above it is read', async () => {
+  test('MAX_SUBSCRIPTION_BYTES fits the largest subscription, and larger messages are rejected', async () => {
     expect(decode(widest)).toEqual(widest);
     await failureOf(
       () => decodeReceiverMessage(new Uint8Array(MAX_SUBSCRIPTION_BYTES + 1), MAX_SUBSCRIPTION_BYTES),
@@ -149,7 +149,7 @@ describe('bounds', () => {
     expect(failure).toMatchObject({ field: 'vector' });
   });
 
-  test('MAX_NAMES_ASKED', async () => {
+  test('MAX_NAMES_REQUESTED', async () => {
     const origins = Array.from({ length: MAX_NAMES_ASKED }, () => longestOrigin);
     expect(decode({ kind: 'names', origins })).toEqual({ kind: 'names', origins });
     await refused({ kind: 'names', origins: [...origins, longestOrigin] });
@@ -161,7 +161,7 @@ describe('bounds', () => {
     await failureOf(() => ask([MAX_FEED_ORIGINS]), 'MESSAGE_INVALID');
   });
 
-  test('MAX_NAMES_TOLD', async () => {
+  test('MAX_NAMES_ANNOUNCED', async () => {
     const tell = (origins: string[]) =>
       decodeSourceMessage(sourceMessageBytes({ kind: 'origins', origins }), MAX_BATCH_BYTES);
     const origins = Array.from({ length: MAX_NAMES_TOLD }, () => longestOrigin);
@@ -185,7 +185,7 @@ describe('bounds', () => {
     for (const updates of [0, -1, MAX_WINDOW_BYTES + 1]) await refused({ kind: 'taken', updates });
   });
 
-  test('MAX_BATCH_BYTES holds every message of a source but an update that is longer', () => {
+  test('MAX_BATCH_BYTES fits every source message except a single long update', () => {
     const longest: SourceMessage[] = [
       { kind: 'origins', origins: Array.from({ length: MAX_NAMES_TOLD }, () => longestOrigin) },
       { kind: 'level' },
@@ -196,7 +196,7 @@ describe('bounds', () => {
     }
   });
 
-  test('MAX_UPDATE_ENVELOPE_BYTES holds what is around a frame', () => {
+  test('MAX_UPDATE_ENVELOPE_BYTES covers the overhead per frame', () => {
     for (const length of [0, 300, 70_000]) {
       const message: SourceMessage = {
         kind: 'updates',
@@ -231,7 +231,7 @@ describe('bounds', () => {
     const all = layout.tensors.map(() => MAX_MAGNITUDE);
     expect(length(all)).toBeLessThanOrEqual(maxFrameBytes(layout));
     expect(length([]) - encoded.payload.length).toBeLessThanOrEqual(MAX_HEADER_BYTES);
-    // Two bytes more tell the length of a longer list.
+    // A longer list needs two more header bytes.
     expect(length(all) - length([])).toBe(MAX_MAGNITUDE_BYTES * all.length + 2);
   });
 });

@@ -19,7 +19,7 @@ const frame = Uint8Array.of(1, 2, 3);
 const named: SourceMessage = { kind: 'origins', origins: [origin] };
 const update = (number: number): SourceMessage => ({ kind: 'updates', updates: [{ origin: number, frame }] });
 
-/** Runs a feed against a source that behaves as `serve` says. */
+/** Runs a feed against a source implemented by `serve`. */
 async function runFeed(
   serve: (channel: Channel, world: SimulatedWorld) => Promise<void>,
   signal = new AbortController().signal,
@@ -63,7 +63,7 @@ const saying =
       await channel.send(...(message instanceof Uint8Array ? [message] : encodeSourceMessage(message)));
   };
 
-test('a sound stream is read as it was said', async () => {
+test('a valid stream is delivered unchanged', async () => {
   const behind: SourceMessage = { kind: 'too-far-behind', origin, floor: 7 };
   const { error, seen } = await runFeed(async (channel) => {
     await saying(named, update(0), { kind: 'level' }, behind)(channel);
@@ -107,7 +107,7 @@ const behindAt = (floor: number, incarnation = 1): SourceMessage => ({
   floor,
 });
 
-test('a source that says the log begins where the receiver asked it to, or before, ends the feed with MESSAGE_INVALID', async () => {
+test('a too-far-behind notice without a real gap ends the feed with MESSAGE_INVALID', async () => {
   for (const [floor, asked] of [
     [0, 0],
     [6, 7],
@@ -120,7 +120,7 @@ test('a source that says the log begins where the receiver asked it to, or befor
   }
 });
 
-test('a log that begins where the receiver has come to meanwhile is no news, and no offence', async () => {
+test('a too-far-behind notice for a gap that has since been filled is ignored', async () => {
   const arrived = new VersionVector([[origin, 3]]);
   const serve = async (channel: Channel) => {
     await channel.messages()[Symbol.asyncIterator]().next();
@@ -132,14 +132,14 @@ test('a log that begins where the receiver has come to meanwhile is no news, and
   expect([error, seen]).toEqual([null, [`${origin} from 8`]]);
 });
 
-test('a source names no more than MAX_INCARNATIONS of a peer that its log does not reach', async () => {
+test('a source may report gaps for at most MAX_INCARNATIONS origins per peer', async () => {
   const notices = Array.from({ length: 3000 }, (_, n) => behindAt(5, n));
   const { error, seen } = await runFeed(saying(...notices));
   await failureOf(Promise.reject(error), 'MESSAGE_INVALID');
   expect(seen).toHaveLength(MAX_INCARNATIONS);
 });
 
-test('what the inbox refuses ends the feed the same way', async () => {
+test('an update that the inbox rejects ends the feed the same way', async () => {
   const world = new SimulatedWorld();
   await world.run(async () => {
     const source = await world.start('s', (network) => {
@@ -168,12 +168,12 @@ test('what the inbox refuses ends the feed the same way', async () => {
     await expect(feed.run(new AbortController().signal)).rejects.toThrow('refused');
     expect(received).toBe(1);
     expect(feed.source).toBe('s');
-    // Whoever has ended has nobody to tell.
+    // A closed feed sends no acknowledgments.
     feed.taken(1);
   });
 });
 
-test('a source that does not read is told what was taken once, and of all the rest when it has read that', () => {
+test('a source that does not read gets one acknowledgment, and a combined one once it reads', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const source = await world.start('s', (network) => {
@@ -206,7 +206,7 @@ test('a source that does not read is told what was taken once, and of all the re
   });
 });
 
-test('a feed that is handed over waits for the close of its source, however late, and drops what still comes', async () => {
+test('a closing feed waits for the source to close, and drops late updates', async () => {
   const controller = new AbortController();
   const { error, seen, tookMs } = await runFeed(async (channel, world) => {
     await saying(named, update(0))(channel);
@@ -221,7 +221,7 @@ test('a feed that is handed over waits for the close of its source, however late
   expect(tookMs).toBeGreaterThan(0.9 * CLOSE_TIMEOUT_MS);
 });
 
-test('a feed that is handed over waits CLOSE_TIMEOUT_MS for the close of its source, and takes nothing more', async () => {
+test('a closing feed waits at most CLOSE_TIMEOUT_MS, and accepts no more updates', async () => {
   const controller = new AbortController();
   const { error, seen, tookMs } = await runFeed(async (channel, world) => {
     await saying(named, update(0))(channel);

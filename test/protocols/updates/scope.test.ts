@@ -4,7 +4,7 @@ import {
   authorOf,
   distance,
   isOnArc,
-  MAX_REMEMBERED,
+  MAX_CACHED_AUTHORS,
   overlap,
   placeOf,
   RING,
@@ -21,13 +21,13 @@ const scopes: fc.Arbitrary<Scope> = fc.oneof(
 );
 
 describe('the ring', () => {
-  test('spreads names that are much alike', () => {
+  test('spreads out similar names', () => {
     const quarters = [0, 0, 0, 0];
     for (let n = 0; n < 1000; n++) quarters[Math.floor((4 * placeOf(`peer-${n}`)) / RING)]!++;
     for (const quarter of quarters) expect(Math.abs(quarter - 250)).toBeLessThan(60);
   });
 
-  test('has an arc from each place to each, up and around', () => {
+  test('has a clockwise arc between any two positions', () => {
     expect(isOnArc({ from: RING - 2, to: 3 }, 2)).toBe(true);
     expect(isOnArc({ from: RING - 2, to: 3 }, 3)).toBe(false);
     expect(isOnArc({ from: 7, to: 7 }, 6)).toBe(true);
@@ -42,17 +42,18 @@ describe('the ring', () => {
 });
 
 describe('scopes', () => {
-  test('that hold one peer both overlap, either way', () => {
+  test('that share a peer overlap, in either order', () => {
     fc.assert(
       fc.property(scopes, scopes, fc.array(names, { minLength: 1 }), (one, other, peers) => {
-        const [inOne, inOther] = [scopeTest(one, 'self'), scopeTest(other, 'self')];
+        const inOne = scopeTest(one, 'self');
+        const inOther = scopeTest(other, 'self');
         if (peers.some((peer) => inOne(peer) && inOther(peer))) expect(overlap(one, other, 'self')).toBe(true);
         expect(overlap(one, other, 'self')).toBe(overlap(other, one, 'self'));
       }),
     );
   });
 
-  test('by arc leave out whom they name, and the receiver, which may still be named', () => {
+  test('by arc exclude the listed peers and the receiver, which a list may still include', () => {
     const all = { from: 5, to: 5 };
     const holds = scopeTest({ arc: all, but: ['b'] }, 'self');
     expect(['a', 'b', 'self'].map(holds)).toEqual([true, false, false]);
@@ -61,7 +62,7 @@ describe('scopes', () => {
     expect(overlap({ arc: all, but: ['b'] }, ['a', 'b'], 'self')).toBe(true);
   });
 
-  test('are the same where they say the same', () => {
+  test('are compared by value', () => {
     fc.assert(
       fc.property(scopes, scopes, (one, other) => {
         expect(sameScope(one, structuredClone(one))).toBe(true);
@@ -73,11 +74,11 @@ describe('scopes', () => {
 
 const originOf = (peer: string) => `${peer}/0000000000000001`;
 
-test('who publishes is found once, and anew where too many others were asked for since', () => {
+test('authors are cached, and recomputed after the cache overflows', () => {
   const found = authorOf(originOf('a'));
   expect(found).toEqual({ peer: 'a', place: placeOf('a') });
   expect(authorOf(originOf('a'))).toBe(found);
-  for (let n = 0; n < MAX_REMEMBERED; n++) expect(authorOf(originOf(`other-${n}`)).peer).toBe(`other-${n}`);
+  for (let n = 0; n < MAX_CACHED_AUTHORS; n++) expect(authorOf(originOf(`other-${n}`)).peer).toBe(`other-${n}`);
   expect(authorOf(originOf('a'))).not.toBe(found);
   expect(authorOf(originOf('a'))).toEqual(found);
 });

@@ -16,7 +16,7 @@ function sharedReader(mostBytes?: number) {
   return { shared: new SharedReader(behind, mostBytes), reads: vi.spyOn(behind, 'read') };
 }
 
-test('equal bytes are read once, and kept once, whatever message they are in', () => {
+test('identical frames are decoded and stored once, whichever message they arrive in', () => {
   const { shared, reads } = sharedReader();
   const message = Uint8Array.of(9, ...frameOf(1), 9);
   const first = shared.read(origin, message.subarray(1, -1), 1000);
@@ -27,14 +27,14 @@ test('equal bytes are read once, and kept once, whatever message they are in', (
   expect(reads).toHaveBeenCalledTimes(1);
 });
 
-test('a reader of its own reads the same, at any time', () => {
+test('results match those of an uncached reader at any time', () => {
   const { shared } = sharedReader();
   for (const nowMs of [0, 1000, 2 ** 31 - 1, 2 ** 31, 2 ** 33, 1e12, 0]) {
     expect(shared.read(origin, frameOf(1), nowMs)).toEqual(fresh.read(origin, frameOf(1), nowMs));
   }
 });
 
-test('what is not equal to the bit is read anew, and refused as ever', () => {
+test('a frame that differs in any bit is decoded and validated again', () => {
   const { shared } = sharedReader();
   shared.read(origin, frameOf(1), 0);
   for (let at = 0; at < frameOf(1).length; at++) {
@@ -51,7 +51,7 @@ test('what is not equal to the bit is read anew, and refused as ever', () => {
   }
 });
 
-test('the oldest are forgotten', () => {
+test('the oldest entries are evicted', () => {
   const { shared, reads } = sharedReader(10_000);
   for (let sequence = 1; sequence <= 100; sequence++) shared.read(origin, frameOf(sequence), 0);
   reads.mockClear();
@@ -61,7 +61,7 @@ test('the oldest are forgotten', () => {
   expect(reads).toHaveBeenCalledTimes(1);
 });
 
-test('where all send whole models, a round of everybody is remembered', () => {
+test('the cache holds a full round even if all peers send whole models', () => {
   const peers = 400;
   const reader = sharedReaderFor(
     swarmConfigOf(testManifest({ peers, exchange: { strategy: 'dense', density: 1, partitions: 1 } })),

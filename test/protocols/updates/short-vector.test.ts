@@ -11,7 +11,7 @@ const one = 'a'.repeat(2 * ALIAS_BYTES);
 const other = 'b'.repeat(2 * ALIAS_BYTES);
 
 describe('a short vector', () => {
-  test('is read as it was written, and no part of it is another', () => {
+  test('round-trips, and no prefix decodes to the same vector', () => {
     fc.assert(
       fc.property(shortVectors, fc.nat(), (vector, cut) => {
         const bytes = encodeShortVector(vector);
@@ -26,12 +26,12 @@ describe('a short vector', () => {
     );
   });
 
-  test('takes nine bytes an origin where the peers keep together', () => {
+  test('takes nine bytes per origin if the counts are close', () => {
     const vector = Array.from({ length: 1000 }, (_, i) => [aliasOf(`p${i}/0000000000000001`, 1), 100_000 + i] as const);
     expect(encodeShortVector(vector).length).toBeLessThan(9 * vector.length + MAX_DIFFERENCE_BYTES);
   });
 
-  test('is refused with one origin twice, a count too high, or an end too early', async () => {
+  test('is rejected for a duplicate origin, an oversized count, or truncation', async () => {
     const longest = encodeShortVector([[one, MAX_COUNT]]);
     expect(longest).toHaveLength(ALIAS_BYTES + MAX_DIFFERENCE_BYTES);
     const refused = [
@@ -55,7 +55,7 @@ describe('a short vector', () => {
   });
 });
 
-test('an alias depends on the salt and on all of its origin', () => {
+test('an alias depends on the salt and on the whole origin', () => {
   fc.assert(
     fc.property(originKeys, originKeys, fc.nat(), fc.nat(), (origin, another, salt, otherSalt) => {
       fc.pre(origin !== another && salt !== otherSalt);

@@ -2,8 +2,13 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import type { Channel } from '../../../protocols/network.ts';
-import { GATHER_MS, MAX_BATCH_BYTES, MAX_GATHER_MS, MAX_NAMES_TOLD } from '../../../protocols/updates/constants.ts';
-import { Gathering } from '../../../protocols/updates/gathering.ts';
+import { BatchTimer } from '../../../protocols/updates/batch-timer.ts';
+import {
+  BATCH_INTERVAL_MS,
+  MAX_BATCH_BYTES,
+  MAX_BATCH_INTERVAL_MS,
+  MAX_NAMES_TOLD,
+} from '../../../protocols/updates/constants.ts';
 import { decodeSourceMessage, encodeReceiverMessage } from '../../../protocols/updates/messages.ts';
 import type { Scope } from '../../../protocols/updates/scope.ts';
 import { Subscription, type SubscriptionComponents } from '../../../protocols/updates/subscription.ts';
@@ -15,7 +20,7 @@ import { VirtualClock } from '../../../src/support/virtual-clock.ts';
 const origin = 'p/0000000000000001';
 const settle = () => new Promise((resolve) => setImmediate(resolve));
 
-/** A subscription, to all of `p` where nothing else is said, over a channel that keeps no more than the kinds of what is sent. */
+/** Sets up a subscription (by default, to all updates of `p`) on a channel that records only message kinds. */
 async function subscriptionTo(
   log: UpdateLog,
   scope: Scope = ['p'],
@@ -37,14 +42,14 @@ async function subscriptionTo(
     abort: () => {},
   };
   const subscription = new Subscription(
-    { channel, log, gathering: new Gathering({ clock, log }), merge, onTold: () => {} },
+    { channel, log, batchTimer: new BatchTimer({ clock, log }), merge, onRemoteCount: () => {} },
     new Notifier(),
   );
   void subscription.run();
   await settle();
   const publish = (to: number, bytes = new Uint8Array(10)) => {
     log.append({ origin, from: to - 1, to, bytes });
-    subscription.stir(origin);
+    subscription.markPending(origin);
   };
   const pass = async (ms: number) => {
     await clock.run(sleep(clock, ms));
@@ -53,7 +58,7 @@ async function subscriptionTo(
   return { subscription, sent, publish, pass };
 }
 
-test('an update that the log takes up at any moment of the look at it is sent', async () => {
+test('an update is sent no matter when it is appended during a scan of the log', async () => {
   for (let gap = 0; gap < 24; gap++) {
     const { sent, publish } = await subscriptionTo(new UpdateLog(2 ** 20));
     publish(1);
@@ -64,7 +69,7 @@ test('an update that the log takes up at any moment of the look at it is sent', 
   }
 });
 
-test('what is on its way does not keep the bytes that the log has let go', async () => {
+test('unacknowledged updates do not retain bytes that the log has evicted', async () => {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as () => void;
   const { sent, publish } = await subscriptionTo(new UpdateLog(4096));
@@ -86,7 +91,7 @@ test('what is on its way does not keep the bytes that the log has let go', async
 const updatesIn = (sent: readonly string[]) => sent.filter((kind) => kind === 'update').length;
 const everybody: Scope = { arc: { from: 0, to: 0 }, but: [] };
 
-/** Publishes two updates; how many were sent by the last moment of the interval between them, and at its end. */
+/** Publishes two updates. Returns how many were sent just before the batch interval ends, and just after. */
 async function sentAround(
   { sent, publish, pass }: Awaited<ReturnType<typeof subscriptionTo>>,
   intervalMs: number,
@@ -101,17 +106,17 @@ async function sentAround(
   return [before, updatesIn(sent)];
 }
 
-test('what is passed on gathers for a time that grows with the origins of which the log holds any, up to a bound', async () => {
+test('the batch interval of a relay grows with the number of origins in the log, up to a cap', async () => {
   const log = new UpdateLog(2 ** 24);
   for (let n = 0; n < 5_000; n++) log.restart(`past-${n}/0000000000000001`, 7);
-  expect(await sentAround(await subscriptionTo(log, everybody), GATHER_MS, 1)).toEqual([1, 2]);
+  expect(await sentAround(await subscriptionTo(log, everybody), BATCH_INTERVAL_MS, 1)).toEqual([1, 2]);
   for (let n = 0; n < 2_000; n++) {
     log.append({ origin: `present-${n}/0000000000000001`, from: 0, to: 1, bytes: new Uint8Array(10) });
   }
-  expect(await sentAround(await subscriptionTo(log, everybody), MAX_GATHER_MS, 3)).toEqual([2_003, 2_004]);
+  expect(await sentAround(await subscriptionTo(log, everybody), MAX_BATCH_INTERVAL_MS, 3)).toEqual([2_003, 2_004]);
 });
 
-test('origins are named many at a time', async () => {
+test('origins are announced in batches', async () => {
   const log = new UpdateLog(2 ** 24);
   const origins = MAX_NAMES_TOLD + 1;
   for (let n = 0; n < origins; n++)
@@ -120,7 +125,7 @@ test('origins are named many at a time', async () => {
   expect(sent).toEqual(['origins', 'origins', ...Array(origins).fill('update'), 'level']);
 });
 
-test('a receiver is level as soon as it was sent all, however often more comes', async () => {
+test('a receiver is caught up once everything has been sent, even if updates keep arriving', async () => {
   const log = new UpdateLog(2 ** 24);
   for (let n = 0; n < 2_000; n++)
     log.append({ origin: `o-${n}/0000000000000001`, from: 0, to: 1, bytes: new Uint8Array(10) });
@@ -128,12 +133,12 @@ test('a receiver is level as soon as it was sent all, however often more comes',
   expect([updatesIn(sent), sent.at(-1)]).toEqual([2_000, 'level']);
   for (let to = 1; to <= 5; to++) {
     publish(to);
-    await pass(MAX_GATHER_MS);
+    await pass(MAX_BATCH_INTERVAL_MS);
   }
   expect([updatesIn(sent), sent.filter((kind) => kind === 'level').length]).toEqual([2_005, 1]);
 });
 
-test('a subscription that is stopped waits for nothing to gather', async () => {
+test('a stopped subscription does not wait for the batch interval', async () => {
   const { subscription, sent, publish } = await subscriptionTo(new UpdateLog(2 ** 20), everybody);
   publish(1);
   await settle();
@@ -142,7 +147,7 @@ test('a subscription that is stopped waits for nothing to gather', async () => {
   expect(sent.at(-1)).toBe('close');
 });
 
-test('updates that were merged and do not fit a message are in the next one as they are', async () => {
+test('a merged update that does not fit is sent unchanged in the next message', async () => {
   const log = new UpdateLog(2 ** 24);
   for (const peer of ['p', 'q']) {
     for (let to = 1; to <= 40; to++) {

@@ -7,13 +7,13 @@ import { UpdateReader } from '../../support/update-reader.ts';
 import { UpdateServer } from '../../support/update-server.ts';
 
 describe('a feed', () => {
-  test('learns that it is too far behind where the log no longer reaches, once, and gets all else', () => {
+  test('gets one too-far-behind notice for a gap in the log, and all other updates', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const server = await UpdateServer.start(world, 's', { logBytes: 5 * (100 + ENTRY_OVERHEAD_BYTES) });
       server.publish(originOf('s'), 7);
       server.publish(originOf('a'), 1);
-      // 800 bytes were published: three of the seven have gone.
+      // 800 bytes were published, so three of the seven updates have been evicted.
       const arrived = new VersionVector([[originOf('s'), 2]]);
       const client = await world.connected('r', server.network);
       const behind = new UpdateReader(world, client, 's', { scope: ['s', 'a'], arrived });
@@ -28,7 +28,7 @@ describe('a feed', () => {
     });
   });
 
-  test('learns that it is too far behind also where the log moves past it while it is slow', () => {
+  test('gets a too-far-behind notice if the log evicts updates while the feed is slow', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const server = await UpdateServer.start(world, 's', { logBytes: 5 * (100 + ENTRY_OVERHEAD_BYTES) });
@@ -46,7 +46,7 @@ describe('a feed', () => {
     });
   });
 
-  test('that was too far behind gets what it lacks, once the log reaches it again', () => {
+  test('that was too far behind resumes once the log covers its position again', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const server = await UpdateServer.start(world, 's');

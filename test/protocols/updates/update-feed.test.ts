@@ -12,7 +12,7 @@ import { UpdateReader } from '../../support/update-reader.ts';
 import { UpdateServer } from '../../support/update-server.ts';
 
 describe('a feed', () => {
-  test('brings exactly what lies beyond the vector and within the scope, each origin in order', () => {
+  test('delivers exactly the missing updates in its scope, in order per origin', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const random = seededRandom('vectors');
@@ -40,7 +40,7 @@ describe('a feed', () => {
     });
   });
 
-  test('goes on with what is published later, and says once that it is level', () => {
+  test('continues with later updates, and reports once that it has caught up', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const server = await UpdateServer.start(world, 's');
@@ -57,7 +57,7 @@ describe('a feed', () => {
     });
   });
 
-  test('goes on from its vector with an origin that its source hears of later', () => {
+  test('resumes from its version vector for an origin that the source discovers later', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const server = await UpdateServer.start(world, 's');
@@ -83,7 +83,7 @@ describe('a feed', () => {
     });
   });
 
-  test('tells its source what it has of those of whom the source knows less, by name where it knows nothing', () => {
+  test('reports its counts to a source that is behind, with names for unknown origins', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const server = await UpdateServer.start(world, 's');
@@ -104,7 +104,7 @@ describe('a feed', () => {
     });
   });
 
-  test('names nobody whom both sides know', () => {
+  test('sends no names that both sides know', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const server = await UpdateServer.start(world, 's');
@@ -134,7 +134,7 @@ describe('a feed', () => {
     });
   });
 
-  test('of a receiver that takes nothing has no more under way than its window and a part of one update', () => {
+  test('whose receiver consumes nothing has at most one window and part of an update in flight', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const server = await UpdateServer.start(world, 's');
@@ -160,7 +160,7 @@ describe('a feed', () => {
     });
   });
 
-  test('that is sent more than its window and one update ends, and keeps nothing of it', () => {
+  test('that is sent more than one window and one update fails and discards the excess', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const source = await world.start('rogue', (network) =>
@@ -179,7 +179,7 @@ describe('a feed', () => {
     });
   });
 
-  test('ends only when its source has closed, and leaves what is still under way to the next', () => {
+  test('ends only after its source has closed, and leaves in-flight updates to the next feed', () => {
     const world = new SimulatedWorld({ latencyMs: 50, bytesPerSecond: 10_000 });
     return world.run(async () => {
       const server = await UpdateServer.start(world, 's');
@@ -209,7 +209,7 @@ describe('a feed', () => {
     });
   });
 
-  test('aborted before it was opened ends as well', () => {
+  test('that is aborted before it opens also ends', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const server = await UpdateServer.start(world, 's');
@@ -221,7 +221,7 @@ describe('a feed', () => {
     });
   });
 
-  test('ends quietly when its source stops, and with STREAM_CLOSED when its source crashes or turns it away', () => {
+  test('ends cleanly if its source stops, and with STREAM_CLOSED if the source crashes or rejects it', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const server = await UpdateServer.start(world, 's');

@@ -20,7 +20,7 @@ import { UpdateServer } from '../../support/update-server.ts';
 
 const maxMessageBytes = 100_000;
 
-test('a feed beyond MAX_SUBSCRIPTIONS_PER_PEER is refused, and those that stand go on, as do those of others', () => {
+test('a feed beyond MAX_SUBSCRIPTIONS_PER_PEER is rejected without affecting other feeds', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
     const server = await UpdateServer.start(world, 's');
@@ -34,7 +34,7 @@ test('a feed beyond MAX_SUBSCRIPTIONS_PER_PEER is refused, and those that stand 
     const channels = await Promise.all(Array.from({ length: MAX_SUBSCRIPTIONS_PER_PEER + 3 }, open));
     await world.pass(100);
     expect(server.invalid).toHaveLength(3);
-    expect(server.invalid[0]).toMatch(/subscription: count: more than 64/);
+    expect(server.invalid[0]).toMatch(/subscription: count: a peer may have at most 64/);
     const other = new UpdateReader(world, await world.connected('r', server.network), 's');
     server.publish(originOf('s'), 5);
     await world.until(() => other.received.length === 5);
@@ -55,7 +55,7 @@ describe('a source drops a receiver', () => {
   const names: ReceiverMessage = { kind: 'names', origins: [originOf('x')] };
   const unknown = aliasOf(originOf('x'), subscribe.salt);
 
-  /** Says these things to a source with ten updates, until the source ends the channel. */
+  /** Sends these messages to a source with ten updates, until the source closes the channel. */
   async function say(...messages: (ReceiverMessage | Uint8Array)[]): Promise<UpdateServer> {
     const world = new SimulatedWorld();
     return world.run(async () => {
@@ -84,14 +84,22 @@ describe('a source drops a receiver', () => {
   }
 
   test.each<[string, (ReceiverMessage | Uint8Array)[], RegExp]>([
-    ['that takes before it subscribes', [taken(1)], /must come first/],
-    ['that subscribes twice', [subscribe, subscribe], /comes once/],
-    ['that takes more than it was sent', [subscribe, taken(3), taken(4)], /more than was sent/],
-    ['that names whom nobody asked for', [subscribe, names], /names: are told that nobody asked for/],
-    ['that names more than it was asked for', [{ ...subscribe, vector: [[unknown, 1]] }, names, names], /nobody asked/],
+    ['that takes before it subscribes', [taken(1)], /first message must be a subscription/],
+    ['that subscribes twice', [subscribe, subscribe], /only one subscription request/],
+    [
+      'that takes more than it was sent',
+      [subscribe, taken(3), taken(4)],
+      /more updates were acknowledged than were sent/,
+    ],
+    ['that names whom nobody asked for', [subscribe, names], /names: received more origin names than were requested/],
+    [
+      'that names more than it was asked for',
+      [{ ...subscribe, vector: [[unknown, 1]] }, names, names],
+      /than were requested/,
+    ],
     ['that talks nonsense', [subscribe, Uint8Array.of(0xc1)], /subscription: body/],
     ['that begins with nonsense', [packTuple([0, ['s'], [], 0])], /subscription/],
-    ['that says more than a subscription holds', [new Uint8Array(MAX_SUBSCRIPTION_BYTES + 1)], /at most/],
+    ['that says more than a subscription holds', [new Uint8Array(MAX_SUBSCRIPTION_BYTES + 1)], /exceeds the limit/],
   ])('%s', async (_what, messages, problem) => {
     const server = await say(...messages);
     expect(server.invalid).toHaveLength(1);
@@ -99,7 +107,7 @@ describe('a source drops a receiver', () => {
     expect(server.invalid[0]!.startsWith('r: ')).toBe(true);
   });
 
-  test('that breaks the protocol while it reads nothing', () => {
+  test('that violates the protocol while not reading', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const server = await UpdateServer.start(world, 's');
@@ -110,12 +118,12 @@ describe('a source drops a receiver', () => {
       await world.pass(1000);
       await channel.send(encodeReceiverMessage(subscribe));
       await world.pass(1000);
-      expect(server.invalid).toEqual([expect.stringMatching(/comes once/)]);
+      expect(server.invalid).toEqual([expect.stringMatching(/only one subscription request/)]);
       expect(server.source.backlog(100, () => true, world.clock.nowMs())).toBe(0);
     });
   });
 
-  test('that closes without a word, by closing as well', () => {
+  test('that closes without subscribing, by closing its side too', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const server = await UpdateServer.start(world, 's');

@@ -7,7 +7,7 @@ import { describeOnHosts, swallow } from '../../../support/hosts.ts';
 
 const module = fileURLToPath(new URL('lone-network.ts', import.meta.url));
 
-/** A network in a process on a host. */
+/** Starts a network in a separate process on a host. */
 class LoneNetwork {
   readonly #process: ChildProcess;
   readonly #lines: AsyncIterator<string>;
@@ -40,7 +40,7 @@ describeOnHosts('libp2p network between hosts', () => {
 
   afterEach(() => hosts.close());
 
-  it('tells all addresses that it listens on, public ones first, and is reached by them', async () => {
+  it('advertises all listen addresses, public ones first, and is reachable at them', async () => {
     const one = new LoneNetwork(hosts, 'one', [
       '/ip4/0.0.0.0/tcp/4001',
       '/ip6/::/tcp/4001',
@@ -57,10 +57,11 @@ describeOnHosts('libp2p network between hosts', () => {
     expect(await Promise.all(others.map((other, index) => other.dial([addresses[index]!])))).toEqual([name, name]);
   });
 
-  it('reaches a peer behind dead addresses, and says of those that nobody answers', async () => {
+  it('reaches a peer despite dead addresses, and reports addresses that do not answer', async () => {
     const one = new LoneNetwork(hosts, 'one', ['/ip4/11.0.0.1/tcp/4001']);
     const other = new LoneNetwork(hosts, 'other', ['/ip4/12.0.0.1/tcp/4001']);
-    const [addresses] = [await one.told<string[]>(), await other.told()];
+    const addresses = await one.told<string[]>();
+    await other.told();
     const name = addresses[0]!.split('/p2p/')[1];
     const dead = ['/ip4/13.0.0.1/tcp/4001', '/ip6/2600:2::1/tcp/4001'].map((place) => `${place}/p2p/${name}`);
     expect(await other.dial(dead)).toContain('no answer within 5 s');

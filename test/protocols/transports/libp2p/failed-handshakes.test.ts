@@ -3,9 +3,10 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createLibp2pNetwork } from '../../../../protocols/transports/libp2p/network.ts';
 
 const listen = ['/ip4/127.0.0.1/tcp/0'];
-const [AT_A_TIME, TIMES] = [20, 20];
+const AT_A_TIME = 20;
+const TIMES = 20;
 
-/** Whether a connection that says nothing to the point was answered at all. */
+/** Returns whether a connection with an invalid handshake got any response. */
 const isAnswered = (port: number) =>
   new Promise<boolean>((resolve) => {
     let answered = false;
@@ -17,12 +18,10 @@ const isAnswered = (port: number) =>
     socket.on('close', () => resolve(answered));
   });
 
-test('who connects again and again for nothing gets few answers, and peers of that host get in', async () => {
+test('a host that keeps failing handshakes is throttled, but its real peers can still connect', async () => {
   const sharedKey = new Uint8Array(32).fill(7);
-  const [server, client] = [
-    await createLibp2pNetwork({ listen, sharedKey }),
-    await createLibp2pNetwork({ listen, sharedKey }),
-  ];
+  const server = await createLibp2pNetwork({ listen, sharedKey });
+  const client = await createLibp2pNetwork({ listen, sharedKey });
   onTestFinished(async () => void (await Promise.all([server.stop(), client.stop()])));
   await Promise.all([server.start(), client.start()]);
   const port = Number(/tcp\/(\d+)/.exec(server.addresses[0]!)![1]);

@@ -24,7 +24,7 @@ const refused = (action: () => unknown) => {
 };
 
 describe('framing', () => {
-  it('gives back the messages however the bytes are cut', () => {
+  it('recovers the messages however the bytes are split', () => {
     const lengths = fc.oneof(fc.integer({ min: 0, max: 300 }), fc.constantFrom(127, 128, 16_383, 16_384, 65_536));
     fc.assert(
       fc.property(
@@ -49,7 +49,7 @@ describe('framing', () => {
     );
   });
 
-  it('takes the longest message and refuses one byte more by its length alone', () => {
+  it('accepts the maximum length, and rejects one byte more from the prefix alone', () => {
     const decoder = new MessageDecoder(BOUND);
     decoder.push(encodeMessage(new Uint8Array(BOUND)));
     expect(decoder.read()?.byteLength).toBe(BOUND);
@@ -66,7 +66,7 @@ describe('framing', () => {
     expect(refused(() => decoder.read())).toBe('MESSAGE_INVALID');
   });
 
-  it('knows when it holds part of a message', () => {
+  it('reports a partial message', () => {
     const decoder = new MessageDecoder(BOUND);
     const bytes = encodeMessage(new Uint8Array(200));
     for (const byte of bytes.subarray(0, -1)) {
@@ -79,7 +79,7 @@ describe('framing', () => {
     expect(decoder.partial).toBe(false);
   });
 
-  it('holds no more than four times what came, however small its chunks and large its claim', () => {
+  it('buffers at most four times the bytes received, whatever the chunk size and declared length', () => {
     const before = process.memoryUsage();
     const bound = 2 ** 21;
     // The prefix and six bytes of the body.

@@ -25,7 +25,7 @@ function sinkOf(socket: Socket): ByteSink {
   return sink;
 }
 
-it('brings all pieces in order', async () => {
+it('delivers all pieces in order', async () => {
   const [here, there] = await socketPair();
   const pieces = Array.from({ length: 20 }, (_, i) => new Uint8Array(i * 10).fill(i));
   expect(sinkOf(here).sendData(pieces).sentBytes).toBe(1900);
@@ -35,7 +35,7 @@ it('brings all pieces in order', async () => {
   expect(Buffer.concat(received).equals(Buffer.concat(pieces))).toBe(true);
 });
 
-it('holds back a sender whose bytes the system does not take, until the drain', async () => {
+it('applies backpressure until the socket drains', async () => {
   const [here, there] = await socketPair();
   there.pause();
   const sink = sinkOf(here);
@@ -48,7 +48,7 @@ it('holds back a sender whose bytes the system does not take, until the drain', 
   expect(here.writableLength).toBe(0);
 });
 
-it('takes nothing more on a socket that is gone', async () => {
+it('accepts nothing more on a closed socket', async () => {
   const [here] = await socketPair();
   here.on('error', () => {});
   here.destroy();

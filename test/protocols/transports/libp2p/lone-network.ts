@@ -2,7 +2,7 @@ import { createInterface } from 'node:readline';
 import '../../../../src/support/polyfill.ts';
 import { createLibp2pNetwork } from '../../../../protocols/transports/libp2p/network.ts';
 
-/** A process with one network, which listens where its arguments say, tells its addresses, and dials what it reads. */
+/** A child process that listens on the addresses in its arguments, prints its addresses, and dials its input. */
 const network = await createLibp2pNetwork({ listen: process.argv.slice(2) });
 await network.start();
 const tell = (told: unknown) => console.log(JSON.stringify(told));

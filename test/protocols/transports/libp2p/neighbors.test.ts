@@ -21,7 +21,7 @@ describe('neighbors over libp2p', () => {
 
   afterEach(async () => void (await Promise.all(ending.splice(0).map((end) => end()))));
 
-  /** A network, and what it has heard. */
+  /** Creates a network and records the gossip that it receives. */
   async function start(): Promise<{ network: Network; heard: Set<number> }> {
     const network = await createLibp2pNetwork({ listen: ['/ip4/127.0.0.1/tcp/0'] });
     const heard = new Set<number>();
@@ -32,7 +32,7 @@ describe('neighbors over libp2p', () => {
     return { network, heard };
   }
 
-  /** An address of a peer that leads through a wire, and names nobody. */
+  /** Returns a proxied address of a peer, without a peer ID. */
   async function wireTo({ addresses }: Network): Promise<{ wire: SeverableWire; address: string }> {
     const wire = await SeverableWire.to(Number(addresses[0]!.split('/')[4]));
     ending.push(() => wire.close());
@@ -40,8 +40,8 @@ describe('neighbors over libp2p', () => {
   }
 
   /**
-   * Who answers to no stream but the first, by which it says that it gossips: as one that is stopped right after it has
-   * connected. Resolves with the second, which waits for an answer.
+   * Creates a peer that freezes right after connecting: it answers only the first stream, on which it announces gossip
+   * support. Resolves with the second stream, which is never answered.
    */
   async function connectMute(address: string): Promise<Stream> {
     const node = await createLibp2p({
@@ -73,7 +73,7 @@ describe('neighbors over libp2p', () => {
     for (; !condition(); again()) await sleep(systemClock, 50);
   }
 
-  it('hear from a peer although another one that came before them has frozen', async () => {
+  it('receive gossip from a new peer even if an earlier neighbor has frozen', async () => {
     const first = await start();
     const unanswered = await connectMute(first.network.addresses[0]!);
     const later = await start();
@@ -85,21 +85,23 @@ describe('neighbors over libp2p', () => {
         later.network.publish(TOPIC, Uint8Array.of(2));
       },
     );
-    // Nobody has given up on the frozen one yet.
+    // The frozen peer has not timed out yet.
     expect(unanswered.status).toBe('open');
   });
 
   it.each([
     ['first', 0],
     ['second', 1],
-  ])('go on where they have two connections and lose the %s', async (_which, lost) => {
-    const [one, other] = [await start(), await start()];
+  ])('keep gossiping if they have two connections and lose the %s', async (_which, lost) => {
+    const one = await start();
+    const other = await start();
     const events: boolean[] = [];
     one.network.onConnection((_peer, connected) => events.push(connected));
-    const [there, back] = [await wireTo(other.network), await wireTo(one.network)];
+    const there = await wireTo(other.network);
+    const back = await wireTo(one.network);
     let word = 0;
     const hearEachOther = async () => {
-      // What was said before may still be on its way.
+      // Earlier messages may still be in flight.
       word++;
       await until(
         () => one.heard.has(word) && other.heard.has(word),
@@ -122,14 +124,14 @@ describe('neighbors over libp2p', () => {
     }
     expect(events).toEqual([true]);
 
-    // And where the last one is lost, a new dial is all that it takes.
+    // After the last connection is lost, a new dial restores gossip.
     [back, there][lost]!.wire.cut();
     await until(() => one.network.connected.size === 0 && other.network.connected.size === 0);
     await one.network.dial(other.network.addresses);
     await hearEachOther();
   });
 
-  it('tell a peer of itself where an address leads back to it by another way', async () => {
+  it('detect a self-dial through an indirect address', async () => {
     const { network } = await start();
     const { address } = await wireTo(network);
     expect(await network.dial(address)).toBe(network.self);

@@ -36,7 +36,7 @@ async function askFor(channel: Channel, bytes: number): Promise<number> {
 
 describe('libp2p network', () => {
   const started: Network[] = [];
-  /** All sockets of this process, both ends: the oracle of the counts. */
+  /** All sockets of this process, at both ends, as the reference for the byte counts. */
   let sockets: Socket[] = [];
   const watch = (message: unknown) => void sockets.push((message as { socket: Socket }).socket);
 
@@ -60,7 +60,7 @@ describe('libp2p network', () => {
     return network;
   }
 
-  /** A client that is connected to a server, and opens channels to it, which `serve` gets. */
+  /** Connects a client to a server that handles its channels with `serve`. */
   async function connected(serve: (channel: Channel) => void = () => {}) {
     const server = await start((network) => network.handle(PROTOCOL, OPTIONS, serve));
     const client = await start();
@@ -68,7 +68,7 @@ describe('libp2p network', () => {
     return { client, open: () => client.open(server.self, PROTOCOL, OPTIONS) };
   }
 
-  /** What a client's connection carries for what `send` says on a channel, and nothing beside it. */
+  /** Returns the bytes on the client's connection that are caused by `send` alone. */
   async function bytesFor(send: (channel: Channel) => Promise<void>): Promise<number> {
     const { client, open } = await connected();
     const channel = await open();
@@ -108,7 +108,7 @@ describe('libp2p network', () => {
     other.publish('t', new Uint8Array(150));
     await sleep(systemClock, 500);
 
-    // A socket belongs to who listens on its port, or else to who dialed.
+    // A socket belongs to the peer that listens on its port, or else to the dialer.
     const ports = networks.map((network) => Number(network.addresses[0]!.split('/')[4]));
     const owner = (socket: Socket) => {
       const listening = ports.indexOf(socket.localPort!);
@@ -140,21 +140,23 @@ describe('libp2p network', () => {
     ['CHUNK_BYTES leave in one frame and two encrypted messages', CHUNK_BYTES, [1, 2]],
     ['one byte more leaves in another of each', CHUNK_BYTES + 1, [2, 3]],
   ] as const)('%s', async (_what, bytes, [frames, messages]) => {
-    const [yamuxHead, noiseLength, noiseTag] = [12, 2, 16];
+    const yamuxHead = 12;
+    const noiseLength = 2;
+    const noiseTag = 16;
     const around = frames * yamuxHead + messages * (noiseLength + noiseTag);
-    // Three of the bytes tell the length.
+    // The length prefix takes three bytes.
     const sent = await bytesFor((channel) => channel.send(new Uint8Array(10), new Uint8Array(bytes - 13)));
     expect(sent).toBe(bytes + around);
   });
 
-  it('writes small messages of one go together', async () => {
+  it('batches small messages sent in the same tick', async () => {
     const sent = await bytesFor(async (channel) => {
       for (let index = 0; index < 50; index++) await channel.send(new Uint8Array(99));
     });
     expect(sent).toBe(50 * 100 + 30);
   });
 
-  it('brings gossip from everyone to everyone where all have joined one and the same', async () => {
+  it('delivers gossip between all peers that joined through one bootstrap peer', async () => {
     const peers = MAX_GOSSIP_DEGREE + 6;
     const heard = new Map<Network, Set<string>>();
     const networks: Network[] = [];
@@ -170,11 +172,11 @@ describe('libp2p network', () => {
       for (const network of networks) network.publish('topic', Uint8Array.of(1));
       await sleep(systemClock, 250);
     }
-    // Sent on to others by the first one, each peer has some neighbors and none has all.
+    // After peer exchange, each peer has some neighbors and none has all.
     expect(Math.max(...networks.slice(1).map(({ connected }) => connected.size))).toBeLessThan(peers - 1);
   });
 
-  it('serves MAX_INBOUND_STREAMS of one connection in all, and its older ones go on', async () => {
+  it('limits a connection to MAX_INBOUND_STREAMS without affecting existing streams', async () => {
     const protocols = Array.from({ length: MAX_INBOUND_STREAMS / MAX_STREAMS + 1 }, (_, n) => `${PROTOCOL}/${n}`);
     const server = await start((network) => {
       for (const protocol of protocols) network.handle(protocol, OPTIONS, (channel) => void echo(channel));
@@ -189,11 +191,11 @@ describe('libp2p network', () => {
     const answers = await Promise.allSettled(opened.map((channel) => askFor(channel, 3)));
     const served = answers.filter(({ status }) => status === 'fulfilled').length;
     expect(served).toBeLessThanOrEqual(MAX_INBOUND_STREAMS);
-    // Some are libp2p's own.
+    // libp2p uses some of the streams itself.
     expect(served).toBeGreaterThan(MAX_INBOUND_STREAMS - 8);
   });
 
-  it('tells a crashed connection from a closed channel', async () => {
+  it('distinguishes a crashed connection from a closed channel', async () => {
     let accept = (_channel: Channel) => {};
     const accepted = new Promise<Channel>((resolve) => {
       accept = resolve;
@@ -206,7 +208,7 @@ describe('libp2p network', () => {
     const lost = failureOf(reader.next(), 'STREAM_CLOSED');
     for (const socket of sockets) socket.destroy();
     expect((await lost).failure).toMatchObject({ peer: client.self });
-    // What is sent before the sender has heard of it is lost like all that was under way.
+    // Messages sent before the sender notices the crash are lost, like those in flight.
     const sending = (async () => {
       for (;;) {
         await channel.send(new Uint8Array(1));
@@ -216,7 +218,7 @@ describe('libp2p network', () => {
     await failureOf(sending, 'STREAM_CLOSED');
   });
 
-  it('says which address is taken and how to go on', async () => {
+  it('reports an address in use, with a hint', async () => {
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const { port } = server.address() as { port: number };
@@ -243,8 +245,9 @@ describe('libp2p network', () => {
     expect(dialing.failure).toMatchObject({ field: '--join' });
   });
 
-  it('fails to dial nobody, another than it asked for, and when given up', async () => {
-    const [one, other] = [await start(), await start()];
+  it('fails a dial that is unanswered, reaches the wrong peer, or is aborted', async () => {
+    const one = await start();
+    const other = await start();
     const nobody = '/ip4/127.0.0.1/tcp/1';
     const wrong = `${other.addresses[0]!.split('/p2p/')[0]}/p2p/${peerIdFromPrivateKey(await generateKeyPair('Ed25519'))}`;
     for (const address of [nobody, wrong]) {

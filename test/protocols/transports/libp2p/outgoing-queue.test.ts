@@ -4,7 +4,7 @@ import { MessageDecoder } from '../../../../protocols/transports/libp2p/framing.
 import { OutgoingQueue } from '../../../../protocols/transports/libp2p/outgoing-queue.ts';
 
 describe('an outgoing queue', () => {
-  it('gives messages back whole, in whatever pieces they came and in whatever chunks they leave', () => {
+  it('preserves messages for any split into pieces and chunks', () => {
     const pieces = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 4 });
     fc.assert(
       fc.property(
@@ -32,7 +32,7 @@ describe('an outgoing queue', () => {
     );
   });
 
-  it('refers to what fills a chunk by itself, and leaves the pieces as they were', () => {
+  it('does not copy a piece that fills a chunk, and does not modify pieces', () => {
     const piece = new Uint8Array(1000).map((_, i) => i);
     const queue = new OutgoingQueue();
     queue.push([piece]);

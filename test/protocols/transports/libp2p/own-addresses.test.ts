@@ -4,7 +4,7 @@ import { byReach } from '../../../../protocols/transports/libp2p/own-addresses.t
 
 const port = '/tcp/4001';
 
-it('tells the addresses first that most others can use, in the order given', () => {
+it('sorts the most widely reachable addresses first, and otherwise keeps their order', () => {
   const ordered = [
     '/ip4/11.0.0.1',
     '/dns4/peer.example',
@@ -22,7 +22,7 @@ it('tells the addresses first that most others can use, in the order given', () 
   expect(byReach(mixed).map(String)).toEqual(ordered);
 });
 
-it('leaves room for other addresses where a host has many in one IPv6 network', () => {
+it('does not let many addresses in one IPv6 network crowd out the others', () => {
   const temporary = [2, 3, 4, 5, 6, 7, 8, 9].map((host) => `/ip6/2600::${host}${port}`);
   const addresses = [
     `/ip6/::1${port}`,

@@ -15,7 +15,7 @@ async function start(prepare: (network: Network) => void = () => {}): Promise<Ne
   return network;
 }
 
-it('a sender of small messages is seldom told that they were read', async () => {
+it('small messages cause few window updates', async () => {
   let read = 0;
   const server = await start((network) =>
     network.handle('/test/1', OPTIONS, async (channel) => {
@@ -30,7 +30,7 @@ it('a sender of small messages is seldom told that they were read', async () => 
     await channel.send(new Uint8Array(500));
     while (read < sent) await sleep(systemClock, 0);
   }
-  // Each time would take 30 bytes, in a packet of its own.
+  // Each window update takes 30 bytes in a packet of its own.
   expect(server.traffic().bytesSent - before).toBeLessThan(15 * MESSAGES);
   await channel.close();
 });

@@ -13,7 +13,7 @@ const other = key.map((byte) => byte ^ 1);
 const digits = Buffer.from(key).toString('hex');
 
 describe('a shared key', () => {
-  test('is a file as IPFS has it', () => {
+  test('uses the IPFS key file format', () => {
     expect(formatSharedKey(key)).toBe(`/key/swarm/psk/1.0.0/\n/base16/\n${digits}\n`);
   });
 
@@ -53,8 +53,9 @@ describe('a network with a key', () => {
     return network;
   }
 
-  test('lets in who has the same', async () => {
-    const [one, two] = [await start(key), await start(key)];
+  test('accepts a peer with the same key', async () => {
+    const one = await start(key);
+    const two = await start(key);
     expect(await two.dial(one.addresses)).toBe(one.self);
   });
 
@@ -62,26 +63,29 @@ describe('a network with a key', () => {
     ['another key', key, other],
     ['none', key, null],
     ['one, where this side has none', null, key],
-  ])('does not come together with who has %s', async (_, own, theirs) => {
-    const [one, two] = [await start(own), await start(theirs)];
+  ])('does not connect to a peer that has %s', async (_, own, theirs) => {
+    const one = await start(own);
+    const two = await start(theirs);
     const dialing = two.dial(one.addresses, AbortSignal.timeout(1_000));
     expect((await failureOf(dialing, 'JOIN_FAILED')).message).toContain('--key');
     expect([one.connected.size, two.connected.size]).toEqual([0, 0]);
   });
 
-  test('talks only to those who are allowed, where these are named', async () => {
-    const [friend, stranger] = [await start(key), await start(key)];
+  test('connects only to peers on the allowlist, if there is one', async () => {
+    const friend = await start(key);
+    const stranger = await start(key);
     const one = await start(key, new Set([friend.self]));
     expect(await friend.dial(one.addresses)).toBe(one.self);
     await one.dial(stranger.addresses).catch(() => {});
     await stranger.dial(one.addresses).catch(() => {});
     expect([...one.connected]).toEqual([friend.self]);
-    // It hears of it a moment later.
+    // The dialer notices the rejection a moment later.
     await expect.poll(() => stranger.connected.size).toBe(0);
   });
 
-  test('tells a stranger nothing but a number that it has drawn, and serves others meanwhile', async () => {
-    const [one, two] = [await start(key), await start(key)];
+  test('sends a stranger only a random nonce, and keeps serving other peers', async () => {
+    const one = await start(key);
+    const two = await start(key);
     const port = Number(/tcp\/(\d+)/.exec(one.addresses[0]!)![1]);
     const stranger = connect(port, '127.0.0.1');
     let told = 0;

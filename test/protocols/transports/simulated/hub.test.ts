@@ -23,7 +23,8 @@ const codeOf = async (promise: Promise<unknown>) => {
 
 /** Two started networks, connected, with a channel from `a` to `b`. */
 async function pair(hub: SimulatedHub): Promise<{ a: Network; b: Network; here: Channel; there: Channel }> {
-  const [a, b] = [hub.network('a'), hub.network('b')];
+  const a = hub.network('a');
+  const b = hub.network('b');
   const served: Channel[] = [];
   b.handle(PROTOCOL, OPTIONS, (channel) => served.push(channel));
   await a.start();
@@ -34,7 +35,7 @@ async function pair(hub: SimulatedHub): Promise<{ a: Network; b: Network; here: 
 }
 
 describe('simulated hub', () => {
-  it('takes the latency there and back, and the time that the bytes take to leave', async () => {
+  it('delays messages by the latency and the transmission time', async () => {
     const { clock, hub } = world({ latencyMs: 50, bytesPerSecond: 1000 });
     await clock.run(
       (async () => {
@@ -69,10 +70,11 @@ describe('simulated hub', () => {
     expect(await arrivals(2)).not.toEqual(first);
   });
 
-  it('connects nobody to a peer that was cut, however many dials were underway', async () => {
+  it('leaves no connection to a crashed peer, even with dials in flight', async () => {
     for (let seed = 1; seed <= 50; seed++) {
       const { clock, hub } = world({ latencyMs: 5, jitterMs: 200 }, seed);
-      const [a, b] = [hub.network('a'), hub.network('b')];
+      const a = hub.network('a');
+      const b = hub.network('b');
       await Promise.all([a.start(), b.start()]);
       const dials = Promise.allSettled([a.dial('/simulated/b'), a.dial('/simulated/b'), b.dial('/simulated/a')]);
       clock.after(150, () => hub.cut('b'));
@@ -81,7 +83,7 @@ describe('simulated hub', () => {
     }
   });
 
-  it('cuts a peer: its channels and connections are lost, also what was underway', async () => {
+  it('a crash loses the channels, connections and in-flight messages of a peer', async () => {
     const { clock, hub } = world({ latencyMs: 50 });
     await clock.run(
       (async () => {
@@ -103,11 +105,12 @@ describe('simulated hub', () => {
     );
   });
 
-  it('fails a dial whose answer is lost, and forgets a dialer that is cut', async () => {
+  it('fails a dial whose response is lost, and forgets a dialer that crashes', async () => {
     const { clock, hub } = world({ latencyMs: 50 });
     await clock.run(
       (async () => {
-        const [a, b] = [hub.network('a'), hub.network('b')];
+        const a = hub.network('a');
+        const b = hub.network('b');
         await a.start();
         await b.start();
         const dialing = codeOf(a.dial('/simulated/b'));
@@ -128,7 +131,7 @@ describe('simulated hub', () => {
     );
   });
 
-  it('lets a peer come back under its name, though news of its end are slow', async () => {
+  it('lets a peer restart under its name before the old close notification arrives', async () => {
     const { clock, hub } = world({ latencyMs: 50, bytesPerSecond: 1000 });
     await clock.run(
       (async () => {
@@ -149,7 +152,7 @@ describe('simulated hub', () => {
     );
   });
 
-  it('parts peers, connections and dials, until it joins them', async () => {
+  it('blocks connections and dials across a partition until it heals', async () => {
     const { clock, hub } = world({ latencyMs: 50 });
     await clock.run(
       (async () => {

@@ -16,7 +16,7 @@ function world(settings: LinkSettings | Links, seed = 1) {
   return { clock, hub, lines };
 }
 
-/** When each of the messages came, by the first byte of each. */
+/** Returns the arrival time of each message, keyed by its first byte. */
 async function arrivals(clock: VirtualClock, channels: readonly Channel[], count: number) {
   const seen: [number, number, number][] = [];
   const read = async (channel: Channel, index: number) => {
@@ -28,7 +28,7 @@ async function arrivals(clock: VirtualClock, channels: readonly Channel[], count
 }
 
 describe('the links of the simulated network', () => {
-  test('have a latency of their own for each pair and way, and a rate for each peer', async () => {
+  test('have a latency per pair and direction, and a bandwidth per peer', async () => {
     const links: Links = {
       lineOf: (peer) => ({ bytesPerSecond: peer === 'a' ? 1_000 : 100_000 }),
       pathOf: (from) => ({ latencyMs: from === 'a' ? 10 : 30 }),
@@ -49,7 +49,7 @@ describe('the links of the simulated network', () => {
     );
   });
 
-  test('may change: tenfold bandwidth brings what is sent from then on in a tenth of the time', async () => {
+  test('can change at run time: ten times the bandwidth delivers later messages in a tenth of the time', async () => {
     const { clock, hub } = world({ latencyMs: 0, bytesPerSecond: 1_000 });
     await clock.run(
       (async () => {
@@ -65,7 +65,7 @@ describe('the links of the simulated network', () => {
     );
   });
 
-  test('end in a line that all who send to a peer share', async () => {
+  test('end in a downlink that all senders share', async () => {
     const { clock, hub } = world({ latencyMs: 10, downBytesPerSecond: 1_000 });
     await clock.run(
       (async () => {
@@ -78,7 +78,7 @@ describe('the links of the simulated network', () => {
         await here[0]!.send(new Uint8Array(100));
         await other.send(new Uint8Array(100));
         const seen = await arrivals(clock, there, 2);
-        // The second waits until the line is free.
+        // The second message waits until the downlink is free.
         expect(seen.map(([index, , atMs]) => [index, Math.round(atMs - startMs)])).toEqual([
           [0, 110],
           [1, 210],
@@ -88,7 +88,7 @@ describe('the links of the simulated network', () => {
     );
   });
 
-  test('let channels overtake each other, each in its own order, as the seed wants', async () => {
+  test('reorder channels deterministically, keeping the order within each channel', async () => {
     const order = async (overtakingMs: number, seed: number) => {
       const { clock, hub } = world({ latencyMs: 1, overtakingMs }, seed);
       return clock.run(
@@ -110,7 +110,7 @@ describe('the links of the simulated network', () => {
     expect(await order(50, 2)).not.toEqual(mixed);
   });
 
-  test('flip one byte of a message where they are told to, and leave the sender its own', async () => {
+  test('corrupt one byte of a message if configured, without modifying the original', async () => {
     const { clock, hub, lines } = world({ latencyMs: 1, corruption: 1 });
     await clock.run(
       (async () => {
@@ -120,12 +120,12 @@ describe('the links of the simulated network', () => {
         const received = await nextOf(there[0]!);
         expect(received.filter((byte) => byte !== 7)).toHaveLength(1);
         expect(message.every((byte) => byte === 7)).toBe(true);
-        expect(lines.filter((line) => line.endsWith('a byte wrong'))).toHaveLength(1);
+        expect(lines.filter((line) => line.endsWith('a message that will arrive corrupted'))).toHaveLength(1);
       })(),
     );
   });
 
-  test('lose connections by and by, at moments that the seed tells, until they are told to hold', async () => {
+  test('drop connections at seeded times until that setting is removed', async () => {
     const ends = async (seed: number) => {
       const { clock, hub } = world({ latencyMs: 1, connectionMs: 10_000 }, seed);
       const times: number[] = [];
@@ -154,7 +154,7 @@ describe('the links of the simulated network', () => {
   });
 });
 
-test('a trace tells connections, channels and messages, a line each', async () => {
+test('a trace prints one line per connection, channel and message', async () => {
   const { clock, hub, lines } = world({ latencyMs: 10 });
   await clock.run(
     (async () => {

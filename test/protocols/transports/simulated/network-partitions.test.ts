@@ -13,8 +13,8 @@ function run(body: (hub: SimulatedHub, clock: VirtualClock) => Promise<void>, ji
   return clock.run(body(hub, clock), 3_600_000);
 }
 
-describe('what is blocked one way', () => {
-  test('waits, in its order, while the way back is open, and comes when nothing is blocked any more', () =>
+describe('a one-way block', () => {
+  test('holds messages in order while the reverse direction works, and delivers them when lifted', () =>
     run(async (hub, clock) => {
       const { a, here, there } = await simulatedPair(hub);
       hub.block(['a'], ['b']);
@@ -35,7 +35,7 @@ describe('what is blocked one way', () => {
       expect([...a.connected]).toEqual(['b']);
     }));
 
-  test('costs the connection in the end, at both ends, with all that waited', () =>
+  test('eventually drops the connection at both ends, with all held messages', () =>
     run(async (hub, clock) => {
       const { a, b, here, there } = await simulatedPair(hub);
       hub.block(['a'], ['b']);
@@ -48,7 +48,7 @@ describe('what is blocked one way', () => {
       await reading;
     }));
 
-  test.each(['crash', 'disconnect'])('holds the news of a %s, which comes when nothing is blocked any more', (end) =>
+  test.each(['crash', 'disconnect'])('holds the notification of a %s until it is lifted', (end) =>
     run(async (hub, clock) => {
       const { b, there } = await simulatedPair(hub);
       hub.block(['a'], ['b']);
@@ -63,9 +63,10 @@ describe('what is blocked one way', () => {
     }),
   );
 
-  test.each(['a', 'b'])('lets no connection be made, from %s either', (dialer) =>
+  test.each(['a', 'b'])('prevents new connections from %s', (dialer) =>
     run(async (hub, clock) => {
-      const [a, b] = [hub.network('a'), hub.network('b')];
+      const a = hub.network('a');
+      const b = hub.network('b');
       await a.start();
       await b.start();
       hub.block(['a'], ['b']);
@@ -81,7 +82,7 @@ describe('what is blocked one way', () => {
   );
 });
 
-test('news of a lost connection, however late, does not end the next one', () =>
+test('a late close notification does not close the next connection', () =>
   run(async (hub, clock) => {
     const { a, b } = await simulatedPair(hub);
     for (let again = 0; again < 50; again++) {
