@@ -38,7 +38,7 @@ test('a shared shard is reported once, within seconds, if another shard is unass
     await world.pass(10_000);
     expect(look()).toEqual([]);
     hear('b', { shard: 0 });
-    expect(look()).toEqual([expect.stringMatching(/^shard 0 at \/simulated\/b .*nobody learns from shard 2:/)]);
+    expect(look()).toEqual([expect.stringMatching(/^shard 0 at \/simulated\/b .*no peer is training on shard 2;/)]);
     expect(look()).toEqual([]);
   });
 });
@@ -70,7 +70,7 @@ test('a different data set is reported once, as soon as both peers have loaded t
     expect(look()).toEqual([]);
     for (let times = 0; times < 2; times++) hear('b', { shard: 1, dataDigest: other });
     expect(look()).toEqual([
-      expect.stringMatching(/^shard 1 at \/simulated\/b holds other data than this peer: .*--data/),
+      expect.stringMatching(/^shard 1 at \/simulated\/b has different data than this peer; .*--data/),
     ]);
   });
 });
