@@ -25,9 +25,9 @@ export interface NpyHeader {
 const MAX_NUMBERS = 2 ** 29;
 
 /** The maximum stored size of one string label. It equals 1,024 characters of NumPy's Unicode dtype. */
-export const MAX_LABEL_BYTES = 4096;
+const MAX_LABEL_BYTES = 4096;
 /** The maximum number of string labels in one array. */
-export const MAX_TEXT_LABELS = 2 ** 22;
+const MAX_TEXT_LABELS = 2 ** 22;
 
 /** The placeholder dtype of a structured array, whose header has a list of fields instead of a type string. */
 export const RECORDS = 'records';

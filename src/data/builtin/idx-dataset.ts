@@ -41,7 +41,7 @@ export const idx: DataSource = {
  * @param set the prefix of the file names, which identifies EMNIST
  * @throws DATA_CORRUPT, CONFIG_INVALID
  */
-export function idxDataset(arrays: IdxArrays, counts: SampleCounts, set: string): Dataset {
+function idxDataset(arrays: IdxArrays, counts: SampleCounts, set: string): Dataset {
   const occurring = new Set([...arrays.trainLabels.bytes, ...arrays.testLabels.bytes]);
   const labels = [...occurring].sort((a, b) => a - b);
   const numbers = new Map(labels.map((label, number) => [label, number]));

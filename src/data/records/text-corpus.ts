@@ -9,7 +9,7 @@ import { stringFields, textFieldOf } from './text-field.ts';
  * The maximum size of the text read from one split. It is held in memory, because records cannot be read by byte
  * offset.
  */
-export const MAX_CORPUS_BYTES = 2 ** 28;
+const MAX_CORPUS_BYTES = 2 ** 28;
 
 /**
  * Returns the name of the field that holds the documents in a Parquet or JSON file.

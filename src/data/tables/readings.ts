@@ -105,7 +105,7 @@ function resolveFormat(found: Evidence, column: Column, table: FileColumns): Cel
   return format === null || format === 'both' ? defaultFormat(found, table, column.name) : format;
 }
 
-export function nonNumericCell(file: string, column: string, { text, place }: Cell): Error {
+function nonNumericCell(file: string, column: string, { text, place }: Cell): Error {
   const problem = `the numeric column ${column} has the non-numeric value ${JSON.stringify(text.slice(0, 40))}`;
   return unreadable(
     file,
