@@ -196,11 +196,8 @@ export class RoundLoop {
       const backlog = source.backlog(published, holdsUp, clock.nowMs());
       if (this.#late.has(member.name) || backlog < this.#init.config.exchange.staleness) continue;
       this.#late.add(member.name);
-      reporter.late(
-        member,
-        `has not yet applied ${backlog} updates from this peer, so training is paused; ` +
-          'check whether that machine or its link is overloaded',
-      );
+      const problem = `has not yet applied ${backlog} updates from this peer, so training is paused`;
+      reporter.late(member, `${problem}; check whether that machine or its link is overloaded`);
     }
   }
 

@@ -147,9 +147,8 @@ export class Checkpointer {
     }
     const conflict = resumeConflict(parseSavedManifest(manifestJson), manifest);
     if (conflict === null) return;
-    const hint =
-      'only limits, target and evaluation may change on resume; ' +
-      `for a new run from these weights, set start=${place} and use an empty --state folder`;
+    const newRun = `for a new run from these weights, set start=${place} and use an empty --state folder`;
+    const hint = `only limits, target and evaluation may change on resume; ${newRun}`;
     throw stateError(place, conflict, hint);
   }
 

@@ -115,7 +115,7 @@ export function tune(current: ExchangeSetting, conditions: Conditions): Exchange
     at = fits === -1 ? rungs.length - 1 : fits;
   }
   const filled = fillingDensity(rungs[at]!, conditions);
-  // The density may rise to fill the gap to a faster rung. The first rung has none, and a higher density gains little.
+  // Allow more than HIGH_DENSITY only to use a budget, or if the previous rung would need too much bandwidth.
   const most = at === 0 && !conditions.isBudget ? HIGH_DENSITY : maxDensity(conditions);
   const density = Math.min(most, Math.max(MIN_DENSITY, filled));
   const enough = conditions.residualShare < LITTLE_LEFT && rungs[at]!.partitions === current.partitions;

@@ -43,7 +43,7 @@ export interface Learner {
    * Called after this peer publishes an update.
    *
    * @param delta The values that moved from the residual to the shared sum.
-   * @param isSparse Whether the update contains at most half of its partition's entries.
+   * @param isSparse Whether the update is a top-k update with a density of at most 0.5.
    */
   published?(delta: Delta, isSparse: boolean): Promise<void>;
   /** Measures losses so that the peer can detect harmful updates. Required if `exchange.untrusted` is set. */
