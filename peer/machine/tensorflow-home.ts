@@ -69,7 +69,7 @@ export function probeBackend(request: ProbeRequest, timeoutMs = PROBE_TIMEOUT_MS
       resolve(trial);
     };
     const fail = (problem: string) => settle({ outcome: 'failed', problem });
-    const timer = setTimeout(() => fail(`the test step timed out after ${timeoutMs / 1000} s`), timeoutMs);
+    const timer = setTimeout(() => fail(`the trial step timed out after ${timeoutMs / 1000} s`), timeoutMs);
     child.once('message', (trial) => settle(trial as Trial));
     child.on('error', (error) => fail(error.message));
     child.once('close', (status, signal) => {

@@ -14,21 +14,21 @@ const withField = (section: keyof Manifest, field: string, value: unknown) => ({
 });
 
 describe('a manifest', () => {
-  test('is read from its JSON as it was', () => {
+  test('survives a JSON round trip', () => {
     expect(manifestSchema.parse(JSON.parse(JSON.stringify(manifest)))).toEqual(manifest);
   });
 
-  test('of MAX_PEERS peers is the largest', () => {
+  test('allows at most MAX_PEERS peers', () => {
     expect(accepts({ ...manifest, peers: MAX_PEERS })).toBe(true);
     expect(accepts({ ...manifest, peers: MAX_PEERS + 1 })).toBe(false);
   });
 
-  test('of MAX_PARTITIONS partitions is the finest', () => {
+  test('allows at most MAX_PARTITIONS partitions', () => {
     expect(accepts(withField('exchange', 'partitions', MAX_PARTITIONS))).toBe(true);
     expect(accepts(withField('exchange', 'partitions', MAX_PARTITIONS + 1))).toBe(false);
   });
 
-  test('may not lack a field, nor have one that nobody knows', () => {
+  test('rejects missing and unknown fields', () => {
     for (const section of Object.keys(manifest) as (keyof Manifest)[]) {
       const { [section]: _left, ...others } = manifest;
       expect(accepts(others)).toBe(false);
@@ -89,13 +89,14 @@ describe('digests', () => {
     ['limits', testManifest({ limits: { seconds: 101 } })],
   ];
 
-  test.each(changes)('tell apart another %s, and name that section alone', (section, changed) => {
-    const [own, theirs] = [manifestDigests(manifest), manifestDigests(changed)];
+  test.each(changes)('detect a different %s and change only for that section', (section, changed) => {
+    const own = manifestDigests(manifest);
+    const theirs = manifestDigests(changed);
     expect(manifestSections.filter((name) => own[name] !== theirs[name])).toEqual([section]);
     expect(manifestDigest(changed)).not.toBe(manifestDigest(manifest));
   });
 
-  test('leave out what is local to a machine', () => {
+  test('ignore machine-specific fields', () => {
     const local = testManifest({ data: { path: 'elsewhere' }, backend: 'cpu' });
     expect(manifestDigests(local)).toEqual(manifestDigests(manifest));
     expect(manifestDigest(local)).toBe(manifestDigest(manifest));
@@ -126,7 +127,7 @@ describe('digests', () => {
   });
 });
 
-test('two thousand mutated manifests are accepted or refused, and nothing else happens', () => {
+test('2,000 mutated manifests are each accepted or rejected without a crash', () => {
   const random = seededRandom('hostile manifests');
   const odd: unknown[] = [
     null,

@@ -1,7 +1,7 @@
 import { downloadComponents } from '../../../peer/machine/data-cache.ts';
 import { downloadFiles } from '../../../src/data/builtin/download.ts';
 
-/** Downloads as a peer does, in a process of its own, whose environment names proxies: FILES FOLDER MIRROR. */
+/** Runs a download in a child process, so that a test can set proxy variables. Arguments: FILES FOLDER MIRROR. */
 const [files, folder, mirror] = process.argv.slice(2);
 await downloadFiles(downloadComponents, JSON.parse(files!), folder!, { mirrors: [mirror!] }).catch((error) => {
   process.stderr.write(error.message);

@@ -13,14 +13,14 @@ import { localhostCertificate } from '../../support/localhost-certificate.ts';
 let downloader: string;
 const content = Buffer.alloc(200_000, 'pixels');
 const file = {
-  name: 'snapshots.gz',
+  name: 'images.gz',
   bytes: content.length,
   sha256: createHash('sha256').update(content).digest('hex'),
 };
 
-/** Who uses the proxy must give this name and password, where there is one. */
+/** The credentials that the proxy requires, if any. */
 let credentials: string | null;
-/** What the proxy was asked for. */
+/** The requests that the proxy received. */
 let asked: string[];
 let folder: string;
 const servers: Server[] = [];
@@ -32,7 +32,7 @@ async function listen(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** A proxy that opens tunnels and forwards requests, to this machine's test servers alone. */
+/** A proxy that tunnels and forwards requests, but only to the local test servers. */
 function proxy(): Server {
   const admits = (header: string | undefined) =>
     credentials === null || header === `Basic ${Buffer.from(credentials).toString('base64')}`;
@@ -83,7 +83,7 @@ beforeEach(async () => {
   await rm(join(folder, file.name), { force: true });
 });
 
-/** Downloads the file in a process with these variables, and gives what it complains of. */
+/** Downloads the file in a child process with these environment variables, and returns its error output. */
 async function download(scheme: 'http' | 'https', variables: Record<string, string>): Promise<string> {
   const ours = Object.entries(process.env).filter(([name]) => !/_proxy$/i.test(name));
   const env = { ...Object.fromEntries(ours), NODE_EXTRA_CA_CERTS: join(folder, 'localhost.pem') };
@@ -106,36 +106,38 @@ test.each([
   expect(asked).toEqual([`CONNECT 127.0.0.1:${ports.https}`]);
 });
 
-test('a download over HTTP is forwarded by the proxy of HTTP_PROXY, which may open no tunnel to it', async () => {
+test('forwards an HTTP download through HTTP_PROXY without opening a tunnel', async () => {
   expect(await download('http', { HTTP_PROXY: `http://127.0.0.1:${ports.proxy}` })).toBe('');
   expect(asked).toEqual([`GET http://127.0.0.1:${ports.http}/${file.name}`]);
 });
 
-test('what NO_PROXY names is asked directly', async () => {
+test('connects directly to hosts listed in NO_PROXY', async () => {
   const variables = { HTTPS_PROXY: `http://127.0.0.1:${ports.closed}`, NO_PROXY: 'example.org,127.0.0.1' };
   expect(await download('https', variables)).toBe('');
 });
 
-test('name and password reach the proxy; where it refuses, the error names it without them', async () => {
+test('sends credentials to the proxy, and omits them from the error if it refuses', async () => {
   credentials = 'me:se:cret';
   expect(await download('https', { HTTPS_PROXY: `http://me:se%3Acret@127.0.0.1:${ports.proxy}` })).toBe('');
   await rm(join(folder, file.name));
   const refused = await download('https', { HTTPS_PROXY: `http://me:other@127.0.0.1:${ports.proxy}` });
-  expect(refused).toContain(`the proxy http://127.0.0.1:${ports.proxy} refuses with status 407 (give it as`);
+  expect(refused).toContain(
+    `the proxy http://127.0.0.1:${ports.proxy} refused the connection with status 407 (add your credentials`,
+  );
   expect(refused).not.toContain('other');
 });
 
-test('a proxy that is not there is named', async () => {
+test('names the proxy if it is unreachable', async () => {
   const refused = await download('https', { HTTPS_PROXY: `http://127.0.0.1:${ports.closed}` });
-  expect(refused).toContain(`the proxy http://127.0.0.1:${ports.closed} cannot be used: connect ECONNREFUSED`);
+  expect(refused).toContain(`cannot connect through the proxy http://127.0.0.1:${ports.closed}: connect ECONNREFUSED`);
 });
 
-test('a variable without the address of a proxy is refused by its name', async () => {
+test('names the variable if it is not a valid proxy URL', async () => {
   const refused = await download('https', { HTTPS_PROXY: 'ftp://me:secret@127.0.0.1' });
-  expect(refused).toMatch(/^HTTPS_PROXY: is no address of a proxy; write for example/);
+  expect(refused).toMatch(/^HTTPS_PROXY: is not a valid proxy URL; use a URL such as/);
 });
 
-test('a certificate that nobody known has signed, as of a proxy that reads along, comes with the hint', async () => {
+test('adds a hint to the error for an untrusted certificate', async () => {
   const variables = { HTTPS_PROXY: `http://127.0.0.1:${ports.proxy}`, NODE_EXTRA_CA_CERTS: '' };
   expect(await download('https', variables)).toMatch(/self-signed certificate.*NODE_EXTRA_CA_CERTS/);
 });

@@ -7,7 +7,7 @@ afterEach(() => {
   vi.unstubAllEnvs();
 });
 
-it('is where the user says, or with the data of other programs', () => {
+it('is the configured directory, or else the XDG data directory', () => {
   vi.stubEnv('MURMUR_TENSORFLOW', '/mine');
   vi.stubEnv('XDG_DATA_HOME', '/data');
   expect(tensorflowFolder()).toBe('/mine');
@@ -17,7 +17,7 @@ it('is where the user says, or with the data of other programs', () => {
   expect(tensorflowFolder()).toBe(join(homedir(), '.local/share/murmuration/tensorflow'));
 });
 
-it('has one thread and little to say, unless the user wants it otherwise', () => {
+it('defaults to one thread and quiet logging, unless the user overrides them', () => {
   vi.stubEnv('TF_CPP_MIN_LOG_LEVEL', undefined);
   vi.stubEnv('TF_NUM_INTRAOP_THREADS', '4');
   setTensorFlowEnvironment();
@@ -25,7 +25,7 @@ it('has one thread and little to say, unless the user wants it otherwise', () =>
   expect(process.env['TF_NUM_INTRAOP_THREADS']).toBe('4');
 });
 
-it('keeps the Vulkan driver from asking for a desktop where there is none, unless the user has named a GPU', () => {
+it('disables Vulkan device selection without a desktop, unless the user has chosen a GPU', () => {
   vi.stubEnv('NODEVICE_SELECT', undefined);
   vi.stubEnv('XDG_RUNTIME_DIR', undefined);
   vi.stubEnv('MESA_VK_DEVICE_SELECT', '10de:2684');

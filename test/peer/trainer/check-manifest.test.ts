@@ -10,7 +10,7 @@ test.each([
   ['quantizer', '"k-means"'],
   ['regularizer', '"l1", "hoyer-square", "group-lasso"'],
   ['coder', '"rice", "huffman", "context"'],
-])('a %s that nobody knows is refused with the names of those that are there, for any peer', (part, known) => {
+])('a %s with an unknown name is rejected with the valid names, for any peer', (part, known) => {
   const manifest = testManifest();
   const refusal = expect.objectContaining({ code: 'CONFIG_INVALID', message: expect.stringContaining(known) });
   for (const name of ['wrong', [known.split('"')[1]!, 'wrong']]) {
@@ -18,7 +18,7 @@ test.each([
   }
 });
 
-test('a way of pruning that needs batch norms is refused for a network without, where replicas are pruned', () => {
+test('rejects a pruner that needs batch norm for a model without it, if compression is enabled', () => {
   const lenet = { ...topologyOf('lenet-300-100') };
   const model = { name: lenet.name, topology: { ...lenet.topology } };
   const pruned = { ...compression, pruner: ['even', 'batch-norm-scales'] };
@@ -28,24 +28,22 @@ test('a way of pruning that needs batch norms is refused for a network without, 
   expect(() => requirePrunable({ peers: 2, model, compression: { ...pruned, enabled: false } })).not.toThrow();
 });
 
-test('clustered kernels are refused for a network without convolutions', () => {
+test('rejects kernel clustering for a model without convolutions', () => {
   const model = topologyOf('lenet-300-100');
   const clustered = { ...compression, quantizer: 'clustered-kernels' };
   expect(() => requirePrunable({ peers: 2, model, compression: clustered })).toThrow(
-    /^compression.quantizer: clustered-kernels needs a convolution of 256 windows or more, which lenet-300-100 has not; choose another quantizer/,
+    /^compression.quantizer: clustered-kernels needs a convolution of 256 windows or more, which lenet-300-100 does not have; choose another quantizer/,
   );
 });
 
-test('values for replicas that are not pruned are refused where one is to be', () => {
+test('rejects a quantizer for unpruned models if any peer prunes', () => {
   const { peers, model, compression } = testManifest({
     compression: { enabled: true, quantizer: '16-bit', density: 1 },
   });
   const check = (changed: object) => () =>
     requirePrunable({ peers, model, compression: { ...compression, ...changed } });
   expect(check({})).not.toThrow();
-  expect(check({ density: [1, 0.05] })).toThrow(
-    /16-bit is for replicas that are not pruned; set compression.density to 1/,
-  );
+  expect(check({ density: [1, 0.05] })).toThrow(/16-bit cannot be combined with pruning; set compression.density to 1/);
   expect(check({ goal: '10 kB' })).toThrow(/not pruned/);
   expect(check({ density: [1, 0.05], quantizer: ['16-bit', 'k-means'] })).not.toThrow();
 });

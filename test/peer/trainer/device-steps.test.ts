@@ -25,17 +25,18 @@ const pictures = networkOf([12, 12, 3], ({ Conv2D, BatchNormalization, MaxPoolin
   const seen = BatchNormalization(Conv2D(input, { filters: 8, kernelSize: 3, activation: 'relu' }));
   return Dense(Flatten(MaxPooling2D(seen)), { units: 10 });
 });
-/** That of the scenario `gpt-char`, for GPUs. */
+/** The model of the `gpt-char` scenario, for GPUs. */
 const characters = transformer({ vocabulary: 65, context: 64, width: 128, heads: 4, blocks: 4 });
 const fewerCharacters = transformer({ vocabulary: 65, context: 16, width: 64, heads: 2, blocks: 1 });
 
-/** Those that keep vectors on a device, TensorFlow's build for processors in the place of that for GPUs, and `cpu`, which is always there. */
+/** The backends to test. The CPU build of TensorFlow substitutes for the GPU build, and `cpu` is always available. */
 const backends = presentBackends.filter((name) => isGpu(name) || name === 'tensorflow' || name === 'cpu');
 
-/** Noise for a network, and targets for it. */
+/** Random inputs and targets for a model. */
 function noiseFor({ inputShape, outputShape }: ReturnType<typeof modelSpecOf>): Dataset {
   const isText = inputShape.length === 1;
-  const [classes, size] = [outputShape.at(-1)!, inputShape.reduce((product, side) => product * side, 1)];
+  const classes = outputShape.at(-1)!;
+  const size = inputShape.reduce((product, side) => product * side, 1);
   const split: Split = {
     count: COUNT,
     labels: isText ? null : Int32Array.from({ length: COUNT }, (_, index) => index % classes),
@@ -76,7 +77,7 @@ const round = (trainer: RoundRunner, setting: Partial<ExchangeSetting>) =>
     setting: { localSteps: 2, partitions: exchange.partitions, density: 0.9, ...setting },
   });
 
-/** S and all that is residual, as one vector: what a peer trains on where it looks ahead by all that is its own. */
+/** Returns the shared weights plus the residual. */
 async function latentOf(trainer: RoundRunner, start: Int32Array, statePerParameter: number): Promise<Float32Array> {
   await trainer.settle();
   const optimizerSize = statePerParameter === 1 ? start.length : statePerParameter * start.length + 1;
@@ -88,7 +89,7 @@ const farthest = (values: Float32Array, others: Float32Array | Int32Array, unit 
   values.reduce((most, value, i) => Math.max(most, Math.abs(value - others[i]! * unit)), 0);
 
 const { training, exchange } = testManifest();
-/** Muon makes all singular values alike, the smallest too, of which rounding is a larger part. */
+/** Muon equalizes all singular values, which amplifies rounding errors in the smallest ones. */
 const forTransformers = {
   ...training,
   batchSize: 1,
@@ -98,7 +99,7 @@ const forTransformers = {
   learningRate: 0.01,
 };
 
-describe.each(backends)('a trainer whose vectors lie on %s', (backend) => {
+describe.each(backends)('a trainer with its state on %s', (backend) => {
   test.each([
     ['a convolutional network', pictures, { ...training, batchSize: 4, clipNorm: 0.5, l1: 1e-4 }, 1, 1e-5],
     [
@@ -109,21 +110,22 @@ describe.each(backends)('a trainer whose vectors lie on %s', (backend) => {
       1e-5,
     ],
     ['a small one with Muon', fewerCharacters, forTransformers, 2, 1e-2],
-  ])('takes the steps of one on cpu: %s', async (_name, model, training, statePerParameter, tolerance) => {
+  ])('matches a trainer on cpu: %s', async (_name, model, training, statePerParameter, tolerance) => {
     const sections = { training, exchange: { ...exchange, lookahead: 1 as const } };
     const device = await trainerOn(backend, true, model, sections);
     const oracle = await trainerOn('cpu', false, model, sections);
     const start = oracle.sumState().values;
-    // The first round brings vectors over, and the next one finds them there. A driver without a GPU takes seconds a step.
+    // The first round uploads the state and the second reuses it. A software adapter takes seconds per step.
     const [rounds, localSteps] = model === pictures ? [2, 2] : [1, 1];
     for (let n = 0; n < rounds; n++) {
-      const [ours, theirs] = [await round(device, { localSteps }), await round(oracle, { localSteps })];
+      const ours = await round(device, { localSteps });
+      const theirs = await round(oracle, { localSteps });
       expect(ours.loss).toBeCloseTo(theirs.loss, 4);
       expect(ours.residualShare).toBeCloseTo(theirs.residualShare, 2);
       const expected = await latentOf(oracle, start, statePerParameter);
       const way = farthest(expected, start, 2 ** -24);
       const apart = farthest(await latentOf(device, start, statePerParameter), expected);
-      // TensorFlow's own library adds in an order of its own.
+      // Native TensorFlow sums in a different order.
       expect(apart / way).toBeLessThan(backend.startsWith('tensorflow') ? 10 * tolerance : tolerance);
     }
   });
@@ -149,7 +151,7 @@ describe.runIf(presentBackends.includes('webgpu'))('webgpu', () => {
   });
 });
 
-/** Counts the bytes of all buffers that are opened for reading from now on. */
+/** Counts the bytes of all buffers that are mapped for reading from now on. */
 function countReads(): { readonly bytes: number } {
   const { GPUBuffer, GPUMapMode } = globalThis as unknown as {
     GPUBuffer: { prototype: { size: number; mapAsync(mode: number, ...others: number[]): Promise<void> } };

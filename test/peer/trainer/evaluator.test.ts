@@ -6,14 +6,14 @@ import { type MetricName, reaches } from '../../../src/tasks/metrics.ts';
 
 const COUNT = 400;
 const target = { metric: 'accuracy', value: 0.95 } as const;
-/** Each sample is nothing but its number. */
+/** Each sample consists of its own index. */
 const samplesOf = (count: number): Minibatch => ({
   count,
   inputs: Float32Array.from({ length: count }, (_, i) => i),
   targets: new Float32Array(count),
 });
 
-/** A network is the set of samples that it misses, and counts how many it was asked for. */
+/** A fake model that misclassifies a given set of samples and counts how many it evaluates. */
 function evaluatorOf(metric: MetricName = 'accuracy') {
   const asked: number[] = [];
   const evaluate = async (missing: Float32Array, { count, inputs }: Minibatch, losses?: Float32Array) => {
@@ -29,7 +29,7 @@ function evaluatorOf(metric: MetricName = 'accuracy') {
 
 const missing = (from: number, to: number) => Float32Array.from({ length: to - from }, (_, i) => from + i);
 
-test('a network that misses the same samples again is asked for those alone', async () => {
+test('evaluates only the hard samples if the model still misclassifies them', async () => {
   const { asked, evaluator } = evaluatorOf();
   expect(await evaluator.whole(missing(100, 130))).toMatchObject({ whole: true, scores: { accuracy: 0.925 } });
   expect(await evaluator.whole(missing(101, 130))).toMatchObject({ whole: false });
@@ -37,7 +37,7 @@ test('a network that misses the same samples again is asked for those alone', as
   expect(asked).toEqual([COUNT, 60, 60, COUNT]);
 });
 
-test('nothing is ruled out but what misses the target on the whole set', async () => {
+test('exits early only if the model would miss the target on the whole test set', async () => {
   const misses = fc.uniqueArray(fc.integer({ min: 0, max: COUNT - 1 }), { maxLength: 60 });
   await fc.assert(
     fc.asyncProperty(fc.array(misses, { minLength: 2, maxLength: 6 }), async (networks) => {
@@ -50,15 +50,16 @@ test('nothing is ruled out but what misses the target on the whole set', async (
   );
 });
 
-test('other metrics, and networks that miss much, take the whole set', async () => {
-  const [ofError, ofBeginners] = [evaluatorOf('error'), evaluatorOf()];
+test('uses the whole test set for other metrics and for models with many errors', async () => {
+  const ofError = evaluatorOf('error');
+  const ofBeginners = evaluatorOf();
   for (let time = 0; time < 2; time++) {
     expect(await ofError.evaluator.whole(missing(100, 130))).toMatchObject({ whole: true });
     expect(await ofBeginners.evaluator.whole(missing(0, 200))).toMatchObject({ whole: true });
   }
 });
 
-test('at the end all is looked at', async () => {
+test('the final evaluation uses the whole test set', async () => {
   const { evaluator } = evaluatorOf();
   await evaluator.whole(missing(100, 130));
   expect(await evaluator.final(missing(100, 130))).toMatchObject({ whole: true, scores: { accuracy: 0.925 } });

@@ -35,11 +35,11 @@ test('the L1 penalty ends once replicas are pruned', () => {
 });
 
 describe('the density', () => {
-  // All partitions together take 2 steps of 16 samples for each of 4 partitions at each of 2 peers: 256 samples.
+  // One pass over all partitions is 2 steps x 16 samples x 4 partitions x 2 peers = 256 samples.
   const densityAfter = (samples: number, warmup: number[]) =>
     densityAt(swarmConfigOf(testManifest({ exchange: { density: 0.05, warmup } })), samples);
 
-  test('warms up by one step each time that all partitions had their turn, then stays', () => {
+  test('advances its warm-up after each pass over all partitions, then stays constant', () => {
     const warmup = [0.5, 0.25];
     expect([0, 255, 256, 511, 512, 1e9].map((samples) => densityAfter(samples, warmup))).toEqual([
       0.5, 0.5, 0.25, 0.25, 0.05, 0.05,
@@ -47,7 +47,7 @@ describe('the density', () => {
     expect(densityAfter(0, [])).toBe(0.05);
   });
 
-  test('is never below the one of the manifest', () => {
+  test('never drops below the density in the manifest', () => {
     expect(densityAfter(0, [0.01])).toBe(0.05);
   });
 });

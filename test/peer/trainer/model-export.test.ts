@@ -12,7 +12,7 @@ import { seededRandom } from '../../../src/support/random.ts';
 import { testManifest } from '../../support/manifest.ts';
 import { clock, compute, dataset, input, originOf, train, trainerOf } from './trainers.ts';
 
-test('what is pruned is not learned; what is scored is what is shipped, within its budget', async () => {
+test('pruned weights do not train, and the evaluated model is the exported one and fits its budget', async () => {
   const manifest = testManifest({
     exchange: { density: 1 },
     compression: { enabled: true, density: 0.1, levels: 4 },
@@ -34,7 +34,7 @@ test('what is pruned is not learned; what is scored is what is shipped, within i
   expect((await compute.evaluate(parametersOf(container), whole)).accuracy).toBeCloseTo(accuracy!, 6);
 });
 
-/** Of a trained replica, whose last score must be that of its file. */
+/** Exports a trained replica and checks that its last score is the score of its file. */
 async function shippedWith(compression: Partial<Manifest['compression']>, target: Partial<Manifest['target']> = {}) {
   const trainer = trainerOf(0, {}, testManifest({ compression, target }));
   await train(trainer, 0, 30);
@@ -46,14 +46,14 @@ async function shippedWith(compression: Partial<Manifest['compression']>, target
   return { accuracy: accuracy!, bytes: file.length, state: trainer.checkpoint() };
 }
 
-test('where a loss is allowed, the file is as small as it lets it be, and the last score is that of the file', async () => {
+test('with an allowed loss, the file shrinks within that loss and the last score describes the file', async () => {
   const whole = await shippedWith({});
   const small = await shippedWith({ enabled: true, goal: '3 points', distillation: 0 });
   expect(small.bytes).toBeLessThan(whole.bytes / 8);
   expect(small.accuracy).toBeGreaterThan(whole.accuracy - 0.06);
 });
 
-test('a student takes the place of that file where it is smaller, loses no more, and keeps the target', async () => {
+test('a student replaces the compressed model if it is smaller, within the allowed loss and on target', async () => {
   const whole = await shippedWith({});
   const compression = { enabled: true, goal: '3 points', distillation: 200 };
   const shrunk = await shippedWith({ ...compression, distillation: 0 });
@@ -67,7 +67,7 @@ test('a student takes the place of that file where it is smaller, loses no more,
   expect((await shippedWith(loose, { value })).accuracy).toBeGreaterThanOrEqual(value);
 });
 
-test('a peer that is told to stop ships first, and then tells the score of what it has shipped', async () => {
+test('a stopped peer exports first and then reports the score of the exported model', async () => {
   const trainer = trainerOf(0, {}, testManifest({ compression: { enabled: true, goal: '20 points' } }));
   await train(trainer, 0, 30);
   const parameters = parametersOf(await readContainer('file', Readable.from([await trainer.ship()])));
@@ -75,7 +75,7 @@ test('a peer that is told to stop ships first, and then tells the score of what 
   expect((await trainer.evaluate('final', 0)).loss).toBeCloseTo(loss!, 5);
 });
 
-test('a student learns to answer as the whole replica does, which stays as it was', async () => {
+test('distillation trains a student to match the full model and leaves the full model unchanged', async () => {
   const budget = { enabled: true, density: 0.03, levels: 4 };
   const whole = await shippedWith({});
   const hasty = await shippedWith({ ...budget, distillation: 1 });
@@ -85,7 +85,7 @@ test('a student learns to answer as the whole replica does, which stays as it wa
   expect(Buffer.compare(student.state, whole.state)).toBe(0);
 });
 
-test('a replica is shipped with how its samples were made, where their shape does not tell it', async () => {
+test('the model file includes the preprocessing if the input shape does not imply it', async () => {
   const names = Array.from({ length: 10 }, (_, digit) => `digit ${digit}`);
   const usage: Usage = { task: 'classification', preparation: picturePreparation([28, 28], names) };
   const manifest = testManifest();

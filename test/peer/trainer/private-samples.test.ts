@@ -9,10 +9,10 @@ import { testManifest } from '../../support/manifest.ts';
 
 const SIDE = 28;
 const COUNT = 32;
-/** So many bytes of a sample do not come again by chance. */
+/** A run of this many sample bytes is too long to recur by chance. */
 const RUN = 8;
 
-/** Noise, so that no two runs of bytes are alike. */
+/** Random data, so that every run of bytes is unique. */
 const random = seededRandom('private');
 const pixels = Uint8Array.from({ length: COUNT * SIDE ** 2 }, () => random.below(256));
 const split: Split = {
@@ -31,7 +31,7 @@ const dataset: Dataset = {
   test: split,
 };
 
-test('no part of a sample is in what a peer sends or ships', async () => {
+test('no part of a sample appears in what a peer sends or exports', async () => {
   const manifest = testManifest({ data: { shards: 'own' }, exchange: { strategy: 'dense' } });
   const compute = await createCompute({ topology: manifest.model.topology, backend: 'wasm' });
   const samples = evaluationSamples(dataset, 10, seededRandom(1));

@@ -17,7 +17,7 @@ import { testManifest } from '../../support/manifest.ts';
 
 type ThreadModule = typeof import('../../../peer/trainer/threads/replica-threads.ts');
 
-/** A thread's body is plain JavaScript, so that host is tested as it was built. */
+/** A worker thread runs plain JavaScript, so the threaded host is tested from the build output. */
 const built = new URL('../../../dist/peer/trainer/threads/replica-threads.js', import.meta.url);
 const manifest = testManifest();
 const origin = 'a/0000000000000001';
@@ -48,7 +48,7 @@ async function rehearse(host: ReplicaHost) {
   return { info, losses, accuracy, latentAccuracy, sumState };
 }
 
-test('inline, a round takes the time of its steps, an evaluation its own, on virtual time', async () => {
+test('inline rounds and evaluations take their simulated duration on the virtual clock', async () => {
   const clock = new VirtualClock();
   const host = await inlineReplica(clock);
   await host.start(null);
@@ -72,13 +72,13 @@ describe.skipIf(!existsSync(built))('in a thread (built by npm run build)', () =
   };
   afterEach(() => Promise.all(threads.splice(0).map((thread) => thread.stop())));
 
-  test('a replica learns the same bits as inline', async () => {
+  test('a replica computes the same bits as inline', async () => {
     const clock = new VirtualClock();
     const inline = await clock.run(rehearse(await inlineReplica(clock)));
     expect(await rehearse((await replicaThread()).host({ shard: new OwnShard(1), origin }))).toEqual(inline);
   });
 
-  test('several replicas of one thread learn what each would alone, however their calls fall', async () => {
+  test('replicas that share a thread train as they would alone, in any order of calls', async () => {
     const alone = await Promise.all(
       [0, 1].map(async (shard) => rehearse((await replicaThread()).host({ shard: new OwnShard(shard), origin }))),
     );
@@ -89,19 +89,19 @@ describe.skipIf(!existsSync(built))('in a thread (built by npm run build)', () =
     expect(alone[0]!.losses).not.toEqual(alone[1]!.losses);
   });
 
-  test('replicas in threads of their own compute at the same time', async () => {
+  test('replicas in separate threads compute concurrently', async () => {
     const threads = await replicaThread(manifest.data, 2);
     const hosts = [0, 1].map((shard) => threads.host({ shard: new OwnShard(shard), origin }));
     await Promise.all(hosts.map((host) => host.start(null)));
     // The first gradient of a thread takes much longer.
     await Promise.all(hosts.map((host) => host.round(input)));
-    // One thread would answer in the order in which it is asked.
+    // A single thread would respond in the order of the calls.
     const many = Array.from({ length: 200 }, () => hosts[0]!.evaluate('final', 0));
     const one = hosts[1]!.round(input).then(() => 'the second');
     expect(await Promise.race([Promise.all(many).then(() => 'the first'), one])).toBe('the second');
   });
 
-  test.skipIf(process.platform !== 'linux')('the thread gives way to the one that it was started from', async () => {
+  test.skipIf(process.platform !== 'linux')('the thread runs at a lower priority than its parent', async () => {
     const priorities = async () => {
       const stats = readdirSync('/proc/self/task').map((thread) =>
         readFileSync(`/proc/self/task/${thread}/stat`, 'utf8'),
@@ -114,16 +114,16 @@ describe.skipIf(!existsSync(built))('in a thread (built by npm run build)', () =
     expect(Math.max(...(await priorities()))).toBeGreaterThan(getPriority());
   });
 
-  test('the end of one replica leaves the others of its thread working', async () => {
+  test('stopping one replica does not affect the others in its thread', async () => {
     const thread = await replicaThread();
     const [first, second] = [0, 1].map((shard) => thread.host({ shard: new OwnShard(shard), origin }));
     await Promise.all([first!.start(null), second!.start(null)]);
     await first!.stop();
-    await expect(first!.round(input)).rejects.toThrow(/ended/);
+    await expect(first!.round(input)).rejects.toThrow(/stopped/);
     expect((await second!.round(input)).samples).toBeGreaterThan(0);
   });
 
-  test('replicas that all want to go on take turns', async () => {
+  test('busy replicas take turns', async () => {
     const thread = await replicaThread();
     const hosts = [0, 1].map((shard) => thread.host({ shard: new OwnShard(shard), origin }));
     await Promise.all(hosts.map((host) => host.start(null)));
@@ -138,26 +138,26 @@ describe.skipIf(!existsSync(built))('in a thread (built by npm run build)', () =
     expect(turns).toEqual([0, 1, 0, 1, 0, 1, 0, 1]);
   });
 
-  test('what goes wrong comes back with its code and fields', async () => {
+  test('errors keep their code and fields across threads', async () => {
     const thread = await replicaThread({ ...manifest.data, kind: 'mnist', path: 'no-such-folder' });
     const host = thread.host({ shard: new OwnShard(1), origin });
-    // The error is of the built module's class: its failure is what crosses over.
+    // The error's class comes from the built module, so compare its `failure` field.
     const { failure } = (await host.start(null).catch((error: unknown) => error)) as { failure: { code: string } };
     expect(failure).toMatchObject({ code: 'DATA_MISSING', path: expect.stringContaining('no-such-folder') });
   });
 
-  test('nothing is called before the start, and nothing is left waiting after the stop', async () => {
+  test('rejects calls before start, and pending calls after stop', async () => {
     const thread = await replicaThread();
     const host = thread.host({ shard: new OwnShard(1), origin });
     await expect(host.round(input)).rejects.toThrow(/not been started/);
     const starting = host.start(null);
     await thread.stop();
-    await expect(starting).rejects.toThrow(/ended/);
-    await expect(host.sumState()).rejects.toThrow(/ended/);
+    await expect(starting).rejects.toThrow(/stopped/);
+    await expect(host.sumState()).rejects.toThrow(/stopped/);
   });
 });
 
-test('out of order frames are an error of the caller, inline as well', async () => {
+test('rejects out-of-order frames, as the inline host does', async () => {
   const clock = new VirtualClock();
   const host = await inlineReplica(clock);
   await host.start(null);

@@ -69,7 +69,7 @@ async function shippedBy(trainer: RoundRunner) {
   return readContainer('a file', Readable.from([await trainer.ship()]));
 }
 
-/** All tensors of a network with a trainer's sum; statistics are left as they begin. */
+/** Returns all tensors of a model with a trainer's shared weights. Statistics keep their initial values. */
 function parametersIn(trainer: RoundRunner, { layout }: Compute): Float32Array {
   const learned = Float32Array.from(trainer.sumState().values, (value) => value * fixedPointUnit(24));
   const parameters = new Float32Array(layout.size);
@@ -81,15 +81,15 @@ function parametersIn(trainer: RoundRunner, { layout }: Compute): Float32Array {
   return parameters;
 }
 
-describe('a network with batch norms', () => {
-  test('is shipped alike by all who have the same sum', async () => {
+describe('a model with batch norm', () => {
+  test('is exported identically by all peers with the same shared sum', async () => {
     const [one, other] = (await trainersOf(normed)).trainers;
     other.absorb(await train(one, 60));
     expect(await one.ship()).toEqual(await other.ship());
     expect((await one.evaluate('whole', 0)).loss).toBe((await other.evaluate('whole', 0)).loss);
   });
 
-  test.each([false, true])('is shipped as it is scored; small: %s', async (enabled) => {
+  test.each([false, true])('is exported as it is evaluated; compressed: %s', async (enabled) => {
     const compression = { enabled, density: 0.3, levels: 8 };
     const { trainers, manifest } = await trainersOf(normed, { compression });
     const swarmSamples = 0.9 * manifest.limits.samples;
@@ -101,20 +101,20 @@ describe('a network with batch norms', () => {
     expect((await judge.evaluate(parametersOf(shipped), samples.whole)).loss).toBeCloseTo(loss, 4);
   });
 
-  test('is as good when it is scored as with the statistics of minibatches', async () => {
+  test('scores as well in evaluation as with minibatch statistics', async () => {
     const { compute, trainers } = await trainersOf(normed);
     await train(trainers[0], 60);
     const parameters = parametersIn(trainers[0], compute);
     const trained = await compute.gradient(parameters, samples.whole, new Float32Array(parameters.length));
     const { loss } = await trainers[0].evaluate('whole', 0);
     expect(Math.abs(loss - trained)).toBeLessThan(0.05 * trained);
-    // With those that a network begins with it is not.
+    // With the initial statistics, it scores worse.
     expect(Math.abs((await compute.loss(parameters, samples.whole)) - trained)).toBeGreaterThan(0.2 * trained);
   });
 });
 
-describe('a network with adapters', () => {
-  test('is fine-tuned by updates in proportion to them, and all else stays as it began', async () => {
+describe('a model with LoRA adapters', () => {
+  test('sends updates proportional to the adapter size and leaves all other weights unchanged', async () => {
     const { compute, trainers, manifest } = await trainersOf(adapted, { exchange: { strategy: 'dense' } });
     const { size } = learningPart(compute.layout);
     expect(size).toBe(2 * (784 + 60 + 60 + 10));
@@ -132,9 +132,9 @@ describe('a network with adapters', () => {
     }
   });
 
-  test('has something to say in every round', async () => {
+  test('publishes an update in every round', async () => {
     const { trainers } = await trainersOf(adapted);
-    // A thin kernel that begins at zero keeps the one before it from learning in the first step.
+    // The zero-initialized LoRA matrix gives the other matrix a zero gradient in the first step.
     await train(trainers[0], 4);
     for (const { bytes } of await train(trainers[0], 8)) expect(bytes.length).toBeGreaterThan(60);
   });

@@ -26,7 +26,7 @@ beforeAll(async () => {
 });
 afterAll(() => rm(folder, { recursive: true }));
 
-/** The manifest of a run that begins with `start`, which lies where it says. */
+/** Returns the manifest of a run that starts from the file `start`. */
 async function manifestWith(start: Container, more: Partial<Manifest> = {}): Promise<Manifest> {
   const bytes = encodeContainer(start);
   const path = join(folder, 'start.mur');
@@ -36,8 +36,8 @@ async function manifestWith(start: Container, more: Partial<Manifest> = {}): Pro
   return { ...testManifest(), model: { name, topology: { ...topology } }, start: { path, sha256 }, ...more };
 }
 
-describe('a run begins', () => {
-  test('with random values that follow from its seed, where it names no file', async () => {
+describe('a run starts', () => {
+  test('from random weights derived from its seed if there is no start file', async () => {
     const manifest = testManifest();
     const own = modelSpecOf(manifest.model.topology).layout;
     expect(await readStart(manifest)).toBeNull();
@@ -47,7 +47,7 @@ describe('a run begins', () => {
     expect(startValues({ ...manifest, seed: 6 }, own, null)).not.toEqual(values);
   });
 
-  test('with the weights of its file, in fixed point', async () => {
+  test('from the weights in its start file, in fixed point', async () => {
     const manifest = await manifestWith(container);
     const given = await readStart(manifest);
     expect(given).toEqual(parametersOf(container));
@@ -57,7 +57,7 @@ describe('a run begins', () => {
     });
   });
 
-  test('with adapters beside the weights of its file, which has none, alike at all peers', async () => {
+  test('with identical new adapters on all peers if the start file has none', async () => {
     const { topology } = container.model;
     const dense = topology.config.layers.filter(({ class_name }) => class_name === 'Dense');
     const layers = topology.config.layers.map((layer) =>
@@ -70,32 +70,33 @@ describe('a run begins', () => {
     const samples = { count: 2, inputs: Float32Array.from({ length: 2 * 784 }, (_, i) => (i % 7) / 7) };
     const outputs = async (model: unknown, parameters: Float32Array) =>
       (await createCompute({ topology: model, backend: 'wasm' })).outputs(parameters, samples);
-    const [before, after] = [await outputs(topology, parametersOf(container)), await outputs(adapted.topology, given)];
+    const before = await outputs(topology, parametersOf(container));
+    const after = await outputs(adapted.topology, given);
     expect(Math.max(...after.map((value, i) => Math.abs(value - before[i]!)))).toBeLessThan(1e-5);
   });
 
-  test('never with another start than its manifest says', async () => {
+  test('only from the weights that its manifest specifies', async () => {
     const manifest = await manifestWith(container);
     expect(() => startValues(manifest, layout, null)).toThrow();
     expect(() => startValues({ ...manifest, start: null }, layout, new Float32Array(layout.size))).toThrow();
   });
 });
 
-describe('a start is refused', () => {
-  test('where its file is missing, broken, or of another run', async () => {
+describe('a start file is rejected', () => {
+  test('if it is missing, corrupted or from another run', async () => {
     const manifest = await manifestWith(container);
     const path = join(folder, 'elsewhere.mur');
     const missing = await failureOf(readStart({ ...manifest, start: { ...manifest.start!, path } }), 'FILE_INVALID');
-    expect(missing.message).toMatch(/elsewhere.mur: start: cannot be read \(ENOENT\); copy it/);
+    expect(missing.message).toMatch(/elsewhere.mur: start: cannot be read \(ENOENT\); copy the start file/);
     await writeFile(path, 'broken');
     const broken = await failureOf(readStart({ ...manifest, start: { ...manifest.start!, path } }), 'FILE_INVALID');
-    expect(broken.message).toMatch(/elsewhere.mur: start: is not that of a .mur file; copy it/);
+    expect(broken.message).toMatch(/elsewhere.mur: start: is not that of a .mur file; copy the start file/);
     const start = { ...manifest.start!, sha256: 'ab'.repeat(32) };
     const other = await failureOf(readStart({ ...manifest, start }), 'FILE_INVALID');
-    expect(other.message).toMatch(/start.mur: start: is not the file that the manifest names; copy it/);
+    expect(other.message).toMatch(/start.mur: start: does not match the checksum in the manifest; copy the start file/);
   });
 
-  test('where its batch norms are folded away, and the run would train them', async () => {
+  test('if its batch norm layers are folded but the run would train them', async () => {
     const { topology } = topologyOf(
       network([784], ({ Dense, BatchNormalization }, x) =>
         Dense(BatchNormalization(Dense(x, { units: 4 })), { units: 2 }),
@@ -107,17 +108,20 @@ describe('a start is refused', () => {
     const start = { ...container, model: { name: 'folded', topology: folded.topology }, tensors: folded.tensors };
     const run = { model: { name: 'normed', topology } };
     const { failure } = await failureOf(readStart(await manifestWith(start, run)), 'CONFIG_INVALID');
-    expect(failure).toMatchObject({ field: 'start', problem: expect.stringMatching(/has no batch norms.*folded/) });
+    expect(failure).toMatchObject({
+      field: 'start',
+      problem: expect.stringMatching(/lacks the batch norm layers.*folded/),
+    });
     const same = await readStart(await manifestWith(start, { model: start.model }));
     expect(same).toEqual(parametersOf(start));
   });
 
-  test('where it is of another model, or has weights beyond its range', async () => {
+  test('if it holds another model or its weights are out of range', async () => {
     const { model } = testManifest();
     const unfit = await failureOf(readStart(await manifestWith(container, { model })), 'CONFIG_INVALID');
     expect(unfit.failure).toMatchObject({
       field: 'start',
-      problem: expect.stringMatching(/AveragePooling2D in the start and Dense in the run's model/),
+      problem: expect.stringMatching(/AveragePooling2D in the start file but Dense in the run's model/),
     });
     const tensors = container.tensors.with(1, new Float32Array(64).fill(-65));
     const large = await failureOf(readStart(await manifestWith({ ...container, tensors })), 'CONFIG_INVALID');

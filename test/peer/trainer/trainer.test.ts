@@ -10,7 +10,7 @@ function edited(bytes: Uint8Array, change: object): Uint8Array {
 }
 
 describe.each(['partial', 'dense', 'none'] as const)('a trainer with the strategy %s', (strategy) => {
-  test('learns: the loss falls and the accuracy rises, of S and of the latent replica', async () => {
+  test('lowers the loss and raises the accuracy of both the shared and the local weights', async () => {
     const trainer = trainerOf(0, { strategy, density: 0.2, lookahead: 1 });
     const before = await trainer.evaluate('final', 0);
     const losses: number[] = [];
@@ -23,7 +23,7 @@ describe.each(['partial', 'dense', 'none'] as const)('a trainer with the strateg
     expect(after.fingerprintHolds).toBe(true);
   });
 
-  test('goes on from its checkpoint where it stood', async () => {
+  test('resumes from its checkpoint', async () => {
     const trainer = trainerOf(0, { strategy, lookahead: 1 });
     for (let round = 0; round < 5; round++) await trainer.round(input());
     const former = { checkpoint: trainer.checkpoint(), origin: 'peer-0/00000000000000ff' };
@@ -33,7 +33,7 @@ describe.each(['partial', 'dense', 'none'] as const)('a trainer with the strateg
     }
   });
 
-  test('counts what it did', async () => {
+  test('reports its counters', async () => {
     const trainer = trainerOf(0, { strategy });
     const steps = 3;
     const setting = { localSteps: steps, partitions: 4, density: 0.05 };
@@ -54,7 +54,8 @@ describe.each(['partial', 'dense', 'none'] as const)('a trainer with the strateg
 });
 
 test('peers start from the same bits, on shards that do not overlap', async () => {
-  const [a, b] = [trainerOf(0), trainerOf(1)];
+  const a = trainerOf(0);
+  const b = trainerOf(1);
   expect(a.sumState().values).toEqual(b.sumState().values);
   expect(a.sumState().values.some((value) => value !== 0)).toBe(true);
   expect(a.info()).toMatchObject({ backend: 'wasm', shardSamples: 300 });
@@ -64,13 +65,14 @@ test('peers start from the same bits, on shards that do not overlap', async () =
 });
 
 test.each(['partial', 'dense'] as const)(
-  '%s: trainers that absorb the frames of each other hold equal bits',
+  '%s: trainers that apply the frames of each other hold identical weights',
   async (strategy) => {
-    const [a, b] = [trainerOf(0, { strategy }), trainerOf(1, { strategy })];
+    const a = trainerOf(0, { strategy });
+    const b = trainerOf(1, { strategy });
     const ofA: ArrivedFrame[] = [];
     const ofB: ArrivedFrame[] = [];
     for (let round = 0; round < 40; round++) {
-      // B hears of A at once, A of B only every eighth round.
+      // B receives A's updates immediately, but A receives B's only every eighth round.
       const late = round % 8 === 0 ? ofB.splice(0) : [];
       const outputs = [
         await a.round(input({ arrived: late, members: 2 })),
@@ -82,7 +84,8 @@ test.each(['partial', 'dense'] as const)(
     }
     expect(a.sumState().fingerprint).not.toBe(b.sumState().fingerprint);
     expect([a.absorb(ofB), b.absorb(ofA)]).toEqual([[], []]);
-    const [left, right] = [a.sumState(), b.sumState()];
+    const left = a.sumState();
+    const right = b.sumState();
     expect(left.values).toEqual(right.values);
     expect(left.fingerprint).toBe(right.fingerprint);
     expect([left.fingerprintHolds, right.fingerprintHolds]).toEqual([true, true]);
@@ -97,7 +100,7 @@ test.each(['partial', 'dense'] as const)(
 );
 
 describe('drift', () => {
-  test('every sixteenth frame claims the hash of all before it', async () => {
+  test('every sixteenth frame carries the hash of all earlier ones', async () => {
     const frames = await train(trainerOf(0), 0, 33);
     const claims = frames.map(
       ({ bytes }) => decodeFrame(bytes, { layout: compute.layout, nowMs: 0 }).fingerprint !== null,
@@ -105,7 +108,7 @@ describe('drift', () => {
     expect(claims.flatMap((claims, i) => (claims ? [i + 1] : []))).toEqual([16, 32]);
   });
 
-  test('a claim that was tampered with is reported', async () => {
+  test('a tampered hash is reported', async () => {
     const frames = await train(trainerOf(0), 0, 16);
     const last = frames[15]!;
     const tampered = { ...last, bytes: edited(last.bytes, { fingerprint: [1, 2] }) };
@@ -113,7 +116,7 @@ describe('drift', () => {
     expect(trainerOf(1).absorb([...frames.slice(0, 15), tampered])).toEqual([{ origin: originOf(0), sequence: 16 }]);
   });
 
-  test('an update that was tampered with is reported at the next claim', async () => {
+  test('a tampered update is reported at the next hash', async () => {
     const frames = await train(trainerOf(0), 0, 16);
     const third = frames[2]!;
     const { magnitudes } = decodeFrame(third.bytes, { layout: compute.layout, nowMs: 0 });
@@ -122,7 +125,7 @@ describe('drift', () => {
     const tampered = frames.with(2, { ...third, bytes });
     const { drifts } = await trainer.round(input({ arrived: tampered }));
     expect(drifts).toEqual([{ origin: originOf(0), sequence: 16 }]);
-    // What was applied is what was added: the peer's own sum is sound.
+    // The peer's own sum is still consistent with the updates that it applied.
     expect(trainer.sumState().fingerprintHolds).toBe(true);
   });
 
@@ -142,15 +145,17 @@ test('an evaluation changes nothing', async () => {
   const trainer = trainerOf(0);
   await train(trainer, 0, 2);
   const before = trainer.checkpoint();
-  const [standIn, whole] = [await trainer.evaluate('stand-in', 0), await trainer.evaluate('final', 0)];
+  const standIn = await trainer.evaluate('stand-in', 0);
+  const whole = await trainer.evaluate('final', 0);
   expect([standIn.whole, whole.whole]).toEqual([false, true]);
   expect([standIn.latentAccuracy === null, whole.latentAccuracy === null]).toEqual([true, false]);
   expect(await trainer.evaluate('stand-in', 0)).toEqual(standIn);
   expect(trainer.checkpoint()).toEqual(before);
 });
 
-test('a snapshot that stands elsewhere than its head told is refused before anything is touched', async () => {
-  const [source, trainer] = [trainerOf(0), trainerOf(1)];
+test('a snapshot that does not match its header is rejected before any state changes', async () => {
+  const source = trainerOf(0);
+  const trainer = trainerOf(1);
   await train(source, 0, 3);
   await train(trainer, 1, 2);
   const { bytes, vector } = source.snapshot();
@@ -165,7 +170,7 @@ test('a snapshot that stands elsewhere than its head told is refused before anyt
   expect(trainer.sumState()).toEqual(source.sumState());
 });
 
-test('who drops what is residual forgets its momentum, too', async () => {
+test('discarding the residual also resets the momentum', async () => {
   const source = trainerOf(0);
   await source.round(input());
   const former = { checkpoint: source.checkpoint(), origin: 'peer-0/00000000000000ff' };
@@ -175,7 +180,7 @@ test('who drops what is residual forgets its momentum, too', async () => {
     return decodeRunnerState(restored.checkpoint(), context).optimizer;
   };
   expect(velocity().some((value) => value !== 0)).toBe(true);
-  // Published after the checkpoint: what it carries may be residual still.
+  // This update is published after the checkpoint, so its values may still be in the checkpoint's residual.
   await source.round(input());
   const { bytes, vector } = source.snapshot();
   restored.adopt({ snapshot: bytes, vector, replay: [], givenUp: null });

@@ -9,7 +9,7 @@ import { seededRandom } from '../../../src/support/random.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';
 import { testManifest } from '../../support/manifest.ts';
 
-/** Tests share it, until their process ends. */
+/** Shared by all tests in the process. */
 export const compute = await createCompute({ topology: testManifest().model.topology, backend: 'wasm' });
 export const dataset = digitsDataset({ seed: 5, train: 600, test: 200 });
 
@@ -39,7 +39,7 @@ export const input = (fields: Partial<RoundInput> = {}): RoundInput => ({
   ...fields,
 });
 
-/** Rounds of one trainer; the frames that it published. */
+/** Runs rounds on one trainer and returns the frames that it published. */
 export async function train(trainer: RoundRunner, shard: number, rounds: number): Promise<ArrivedFrame[]> {
   const frames: ArrivedFrame[] = [];
   for (let round = 0; round < rounds; round++) {

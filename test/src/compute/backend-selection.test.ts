@@ -57,7 +57,7 @@ describe('the trial of a GPU backend', { timeout: 120_000 }, () => {
     expect(trial).toEqual({ outcome: 'failed', problem: 'it is not installed' });
   });
 
-  it('needs no explanation if there is no GPU', async () => {
+  it('reports nothing if there is no GPU', async () => {
     expect(await probe(library({ hasGpu: false }))).toEqual({ outcome: 'absent' });
   });
 
@@ -69,14 +69,14 @@ describe('the trial of a GPU backend', { timeout: 120_000 }, () => {
       'it exited with status 9: F0000 no kernel image',
     ],
     ['computes NaN', filledWith('NaN'), 'the loss is NaN'],
-    ['computes zeros', filledWith('0'), 'its gradients differ from those of cpu'],
+    ['computes zeros', filledWith('0'), "its gradients do not match the cpu backend's"],
   ])('fails if the library %s', async (_, code, problem) => {
     expect(await probe(code)).toEqual({ outcome: 'failed', problem });
   });
 
   it('fails if the library hangs', async () => {
     const hang = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);';
-    expect(await probe(hang, 100)).toEqual({ outcome: 'failed', problem: 'no result within 0.1 s' });
+    expect(await probe(hang, 100)).toEqual({ outcome: 'failed', problem: 'the trial step timed out after 0.1 s' });
   });
 });
 
@@ -98,7 +98,7 @@ describe('backend selection', { timeout: 120_000 }, () => {
     );
   });
 
-  it('does not replace a backend that was asked for', async () => {
+  it('does not replace a forced backend', async () => {
     const tensorflowFolder = installStandIn(invalidPtx);
     const { backend } = await createCompute({ topology, backend: 'tensorflow-gpu', tensorflowFolder });
     expect(backend).toBe('tensorflow-gpu');

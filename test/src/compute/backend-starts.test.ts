@@ -2,8 +2,8 @@ import { backend, findBackend } from '@tensorflow/tfjs-core';
 import { expect, it } from 'vitest';
 import { chooseBackend, onBackend } from '../../../src/compute/backends.ts';
 
-// In a file, and so a process, of its own: a backend starts only once.
-it('starts backends asked for at the same time, each on its own', async () => {
+// This test has its own file, and therefore its own process, because a backend starts only once.
+it('starts concurrently requested backends one at a time', async () => {
   const twice = ['wasm', 'cpu', 'wasm', 'cpu'] as const;
   expect(await Promise.all(twice.map((name) => chooseBackend(name)))).toEqual(twice);
   for (const name of [...twice].reverse()) await onBackend(name, () => expect(backend()).toBe(findBackend(name)));

@@ -2,16 +2,16 @@ import { setWasmPaths } from '@tensorflow/tfjs-backend-wasm';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { chooseBackend } from '../../../src/compute/backends.ts';
 
-// A process of its own (vitest gives every file one), whose wasm module is not where it should be.
-describe('chooseBackend where wasm cannot start', () => {
+// Vitest runs each file in its own process. In this one, the path of the wasm module is wrong.
+describe('chooseBackend if wasm cannot start', () => {
   const warn = vi.spyOn(console, 'warn').mockImplementation(() => {});
   beforeAll(() => setWasmPaths('/no/such/folder/'));
   afterAll(() => warn.mockRestore());
 
-  it('says so where wasm is forced', () =>
+  it('throws if wasm is forced', () =>
     expect(chooseBackend('wasm')).rejects.toMatchObject({ code: 'BACKEND_UNAVAILABLE', failure: { backend: 'wasm' } }));
 
-  it('takes the next best where nothing is forced, without advertisements', async () => {
+  it('falls back to the next backend without printing banners', async () => {
     expect(await chooseBackend(null)).toBe('cpu');
     warn.mockClear();
     const { square } = await import('@tensorflow/tfjs-core');

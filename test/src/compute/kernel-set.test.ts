@@ -18,7 +18,7 @@ interface Assembly {
   readonly Module: { new (code: Uint8Array): object; customSections(module: object, name: string): ArrayBuffer[] };
 }
 
-it('the portable kernels are made of the source beside them: build-portable.sh does it', () => {
+it('kernels.wasm matches its source (if not, run build-portable.sh)', () => {
   const { Module } = (globalThis as unknown as { WebAssembly: Assembly }).WebAssembly;
   const [section] = Module.customSections(new Module(readFileSync(new URL('kernels.wasm', folder))), 'source');
   const source = createHash('sha256');
@@ -26,7 +26,7 @@ it('the portable kernels are made of the source beside them: build-portable.sh d
   expect(Buffer.from(section!).toString()).toBe(source.digest('hex'));
 });
 
-it('the native kernels are there wherever a compiler is, and named with what makes them elsewhere', async () => {
+it('the native kernels load if a compiler is installed, and otherwise the error explains how to build them', async () => {
   const compiler = process.env['CXX'] || 'c++';
   if (spawnSync(compiler, ['--version']).status === 0) {
     expect(await chooseBackend('native')).toBe('native');
@@ -39,7 +39,7 @@ it('the native kernels are there wherever a compiler is, and named with what mak
 });
 
 it.each(['lenet-300-100', 'lenet-5', 'resnet-8', 'gpt-char'])(
-  'threads change no bit of a gradient, which is that of the portable kernels but for rounding: %s',
+  'native gradients do not depend on the thread count and match the portable ones up to rounding: %s',
   async (name) => {
     const { topology } = topologyOf(name);
     const compute = await createCompute({ topology, backend: 'native' }).catch(() => null);

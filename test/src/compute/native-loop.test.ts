@@ -5,14 +5,15 @@ import '../../../peer/trainer/trainer.ts';
 import { compiledLoops, nativeLoop, portableLoops } from '../../../src/compute/native-loop.ts';
 import { presentBackends } from '../../support/backends.ts';
 
-/** No multiple of any number of lanes. */
-const [ROWS, COLUMNS] = [3, 37];
+/** The size is not a multiple of any SIMD width. */
+const ROWS = 3;
+const COLUMNS = 37;
 const SIZE = ROWS * COLUMNS;
 const length = (entries: number) => ({ minLength: entries, maxLength: entries });
 
 const weights = fc.int32Array(length(SIZE)).map((values) => Float32Array.from(values, (value) => value / 2 ** 31));
 const halves = fc.int8Array(length(SIZE)).map((values) => Float32Array.from(values, (value) => value / 2));
-/** With infinities, NaN and denormal numbers. */
+/** Includes infinities, NaN and denormal numbers. */
 const floats = fc.oneof(weights, halves, fc.float32Array(length(SIZE)));
 const integers = fc.int32Array(length(SIZE));
 const columns = weights.map((values) => Float64Array.from(values.subarray(0, COLUMNS), (value) => value / 3));
@@ -44,21 +45,21 @@ const argumentsOf: Readonly<Record<string, fc.Arbitrary<unknown>[]>> = {
   writeNearest: [floats, floats, codebook, placesFrom(500), fc.constant(500)],
 };
 
-/** What a loop returns, and what it leaves of its arguments. */
+/** Returns a loop's result and the final values of its arguments. */
 function outcome(loop: unknown, given: unknown[]): unknown[] {
   const copies = structuredClone(given);
   const result = (loop as (...given: unknown[]) => unknown)(...copies);
   return [result, ...copies.map((each) => (typeof each === 'number' ? each : [...(each as Float32Array)]))];
 }
 
-describe.skipIf(!presentBackends.includes('native'))('native loops (skipped where they are not compiled)', () => {
-  test('each has a twin, and is tried here', () => {
+describe.skipIf(!presentBackends.includes('native'))('native loops (skipped if not compiled)', () => {
+  test('every loop has a native version and a test case', () => {
     const names = Object.keys(argumentsOf).sort();
     expect([...portableLoops.keys()].sort()).toEqual(names);
     expect(Object.keys(compiledLoops()).sort()).toEqual(names);
   });
 
-  test.each(Object.entries(argumentsOf))('%s gives the bits that JavaScript gives', (name, arbitraries) => {
+  test.each(Object.entries(argumentsOf))('%s matches JavaScript bit for bit', (name, arbitraries) => {
     fc.assert(
       fc.property(fc.tuple(...arbitraries), (given) => {
         expect(outcome(compiledLoops()[name], given)).toEqual(outcome(portableLoops.get(name), given));
@@ -66,7 +67,7 @@ describe.skipIf(!presentBackends.includes('native'))('native loops (skipped wher
     );
   });
 
-  test('stay within their vectors, and refuse those of another type', () => {
+  test('stay within array bounds and reject arrays of the wrong type', () => {
     const { addTo, copyAt } = compiledLoops() as Record<string, (...given: unknown[]) => void>;
     const sums = new Int32Array(4);
     addTo!(sums.subarray(0, 2), Int32Array.of(1, 1, 1, 1));
@@ -80,6 +81,6 @@ describe.skipIf(!presentBackends.includes('native'))('native loops (skipped wher
   });
 });
 
-test('a loop without a compiled twin runs in JavaScript', () => {
+test('a loop without a native version runs in JavaScript', () => {
   expect(nativeLoop('twice', (value: number) => 2 * value)(4)).toBe(8);
 });

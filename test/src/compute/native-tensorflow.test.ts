@@ -12,7 +12,7 @@ let load: typeof loadNativeTensorFlow;
 
 beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'murmur-native-'));
-  // As a new process: none has loaded anything.
+  // Reset the modules to simulate a new process.
   vi.resetModules();
   ({ loadNativeTensorFlow: load } = await import('../../../src/compute/native-tensorflow.ts'));
 });
@@ -28,7 +28,7 @@ async function put(build: 'cpu' | 'gpu', code: string): Promise<void> {
   await writeFile(join(place, 'index.js'), code);
 }
 
-/** What the packages do, as far as it is looked at: they register a backend that tells whether it is on a GPU. */
+/** A fake package that registers a backend and reports whether it uses a GPU. */
 const registering = (isUsingGpuDevice: boolean) => {
   const core = JSON.stringify(createRequire(import.meta.url).resolve('@tensorflow/tfjs-core'));
   return `require(${core}).registerBackend('tensorflow', () => ({ isUsingGpuDevice: ${isUsingGpuDevice}, dispose() {} }))`;
@@ -44,42 +44,44 @@ const refused = (backend: string, problem: RegExp, hint: RegExp) =>
   });
 
 describe('TensorFlow', () => {
-  it('is loaded from the folder, once a process', async () => {
+  it('is loaded from the folder once per process', async () => {
     await put('cpu', registering(false));
     load('tensorflow', folder);
     load('tensorflow', folder);
     await put('gpu', registering(true));
-    expect(() => load('tensorflow-gpu', folder)).toThrow(refused('tensorflow-gpu', /has loaded tensorflow/, /one of/));
+    expect(() => load('tensorflow-gpu', folder)).toThrow(
+      refused('tensorflow-gpu', /has already loaded tensorflow/, /only one TensorFlow backend/),
+    );
   });
 
-  it('is missed with the command that brings it', () => {
+  it('reports the setup command if it is not installed', () => {
     const missing = /^it is not installed$/;
     expect(() => load('tensorflow', folder)).toThrow(refused('tensorflow', missing, /^run: murmur setup tensorflow$/));
     expect(() => load('tensorflow', null)).toThrow(refused('tensorflow', missing, /setup/));
     expect(() => load('tensorflow-gpu', folder)).toThrow(refused('tensorflow-gpu', missing, /setup tensorflow --gpu$/));
   });
 
-  it('tells in one line why it does not load', async () => {
+  it('reports a load failure in one line', async () => {
     await put('cpu', `throw new Error('no such library\\nand more')`);
-    const problem = /^@tensorflow\/tfjs-node does not load: no such library$/;
+    const problem = /^@tensorflow\/tfjs-node failed to load: no such library$/;
     expect(() => load('tensorflow', folder)).toThrow(refused('tensorflow', problem, /run: murmur setup/));
   });
 
-  it('does not pass for a GPU where there is none, and then computes on the processor', async () => {
+  it('serves as the CPU backend but not the GPU backend if there is no GPU', async () => {
     await put('gpu', registering(false));
-    const none = refused('tensorflow-gpu', /there is no GPU/, /nvidia-smi/);
+    const none = refused('tensorflow-gpu', /found no usable GPU/, /nvidia-smi/);
     expect(() => load('tensorflow-gpu', folder)).toThrow(none);
     expect(() => load('tensorflow-gpu', folder)).toThrow(none);
     load('tensorflow', folder);
   });
 
-  it('is on the GPU where there is one, and does not pass for the processor', async () => {
+  it('serves as the GPU backend but not the CPU backend if there is a GPU', async () => {
     await put('gpu', registering(true));
     load('tensorflow-gpu', folder);
-    expect(() => load('tensorflow', folder)).toThrow(refused('tensorflow', /computes on the GPU/, /tensorflow-gpu/));
+    expect(() => load('tensorflow', folder)).toThrow(refused('tensorflow', /is using the GPU/, /tensorflow-gpu/));
   });
 
-  it('finds what newer versions of Node have dropped', async () => {
+  it('gets a polyfill for the function that newer Node versions removed', async () => {
     await put('cpu', `${registering(false)};\nif (!require('util').isNullOrUndefined(null)) throw new Error()`);
     load('tensorflow', folder);
     expect((util as unknown as { isNullOrUndefined(value: unknown): boolean }).isNullOrUndefined(0)).toBe(false);

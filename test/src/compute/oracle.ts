@@ -9,7 +9,7 @@ export async function startBoth(): Promise<void> {
   for (const name of ['wasm', 'cpu'] as const) await chooseBackend(name);
 }
 
-/** A tensor of normal entries. */
+/** Returns a tensor of normally distributed values. */
 export function normalTensor(shape: number[], random: Random): Tensor {
   const size = shape.reduce((product, length) => product * length, 1);
   return tensor(
@@ -18,18 +18,18 @@ export function normalTensor(shape: number[], random: Random): Tensor {
   );
 }
 
-/** Expects what `work` gives on `wasm` to be what it gives on `cpu`. */
+/** Asserts that `work` gives the same result on `wasm` as on `cpu`. */
 export function expectSame(work: () => Tensor): void {
   const ours = on('wasm', work);
   const oracle = on('cpu', work);
   expect(ours.shape).toEqual(oracle.shape);
-  // As a share of the largest entry: sums of thousands of products differ in their order.
+  // The tolerance is relative to the largest entry, because the backends sum in different orders.
   const scale = oracle.data.reduce((most, entry) => Math.max(most, Math.abs(entry)), 1);
   const apart = oracle.data.findIndex((entry, i) => !(Math.abs(ours.data[i]! - entry) / scale < 2e-5));
   expect([apart, ours.data[apart], oracle.data[apart]]).toEqual([-1, undefined, undefined]);
 }
 
-/** Runs `work` on a backend; nothing but the numbers may stay behind. */
+/** Runs `work` on a backend and returns its values. It must not leak tensors. */
 function on(name: BackendName, work: () => Tensor): { shape: number[]; data: Float32Array } {
   void setBackend(name);
   const held = backend().numDataIds();

@@ -15,7 +15,7 @@ const chain = (shape: number[], ...list: object[]) => ({
 });
 const tiny = chain([4], dense(5, 'tanh'), dense(3));
 
-/** Dense random samples: every kernel entry then has a gradient. */
+/** Dense random samples, so that every weight has a nonzero gradient. */
 function randomBatch(count: number, entries: number, classes: number, seed = 1): Minibatch {
   const random = seededRandom(seed);
   return {
@@ -25,7 +25,7 @@ function randomBatch(count: number, entries: number, classes: number, seed = 1):
   };
 }
 
-/** He normal kernels, and biases that are not zero either. */
+/** He normal weights and nonzero biases. */
 function randomParameters(compute: Compute, seed = 1): Float32Array {
   const random = seededRandom(seed);
   return initialParameters(compute.layout, random).map((entry) => entry + 0.1 * random.normal());
@@ -38,20 +38,20 @@ describe.each(presentBackends)('compute on %s', (backend) => {
   });
   afterAll(() => compute.dispose());
 
-  it('shows what a layer is given', async () => {
+  it('returns the inputs of a layer', async () => {
     const samples = randomBatch(EVALUATION_PIECE + 7, 4, 3);
     const parameters = randomParameters(compute);
     const first = await createCompute({ topology: chain([4], dense(5, 'tanh')), backend });
     const wanted = await first.outputs(parameters.slice(0, first.layout.size), samples);
     first.dispose();
-    // The second kernel is the third tensor: a bias lies between.
+    // The second weight matrix is the third tensor, after the first bias.
     const { count, shape, values } = await compute.layerInputs(2, parameters, samples);
     expect([count, shape]).toEqual([samples.count, [5]]);
     for (const [i, value] of wanted.entries()) expect(values[i]).toBeCloseTo(value, 5);
     expect((await compute.layerInputs(0, parameters, samples)).values).toEqual(samples.inputs);
   });
 
-  it('evaluates as the samples are, piece by piece', async () => {
+  it('evaluates correctly in chunks', async () => {
     const count = EVALUATION_PIECE + 7;
     const samples = randomBatch(count, 4, 3);
     const parameters = randomParameters(compute);
@@ -74,8 +74,9 @@ describe.each(presentBackends)('compute on %s', (backend) => {
     expect(correct).toBeLessThan(count);
   });
 
-  it('remembers nothing between calls', async () => {
-    const [first, second] = [randomParameters(compute, 1), randomParameters(compute, 2)];
+  it('keeps no state between calls', async () => {
+    const first = randomParameters(compute, 1);
+    const second = randomParameters(compute, 2);
     const batch = randomBatch(8, 4, 3);
     const before = new Float32Array(compute.layout.size);
     const between = before.slice();
@@ -98,7 +99,7 @@ describe.each(presentBackends)('compute on %s', (backend) => {
     expect(loss).not.toBeCloseTo(Math.log(3), 6);
   });
 
-  it('frees what it takes', async () => {
+  it('leaks no tensors', async () => {
     const parameters = randomParameters(compute);
     const into = new Float32Array(parameters.length);
     const batch = randomBatch(8, 4, 3);
@@ -115,7 +116,7 @@ describe.each(presentBackends)('compute on %s', (backend) => {
     expect(await compute.gradient(parameters, batch, into)).toBeGreaterThan(0);
   });
 
-  it('refuses what does not fit the model', async () => {
+  it('rejects inputs that do not fit the model', async () => {
     const parameters = randomParameters(compute);
     const batch = randomBatch(8, 4, 3);
     const into = new Float32Array(parameters.length);
@@ -136,15 +137,15 @@ describe.each(presentBackends)('compute on %s', (backend) => {
   });
 });
 
-/** TensorFlow.js' names where they are others. */
+/** Backend names that differ in TensorFlow.js. */
 const engines: Partial<Record<BackendName, string>> = { 'tensorflow-gpu': 'tensorflow', native: 'wasm' };
 
 describe('computes on different backends in one process', () => {
   it.each([
     ['lenet-300-100', 16],
-    // Of a convolution the oracle takes seconds.
+    // The reference backend takes seconds for a convolution.
     ['lenet-5', 1],
-  ])('agree on %s, also where their calls overlap', async (name, count) => {
+  ])('agree on %s, even if their calls overlap', async (name, count) => {
     const { topology } = topologyOf(name);
     const computes = await Promise.all(presentBackends.map((backend) => createCompute({ topology, backend })));
     expect(computes.map(({ backend }) => backend)).toEqual(presentBackends);
@@ -152,7 +153,7 @@ describe('computes on different backends in one process', () => {
     const batch = randomBatch(count, 784, 10);
     const gradients = computes.map(() => new Float32Array(parameters.length));
     const losses = await Promise.all(computes.map((compute, i) => compute.gradient(parameters, batch, gradients[i]!)));
-    // The last is `cpu`, the oracle.
+    // The last one is `cpu`, the reference.
     const oracle = gradients.at(-1)!;
     const peak = oracle.reduce((most, entry) => Math.max(most, Math.abs(entry)), 0);
     for (const [i, gradient] of gradients.entries()) {

@@ -14,7 +14,7 @@ import { expect, test } from 'vitest';
 import { NATIVE_ENGINE } from '../../../src/compute/native-builds.ts';
 import { installTensorFlowKernels } from '../../../src/compute/tensorflow-kernels.ts';
 
-test('the step function is ours where it is that of a gradient, and the stock one elsewhere', async () => {
+test('uses the fast Step kernel for gradients and the stock kernel otherwise', async () => {
   await setBackend('cpu');
   const cpu = backend();
   registerBackend(NATIVE_ENGINE, () => cpu);
@@ -31,7 +31,7 @@ test('the step function is ours where it is that of a gradient, and the stock on
   unregisterKernel('Step', NATIVE_ENGINE);
 });
 
-test('a backend without kernels is left as it is', () => {
+test('leaves a backend without kernels unchanged', () => {
   installTensorFlowKernels();
   expect(getKernel('Step', NATIVE_ENGINE)).toBeUndefined();
 });

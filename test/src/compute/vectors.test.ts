@@ -6,7 +6,7 @@ import * as vectors from '../../../src/compute/vectors.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { presentBackends } from '../../support/backends.ts';
 
-/** Each on vectors of its own that it may change, and a function that draws another one. */
+/** Each case gets its own vectors to modify, and a function that draws another random vector. */
 const work: Readonly<Record<string, (into: Float32Array, next: () => Float32Array) => unknown>> = {
   lookAhead(into, next) {
     const sum = Int32Array.from(next(), (value) => value * 1e6);
@@ -36,36 +36,34 @@ const work: Readonly<Record<string, (into: Float32Array, next: () => Float32Arra
   },
 };
 
-describe.skipIf(!presentBackends.includes('native'))(
-  'native work on vectors (skipped where it is not compiled)',
-  () => {
-    beforeAll(async () => {
-      for (const name of ['wasm', 'native'] as const) await chooseBackend(name);
-    });
+describe.skipIf(!presentBackends.includes('native'))('native vector operations (skipped if not compiled)', () => {
+  beforeAll(async () => {
+    for (const name of ['wasm', 'native'] as const) await chooseBackend(name);
+  });
 
-    const on = (backend: BackendName, name: string, size: number, seed: number) =>
-      onBackend(backend, () => {
-        const random = seededRandom(seed);
-        const next = () => Float32Array.from({ length: size }, () => random.normal());
-        const into = next();
-        const result = work[name]!(into, next) ?? [];
-        return [into, ...[result].flat()].flatMap((each) =>
-          typeof each === 'number' ? [each] : [...(each as Float32Array)],
-        );
-      });
-
-    test.each(Object.keys(work))('%s gives what JavaScript does', async (name) => {
-      await fc.assert(
-        fc.asyncProperty(fc.integer({ min: 1, max: 3000 }), fc.nat(), async (size, seed) => {
-          const [ours, expected] = [await on('native', name, size, seed), await on('wasm', name, size, seed)];
-          expect(ours.length).toBe(expected.length);
-          const apart = expected.findIndex(
-            (value, i) => !(Math.abs(ours[i]! - value) <= 1e-5 * Math.max(1, Math.abs(value))),
-          );
-          expect([apart, ours[apart], expected[apart]]).toEqual([-1, undefined, undefined]);
-        }),
-        { numRuns: 30 },
+  const on = (backend: BackendName, name: string, size: number, seed: number) =>
+    onBackend(backend, () => {
+      const random = seededRandom(seed);
+      const next = () => Float32Array.from({ length: size }, () => random.normal());
+      const into = next();
+      const result = work[name]!(into, next) ?? [];
+      return [into, ...[result].flat()].flatMap((each) =>
+        typeof each === 'number' ? [each] : [...(each as Float32Array)],
       );
     });
-  },
-);
+
+  test.each(Object.keys(work))('%s matches JavaScript', async (name) => {
+    await fc.assert(
+      fc.asyncProperty(fc.integer({ min: 1, max: 3000 }), fc.nat(), async (size, seed) => {
+        const ours = await on('native', name, size, seed);
+        const expected = await on('wasm', name, size, seed);
+        expect(ours.length).toBe(expected.length);
+        const apart = expected.findIndex(
+          (value, i) => !(Math.abs(ours[i]! - value) <= 1e-5 * Math.max(1, Math.abs(value))),
+        );
+        expect([apart, ours[apart], expected[apart]]).toEqual([-1, undefined, undefined]);
+      }),
+      { numRuns: 30 },
+    );
+  });
+});

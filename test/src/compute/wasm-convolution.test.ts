@@ -44,7 +44,7 @@ const problem = fc
   .filter(({ outShape }) => outShape.every((side) => side > 0));
 type Problem = typeof problem extends fc.Arbitrary<infer T> ? T : never;
 
-/** Of so many channels that tiles are the quicker way. */
+/** Shapes with enough channels for Winograd convolution. */
 const tiled = fc
   .record({
     taps: fc.constantFrom(3, 5),
@@ -93,7 +93,7 @@ const gradients = {
   },
 };
 
-it('a convolution in tiles equals that of the cpu backend, with bias and ReLU', async () => {
+it('Winograd convolution with bias and ReLU matches the cpu backend', async () => {
   await startBoth();
   fc.assert(
     fc.property(tiled, ({ inputShape, filterShape, pad, seed }) => {
@@ -110,25 +110,25 @@ it('a convolution in tiles equals that of the cpu backend, with bias and ReLU', 
 });
 
 describe.each(Object.entries(gradients))(
-  'the gradient of a convolution by its %s on the wasm backend',
+  'the gradient of a convolution with respect to its %s on the wasm backend',
   (_, gradient) => {
     beforeAll(startBoth);
 
-    it('equals that of the cpu backend, whatever the shapes, strides and padding', () => {
+    it('matches the cpu backend for any shapes, strides and padding', () => {
       fc.assert(
         fc.property(problem, (given) => expectSame(() => gradient(given))),
         { numRuns: 100 },
       );
     });
 
-    it('equals it in tiles', () => {
+    it('matches the cpu backend with Winograd convolution', () => {
       fc.assert(
         fc.property(tiled, (given) => expectSame(() => gradient(given))),
         { numRuns: 10 },
       );
     });
 
-    it('equals it where the windows are so many that they are unfolded in parts', () => {
+    it('matches the cpu backend if there are too many windows to unfold at once', () => {
       const inputShape: Shape = [40, 20, 21, 7];
       for (const [pad, outShape] of [
         ['valid', [40, 16, 17, 2]],
@@ -140,7 +140,7 @@ describe.each(Object.entries(gradients))(
       }
     });
 
-    it('refuses channels before rows and columns', async () => {
+    it('rejects the channels-first format', async () => {
       await chooseBackend('wasm');
       await onBackend('wasm', () => {
         const inputs = {

@@ -19,7 +19,7 @@ const problem = fc.record({
 });
 type Problem = typeof problem extends fc.Arbitrary<infer T> ? T : never;
 
-/** Whether a model with such a layer is taken. */
+/** Returns whether a model with this layer is accepted. */
 function isTaken({ kind, shape, size, strides, padding, filters }: Problem): boolean {
   const config = { kernel_size: size, pool_size: size, strides, padding, filters };
   const layers = [
@@ -40,7 +40,7 @@ function isTaken({ kind, shape, size, strides, padding, filters }: Problem): boo
 describe('layers for images on the wasm backend', () => {
   beforeAll(startBoth);
 
-  it('give what they give on the cpu backend, or are refused', () => {
+  it('match the cpu backend or are rejected', () => {
     fc.assert(
       fc.property(problem.filter(isTaken), ({ kind, shape, size, strides, padding, filters, seed }) =>
         expectSame(() => {

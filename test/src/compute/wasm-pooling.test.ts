@@ -22,7 +22,7 @@ const problem = fc
     strides: pair,
     pad: fc.constantFrom('valid' as const, 'same' as const),
     seed: fc.nat(),
-    // Of whole numbers many are equal, and many windows have their largest entry twice.
+    // Integer values produce many ties for a window's maximum.
     whole: fc.boolean(),
   })
   .filter(({ shape, filterSize, pad }) => pad === 'same' || (filterSize[0] <= shape[1] && filterSize[1] <= shape[2]));

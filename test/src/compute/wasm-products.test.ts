@@ -7,7 +7,7 @@ import { expectSame, normalTensor, startBoth } from './oracle.ts';
 
 const side = fc.integer({ min: 1, max: 24 });
 const problem = fc.record({
-  // Leading dimensions of both operands: none, one alike, or broadcast.
+  // The batch dimensions of the operands are absent, equal or broadcast.
   batch: fc.constantFrom(
     [[], []],
     [[1], [1]],
@@ -52,7 +52,7 @@ describe('matrix products of the wasm backend', () => {
     );
   });
 
-  it('equal those of the cpu backend with bias and activation in one', () => {
+  it('equal those of the cpu backend with fused bias and activation', () => {
     const plain = problem.filter(({ batch }) => batch[0]!.length === 0);
     const activations = fc.constantFrom('linear', 'relu', 'relu6', 'elu', 'sigmoid', 'leakyrelu');
     fc.assert(
@@ -74,7 +74,7 @@ describe('matrix products of the wasm backend', () => {
     );
   });
 
-  it('give Muon the same direction, whatever the sides of a matrix', () => {
+  it('give the same Muon direction for any matrix shape', () => {
     const sides = fc.tuple(fc.integer({ min: 1, max: 150 }), fc.integer({ min: 1, max: 150 }));
     fc.assert(
       fc.property(sides, fc.nat(), (shape, seed) =>

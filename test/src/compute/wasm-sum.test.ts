@@ -7,7 +7,7 @@ import { expectSame, normalTensor, startBoth } from './oracle.ts';
 const problem = fc.array(fc.integer({ min: 1, max: 7 }), { minLength: 1, maxLength: 4 }).chain((shape) =>
   fc.record({
     shape: fc.constant(shape),
-    // From the front or, negative, from the back; none sums everything.
+    // Negative axes count from the end. Without axes, everything is summed.
     axes: fc.option(
       fc
         .subarray([...shape.keys()], { minLength: 1 })
@@ -30,7 +30,7 @@ describe('sums of the wasm backend', () => {
     );
   });
 
-  it('lose nothing of many small entries', () => {
+  it('stay accurate over many small entries', () => {
     expectSame(() => sum(normalTensor([200_000, 2], seededRandom(1)), 0));
   });
 });

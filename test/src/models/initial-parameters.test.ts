@@ -9,13 +9,13 @@ describe('initialParameters', () => {
   const { layout } = modelSpecOf(topologyOf('lenet-300-100').topology);
   const parameters = initialParameters(layout, seededRandom(7));
 
-  it('are He normal in kernels and zero in biases', () => {
+  it('are He normal for weights and zero for biases', () => {
     for (const { offset, size, shape, role } of layout.tensors) {
       const part = parameters.subarray(offset, offset + size);
       if (role === 'bias') expect(part.every((entry) => entry === 0)).toBe(true);
       else {
         const variance = part.reduce((sum, entry) => sum + entry * entry, 0) / size;
-        // Of 1,000 draws or more the variance is within a fifth, more than four standard errors.
+        // With at least 1,000 draws, a tolerance of 20% on the variance is more than four standard errors.
         expect(Math.abs(variance / (2 / shape[0]!) - 1)).toBeLessThan(0.2);
       }
     }
@@ -31,7 +31,7 @@ describe('initialParameters', () => {
     kernels.forEach(({ offset, size }, at) => {
       const part = parameters.subarray(offset, offset + size);
       const variance = part.reduce((sum, entry) => sum + entry * entry, 0) / size;
-      // Four standard errors of the variance of so many normal draws.
+      // Four standard errors of the sample variance.
       expect(Math.abs(variance / variances[at]! - 1)).toBeLessThan(4 * Math.sqrt(2 / size));
     });
   });

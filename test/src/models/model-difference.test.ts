@@ -22,39 +22,39 @@ describe('two models are the same', () => {
     expect(between(chain([4], ...[one].flat(), ...last), chain([4], ...[other].flat(), ...last))).toBeNull();
   });
 
-  test('where a sample is flat from the start or made so', () => {
+  test('if the input is flat or is flattened by a layer', () => {
     expect(between(chain([2, 2], flat, dense(3)), chain([4], dense(3)))).toBeNull();
   });
 });
 
-describe('the first difference is told', () => {
+describe('the first difference is reported', () => {
   const image = (...layers: object[]) => chain([8, 8, 1], ...layers, flat, dense(2));
   test.each([
     [
       chain([4], dense(3, { activation: 'sigmoid' }), dense(2)),
       chain([4], dense(3, { activation: 'relu' }), dense(2)),
-      'dense_1 has activation sigmoid here and relu there',
+      'dense_1 has activation sigmoid here but relu there',
     ],
     [
       chain([4], dense(2, { activation: 'sigmoid' })),
       chain([4], dense(2)),
-      'dense_1 has activation sigmoid here and softmax or none there',
+      'dense_1 has activation sigmoid here but softmax or none there',
     ],
-    [chain([4], dense(3), dense(2)), chain([4], dense(5), dense(2)), 'dense_1 has units 3 here and 5 there'],
-    [chain([4], dense(3), dense(2)), chain([4], dense(3)), 'after dense_1 comes Dense here and nothing there'],
-    [chain([4], dense(2, { use_bias: false })), chain([4], dense(2)), 'dense_1 has use_bias false here and true there'],
-    [chain([4], dense(2)), chain([5], dense(2)), 'dense_1 has input 4 here and 5 there'],
-    [image(conv({ strides: 2 })), image(conv()), 'conv2d_1 has strides 2x2 here and 1x1 there'],
-    [image(conv({ padding: 'same' })), image(conv()), 'conv2d_1 has padding same here and valid there'],
+    [chain([4], dense(3), dense(2)), chain([4], dense(5), dense(2)), 'dense_1 has units 3 here but 5 there'],
+    [chain([4], dense(3), dense(2)), chain([4], dense(3)), 'the layer after dense_1 is Dense here but none there'],
+    [chain([4], dense(2, { use_bias: false })), chain([4], dense(2)), 'dense_1 has use_bias false here but true there'],
+    [chain([4], dense(2)), chain([5], dense(2)), 'dense_1 has input 4 here but 5 there'],
+    [image(conv({ strides: 2 })), image(conv()), 'conv2d_1 has strides 2x2 here but 1x1 there'],
+    [image(conv({ padding: 'same' })), image(conv()), 'conv2d_1 has padding same here but valid there'],
     [
       image(layer('MaxPooling2D')),
       image(layer('AveragePooling2D')),
-      'after the input comes MaxPooling2D here and AveragePooling2D there',
+      'the layer after the input is MaxPooling2D here but AveragePooling2D there',
     ],
     [
       image(layer('MaxPooling2D')),
       image(layer('MaxPooling2D', { pool_size: 4 })),
-      'max_pooling2d_1 has pool_size 2x2 here and 4x4 there',
+      'max_pooling2d_1 has pool_size 2x2 here but 4x4 there',
     ],
   ])('%#', (one, other, told) => {
     expect(between(one, other)).toBe(told);

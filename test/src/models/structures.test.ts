@@ -4,14 +4,14 @@ import { modelSpecOf } from '../../../src/models/model-spec.ts';
 import { restructured } from '../../../src/models/structures.ts';
 import { topologyOf } from '../../../src/models/zoo.ts';
 
-/** Kernels of a network of the zoo with a structure in the place of its own. */
+/** Returns the weight shapes of a built-in model after applying a structure. */
 function kernels(model: string, structure: string): string[] {
   const { layout } = modelSpecOf(restructured(topologyOf(model).topology, structure));
   return layout.tensors.filter(({ role }) => role === 'kernel').map(({ shape }) => shape.join('x'));
 }
 
-describe('a network of fewer parameters', () => {
-  test('has two thin kernels in the place of one, of a quarter of its entries', () => {
+describe('structures', () => {
+  test('low-rank factors a weight matrix into two with a quarter of its parameters', () => {
     expect(kernels('lenet-300-100', 'low-rank')).toEqual(['784x54', '54x300', '300x18', '18x100', '100x10']);
     const { nodes } = modelSpecOf(restructured(topologyOf('lenet-300-100').topology, 'low-rank'));
     expect(nodes.map(({ config }) => [config['activation'], config['use_bias']])).toEqual([
@@ -23,7 +23,7 @@ describe('a network of fewer parameters', () => {
     ]);
   });
 
-  test('has a filter a channel where there are several', () => {
+  test('separable replaces convolutions that have several input channels', () => {
     expect(kernels('cifar10-cnn', 'separable')).toEqual([
       '3x3x3x16',
       ...['3x3x16x1', '1x1x16x32', '3x3x32x1', '1x1x32x64'],
@@ -31,14 +31,14 @@ describe('a network of fewer parameters', () => {
     ]);
   });
 
-  test('has a quarter of the values in each large kernel, which begins as a whole one does', () => {
+  test('hashed keeps a quarter of the values of large matrices and their initial variance', () => {
     const { layout } = modelSpecOf(restructured(topologyOf('lenet-300-100').topology, 'hashed'));
     expect(layout.tensors.map(({ shape }) => shape.join('x'))).toEqual(['58800', '300', '7500', '100', '100x10', '10']);
     const [first] = layout.tensors;
     expect(first!.initializer.deviation * Math.sqrt(1 / 4)).toBeCloseTo(Math.sqrt(2 / 784), 6);
   });
 
-  test('learns the length of the weights of each output apart', () => {
+  test('weight-norm learns a separate norm for each output', () => {
     const { layout } = modelSpecOf(restructured(topologyOf('lenet-5').topology, 'weight-norm'));
     expect(layout.tensors.slice(0, 3).map(({ name, shape }) => [name, shape.join('x')])).toEqual([
       ['conv2d_1/kernel', '5x5x1x20'],
@@ -47,7 +47,7 @@ describe('a network of fewer parameters', () => {
     ]);
   });
 
-  test('has half of the filters, and as many that are their opposites', () => {
+  test('crelu trains half of the filters and negates them for the other half', () => {
     expect(kernels('lenet-5', 'crelu')).toEqual(['5x5x1x10', '5x5x20x25', '800x500', '500x10']);
     const { topology } = topologyOf('lenet-5');
     const { layout } = modelSpecOf(restructured(topology, 'crelu'));
@@ -59,15 +59,15 @@ describe('a network of fewer parameters', () => {
     );
   });
 
-  test('keeps the way of its tensors, also past others', () => {
+  test('preserve skip connections', () => {
     const { nodes, outputShape } = modelSpecOf(restructured(topologyOf('resnet-8').topology, 'separable'));
     const whole = modelSpecOf(topologyOf('resnet-8').topology);
     expect(nodes.map(({ inputs }) => inputs)).toEqual(whole.nodes.map(({ inputs }) => inputs));
     expect(outputShape).toEqual(whole.outputShape);
   });
 
-  test('needs a layer to change, and a known name', () => {
-    expect(() => kernels('lenet-300-100', 'separable')).toThrow(/^structure: separable would change no layer/);
+  test('need a known name and a layer to apply to', () => {
+    expect(() => kernels('lenet-300-100', 'separable')).toThrow(/^structure: separable does not apply to any layer/);
     expect(() => kernels('lenet-300-100', 'thin')).toThrow(/^structure: expected one of "low-rank", "separable"/);
   });
 });

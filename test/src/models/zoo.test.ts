@@ -96,7 +96,7 @@ describe('topologyOf a LayersModel', () => {
     expect(first.name).toBe('sequential');
   });
 
-  it('takes the last softmax away, whichever form it has', () => {
+  it('removes a final softmax in any form', () => {
     const [own, activation, layer] = [
       sequential({ layers: [layers.dense({ units: 3, inputShape: [4], activation: 'softmax' })] }),
       sequential({
@@ -108,7 +108,7 @@ describe('topologyOf a LayersModel', () => {
     expect(own).toBe(layer);
   });
 
-  it('takes a functional model, and one that is a chain as such', () => {
+  it('accepts a functional model and converts a chain to Sequential', () => {
     const start = input({ shape: [4] });
     const hidden = layers.dense({ units: 4 }).apply(start) as SymbolicTensor;
     const straight = functional({ inputs: start, outputs: layers.dense({ units: 3 }).apply(hidden) as SymbolicTensor });

@@ -11,17 +11,18 @@ import {
 
 const anyFloat = fc.float({ noNaN: true, noDefaultInfinity: true });
 
-test('entries become the same values together as each by itself', () => {
+test('converting an array equals converting each entry', () => {
   fc.assert(
     fc.property(fc.array(anyFloat), fc.integer({ min: 0, max: 30 }), (given, bits) => {
-      const [entries, unit] = [Float32Array.from([...given, 0.5, -0.5, 1.5, -1.5, 3e38, -3e38]), 2 ** -bits];
+      const entries = Float32Array.from([...given, 0.5, -0.5, 1.5, -1.5, 3e38, -3e38]);
+      const unit = 2 ** -bits;
       const each = Int32Array.from(entries, (entry) => fixedPointValue(entry, unit));
       expect(fixedPointValues(entries, unit)).toEqual(each);
     }),
   );
 });
 
-test('one value beyond a bound is found among any, however far it is', () => {
+test('finds a single out-of-bounds value of any size', () => {
   const within = fc.integer({ min: -(2 ** 28), max: 2 ** 28 });
   const far = fc.oneof(
     fc.integer({ min: 2 ** 28 + 1, max: 2 ** 31 - 1 }),
@@ -39,7 +40,7 @@ test('one value beyond a bound is found among any, however far it is', () => {
   expect(isWithin(Int32Array.of(2 ** 30, -(2 ** 30)), MAX_FIXED_POINT_VALUE)).toBe(true);
 });
 
-test('one entry that is no finite number is found among any', () => {
+test('finds a single non-finite entry', () => {
   fc.assert(
     fc.property(fc.array(anyFloat), fc.constantFrom(Number.NaN, 1 / 0, -1 / 0), fc.nat(), (given, bad, place) => {
       expect(areFinite(Float32Array.from(given))).toBe(true);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Identity } from '../../../src/sum/identity.ts';
 
-test('an identity knows its former origins, and no origin of others', () => {
+test('an identity recognizes its former origins, but not those of other peers', () => {
   let drawn = 0n;
   const identity = new Identity('a', () => ++drawn);
   const first = identity.origin;

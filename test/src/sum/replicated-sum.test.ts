@@ -28,18 +28,18 @@ const dense = fc
     ([offset, values]): Delta => ({ positions: null, offset, values: Int32Array.from(values.slice(0, SIZE - offset)) }),
   );
 
-/** What up to four origins published, each in its order. */
+/** The updates of up to four origins, each in sequence order. */
 const history = fc
   .array(fc.array(fc.oneof(sparse, dense), { maxLength: 8 }), { minLength: 1, maxLength: 4 })
   .map((origins) =>
     origins.map((deltas, k) => deltas.map((delta, s): Update => ({ origin: `o${k}`, from: s, to: s + 1, delta }))),
   );
-/** Start vectors with large entries, so that additions wrap. */
+/** Initial vectors with large entries, so that additions overflow. */
 const start = fc
   .array(fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 }), { minLength: SIZE, maxLength: SIZE })
   .map((values) => Int32Array.from(values));
 
-/** Offers the updates in a random order, with repetitions, until none is missing: a lossy, repeating relay. */
+/** Delivers the updates in random order and with duplicates until all are applied, like an unreliable relay. */
 function deliver(sum: ReplicatedSum, updates: Update[][], order: number[]): void {
   const wanted = new VersionVector(
     updates.flatMap((own) => (own.length > 0 ? [[own[0]!.origin, own.length] as const] : [])),
@@ -72,7 +72,7 @@ test('any order and repetition of the same updates gives the same bits', () => {
   );
 });
 
-test('consecutive updates of one origin may be grouped: applied whole, only where the vector stands at their start', () => {
+test('merged updates of one origin are applied whole, and only if they are next in sequence', () => {
   fc.assert(
     fc.property(start, fc.array(dense, { minLength: 2, maxLength: 6 }), fc.nat(), (s, deltas, where) => {
       const single = new ReplicatedSum(s.slice(), HASH_SEED);
@@ -99,7 +99,7 @@ test('consecutive updates of one origin may be grouped: applied whole, only wher
   );
 });
 
-test('the fingerprint equation holds at every step and fails when one bit of S is flipped', () => {
+test('the fingerprint is consistent at every step and detects a single flipped bit', () => {
   fc.assert(
     fc.property(start, history, fc.nat(SIZE - 1), fc.nat(31), (s, updates, index, bit) => {
       const sum = new ReplicatedSum(s.slice(), HASH_SEED);
@@ -114,7 +114,7 @@ test('the fingerprint equation holds at every step and fails when one bit of S i
   );
 });
 
-test('the hash is linear, and both lanes see every entry', () => {
+test('the hash is linear, and both lanes depend on every entry', () => {
   const hash = new LinearHash(HASH_SEED);
   fc.assert(
     fc.property(start, start, (a, b) => {
@@ -122,7 +122,7 @@ test('the hash is linear, and both lanes see every entry', () => {
       expect(hash.ofVector(both)).toEqual(addFingerprints(hash.ofVector(a), hash.ofVector(b)));
     }),
   );
-  // Weights that are kept and those that are made anew, on both sides of where keeping ends.
+  // Cover both cached and computed coefficients, on both sides of the cache limit.
   for (const offset of [0, 5, 2 ** 20 - 30, 2 ** 20 + 7]) {
     fc.assert(
       fc.property(start, (values) => {
@@ -141,7 +141,7 @@ test('the hash is linear, and both lanes see every entry', () => {
   }
 });
 
-test('a dense delta has a hash for each seed, however often it is asked for', () => {
+test('the cached hash of a dense delta depends on the seed', () => {
   const delta: Delta = { positions: null, offset: 3, values: Int32Array.of(1, -2, 3) };
   const hashes = [1, 2, 1, 2].map((seed) => new LinearHash(seed).ofDelta(delta));
   expect(hashes[0]).not.toEqual(hashes[1]);

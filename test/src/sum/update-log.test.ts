@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ENTRY_OVERHEAD_BYTES, UpdateLog } from '../../../src/sum/update-log.ts';
 
-test('whatever is evicted, each origin keeps an unbroken tail above its floor, within the bound', () => {
+test('eviction keeps the log within its limit and leaves no gaps above the floor of any origin', () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 10_000 }),
@@ -35,7 +35,7 @@ test('eviction over thousands of entries keeps its own bookkeeping bounded', () 
   expect(log.entryFrom('o', 19_900)?.to).toBe(19_901);
 });
 
-test('an entry without content counts, too', () => {
+test('an empty entry counts toward the limit', () => {
   const log = new UpdateLog(10 * ENTRY_OVERHEAD_BYTES);
   for (let from = 0; from < 11; from++) log.append({ origin: 'o', from, to: from + 1, bytes: new Uint8Array(0) });
   expect(log.bytes).toBe(10 * ENTRY_OVERHEAD_BYTES);
@@ -49,7 +49,7 @@ interface Held {
   readonly length: number;
 }
 
-/** A log as a plain list in order of arrival: slow and plain to see through. */
+/** A slow but obviously correct reference implementation: a plain list in order of arrival. */
 class PlainLog {
   held: Held[] = [];
   readonly floors = new Map<string, number>();
@@ -96,7 +96,7 @@ const changes = fc.array(
   { maxLength: 200 },
 );
 
-test('whatever is forgotten and wherever a log starts anew, it holds, counts and evicts what a plain list does', () => {
+test('matches the reference implementation under any sequence of forgets and restarts', () => {
   fc.assert(
     fc.property(fc.integer({ min: 1000, max: 20_000 }), changes, (maxBytes, steps) => {
       const log = new UpdateLog(maxBytes);
@@ -129,7 +129,7 @@ test('whatever is forgotten and wherever a log starts anew, it holds, counts and
   );
 });
 
-test('after a replica was adopted a log ends where its vector does, and goes on from there', () => {
+test('after adopting a snapshot, the log ends at the version vector and continues from there', () => {
   const log = new UpdateLog(2 ** 20);
   const bytes = new Uint8Array(1);
   for (let from = 0; from < 6; from++) log.append({ origin: 'o', from, to: from + 1, bytes });
@@ -145,7 +145,7 @@ test('after a replica was adopted a log ends where its vector does, and goes on 
   expect(log.bytes).toBe(1 + ENTRY_OVERHEAD_BYTES);
 });
 
-test('an update merged across the sequence beyond which is forgotten goes whole', () => {
+test('a merged update that spans the forgotten sequence number is dropped whole', () => {
   const log = new UpdateLog(2 ** 20);
   log.append({ origin: 'o', from: 0, to: 2, bytes: new Uint8Array(1) });
   log.append({ origin: 'o', from: 2, to: 6, bytes: new Uint8Array(1) });
@@ -156,7 +156,7 @@ test('an update merged across the sequence beyond which is forgotten goes whole'
   expect(log.entryFrom('o', 0)).toBe(null);
 });
 
-test('an origin’s log starts anew where a vector came to stand, unless it ends there', () => {
+test('restart moves the log of an origin to a sequence number, unless it already ends there', () => {
   const log = new UpdateLog(2 ** 20);
   for (let from = 0; from < 3; from++) log.append({ origin: 'o', from, to: from + 1, bytes: new Uint8Array(1) });
   log.restart('o', 3);
@@ -169,7 +169,7 @@ test('an origin’s log starts anew where a vector came to stand, unless it ends
   expect(log.entryFrom('new', 4)?.to).toBe(5);
 });
 
-test('a merged entry is found by who stands where it begins, and by who stands within', () => {
+test('a merged entry is found from its start and from within its range', () => {
   const log = new UpdateLog(2 ** 20);
   const append = (from: number, to: number) => log.append({ origin: 'o', from, to, bytes: new Uint8Array(1) });
   append(2, 3);

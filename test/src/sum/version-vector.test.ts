@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { originKey, parseOriginKey } from '../../../src/sum/origin.ts';
 import { MAX_TOTAL, sequencesByPeer, VersionVector } from '../../../src/sum/version-vector.ts';
 
-test('standing tells next, covered, gap and straddling apart', () => {
+test('classifies updates as next, covered, gap or straddling', () => {
   const vector = new VersionVector([['o', 5]]);
   expect(vector.standing('o', 5, 6)).toBe('next');
   expect(vector.standing('o', 3, 5)).toBe('covered');
@@ -27,7 +27,7 @@ test('covering is a partial order, and equality is covering both ways', () => {
   );
 });
 
-test('an origin survives its key', () => {
+test('an origin survives a round trip through its key', () => {
   fc.assert(
     fc.property(
       fc.stringMatching(/^[a-zA-Z0-9]{1,60}$/),
@@ -39,7 +39,7 @@ test('an origin survives its key', () => {
   );
 });
 
-test('a vector takes over another’s entries, and counts their updates', () => {
+test('replacing the entries updates the total', () => {
   const vector = new VersionVector([
     ['a', 5],
     ['b', 7],
@@ -49,7 +49,7 @@ test('a vector takes over another’s entries, and counts their updates', () => 
   expect([[...vector.entries()], vector.get('a'), vector.total()]).toEqual([[['c', 3]], 0, 3]);
 });
 
-test('no total is beyond what can be told, whatever an origin claims', () => {
+test('the total is capped for any claimed sequence number', () => {
   const vector = new VersionVector([['rogue', MAX_TOTAL]]);
   vector.advance('honest', 3);
   expect(vector.total()).toBe(MAX_TOTAL);

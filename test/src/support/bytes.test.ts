@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { sameBits } from '../../../src/support/bytes.ts';
 
-test('memory is the same where all of its bits are', () => {
+test('sameBits compares arrays bit for bit', () => {
   const entries = Float32Array.of(1, 0, Number.NaN);
   expect(sameBits(entries, entries.slice())).toBe(true);
   expect(sameBits(entries.subarray(1), entries.slice(1))).toBe(true);

@@ -15,7 +15,7 @@ test.each([
   expect(decodeText(bytes)).toBe(text);
 });
 
-test('nothing is text, and what is in a code page is none', () => {
+test('an empty file is text, but a legacy code page is not', () => {
   expect(decodeText(Buffer.alloc(0))).toBe('');
   expect(decodeText(Buffer.from(text, 'latin1'))).toBeNull();
   expect(decodeText(utf16(`\ufeff${text}`).subarray(0, -1))).toBeNull();

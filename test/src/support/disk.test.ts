@@ -20,31 +20,31 @@ const read = (name: string, maxBytes = 100) => nodeDisk.read(join(folder, name),
 const readNow = async (name: string, maxBytes = 100) => nodeDisk.readNow(join(folder, name), maxBytes);
 const ways = [['read', read] as const, ['readNow', readNow] as const];
 
-test.each(ways)('%s gives files, and links to them, and takes everything else for none', async (_, read) => {
+test.each(ways)('%s returns files and symlinks to files, and null for anything else', async (_, read) => {
   expect(Buffer.from((await read('file'))!).toString()).toBe('seven b');
   expect(await read('link', 7)).toHaveLength(7);
   for (const name of ['absent', 'folder', 'dangling', 'file/within', 'folder/absent'])
     expect(await read(name)).toBeNull();
 });
 
-test.each(ways)('%s refuses what is larger than its bound before it reads it', async (_, read) => {
+test.each(ways)('%s rejects an oversized file before reading it', async (_, read) => {
   const { failure } = await failureOf(read('file', 6), 'DATA_CORRUPT');
-  expect(failure).toMatchObject({ field: 'size', problem: 'is 7 bytes where 6 are the most' });
+  expect(failure).toMatchObject({ field: 'size', problem: 'is 7 bytes, which exceeds the limit of 6' });
 });
 
-test.each(ways)('%s tells a link in a circle with the path and how to mend it', async (_, read) => {
+test.each(ways)('%s reports a symlink loop with its path and a hint', async (_, read) => {
   const { failure } = await failureOf(read('circle'), 'DATA_MISSING');
   expect(failure).toMatchObject({ path: join(folder, 'circle'), hint: 'make the file readable (ELOOP)' });
 });
 
-test.skipIf(process.getuid?.() === 0)('a file without the right to read it is told so', async () => {
+test.skipIf(process.getuid?.() === 0)('reports a file without read permission', async () => {
   await writeFile(join(folder, 'secret'), '');
   await chmod(join(folder, 'secret'), 0);
   const { failure } = await failureOf(read('secret'), 'DATA_MISSING');
   expect(failure).toMatchObject({ hint: 'make the file readable (EACCES)' });
 });
 
-test('reads parts of a file, however large it is', async () => {
+test('reads parts of a file of any size', async () => {
   const path = join(folder, 'large');
   const size = 6 * 2 ** 30;
   const sparse = await open(path, 'w');
@@ -56,7 +56,7 @@ test('reads parts of a file, however large it is', async () => {
   expect(file.read(0, 2)).toEqual(Uint8Array.of(0, 0));
   await truncate(path, 10);
   const { failure } = await failureOf(() => file.read(8, 4), 'DATA_CORRUPT');
-  expect(failure).toMatchObject({ file: path, problem: 'is 10 bytes, fewer than when it was opened' });
+  expect(failure).toMatchObject({ file: path, problem: 'shrank to 10 bytes after the file was opened' });
   for (const name of ['absent', 'folder', 'dangling', 'file/within']) {
     expect(await nodeDisk.open(join(folder, name))).toBeNull();
   }

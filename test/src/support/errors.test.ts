@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { describeFailure, type Failure, isFailure, MurmurError } from '../../../src/support/errors.ts';
 
-/** One of each, every text in it different; the type demands that none is missing. */
+/** One failure per code, with distinct texts. The type ensures that no code is missing. */
 const failures: { [C in Failure['code']]: Extract<Failure, { code: C }> } = {
   CONFIG_INVALID: { code: 'CONFIG_INVALID', field: 'one', problem: 'two', hint: 'three' },
   DATA_MISSING: { code: 'DATA_MISSING', field: 'one', path: 'two', hint: 'three' },
@@ -21,7 +21,7 @@ const failures: { [C in Failure['code']]: Extract<Failure, { code: C }> } = {
   REPLICA_DRIFTED: { code: 'REPLICA_DRIFTED', origin: 'one', sequence: 17, problem: 'three' },
 };
 
-test.each(Object.values(failures))('$code is told on one line with every field', (failure) => {
+test.each(Object.values(failures))('$code is formatted as one line that includes every field', (failure) => {
   const line = describeFailure(failure);
   const { code: _code, ...fields } = failure;
   for (const value of Object.values(fields).flat()) expect(line).toContain(String(value));
@@ -35,7 +35,7 @@ test.each(Object.values(failures))('$code keeps its fields as plain data', (fail
   expect([isFailure(error), isFailure(error, failure.code)]).toEqual([true, true]);
 });
 
-test('other errors are not ours, nor is a code another', () => {
+test('isFailure rejects other errors and other codes', () => {
   expect(isFailure(new Error('x'))).toBe(false);
   expect(isFailure({ failure: failures.TIMED_OUT })).toBe(false);
   expect(isFailure(new MurmurError(failures.TIMED_OUT), 'JOIN_FAILED')).toBe(false);

@@ -3,7 +3,7 @@ import { sleep } from '../../../src/support/clock.ts';
 import { firstNotified, Notifier, Timeout } from '../../../src/support/notifier.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';
 
-/** Counts how many of the waits are over once all promises have had their turn. */
+/** Returns how many of the promises have settled after the microtask queue drains. */
 async function over(...waits: Promise<void>[]): Promise<number> {
   let count = 0;
   for (const wait of waits) wait.then(() => count++);
@@ -11,7 +11,7 @@ async function over(...waits: Promise<void>[]): Promise<number> {
   return count;
 }
 
-test('it wakes everyone who waits at that moment, and nobody who comes later', async () => {
+test('wakes all current waiters but no later ones', async () => {
   const notifier = new Notifier();
   notifier.notify();
   const early = [notifier.wait(), notifier.wait()];
@@ -22,7 +22,7 @@ test('it wakes everyone who waits at that moment, and nobody who comes later', a
   expect(await over(late)).toBe(0);
 });
 
-test('who waits again while being woken waits for the next time', async () => {
+test('a waiter added during a notification waits for the next one', async () => {
   const notifier = new Notifier();
   let woken = 0;
   const again = () => {
@@ -36,7 +36,7 @@ test('who waits again while being woken waits for the next time', async () => {
   expect(woken).toBe(2);
 });
 
-test('an abort ends a wait, also one that happened before', async () => {
+test('an abort ends a wait, even if it happened earlier', async () => {
   const notifier = new Notifier();
   const controller = new AbortController();
   const wait = notifier.wait(controller.signal);
@@ -45,7 +45,7 @@ test('an abort ends a wait, also one that happened before', async () => {
   expect(await over(wait, notifier.wait(controller.signal))).toBe(2);
 });
 
-test('the first of several notifiers is enough, and nothing stays behind at the others', async () => {
+test('the first of several notifiers ends the wait and removes the other listeners', async () => {
   const notifiers = [new Notifier(), new Notifier()];
   const controller = new AbortController();
   let added = 0;
@@ -67,7 +67,7 @@ test('the first of several notifiers is enough, and nothing stays behind at the 
   expect([added, removed]).toEqual([2, 2]);
 });
 
-test('a waker that is taken back is not called', () => {
+test('a removed listener is not called', () => {
   const notifier = new Notifier();
   let rung = false;
   notifier.onNext(() => {
@@ -77,7 +77,7 @@ test('a waker that is taken back is not called', () => {
   expect(rung).toBe(false);
 });
 
-test('a timeout notifies once its time has come, and is over from then on', async () => {
+test('a timeout notifies after its delay and then stays elapsed', async () => {
   const clock = new VirtualClock();
   const timeout = new Timeout(clock, 100);
   expect(timeout.isOver).toBe(false);
@@ -85,7 +85,7 @@ test('a timeout notifies once its time has come, and is over from then on', asyn
   expect([timeout.isOver, clock.nowMs()]).toEqual([true, 100]);
 });
 
-test('a timeout never notifies once it is cancelled', async () => {
+test('a canceled timeout never notifies', async () => {
   const clock = new VirtualClock();
   const timeout = new Timeout(clock, 100);
   let times = 0;

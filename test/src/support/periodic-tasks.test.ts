@@ -3,7 +3,7 @@ import { sleep } from '../../../src/support/clock.ts';
 import { PeriodicTasks } from '../../../src/support/periodic-tasks.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';
 
-test('periodic tasks are done at once and at their intervals, and no more once stopped', async () => {
+test('periodic tasks run immediately and at each interval until stopped', async () => {
   const clock = new VirtualClock();
   const tasks = new PeriodicTasks(clock);
   const done: string[] = [];

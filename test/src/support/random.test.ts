@@ -31,7 +31,7 @@ test('streams of different names, seeds and depths differ', () => {
   expect(new Set(streams.map((stream) => stream.bits64())).size).toBe(streams.length);
 });
 
-test('uniform numbers lie in [0, 1) around one half, normal ones around zero with deviation one', () => {
+test('uniform numbers lie in [0, 1) with mean 0.5, and normal numbers have mean 0 and deviation 1', () => {
   const random = seededRandom(7);
   const uniform = Array.from({ length: 20_000 }, () => random.uniform());
   const normal = Array.from({ length: 20_000 }, () => random.normal());

@@ -2,12 +2,13 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { MAX_REMEMBERED, RateLimit } from '../../../src/support/rate-limit.ts';
 
-test('never more than a burst and the rate since then, and never less where it is asked more seldom', () => {
+test('allows at most the burst plus the sustained rate, and every request below that rate', () => {
   const rates = fc.record({ perSecond: fc.integer({ min: 1, max: 100 }), burst: fc.integer({ min: 1, max: 50 }) });
   fc.assert(
     fc.property(rates, fc.array(fc.integer({ min: 0, max: 2000 }), { maxLength: 200 }), (rate, waits) => {
       const limit = new RateLimit(rate);
-      let [nowMs, allowed] = [1e6, 0];
+      let nowMs = 1e6;
+      let allowed = 0;
       for (const wait of waits) {
         nowMs += wait;
         const allows = limit.allows('a', nowMs);
@@ -19,7 +20,7 @@ test('never more than a burst and the rate since then, and never less where it i
   );
 });
 
-test('one takes nothing from another', () => {
+test('names have independent buckets', () => {
   const limit = new RateLimit({ perSecond: 1, burst: 2 });
   expect([1, 2, 3].map(() => limit.allows('a', 0))).toEqual([true, true, false]);
   expect(limit.allows('b', 0)).toBe(true);
@@ -27,12 +28,12 @@ test('one takes nothing from another', () => {
   expect(limit.allows('a', 1000)).toBe(false);
 });
 
-test('a clock that is set back grants nothing', () => {
+test('setting the clock back grants no extra requests', () => {
   const limit = new RateLimit({ perSecond: 1, burst: 1 });
   expect([5000, 0, 1000].map((nowMs) => limit.allows('a', nowMs))).toEqual([true, false, true]);
 });
 
-test('remembers so many and no more: the one unused for longest starts afresh', () => {
+test('evicts the least recently used bucket at the limit', () => {
   const limit = new RateLimit({ perSecond: 1, burst: 1 });
   limit.allows('first', 0);
   limit.allows('second', 0);

@@ -7,7 +7,7 @@ describe('system clock', () => {
     vi.useRealTimers();
   });
 
-  it('tells the time since the epoch and never goes back', () => {
+  it('returns monotonic time since the epoch', () => {
     let before = systemClock.nowMs();
     expect(Math.abs(before - Date.now())).toBeLessThan(60_000);
     for (let reading = 0; reading < 1000; reading++) {
@@ -24,7 +24,7 @@ describe('system clock', () => {
     await sleeping;
   });
 
-  it('keeps delays that do not fit a timer, and cancels them in any leg', () => {
+  it('supports and cancels delays that are too long for one timer', () => {
     vi.useFakeTimers();
     const seen: string[] = [];
     systemClock.after(2 * MAX_TIMEOUT_MS + 5, () => seen.push('kept'));

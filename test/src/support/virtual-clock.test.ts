@@ -5,7 +5,7 @@ import { VirtualClock } from '../../../src/support/virtual-clock.ts';
 import { failureOf } from '../../support/failures.ts';
 
 describe('virtual clock', () => {
-  it('runs events by time, those of one instant in the order of their scheduling', async () => {
+  it('runs events in time order, with ties in scheduling order', async () => {
     const clock = new VirtualClock(1000);
     const seen: string[] = [];
     const note = (name: string) => () => seen.push(`${name} ${clock.nowMs()}`);
@@ -18,7 +18,7 @@ describe('virtual clock', () => {
     expect(seen).toEqual(['first 1000', 'a 1010', 'b 1020', 'c 1030', 'd 1030']);
   });
 
-  it('lets everything that an event caused settle before the next', async () => {
+  it('settles all promises from one event before running the next', async () => {
     const clock = new VirtualClock();
     const seen: number[] = [];
     const deep = async () => {
@@ -31,7 +31,7 @@ describe('virtual clock', () => {
     expect(seen).toEqual([1, 2]);
   });
 
-  it('cancels, also what shares its instant with others and what has run', async () => {
+  it('cancels events, including simultaneous ones and those that have run', async () => {
     const clock = new VirtualClock();
     const seen: number[] = [];
     const cancels = [0, 1, 2, 3].map((index) => clock.after(5, () => seen.push(index)));
@@ -43,7 +43,7 @@ describe('virtual clock', () => {
     expect(seen).toEqual([0, 2]);
   });
 
-  it('keeps the order of time whatever is scheduled and cancelled, many thousands at once', async () => {
+  it('keeps time order with thousands of scheduled and canceled events', async () => {
     const clock = new VirtualClock();
     const random = seededRandom(3);
     const seen: [atMs: number, order: number][] = [];
@@ -58,7 +58,7 @@ describe('virtual clock', () => {
     expect(seen).toEqual(expected.sort(([a, first], [b, second]) => a - b || first - second));
   });
 
-  it('lets the process look at its sockets and timers while events follow one another', async () => {
+  it('yields to sockets and timers between events', async () => {
     const clock = new VirtualClock();
     let turns = 0;
     const count = () => {
@@ -93,13 +93,13 @@ describe('virtual clock', () => {
     expect(await replay()).toEqual(trace);
   });
 
-  it('settles as its promise does', async () => {
+  it('resolves or rejects with its promise', async () => {
     const clock = new VirtualClock();
     expect(await clock.run(sleep(clock, 1e9).then(() => 'done'))).toBe('done');
     await expect(clock.run(sleep(clock, 1).then(() => Promise.reject(new Error('no'))))).rejects.toThrow('no');
   });
 
-  it('reports a wait that nothing can end, and one beyond the limit', async () => {
+  it('reports a deadlock and an exceeded time limit', async () => {
     const clock = new VirtualClock();
     await failureOf(clock.run(new Promise(() => {})), 'TIMED_OUT');
     await failureOf(clock.run(sleep(clock, 101), 100), 'TIMED_OUT');
@@ -107,7 +107,7 @@ describe('virtual clock', () => {
   });
 });
 
-it('after an event that took long on the wall, the process has its turn before the next one', async () => {
+it('yields to the event loop after an event that took a long real time', async () => {
   let wallMs = 0;
   const clock = new VirtualClock(0, { nowMs: () => wallMs });
   const seen: string[] = [];

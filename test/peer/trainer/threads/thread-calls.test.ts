@@ -3,7 +3,7 @@ import { afterEach, expect, test } from 'vitest';
 import { ThreadCalls } from '../../../../peer/trainer/threads/thread-calls.ts';
 import { MurmurError } from '../../../../src/support/errors.ts';
 
-// The thread starts in plain JavaScript, and there turns TypeScript on.
+// The thread starts in plain JavaScript and then enables the TypeScript loader.
 const body = new URL('./echo-thread.ts', import.meta.url).href;
 const workers: Worker[] = [];
 
@@ -16,20 +16,20 @@ function start(): ThreadCalls {
 
 afterEach(() => Promise.all(workers.splice(0).map((worker) => worker.terminate())));
 
-test('values cross over, and every answer finds its call', async () => {
+test('passes values between threads and matches each response to its call', async () => {
   const calls = start();
   const values = [1, 'two', Float32Array.of(3), { four: [4] }, null, undefined];
   expect(await Promise.all(values.map((value) => calls.call('echo', value)))).toEqual(values);
 });
 
-test('an answer may take its buffers along, which then are gone from the thread', async () => {
+test('transfers the buffers of a result, which detaches them in the worker', async () => {
   const calls = start();
   expect(await calls.call('kept')).toBe(3);
   expect(await calls.call('move')).toEqual({ values: Float32Array.of(1, 2, 3) });
   expect(await calls.call('kept')).toBe(0);
 });
 
-test('calls are served one after the other, in their order', async () => {
+test('serves calls one at a time, in order', async () => {
   const calls = start();
   expect(await Promise.all([calls.call('slowly'), calls.call('slowly')])).toEqual([
     [1, 1],
@@ -37,7 +37,7 @@ test('calls are served one after the other, in their order', async () => {
   ]);
 });
 
-test('coded errors keep their fields; others their message; the thread serves on', async () => {
+test('preserves error fields and messages, and keeps serving after an error', async () => {
   const calls = start();
   const error = await calls.call('refuse').catch((reason: unknown) => reason);
   expect(error).toBeInstanceOf(MurmurError);
@@ -55,7 +55,7 @@ test('coded errors keep their fields; others their message; the thread serves on
 test.each([
   ['exit', /status 3/],
   ['crash', /crashed/],
-])('the end of the thread by %s rejects what waits and what comes later', async (method, problem) => {
+])('a thread %s rejects pending and later calls', async (method, problem) => {
   const calls = start();
   const waiting = [calls.call(method), calls.call('hang'), calls.call('echo')];
   for (const result of await Promise.allSettled(waiting)) {

@@ -13,7 +13,7 @@ describe.runIf(presentBackends.includes('webgpu'))('on a WebGPU device', () => {
   const device = () => (findBackend('webgpu') as unknown as { device: RealDevice }).device;
   const sum = () => onBackend('webgpu', () => add(tensor1d([1, 2]), tensor1d([3, 4])).data());
 
-  it('refuses a tensor above the limits, and goes on with smaller ones', async () => {
+  it('rejects a tensor above the limits and still handles smaller ones', async () => {
     const side = Math.ceil(Math.sqrt(device().limits.maxStorageBufferBindingSize / 4)) + 1;
     const product = onBackend('webgpu', () => tidy(() => matMul(zeros([side, 1]), zeros([1, side]))));
     await expect(product).rejects.toThrow(new RegExp(`${side}, ${side}\\] needs .* bytes.*lower training.batchSize`));
@@ -30,7 +30,7 @@ describe.runIf(presentBackends.includes('webgpu'))('on a WebGPU device', () => {
   });
 });
 
-describe('with a stand-in device', () => {
+describe('with a fake device', () => {
   function guarded(errors: Record<string, string>, lost: Promise<{ message: string }> = new Promise(() => {})) {
     const scopes: string[] = [];
     const read = vi.fn(async (_: object): Promise<unknown> => [0]);
