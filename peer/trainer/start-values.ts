@@ -93,7 +93,8 @@ export function startParameters(container: Container, { model, exchange, seed = 
 }
 
 const FOLDED_HINT =
-  'to train the folded model, convert the file with murmur export --to tfjs and use the resulting model.json as both model and start';
+  'to train the folded model, convert the file with murmur export --to tfjs ' +
+  'and use the resulting model.json as both model and start';
 
 function hasNorms({ tensors }: Layout): boolean {
   return tensors.some(({ role }) => role === 'statistic');

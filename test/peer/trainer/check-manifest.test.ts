@@ -44,6 +44,6 @@ test('rejects a quantizer for unpruned models if any peer prunes', () => {
     requirePrunable({ peers, model, compression: { ...compression, ...changed } });
   expect(check({})).not.toThrow();
   expect(check({ density: [1, 0.05] })).toThrow(/16-bit cannot be combined with pruning; set compression.density to 1/);
-  expect(check({ goal: '10 kB' })).toThrow(/not pruned/);
+  expect(check({ goal: '10 kB' })).toThrow(/cannot be combined with pruning/);
   expect(check({ density: [1, 0.05], quantizer: ['16-bit', 'k-means'] })).not.toThrow();
 });

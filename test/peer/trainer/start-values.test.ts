@@ -125,6 +125,6 @@ describe('a start file is rejected', () => {
     });
     const tensors = container.tensors.with(1, new Float32Array(64).fill(-65));
     const large = await failureOf(readStart(await manifestWith({ ...container, tensors })), 'CONFIG_INVALID');
-    expect(large.failure).toMatchObject({ problem: expect.stringMatching(/-65.*latticeBits allows 64/) });
+    expect(large.failure).toMatchObject({ problem: expect.stringMatching(/-65.*latticeBits allows at most 64/) });
   });
 });
