@@ -34,8 +34,8 @@ export async function arraySamples(
   const size = sizeOf(input.shape);
   const { shape, values } = samples;
   if (sizeOf(shape.slice(1)) !== size) {
-    const given = shape.slice(1).join(' x ') || 'a scalar';
-    const problem = `each sample is ${given}, but the model expects ${input.shape.join(' x ')}`;
+    const given = shape.length > 1 ? `has shape ${shape.slice(1).join(' x ')}` : 'is a scalar';
+    const problem = `each sample ${given}, but the model expects ${input.shape.join(' x ')}`;
     throw unfit(path, 'samples', problem, 'pass an array whose first dimension is the batch dimension');
   }
   return {

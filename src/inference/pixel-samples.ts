@@ -93,7 +93,10 @@ export async function pixelsInTable(
   const classes = [...(usage.preparation.outputs ?? [])];
   const placeIn = label && targetReader(table, label, { classes, scale: null });
   const right = (row: number) => (placeIn && placeIn(row) >= 0 ? [placeIn(row)] : null);
-  const notes = [...rows.notes, ...(blank.size > 0 ? [`skipped ${blank.size} empty rows`] : [])];
+  const notes = [
+    ...rows.notes,
+    ...(blank.size > 0 ? [`skipped ${blank.size} empty ${blank.size === 1 ? 'row' : 'rows'}`] : []),
+  ];
   const samples = samplesOf(input, { file: path, values, shape: [size], right, notes });
   return { ...samples, ids: rowIds, read: (row, into, offset) => !blank.has(row) && samples.read(row, into, offset) };
 }

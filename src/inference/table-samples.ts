@@ -69,7 +69,7 @@ export async function rowSamples(
     notes: [
       ...opened.notes,
       ...(others.length > 0 ? [`ignored columns: ${others.join(', ')}`] : []),
-      ...(empty > 0 ? [`skipped ${empty} empty rows`] : []),
+      ...(empty > 0 ? [`skipped ${empty} empty ${empty === 1 ? 'row' : 'rows'}`] : []),
       ...notes,
     ],
   };

@@ -155,7 +155,9 @@ describe('logs of more than one run', () => {
   test('with another manifest are refused, whatever it says', async () => {
     const [own, other] = [manifestDigest(manifest), manifestDigest({ ...manifest, seed: 7 })];
     expect((await told(files(swarmLogs(abc, { digest: own })))).remarks).toEqual([]);
-    await expect(told(files(swarmLogs(abc, { digest: other })))).rejects.toThrow(/ignored 3 peers that ran with a different manifest|ignored a peer that ran with a different manifest/);
+    await expect(told(files(swarmLogs(abc, { digest: other })))).rejects.toThrow(
+      /ignored 3 peers that ran with a different manifest|ignored a peer that ran with a different manifest/,
+    );
   });
 
   test("that another manifest's folder holds are refused", async () => {

@@ -13,7 +13,7 @@ import { smallTokenizer } from '../../support/small-tokenizer.ts';
 const CHARACTERS = '\nabc';
 const CONTEXT = 4;
 
-/** A network that knows of each character which one follows: in their order, and after the last again the first. */
+/** A model that always predicts the next character of the alphabet, cyclically. */
 function container(preparation: Preparation | null, vocabulary = CHARACTERS.length): Container {
   const layers = [
     { class_name: 'InputLayer', config: { batch_input_shape: [null, CONTEXT] } },
@@ -40,13 +40,13 @@ async function write(from: Container, options: Partial<GenerationSettings>): Pro
   return pieces;
 }
 
-test('goes on from the prompt, token by token, behind the end of its context, too', async () => {
+test('continues the prompt token by token, also beyond the context length', async () => {
   expect(await write(container(text), {})).toEqual(['a', 'b', 'c', '\n', 'a', 'b', 'c']);
   expect((await write(container(text), { prompt: 'cba', length: 3 })).join('')).toBe('cbabc\n');
   expect((await write(container(text), { prompt: '', length: 3 })).join('')).toBe('abc');
 });
 
-test('one seed gives the same text, another one another', async () => {
+test('the seed determines the text', async () => {
   const [one, again, other] = await Promise.all(
     [1, 1, 2].map(async (seed) => (await write(container(text), { seed, length: 40, temperature: 1 })).join('')),
   );
@@ -54,17 +54,17 @@ test('one seed gives the same text, another one another', async () => {
   expect(other).not.toBe(one);
 });
 
-test('a prompt with characters that were never seen is refused, with these', async () => {
+test('a prompt with unknown characters is rejected, and the error lists them', async () => {
   const { failure } = await failureOf(write(container(text), { prompt: 'a cab!' }), 'CONFIG_INVALID');
-  expect(failure).toMatchObject({ field: '--prompt', problem: 'the network has never seen " ", "!"' });
+  expect(failure).toMatchObject({ field: '--prompt', problem: `the model's vocabulary does not contain " ", "!"` });
 });
 
-test('a network that is no language model is refused', async () => {
+test('a model that is not a language model is rejected', async () => {
   const bytes: Preparation = { input: { kind: 'text', tokens: { kind: 'bytes' } }, outputs: null };
   for (const other of [null, bytes]) await failureOf(write(container(other), {}), 'FILE_INVALID');
 });
 
-test('a character of several tokens comes whole, and one that never ends does not hold up the rest', async () => {
+test('a multi-token character is yielded whole, and an incomplete one does not block the stream', async () => {
   const tokenizer = tokenizerOf({ kind: 'tokenizer', json: smallTokenizer() });
   const tokens = [...Array.from(tokenizer.encode('the 漢!')), 0xe6, 0xe6, 0xe6, 0xe6, 0x21];
   const pieces: string[] = [];
@@ -75,7 +75,7 @@ test('a character of several tokens comes whole, and one that never ends does no
   expect(pieces.join('')).toMatch(/^the 漢!\u{FFFD}+!$/u);
 });
 
-test('tokens are drawn as often as the outputs say', () => {
+test('tokens are sampled with their softmax probabilities', () => {
   const random = seededRandom(1);
   const outputs = Float32Array.of(Math.log(1), Math.log(2), Math.log(1), -1000);
   const counts = [0, 0, 0, 0];

@@ -26,7 +26,7 @@ const ask = (usage: Usage, name: string, content: Uint8Array | string) =>
   openSamples(usage, `/data/${name}`, memoryDisk({ [name]: content }));
 const usageIn = ({ task, preparation }: Dataset): Usage => ({ task, preparation: preparation! });
 
-/** Inputs, and what is right, of each sample. */
+/** Each sample's inputs and target. */
 function allOf(samples: InputSamples, size: number) {
   return Array.from({ length: samples.count }, (_, index) => {
     const row = new Float32Array(size);
@@ -35,8 +35,8 @@ function allOf(samples: InputSamples, size: number) {
   });
 }
 
-/** The same as a network is judged by it. */
-function judgedBy(dataset: Dataset) {
+/** The inputs and targets of a data set's test split. */
+function testSamplesOf(dataset: Dataset) {
   return Array.from({ length: dataset.test.count }, (_, index) => {
     const [row, targets] = [new Float32Array(sampleSize(dataset)), new Float32Array(dataset.targetSize)];
     dataset.test.read(index, row, 0);
@@ -45,7 +45,7 @@ function judgedBy(dataset: Dataset) {
   });
 }
 
-describe('digits are to a network what they were in training, to the bit,', () => {
+describe('digits are preprocessed bit for bit as in training', () => {
   const digits = digitsDataset({ seed: 1, train: 60, test: 30 });
   const pixels = pixelsOf(digits.test);
   const labels = digits.test.labels!;
@@ -70,14 +70,14 @@ describe('digits are to a network what they were in training, to the bit,', () =
     ['from an array of shares of white', 'x.npy', npyBytes('<f4', [30, 784], shares), false],
     ['from an IDX file', 't10k-images-idx3-ubyte', idxBytes([30, 28, 28], pixels), false],
   ])('%s', async (_from, name, content, hasLabels) => {
-    const wanted = judgedBy(digits).map(({ row, right }) => ({ row, right: hasLabels ? right : null }));
+    const wanted = testSamplesOf(digits).map(({ row, right }) => ({ row, right: hasLabels ? right : null }));
     expect(allOf(await ask(usage, name, content), 784)).toEqual(wanted);
   });
 
-  test('from pictures, whose folders say what they show', async () => {
+  test('from images in class folders', async () => {
     await writeFile(join(folder, 'test/broken.png'), 'no picture');
     const samples = await openSamples(usage, join(folder, 'test'), nodeDisk);
-    const [row, wanted] = [new Float32Array(784), judgedBy(digits)];
+    const [row, wanted] = [new Float32Array(784), testSamplesOf(digits)];
     expect(samples.count).toBe(31);
     for (let index = 0; index < samples.count; index++) {
       const name = samples.name(index);
@@ -101,38 +101,44 @@ describe('rows of a table', () => {
   ])('are read as in training, with %s that are right', async (_what, columns) => {
     const dataset = await learn('table', { 'train.csv': csv(columns), 'test.csv': csv(columns) });
     const same = await ask(usageIn(dataset), 'new.csv', csv([...columns].reverse()));
-    expect(allOf(same, sampleSize(dataset))).toEqual(judgedBy(dataset));
+    expect(allOf(same, sampleSize(dataset))).toEqual(testSamplesOf(dataset));
     const without = await ask(usageIn(dataset), 'new.csv', csv(columns.slice(0, 3)));
-    expect(allOf(without, sampleSize(dataset))).toEqual(judgedBy(dataset).map(({ row }) => ({ row, right: null })));
+    expect(allOf(without, sampleSize(dataset))).toEqual(
+      testSamplesOf(dataset).map(({ row }) => ({ row, right: null })),
+    );
   });
 
-  test('without a value, or with a class that nobody has learned, are told', async () => {
+  test('that are empty or have an unknown class are reported', async () => {
     const usage = usageIn(await learn('table', { 'train.csv': csv([0, 1, 3, 2]) }));
     const samples = await ask(usage, 'new.csv', `${csv([0, 1, 3, 2])}\nNA,NA,NA,1\n3,red,5,seven`);
     expect([samples.read(40, new Float32Array(9), 0), samples.read(41, new Float32Array(9), 0)]).toEqual([false, true]);
     expect([samples.right(0), samples.right(41)]).toEqual([[0], null]);
     expect(samples.notes).toEqual([
-      'left out: 1 rows without a value',
+      'skipped 1 empty row',
       'not scored: 1 of 42 rows, whose kind is not a class of the model (row 42: seven)',
     ]);
   });
 
-  test('of one column need a second one, which may be empty', async () => {
+  test('with one column need a second one, which may be empty', async () => {
     const line = Array.from({ length: 40 }, (_, x) => `${x},${x / 7}`).join('\n');
     const usage = usageIn(await learn('table', { 'line.csv': `x,y\n${line.replaceAll(/^(\d+),(.*)$/gm, '$2,$1')}` }));
     const alone = await failureOf(ask(usage, 'new.csv', 'x\n1.5\n2.5\n'), 'DATA_CORRUPT');
-    expect(alone.message).toBe('/data/new.csv: the lines: are no table; add a column y beside x, which may be empty');
+    expect(alone.message).toBe(
+      '/data/new.csv: columns: a single column is not recognized as a table; add a column y next to x (its cells may be empty)',
+    );
     expect(await ask(usage, 'new.csv', 'x,y\n1.5,\n2.5,\n')).toMatchObject({ count: 2 });
     const none = await failureOf(ask(usage, 'new.csv', 'x,y\n'), 'DATA_CORRUPT');
-    expect(none.message).toMatch(/holds no samples/);
+    expect(none.message).toMatch(/found no samples/);
   });
 
-  test('that lack a column, or are something else, are refused with what to give', async () => {
+  test('that lack a column, or are not a table, are rejected with a hint', async () => {
     const usage = usageIn(await learn('table', { 'train.csv': csv([0, 1, 3, 2]) }));
     const lacking = await failureOf(ask(usage, 'new.csv', csv([0, 3])), 'DATA_CORRUPT');
-    expect(lacking.message).toMatch(/^\/data\/new.csv: columns: there is no color among weight, price; give [^\n]+$/);
+    expect(lacking.message).toMatch(
+      /^\/data\/new.csv: columns: the column color is missing \(found weight, price\); include [^\n]+$/,
+    );
     const picture = await failureOf(ask(usage, 'a.png', Uint8Array.of(0x89, 0x50, 0x4e, 0x47, 0)), 'DATA_CORRUPT');
-    expect(picture.message).toMatch(/is a picture; give a table .* with the columns weight, color, price$/);
+    expect(picture.message).toMatch(/cannot read an image; pass a table .* with the columns weight, color, price$/);
     await failureOf(openSamples(usage, '/nowhere', memoryDisk({})), 'DATA_MISSING');
   });
 });
@@ -147,21 +153,21 @@ describe('arrays of numbers', () => {
     'y_test.npy': npyBytes('<f4', [20], y),
   };
 
-  test('are scaled as in training; a single sample needs no side that counts it', async () => {
+  test('are scaled as in training; a single sample needs no batch dimension', async () => {
     const dataset = await learn('arrays', files);
-    const wanted = judgedBy(dataset).map(({ row }) => ({ row, right: null }));
+    const wanted = testSamplesOf(dataset).map(({ row }) => ({ row, right: null }));
     const usage = usageIn(dataset);
     expect(allOf(await ask(usage, 'x.npy', files['x_test.npy']), 3)).toEqual(wanted);
     const one = await ask(usage, 'one.npy', npyBytes('<f4', [3], x.subarray(3, 6)));
     expect(allOf(one, 3)).toEqual([wanted[1]]);
   });
 
-  test('of another size are refused with the right one', async () => {
+  test('of the wrong shape are rejected with the expected shape', async () => {
     const usage = usageIn(await learn('arrays', files));
     const wide = await failureOf(ask(usage, 'x.npy', npyBytes('<f4', [15, 4], x)), 'DATA_CORRUPT');
-    expect(wide.message).toMatch(/samples: are 4, and the network takes 3; [^\n]+$/);
+    expect(wide.message).toMatch(/samples: each sample has shape 4, but the model expects 3; [^\n]+$/);
     const pictures = usageOf({ model: topologyOf('lenet-5') });
     const small = await failureOf(ask(pictures, 'x.npy', npyBytes('<f4', [15, 2, 2], x)), 'DATA_CORRUPT');
-    expect(small.message).toMatch(/pictures: have 2 x 2 pixels, and the network takes 28 x 28 x 1; [^\n]+$/);
+    expect(small.message).toMatch(/images: the images are 2 x 2, but the model expects 28 x 28 x 1; [^\n]+$/);
   });
 });
