@@ -5,8 +5,8 @@ import { AbortError } from './errors.ts';
 /** The options of `startPeer`. They correspond to the flags of `murmur peer`. */
 export interface PeerOptions {
   /**
-   * The multiaddresses to listen on, such as `/ip4/0.0.0.0/tcp/4001`. Port 0 picks a free port. Required unless Slurm,
-   * torchrun, MPI or Kubernetes started this process, in which case `listen`, `join` and `shards` come from the launcher.
+   * The multiaddresses to listen on, such as `/ip4/0.0.0.0/tcp/4001`. Port 0 picks a free port. Optional under Slurm,
+   * torchrun, MPI or Kubernetes, whose variables then determine `listen`, `join` and `shards`.
    */
   readonly listen?: readonly string[] | undefined;
   /** The first port on each host under a launcher. The default is 4001. */

@@ -71,7 +71,7 @@ export function guardCallback<T>(callback?: (value: T) => unknown, signal?: Abor
   };
 }
 
-/** Resolves the model paths. A simulation stores them relative to its folder, so that equal seeds give equal summaries. */
+/** Makes the model paths absolute. A simulation stores relative paths, so that equal seeds give equal summaries. */
 export function withAbsoluteFiles(summary: Summary, folder: string): Summary {
   const base = summary.mode === 'simulated' ? folder : '.';
   return { ...summary, peers: summary.peers.map((peer) => ({ ...peer, file: peer.file && resolve(base, peer.file) })) };

@@ -28,7 +28,8 @@ function linesOf({ model, fingerprint, parameters, density, bytes, ratio, tensor
     tensor.entropyBytes === null ? '' : formatCount(Math.ceil(tensor.entropyBytes)),
   ]);
   const head = ['tensor', 'shape', 'density', 'values', 'coder', 'bits/entry', 'bytes', 'entropy bytes'];
-  const total = `${formatCount(bytes)} bytes for ${formatCount(parameters)} parameters at ${formatShare(density)} density`;
+  const size = `${formatCount(bytes)} bytes for ${formatCount(parameters)} parameters`;
+  const total = `${size} at ${formatShare(density)} density`;
   return [
     `${model}, fingerprint ${fingerprint}`,
     '',

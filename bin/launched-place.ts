@@ -129,7 +129,10 @@ export function localPlace(env: Environment): LocalPlace {
   };
 }
 
-/** Reads this node's entry from a list such as `2(x3),1`, which means two tasks on each of three nodes and one on the last. */
+/**
+ * Reads this node's entry from a list such as `2(x3),1`, which means two tasks on each of three nodes and one on the
+ * last.
+ */
 function slurmLocalSize(env: Environment): number | null {
   const list = env['SLURM_STEP_TASKS_PER_NODE'] ?? env['SLURM_TASKS_PER_NODE'] ?? '';
   let node = numberIn(env, 'SLURM_NODEID') ?? 0;

@@ -27,7 +27,10 @@ try {
   process.exit(printError(error));
 }
 
-/** Waits for the parent to send this process's arguments, and loads the peer's modules meanwhile. See `preparePeerProcess`. */
+/**
+ * Waits for the parent to send this process's arguments, and loads the peer's modules meanwhile. See
+ * `preparePeerProcess`.
+ */
 async function argumentsToCome(): Promise<readonly string[]> {
   const exit = () => process.exit(0);
   process.once('disconnect', exit);

@@ -31,7 +31,8 @@ export const peerCommand = new Command('peer')
   .requiredOption('--run <manifest.json>', 'manifest written by murmur plan; all peers must use the same one')
   .option(
     '--listen <multiaddr>',
-    'address to listen on, such as /ip4/0.0.0.0/tcp/4001 (repeatable); if omitted, the launcher determines --listen, --join and --shard',
+    'address to listen on, such as /ip4/0.0.0.0/tcp/4001 (repeatable); ' +
+      'if omitted, the launcher determines --listen, --join and --shard',
     collectAddresses('--listen'),
   )
   .option('--port <n>', `first port on each host if --listen is omitted (default: ${FIRST_PORT})`, parsePort)

@@ -54,7 +54,8 @@ export const shrinkCommand = takesTestSet(new Command('shrink'))
     const report = { samples, ...scores, bytesBefore: container.bytes, bytes };
     const words = [
       `saved ${out}: ${formatBytes(bytes)}, ${(container.bytes / bytes).toFixed(2)} times smaller than ${file}`,
-      `${metric} ${formatScore(score, metric)} on ${formatCount(samples)} held-out samples (${formatScore(scoreBefore, metric)} before)`,
+      `${metric} ${formatScore(score, metric)} on ${formatCount(samples)} held-out samples ` +
+        `(${formatScore(scoreBefore, metric)} before)`,
     ];
     process.stdout.write(`${json ? JSON.stringify(report) : words.map(printable).join('\n')}\n`);
   });

@@ -98,7 +98,9 @@ async function run(
   return { converged: converged.size === shards.length, reports };
 }
 
-/** If `listen` is omitted, derives the addresses and the shard from the launcher's environment. Throws CONFIG_INVALID. */
+/**
+ * If `listen` is omitted, derives the addresses and the shard from the launcher's environment. Throws CONFIG_INVALID.
+ */
 function withLauncherDefaults(settings: PeerSettings, manifest: Manifest): PlacedSettings {
   const { listen, port = FIRST_PORT } = settings;
   if (listen !== undefined) return { ...settings, listen };

@@ -12,7 +12,7 @@ import { bad, type Finding, good, unknown } from './finding.ts';
 /** Every peer publishes a status message at least this often. */
 const STATUS_WITHIN_MS = 12_000;
 const DIAL_WITHIN_MS = 10_000;
-/** Reports correct clock offsets above this limit and mention the correction. */
+/** The largest acceptable clock offset. Above it, `murmur report` has to adjust timestamps. */
 const CLOSE_MS = 1_000;
 
 export interface PeersInit {

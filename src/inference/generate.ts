@@ -96,7 +96,8 @@ export async function* decodeStream(
 function readPrompt(prompt: string, tokenizer: Tokenizer): number[] {
   const unknown = new Set([...prompt].filter((character) => !tokenizer.knows(character)));
   if (unknown.size > 0) {
-    const problem = `the model's vocabulary does not contain ${[...unknown].map((each) => JSON.stringify(each)).join(', ')}`;
+    const characters = [...unknown].map((each) => JSON.stringify(each)).join(', ');
+    const problem = `the model's vocabulary does not contain ${characters}`;
     const hint = 'remove these characters, or train on text that contains them';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: '--prompt', problem, hint });
   }
