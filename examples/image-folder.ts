@@ -17,8 +17,8 @@ function stripes(direction: string): Buffer {
   const shift = Math.floor(4 * Math.random());
   for (let pixel = 0; pixel < SIZE * SIZE; pixel++) {
     const position = direction === 'horizontal' ? Math.floor(pixel / SIZE) : pixel % SIZE;
-    const gray = ((position + shift) % 4 < 2 ? 180 : 0) + Math.floor(70 * Math.random());
-    file.fill(gray, headerBytes + 3 * pixel, headerBytes + 3 * (pixel + 1));
+    const red = ((position + shift) % 4 < 2 ? 180 : 0) + Math.floor(70 * Math.random());
+    file.set([0, 80, red], headerBytes + 3 * pixel); // Blue, green, red.
   }
   return file;
 }

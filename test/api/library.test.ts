@@ -18,7 +18,12 @@ const scenario = {
   target: { metric: 'error', value: 3 },
   limits: { samples: 20_000 },
 } as const;
-const endless = `{ ...scenario, target: { metric: 'error', value: 1e-9 }, limits: { samples: 1e9 } }`;
+const endless = `{
+  ...scenario,
+  evaluation: { everySamples: 1_000 },
+  target: { metric: 'error', value: 1e-9 },
+  limits: { samples: 1e9 },
+}`;
 
 let folder: string;
 let summary: Summary;
@@ -33,9 +38,9 @@ async function inProgram<T>(body: string): Promise<T> {
     import * as api from ${JSON.stringify(built)};
     const scenario = ${JSON.stringify(scenario)};
     const listeners = [];
-    process.on('newListener', (name) => /^SIG|^uncaught|^unhandled/.test(name) && listeners.push(name));
+    process.on('newListener', (name) => /^SIG/.test(name) && listeners.push(name));
     const result = await (async () => { ${body} })();
-    const added = [...listeners];
+    const added = [...listeners, ...process.eventNames().filter((name) => /^uncaught|^unhandled/.test(String(name)))];
     console.log(JSON.stringify({ result, listeners: added }));`;
   const { stdout, stderr } = await exec(process.execPath, ['--input-type=module', '--eval', program], { cwd: folder });
   expect(stderr).toBe('');
