@@ -1,21 +1,21 @@
-# One pod a peer, for a manifest of as many peers (`parallelism`, `completions`). Needs Kubernetes 1.29 or later.
+# Runs one pod per peer. Set `parallelism` and `completions` to the manifest's number of peers. Needs Kubernetes 1.29+.
 #   murmur plan mnist-lenet-300-100 --peers 8 --key swarm.key
 #   kubectl create configmap murmuration --from-file manifest.json
 #   kubectl create secret generic murmuration --from-file swarm.key
 #   kubectl apply -f kubernetes.yaml
-# The image `murmuration` is the one that deploy/Containerfile makes. Name it as the cluster's nodes fetch it.
+# Build the image from deploy/Containerfile, and replace `image: murmuration` with its name in your registry.
 #
-# Replicas and events lie on a volume that outlives the pods. To fetch them, at any time, and to measure the run:
+# Models and event logs are kept on a persistent volume. To fetch them at any time and build a report:
 #   mkdir results
 #   kubectl exec deploy/murmuration-results -- tar c -C /results . | tar x -C results
 #   murmur report results/*.jsonl --run manifest.json
-# `kubectl delete -f kubernetes.yaml` deletes the volume, too. Another manifest needs an empty one.
+# `kubectl delete -f kubernetes.yaml` also deletes the volume. A different manifest needs an empty volume.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: murmuration
 spec:
-  # All pods write to it: a storage class with shared volumes (NFS, CephFS and the like), or a cluster of one node.
+  # All pods write to this volume, so it needs shared storage (such as NFS or CephFS) or a single-node cluster.
   accessModes: [ReadWriteMany]
   resources:
     requests:
@@ -27,7 +27,7 @@ metadata:
   name: murmuration
 spec:
   clusterIP: None
-  # The first pod is asked before it is ready.
+  # Peers must be able to resolve the first pod before it is ready.
   publishNotReadyAddresses: true
   selector:
     job-name: murmuration
@@ -40,27 +40,27 @@ spec:
   completionMode: Indexed
   parallelism: 8
   completions: 8
-  # Of each pod, for the others train on meanwhile. A new pod goes on from the checkpoint on the volume.
+  # Retries are counted per pod, because the others keep training. A replacement pod resumes from its checkpoint.
   backoffLimitPerIndex: 10
   podFailurePolicy:
     rules:
-      # Drained, preempted, or its node was lost: the pod comes back, as often as that happens.
+      # Restart a pod any number of times after a drain, a preemption or the loss of its node.
       - action: Ignore
         onPodConditions:
           - { type: DisruptionTarget, status: "True" }
-      # Told to stop in another way, such as `kubectl delete pod`; 143 where the peer had not begun.
+      # Also restart it after other stop requests, such as `kubectl delete pod`. 143 means SIGTERM during startup.
       - action: Ignore
         onExitCodes: { containerName: peer, operator: In, values: [3, 143] }
-      # Bad input does no better when it is started again.
+      # Exit code 2 means invalid input, so a restart would not help.
       - action: FailIndex
         onExitCodes: { containerName: peer, operator: In, values: [2] }
   template:
     spec:
       subdomain: murmuration
       restartPolicy: Never
-      # Longer than a peer takes to say that it leaves.
+      # Gives the peer time to drain its updates and save its model.
       terminationGracePeriodSeconds: 60
-      # The image's user, so that the peer can write to the volume.
+      # Matches the image's user, so that the peer can write to the volume.
       securityContext:
         fsGroup: 1000
       containers:
@@ -71,16 +71,16 @@ spec:
             - -c
             - |
               cd /results
-              # Two that anybody finds the others by; one of them may be away, or this very pod.
+              # There are two join addresses, because one may be down or may be this pod itself.
               murmur peer --json --run /run/murmuration/manifest.json --listen /ip4/0.0.0.0/tcp/4001 \
                 --join /dns4/murmuration-0.murmuration/tcp/4001 --join /dns4/murmuration-1.murmuration/tcp/4001 \
-                --shard "$JOB_COMPLETION_INDEX" --state "state-$JOB_COMPLETION_INDEX" --replicas . \
+                --shard "$JOB_COMPLETION_INDEX" --state "state-$JOB_COMPLETION_INDEX" --models . \
                 >> "$JOB_COMPLETION_INDEX.jsonl" &
-              # This shell is process 1, which alone is told to stop. The peer then ends with 3, and its index is not complete.
+              # Only this shell (PID 1) receives SIGTERM, so forward it. The peer then exits with 3 and is restarted.
               trap 'trap "" TERM; kill $!; wait $!; exit $?' TERM
               wait $!
               status=$?
-              # 3 without having been told: a limit has ended the run, and the index is complete.
+              # Without a signal, exit code 3 means that the run reached a limit, which counts as success.
               [ $status = 3 ] || exit $status
           env:
             - name: MURMUR_KEY
@@ -97,7 +97,7 @@ spec:
         - name: results
           persistentVolumeClaim: { claimName: murmuration }
 ---
-# Does nothing but hold the volume, so that there is a pod to fetch the results from.
+# An idle pod that mounts the volume, so that the results can be fetched after the job has finished.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

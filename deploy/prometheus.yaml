@@ -1,4 +1,4 @@
-# Peers that were started with --metrics 9400. Prometheus asks each of them; deploy/grafana-dashboard.json shows what they say.
+# Scrapes peers that were started with --metrics 9400. deploy/grafana-dashboard.json plots their metrics.
 scrape_configs:
   - job_name: murmuration
     scrape_interval: 5s

@@ -1,10 +1,10 @@
 #!/bin/sh
-# One peer a task, for a manifest of as many peers:
+# Runs one peer per task. Request as many tasks as the manifest has peers:
 #   murmur plan mnist-lenet-300-100 --peers 8 --key swarm.key
 #   sbatch --nodes 8 --ntasks-per-node 1 slurm.sh manifest.json results swarm.key
-# `results` is a folder that all nodes see. It gets what the peers print, the replicas that they ship, and the run's report, also
-# where the job's time is up or `scancel` ends it. Slurm then leaves 30 s (its KillWait): where peers need more, for they are many
-# or their model is large, let it tell them earlier, as with `sbatch --signal TERM@300`.
+# `results` must be on a shared file system. It receives the event logs, the models and the report, even if the job times
+# out or is canceled. Slurm allows 30 s for that (KillWait). For a large swarm or model, request an earlier signal, as in
+# `sbatch --signal TERM@300`.
 #SBATCH --job-name murmuration
 set -eu
 
@@ -12,14 +12,14 @@ export MANIFEST="$1" RESULTS="$2" KEY="${3:-}"
 export PORT="${PORT:-4001}"
 mkdir -p "$RESULTS"
 
-# The peers are told to stop, and this script, too: it has the report to make when they have ended.
+# Slurm sends SIGTERM to this script too. Keep running, so that the report is built after the peers exit.
 trap : TERM
 
-# Slurm tells each task its shard and where the first one is. Tasks of one node listen on ports that follow each other.
+# Each peer reads its shard and the first peer's host from Slurm's environment. Peers on one node use consecutive ports.
 srun --kill-on-bad-exit=0 sh -c '
-  exec murmur peer --json --run "$MANIFEST" ${KEY:+--key "$KEY"} --replicas "$RESULTS" --port "$PORT" \
+  exec murmur peer --json --run "$MANIFEST" ${KEY:+--key "$KEY"} --models "$RESULTS" --port "$PORT" \
     > "$RESULTS/$SLURM_PROCID.jsonl"
 ' || echo "a peer ended with status $?" >&2
 
-# 0 where the swarm has reached its target, 3 where it has not.
+# Exits with 0 if the swarm reached its target, and with 3 otherwise.
 murmur report "$RESULTS"/*.jsonl --run "$MANIFEST" --out "$RESULTS"

@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 
 const checkout = fileURLToPath(new URL('..', import.meta.url));
-const folders = ['docs', 'deploy', 'bin', 'peer', 'protocols', 'scenarios', 'src'];
+const folders = ['docs', 'deploy', 'bin', 'peer', 'protocols', 'scenarios', 'src', 'runner', 'api', 'examples'];
 
 const read = (path: string) => readFileSync(join(checkout, path), 'utf8');
 const below = (folder: string) =>
@@ -16,10 +16,10 @@ const below = (folder: string) =>
 
 const pages = [...readdirSync(checkout), ...folders.flatMap(below)].filter((path) => path.endsWith('.md'));
 
-/** A page without its blocks of code. */
+/** Returns a page without its code blocks. */
 const prose = (page: string) => read(page).replaceAll(/^```.*?^```/gms, '');
 
-/** What headings are linked by, as GitHub makes it. */
+/** Returns the anchors that GitHub generates for a page's headings. */
 function anchorsOf(page: string): string[] {
   return [...prose(page).matchAll(/^#+ (.*)$/gm)].map(([, heading]) =>
     heading!
@@ -31,13 +31,13 @@ function anchorsOf(page: string): string[] {
 
 test('no command to copy from a page, and no text of the product, runs another package called murmur', () => {
   const files = [...pages, ...folders.flatMap(below).filter((path) => /\.(ts|sh|ya?ml)$/.test(path))];
-  const telling = files.filter((path) => {
+  const offenders = files.filter((path) => {
     const text = read(path);
-    // Pages explain in their sentences where npx is safe and where it is not.
+    // Prose may mention `npx murmur` to warn against it.
     const commands = path.endsWith('.md') ? (text.match(/^```.*?^```/gms) ?? []).join('\n') : text;
     return commands.includes('npx murmur');
   });
-  expect(telling).toEqual([]);
+  expect(offenders).toEqual([]);
 });
 
 test.each(pages)('every link of %s leads to a page and a heading', (page) => {
@@ -58,21 +58,21 @@ test.each(pages)('every file that %s names is there', (page) => {
   expect(ours.filter((path) => !existsSync(join(checkout, path)))).toEqual([]);
 });
 
-/** A table such as the README names. */
-const wine = [
+/** Stands in for the CSV files that the examples read. */
+const table = [
   'alcohol,ash,class',
   ...Array.from({ length: 40 }, (_, i) => `${11 + (i % 7)}.5,${i % 3}.25,${i % 2}`),
 ].join('\n');
 
-test('every whole script on a page is a scenario', async () => {
-  const scripts = pages.flatMap((page) =>
-    [...read(page).matchAll(/^```ts\n(import .*?)^```/gms)].map(([, text]) => text!),
-  );
+test('every scenario script on a page resolves to a manifest', async () => {
+  const scripts = pages
+    .flatMap((page) => [...read(page).matchAll(/^```ts\n(import .*?)^```/gms)].map(([, text]) => text!))
+    .filter((script) => script.includes('export default'));
   expect(scripts.length).toBeGreaterThan(1);
   const folder = await mkdtemp(join(tmpdir(), 'murmur-pages-'));
   try {
     for (const [index, script] of scripts.entries()) await writeFile(join(folder, `${index}.ts`), script);
-    await writeFile(join(folder, 'wine.csv'), wine);
+    for (const file of ['wine.csv', 'points.csv']) await writeFile(join(folder, file), table);
     const module = (path: string) => JSON.stringify(join(checkout, path));
     const program = `
       const { loadScenario } = await import(${module('scenarios/load.ts')});
@@ -81,7 +81,7 @@ test('every whole script on a page is a scenario', async () => {
       for (let index = 0; index < ${scripts.length}; index++) {
         await manifestOf(resolveScenario(await loadScenario(index + '.ts')), process.cwd());
       }`;
-    // In a process of its own: the test runner has its own way of loading modules.
+    // Vitest replaces the module loader, so the scripts are loaded in a child process.
     const args = ['--import', fileURLToPath(import.meta.resolve('tsx')), '--input-type=module', '-e', program];
     await promisify(execFile)(process.execPath, args, { cwd: folder });
   } finally {
@@ -89,7 +89,7 @@ test('every whole script on a page is a scenario', async () => {
   }
 });
 
-/** A block that only lists fields of a scenario becomes a whole script. */
+/** Wraps a block that only lists scenario fields in a complete script. */
 function asScript(block: string): string {
   if (block.startsWith('import ')) return block;
   const fields = block.startsWith('faults:') ? `simulation: {\n${block}},` : block;

@@ -6,8 +6,8 @@ import type { Summary } from '../../runner/summary/summary.ts';
 import { formatBytes } from '../../src/support/format.ts';
 
 const SIZE = { width: 760, height: 300 };
-/** Below this nothing is decided. */
-const LEAST_ACCURACY = 0.86;
+/** The bottom of the plot. Earlier evaluations are omitted. */
+const MIN_ACCURACY = 0.86;
 
 /** The swarm at one moment. */
 interface Point {
@@ -16,7 +16,7 @@ interface Point {
   readonly accuracy: number;
 }
 
-/** The fields of an `evaluation` that are read here. */
+/** The fields of an `evaluation` event that the plot uses. */
 interface Evaluation {
   readonly type: string;
   readonly index: number;
@@ -25,7 +25,7 @@ interface Evaluation {
   readonly accuracy: number;
 }
 
-/** A point for each evaluation: the median of what all peers found last, by what all had sent by then. */
+/** Returns one point per evaluation: the median of the peers' latest accuracies, and the total bytes sent so far. */
 function pointsOf(events: readonly Evaluation[], peers: number): Point[] {
   const latest: Evaluation[] = Array(peers);
   const points: Point[] = [];
@@ -38,14 +38,12 @@ function pointsOf(events: readonly Evaluation[], peers: number): Point[] {
     const sent = known.reduce((sum, { bytesSent }) => sum + bytesSent, 0);
     points.push({ samples: event.swarmSamples, sent, accuracy: accuracies[peers >> 1]! });
   }
-  return points.filter(({ accuracy }) => accuracy >= LEAST_ACCURACY);
+  return points.filter(({ accuracy }) => accuracy >= MIN_ACCURACY);
 }
 
 /**
- * The plot of the README: a run's accuracy over the bytes that all peers have sent, beside what the same steps would have taken with
- * every gradient sent whole. It has paper of its own, for it is shown on light and on dark pages.
- *
- * @param folder of the run
+ * Draws the README's plot from a run folder: accuracy against bytes sent, next to the bytes that uncompressed gradients
+ * would take. The SVG has a white background, so that it is readable on dark pages.
  */
 export async function accuracyByBytes(folder: string): Promise<string> {
   const { peers, bytes, target }: Summary = JSON.parse(await readFile(join(folder, 'summary.json'), 'utf8'));
@@ -55,11 +53,11 @@ export async function accuracyByBytes(folder: string): Promise<string> {
     peers.length,
   );
   const samples = peers.reduce((sum, peer) => sum + (peer.samples ?? 0), 0);
-  /** Dark enough for text on white, and distinct to color-blind eyes. */
+  // These colors are readable on white and distinguishable with color blindness.
   const curves = [
     { name: 'Murmuration', color: '#0f6fb4', bytesAt: ({ sent }: Point) => sent },
     {
-      name: 'every gradient sent whole',
+      name: 'uncompressed gradients',
       color: '#c2410c',
       bytesAt: (point: Point) => (bytes.denseEquivalent! * point.samples) / samples,
     },
@@ -85,7 +83,7 @@ export async function accuracyByBytes(folder: string): Promise<string> {
       tickFormat: formatBytes,
       ticks: [1e5, 1e6, 1e7, 1e8, 1e9, 1e10],
     },
-    y: { domain: [100 * LEAST_ACCURACY, 99], label: 'accuracy (%)', labelArrow: 'none', grid: true, ticks: 5 },
+    y: { domain: [100 * MIN_ACCURACY, 99], label: 'accuracy (%)', labelArrow: 'none', grid: true, ticks: 5 },
     marks: [
       Plot.ruleY([goal], { strokeDasharray: '5 4', strokeOpacity: 0.7 }),
       Plot.text([`target ${goal.toFixed(1)} %`], { y: [goal], frameAnchor: 'middle', dy: -9 }),
@@ -103,7 +101,7 @@ export async function accuracyByBytes(folder: string): Promise<string> {
       ]),
     ],
   });
-  const paper = 'background: #fff; color: #1c2330; font: 13px system-ui, sans-serif';
-  const image = svg.outerHTML.replace('<svg ', `<svg xmlns="http://www.w3.org/2000/svg" style="${paper}" `);
+  const style = 'background: #fff; color: #1c2330; font: 13px system-ui, sans-serif';
+  const image = svg.outerHTML.replace('<svg ', `<svg xmlns="http://www.w3.org/2000/svg" style="${style}" `);
   return `${image}\n`;
 }

@@ -1,20 +1,21 @@
-/** A figure of the manual: commands that anybody can run, and how their last lines are told. */
+/** A measurement in the manual: the commands to run, and how to format their results. */
 export interface Benchmark {
-  /** Of the block that it fills. */
+  /** The name of the marked block that receives the results. */
   readonly name: string;
-  /** That has the block; left out, `USUAL_PAGE`. */
+  /** The page that contains the block. Defaults to `MAIN_PAGE`. */
   readonly page?: string;
-  /** On two cores. */
+  /** Approximate duration on two cores. */
   readonly minutes: number;
-  /** After `murmur`; DIR, CIFAR and TEXT stand for folders with MNIST, CIFAR-10 and Tiny Shakespeare. */
+  /** Arguments of `murmur`. DIR, CIFAR and TEXT are placeholders for MNIST, CIFAR-10 and Tiny Shakespeare. */
   readonly commands: readonly string[];
-  /** @param folder where the commands have put what they left */
-  tell(results: readonly unknown[], folder: string): Promise<string>;
+  /** Formats the commands' JSON results as Markdown. `folder` is their output directory. */
+  format(results: readonly unknown[], folder: string): Promise<string>;
 }
 
-export const USUAL_PAGE = 'docs/benchmarks.md';
+export const MAIN_PAGE = 'docs/benchmarks.md';
+export const TABLES_PAGE = 'docs/benchmark-tables.md';
 
-/** A command's words with folders in the place of what stands for them. Without a folder, peers fetch the data themselves. */
+/** Splits a command into arguments and fills in its data folder. Without a folder, the peers download the data. */
 export function argumentsOf(command: string, folders: Readonly<Record<string, string | undefined>>): string[] {
   return command
     .replace(/ --set data\.path=(\w+)/, (given, name) => (folders[name] === undefined ? '' : given))

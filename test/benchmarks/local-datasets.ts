@@ -6,14 +6,14 @@ const CHECKOUT = fileURLToPath(new URL('../..', import.meta.url));
 const DEFAULT_FOLDER = '../shared/datasets';
 
 /**
- * A path in the folder of the public data sets that tests and benchmarks read. `MURMUR_DATASETS` names that folder; a relative
- * path starts at the root of the checkout.
+ * Returns the path of a public data set for tests and benchmarks. `MURMUR_DATASETS` sets the parent folder, relative to
+ * the root of the checkout.
  */
 export function datasetPath(name: string): string {
   return resolve(CHECKOUT, process.env['MURMUR_DATASETS'] || DEFAULT_FOLDER, name);
 }
 
-/** The same path where it exists. */
+/** Returns the data set's path, or undefined if it does not exist. */
 export function findDataset(name: string): string | undefined {
   const path = datasetPath(name);
   return existsSync(path) ? path : undefined;

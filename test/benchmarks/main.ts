@@ -6,20 +6,20 @@ import { parseArgs, promisify } from 'node:util';
 import { ownPeerCommand } from '../../runner/local/peer-process.ts';
 import type { Summary } from '../../runner/summary/summary.ts';
 import { accuracyByBytes } from './accuracy-by-bytes.ts';
-import { argumentsOf, USUAL_PAGE } from './benchmark.ts';
+import { argumentsOf, MAIN_PAGE } from './benchmark.ts';
 import { benchmarks, headline, PLOT } from './benchmarks.ts';
 import { withBlock } from './blocks.ts';
 import { datasetPath, findDataset } from './local-datasets.ts';
 
 /**
- * Measures the figures of the manual anew and writes them there, and the README's plot. What has been measured in the folder
- * already is taken from there.
+ * Runs the benchmarks and writes their results into the manual and the README's plot. Comparisons reuse the finished
+ * runs in the output folder.
  *
  *     npm run benchmarks -- [--data DIR] [--cifar CIFAR] [--text TEXT] [--out FOLDER] [NAME...]
  */
 
-/** The longest output is a summary. */
-const MOST_BYTES = 1 << 26;
+/** Large enough for the JSON output of any command. */
+const MAX_OUTPUT_BYTES = 1 << 26;
 
 const { values, positionals } = parseArgs({
   options: {
@@ -34,39 +34,39 @@ const { values, positionals } = parseArgs({
 const unknown = positionals.filter((name) => !benchmarks.some((benchmark) => benchmark.name === name));
 if (unknown.length > 0) {
   console.error(
-    `no benchmark is called ${unknown.join(', ')}; there are ${benchmarks.map(({ name }) => name).join(', ')}`,
+    `unknown benchmark ${unknown.join(', ')}; choose from ${benchmarks.map(({ name }) => name).join(', ')}`,
   );
   process.exit(2);
 }
 const chosen = benchmarks.filter(({ name }) => positionals.length === 0 || positionals.includes(name));
 const minutes = chosen.reduce((sum, benchmark) => sum + benchmark.minutes, 0);
 console.log(`${chosen.length} benchmarks, about ${minutes} minutes on two cores`);
-for (const { name, page = USUAL_PAGE, minutes: own, commands, tell } of chosen) {
+for (const { name, page = MAIN_PAGE, minutes: own, commands, format } of chosen) {
   console.log(`\n${name}, about ${own} minutes`);
   const out = join(values.out, name);
-  // A comparison goes on with the runs that it has.
+  // Only comparisons can resume, so a single run starts from an empty folder.
   if (commands[0]!.startsWith('run ')) await rm(out, { recursive: true, force: true });
   const results: unknown[] = [];
   for (const command of commands) results.push(await resultOf(command, out));
-  const told = await tell(results, out);
+  const markdown = await format(results, out);
   const lines = commands.map((command) => `murmur ${command}`).join('\n');
-  await fill(page, name, `\`\`\`\n${lines}\n\`\`\`\n\n${told}`);
+  await fill(page, name, `\`\`\`\n${lines}\n\`\`\`\n\n${markdown}`);
   if (!PLOT.startsWith(name)) continue;
   const [run] = await readdir(out);
   await writeFile(join('docs', PLOT), await accuracyByBytes(join(out, run!)));
   await fill('README.md', name, headline(results[0] as Summary));
 }
 
-/** Runs a command of `murmur`; what its last line says. */
+/** Runs a `murmur` command and returns its JSON result. */
 async function resultOf(command: string, out: string): Promise<unknown> {
   console.log(`murmur ${command}`);
   const args = argumentsOf(command, { DIR: values.data, CIFAR: values.cifar, TEXT: values.text });
   const { module, execArgv } = ownPeerCommand();
   const running = promisify(execFile)(process.execPath, [...execArgv, module, ...args, '--json', '--out', out], {
-    maxBuffer: MOST_BYTES,
+    maxBuffer: MAX_OUTPUT_BYTES,
   });
   running.child.stderr!.pipe(process.stderr);
-  // One that misses its target tells that in its figures.
+  // Exit code 3 means that the target was missed, which is still a valid result.
   const { stdout } = await running.catch((error) => {
     if (error.code === 3) return error as { stdout: string };
     throw error;

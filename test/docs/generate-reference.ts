@@ -1,0 +1,6 @@
+// Rewrites the generated blocks of docs/reference.md. Run it with `npm run docs:reference`.
+import '../../src/support/polyfill.ts';
+import { writeFile } from 'node:fs/promises';
+import { generateReference, REFERENCE_PAGE } from './reference.ts';
+
+await writeFile(REFERENCE_PAGE, await generateReference());

@@ -1,0 +1,31 @@
+import { readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { resolveScenario } from '../../scenarios/define-scenario.ts';
+import { generateReference, REFERENCE_PAGE, scenarioFields } from './reference.ts';
+
+const page = readFileSync(REFERENCE_PAGE, 'utf8');
+
+test('docs/reference.md is current; `npm run docs:reference` updates it', async () => {
+  expect(page).toBe(await generateReference());
+});
+
+test('every scenario field has a description', () => {
+  expect(scenarioFields().filter(({ doc }) => !doc)).toEqual([]);
+});
+
+test('the documented defaults are the ones that a scenario gets', () => {
+  const required = { name: 'a', model: 'mlp-100', target: { value: 0.9 }, limits: { samples: 1000 } };
+  const given = ['name', 'model', 'target.value', 'limits.samples'];
+  const scenario = resolveScenario(required);
+  for (const field of scenarioFields().filter(({ path }) => !given.includes(path))) {
+    const value = field.path.split('.').reduce<unknown>((part, key) => Reflect.get(part as object, key), scenario);
+    expect(field.default, field.path).toEqual(value);
+  }
+});
+
+test('every error code is documented', () => {
+  const source = readFileSync(new URL('../../src/support/errors.ts', import.meta.url), 'utf8');
+  const codes = [...source.matchAll(/code: '(\w+)'/g)].map(([, code]) => code);
+  expect(codes.length).toBeGreaterThan(10);
+  for (const code of codes) expect(page).toMatch(new RegExp(`^\\| \`${code}\` \\| [12] \\|`, 'm'));
+});

@@ -1,0 +1,102 @@
+import { readFileSync } from 'node:fs';
+import type { Command, Option } from 'commander';
+import { explain } from '../../bin/exit-status.ts';
+import { programFor } from '../../bin/program.ts';
+import { type SchemaNode, schemaNode } from '../../scenarios/check.ts';
+import { scenarioSchema } from '../../scenarios/schema.ts';
+import { zooNames } from '../../src/models/zoo.ts';
+import { type Failure, MurmurError } from '../../src/support/errors.ts';
+import { markdownTable, withBlock } from '../benchmarks/blocks.ts';
+import { declarationOf, reExportsOf } from './declarations.ts';
+
+export const REFERENCE_PAGE = new URL('../../docs/reference.md', import.meta.url);
+
+const ENTRY_POINTS = {
+  murmuration: new URL('../../api/index.ts', import.meta.url),
+  'murmuration/swarm': new URL('../../api/swarm.ts', import.meta.url),
+};
+/** The table of scenario fields documents this type. */
+const OMITTED_TYPE = 'ScenarioDefinition';
+const ERRORS_MODULE = new URL('../../src/support/errors.ts', import.meta.url);
+
+/** A scenario field by its dotted path. */
+export interface Field {
+  readonly path: string;
+  readonly doc?: string;
+  readonly default?: unknown;
+}
+
+/** Returns the reference page with its generated blocks rebuilt from the code. */
+export async function generateReference(): Promise<string> {
+  const { commands } = await programFor([]);
+  const blocks = {
+    commands: commands.map(commandSection).join('\n\n'),
+    'scenario-fields': scenarioSection(),
+    errors: errorTable(),
+    api: apiSections(),
+  };
+  let page = readFileSync(REFERENCE_PAGE, 'utf8');
+  for (const [name, text] of Object.entries(blocks)) page = withBlock(page, name, text);
+  return page;
+}
+
+export function scenarioFields(node: SchemaNode = schemaNode(scenarioSchema), prefix = ''): Field[] {
+  return Object.entries(node.properties ?? {}).flatMap(([key, child]) =>
+    child.properties ? scenarioFields(child, `${prefix}${key}.`) : [{ ...child, path: prefix + key }],
+  );
+}
+
+const code = (text: string) => `\`${text}\``;
+const escapePipes = (text: string) => text.replaceAll('|', '\\|');
+/** Keeps Markdown from reading a placeholder such as `<shard>` as an HTML tag. */
+const escapeTags = (text: string) => text.replaceAll('<', '\\<');
+
+function commandSection(command: Command): string {
+  const help = command.createHelp();
+  const options = command.options.filter((option) => !option.hidden);
+  const describe = (option: Option) => (option.mandatory ? 'required: ' : '') + help.optionDescription(option);
+  const rows = [
+    ...command.registeredArguments.map((argument) => [code(argument.name()), help.argumentDescription(argument)]),
+    ...options.map((option) => [code(option.flags), describe(option)]),
+  ].map(([name, text]) => [escapePipes(name!), escapePipes(escapeTags(text!))]);
+  const usage = code(`murmur ${command.name()} ${command.usage()}`);
+  const parts = [`### ${command.name()}`, `${usage}: ${escapeTags(command.description())}`];
+  if (rows.length > 0) parts.push(markdownTable([['argument', 'meaning'], ...rows]));
+  return parts.join('\n\n');
+}
+
+function scenarioSection(): string {
+  const rows = scenarioFields().map((field) => [
+    code(field.path),
+    field.default === undefined ? '' : code(JSON.stringify(field.default)),
+    escapePipes(field.doc ?? ''),
+  ]);
+  const table = markdownTable([['field', 'default', 'meaning'], ...rows]);
+  return `${table}\n\nThe built-in models are ${zooNames.map(code).join(', ')}.`;
+}
+
+function errorTable(): string {
+  const variants = readFileSync(ERRORS_MODULE, 'utf8').matchAll(/\/\*\* (.*) \*\/\n\s*\| \{\s*code: '(\w+)'/g);
+  const rows = [...variants].map(([, doc, name]) => {
+    // The exit code depends only on the error code. `sections` is the one field that formatting cannot do without.
+    const error = new MurmurError({ code: name, sections: [] } as unknown as Failure);
+    return [code(name!), String(explain(error).status), doc!];
+  });
+  return markdownTable([['error', 'exit code', 'meaning'], ...rows]);
+}
+
+function apiSections(): string {
+  const printed = new Set<string>();
+  const sections = Object.entries(ENTRY_POINTS).map(([specifier, module]) => {
+    const exports = reExportsOf(module);
+    const declarations = exports
+      .filter(({ name }) => name !== OMITTED_TYPE)
+      .map(declarationOf)
+      .filter((declaration) => !printed.has(declaration));
+    for (const declaration of declarations) printed.add(declaration);
+    const names = exports.map(({ name }) => code(name)).join(', ');
+    // The extra word after `ts` keeps test/pages.test.ts from compiling the block as a program.
+    return `### ${specifier}\n\nExports ${names}.\n\n\`\`\`ts declarations\n${declarations.join('\n\n')}\n\`\`\``;
+  });
+  return sections.join('\n\n');
+}
