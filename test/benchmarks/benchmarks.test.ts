@@ -28,7 +28,7 @@ test('a comparison table shows the winner and the missed targets', async () => {
   ].map((system) => ({ loadingSeconds: mean(1), bytesToTarget: mean(2000), samplesToTarget: mean(300), ...system }));
   const markdown = await named('pytorch-no-limit').format([{ mode: 'hosts', systems }], '');
   expect(markdown.split('\n')).toEqual([
-    '|  | time to target | loading time | bytes sent | samples |',
+    '|  | time to target | startup time | bytes sent | samples |',
     '| --- | --- | --- | --- | --- |',
     '| `one` | 2.00 s | 1.00 s | 2 kB | 300 |',
     '| `next` | 5.00 s | 1.00 s | 2 kB | 300 |',
@@ -78,7 +78,7 @@ test('a compression table includes published figures and diverged methods', asyn
     [{ unpruned: 0.95, unprunedLoss: 0.25, methods, diverged: ['other'] }],
     '',
   );
-  expect(markdown).toContain('The uncompressed model has an accuracy of 95.00 % and a loss of 0.250.');
+  expect(markdown).toContain('Uncompressed model: accuracy 95.00 %, loss 0.250.');
   expect(markdown.split('\n').slice(-4)).toEqual([
     '| `one` | 2 kB | 50.0 | 90.00 % | 0.500 | 1,234 | 2.00 s | 40, 98.00 % |',
     '',

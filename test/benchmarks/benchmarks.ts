@@ -165,7 +165,7 @@ function formatComparison({ mode, systems: given }: ComparisonJson): string {
     '',
     ...(isTuned ? ['rate'] : []),
     'time to target',
-    ...loads('loading time'),
+    ...loads('startup time'),
     'bytes sent',
     'samples',
   ];
