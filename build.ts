@@ -29,7 +29,7 @@ const entries = [
   'test/benchmarks/main.ts',
   'test/campaign/main.ts',
   ...['answer-calls', 'blocking-calls', 'guard-thread', 'remote-trainers', 'trainers-thread'].map(
-    (name) => `runner/simulator/${name}.ts`,
+    (name) => `runner/simulator/trainer/${name}.ts`,
   ),
   ...readdirSync('scenarios/scripts').map((name) => `scenarios/scripts/${name}`),
   ...['compression', 'controller', 'lookahead', 'memory', 'poison', 'prototype', 'scale'].map(

@@ -6,7 +6,8 @@
 export type { PeerEvent, PeerReport } from '../peer/events/events.ts';
 export type { RunEvent } from '../runner/sinks/event-sink.ts';
 export type { PeerSummary, Summary } from '../runner/summary/summary.ts';
-export { defineScenario, type ModelSource, type ScenarioDefinition } from '../scenarios/define-scenario.ts';
+export { defineScenario, type ScenarioDefinition } from '../scenarios/define-scenario.ts';
+export type { ModelSource } from '../scenarios/schema.ts';
 export * as tf from '../scenarios/tensorflow.ts';
 export type { BackendName } from '../src/compute/compute.ts';
 export type { Evaluation } from '../src/inference/evaluate-path.ts';

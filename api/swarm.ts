@@ -5,7 +5,16 @@
 import '../src/support/polyfill.ts';
 
 export type { PeerEvent, PeerReport } from '../peer/events/events.ts';
-export type { CreateLearner, Learner, LearnerScores, LocalRound } from '../peer/replica/learner.ts';
+export type {
+  BatchLosses,
+  CreateLearner,
+  EvaluationScope,
+  Learner,
+  LearnerInfo,
+  LearnerScores,
+  LocalRound,
+  LossProbe,
+} from '../peer/replica/learner.ts';
 export type { LocalWeights } from '../peer/replica/local-weights.ts';
 export { MurmurError } from '../src/support/errors.ts';
 export type { PeerResult, SwarmDefinition } from './swarm/definition.ts';

@@ -6,12 +6,12 @@ import { compressionTable } from '../runner/compare/compression-table.ts';
 import { ownPeerCommand } from '../runner/local/peer-process.ts';
 import { scenarioOf } from '../runner/scenario-of.ts';
 import { nodeDisk } from '../src/support/disk.ts';
-import { registered } from '../src/support/registered.ts';
+import { lookUpRegistered } from '../src/support/registered.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { exitStatus } from './exit-status.ts';
 import { collect } from './flags.ts';
 import { columns } from './output.ts';
-import { stopWhenTold } from './stop-on-signals.ts';
+import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
 interface CompressionFlags {
   methods?: string[];
@@ -57,14 +57,14 @@ async function compareMethods(
   network: string,
   { methods: chosen, quick, set = [], out, json }: CompressionFlags,
 ): Promise<number> {
-  const changed = registered(scenarios, network, 'model');
+  const changed = lookUpRegistered(scenarios, network, 'model');
   const name = `pruned-${network}`;
   const { samples } = (await scenarioOf(name, {})).limits;
   const shorter = quick ? [`limits.samples=${Math.round(samples / QUICKER)}`] : [];
   const scenario = await scenarioOf(name, { set: [...changed, ...shorter, ...set] });
   for (const method of chosen ?? []) await requireSuited(scenario, method, process.cwd());
   const methods = chosen ?? (await suitedMethods(scenario, process.cwd()));
-  const signals = stopWhenTold();
+  const signals = stopOnSignalsOrParentExit();
   const folder = join(out, `compression-${network}`);
   const progress = json ? process.stderr : process.stdout;
   try {

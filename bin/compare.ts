@@ -13,7 +13,7 @@ import { parseSeeds } from './flags.ts';
 import { hasExplicitHeapSize, runInLargeHeap } from './large-heap.ts';
 import { columns, printNotice } from './output.ts';
 import { takesScenarios } from './scenario-flags.ts';
-import { stopWhenTold } from './stop-on-signals.ts';
+import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
 type CompareFlags = ComparisonSettings & { json?: boolean };
 
@@ -44,7 +44,7 @@ function parseList(text: string): string[] {
 async function compareScenarios(named: readonly string[], flags: CompareFlags): Promise<number> {
   const init = await prepareComparison(named, flags);
   if (init.mode === 'simulated' && !hasExplicitHeapSize()) return runInLargeHeap();
-  const signals = stopWhenTold();
+  const signals = stopOnSignalsOrParentExit();
   const progress = flags.json ? process.stderr : process.stdout;
   try {
     const components = { clock: systemClock, peerCommand: ownPeerCommand(), progress, interrupt: signals.signal };

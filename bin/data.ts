@@ -7,7 +7,7 @@ import { type Dataset, sampleSize } from '../src/data/dataset.ts';
 import { firstReadable, kindsAt, loadDataset } from '../src/data/load.ts';
 import { storedDataKind } from '../src/former-names.ts';
 import { nodeDisk } from '../src/support/disk.ts';
-import { formatCount, listed } from '../src/support/format.ts';
+import { formatCount, formatList } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import type { TaskName } from '../src/tasks/task.ts';
 import { type Overview, overviewOf } from './data/overview.ts';
@@ -109,7 +109,7 @@ const MAX_CLASSES = 12;
 
 function classesText(classes: NonNullable<Overview['classes']>): string {
   const texts = classes.map(({ name, train }) => `${name} (${formatCount(train)})`);
-  return `${classes.length}: ${texts.length <= MAX_CLASSES ? texts.join(', ') : listed(texts)}`;
+  return `${classes.length}: ${texts.length <= MAX_CLASSES ? texts.join(', ') : formatList(texts)}`;
 }
 
 /** Lays out images side by side, and other samples one per line. */

@@ -1,14 +1,14 @@
 import { Command } from 'commander';
 import pc from 'picocolors';
+import { FIRST_PORT } from '../runner/launcher-environment.ts';
+import { readManifest } from '../runner/manifest-file.ts';
+import { readRunKey } from '../runner/run-key.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { printable, writeStyled } from '../src/support/printable.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import type { Finding } from './doctor/finding.ts';
 import { exitStatus } from './exit-status.ts';
 import { collectAddresses, parsePort } from './flags.ts';
-import { FIRST_PORT } from './launched-place.ts';
-import { readManifest } from './manifest-file.ts';
-import { givenKey } from './run-key.ts';
 
 interface DoctorFlags {
   run?: string;
@@ -44,7 +44,7 @@ async function* runChecks({ port, run, join = [], key: keyFile }: DoctorFlags): 
     throw new MurmurError({ code: 'CONFIG_INVALID', field: '--run', problem, hint: 'add --run manifest.json' });
   }
   const manifest = run === undefined ? null : await readManifest(run);
-  const key = await givenKey(keyFile);
+  const key = await readRunKey(keyFile);
   const { machineFindings } = await import('./doctor/machine.ts');
   for (const finding of machineFindings(port)) yield await finding;
   const { backendFindings } = await import('./doctor/backends.ts');

@@ -2,7 +2,7 @@ import { Command } from 'commander';
 import { openModel } from '../api/open-model.ts';
 import type { Usage } from '../src/formats/mur/usage.ts';
 import type { TaskEvaluation } from '../src/inference/evaluate-path.ts';
-import { formatCount, formatShare, listed } from '../src/support/format.ts';
+import { formatCount, formatList, formatPercent } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import { type TestSetFlags, takesTestSet } from './flags.ts';
 import { metricsText, printNotice, printRemarks } from './output.ts';
@@ -22,9 +22,9 @@ export const evaluateCommand = takesTestSet(new Command('evaluate'))
 function linesOf(evaluation: TaskEvaluation, usage: Usage | undefined): string[] {
   const { task, accuracy, samples, data, backend } = evaluation;
   const testSet = `${formatCount(samples)} samples of ${data === 'pictures' ? 'images' : data} (${backend})`;
-  if (task === 'classification' && accuracy !== undefined) return [`accuracy ${formatShare(accuracy)} on ${testSet}`];
+  if (task === 'classification' && accuracy !== undefined) return [`accuracy ${formatPercent(accuracy)} on ${testSet}`];
   const line = `${metricsText(evaluation)} on ${testSet}`;
   if (task !== 'regression') return [line];
-  const targets = listed(usage?.preparation.outputs ?? ['the targets']);
+  const targets = formatList(usage?.preparation.outputs ?? ['the targets']);
   return [line, `The error is the mean absolute error in the units of ${targets}.`];
 }

@@ -1,15 +1,15 @@
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
 import { openContainer } from '../peer/machine/container-file.ts';
-import { mergedAdapters } from '../src/formats/interchange/merged-adapters.ts';
-import { plainKernels } from '../src/formats/interchange/plain-kernels.ts';
+import { writeFileAt } from '../runner/output-files.ts';
+import { mergeLoraAdapters } from '../src/formats/interchange/merge-lora-adapters.ts';
+import { withPlainWeights } from '../src/formats/interchange/plain-weights.ts';
 import { usageMetadata } from '../src/formats/interchange/usage-metadata.ts';
 import { layersModelJson, WEIGHTS_FILE } from '../src/formats/interchange/write-layers-model.ts';
 import { encodeSafetensors } from '../src/formats/interchange/write-safetensors.ts';
 import { parametersOf } from '../src/formats/mur/container.ts';
 import { modelSpecOf } from '../src/models/model-spec.ts';
 import { printable } from '../src/support/printable.ts';
-import { writeFileAt } from './plan-files.ts';
 
 interface ExportFlags {
   to: 'safetensors' | 'tfjs';
@@ -28,7 +28,7 @@ export const exportCommand = new Command('export')
   .action(async (file: string, { to, out }: ExportFlags) => {
     const container = await openContainer(file);
     const { name } = container.model;
-    const { topology, parameters } = plainKernels(container.model.topology, parametersOf(container));
+    const { topology, parameters } = withPlainWeights(container.model.topology, parametersOf(container));
     const usage = usageMetadata(container);
     if (to === 'safetensors') {
       const texts = Object.entries(usage).map(([key, value]) => [
@@ -44,7 +44,7 @@ export const exportCommand = new Command('export')
       };
       await writeFileAt(out, encodeSafetensors(modelSpecOf(topology).layout, parameters, metadata));
     } else {
-      const merged = mergedAdapters(topology, parameters);
+      const merged = mergeLoraAdapters(topology, parameters);
       const json = layersModelJson(merged.topology, usage);
       await writeFileAt(join(out, WEIGHTS_FILE), new Uint8Array(merged.parameters.buffer));
       // Written last, so that the weights exist whenever model.json does.

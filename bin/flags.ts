@@ -1,6 +1,6 @@
 import { multiaddr } from '@multiformats/multiaddr';
 import type { Command } from 'commander';
-import { MOST_TRIALS } from '../runner/compare/exchange-trials.ts';
+import { MAX_TRIALS } from '../runner/compare/exchange-trials.ts';
 import { type BackendName, backendNames } from '../src/compute/compute.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { MAX_PEERS } from '../src/swarm-config.ts';
@@ -23,7 +23,7 @@ export const parseSeed = whole('--seed', 0, 2 ** 32 - 1);
 /** More than 1,000 seeds would not usefully narrow a confidence interval. */
 export const parseSeeds = whole('--seeds', 1, 1_000);
 /** The limit is the size of the whole search space. */
-export const parseTrials = whole('--trials', 1, MOST_TRIALS);
+export const parseTrials = whole('--trials', 1, MAX_TRIALS);
 export const parsePeers = whole('--peers', 1, MAX_PEERS);
 export const parseProcesses = whole('--processes', 1, MAX_PEERS);
 export const parsePort = whole('--port', 1, 65_535);

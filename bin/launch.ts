@@ -4,6 +4,9 @@ import { Command } from 'commander';
 import { formatSharedKey, KEY_BYTES } from '../protocols/transports/libp2p/shared-key.ts';
 import { hostsOfPeers } from '../runner/launch/hosts-file.ts';
 import { DEFAULT_TIMEOUT_SECONDS } from '../runner/launch/remote-host.ts';
+import { FIRST_PORT } from '../runner/launcher-environment.ts';
+import { readManifest } from '../runner/manifest-file.ts';
+import { readRunKey } from '../runner/run-key.ts';
 import { START_FILE } from '../scenarios/manifest.ts';
 import type { BackendName } from '../src/compute/compute.ts';
 import { decodeText } from '../src/support/decode-text.ts';
@@ -13,10 +16,7 @@ import { printable } from '../src/support/printable.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { exitStatus, printSummary } from './exit-status.ts';
 import { backendHelp, parseBackend, parsePort } from './flags.ts';
-import { FIRST_PORT } from './launched-place.ts';
-import { readManifest } from './manifest-file.ts';
-import { givenKey } from './run-key.ts';
-import { stopWhenTold } from './stop-on-signals.ts';
+import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
 interface LaunchFlags {
   hosts: string;
@@ -77,8 +77,8 @@ async function launchPeers(file: string, flags: LaunchFlags): Promise<number> {
       hint: 'write it on one line',
     });
   }
-  const key = (await givenKey(flags.key)) ?? randomBytes(KEY_BYTES);
-  const signals = stopWhenTold();
+  const key = (await readRunKey(flags.key)) ?? randomBytes(KEY_BYTES);
+  const signals = stopOnSignalsOrParentExit();
   // Imported lazily, because the charting library is slow to load.
   const { KEY_FILE, launch } = await import('../runner/launch/launch.ts');
   const start = manifest.start && (await readWhole(manifest.start.path, MAX_START_BYTES, 'start'));

@@ -2,20 +2,20 @@
 import '../src/support/polyfill.ts';
 import { once } from 'node:events';
 import { CommanderError } from 'commander';
-import { keepCompiledCode } from '../peer/machine/compiled-code.ts';
+import { enableCodeCache } from '../peer/machine/compile-cache.ts';
 import { ARGUMENTS_TO_COME } from '../runner/local/prepared-process.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { guardOutput } from '../src/support/printable.ts';
 import { printError } from './exit-status.ts';
 import { programFor } from './program.ts';
-import { endWithoutReader } from './stop-on-signals.ts';
+import { exitOnBrokenOutput } from './stop-on-signals.ts';
 
 guardOutput(process.stdout);
 guardOutput(process.stderr);
 // Report unexpected errors in one line too.
 process.on('uncaughtException', (error) => process.exit(printError(error)));
-endWithoutReader();
-keepCompiledCode();
+exitOnBrokenOutput();
+enableCodeCache();
 
 try {
   const given = process.argv.slice(2);

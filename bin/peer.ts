@@ -1,4 +1,5 @@
 import { Command, Option } from 'commander';
+import { FIRST_PORT } from '../runner/launcher-environment.ts';
 import { type PeerSettings, preparePeers } from '../runner/prepare-peers.ts';
 import { peerSinks } from '../runner/sinks/sinks.ts';
 import { exitStatus } from './exit-status.ts';
@@ -14,8 +15,7 @@ import {
   parsePort,
   parseThreads,
 } from './flags.ts';
-import { FIRST_PORT } from './launched-place.ts';
-import { stopWhenTold } from './stop-on-signals.ts';
+import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
 interface PeerFlags extends Omit<PeerSettings, 'shards'> {
   run: string;
@@ -74,7 +74,7 @@ Without a launcher, pass the address of any other peer:
   )
   .action(async (flags: PeerFlags) => {
     // Install the handlers first, because the parent process may exit during the slow startup.
-    const { signal, release } = stopWhenTold();
+    const { signal, release } = stopOnSignalsOrParentExit();
     try {
       const converged = await runPeerProcess(flags, signal);
       // Exit explicitly, in case a socket or timer is still open.

@@ -2,7 +2,7 @@ import { Command, Option } from 'commander';
 import { openModel } from '../api/open-model.ts';
 import type { Container } from '../src/formats/mur/container.ts';
 import type { PredictedRow, Prediction, PredictionScore } from '../src/inference/prediction.ts';
-import { formatCount, formatScore, formatShare } from '../src/support/format.ts';
+import { formatCount, formatPercent, formatScore } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import { metricsText, printNotice, printRemarks } from './output.ts';
 
@@ -82,11 +82,13 @@ function lineOf(prediction: Prediction): string {
   const { name } = prediction;
   if ('class' in prediction) {
     const { class: predicted, certainty, right = predicted } = prediction;
-    return [name, predicted, formatShare(certainty), ...(right === predicted ? [] : [`expected ${right}`])].join('  ');
+    return [name, predicted, formatPercent(certainty), ...(right === predicted ? [] : [`expected ${right}`])].join(
+      '  ',
+    );
   }
   if ('labels' in prediction) {
     const predicted = Object.entries(prediction.labels).map(
-      ([label, certainty]) => `${label} ${formatShare(certainty)}`,
+      ([label, certainty]) => `${label} ${formatPercent(certainty)}`,
     );
     const labels = Object.keys(prediction.labels).join(', ');
     const right = prediction.right?.join(', ') ?? labels;
@@ -101,7 +103,7 @@ function lineOf(prediction: Prediction): string {
   }
   const { next, certainty, loss } = prediction;
   const known = loss === null ? [] : [`loss ${formatScore(loss, 'loss')}`];
-  return [name, `next ${JSON.stringify(next)}`, formatShare(certainty), ...known].join('  ');
+  return [name, `next ${JSON.stringify(next)}`, formatPercent(certainty), ...known].join('  ');
 }
 
 /** Rounds to six significant digits, the precision of float32. */
@@ -112,7 +114,7 @@ function formatNumber(value: number): string {
 function scoreLine(score: PredictionScore, task = 'classification'): string {
   const { accuracy, scored } = score;
   if (task === 'classification' && accuracy !== undefined) {
-    return `accuracy ${formatShare(accuracy)} on ${formatCount(scored)} samples`;
+    return `accuracy ${formatPercent(accuracy)} on ${formatCount(scored)} samples`;
   }
   return `${metricsText(score)} on ${formatCount(scored)} ${task === 'next-token' ? 'tokens' : 'samples'}`;
 }

@@ -1,7 +1,7 @@
 import { Command } from 'commander';
+import { readManifest } from '../runner/manifest-file.ts';
 import { printable } from '../src/support/printable.ts';
 import { printSummary } from './exit-status.ts';
-import { readManifest } from './manifest-file.ts';
 
 interface ReportFlags {
   run: string;

@@ -9,7 +9,7 @@ import { exitStatus, printError, printSummary } from './exit-status.ts';
 import { parseProcesses } from './flags.ts';
 import { hasExplicitHeapSize, runInLargeHeap } from './large-heap.ts';
 import { type ScenarioFlags, takesScenario } from './scenario-flags.ts';
-import { stopWhenTold } from './stop-on-signals.ts';
+import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
 interface RunFlags extends ScenarioFlags {
   out: string;
@@ -40,7 +40,7 @@ async function run(nameOrFile: string, flags: RunFlags): Promise<number> {
 async function runWith(peerCommand: PeerCommand, nameOrFile: string, flags: RunFlags): Promise<number> {
   const scenario = await scenarioOf(nameOrFile, flags);
   if (scenario.mode === 'simulated' && !hasExplicitHeapSize()) return runInLargeHeap();
-  const signals = stopWhenTold();
+  const signals = stopOnSignalsOrParentExit();
   // Imported lazily to keep `murmur --help` fast.
   const { runScenario } = await import('../runner/run-scenario.ts');
   const components: ScenarioComponents = {

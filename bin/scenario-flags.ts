@@ -2,8 +2,6 @@ import type { Command } from 'commander';
 import type { BackendName } from '../src/compute/compute.ts';
 import { backendHelp, collect, parseBackend, parsePeers, parseSeed } from './flags.ts';
 
-export { scenarioOf } from '../runner/scenario-of.ts';
-
 /** The flags that override a scenario's fields. Only `murmur run` has `processes`. */
 export interface ScenarioFlags {
   seed?: number;

@@ -1,6 +1,7 @@
 import { Command } from 'commander';
 import { openCompute } from '../api/open-model.ts';
 import { openContainer } from '../peer/machine/container-file.ts';
+import { writeFileAt } from '../runner/output-files.ts';
 import { budgetSearches, budgetSearchOf } from '../src/compression/budgets/budget-searches.ts';
 import { loadTestSet } from '../src/data/load.ts';
 import { encodeContainer } from '../src/formats/mur/encode-container.ts';
@@ -9,7 +10,6 @@ import { formatBytes, formatCount, formatScore } from '../src/support/format.ts'
 import { printable } from '../src/support/printable.ts';
 import { parseLoss, type TestSetFlags, takesTestSet } from './flags.ts';
 import { printNotice } from './output.ts';
-import { writeFileAt } from './plan-files.ts';
 
 interface ShrinkFlags extends TestSetFlags {
   loss: number;

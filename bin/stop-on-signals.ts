@@ -52,7 +52,7 @@ export function stopOnSignals(requests: readonly NodeJS.Signals[] = ['SIGINT', '
 }
 
 /** Like `stopOnSignals`, but also stops when the parent process that forked this one exits. */
-export function stopWhenTold(): Pick<StopSignal, 'signal' | 'release'> {
+export function stopOnSignalsOrParentExit(): Pick<StopSignal, 'signal' | 'release'> {
   // Undefined without an IPC parent. False if the parent has already exited, in which case no event will fire.
   const { connected } = process as { connected?: boolean };
   if (connected === undefined) return stopOnSignals();
@@ -80,7 +80,7 @@ let onLoss = leave;
  * Exits when standard output breaks, as in `murmur list | head -1`, unless `stopOnSignals` is handling that case. Later
  * writes are dropped without an error.
  */
-export function endWithoutReader(): void {
+export function exitOnBrokenOutput(): void {
   process.stdout.on('error', (error) => onLoss(error));
   process.stderr.on('error', () => {});
   const terminals = [0, 1, 2].filter((fd) => isatty(fd));

@@ -10,7 +10,7 @@ import { exitStatus } from './exit-status.ts';
 import { parseTrials } from './flags.ts';
 import { hasExplicitHeapSize, runInLargeHeap } from './large-heap.ts';
 import { type ScenarioFlags, takesScenario } from './scenario-flags.ts';
-import { stopWhenTold } from './stop-on-signals.ts';
+import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
 interface TuneFlags extends ScenarioFlags {
   trials: number;
@@ -31,7 +31,7 @@ export const tuneCommand = takesScenario(
 async function tuneScenario(named: string, flags: TuneFlags): Promise<number> {
   const scenario = await scenarioOf(named, { ...flags, mode: 'simulated' });
   if (!hasExplicitHeapSize()) return runInLargeHeap();
-  const signals = stopWhenTold();
+  const signals = stopOnSignalsOrParentExit();
   const { tuneExchange } = await import('../runner/compare/tune-exchange.ts');
   const output = flags.json ? process.stderr : process.stdout;
   const folder = join(flags.out, `tune-${scenario.name}`);

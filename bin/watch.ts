@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { Command } from 'commander';
+import { MAX_MANIFEST_BYTES, parseManifest, readManifest } from '../runner/manifest-file.ts';
 import type { FollowedRun } from '../runner/watch/followed-run.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { parseWatchPort } from './flags.ts';
-import { MAX_MANIFEST_BYTES, parseManifest, readManifest } from './manifest-file.ts';
-import { stopWhenTold } from './stop-on-signals.ts';
+import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
 /** Matches `host:port`, which is never the name of a run's folder. */
 const ADDRESS = /^(?:\[[\da-f:.%]+\]|[\w.-]+):\d{1,5}$/i;
@@ -18,7 +18,7 @@ export const watchCommand = new Command('watch')
   )
   .option('--port <n>', 'local port of the dashboard; 0 picks a free port', parseWatchPort, DEFAULT_PORT)
   .action(async (what: string | undefined, { port }: { port: number }) => {
-    const { signal, release } = stopWhenTold();
+    const { signal, release } = stopOnSignalsOrParentExit();
     try {
       await watch(what, port, signal);
     } finally {
@@ -31,7 +31,7 @@ async function watch(what: string | undefined, port: number, signal: AbortSignal
   // Imported lazily, because the charting library is slow to load.
   const { FollowedRun } = await import('../runner/watch/followed-run.ts');
   const { servePage } = await import('../runner/watch/page-server.ts');
-  const { growing, newestRun, toldAt } = await import('../runner/watch/sources.ts');
+  const { followFile, newestRun, peerEventStream } = await import('../runner/watch/sources.ts');
   const show = async (run: FollowedRun) => {
     const url = await servePage(run, systemClock, port);
     process.stdout.write(`watching ${run.manifest.name} at ${url}; press Ctrl-C to stop\n`);
@@ -40,7 +40,7 @@ async function watch(what: string | undefined, port: number, signal: AbortSignal
   if (what !== undefined && ADDRESS.test(what)) {
     let run: FollowedRun | null = null;
     let head = Buffer.alloc(0);
-    for await (const chunk of toldAt(what, signal)) {
+    for await (const chunk of peerEventStream(what, signal)) {
       if (run !== null) {
         run.push(chunk);
         continue;
@@ -56,5 +56,5 @@ async function watch(what: string | undefined, port: number, signal: AbortSignal
   }
   const folder = what ?? (await newestRun('runs'));
   const run = await show(new FollowedRun(await readManifest(join(folder, 'manifest.json'))));
-  for await (const chunk of growing(join(folder, 'events.jsonl'), systemClock, signal)) run.push(chunk);
+  for await (const chunk of followFile(join(folder, 'events.jsonl'), systemClock, signal)) run.push(chunk);
 }

@@ -16,13 +16,13 @@ function createLearner(weights: LocalWeights, shard: number): Learner {
   const w = new Float32Array(weights.layout.size);
   let next = shard;
   return {
-    train({ steps, contribution }) {
+    train({ steps, learningRateScale }) {
       let loss = 0;
       for (let step = 0; step < steps; step++, next += PEERS) {
         const { x, y } = sample(next);
         weights.readLocal(w);
         const error = dot(w, x) - y;
-        weights.applyStep(Float32Array.from(x, (value) => contribution * LEARNING_RATE * 2 * error * value));
+        weights.applyStep(Float32Array.from(x, (value) => learningRateScale * LEARNING_RATE * 2 * error * value));
         loss += error ** 2 / steps;
       }
       return loss;

@@ -6,7 +6,7 @@ import { shutDownGracefully } from './graceful-shutdown.ts';
 import type { Members } from './membership/members.ts';
 import type { EvaluationPlan } from './progress/evaluation-plan.ts';
 import type { SwarmClock } from './progress/swarm-clock.ts';
-import type { ReplicaHost, ReplicaScores, Shipped } from './replica/replica-host.ts';
+import type { ReplicaHost, ReplicaScores, SavedModel } from './replica/hosts/replica-host.ts';
 import type { FinishReason, RoundLoop } from './round-loop.ts';
 import type { Scoreboard } from './scoreboard.ts';
 import { collectVotes } from './target-vote.ts';
@@ -34,13 +34,13 @@ export interface CompletionInit {
   readonly announce: () => void;
   readonly onScores: (scores: ReplicaScores, swarmSamples: number) => void;
   /** Leaves the swarm, and writes the final checkpoint and the model file. */
-  readonly leave: () => Promise<Shipped>;
+  readonly leave: () => Promise<SavedModel>;
 }
 
 /** A peer's saved model and its final scores. */
 export interface Outcome {
   readonly scores: ReplicaScores;
-  readonly saved: Shipped;
+  readonly saved: SavedModel;
 }
 
 /**
@@ -88,12 +88,12 @@ export class Completion {
   }
 
   /** Leaves after a failure: delivers the remaining valid updates to the other peers, and saves the last good model. */
-  async abandon(): Promise<Shipped> {
+  async abandon(): Promise<SavedModel> {
     const { replica } = this.#components;
     // The failure may have broken the compute backend. The weights can still be saved as they are.
     await this.#drain('failed').catch(() => {});
     await replica.rollBack().catch(() => {});
-    return replica.ship();
+    return replica.saveModel();
   }
 
   /** Waits until all live peers have the same updates, or until the drain times out. */
@@ -104,7 +104,7 @@ export class Completion {
     await coordinator.pause?.();
     catchUp?.hurry(true);
     this.isStopped = true;
-    if (reason !== 'failed') reporter.say({ type: 'finishing', reason });
+    if (reason !== 'failed') reporter.emit({ type: 'finishing', reason });
     enter('finishing');
     const covered = await shutDownGracefully(
       { clock, members, inbox, source },

@@ -86,10 +86,10 @@ export async function shutDownGracefully(
     // Compare the update counts first, because that is cheaper than computing a digest.
     if (applied?.updates === inbox.taken.total() && applied.digest === inbox.taken.digest()) return true;
     // Do not wait for a quiet peer. It may be dead, and in a large swarm the failure detector can take a minute.
-    if (!init.alone) return members.isQuiet(member);
+    if (!init.alone) return members.isOverdue(member);
     if (applied) return false;
-    if (!init.relayed || source.serves(name)) return source.hasTaken(name, init.published());
-    return members.live().some((other) => source.hasTaken(other.name, init.published()));
+    if (!init.relayed || source.serves(name)) return source.hasAcknowledged(name, init.published());
+    return members.live().some((other) => source.hasAcknowledged(other.name, init.published()));
   };
   /**
    * Announcing before this holds is useless, and in a large swarm it would send a status message after every update.
@@ -109,7 +109,7 @@ export async function shutDownGracefully(
   init.announce();
   if (init.alone && members.live().length > 0) await sleep(clock, STOP_GRACE_MS);
   try {
-    while (!timeout.isOver) {
+    while (!timeout.hasElapsed) {
       if (init.waiting()) {
         await init.absorb();
         isAnnounced = false;

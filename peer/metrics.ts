@@ -4,14 +4,14 @@ import type { OriginKey, PeerName } from '../src/sum/origin.ts';
 import type { UpdateLog } from '../src/sum/update-log.ts';
 import { sequencesByPeer } from '../src/sum/version-vector.ts';
 import type { Scores } from '../src/tasks/metrics.ts';
-import type { Footprint, MemoryUse, PeerReport, Progress, ToldScores } from './events/events.ts';
+import type { Footprint, MemoryUse, PeerReport, Progress, ReportedScores } from './events/events.ts';
 import type { Feeds } from './feeds/feeds.ts';
 import type { Inbox } from './feeds/inbox.ts';
 import type { Members } from './membership/members.ts';
 import type { Counters } from './progress/counters.ts';
 import type { DelayMeter } from './progress/delay-meter.ts';
 import type { SwarmClock } from './progress/swarm-clock.ts';
-import type { ReplicaScores, SumState } from './replica/replica-host.ts';
+import type { ReplicaScores, SumState } from './replica/hosts/replica-host.ts';
 
 /** The minimum interval between progress events. */
 const PROGRESS_MS = 1_000;
@@ -63,7 +63,7 @@ export function progressIntervalMs(plannedPeers: number): number {
 }
 
 /** Returns the scores that events and reports include. */
-export function reportedScores({ accuracy, loss, error }: Scores): ToldScores {
+export function reportedScores({ accuracy, loss, error }: Scores): ReportedScores {
   return { accuracy: accuracy ?? null, loss, ...(error !== undefined && { error }) };
 }
 

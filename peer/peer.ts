@@ -8,7 +8,7 @@ import { manifestDigest, manifestDigests } from '../src/run-identity.ts';
 import type { Identity } from '../src/sum/identity.ts';
 import type { Clock } from '../src/support/clock.ts';
 import { isFailure } from '../src/support/errors.ts';
-import { rejectedBy } from '../src/support/linked-abort.ts';
+import { rejectOnAbort } from '../src/support/linked-abort.ts';
 import { PeriodicTasks } from '../src/support/periodic-tasks.ts';
 import type { SwarmConfig } from '../src/swarm-config.ts';
 import { isGossip } from '../src/swarm-config.ts';
@@ -31,7 +31,7 @@ import { Counters } from './progress/counters.ts';
 import { DelayMeter } from './progress/delay-meter.ts';
 import { EvaluationPlan } from './progress/evaluation-plan.ts';
 import { SwarmClock } from './progress/swarm-clock.ts';
-import type { ReplicaHost, ReplicaScores, Shipped } from './replica/replica-host.ts';
+import type { ReplicaHost, ReplicaScores, SavedModel } from './replica/hosts/replica-host.ts';
 import { RoundLoop } from './round-loop.ts';
 import { Scoreboard } from './scoreboard.ts';
 import { startUp } from './startup.ts';
@@ -114,7 +114,7 @@ export class Peer {
     this.#reporter = reporter;
     const onInvalid = (peer: string, problem: string) => {
       reporter.invalid(peer, problem);
-      this.#connector.offended(peer);
+      this.#connector.recordViolation(peer);
     };
     const gossips = isGossip(config);
     const onChange = (member: Member, state: MemberChange) => {
@@ -157,10 +157,10 @@ export class Peer {
         topic: statusTopic(manifestDigest(config.manifest)),
         compose: () => this.#status(),
         peers: () => members.contributing(),
-        knows: (peer) => members.get(peer) !== undefined,
+        isAdmitted: (peer) => members.get(peer) !== undefined,
         receive: (from, status) => {
-          this.#connector.heard(from, status);
-          this.#conflicts.heard(from);
+          this.#connector.onStatus(from, status);
+          this.#conflicts.checkData(from);
         },
         decode: readStatus,
         onInvalid,
@@ -216,7 +216,7 @@ export class Peer {
     const cancel = this.#clock.after(config.limits.seconds * 1000, () => this.#overtime.abort());
     const life = this.#live();
     try {
-      return await Promise.race([life, rejectedBy(this.#duplicate.signal)]);
+      return await Promise.race([life, rejectOnAbort(this.#duplicate.signal)]);
     } finally {
       // After an identity clash, stopping the components makes the unfinished run fail. Ignore that error.
       life.catch(() => {});
@@ -237,7 +237,12 @@ export class Peer {
     const { config, join, shard, signal } = this.#init;
     await this.#network.start();
     const { addresses } = this.#network;
-    this.#reporter.say({ type: 'listening', manifest: manifestDigest(config.manifest), shard: shard.known, addresses });
+    this.#reporter.emit({
+      type: 'listening',
+      manifest: manifestDigest(config.manifest),
+      shard: shard.known,
+      addresses,
+    });
     this.#board.start();
     this.#tasks.every(MEMBER_CHECK_MS, () => this.#checkMembers());
     const own = { ...this.metrics, clock: this.#clock, exchange: this.#exchange, checkpoints: this.#checkpoints };
@@ -260,7 +265,7 @@ export class Peer {
     const denseBytes = 4 * config.totalParameters;
     const rest = { file, replicaBytes, denseBytes, invalidMessages: this.#reporter.invalidMessages };
     const report = reportOf(this.metrics, scores, await this.#replica.sumState(), rest);
-    this.#reporter.say({ type: 'finished', report });
+    this.#reporter.emit({ type: 'finished', report });
     return report;
   }
 
@@ -276,19 +281,19 @@ export class Peer {
   }
 
   #checkMembers(): void {
-    this.#members.suspectSilent();
+    this.#members.detectFailures();
     // While the peer is joining, the bootstrap dials the join addresses.
-    this.#neighbors.tend(this.#state === 'joining' ? [] : this.#init.join);
+    this.#neighbors.maintain(this.#state === 'joining' ? [] : this.#init.join);
     // Send pending acknowledgments, because a peer that is shutting down waits for them.
     this.#exchange.inbox.acknowledge();
-    this.#conflicts.findRivals(this.#clock.nowMs());
+    this.#conflicts.checkShards(this.#clock.nowMs());
   }
 
-  async #leave(): Promise<Shipped> {
+  async #leave(): Promise<SavedModel> {
     this.#state = 'left';
     this.#board.stop();
     await this.#checkpoints.saveNow();
-    const saved = await this.#replica.ship();
+    const saved = await this.#replica.saveModel();
     if (saved.problem !== undefined) this.#reporter.warn('REPLICA_NOT_WRITTEN', saved.problem);
     return saved;
   }

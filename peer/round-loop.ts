@@ -16,7 +16,7 @@ import type { Counters } from './progress/counters.ts';
 import type { DelayMeter } from './progress/delay-meter.ts';
 import type { EvaluationPlan } from './progress/evaluation-plan.ts';
 import type { SwarmClock } from './progress/swarm-clock.ts';
-import type { ArrivedFrame, ReplicaHost, ReplicaScores, RoundOutput } from './replica/replica-host.ts';
+import type { ArrivedFrame, ReplicaHost, ReplicaScores, RoundOutput } from './replica/hosts/replica-host.ts';
 
 /** After waiting this long for a slow peer, the loop warns about it. */
 const LATE_MS = 10_000;
@@ -179,7 +179,7 @@ export class RoundLoop {
     if (behind()) inbox.acknowledge();
     const late = new Timeout(clock, LATE_MS);
     while ((behind() || catchUp?.isStale) && this.#reasonToFinish() === null) {
-      if (late.isOver) this.#warnOfSlowPeers(published());
+      if (late.hasElapsed) this.#warnOfSlowPeers(published());
       if (this.waiting) await this.absorb();
       else await firstNotified([inbox.arrivals, source.progress, members.changes, late, ...moves], this.#end);
     }

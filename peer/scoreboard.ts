@@ -1,7 +1,7 @@
 import type { Goal } from '../src/tasks/metrics.ts';
 import type { EventReporter } from './events/event-reporter.ts';
 import { type Metrics, progressOf, reportedScores } from './metrics.ts';
-import type { ReplicaScores } from './replica/replica-host.ts';
+import type { ReplicaScores } from './replica/hosts/replica-host.ts';
 
 /** The time and the counters at which this peer saw the swarm reach its target. */
 export interface Milestone {
@@ -27,7 +27,7 @@ export class Scoreboard {
   /** Emits a `progress` event. */
   progress(): void {
     const score = this.#latest?.[this.#target.metric] ?? null;
-    this.#reporter.say({ type: 'progress', progress: { ...progressOf(this.#metrics, this.#latest), score } });
+    this.#reporter.emit({ type: 'progress', progress: { ...progressOf(this.#metrics, this.#latest), score } });
   }
 
   /** Records an evaluation and emits an `evaluation` event. */
@@ -37,7 +37,7 @@ export class Scoreboard {
     this.#latest = scores;
     this.#metrics.counters.evaluationMs += tookMs;
     const tookSeconds = tookMs / 1000;
-    this.#reporter.say({
+    this.#reporter.emit({
       type: 'evaluation',
       swarmSamples,
       ...reportedScores(scores),
@@ -62,6 +62,6 @@ export class Scoreboard {
 
   /** Emits the `converged` event after the vote. The event carries the earlier time at which training stopped. */
   converged(reached: Milestone): void {
-    this.#reporter.say({ type: 'converged', ...reached });
+    this.#reporter.emit({ type: 'converged', ...reached });
   }
 }

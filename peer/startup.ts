@@ -11,7 +11,7 @@ import type { Connector } from './membership/connector.ts';
 import type { Members } from './membership/members.ts';
 import type { PeerConflicts } from './membership/peer-conflicts.ts';
 import { agreeOnShard, type OwnShard } from './membership/shard-assignment.ts';
-import type { ReplicaHost, ReplicaInfo } from './replica/replica-host.ts';
+import type { ReplicaHost, ReplicaInfo } from './replica/hosts/replica-host.ts';
 
 export interface StartupComponents {
   readonly network: Network;
@@ -58,19 +58,19 @@ export async function startUp(components: StartupComponents, init: StartupInit):
   }
   const [{ backend, shardSamples, testSamples }] = await Promise.all([startReplica(components, init), joined]);
   const parameters = config.totalParameters;
-  reporter.say({ type: 'ready', shard: shard.number, parameters, backend, shardSamples, testSamples });
+  reporter.emit({ type: 'ready', shard: shard.number, parameters, backend, shardSamples, testSamples });
   const ready = (isCaughtUp: boolean) => {
     if (isCaughtUp) catchUp?.onFeedsCaughtUp();
     enter('ready');
   };
-  if (!(await bootstrap.meetAll(ready))) {
+  if (!(await bootstrap.waitForPeers(ready))) {
     const count = `only ${members.contributing()} of ${config.peers} planned peers joined`;
     reporter.warn('PEERS_MISSING', `${count}; starting without shard ${bootstrap.missingShards().join(', ')}`);
   }
   if (!((await catchUp?.reachSwarm(absorb, signal)) ?? true)) {
     reporter.warn('TOO_FAR_BEHIND', 'timed out while catching up with the other peers; starting to train anyway');
   }
-  reporter.say({ type: 'started', members: members.contributing() });
+  reporter.emit({ type: 'started', members: members.contributing() });
   enter('training');
 }
 

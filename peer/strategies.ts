@@ -1,4 +1,4 @@
-import { registered } from '../src/support/registered.ts';
+import { lookUpRegistered } from '../src/support/registered.ts';
 import type { ExchangeConfig } from '../src/swarm-config.ts';
 import { adPsgd, conSgd, divShare, dynSgd } from './baselines/asynchronous.ts';
 import { ako, dense, none } from './baselines/dense.ts';
@@ -32,5 +32,5 @@ export type StrategyName = (typeof entries)[number][0];
 
 /** Returns the strategy that `exchange.strategy` names. Throws CONFIG_INVALID if the name is unknown. */
 export function strategyOf({ strategy }: Pick<ExchangeConfig, 'strategy'>): Strategy {
-  return registered(strategies, strategy, 'exchange.strategy');
+  return lookUpRegistered(strategies, strategy, 'exchange.strategy');
 }

@@ -34,7 +34,7 @@ export async function collectVotes(
     again.notify();
   });
   try {
-    while (!signal.aborted && !timeout.isOver) {
+    while (!signal.aborted && !timeout.hasElapsed) {
       const found = verdict();
       if (found !== null) return found;
       await firstNotified([members.changes, again, timeout], signal);

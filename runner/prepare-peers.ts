@@ -1,8 +1,4 @@
 import { resolve } from 'node:path';
-import { allowedPeers } from '../bin/allowed-peers.ts';
-import { FIRST_PORT, hostAddress, launchedPlace, localPlace, threadsOfProcess } from '../bin/launched-place.ts';
-import { readManifest } from '../bin/manifest-file.ts';
-import { givenKey } from '../bin/run-key.ts';
 import type { PeerEvent, PeerReport } from '../peer/events/events.ts';
 import { fillDataCache } from '../peer/machine/data-cache.ts';
 import { assignGpu } from '../peer/machine/tensorflow-home.ts';
@@ -11,7 +7,11 @@ import { dataSourceOf } from '../src/data/data-sources.ts';
 import type { Manifest } from '../src/manifest.ts';
 import type { PeerName } from '../src/sum/origin.ts';
 import { MurmurError } from '../src/support/errors.ts';
+import { allowedPeers } from './allowed-peers.ts';
+import { FIRST_PORT, hostAddress, launchedPlace, localPlace, threadsOfProcess } from './launcher-environment.ts';
 import { showDownloads } from './local/download-bar.ts';
+import { readManifest } from './manifest-file.ts';
+import { readRunKey } from './run-key.ts';
 import type { ProgressOutput } from './sinks/live-view.ts';
 
 /** The settings of one peer process. `PeerOptions` in api/peer.ts documents them. */
@@ -53,7 +53,7 @@ export async function preparePeers(manifestFile: string, given: PeerSettings): P
   const planned = await readManifest(manifestFile);
   const settings = withLauncherDefaults(given, planned);
   const manifest = withLocalOverrides(planned, settings);
-  const key = await givenKey(settings.key);
+  const key = await readRunKey(settings.key);
   if (settings.checkpointSeconds !== undefined && settings.state === undefined) {
     throw invalid('--checkpoint-seconds', 'checkpoints need a folder', 'also pass --state');
   }

@@ -10,7 +10,7 @@ import { peersOfOneRun } from './logs/one-run.ts';
 import { type PeerProcessLog, peerProcessLogs } from './logs/peer-process-log.ts';
 import { rowsOf } from './logs/peer-rows.ts';
 import { type Log, type RunnerLine, readLog } from './logs/read-log.ts';
-import { fileRemarks, leftOutRemarks, remarkText, runRemarks } from './logs/remarks.ts';
+import { exclusionRemarks, fileRemarks, remarkText, runRemarks } from './logs/remarks.ts';
 import { renderReport } from './report/report.ts';
 import { tensorBoardFile } from './report/tensorboard.ts';
 import type { RunEvent } from './sinks/event-sink.ts';
@@ -48,7 +48,7 @@ export async function reportRun(
   const remarks = [
     ...fileRemarks(logs, processLogs),
     ...others.map(({ file }) => ({ files: file, text: 'skipped because it belongs to a run with another manifest' })),
-    ...leftOutRemarks(leftOut),
+    ...exclusionRemarks(leftOut),
   ];
   if (kept.length === 0) {
     const [first, ...more] = remarks;

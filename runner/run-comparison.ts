@@ -3,7 +3,7 @@ import { type StrategyName, strategies } from '../peer/strategies.ts';
 import type { Scenario, ScenarioDefinition } from '../scenarios/define-scenario.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
-import { registered } from '../src/support/registered.ts';
+import { lookUpRegistered } from '../src/support/registered.ts';
 import type { ComparisonInit, ComparisonMode } from './compare/compare.ts';
 import { type ExternalName, externals, requireExternals } from './compare/external/external-run.ts';
 import { parseLinks } from './compare/links.ts';
@@ -37,9 +37,9 @@ export async function prepareComparison(
 ): Promise<ComparisonInit> {
   const { mode = 'simulated', seeds = DEFAULT_SEEDS, tune = false, out = 'runs' } = settings;
   const chosen = [...new Set(settings.strategies ?? exchangingStrategies)] as StrategyName[];
-  for (const name of chosen) registered(strategies, name, '--strategies');
+  for (const name of chosen) lookUpRegistered(strategies, name, '--strategies');
   const external = [...new Set(settings.external)] as ExternalName[];
-  for (const name of external) registered(new Map(Object.entries(externals)), name, '--external');
+  for (const name of external) lookUpRegistered(new Map(Object.entries(externals)), name, '--external');
   const links = (settings.links ?? []).flatMap((link) => parseLinks(link));
   const steps = (settings.steps ?? []).flatMap((step) => parseSteps(step));
 

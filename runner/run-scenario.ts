@@ -1,11 +1,11 @@
 import { fillDataCache } from '../peer/machine/data-cache.ts';
-import { ownFolders } from '../scenarios/data.ts';
+import { privateDataFolders } from '../scenarios/data.ts';
 import type { Scenario } from '../scenarios/define-scenario.ts';
 import { manifestOf, peersCounted, requireData, START_FILE } from '../scenarios/manifest.ts';
 import { machinesOf, START_MS } from '../scenarios/simulation.ts';
 import { startFileOf } from '../scenarios/start.ts';
 import { withStoredNames } from '../src/former-names.ts';
-import { type Manifest, manifestIn } from '../src/manifest.ts';
+import { type Manifest, resolveManifestPaths } from '../src/manifest.ts';
 import { manifestDigest } from '../src/run-identity.ts';
 import type { Clock } from '../src/support/clock.ts';
 import { isFailure, type MurmurError } from '../src/support/errors.ts';
@@ -17,7 +17,7 @@ import type { PeerCommand } from './local/prepared-process.ts';
 import { folderName, RunFolder } from './local/run-folder.ts';
 import { type PeerPlace, runSwarm, type SwarmEnding } from './local/swarm.ts';
 import { tensorBoardFile } from './report/tensorboard.ts';
-import type { SimulatedSwarmComponents } from './simulator/simulate-swarm.ts';
+import type { SimulatedSwarmComponents } from './simulator/trainer/simulate-swarm.ts';
 import type { RunEvent } from './sinks/event-sink.ts';
 import { LiveView, type ProgressOutput } from './sinks/live-view.ts';
 import { RunMetrics } from './sinks/run-metrics.ts';
@@ -94,7 +94,7 @@ export async function runScenario(
   const controlSummary = control?.ending.kind === 'finished' ? control.summary : null;
   // Imported after the run, because the charting library would delay the peers' start.
   const { renderReport } = await import('./report/report.ts');
-  const reportFile = await folder.keep(
+  const reportFile = await folder.tryWrite(
     'report.html',
     renderReport({ manifest, metrics, summary, control: controlSummary, startedAtMs }),
   );
@@ -139,7 +139,7 @@ async function runInto(folder: RunFolder, components: ScenarioComponents, state:
   const { progress, clock } = components;
   const { scenario, manifest, startFile, metrics, startedAtMs, time } = state;
   const view = new LiveView(progress, clock, { manifest, metrics, startedAtMs, time: time ?? clock });
-  folder.onTrouble = ({ message }) => view.say(message);
+  folder.onWriteError = ({ message }) => view.print(message);
   const sinks = runSinks({ folder, metrics, view });
   const emit = (event: RunEvent) => {
     sinks.event(event);
@@ -157,24 +157,24 @@ async function runInto(folder: RunFolder, components: ScenarioComponents, state:
             manifest,
             manifestFile,
             processes: scenario.processes,
-            ownFolders: await ownFolders(manifest),
+            ownFolders: await privateDataFolders(manifest),
           },
         )
-      : simulate({ ...components, emit, folder, time, say: (line) => view.say(line) }, state));
+      : simulate({ ...components, emit, folder, time, say: (line) => view.print(line) }, state));
   } finally {
     await sinks.end();
   }
   const summary = summarize(manifest, metrics, startedAtMs, scenario.mode);
-  await folder.keep('summary.json', `${JSON.stringify(summary, null, 2)}\n`);
+  await folder.tryWrite('summary.json', `${JSON.stringify(summary, null, 2)}\n`);
   const curves = tensorBoardFile(manifest, metrics, startedAtMs);
-  if (curves !== null) await folder.keep(curves.name, curves.content);
+  if (curves !== null) await folder.tryWrite(curves.name, curves.content);
   return { ending, summary, missing: folder.missing };
 }
 
 async function simulate(components: SimulatedSwarmComponents, { manifest, scenario }: RunState): Promise<SwarmEnding> {
   // Imported lazily, because only a simulation runs peers in this process.
-  const { simulateSwarm } = await import('./simulator/simulate-swarm.ts');
-  return simulateSwarm(components, manifestIn(components.folder.path, manifest), scenario.simulation);
+  const { simulateSwarm } = await import('./simulator/trainer/simulate-swarm.ts');
+  return simulateSwarm(components, resolveManifestPaths(components.folder.path, manifest), scenario.simulation);
 }
 
 /**

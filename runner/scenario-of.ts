@@ -1,7 +1,7 @@
 import type { Scenario, ScenarioDefinition } from '../scenarios/define-scenario.ts';
 import { loadScenario } from '../scenarios/load.ts';
 import { applyOverrides, type Override, parseOverride } from '../scenarios/overrides.ts';
-import { resolveWithTabularDefaults } from '../scenarios/tabular-defaults.ts';
+import { resolveScenarioForData } from '../scenarios/tabular-defaults.ts';
 import { MurmurError } from '../src/support/errors.ts';
 
 /** The fields that have a flag of their own. These take precedence over the scenario and over `set`. */
@@ -31,7 +31,7 @@ export async function scenarioOf(source: ScenarioDefinition | string, given: Sce
       hint: 'for example, pass "quickstart"',
     });
   }
-  const scenario = await resolveWithTabularDefaults(applyOverrides(definition, overrides), process.cwd());
+  const scenario = await resolveScenarioForData(applyOverrides(definition, overrides), process.cwd());
   // The scenario's own `processes` field is allowed, because it applies when the same scenario runs for real.
   if (given.processes !== undefined && scenario.mode === 'simulated') {
     const problem = 'a simulated run always uses one process';

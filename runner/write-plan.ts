@@ -1,11 +1,11 @@
 import { dirname, join } from 'node:path';
-import { keepFormer, writeFileAt, writeStart } from '../bin/plan-files.ts';
-import { makeKey } from '../bin/run-key.ts';
 import type { Scenario } from '../scenarios/define-scenario.ts';
 import { manifestOf, requireData } from '../scenarios/manifest.ts';
 import { startFileOf } from '../scenarios/start.ts';
 import { isDownloaded } from '../src/data/load.ts';
 import { withStoredNames } from '../src/former-names.ts';
+import { backUpIfChanged, writeFileAt, writeInitialWeights } from './output-files.ts';
+import { makeKey } from './run-key.ts';
 
 /**
  * Writes a scenario's manifest to `out`, its initial weights next to it, and a new key unless `key` already exists.
@@ -21,9 +21,9 @@ export async function writePlan(
   const manifest = await manifestOf(scenario, process.cwd(), weights);
   // Each peer downloads a built-in data set on its own machine, so only local data are checked here.
   const notes = isDownloaded(manifest.data) ? [] : await requireData(manifest);
-  const start = weights && { ...manifest.start!, path: await writeStart(dirname(out), weights) };
+  const start = weights && { ...manifest.start!, path: await writeInitialWeights(dirname(out), weights) };
   const content = Buffer.from(`${JSON.stringify(withStoredNames({ ...manifest, start }), null, 2)}\n`);
-  const backupFile = await keepFormer(out, content);
+  const backupFile = await backUpIfChanged(out, content);
   await writeFileAt(out, content);
   return {
     name: manifest.name,

@@ -1,7 +1,7 @@
 import { access } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { dataCacheFolder } from '../peer/machine/cache-folder.ts';
-import type { PlacedData } from '../src/data/data-source.ts';
+import type { DataSpec } from '../src/data/data-source.ts';
 import { dataSourceOf } from '../src/data/data-sources.ts';
 import type { Dataset } from '../src/data/dataset.ts';
 import { isDownloaded, loadDataset } from '../src/data/load.ts';
@@ -16,7 +16,7 @@ import type { Scenario } from './define-scenario.ts';
  * The manifest's `data` section, with relative paths resolved against `workingFolder`. Throws CONFIG_INVALID if
  * generated data is given a path, and DATA_MISSING if the path does not exist.
  */
-export async function placedData(scenario: Scenario, workingFolder: string): Promise<Manifest['data']> {
+export async function resolveDataPaths(scenario: Scenario, workingFolder: string): Promise<Manifest['data']> {
   const { data, processes, mode } = scenario;
   if (data.shards === 'own' && (processes !== null || mode === 'simulated')) {
     const field = processes === null ? 'mode' : 'processes';
@@ -53,7 +53,7 @@ export async function placedData(scenario: Scenario, workingFolder: string): Pro
  * The folder of each local peer's private data, sorted by name. Null if all peers share one data set. Throws
  * DATA_MISSING if there are fewer folders than peers.
  */
-export async function ownFolders({ data, peers }: { data: PlacedData; peers: number }): Promise<string[] | null> {
+export async function privateDataFolders({ data, peers }: { data: DataSpec; peers: number }): Promise<string[] | null> {
   if (data.shards !== 'own') return null;
   const { path, testPath } = data;
   if (path === null) {
@@ -72,15 +72,15 @@ export async function ownFolders({ data, peers }: { data: PlacedData; peers: num
 }
 
 /** Opens the data set from its path, or from the user's cache. */
-export function openAt(data: PlacedData, seed: number): Promise<Dataset> {
+export function openAt(data: DataSpec, seed: number): Promise<Dataset> {
   return loadDataset(data, seed, { disk: nodeDisk, cacheFolder: dataCacheFolder() });
 }
 
 /** Opens a run's data set. With private data, opens the first peer's. */
-export async function openData(data: PlacedData, seed: number): Promise<Dataset> {
-  const places = await ownPlaces({ data, peers: 1 });
+export async function openData(data: DataSpec, seed: number): Promise<Dataset> {
+  const places = await privateDataPaths({ data, peers: 1 });
   // Without any path, this throws the error that explains what to set.
-  if (places?.length === 0) await ownFolders({ data, peers: 1 });
+  if (places?.length === 0) await privateDataFolders({ data, peers: 1 });
   return openAt(places === null ? data : { ...data, path: places[0]! }, seed);
 }
 
@@ -88,9 +88,9 @@ export async function openData(data: PlacedData, seed: number): Promise<Dataset>
  * The local paths of a run with private data: each peer's folder, then the shared test set. Null if all peers share one
  * data set.
  */
-export async function ownPlaces({ data, peers }: { data: PlacedData; peers: number }): Promise<string[] | null> {
+export async function privateDataPaths({ data, peers }: { data: DataSpec; peers: number }): Promise<string[] | null> {
   if (data.shards !== 'own') return null;
-  const folders = data.path === null ? [] : (await ownFolders({ data, peers }))!;
+  const folders = data.path === null ? [] : (await privateDataFolders({ data, peers }))!;
   return data.testPath === undefined ? folders : [...folders, data.testPath];
 }
 
@@ -101,7 +101,7 @@ async function classesOfAll(
 ): Promise<Pick<Manifest['data'], 'classes'>> {
   // Tables and arrays take their classes from the shared test set instead.
   const isAsked = data.classes === undefined && dataSourceOf(data.kind).options?.includes('classes');
-  const places = isAsked ? await ownPlaces({ data, peers }) : null;
+  const places = isAsked ? await privateDataPaths({ data, peers }) : null;
   const names = new Set<string>();
   for (const path of places ?? []) {
     const dataset = await openAt({ ...data, shards: 'split', path }, seed);
@@ -111,6 +111,6 @@ async function classesOfAll(
 }
 
 /** The model's input and output shapes. Built-in data sets provide them without being downloaded. */
-export async function shapesOfData(data: PlacedData, seed: number): Promise<DataShapes> {
+export async function shapesOfData(data: DataSpec, seed: number): Promise<DataShapes> {
   return dataSourceOf(data.kind).shapes?.(data, isDownloaded(data)) ?? openData(data, seed);
 }

@@ -6,9 +6,7 @@ import type { TaskName } from '../src/tasks/task.ts';
 import { check } from './check.ts';
 import { type ModelSource, scenarioSchema } from './schema.ts';
 import type { simulationSchema } from './simulation.ts';
-import { withTrainingDefaults, withUsualModel } from './training-defaults.ts';
-
-export { type BuiltModel, type ModelSource, scenarioSchema } from './schema.ts';
+import { withDefaultModel, withTrainingDefaults } from './training-defaults.ts';
 
 type ScenarioInput = z.input<typeof scenarioSchema>;
 type Section<Name extends keyof ScenarioInput> = NonNullable<ScenarioInput[Name]>;
@@ -66,7 +64,7 @@ export function resolveScenario(definition: unknown): Scenario {
   const hint = (field: string) => `set it in the scenario or with --set ${field}=...`;
   const scenario = check(
     scenarioSchema,
-    withSampleLimit(withTrainingDefaults(withUsualModel(writtenOut(definition)))),
+    withSampleLimit(withTrainingDefaults(withDefaultModel(expandShorthands(definition)))),
     {
       name: 'the scenario',
       hint,
@@ -77,7 +75,7 @@ export function resolveScenario(definition: unknown): Scenario {
 }
 
 /** Expands shorthands and replaces former names. Throws CONFIG_INVALID. */
-export function writtenOut<T>(definition: T): T {
+export function expandShorthands<T>(definition: T): T {
   const { exchange, task } = (definition ?? {}) as { exchange?: unknown; task?: unknown };
   let written = definition;
   if (exchange === 'auto') written = { ...written, exchange: { control: 'auto' } };

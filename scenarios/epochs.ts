@@ -1,6 +1,6 @@
 import { fillDataCache } from '../peer/machine/data-cache.ts';
 import { MurmurError } from '../src/support/errors.ts';
-import { openAt, ownFolders, placedData } from './data.ts';
+import { openAt, privateDataFolders, resolveDataPaths } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
 
 /**
@@ -11,11 +11,11 @@ export async function withEpochsAsSamples(scenario: Scenario, workingFolder: str
   const { epochs, ...limits } = scenario.limits;
   if (epochs === undefined) return scenario;
   if (limits.per === 'peer') throw unusable('cannot be combined with limits.per=peer');
-  const data = await placedData(scenario, workingFolder);
+  const data = await resolveDataPaths(scenario, workingFolder);
   if (data.shards === 'own' && data.path === null) throw unusable("needs the size of the peers' private data");
   await fillDataCache(data, () => {}, new AbortController().signal);
   let trainingSamples = 0;
-  for (const path of (await ownFolders({ data, peers: scenario.peers })) ?? [data.path]) {
+  for (const path of (await privateDataFolders({ data, peers: scenario.peers })) ?? [data.path]) {
     const dataset = await openAt({ ...data, path, task: scenario.task.name ?? undefined }, scenario.seed);
     trainingSamples += dataset.train.count;
   }

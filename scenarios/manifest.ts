@@ -2,13 +2,13 @@ import { createHash } from 'node:crypto';
 import { strategyOf } from '../peer/strategies.ts';
 import { requirePrunable } from '../peer/trainer/check-manifest.ts';
 import { peerShard } from '../peer/trainer/peer-shard.ts';
-import { modelAtFault, requireFit } from '../src/data/check-sample-shape.ts';
+import { modelAtFault, requireMatchingShapes } from '../src/data/check-sample-shape.ts';
 import { dataFieldsOf, taskForData } from '../src/data/task-for-data.ts';
 import { MANIFEST_VERSION, type Manifest, manifestSchema } from '../src/manifest.ts';
 import { DEFAULT_BETA2 } from '../src/optimizers/adamw.ts';
 import { DEFAULT_OPTIMIZER } from '../src/optimizers/optimizers.ts';
 import { check } from './check.ts';
-import { openAt, ownPlaces, placedData } from './data.ts';
+import { openAt, privateDataPaths, resolveDataPaths } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
 import { withEpochsAsSamples } from './epochs.ts';
 import { modelOf } from './model.ts';
@@ -35,7 +35,7 @@ export async function manifestOf(
   const scenario = await withEpochsAsSamples(given, workingFolder);
   const { name, seed, peers, compression, evaluation, limits, backend } = scenario;
   const counted = peersCounted(scenario);
-  const placed = await placedData(scenario, workingFolder);
+  const placed = await resolveDataPaths(scenario, workingFolder);
   const task = await taskOfRun(scenario, placed);
   const manifest: Manifest = {
     murmuration: MANIFEST_VERSION,
@@ -98,10 +98,10 @@ export async function requireData({ data, seed, model, peers, task, target }: Ma
   const notes = new Set<string>();
   const { labelsPerPeer, shards } = data;
   let targetWarning: string | null = null;
-  for (const path of (await ownPlaces({ data, peers })) ?? [data.path]) {
+  for (const path of (await privateDataPaths({ data, peers })) ?? [data.path]) {
     const dataset = await openAt({ ...dataFieldsOf({ data, task }), path }, seed);
     const trainedTask = taskForData({ task }, dataset);
-    requireFit(model.topology, dataset, modelAtFault);
+    requireMatchingShapes(model.topology, dataset, modelAtFault);
     // An even split cannot fail if there are at least as many samples as peers.
     if (shards === 'own' || labelsPerPeer !== null || dataset.train.count < peers) {
       peerShard(dataset, { seed, peers, data }, 0);

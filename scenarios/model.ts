@@ -6,8 +6,9 @@ import { restructured } from '../src/models/structures.ts';
 import { type DataShapes, topologyOf, zooNames } from '../src/models/zoo.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
-import { placedData, shapesOfData } from './data.ts';
-import type { BuiltModel, ModelSource, Scenario } from './define-scenario.ts';
+import { resolveDataPaths, shapesOfData } from './data.ts';
+import type { Scenario } from './define-scenario.ts';
+import type { BuiltModel, ModelSource } from './schema.ts';
 import { scriptProblem } from './script-errors.ts';
 import { requireLogitsFit, textTopologyOf } from './text-model.ts';
 
@@ -24,7 +25,7 @@ export async function modelOf(scenario: Scenario, workingFolder: string): Promis
 async function givenModelOf(scenario: Scenario, workingFolder: string): Promise<ReturnType<typeof topologyOf>> {
   const { model: source, seed } = scenario;
   const task = scenario.task.name ?? undefined;
-  const shapes = async () => shapesOfData({ ...(await placedData(scenario, workingFolder)), task }, seed);
+  const shapes = async () => shapesOfData({ ...(await resolveDataPaths(scenario, workingFolder)), task }, seed);
   if (typeof source !== 'string') {
     const checkedShapes = async () => {
       const found = await shapes();

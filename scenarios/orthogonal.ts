@@ -12,7 +12,7 @@ interface Orthogonal {
  * Replaces TensorFlow.js's `orthogonal` initializer with a fast one. The original multiplies full Householder matrices,
  * which takes minutes for a 784 x 300 layer.
  */
-export function hastenOrthogonal(): void {
+export function patchOrthogonalInitializer(): void {
   const { prototype } = initializers.orthogonal({}).constructor as unknown as { prototype: Orthogonal };
   prototype.apply = function (shape) {
     if (shape.length < 2) throw new Error('the orthogonal initializer needs a tensor with at least two dimensions');

@@ -1,7 +1,8 @@
 import { currentPath, withCurrentNames } from '../src/former-names.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { formsOf, type SchemaNode, schemaNode, typesOf, unknownField } from './check.ts';
-import { type ScenarioDefinition, scenarioSchema, writtenOut } from './define-scenario.ts';
+import { expandShorthands, type ScenarioDefinition } from './define-scenario.ts';
+import { scenarioSchema } from './schema.ts';
 
 /** Fields that exclude each other: overriding one removes the other. */
 const REPLACES: Readonly<Record<string, readonly string[]>> = {
@@ -58,7 +59,7 @@ export function parseOverride(text: string): Override {
 export function applyOverrides(definition: ScenarioDefinition, overrides: readonly Override[]): ScenarioDefinition {
   // Throws if one field is set under both its former and its current name.
   withCurrentNames(overrides.reduce((given, { path, value }) => assign(given, path, value), {}));
-  let changed = writtenOut(definition);
+  let changed = expandShorthands(definition);
   for (const { path, value } of overrides) {
     changed = assign(changed, currentPath(path), value);
     const replaced = REPLACES[path.join('.')];

@@ -47,29 +47,17 @@ export const scenarioSchema = z.strictObject({
     .nullable()
     .default(null)
     .meta({ doc: 'Number of local processes to spread the peers over. By default each peer has its own.' }),
-  model: z
-    .custom<ModelSource>(isModelSource)
-    .meta({
-      doc: 'A built-in model by name, a `model.json`, a `tf.LayersModel`, a `network()`, or a function that returns a model. The default depends on the data.',
-      description:
-        'a model name such as "lenet-300-100", a model.json, a tf.LayersModel, a network(), or a function that returns a model',
-    }),
-  structure: z
-    .string()
-    .max(64)
-    .nullable()
-    .default(null)
-    .meta({
-      doc: "Replaces the model's layers with `low-rank`, `separable`, `hashed`, `weight-norm` or `crelu` variants.",
-    }),
-  start: z
-    .string()
-    .min(1)
-    .nullable()
-    .default(null)
-    .meta({
-      doc: 'Initial weights: a `.mur` file, a checkpoint, a `model.json`, a `.safetensors` file, or `weights` for those of `model`. Random by default.',
-    }),
+  model: z.custom<ModelSource>(isModelSource).meta({
+    doc: 'A built-in model by name, a `model.json`, a `tf.LayersModel`, a `network()`, or a function that returns a model. The default depends on the data.',
+    description:
+      'a model name such as "lenet-300-100", a model.json, a tf.LayersModel, a network(), or a function that returns a model',
+  }),
+  structure: z.string().max(64).nullable().default(null).meta({
+    doc: "Replaces the model's layers with `low-rank`, `separable`, `hashed`, `weight-norm` or `crelu` variants.",
+  }),
+  start: z.string().min(1).nullable().default(null).meta({
+    doc: 'Initial weights: a `.mur` file, a checkpoint, a `model.json`, a `.safetensors` file, or `weights` for those of `model`. Random by default.',
+  }),
   task: z
     .strictObject({
       name: nameOf<TaskName>(task.unwrap().shape.name)
@@ -91,11 +79,9 @@ export const scenarioSchema = z.strictObject({
     .prefault({}),
   data: z
     .strictObject({
-      kind: nameOf<DataSourceName>(data.shape.kind)
-        .default(DEFAULT_KIND)
-        .meta({
-          doc: '`table`, `images`, `text`, `arrays`, `idx`, or a built-in data set: `digits`, `mnist`, `cifar10`, `cifar100`.',
-        }),
+      kind: nameOf<DataSourceName>(data.shape.kind).default(DEFAULT_KIND).meta({
+        doc: '`table`, `images`, `text`, `arrays`, `idx`, or a built-in data set: `digits`, `mnist`, `cifar10`, `cifar100`.',
+      }),
       path: data.shape.path
         .default(null)
         .meta({ doc: 'The file or folder to read. Without it, a built-in data set is downloaded to the cache.' }),
@@ -136,21 +122,16 @@ export const scenarioSchema = z.strictObject({
         .default(0.1)
         .meta({ doc: "Peak learning rate. The peers' steps are averaged." }),
       momentum: training.shape.momentum.default(0.9).meta({ doc: 'SGD momentum, or beta1 for `adamw` and `muon`.' }),
-      schedule: training.shape.schedule
-        .default('cosine')
-        .meta({
-          doc: 'Learning rate schedule: `constant`, `step`, `linear`, `cosine`, or `warmup-stable-decay` for pruned models.',
-        }),
+      schedule: training.shape.schedule.default('cosine').meta({
+        doc: 'Learning rate schedule: `constant`, `step`, `linear`, `cosine`, or `warmup-stable-decay` for pruned models.',
+      }),
       clipNorm: training.shape.clipNorm.default(null).meta({ doc: 'Maximum gradient norm. Null disables clipping.' }),
       l1: training.shape.l1
         .default(0)
         .meta({ doc: 'Strength of the sparsity regularizer, which acts until pruning ends.' }),
-      optimizer: training.shape.optimizer
-        .unwrap()
-        .default(DEFAULT_OPTIMIZER)
-        .meta({
-          doc: '`sgd`, `nesterov`, `adamw` or `muon`. Each has its own defaults for the other training fields.',
-        }),
+      optimizer: training.shape.optimizer.unwrap().default(DEFAULT_OPTIMIZER).meta({
+        doc: '`sgd`, `nesterov`, `adamw` or `muon`. Each has its own defaults for the other training fields.',
+      }),
       weightDecay: training.shape.weightDecay
         .unwrap()
         .default(0)
@@ -164,16 +145,12 @@ export const scenarioSchema = z.strictObject({
     .prefault({}),
   exchange: z
     .strictObject({
-      strategy: nameOf<StrategyName>(exchange.shape.strategy)
-        .default(defaultExchange.strategy)
-        .meta({
-          doc: '`partial` (top-k with error feedback), `trellis` (trellis-coded quantization), or a baseline such as `all-reduce`, `dense` or `none`.',
-        }),
-      control: exchange.shape.control
-        .default(defaultExchange.control)
-        .meta({
-          doc: '`auto` tunes local steps, partitions and density to the measured link. `fixed` keeps them as set.',
-        }),
+      strategy: nameOf<StrategyName>(exchange.shape.strategy).default(defaultExchange.strategy).meta({
+        doc: '`partial` (top-k with error feedback), `trellis` (trellis-coded quantization), or a baseline such as `all-reduce`, `dense` or `none`.',
+      }),
+      control: exchange.shape.control.default(defaultExchange.control).meta({
+        doc: '`auto` tunes local steps, partitions and density to the measured link. `fixed` keeps them as set.',
+      }),
       budgetBytesPerSecond: exchange.shape.budgetBytesPerSecond
         .default(defaultExchange.budgetBytesPerSecond)
         .meta({ doc: "Caps each peer's upload rate when `control` is `auto`." }),
@@ -183,42 +160,33 @@ export const scenarioSchema = z.strictObject({
       partitions: exchange.shape.partitions
         .default(defaultExchange.partitions)
         .meta({ doc: 'Number of slices of the model. Each update covers one of them.' }),
-      density: exchange.shape.density
-        .default(defaultExchange.density)
-        .meta({
-          doc: "Fraction of a partition's entries that an update sends. `trellis` sends the same number of bytes.",
-        }),
+      density: exchange.shape.density.default(defaultExchange.density).meta({
+        doc: "Fraction of a partition's entries that an update sends. `trellis` sends the same number of bytes.",
+      }),
       warmup: exchange.shape.warmup
         .default(defaultExchange.warmup)
         .meta({ doc: 'Densities of the first passes over all partitions.' }),
-      lookahead: exchange.shape.lookahead
-        .default(defaultExchange.lookahead)
-        .meta({
-          doc: 'How much of its unsent progress a peer adds to the shared weights while training: `auto`, `recent`, or a factor on the residual.',
-        }),
+      lookahead: exchange.shape.lookahead.default(defaultExchange.lookahead).meta({
+        doc: 'How much of its unsent progress a peer adds to the shared weights while training: `auto`, `recent`, or a factor on the residual.',
+      }),
       contribution: exchange.shape.contribution
         .default(defaultExchange.contribution)
         .meta({ doc: '`mean` divides each step by the number of peers. `sum` does not.' }),
       staleness: exchange.shape.staleness
         .default(defaultExchange.staleness)
         .meta({ doc: 'A peer pauses when a receiver is this many of its updates behind.' }),
-      topology: exchange.shape.topology
-        .default(defaultExchange.topology)
-        .meta({
-          doc: '`direct` connects all peers, and `gossip` relays through a few neighbors. `auto` uses gossip above 16 peers.',
-        }),
+      topology: exchange.shape.topology.default(defaultExchange.topology).meta({
+        doc: '`direct` connects all peers, and `gossip` relays through a few neighbors. `auto` uses gossip above 16 peers.',
+      }),
       feeds: exchange.shape.feeds
         .default(defaultExchange.feeds)
         .meta({ doc: 'Number of neighbors that a peer receives updates from in gossip.' }),
       latticeBits: exchange.shape.latticeBits
         .default(defaultExchange.latticeBits)
         .meta({ doc: 'Fractional bits of the fixed-point shared weights.' }),
-      untrusted: exchange.shape.untrusted
-        .unwrap()
-        .default(false)
-        .meta({
-          doc: 'Bounds and signs updates, and expels peers that poison the model. For up to 64 peers with IID data.',
-        }),
+      untrusted: exchange.shape.untrusted.unwrap().default(false).meta({
+        doc: 'Bounds and signs updates, and expels peers that poison the model. For up to 64 peers with IID data.',
+      }),
     })
     .prefault({}),
   compression: z
@@ -229,16 +197,12 @@ export const scenarioSchema = z.strictObject({
       goal: compression.shape.goal.meta({
         doc: 'A file size such as `50 kB`, or an allowed loss such as `0.2 points`. It enables compression and chooses the other settings. A list is assigned to the peers round-robin.',
       }),
-      density: compression.shape.density
-        .default(0.05)
-        .meta({
-          doc: 'Fraction of the weights that remains after pruning. A list is assigned to the peers round-robin.',
-        }),
-      levels: compression.shape.levels
-        .default(8)
-        .meta({
-          doc: 'Quantization levels per weight tensor, and at least 16 for small tensors and unpruned convolutions. Null keeps float32. A list is assigned to the peers round-robin.',
-        }),
+      density: compression.shape.density.default(0.05).meta({
+        doc: 'Fraction of the weights that remains after pruning. A list is assigned to the peers round-robin.',
+      }),
+      levels: compression.shape.levels.default(8).meta({
+        doc: 'Quantization levels per weight tensor, and at least 16 for small tensors and unpruned convolutions. Null keeps float32. A list is assigned to the peers round-robin.',
+      }),
       pruner: compression.shape.pruner.meta({
         doc: 'Pruning method. Defaults to `layer-adaptive`. A list is assigned to the peers round-robin.',
       }),

@@ -3,7 +3,7 @@ import { createRequire } from 'node:module';
 import { basename, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-interface Place {
+interface SourceLocation {
   readonly file: string;
   readonly line: number;
   /** One-based. */
@@ -29,14 +29,14 @@ export function scriptProblem(error: unknown, script: string | null): string {
   return at(problem, place);
 }
 
-function at(problem: string, place: Place | null): string {
+function at(problem: string, place: SourceLocation | null): string {
   if (place === null) return problem;
   const near = relative(process.cwd(), place.file);
   return `${problem} (${near.startsWith('..') ? place.file : near}:${place.line}:${place.column})`;
 }
 
 /** Finds the line of a failed import. Node reports only the file. */
-function placeOfImport({ message }: Error): Place | null {
+function placeOfImport({ message }: Error): SourceLocation | null {
   const [, name, file] = /^Cannot find \w+ '(.+?)' imported from (.+)$/m.exec(message) ?? [];
   if (name === undefined || file === undefined || !existsSync(file)) return null;
   const lines = readFileSync(file, 'utf8').split('\n');
@@ -44,7 +44,7 @@ function placeOfImport({ message }: Error): Place | null {
   return line < 0 ? null : { file, line: line + 1, column: lines[line]!.search(/['"]/) + 1 };
 }
 
-function placeInStack({ stack = '' }: Error): Place | null {
+function placeInStack({ stack = '' }: Error): SourceLocation | null {
   // For linking errors, Node starts the stack with the source line and a caret.
   const shown = /^(.+):(\d+)\n.*\n( *)\^/.exec(stack);
   if (shown) return { file: pathOf(shown[1]!), line: Number(shown[2]), column: shown[3]!.length + 1 };
@@ -61,7 +61,7 @@ function pathOf(where: string): string {
 }
 
 /** Finds a JavaScript syntax error with esbuild, because Node does not report its position. */
-function placeOfSyntax(error: Error, file: string): Place | null {
+function placeOfSyntax(error: Error, file: string): SourceLocation | null {
   if (!(error instanceof SyntaxError)) return null;
   try {
     const { transformSync } = createRequire(import.meta.resolve('tsx'))('esbuild');

@@ -19,16 +19,13 @@ const peer = z
   .max(MAX_PEERS - 1);
 const peers = z.array(peer).max(MAX_PEERS);
 /** One value for all peers, or a list that is assigned to them round-robin. */
-const dealt = <T extends z.ZodType>(value: T) => z.union([value, z.array(value).min(1).max(MAX_PEERS)]);
+const perPeer = <T extends z.ZodType>(value: T) => z.union([value, z.array(value).min(1).max(MAX_PEERS)]);
 
 const linksSchema = z.strictObject({
-  uplinkMbits: dealt(mbits)
-    .nullable()
-    .default(1000)
-    .meta({
-      doc: "Each peer's upload bandwidth in Mbit/s. Null is unlimited. A list is assigned to the peers round-robin.",
-    }),
-  downlinkMbits: dealt(mbits)
+  uplinkMbits: perPeer(mbits).nullable().default(1000).meta({
+    doc: "Each peer's upload bandwidth in Mbit/s. Null is unlimited. A list is assigned to the peers round-robin.",
+  }),
+  downlinkMbits: perPeer(mbits)
     .nullable()
     .default(null)
     .meta({ doc: "Each peer's download bandwidth, given like `uplinkMbits`." }),
@@ -63,7 +60,7 @@ const stepSchema = z.strictObject({
     .max(10)
     .default(0)
     .meta({ doc: 'Standard deviation of the step time (log-normal), as a fraction of its mean.' }),
-  slowness: dealt(z.number().gt(0).max(1e6))
+  slowness: perPeer(z.number().gt(0).max(1e6))
     .default(1)
     .meta({ doc: 'Factor on the time of steps and evaluations. A list is assigned to the peers round-robin.' }),
 });
@@ -93,13 +90,9 @@ export const simulationSchema = z.strictObject({
     .boolean()
     .default(false)
     .meta({ doc: 'Write `trace.txt`, with one line for each event, connection and message.' }),
-  faults: z
-    .array(faultSchema)
-    .max(MAX_FAULTS)
-    .default([])
-    .meta({
-      doc: "Faults to inject, such as `{ kind: 'crash', atMs: 5000, peer: 2 }`. The kinds are `crash`, `start`, `freeze-disk`, `part`, `block`, `disconnect`, `slow` and `relink`.",
-    }),
+  faults: z.array(faultSchema).max(MAX_FAULTS).default([]).meta({
+    doc: "Faults to inject, such as `{ kind: 'crash', atMs: 5000, peer: 2 }`. The kinds are `crash`, `start`, `freeze-disk`, `part`, `block`, `disconnect`, `slow` and `relink`.",
+  }),
 });
 
 export type Simulation = z.output<typeof simulationSchema>;

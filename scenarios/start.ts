@@ -4,8 +4,8 @@ import { isCheckpoint } from '../peer/checkpoint/checkpoint-format.ts';
 import { openContainer } from '../peer/machine/container-file.ts';
 import { type InitialWeights, startParameters } from '../peer/trainer/start-values.ts';
 import { refuseHuggingFaceModel } from '../src/formats/interchange/hugging-face.ts';
-import { conversion, HEAD_BYTES, modelFormatOf } from '../src/formats/interchange/model-formats.ts';
-import type { ForeignModel } from '../src/formats/interchange/read-layers-model.ts';
+import { conversionHint, HEAD_BYTES, modelFormatOf } from '../src/formats/interchange/model-formats.ts';
+import type { ImportedModel } from '../src/formats/interchange/read-layers-model.ts';
 import { readSafetensors } from '../src/formats/interchange/read-safetensors.ts';
 import type { Container } from '../src/formats/mur/container.ts';
 import { encodeContainer } from '../src/formats/mur/encode-container.ts';
@@ -15,7 +15,7 @@ import { formatFingerprint, zeroFingerprint } from '../src/sum/fingerprint.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { readCheckpointAsStart } from './checkpoint-start.ts';
-import { placedData, shapesOfData } from './data.ts';
+import { resolveDataPaths, shapesOfData } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
 import { buildModel, modelFile, modelOf } from './model.ts';
 
@@ -61,7 +61,7 @@ async function containerIn(start: string, workingFolder: string, run: Omit<Initi
   return { ...containerOf(name, model), remarks: model.remarks };
 }
 
-async function readJson(path: string): Promise<ForeignModel> {
+async function readJson(path: string): Promise<ImportedModel> {
   // Imported lazily, because it loads TensorFlow.js.
   const { readLayersModel } = await import('../src/formats/interchange/read-layers-model.ts');
   return readLayersModel(nodeDisk, path);
@@ -81,7 +81,8 @@ async function fileAt(start: string, workingFolder: string): Promise<string> {
   if (await has('model.json')) return join(path, 'model.json');
   if (await has('identity.key')) return join(path, 'checkpoint');
   if (await has('model.safetensors')) return join(path, 'model.safetensors');
-  if (await has('saved_model.pb')) throw unusable(`${start} is a SavedModel`, conversion(start, 'keras_saved_model'));
+  if (await has('saved_model.pb'))
+    throw unusable(`${start} is a SavedModel`, conversionHint(start, 'keras_saved_model'));
   throw unusable(`${start} is a folder without a model.json`, KNOWN_HINT);
 }
 
@@ -100,7 +101,7 @@ async function headOf(path: string): Promise<Uint8Array> {
 }
 
 /** Imported weights stay in float32, without pruning or quantization. */
-function containerOf(name: string, { topology, tensors }: Pick<ForeignModel, 'topology' | 'tensors'>): Container {
+function containerOf(name: string, { topology, tensors }: Pick<ImportedModel, 'topology' | 'tensors'>): Container {
   return { model: { name, topology }, fingerprint: formatFingerprint(zeroFingerprint), tensors };
 }
 
@@ -109,7 +110,7 @@ async function ownWeights(scenario: Scenario, workingFolder: string, model: Mani
   const { model: source, seed } = scenario;
   const file = typeof source === 'string' ? await modelFile(source, workingFolder) : null;
   if (file !== null) return containerIn(file, workingFolder, { ...scenario, model });
-  const shapes = async () => shapesOfData(await placedData(scenario, workingFolder), seed);
+  const shapes = async () => shapesOfData(await resolveDataPaths(scenario, workingFolder), seed);
   const built = typeof source === 'string' ? null : await buildModel(source, shapes);
   if (built === null || !('getWeights' in built)) {
     const name = typeof source === 'string' ? source : model.name;

@@ -1,16 +1,11 @@
 import { type Dataset, sampleSize } from '../src/data/dataset.ts';
 import { modelSpecOf } from '../src/models/model-spec.ts';
 import { isFailure } from '../src/support/errors.ts';
-import { openData, placedData } from './data.ts';
-import {
-  type ModelSource,
-  resolveScenario,
-  type Scenario,
-  type ScenarioDefinition,
-  writtenOut,
-} from './define-scenario.ts';
+import { openData, resolveDataPaths } from './data.ts';
+import { expandShorthands, resolveScenario, type Scenario, type ScenarioDefinition } from './define-scenario.ts';
 import { withEpochsAsSamples } from './epochs.ts';
 import { modelOf } from './model.ts';
+import type { ModelSource } from './schema.ts';
 
 const TABULAR_KINDS: readonly string[] = ['table', 'arrays'];
 const TABULAR_MODEL = 'linear-mlp-64';
@@ -39,19 +34,19 @@ const MAX_VARIANCE_VALUES = 1_000_000;
  * Like `resolveScenario`, but also resolves what depends on the data: `limits.epochs`, and the defaults for tables and
  * numeric arrays. Throws any error from opening the data.
  */
-export async function resolveWithTabularDefaults(given: ScenarioDefinition, workingFolder: string): Promise<Scenario> {
+export async function resolveScenarioForData(given: ScenarioDefinition, workingFolder: string): Promise<Scenario> {
   return withEpochsAsSamples(await withTabularDefaults(given, workingFolder), workingFolder);
 }
 
 async function withTabularDefaults(given: ScenarioDefinition, workingFolder: string): Promise<Scenario> {
   const general = resolveScenario(given);
-  const definition = writtenOut(given);
+  const definition = expandShorthands(given);
   const { data, task } = general;
   const hasLocalData = data.path !== null || data.testPath !== undefined;
   if (!TABULAR_KINDS.includes(data.kind) || !hasLocalData) return general;
   if (OPTIMIZER_FIELDS.some((field) => definition.training?.[field] !== undefined)) return general;
 
-  const placed = await placedData(general, workingFolder);
+  const placed = await resolveDataPaths(general, workingFolder);
   const dataset = await openData({ ...placed, task: task.name ?? undefined }, general.seed);
   const isRegression = dataset.task === 'regression';
   // Both kinds can also hold images.

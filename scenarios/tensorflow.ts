@@ -2,7 +2,7 @@
 // Building a model initializes its weights, which needs some backend. Peers choose their own for training.
 import '@tensorflow/tfjs-backend-cpu';
 import * as core from '@tensorflow/tfjs-core';
-import { hastenOrthogonal } from './orthogonal.ts';
+import { patchOrthogonalInitializer } from './orthogonal.ts';
 
 export * from '@tensorflow/tfjs-core';
 // Type declarations for the chained methods that are added below.
@@ -92,4 +92,4 @@ function addTensorMethods(): void {
 // Suppresses the banner that the CPU backend prints on first use.
 core.enableProdMode();
 addTensorMethods();
-hastenOrthogonal();
+patchOrthogonalInitializer();

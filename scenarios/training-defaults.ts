@@ -6,7 +6,7 @@ import { DEFAULT_OPTIMIZER, optimizers } from '../src/optimizers/optimizers.ts';
 export const DEFAULT_KIND = 'digits';
 
 /** Fills in the default model for the kind of data, unless the definition names one. */
-export function withUsualModel<T>(definition: T): T {
+export function withDefaultModel<T>(definition: T): T {
   if (!isSection(definition) || definition['model'] != null) return definition;
   const { data = {} } = definition;
   const { kind = DEFAULT_KIND } = isSection(data) ? data : {};

@@ -148,7 +148,7 @@ export const manifestSchema = z.strictObject({
 export type Manifest = z.infer<typeof manifestSchema>;
 
 /** Returns the manifest with `start.path` resolved against `folder`, the directory of the manifest file. */
-export function manifestIn(folder: string, manifest: Manifest): Manifest {
+export function resolveManifestPaths(folder: string, manifest: Manifest): Manifest {
   const { start } = manifest;
   return start === null ? manifest : { ...manifest, start: { ...start, path: resolve(folder, start.path) } };
 }

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { Peer } from '../../peer/peer.ts';
-import { InlineHost } from '../../peer/replica/inline-host.ts';
+import { InlineHost } from '../../peer/replica/hosts/inline-host.ts';
 import { RoundRunner } from '../../peer/replica/round-runner.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { MurmurError } from '../../src/support/errors.ts';

@@ -1,5 +1,5 @@
 import { type Dataset, readTargets, type Split, sampleSize } from '../../src/data/dataset.ts';
-import { describeInput } from '../../src/data/input-scaling.ts';
+import { describeInput } from '../../src/data/images/normalization.ts';
 import type { ColumnSummary } from '../../src/data/tables/column-types.ts';
 import type { TaskName } from '../../src/tasks/task.ts';
 import { sampleText, unscaled } from './sample-text.ts';

@@ -1,10 +1,10 @@
-import { type Picture, withChannels } from '../../src/data/images/image.ts';
+import { type Image, withChannels } from '../../src/data/images/image.ts';
+import { scalingOf } from '../../src/data/images/normalization.ts';
 import { resized } from '../../src/data/images/resize.ts';
-import { scalingOf } from '../../src/data/input-scaling.ts';
 import type { Preparation } from '../../src/data/preparation.ts';
 import { type PreparedColumn, widthOf } from '../../src/data/tables/table-preparation.ts';
 import { tokenizerOf } from '../../src/data/text/tokens.ts';
-import { listed } from '../../src/support/format.ts';
+import { formatList } from '../../src/support/format.ts';
 
 /** The size of an image preview. Three fit side by side in a terminal, whose characters are twice as high as wide. */
 const COLUMNS = 24;
@@ -21,11 +21,13 @@ export function sampleText(
 ): readonly string[] {
   const input = preparation?.input;
   if (input?.kind === 'text') return [JSON.stringify(tokenizerOf(input.tokens).decode(sample).slice(0, MAX_TEXT))];
-  if (input?.kind === 'table') return [listed(cellsOf(sample, input.columns))];
+  if (input?.kind === 'table') return [formatList(cellsOf(sample, input.columns))];
   if (input?.kind === 'numbers') {
     const { mean, deviation } = input;
     return [
-      listed(Array.from(sample, (value, at) => unscaled(value, mean[at % mean.length]!, deviation[at % mean.length]!))),
+      formatList(
+        Array.from(sample, (value, at) => unscaled(value, mean[at % mean.length]!, deviation[at % mean.length]!)),
+      ),
     ];
   }
   return pictureLines(pictureOf(sample, shape));
@@ -48,7 +50,7 @@ function cellsOf(sample: Float32Array, columns: readonly PreparedColumn[]): stri
   });
 }
 
-function pictureOf(sample: Float32Array, shape: readonly number[]): Picture {
+function pictureOf(sample: Float32Array, shape: readonly number[]): Image {
   const [height = 1, width = 1, channels = 1] = shape;
   const { mean, deviation } = scalingOf(channels);
   const pixels = Uint8Array.from(sample, (value, at) => {
@@ -58,7 +60,7 @@ function pictureOf(sample: Float32Array, shape: readonly number[]): Picture {
   return { width, height, channels: channels === 1 ? 1 : 3, pixels };
 }
 
-function pictureLines(picture: Picture): string[] {
+function pictureLines(picture: Image): string[] {
   const { pixels } = resized(withChannels(picture, 1), COLUMNS, ROWS);
   return Array.from({ length: ROWS }, (_, row) =>
     Array.from(pixels.subarray(row * COLUMNS, (row + 1) * COLUMNS), (level) =>

@@ -3,10 +3,10 @@ import { createReadStream } from 'node:fs';
 import { type FileHandle, mkdir, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import type { Draft } from '../../src/support/download.ts';
+import type { DownloadTarget } from '../../src/support/download.ts';
 
 /** A partial download on disk, which the next attempt resumes. */
-export class FileDraft implements Draft {
+export class FileDraft implements DownloadTarget {
   readonly #path: string;
   readonly #file: FileHandle;
   received: number;

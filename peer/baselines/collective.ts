@@ -1,8 +1,8 @@
 import { setMaxListeners } from 'node:events';
 import type { Network } from '../../protocols/network.ts';
-import type { Share } from '../../protocols/reduce/messages.ts';
-import { PartChannels } from '../../protocols/reduce/part-channels.ts';
-import { type SumName, sums } from '../../protocols/reduce/sums.ts';
+import { type AllReduceAlgorithm, allReduceAlgorithms } from '../../protocols/reduce/all-reduce.ts';
+import type { Contribution } from '../../protocols/reduce/messages.ts';
+import { ReduceChannels } from '../../protocols/reduce/reduce-channels.ts';
 import { FrameReader, type UpdateReader } from '../../protocols/updates/update-reader.ts';
 import type { UpdateSource } from '../../protocols/updates/update-source.ts';
 import { subtractFrom } from '../../src/sum/delta.ts';
@@ -26,7 +26,7 @@ const TIMEOUT_MS = 30_000;
 export type OuterStep = (sum: Int32Array) => void;
 
 /** Returns a coordinator that sums the updates of all peers after each round, with the algorithm `sum`. */
-export function reducingBy(sum: SumName, createOuterStep?: (size: number) => OuterStep): CreateCoordinator {
+export function reducingBy(sum: AllReduceAlgorithm, createOuterStep?: (size: number) => OuterStep): CreateCoordinator {
   return ({ config, feeds: direct, admits, onInvalid, ...components }) => {
     const { layout, peers, exchange } = config;
     // It reads only this peer's own frames, so a caching reader would not help.
@@ -63,7 +63,7 @@ export interface CollectiveComponents {
 }
 
 export interface CollectiveInit {
-  readonly sum: SumName;
+  readonly sum: AllReduceAlgorithm;
   /** The planned number of peers. */
   readonly planned: number;
   /** The number of parameters. */
@@ -82,7 +82,7 @@ export interface CollectiveInit {
 export class Collective implements Feeds {
   readonly #components: CollectiveComponents;
   readonly #init: CollectiveInit;
-  readonly #channels: PartChannels;
+  readonly #channels: ReduceChannels;
   readonly #end = new AbortController();
   readonly #releaseDirect: () => void;
   #peers: readonly PeerName[] | null = null;
@@ -95,7 +95,7 @@ export class Collective implements Feeds {
   constructor(components: CollectiveComponents, init: CollectiveInit) {
     this.#components = components;
     this.#init = init;
-    this.#channels = new PartChannels(components.network, { ...init, peers: init.planned });
+    this.#channels = new ReduceChannels(components.network, { ...init, peers: init.planned });
     this.#releaseDirect = components.direct.hold();
     // A parameter server adds one listener per peer, and Node.js warns about more than ten by default.
     setMaxListeners(0, this.#end.signal);
@@ -106,12 +106,12 @@ export class Collective implements Feeds {
     this.#components.direct.follow(owner);
   }
 
-  told(origin: OriginKey, sequence: number): void {
-    this.#components.direct.told(origin, sequence);
+  onMissing(origin: OriginKey, sequence: number): void {
+    this.#components.direct.onMissing(origin, sequence);
   }
 
-  reaches(owner: PeerName): boolean {
-    if (this.#end.signal.aborted) return this.#components.direct.reaches(owner);
+  isCaughtUp(owner: PeerName): boolean {
+    if (this.#end.signal.aborted) return this.#components.direct.isCaughtUp(owner);
     return this.#components.network.connected.has(owner);
   }
 
@@ -161,7 +161,7 @@ export class Collective implements Feeds {
     this.#peers ??= await this.#gather();
     const { delta, frame } = reader.read(origin, bytes, clock.nowMs());
     try {
-      const share: Share = { origin, samples: frame.samples };
+      const share: Contribution = { origin, samples: frame.samples };
       const addends = {
         channels: this.#channels,
         peers: this.#peers,
@@ -170,7 +170,7 @@ export class Collective implements Feeds {
         share,
         signal,
       };
-      const { total, shares } = await sums[this.#init.sum](addends);
+      const { total, shares } = await allReduceAlgorithms[this.#init.sum](addends);
       this.#init.outerStep?.(total);
       // This peer has already applied its own update.
       subtractFrom(total, delta.values);
@@ -194,7 +194,7 @@ export class Collective implements Feeds {
     const { network, clock, members, inbox, identity } = this.#components;
     const timeout = new Timeout(clock, TIMEOUT_MS);
     const isWhole = () => members.live().length + 1 >= this.#init.planned;
-    while (!isWhole() && !timeout.isOver && !this.#end.signal.aborted) {
+    while (!isWhole() && !timeout.hasElapsed && !this.#end.signal.aborted) {
       await firstNotified([members.changes, timeout], this.#end.signal);
     }
     timeout.cancel();
@@ -233,7 +233,7 @@ export class Collective implements Feeds {
  * Validates a sum, which any peer that forwarded it may have altered. The sum has the same bounds as a single update.
  * Throws MESSAGE_INVALID.
  */
-function validateSum(sum: Int32Array, shares: readonly Share[], peers: readonly PeerName[]): void {
+function validateSum(sum: Int32Array, shares: readonly Contribution[], peers: readonly PeerName[]): void {
   const invalid = (field: string, problem: string) =>
     new MurmurError({ code: 'MESSAGE_INVALID', message: 'sum', field, problem });
   const names = new Set(shares.map(({ origin }) => peerOf(origin)));

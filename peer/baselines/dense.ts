@@ -1,7 +1,7 @@
-import { denseFp32Code } from '../../src/codecs/dense-fp32.ts';
-import type { UpdateCode } from '../../src/codecs/update-code.ts';
+import { denseFp32Codec } from '../../src/codecs/dense.ts';
+import type { UpdateCodec } from '../../src/codecs/update-codec.ts';
 import type { Strategy } from '../exchange/strategy.ts';
-import type { PublisherComponents } from '../replica/publisher.ts';
+import type { PublisherComponents } from '../replica/publishing/publisher.ts';
 import { type PartEncoder, PartitionPublisher } from '../strategies/partition-publisher.ts';
 
 /** Synchronous SGD without compression: every peer sends every step to every other peer in float32. */
@@ -17,10 +17,10 @@ export const dense: Strategy = {
 /** Encodes every entry of a partition. */
 export function allEntries(
   { config: { layout }, replica, entries }: PublisherComponents,
-  code: UpdateCode = denseFp32Code,
+  code: UpdateCodec = denseFp32Codec,
 ): PartEncoder {
   return async ({ range }) => {
-    await entries.whole(range);
+    await entries.fetchRange(range);
     const { residual, unit } = replica;
     return { code: code.id, ...code.encode(residual, null, { layout, range, unit }) };
   };

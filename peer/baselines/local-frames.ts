@@ -1,7 +1,7 @@
-import type { Share } from '../../protocols/reduce/messages.ts';
+import type { Contribution } from '../../protocols/reduce/messages.ts';
 import type { Frame } from '../../protocols/updates/frame.ts';
-import { denseInt32Code } from '../../src/codecs/dense-int32.ts';
-import { fixedPointValuesCode, writeValues } from '../../src/codecs/fixed-point-values.ts';
+import { denseInt32Codec } from '../../src/codecs/dense.ts';
+import { fixedPointValuesCodec, writeValues } from '../../src/codecs/fixed-point-values.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import type { VersionVector } from '../../src/sum/version-vector.ts';
 import { bytesOfEntries } from '../../src/support/bytes.ts';
@@ -11,7 +11,7 @@ type FrameHeader = Pick<Frame, 'from' | 'to' | 'samples' | 'publishedAtMs' | 're
 
 /** Wraps a change to the whole model in a frame, so that a baseline can pass it to the replica through the inbox. */
 export function denseFrame(change: Int32Array, header: FrameHeader): Frame {
-  return wholeModelFrame(denseInt32Code.id, bytesOfEntries(change), header);
+  return wholeModelFrame(denseInt32Codec.id, bytesOfEntries(change), header);
 }
 
 /**
@@ -19,7 +19,7 @@ export function denseFrame(change: Int32Array, header: FrameHeader): Frame {
  * their sum, so the first frame carries the whole sum and the others are empty.
  */
 export function* framesOfSum(
-  shares: readonly Share[],
+  shares: readonly Contribution[],
   sum: Int32Array,
   { publishedAtMs, residualMs }: FrameTimes,
   arrived: VersionVector,
@@ -28,7 +28,7 @@ export function* framesOfSum(
   for (const [index, { origin, samples }] of shares.entries()) {
     const from = arrived.get(origin);
     const header = { from, to: from + 1, samples, publishedAtMs, residualMs };
-    yield [origin, index === 0 ? denseFrame(sum, header) : wholeModelFrame(fixedPointValuesCode.id, empty, header)];
+    yield [origin, index === 0 ? denseFrame(sum, header) : wholeModelFrame(fixedPointValuesCodec.id, empty, header)];
   }
 }
 

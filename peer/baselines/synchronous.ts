@@ -1,4 +1,4 @@
-import { denseInt32Code } from '../../src/codecs/dense-int32.ts';
+import { denseInt32Codec } from '../../src/codecs/dense.ts';
 import type { Strategy } from '../exchange/strategy.ts';
 import { PartitionPublisher } from '../strategies/partition-publisher.ts';
 import { type OuterStep, reducingBy } from './collective.ts';
@@ -12,7 +12,7 @@ export const allReduce: Strategy = {
   learnsAs: 'all-reduce',
   fixed: { ...dense.fixed, topology: 'direct' },
   // The reduction sums fixed-point integers.
-  createPublisher: (components) => new PartitionPublisher(components, allEntries(components, denseInt32Code)),
+  createPublisher: (components) => new PartitionPublisher(components, allEntries(components, denseInt32Codec)),
 };
 
 /** Synchronous training with a parameter server. One of the peers acts as the server and also trains. */

@@ -7,7 +7,7 @@ import type { EventReporter } from '../events/event-reporter.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
 import type { Counters } from '../progress/counters.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
-import type { ReplicaHost, ReplicaInfo } from '../replica/replica-host.ts';
+import type { ReplicaHost, ReplicaInfo } from '../replica/hosts/replica-host.ts';
 import {
   type Checkpoint,
   type CheckpointStore,
@@ -84,7 +84,7 @@ export class Checkpointer {
     swarm.recordOwn(checkpoint.samples);
     for (const [name, samples] of checkpoint.samplesOfOthers) swarm.recordSecondhand(name, samples);
     const { rounds, samples } = checkpoint;
-    reporter.say({ type: 'restored', rounds, samples, tookSeconds: (clock.nowMs() - startMs) / 1000 });
+    reporter.emit({ type: 'restored', rounds, samples, tookSeconds: (clock.nowMs() - startMs) / 1000 });
     return info;
   }
 
@@ -171,7 +171,7 @@ export class Checkpointer {
     const save = async () => {
       try {
         await store.save(bytes);
-        reporter.say({ type: 'checkpointed', rounds, bytes: bytes.length, heldSeconds });
+        reporter.emit({ type: 'checkpointed', rounds, bytes: bytes.length, heldSeconds });
       } catch (error) {
         // Only warn: the previous checkpoint is intact, and the next write may succeed.
         if (!isFailure(error)) throw error;

@@ -10,8 +10,8 @@ import type { Inbox } from '../feeds/inbox.ts';
 import type { Members } from '../membership/members.ts';
 import type { Counters } from '../progress/counters.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
-import type { ExchangeSetting } from '../replica/publisher.ts';
-import type { RoundOutput } from '../replica/replica-host.ts';
+import type { RoundOutput } from '../replica/hosts/replica-host.ts';
+import type { ExchangeSetting } from '../replica/publishing/publisher.ts';
 import { LinkCapacity } from './link-capacity.ts';
 import { RoundMeter, type RoundStatistics } from './round-meter.ts';
 import { TransitMeter } from './transit-meter.ts';
@@ -93,7 +93,7 @@ class AutoControl implements ExchangeControl {
     const { clock, source, members } = this.#components;
     const nowMs = clock.nowMs();
     const isAwaited = (peer: PeerName) => members.isAwaited(peer);
-    this.#transits.observe(source.taken(isAwaited), nowMs);
+    this.#transits.observe(source.acknowledgedCounts(isAwaited), nowMs);
     if (this.#startMs === null) {
       this.#startMs = nowMs;
       this.#rounds.begin();
@@ -155,7 +155,7 @@ class AutoControl implements ExchangeControl {
     });
     if (!differs(this.#setting, next)) return;
     this.#setting = next;
-    reporter.say({
+    reporter.emit({
       type: 'tuned',
       ...next,
       reason: capacity.isDraining ? 'queue' : 'egress',

@@ -1,6 +1,6 @@
 import type { Network, Traffic } from '../../protocols/network.ts';
 import type { Inbox } from '../feeds/inbox.ts';
-import type { RoundOutput } from '../replica/replica-host.ts';
+import type { RoundOutput } from '../replica/hosts/replica-host.ts';
 
 /** The time constant of the moving averages. */
 const MEMORY_MS = 3_000;

@@ -1,5 +1,5 @@
-import { placedSignBits } from '../../src/entropy-coding/entropy.ts';
-import type { ExchangeSetting } from '../replica/publisher.ts';
+import { sparseSignBits } from '../../src/entropy-coding/entropy.ts';
+import type { ExchangeSetting } from '../replica/publishing/publisher.ts';
 
 /**
  * The preferred density range. Lower densities save little, and higher ones do not improve training. See
@@ -67,7 +67,7 @@ export function frameBytesOf({ partitions, density }: ExchangeSetting, parameter
   const size = parameters / partitions;
   // An update has at least one entry. Without this floor, the predicted size could grow as the density falls.
   const share = Math.max(density, 1 / size);
-  return FRAME_OVERHEAD_BYTES + (size * share * placedSignBits(share)) / 8;
+  return FRAME_OVERHEAD_BYTES + (size * share * sparseSignBits(share)) / 8;
 }
 
 /** Predicts the egress of updates in bytes per second. */

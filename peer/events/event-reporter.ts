@@ -20,7 +20,7 @@ const MAX_COUNTED_PEERS = 4096;
 const MAX_DISCARD_WARNINGS = 3;
 
 /** The maximum number of shards that one message lists. */
-export const MAX_TOLD_SHARDS = 16;
+export const MAX_LISTED_SHARDS = 16;
 
 /** The fields that identify a peer to an operator. */
 type AboutPeer = Pick<Extract<PeerEvent, { type: 'member' }>, 'member' | 'shard' | 'address'>;
@@ -50,17 +50,17 @@ export class EventReporter {
     this.#emit = init.emit;
   }
 
-  say(body: EventBody<PeerEvent>): void {
+  emit(body: EventBody<PeerEvent>): void {
     this.#emit({ atMs: this.#clock.nowMs(), peer: this.#self, ...body } as PeerEvent);
   }
 
   warn(code: string, message: string): void {
-    this.say({ type: 'warning', code, message });
+    this.emit({ type: 'warning', code, message });
   }
 
   /** Reports that another peer has joined, gone silent, come back or left. */
   member(member: Member, state: MemberChange): void {
-    this.say({ type: 'member', state, ...aboutOf(member) });
+    this.emit({ type: 'member', state, ...aboutOf(member) });
   }
 
   /** Warns that another peer is holding up this one. */
@@ -69,8 +69,8 @@ export class EventReporter {
   }
 
   /** Warns that another peer has the same shard as this one, while the `free` shards are unassigned. */
-  rival(member: Member, free: readonly number[]): void {
-    const without = `no peer is training on shard ${free.slice(0, MAX_TOLD_SHARDS).join(', ')}`;
+  shardConflict(member: Member, free: readonly number[]): void {
+    const without = `no peer is training on shard ${free.slice(0, MAX_LISTED_SHARDS).join(', ')}`;
     const hint = 'give each peer a different --shard, or omit --shard to assign shards automatically';
     this.warn(
       'SHARD_TAKEN',
@@ -79,7 +79,7 @@ export class EventReporter {
   }
 
   /** Warns that another peer has loaded a different data set. */
-  otherData(member: Member): void {
+  dataMismatch(member: Member): void {
     const hint = 'pass the same files to every peer with --data, or omit --data to download them';
     this.warn('DATA_DIFFERS', `${describePeer(aboutOf(member))} has different data than this peer; ${hint}`);
   }

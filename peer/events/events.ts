@@ -36,7 +36,7 @@ export interface Footprint {
 }
 
 /** The scores of an evaluation. `loss` and `error` are omitted if the task does not have them. */
-export interface ToldScores {
+export interface ReportedScores {
   /** The accuracy in [0, 1], or null if the task has none. */
   readonly accuracy: number | null;
   readonly loss?: number | undefined;
@@ -80,7 +80,7 @@ export interface Progress {
 }
 
 /** A peer's final report. It becomes a row of the summary, and the runner compares it with the other peers' reports. */
-export interface PeerReport extends ToldScores {
+export interface PeerReport extends ReportedScores {
   readonly rounds: number;
   readonly samples: number;
   readonly localSteps: number;
@@ -170,7 +170,7 @@ export type PeerEvent = { readonly atMs: number; readonly peer: PeerName } & (
       readonly whole: boolean;
       readonly tookSeconds: number;
       readonly bytesSent: number;
-    } & ToldScores)
+    } & ReportedScores)
   /** The peer resumed from a checkpoint. `samples` includes all of its earlier processes. */
   | { readonly type: 'restored'; readonly rounds: number; readonly samples: number; readonly tookSeconds: number }
   /** A checkpoint was written to disk. Creating it paused training for `heldSeconds`. */

@@ -8,7 +8,7 @@ import type { Feeds } from '../feeds/feeds.ts';
 import type { Inbox } from '../feeds/inbox.ts';
 import type { Members } from '../membership/members.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
-import type { ArrivedFrame, ReplicaHost } from '../replica/replica-host.ts';
+import type { ArrivedFrame, ReplicaHost } from '../replica/hosts/replica-host.ts';
 
 /** Hooks into the round loop, for a strategy that exchanges weights with its own protocol. Every hook is optional. */
 export interface Coordinator {

@@ -1,5 +1,5 @@
 import type { Network } from '../../protocols/network.ts';
-import { ReplicaSource } from '../../protocols/snapshot/snapshot-source.ts';
+import { SnapshotSource } from '../../protocols/snapshot/snapshot-source.ts';
 import type { Frame } from '../../protocols/updates/frame.ts';
 import { GuardedReader, signedFrame } from '../../protocols/updates/guarded-reader.ts';
 import { FrameReader, type UpdateReader } from '../../protocols/updates/update-reader.ts';
@@ -26,7 +26,7 @@ import { FingerTable } from '../membership/finger-table.ts';
 import type { Members } from '../membership/members.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
-import type { ArrivedFrame, ReplicaHost, RoundOutput } from '../replica/replica-host.ts';
+import type { ArrivedFrame, ReplicaHost, RoundOutput } from '../replica/hosts/replica-host.ts';
 import { CatchUp } from '../sync/catch-up.ts';
 import type { Coordinator, CreateCoordinator } from './coordinator.ts';
 import { DuplicateDetector } from './duplicate-identity.ts';
@@ -89,7 +89,7 @@ export class Exchange {
   /** The neighbors to subscribe to in the gossip topology. Null in the direct topology. */
   readonly fingerTable: FingerTable | null;
   readonly #components: ExchangeComponents;
-  readonly #replicaSource: ReplicaSource;
+  readonly #replicaSource: SnapshotSource;
   /** Lets the feeds open. They are held until this peer's version vector is known. */
   #releaseFeeds = () => {};
   #replicaRuns = false;
@@ -109,9 +109,12 @@ export class Exchange {
       : null;
     this.log = new UpdateLog(logBytes ?? defaultLogBytes(layout));
     const { log } = this;
-    const onTold = (origin: OriginKey, sequence: number) => connector.mention(origin, sequence);
-    this.source = new UpdateSource({ network, clock, log }, { layout, unit, identity, admits, onInvalid, onTold });
-    this.#replicaSource = new ReplicaSource(
+    const onRemoteCount = (origin: OriginKey, sequence: number) => connector.mention(origin, sequence);
+    this.source = new UpdateSource(
+      { network, clock, log },
+      { layout, unit, identity, admits, onInvalid, onRemoteCount },
+    );
+    this.#replicaSource = new SnapshotSource(
       { network, clock },
       {
         admits: (peer) => this.#replicaRuns && admits(peer),
@@ -148,8 +151,8 @@ export class Exchange {
         `this peer is too far behind to catch up from the log of ${source}, which has dropped updates from ${origin}`,
       );
     };
-    const tellEvery = Math.max(1, Math.floor(exchange.staleness / 4));
-    const standard = strategy.isShared ? this.#feeds({ layout, tellEvery, onInvalid, onTooFarBehind }, admits) : null;
+    const ackEvery = Math.max(1, Math.floor(exchange.staleness / 4));
+    const standard = strategy.isShared ? this.#feeds({ layout, ackEvery, onInvalid, onTooFarBehind }, admits) : null;
     this.coordinator =
       strategy.createCoordinator?.({
         ...components,
@@ -168,10 +171,10 @@ export class Exchange {
       { ...components, inbox: this.inbox, log, feeds },
       {
         parameters: layout.size,
-        onMentioned: onTold,
+        onMentioned: onRemoteCount,
         onInvalid,
         onMoved: () => {
-          this.#replicaSource.moved();
+          this.#replicaSource.invalidate();
           this.source.logChanged();
         },
       },
@@ -219,7 +222,7 @@ export class Exchange {
   onMissing(origin: OriginKey, sequence: number): void {
     const { identity } = this.#components;
     if (identity.isFormer(origin)) this.feeds?.follow(identity.peer);
-    this.feeds?.told(origin, sequence);
+    this.feeds?.onMissing(origin, sequence);
   }
 
   /** Starts receiving updates. `vector` is the version vector that the replica starts from. */

@@ -1,5 +1,5 @@
 import type { ExchangeConfig, SwarmConfig } from '../../src/swarm-config.ts';
-import type { ExchangeSetting, PublishingPolicy } from '../replica/publisher.ts';
+import type { ExchangeSetting, PublishingPolicy } from '../replica/publishing/publisher.ts';
 import type { CreateCoordinator } from './coordinator.ts';
 
 /** Defines what the peers of a run exchange, and when. All strategies use the same learner and network. */

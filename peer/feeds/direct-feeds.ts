@@ -54,11 +54,11 @@ export class DirectFeeds implements Feeds {
     this.#tasks.set(owner, this.#followLoop(owner));
   }
 
-  told(origin: OriginKey): void {
+  onMissing(origin: OriginKey): void {
     this.follow(peerOf(origin));
   }
 
-  reaches(owner: PeerName): boolean {
+  isCaughtUp(owner: PeerName): boolean {
     return this.#caughtUp.has(owner);
   }
 
@@ -120,7 +120,7 @@ export class DirectFeeds implements Feeds {
     const timeout = new Timeout(this.#clock, Math.min(MAX_WAIT_MS, waitMs));
     const holds = this.#timesHeld;
     let isBack = false;
-    for (let wasThere = this.#isReachable(owner); !signal.aborted && !timeout.isOver && !isBack; ) {
+    for (let wasThere = this.#isReachable(owner); !signal.aborted && !timeout.hasElapsed && !isBack; ) {
       await firstNotified([this.#members.changes, this.#released, timeout], signal);
       const isThere = this.#isReachable(owner);
       isBack = (isThere && !wasThere) || this.#timesHeld > holds;
@@ -149,7 +149,7 @@ export class DirectFeeds implements Feeds {
     const { signal } = end;
     this.#open.set(end, source);
     const holds = this.#timesHeld;
-    const onLevel = () => {
+    const onCaughtUp = () => {
       if (source !== owner && !this.#members.isLive(owner)) return end.abort();
       if (signal.aborted) return;
       this.#caughtUp.add(owner);
@@ -160,10 +160,7 @@ export class DirectFeeds implements Feeds {
     const onUpdates = () => {
       hasDelivered = true;
     };
-    const failed = await this.#runner.run(
-      { source, scope: [owner], mayIdle: mayRest, onCaughtUp: onLevel, onUpdates },
-      end,
-    );
+    const failed = await this.#runner.run({ source, scope: [owner], mayIdle: mayRest, onCaughtUp, onUpdates }, end);
     this.#open.delete(end);
     end.abort();
     return { failed, hasDelivered, held: this.#timesHeld > holds };

@@ -23,7 +23,7 @@ const SLOW_BYTES_PER_MS = 1_250;
 export interface FeedRunnerInit {
   readonly layout: TensorLayout;
   /** See `UpdateFeedInit`. */
-  readonly tellEvery: number;
+  readonly ackEvery: number;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
   /** Called if the log of `source` starts at `floor` for `origin`, which is beyond what this peer has received. */
   readonly onTooFarBehind: (origin: OriginKey, source: PeerName, floor: number) => void;
@@ -57,7 +57,7 @@ export class FeedRunner {
    * true if the feed failed.
    */
   async run(
-    { source, scope, mayIdle: mayRest, onCaughtUp: onLevel, onUpdates }: FeedRun,
+    { source, scope, mayIdle: mayRest, onCaughtUp, onUpdates }: FeedRun,
     end: AbortController,
   ): Promise<boolean> {
     const { signal } = end;
@@ -65,13 +65,13 @@ export class FeedRunner {
     let lastUpdateMs = clock.nowMs();
     let hasNews = false;
     if (!mayRest) void this.#endIdle(end, () => lastUpdateMs);
-    const { layout, tellEvery, onInvalid, onTooFarBehind } = this.#init;
+    const { layout, ackEvery, onInvalid, onTooFarBehind } = this.#init;
     const feed = new UpdateFeed(this.#components, {
       source,
       scope,
       windowBytes: Math.max(WINDOW_BYTES, WINDOW_FRAMES * maxFrameBytes(layout)),
       maxMessageBytes: maxSourceMessageBytes(layout),
-      tellEvery,
+      ackEvery,
       arrived: this.#inbox.arrived,
       receive: (origin, frame, from) => {
         hasNews = this.#inbox.accept(origin, frame, from) || hasNews;
@@ -82,7 +82,7 @@ export class FeedRunner {
         members.seen(source);
         onUpdates();
       },
-      onLevel,
+      onCaughtUp,
       onTooFarBehind: (origin, floor) => signal.aborted || onTooFarBehind(origin, source, floor),
     });
     try {

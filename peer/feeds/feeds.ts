@@ -11,9 +11,9 @@ export interface Feeds {
    * Called when another peer has updates from `origin` up to `sequence` that this peer lacks. The origin may belong to
    * a peer that has left, or to an earlier process of this peer.
    */
-  told(origin: OriginKey, sequence: number): void;
+  onMissing(origin: OriginKey, sequence: number): void;
   /** Whether the feed for a live `owner` has caught up at least once since the last `hold`. */
-  reaches(owner: PeerName): boolean;
+  isCaughtUp(owner: PeerName): boolean;
   /** The number of open feeds. */
   readonly count: number;
   /** Whether this peer has a feed from `source`. */

@@ -1,11 +1,18 @@
 import { setMaxListeners } from 'node:events';
 import type { Network } from '../../protocols/network.ts';
-import { isOnArc, overlap, placeOf, type Scope, sameScope, scopeTest } from '../../protocols/updates/scope.ts';
+import {
+  isOnArc,
+  ringPosition,
+  type Scope,
+  sameScope,
+  scopesOverlap,
+  scopeTest,
+} from '../../protocols/updates/scope.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import { type Clock, sleep } from '../../src/support/clock.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
-import { type FingerTable, upwards } from '../membership/finger-table.ts';
+import { type FingerTable, sortClockwise } from '../membership/finger-table.ts';
 import type { Members } from '../membership/members.ts';
 import { FeedRunner, type FeedRunnerInit } from './feed-runner.ts';
 import type { Feeds } from './feeds.ts';
@@ -106,12 +113,12 @@ export class GossipFeeds implements Feeds {
     this.#task ??= Promise.all([this.#assignLoop(), this.#repairLoop()]);
   }
 
-  told(origin: OriginKey, sequence: number): void {
+  onMissing(origin: OriginKey, sequence: number): void {
     this.#repair.recordClaim(origin, sequence);
   }
 
   /** Returns true for every owner once the feeds of all arcs have been caught up at the same time. */
-  reaches(): boolean {
+  isCaughtUp(): boolean {
     return this.#reached;
   }
 
@@ -167,11 +174,11 @@ export class GossipFeeds implements Feeds {
   #sources(): PeerName[] {
     const serves = (name: PeerName) => this.#isNeighbor(name) && !this.#isAvoided(name);
     const present = new Set([...this.#feeds].map(({ source }) => source));
-    const chosen = this.#fingerTable.classes().flatMap((names) => {
+    const chosen = this.#fingerTable.buckets().flatMap((names) => {
       if (serves(names[0]!)) return names[0]!;
       return names.find((name) => present.has(name) && serves(name)) ?? names.find(serves) ?? [];
     });
-    return upwards(placeOf(this.#network.self), chosen);
+    return sortClockwise(ringPosition(this.#network.self), chosen);
   }
 
   #isNeighbor(name: PeerName): boolean {
@@ -193,7 +200,7 @@ export class GossipFeeds implements Feeds {
 
   /** Creates a feed, which opens as soon as all feeds with an overlapping scope have closed. */
   #open(source: PeerName, scope: Scope): Feed {
-    const owners = [...this.#feeds].filter((feed) => overlap(feed.scope, scope, this.#network.self));
+    const owners = [...this.#feeds].filter((feed) => scopesOverlap(feed.scope, scope, this.#network.self));
     const end = linkedAbort(this.#stop.signal);
     const lastUpdateMs = this.#clock.nowMs();
     const done = Promise.resolve();
@@ -247,7 +254,7 @@ export class GossipFeeds implements Feeds {
     const { signal } = this.#stop;
     /** The number of consecutive requests that returned nothing. */
     let emptyTries = 0;
-    for (let turn = placeOf(this.#network.self); !signal.aborted; turn++) {
+    for (let turn = ringPosition(this.#network.self); !signal.aborted; turn++) {
       const scope = this.#repair.names();
       const neighbors = this.#repairSources(emptyTries);
       if (this.#holds === 0 && scope.length > 0 && neighbors.length > 0) {
@@ -276,7 +283,7 @@ export class GossipFeeds implements Feeds {
     const timeout = new Timeout(this.#clock, waitMs);
     await firstNotified([this.#repair.more, timeout], this.#stop.signal);
     timeout.cancel();
-    return !timeout.isOver && !this.#stop.signal.aborted;
+    return !timeout.hasElapsed && !this.#stop.signal.aborted;
   }
 }
 
@@ -287,14 +294,14 @@ export class GossipFeeds implements Feeds {
  */
 export function assignArcs(sources: readonly PeerName[], repaired: readonly PeerName[]): Map<PeerName, Scope> {
   const shares = new Map<PeerName, Scope>();
-  const places = sources.map(placeOf);
+  const places = sources.map(ringPosition);
   for (const [index, source] of sources.entries()) {
     const from = places[index]!;
     const to = places[(index + 1) % places.length]!;
     // In the rare case that two sources have the same position, the second serves both.
     if (from === to && sources.length > 1) continue;
     const arc = { from, to };
-    shares.set(source, { arc, but: repaired.filter((name) => isOnArc(arc, placeOf(name))) });
+    shares.set(source, { arc, but: repaired.filter((name) => isOnArc(arc, ringPosition(name))) });
   }
   return shares;
 }

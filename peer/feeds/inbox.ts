@@ -11,7 +11,7 @@ import type { Clock } from '../../src/support/clock.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import type { FrameTimes } from '../progress/delay-meter.ts';
-import type { ArrivedFrame } from '../replica/replica-host.ts';
+import type { ArrivedFrame } from '../replica/hosts/replica-host.ts';
 
 export interface InboxComponents {
   readonly clock: Clock;
@@ -79,9 +79,9 @@ export class Inbox {
    */
   accept(origin: OriginKey, message: Uint8Array, feed: UpdateFeed): boolean {
     const { frame, entry } = this.#reader.read(origin, message, this.#clock.nowMs());
-    const standing = this.arrived.standing(origin, frame.from, frame.to);
+    const standing = this.arrived.classify(origin, frame.from, frame.to);
     if (standing === 'covered' || this.#isBeyondIncarnations(origin)) {
-      feed.taken(message.length);
+      feed.consumed(message.length);
       return false;
     }
     if (standing !== 'next') throw outOfOrder(`is out of order (${standing})`);
@@ -150,7 +150,7 @@ export class Inbox {
     for (const { entry, times, feed, isPrivate } of taken) {
       if (!isPrivate) this.taken.advance(entry.origin, entry.to);
       if (feed !== null) this.#feeds.add(feed);
-      feed?.taken(entry.bytes.length);
+      feed?.consumed(entry.bytes.length);
       onTaken(times);
     }
     return taken.map(({ entry }) => entry);
@@ -158,7 +158,7 @@ export class Inbox {
 
   /** Sends all pending acknowledgments immediately. */
   acknowledge(): void {
-    for (const feed of this.#feeds) feed.tell();
+    for (const feed of this.#feeds) feed.acknowledge();
     this.#feeds.clear();
   }
 

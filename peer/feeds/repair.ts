@@ -1,5 +1,5 @@
 import type { Status } from '../../protocols/status/messages.ts';
-import { distance, placeOf, type Scope } from '../../protocols/updates/scope.ts';
+import { ringDistance, ringPosition, type Scope } from '../../protocols/updates/scope.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { Notifier } from '../../src/support/notifier.ts';
@@ -132,8 +132,8 @@ export class Repair {
    */
   refresh(sources: readonly PeerName[], onStarved: (name: PeerName) => void): void {
     const before = this.#names.size;
-    const own = placeOf(this.#self);
-    const steps = distance(own, placeOf(sources[0]!));
+    const own = ringPosition(this.#self);
+    const steps = ringDistance(own, ringPosition(sources[0]!));
     const claimed = this.#claimed();
     this.isLacking = false;
     for (const name of this.#followed) {
@@ -148,7 +148,7 @@ export class Repair {
       // repair.
       const isGone = !live && (this.#names.has(name) || status?.state !== 'left' || lacks);
       const starves = live && status !== null && this.#starves(name, status, arrived, onStarved);
-      const isOutOfReach = (starves || distance(own, place) < steps) && !sources.includes(name);
+      const isOutOfReach = (starves || ringDistance(own, place) < steps) && !sources.includes(name);
       if (isGone || (live && (isOutOfReach || claimed.has(name)))) {
         this.#names.add(name);
         this.isLacking ||= lacks;

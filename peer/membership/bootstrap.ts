@@ -6,7 +6,7 @@ import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
 import { PeriodicTasks } from '../../src/support/periodic-tasks.ts';
-import { type EventReporter, MAX_TOLD_SHARDS } from '../events/event-reporter.ts';
+import { type EventReporter, MAX_LISTED_SHARDS } from '../events/event-reporter.ts';
 import type { Connector } from './connector.ts';
 import type { Members } from './members.ts';
 
@@ -35,7 +35,7 @@ export interface BootstrapComponents {
   readonly connector: Connector;
   readonly reporter: EventReporter;
   /** Reports whether this peer has caught up on another peer's updates. Null if no updates are exchanged. */
-  readonly feeds: { reaches(owner: PeerName): boolean } | null;
+  readonly feeds: { isCaughtUp(owner: PeerName): boolean } | null;
 }
 
 export interface BootstrapInit {
@@ -85,13 +85,13 @@ export class Bootstrap {
     const reaching = addresses.map((address) => this.#reach(address, end.signal));
     const isMet = () => members.live().length > 0;
     const meeting = async () => {
-      while (!end.signal.aborted && !timeout.isOver && !isMet()) {
+      while (!end.signal.aborted && !timeout.hasElapsed && !isMet()) {
         await firstNotified([members.changes, timeout], end.signal);
       }
     };
     try {
       await Promise.race([meeting(), Promise.all(reaching)]);
-      if (timeout.isOver && !isMet() && this.#failure !== null) throw this.#failure;
+      if (timeout.hasElapsed && !isMet() && this.#failure !== null) throw this.#failure;
     } finally {
       end.abort();
       timeout.cancel();
@@ -106,7 +106,7 @@ export class Bootstrap {
    * @param ready called once the feeds from all known peers have caught up (true), or the wait for them ends (false)
    * @returns false if the wait timed out
    */
-  async meetAll(ready: (caughtUp: boolean) => void): Promise<boolean> {
+  async waitForPeers(ready: (caughtUp: boolean) => void): Promise<boolean> {
     const { clock, members } = this.#components;
     const signal = this.#signal;
     const timeout = new Timeout(clock, this.#timeoutMs);
@@ -115,7 +115,7 @@ export class Bootstrap {
     const onAbort = () => timeout.notify();
     signal.addEventListener('abort', onAbort);
     const until = async (test: () => boolean) => {
-      while (!signal.aborted && !timeout.isOver && !test()) await firstNotified([members.changes, timeout]);
+      while (!signal.aborted && !timeout.hasElapsed && !test()) await firstNotified([members.changes, timeout]);
     };
     await until(() => members.anyTrains() || this.#reachesAll());
     ready(this.#reachesAll());
@@ -123,7 +123,7 @@ export class Bootstrap {
     signal.removeEventListener('abort', onAbort);
     timeout.cancel();
     stopReporting();
-    return !timeout.isOver;
+    return !timeout.hasElapsed;
   }
 
   /** Dials an address until it leads to a peer of this run, or to this peer itself. */
@@ -133,7 +133,7 @@ export class Bootstrap {
       try {
         // Pass the outer signal, so that a dial in progress still completes after another address has succeeded.
         const peer = await connector.dialer.reach(address, this.#signal);
-        if (peer !== network.self) await connector.meet(peer);
+        if (peer !== network.self) await connector.handshake(peer);
         return;
       } catch (error) {
         if (signal.aborted) return;
@@ -159,13 +159,13 @@ export class Bootstrap {
     const ready = new Set(live.map(({ status }) => (status?.state === 'joining' ? null : status?.shard)));
     ready.add(this.#shard());
     const shards = Array.from({ length: this.#planned }, (_, shard) => shard);
-    return shards.filter((shard) => !ready.has(shard)).slice(0, MAX_TOLD_SHARDS);
+    return shards.filter((shard) => !ready.has(shard)).slice(0, MAX_LISTED_SHARDS);
   }
 
   #reportWaiting(waitedMs: number): void {
     const { members, reporter } = this.#components;
     const live = members.live();
-    reporter.say({
+    reporter.emit({
       type: 'waiting',
       members: live.length + 1,
       planned: this.#planned,
@@ -195,6 +195,6 @@ export class Bootstrap {
 
   #reachesAll(): boolean {
     const { members, feeds } = this.#components;
-    return members.everyLive(({ name }) => feeds?.reaches(name) ?? true);
+    return members.everyLive(({ name }) => feeds?.isCaughtUp(name) ?? true);
   }
 }

@@ -67,12 +67,12 @@ export class Connector {
       onRelayed: init.onAdmitted,
       // An unreachable peer is only worth reporting in the direct topology.
       onOutOfReach: (peer) => init.dialsAll && init.onOutOfReach(peer),
-      bans: (peer) => this.#peerBans.bans(peer),
+      bans: (peer) => this.#peerBans.isBanned(peer),
     });
     this.#network.onConnection((peer, connected) => {
       if (!connected) this.#forget(peer);
-      else if (this.#peerBans.met(peer)) this.#ban(peer);
-      else if (this.#peerBans.bans(peer)) this.#network.disconnect(peer);
+      else if (this.#peerBans.recordConnection(peer)) this.#ban(peer);
+      else if (this.#peerBans.isBanned(peer)) this.#network.disconnect(peer);
       else this.#startHandshake(peer);
     });
   }
@@ -91,8 +91,8 @@ export class Connector {
   }
 
   /** Records a protocol violation by `peer`, and bans it after too many. */
-  offended(peer: PeerName): void {
-    if (this.#peerBans.offended(peer)) this.#ban(peer);
+  recordViolation(peer: PeerName): void {
+    if (this.#peerBans.recordViolation(peer)) this.#ban(peer);
   }
 
   /** Disconnects a peer and bans it permanently. */
@@ -103,7 +103,7 @@ export class Connector {
   }
 
   /** Runs the handshake with a connected peer and admits it. Throws the same errors as `Hello.greet`. */
-  meet(peer: PeerName): Promise<void> {
+  handshake(peer: PeerName): Promise<void> {
     const pending = this.#handshakes.get(peer) ?? this.#greet(peer).finally(() => this.#handshakes.delete(peer));
     this.#handshakes.set(peer, pending);
     return pending;
@@ -122,11 +122,11 @@ export class Connector {
   }
 
   /** Handles a status message, which may reveal a new peer or origins whose updates this peer lacks. */
-  heard(from: PeerName, status: Status): void {
-    if (this.#peerBans.bans(from)) return;
-    this.#members.heard(from, status);
+  onStatus(from: PeerName, status: Status): void {
+    if (this.#peerBans.isBanned(from)) return;
+    this.#members.onStatus(from, status);
     if (this.#members.get(from) !== undefined) for (const entry of status.vector ?? []) this.mention(...entry);
-    if (this.#init.dialsAll && status.state !== 'left') this.dialer.seek(from, status.addresses);
+    if (this.#init.dialsAll && status.state !== 'left') this.dialer.dialPeer(from, status.addresses);
   }
 
   /**
@@ -169,7 +169,7 @@ export class Connector {
   /** Starts the handshake with a connected peer, and schedules a retry if it gets no response. */
   #startHandshake(peer: PeerName): void {
     if (this.#tasks.stopped || this.#admitted.has(peer) || !this.#network.connected.has(peer)) return;
-    this.meet(peer).catch((error) => {
+    this.handshake(peer).catch((error) => {
       if (!isFailure(error)) throw error;
       const lost = error.code === 'STREAM_CLOSED' || error.code === 'TIMED_OUT';
       if (lost) this.#retryHandshake(peer, error);
@@ -197,6 +197,6 @@ export class Connector {
 
   #refuse(peer: PeerName, error: MurmurError): void {
     this.#init.onRefused(peer, error);
-    this.offended(peer);
+    this.recordViolation(peer);
   }
 }

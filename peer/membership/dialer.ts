@@ -65,7 +65,7 @@ export class Dialer {
   }
 
   /** Dials a peer at the addresses from its status message, unless it is connected, banned or recently dialed. */
-  seek(peer: PeerName, addresses: readonly string[]): void {
+  dialPeer(peer: PeerName, addresses: readonly string[]): void {
     if (this.#tasks.stopped || this.#dialing.size >= MAX_DIALING) return;
     if (this.#dialing.has(peer) || this.#network.connected.has(peer) || this.#init.bans(peer)) return;
     if (this.#failed.has(peer) && this.#redialing() >= MAX_REDIALING) return;
@@ -75,17 +75,17 @@ export class Dialer {
   }
 
   /** Returns whether a peer is being dialed, or was dialed within the last `REDIAL_MS`. */
-  seeks(peer: PeerName): boolean {
+  isDialing(peer: PeerName): boolean {
     return this.#dialing.has(peer);
   }
 
   /** Returns whether the last dial to a peer failed. */
-  missed(peer: PeerName): boolean {
+  lastDialFailed(peer: PeerName): boolean {
     return this.#failed.has(peer);
   }
 
   /** Dials each address in the background, skipping those whose peer is still connected. */
-  call(addresses: readonly string[]): void {
+  dialAddresses(addresses: readonly string[]): void {
     for (const address of addresses) {
       if (this.#tasks.stopped || this.#calling.has(address) || this.#isAnswered(address)) continue;
       this.#calling.add(address);
@@ -139,7 +139,8 @@ export class Dialer {
     const sinceMs = this.#failed.get(peer) ?? startMs + RELAYED_AFTER_MS;
     remember(this.#failed, peer, sinceMs);
     this.#members.unreachable(peer);
-    if (this.#outOfReach.has(peer) || !this.#members.isLive(peer) || this.#members.heardMs(peer)! <= sinceMs) return;
+    if (this.#outOfReach.has(peer) || !this.#members.isLive(peer) || this.#members.lastMessageMs(peer)! <= sinceMs)
+      return;
     this.#outOfReach.add(peer);
     this.#init.onOutOfReach(peer);
   }

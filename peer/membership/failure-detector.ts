@@ -53,13 +53,13 @@ export class FailureDetector {
   }
 
   /** Records a message from the peer. */
-  note(nowMs: number): void {
+  recordMessage(nowMs: number): void {
     this.#pauseMs = Math.max(nowMs - this.#lastMs, Math.floor(PAUSE_DECAY * this.#pauseMs));
     this.#lastMs = nowMs;
   }
 
   /** Updates `clockLeadMs` from a message sent at `sentAtMs` (remote clock) and received at `nowMs` (local clock). */
-  compare(nowMs: number, sentAtMs: number): void {
+  recordClockSample(nowMs: number, sentAtMs: number): void {
     const leadMs = Math.round(nowMs - sentAtMs);
     if (this.clockLeadMs === null || leadMs < this.clockLeadMs) this.clockLeadMs = leadMs;
   }
@@ -70,12 +70,12 @@ export class FailureDetector {
   }
 
   /** Extends the timeout by a period in which this process was not running. */
-  forgive(sleptMs: number, nowMs: number): void {
+  extend(sleptMs: number, nowMs: number): void {
     this.#lastMs = Math.min(nowMs, this.#lastMs + sleptMs);
   }
 
   /** Returns whether the peer was active recently enough that a round should wait for it. */
-  isLively(nowMs: number): boolean {
+  isActive(nowMs: number): boolean {
     return nowMs - this.#lastMs < Math.min(SILENT_AFTER_MS, Math.max(STALLED_AFTER_MS, PAUSES * this.#pauseMs));
   }
 
@@ -84,7 +84,7 @@ export class FailureDetector {
    *
    * @param intervalMs the maximum interval between status messages
    */
-  isQuiet(nowMs: number, intervalMs: number): boolean {
+  isOverdue(nowMs: number, intervalMs: number): boolean {
     return nowMs - this.#lastMs > Math.max(intervalMs + PROPAGATION_MS, QUIET_PAUSES * this.#pauseMs);
   }
 

@@ -1,4 +1,4 @@
-import { distance, placeOf } from '../../protocols/updates/scope.ts';
+import { ringDistance, ringPosition } from '../../protocols/updates/scope.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import type { Members } from './members.ts';
@@ -10,13 +10,13 @@ const ROTATION_MS_PER_PEER = 20;
 const MAX_ROTATION_MS = 20_000;
 
 /** Returns the rotation interval. It is the same for all peers of a run, so they rotate together. */
-export function turnMs(plannedPeers: number): number {
+export function rotationIntervalMs(plannedPeers: number): number {
   return Math.max(ROTATION_MS, Math.min(MAX_ROTATION_MS, ROTATION_MS_PER_PEER * plannedPeers));
 }
 
 /** Sorts names by their clockwise distance from a ring position. */
-export function upwards(place: number, names: readonly PeerName[]): PeerName[] {
-  const ahead = names.map((name) => ({ name, steps: distance(place, placeOf(name)) }));
+export function sortClockwise(place: number, names: readonly PeerName[]): PeerName[] {
+  const ahead = names.map((name) => ({ name, steps: ringDistance(place, ringPosition(name)) }));
   return ahead.sort((a, b) => a.steps - b.steps || (a.name < b.name ? -1 : 1)).map(({ name }) => name);
 }
 
@@ -58,13 +58,13 @@ export class FingerTable {
     this.#clock = clock;
     this.#members = members;
     this.#count = count;
-    this.#turnMs = turnMs(planned);
+    this.#turnMs = rotationIntervalMs(planned);
   }
 
   /**
    * Returns the live peers in distance buckets, nearest first. Each bucket starts with its currently preferred peer.
    */
-  classes(): readonly (readonly PeerName[])[] {
+  buckets(): readonly (readonly PeerName[])[] {
     const turn = Math.floor(this.#clock.nowMs() / this.#turnMs);
     const key = `${turn} ${this.#members.generation}`;
     if (this.#made.key !== key) this.#made = { key, classes: this.#make(turn) };
@@ -72,12 +72,12 @@ export class FingerTable {
   }
 
   #make(turn: number): PeerName[][] {
-    const live = upwards(
-      placeOf(this.self),
+    const live = sortClockwise(
+      ringPosition(this.self),
       this.#members.live().map(({ name }) => name),
     );
     return geometricBuckets(live, this.#count).map((names, index) => {
-      const first = placeOf(`${index} ${Math.floor((turn + index) / this.#count)}`) % names.length;
+      const first = ringPosition(`${index} ${Math.floor((turn + index) / this.#count)}`) % names.length;
       return [...names.slice(first), ...names.slice(0, first)];
     });
   }

@@ -52,7 +52,7 @@ const MAX_PAST_STATUSES = 8;
  * and anyone can replay them. A message from an origin in `past` therefore counts only if it shows new progress, which
  * means that this origin is the peer's current one after all.
  */
-export function isNews(status: Status, latest: Status, past: readonly Status[]): boolean {
+export function isCurrentStatus(status: Status, latest: Status, past: readonly Status[]): boolean {
   if (status.origin === latest.origin) return !isOlder(status, latest);
   const last = past.find(({ origin }) => origin === status.origin);
   return last === undefined || (!isOlder(status, last) && isOlder(last, status));

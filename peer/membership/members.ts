@@ -1,12 +1,12 @@
 import { statusMaxIntervalMs } from '../../protocols/status/constants.ts';
 import type { Status } from '../../protocols/status/messages.ts';
-import { placeOf } from '../../protocols/updates/scope.ts';
+import { ringPosition } from '../../protocols/updates/scope.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import { MAX_PEERS } from '../../src/swarm-config.ts';
 import { FailureDetector, MAX_CHECK_GAP_MS, STALLED_AFTER_MS } from './failure-detector.ts';
-import { contributes, isAwaited, isNews, type Member, type MemberChange, pastWith } from './member.ts';
+import { contributes, isAwaited, isCurrentStatus, type Member, type MemberChange, pastWith } from './member.ts';
 import { UnmetPeers } from './unmet-peers.ts';
 
 /** Maximum number of members, including departed ones, whose samples still count toward the total. */
@@ -83,7 +83,7 @@ export class Members {
   isAwaited(name: PeerName): boolean {
     const member = this.#members.get(name);
     if (!member?.live || !isAwaited(member.status)) return false;
-    return member.failureDetector.isLively(this.#ageMs);
+    return member.failureDetector.isActive(this.#ageMs);
   }
 
   live(): Member[] {
@@ -119,7 +119,7 @@ export class Members {
     member.met = true;
     this.#revive(member);
     const status = this.#unmetPeers.take(name);
-    if (status !== undefined) this.heard(name, status);
+    if (status !== undefined) this.onStatus(name, status);
     this.changes.notify();
     return true;
   }
@@ -132,21 +132,21 @@ export class Members {
   }
 
   /** Handles a status message. In the direct topology, one from a non-member is held until the handshake completes. */
-  heard(name: PeerName, status: Status): void {
+  onStatus(name: PeerName, status: Status): void {
     const isWelcome = this.#byGossip && status.state !== 'left' && this.#members.size < MAX_MEMBERS;
     const member = this.#members.get(name) ?? (isWelcome ? this.#add(name) : undefined);
     if (member === undefined) {
       this.#unmetPeers.note(name, status, this.#ageMs);
       return;
     }
-    member.failureDetector.compare(this.#clock.nowMs(), status.sentAtMs);
+    member.failureDetector.recordClockSample(this.#clock.nowMs(), status.sentAtMs);
     const { status: latest } = member;
-    if (latest !== null && !isNews(status, latest, member.past)) return;
+    if (latest !== null && !isCurrentStatus(status, latest, member.past)) return;
     if (latest !== null && latest.origin !== status.origin) member.past = pastWith(latest, member.past);
     this.#setState(member, member.live && status.state !== 'left', status);
     this.statuses++;
     member.samples = Math.max(member.samples, status.samples);
-    member.failureDetector.note(this.#ageMs);
+    member.failureDetector.recordMessage(this.#ageMs);
     if (status.state === 'left') {
       this.#onChange(member, 'left');
     } else {
@@ -157,11 +157,11 @@ export class Members {
 
   /** Records that a message arrived directly from a peer. */
   seen(name: PeerName): void {
-    this.#members.get(name)?.failureDetector.note(this.#ageMs);
+    this.#members.get(name)?.failureDetector.recordMessage(this.#ageMs);
   }
 
   /** Runs failure detection, and notifies `changes` if a peer may have stalled. Call periodically. */
-  suspectSilent(): void {
+  detectFailures(): void {
     this.#discountSuspension();
     const nowMs = this.#ageMs;
     const intervalMs = this.#intervalMs;
@@ -187,9 +187,9 @@ export class Members {
   }
 
   /** Returns the live peers whose status is overdue. Dialing them detects a failure sooner than the timeout does. */
-  quiet(): { readonly name: PeerName; readonly addresses: readonly string[] }[] {
+  overdue(): { readonly name: PeerName; readonly addresses: readonly string[] }[] {
     if (this.#allActiveWithin(this.#intervalMs)) return [];
-    const quiet = this.live().filter((member) => this.isQuiet(member));
+    const quiet = this.live().filter((member) => this.isOverdue(member));
     quiet.sort((a, b) => a.failureDetector.lastMs - b.failureDetector.lastMs);
     return quiet.map(({ name, status }) => ({ name, addresses: status?.addresses ?? [] }));
   }
@@ -197,7 +197,7 @@ export class Members {
   /** Call after a failed dial. In the gossip topology, marks the peer as failed if its status is also overdue. */
   unreachable(name: PeerName): void {
     const member = this.#members.get(name);
-    if (this.#byGossip && member?.live && this.isQuiet(member)) this.#suspect(member);
+    if (this.#byGossip && member?.live && this.isOverdue(member)) this.#suspect(member);
   }
 
   /** Admits an unreachable peer without a handshake, based on its relayed status. Returns whether it was admitted. */
@@ -206,12 +206,12 @@ export class Members {
     if (held === undefined || held.status.state === 'left') return false;
     if (this.#ageMs - held.heardMs > this.#intervalMs || this.#unmetMembers() >= MAX_UNMET) return false;
     this.#add(name);
-    this.heard(name, this.#unmetPeers.take(name)!);
+    this.onStatus(name, this.#unmetPeers.take(name)!);
     return true;
   }
 
   /** Returns the time of a member's last message, or null for a non-member. */
-  heardMs(name: PeerName): number | null {
+  lastMessageMs(name: PeerName): number | null {
     const member = this.#members.get(name);
     return member === undefined ? null : this.#startMs + member.failureDetector.lastMs;
   }
@@ -226,7 +226,7 @@ export class Members {
     const sleptMs = nowMs - (this.#lastCheckMs ?? nowMs) - MAX_CHECK_GAP_MS;
     this.#lastCheckMs = nowMs;
     if (sleptMs <= 0) return;
-    for (const { failureDetector } of this.all()) failureDetector.forgive(sleptMs, nowMs);
+    for (const { failureDetector } of this.all()) failureDetector.extend(sleptMs, nowMs);
   }
 
   /** Returns whether every live peer has sent a message within the last `withinMs`. */
@@ -241,8 +241,8 @@ export class Members {
   }
 
   /** Returns whether a member's next status message is overdue. */
-  isQuiet({ failureDetector }: Member): boolean {
-    return failureDetector.isQuiet(this.#ageMs, this.#intervalMs);
+  isOverdue({ failureDetector }: Member): boolean {
+    return failureDetector.isOverdue(this.#ageMs, this.#intervalMs);
   }
 
   /**
@@ -261,7 +261,7 @@ export class Members {
   #add(name: PeerName): Member {
     const failureDetector = new FailureDetector(this.#ageMs);
     const initial = { status: null, past: NO_PAST, samples: 0, met: false, live: true };
-    const member: Member = { name, place: placeOf(name), failureDetector, ...initial };
+    const member: Member = { name, place: ringPosition(name), failureDetector, ...initial };
     this.#members.set(name, member);
     this.#count(member, 1);
     this.#onChange(member, 'joined');

@@ -65,24 +65,24 @@ export class Neighbors {
    *
    * @param join the join addresses, which are redialed while the swarm has fewer peers than planned
    */
-  tend(join: readonly string[]): void {
+  maintain(join: readonly string[]): void {
     const { members, dialer, exchange } = this.#components;
     const { fingerTable } = exchange;
     // Redialing lost peers is the only way to heal a network partition or reconnect an isolated peer.
     const lost =
       fingerTable === null
         ? members.lost()
-        : [...members.quiet().slice(0, MAX_REDIALS), ...members.lost().slice(0, MAX_REDIALS)];
+        : [...members.overdue().slice(0, MAX_REDIALS), ...members.lost().slice(0, MAX_REDIALS)];
     for (const { name, addresses } of lost) {
-      dialer.seek(name, addresses);
+      dialer.dialPeer(name, addresses);
       // A peer that restarted without its state has the same address but a new name.
-      if (dialer.missed(name)) dialer.call(addresses.map(withoutName));
+      if (dialer.lastDialFailed(name)) dialer.dialAddresses(addresses.map(withoutName));
     }
     // In the direct topology, also dial members that are known only through other peers.
     if (fingerTable === null) {
-      for (const { name, status } of members.live()) dialer.seek(name, status?.addresses ?? []);
+      for (const { name, status } of members.live()) dialer.dialPeer(name, status?.addresses ?? []);
     }
-    if (members.contributing() < this.#planned) dialer.call(join);
+    if (members.contributing() < this.#planned) dialer.dialAddresses(join);
     if (fingerTable === null) return;
     this.#dialFingers(fingerTable);
     this.#closeIdle(fingerTable);
@@ -90,16 +90,16 @@ export class Neighbors {
 
   #dialFingers(fingerTable: FingerTable): void {
     const { members, dialer, network } = this.#components;
-    const classes = fingerTable.classes();
+    const classes = fingerTable.buckets();
     const isConnected = (name: PeerName) => network.connected.has(name);
     const areEnough = () => classes.flat().filter(isConnected).length >= classes.length;
     for (const names of classes) {
       for (const name of names.slice(0, DIALS_PER_BUCKET)) {
         if (isConnected(name)) break;
         const isServed = () => names.some(isConnected) || areEnough();
-        const mayDial = !dialer.seeks(name) && (!isServed() || this.#mayUpgrade());
-        if (mayDial) dialer.seek(name, members.get(name)?.status?.addresses ?? []);
-        if (!dialer.missed(name)) break;
+        const mayDial = !dialer.isDialing(name) && (!isServed() || this.#mayUpgrade());
+        if (mayDial) dialer.dialPeer(name, members.get(name)?.status?.addresses ?? []);
+        if (!dialer.lastDialFailed(name)) break;
       }
     }
   }
@@ -119,7 +119,7 @@ export class Neighbors {
   #closeIdle(fingerTable: FingerTable): void {
     const { clock, network, exchange } = this.#components;
     const nowMs = clock.nowMs();
-    const wanted = new Set(fingerTable.classes().map(([first]) => first));
+    const wanted = new Set(fingerTable.buckets().map(([first]) => first));
     for (const name of this.#usedMs.keys()) if (!network.connected.has(name)) this.#usedMs.delete(name);
     for (const name of network.connected) {
       if (!this.#usedMs.has(name) || wanted.has(name) || exchange.isInUse(name)) this.#usedMs.set(name, nowMs);

@@ -23,7 +23,7 @@ export class PeerBans {
   }
 
   /** Returns whether `peer` is currently banned. */
-  bans(peer: PeerName): boolean {
+  isBanned(peer: PeerName): boolean {
     return (this.#bannedUntilMs.get(peer) ?? 0) > this.#clock.nowMs();
   }
 
@@ -33,18 +33,18 @@ export class PeerBans {
   }
 
   /** Records a protocol violation by `peer`. Returns true if this triggers a ban. */
-  offended(peer: PeerName): boolean {
+  recordViolation(peer: PeerName): boolean {
     return this.#record(peer, this.#violations);
   }
 
   /** Records a new connection from `peer`. Returns true if this triggers a ban. */
-  met(peer: PeerName): boolean {
+  recordConnection(peer: PeerName): boolean {
     return this.#record(peer, this.#connections);
   }
 
   #record(peer: PeerName, limit: RateLimit): boolean {
     const nowMs = this.#clock.nowMs();
-    if (this.bans(peer) || limit.allows(peer, nowMs)) return false;
+    if (this.isBanned(peer) || limit.allows(peer, nowMs)) return false;
     this.#bannedUntilMs.delete(peer);
     this.#bannedUntilMs.set(peer, nowMs + BAN_MS);
     if (this.#bannedUntilMs.size > MAX_BANNED) {

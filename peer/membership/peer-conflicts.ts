@@ -40,17 +40,17 @@ export class PeerConflicts {
   }
 
   /** Compares a peer's data digest with this peer's. Call for every status message. */
-  heard(from: PeerName): void {
+  checkData(from: PeerName): void {
     const member = this.#members.get(from);
     const theirs = member?.status?.dataDigest ?? null;
     if (member === undefined || theirs === null || this.dataDigest === null || theirs === this.dataDigest) return;
     if (this.#withOtherData.has(from)) return;
     this.#withOtherData.add(from);
-    this.#reporter.otherData(member);
+    this.#reporter.dataMismatch(member);
   }
 
   /** Reports peers that have the same shard as this peer. Call periodically. */
-  findRivals(nowMs: number): void {
+  checkShards(nowMs: number): void {
     const { planned, shard } = this.#init;
     const found: Member[] = [];
     if (shard.known === null || nowMs - this.#members.changedMs > SETTLED_MS) return;
@@ -62,7 +62,7 @@ export class PeerConflicts {
       }
       const seenMs = this.#seenMs.get(name) ?? nowMs;
       this.#seenMs.set(name, seenMs);
-      if (!this.#reported.has(name) && this.#members.heardMs(name)! >= seenMs + CONFIRM_MS) found.push(member);
+      if (!this.#reported.has(name) && this.#members.lastMessageMs(name)! >= seenMs + CONFIRM_MS) found.push(member);
     }
     if (found.length === 0) return;
     const taken = [...this.#members.all()].map(({ status }) => status?.shard);
@@ -70,7 +70,7 @@ export class PeerConflicts {
     if (free.length === 0) return;
     for (const rival of found) {
       this.#reported.add(rival.name);
-      this.#reporter.rival(rival, free);
+      this.#reporter.shardConflict(rival, free);
     }
   }
 }

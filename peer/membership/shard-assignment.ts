@@ -45,9 +45,9 @@ export async function agreeOnShard(
   const areAllKnown = () => {
     const live = members.live();
     if (live.some(({ status }) => status === null)) return false;
-    return live.length + 1 >= planned || (members.anyTrains() && discovery.isOver);
+    return live.length + 1 >= planned || (members.anyTrains() && discovery.hasElapsed);
   };
-  while (!signal.aborted && !deadline.isOver && !areAllKnown()) {
+  while (!signal.aborted && !deadline.hasElapsed && !areAllKnown()) {
     await firstNotified([members.changes, deadline, discovery], signal);
   }
   for (const timeout of [deadline, discovery]) timeout.cancel();

@@ -1,5 +1,5 @@
 import { payloadBytes } from '../../protocols/updates/frame.ts';
-import type { RoundOutput } from '../replica/replica-host.ts';
+import type { RoundOutput } from '../replica/hosts/replica-host.ts';
 
 /** The window over which throughput is measured. */
 const RATE_SPAN_MS = 5_000;

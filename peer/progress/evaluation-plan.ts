@@ -2,7 +2,8 @@ import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { type Goal, merit, reaches, type Scores } from '../../src/tasks/metrics.ts';
 import type { Member } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';
-import type { EvaluationScope, ReplicaScores } from '../replica/replica-host.ts';
+import type { ReplicaScores } from '../replica/hosts/replica-host.ts';
+import type { EvaluationScope } from '../replica/learner.ts';
 
 /** If another peer confirms the target, this peer evaluates early, once this fraction of the interval has passed. */
 const EAGER_SHARE = 0.25;
@@ -85,7 +86,7 @@ export class EvaluationPlan {
     this.#lastSamples = swarmSamples;
     const missed = Math.max(0, Math.floor((swarmSamples - this.#nextSamples) / evaluation.everySamples) + 1);
     this.#nextSamples += missed * evaluation.everySamples;
-    const subset = await score('stand-in');
+    const subset = await score('subset');
     const meritOf = (scores: Scores) => merit(scores[target.metric] ?? Number.NaN, target.metric);
     const mayReach = meritOf(subset) + this.#wholeOverSubset >= this.#enough;
     if (this.#misses >= MAX_MISSES || !mayReach) return [subset];
@@ -124,7 +125,7 @@ export class EvaluationPlan {
       if (live) {
         const isOpen = status?.state === 'finishing' || this.#confirms(member, swarmSamples, STOPPING_INTERVALS);
         if (!isOpen) missing++;
-        else if (!members.isQuiet(member)) open++;
+        else if (!members.isOverdue(member)) open++;
       } else if (status?.state === 'left' && status.applied?.digest === applied) {
         if (status.confirmedAtSamples === null) missing++;
         else holding++;

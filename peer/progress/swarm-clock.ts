@@ -1,5 +1,5 @@
 import { MAX_SAMPLES_PEERS } from '../../protocols/snapshot/constants.ts';
-import type { ReplicaHead } from '../../protocols/snapshot/snapshot-fetch.ts';
+import type { SnapshotHeader } from '../../protocols/snapshot/snapshot-fetch.ts';
 import { type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { Members } from '../membership/members.ts';
 
@@ -59,7 +59,7 @@ export class SwarmClock {
   }
 
   /** Records the sample counts in a snapshot header. Ignores peers that have no updates in the snapshot. */
-  recordSnapshotHeader({ vector, samples }: Pick<ReplicaHead, 'vector' | 'samples'>, self: PeerName): void {
+  recordSnapshotHeader({ vector, samples }: Pick<SnapshotHeader, 'vector' | 'samples'>, self: PeerName): void {
     const summed = new Set(vector.map(([origin]) => peerOf(origin)));
     for (const [name, count] of samples) {
       if (!summed.has(name)) continue;

@@ -2,7 +2,7 @@ import type { Delta } from '../../src/sum/delta.ts';
 import type { Random } from '../../src/support/random.ts';
 import type { Scores } from '../../src/tasks/metrics.ts';
 import type { LocalWeights } from './local-weights.ts';
-import type { HostEntries, ResidualEntries } from './residual-entries.ts';
+import type { HostEntries, ResidualEntries } from './publishing/residual-entries.ts';
 
 /**
  * The training side of a peer: its model, data and optimizer. Implement this interface to train a model of your own.
@@ -26,11 +26,11 @@ export interface Learner {
   readonly info?: LearnerInfo;
 
   /** The optimizer's buffers, such as momentum. Checkpoints save them, and resuming overwrites them in place. */
-  readonly state?: readonly Float32Array[];
+  readonly optimizerState?: readonly Float32Array[];
   /** Called on resume to skip the `count` samples that this peer has already trained on. */
   skipSamples?(count: number): void;
   /** Clears the optimizer state. Called after the peer discards unpublished steps, for example if they diverged. */
-  reset?(): void;
+  resetOptimizer?(): void;
 
   /**
    * The total variation distance, in [0, 1], between the label distributions of this peer's shard and of the whole
@@ -38,18 +38,18 @@ export interface Learner {
    */
   readonly labelSkew?: number;
   /** Returns a mask with 0 for each pruned weight, or null if none is pruned. Top-k selection skips pruned weights. */
-  mask?(): Uint8Array | null;
+  pruningMask?(): Uint8Array | null;
   /**
    * Called after this peer publishes an update.
    *
    * @param delta The values that moved from the residual to the shared sum.
    * @param isSparse Whether the update is a top-k update with a density of at most 0.5.
    */
-  published?(delta: Delta, isSparse: boolean): Promise<void>;
+  onPublished?(delta: Delta, isSparse: boolean): Promise<void>;
   /** Measures losses so that the peer can detect harmful updates. Required if `exchange.untrusted` is set. */
-  readonly probe?: LossProbe;
+  readonly lossProbe?: LossProbe;
   /** Set this if the learner keeps the residual in GPU memory during training. */
-  readonly device?: DeviceResidual | undefined;
+  readonly deviceResidual?: DeviceResidual | undefined;
 }
 
 /** Creates the learner of one peer. `shard` is the index of the data shard that the peer trains on. */
@@ -60,7 +60,7 @@ export interface LocalRound {
   /** The number of optimizer steps to take. */
   readonly steps: number;
   /** The factor to multiply the learning rate by. It is 1/n if n peers average their steps, and 1 otherwise. */
-  readonly contribution: number;
+  readonly learningRateScale: number;
   /**
    * The number of samples that all peers together have trained on. Base learning rate schedules on this number, so that
    * a peer that joins late uses the same learning rate as the others.
@@ -86,7 +86,7 @@ export interface LearnerInfo {
  * - `whole`: the whole test set, to confirm the target. It may stop early once the target is ruled out.
  * - `final`: the whole test set after training. It also evaluates the local weights, which doubles the cost.
  */
-export type EvaluationScope = 'stand-in' | 'whole' | 'final';
+export type EvaluationScope = 'subset' | 'whole' | 'final';
 
 /** The result of `Learner.evaluate`. */
 export interface LearnerScores extends Scores {
@@ -116,9 +116,9 @@ export interface DeviceResidual {
   /** Returns top-k selection that runs on the device. Use `fallback` for anything that the device cannot do. */
   entries(fallback: HostEntries, random: Random): ResidualEntries;
   /** Copies the residual and the optimizer state from the device to host memory. */
-  settle(): Promise<void>;
+  syncToHost(): Promise<void>;
   /** Throws if the copies in host memory are out of date. */
-  requireSettled(): void;
+  assertSynced(): void;
   /** Copies the residual and the optimizer state from host memory to the device. */
-  upload(): Promise<void>;
+  syncToDevice(): Promise<void>;
 }

@@ -1,6 +1,6 @@
 import { addScaled } from '../../src/compute/vectors.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
-import { type Lookahead, weightsAhead } from './lookahead.ts';
+import { type Lookahead, writeLocalWeights } from './lookahead.ts';
 import type { Replica } from './replica.ts';
 
 /** A learner's access to the weights of its peer. Every array is a flat vector of `layout.size` elements. */
@@ -18,12 +18,12 @@ export class LocalWeights {
 
   /** Writes the local weights to `into`: the shared weights plus the lookahead. Compute gradients at these weights. */
   readLocal(into: Float32Array): void {
-    weightsAhead(this.replica, this.lookahead, into, null);
+    writeLocalWeights(this.replica, this.lookahead, into, null);
   }
 
   /** Writes the shared weights to `into`. They are identical on all peers that have applied the same updates. */
   readShared(into: Float32Array): void {
-    this.replica.shared(into);
+    this.replica.readShared(into);
   }
 
   /**
@@ -31,7 +31,7 @@ export class LocalWeights {
    * reaches the shared weights when it is published.
    */
   applyStep(step: Float32Array): void {
-    this.replica.learn({ latest: step, step: (_, residual) => addScaled(residual, step, -1) }, null);
-    this.lookahead.learned(step);
+    this.replica.applyStep({ latest: step, step: (_, residual) => addScaled(residual, step, -1) }, null);
+    this.lookahead.onStep(step);
   }
 }

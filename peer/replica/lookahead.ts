@@ -1,4 +1,4 @@
-import type { Kept } from '../../src/compute/vectors.ts';
+import type { UnprunedIndices } from '../../src/compute/vectors.ts';
 import { addScaled, lookAhead } from '../../src/compute/vectors.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import type { Replica } from './replica.ts';
@@ -28,7 +28,7 @@ export interface Lookahead {
   readonly masksMomentum: boolean;
   beginRound(conditions: LookaheadConditions): void;
   /** Called after `step` is subtracted from the residual. */
-  learned(step: Float32Array): void;
+  onStep(step: Float32Array): void;
   /** Called after `delta` moves from the residual to the shared sum. */
   published(delta: Delta): void;
   /** The vector that is scaled by `factor` and added to the shared weights: the residual, or a separate buffer. */
@@ -39,7 +39,12 @@ export interface Lookahead {
 }
 
 /** Writes the local weights to `into`. If `kept` is not null, writes only the entries that are not pruned. */
-export function weightsAhead(replica: Replica, lookahead: Lookahead, into: Float32Array, kept: Kept): void {
+export function writeLocalWeights(
+  replica: Replica,
+  lookahead: Lookahead,
+  into: Float32Array,
+  kept: UnprunedIndices,
+): void {
   const { sum, unit } = replica;
   for (const places of kept ?? [null]) lookAhead(into, { sum: sum.values, unit }, lookahead, places);
 }
@@ -77,7 +82,7 @@ export class ResidualLookahead implements Lookahead {
     this.#factor = this.#fixedFactor ?? residualFactor(conditions);
   }
 
-  learned(): void {}
+  onStep(): void {}
   published(): void {}
 }
 
@@ -120,7 +125,7 @@ export class RecentLookahead implements Lookahead {
     else for (let i = 0; i < ahead.length; i++) ahead[i]! *= kept;
   }
 
-  learned(step: Float32Array): void {
+  onStep(step: Float32Array): void {
     addScaled(this.ahead, step, -1);
   }
 
@@ -170,8 +175,8 @@ export class AutoLookahead implements Lookahead {
     this.#form.beginRound(conditions);
   }
 
-  learned(step: Float32Array): void {
-    this.#form.learned(step);
+  onStep(step: Float32Array): void {
+    this.#form.onStep(step);
   }
 
   published(delta: Delta): void {

@@ -1,10 +1,10 @@
-import type { Kept } from '../../src/compute/vectors.ts';
+import type { UnprunedIndices } from '../../src/compute/vectors.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import { formatFingerprint } from '../../src/sum/fingerprint.ts';
 import { writeFloats } from '../../src/sum/fixed-point.ts';
 import { isOf, type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import { ReplicatedSum, type SumSnapshot, type Update } from '../../src/sum/replicated-sum.ts';
-import type { Standing } from '../../src/sum/version-vector.ts';
+import type { UpdateOrder } from '../../src/sum/version-vector.ts';
 import { ReturnedUpdates } from './returned-updates.ts';
 
 /** The part of a replica that a checkpoint saves. */
@@ -30,7 +30,7 @@ export interface ReplicaInit {
 /** The part of an optimizer that the replica uses. */
 export interface StepSource<Input> {
   /** Subtracts one step from the residual. */
-  step(input: Input, residual: Float32Array, kept: Kept): void;
+  step(input: Input, residual: Float32Array, kept: UnprunedIndices): void;
   /** The most recent step. */
   readonly latest: Float32Array;
 }
@@ -93,7 +93,7 @@ export class Replica {
    * Adds a received update to the shared sum if it is next in sequence, and returns its position in that sequence. If
    * this peer published the update under an earlier origin, the update is also removed from the residual.
    */
-  apply(update: Update): Standing {
+  apply(update: Update): UpdateOrder {
     const { origin, to, delta } = update;
     const standing = this.sum.apply(update);
     if (standing === 'next') this.#onApplied(origin, delta);
@@ -131,7 +131,7 @@ export class Replica {
    * @param above The sequence number just before the first of `deltas`.
    * @param deltas The updates to put back.
    */
-  giveUp(above: number, deltas: readonly Delta[], next: OriginKey): void {
+  abandonOrigin(above: number, deltas: readonly Delta[], next: OriginKey): void {
     for (const delta of deltas) addInUnits(this.residual, delta, this.unit);
     this.#history.recordAbandoned(this.#origin, above);
     this.#origin = next;
@@ -145,7 +145,7 @@ export class Replica {
       values: sum.values.slice(),
       vector: [...sum.vector.entries()],
       fingerprint: formatFingerprint(fingerprint),
-      fingerprintHolds: sum.holds(fingerprint),
+      fingerprintHolds: sum.isConsistent(fingerprint),
     };
   }
 
@@ -159,7 +159,7 @@ export class Replica {
    * @param kept The entries that are not pruned, or null for all. Pruned weights are skipped because their gradients
    * never shrink and would dominate the residual. See docs/algorithm.md.
    */
-  learn<Input>(optimizer: StepSource<Input>, input: Input, kept: Kept = null): void {
+  applyStep<Input>(optimizer: StepSource<Input>, input: Input, kept: UnprunedIndices = null): void {
     optimizer.step(input, this.residual, kept);
   }
 
@@ -180,7 +180,7 @@ export class Replica {
   }
 
   /** Writes the shared weights to `into` as float32. */
-  shared(into: Float32Array): void {
+  readShared(into: Float32Array): void {
     writeFloats(into, this.sum.values, this.unit);
   }
 }

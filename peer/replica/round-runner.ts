@@ -1,35 +1,34 @@
-import type { MadeSnapshot } from '../../protocols/snapshot/recent-snapshots.ts';
-import { decodeToldSnapshot, encodeSnapshot } from '../../protocols/snapshot/snapshot.ts';
-import { FrameReader, type ReadUpdate, type UpdateReader } from '../../protocols/updates/update-reader.ts';
+import type { EncodedSnapshot } from '../../protocols/snapshot/recent-snapshots.ts';
+import { decodeAnnouncedSnapshot, encodeSnapshot } from '../../protocols/snapshot/snapshot.ts';
+import { type DecodedUpdate, FrameReader, type UpdateReader } from '../../protocols/updates/update-reader.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { areFinite, fixedPointUnit, requireRange } from '../../src/sum/fixed-point.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { peerRandom, type SwarmConfig } from '../../src/swarm-config.ts';
-import { BestWeights } from './best-weights.ts';
-import type { CreateLearner, Learner } from './learner.ts';
-import { LocalWeights } from './local-weights.ts';
-import { createLookahead, type Lookahead } from './lookahead.ts';
-import { PoisoningDetector } from './poisoning-detector.ts';
-import { contributionOf, type Publisher, type PublishingPolicy } from './publisher.ts';
-import { Replica, type ReplicaInit } from './replica.ts';
+import { BestWeights } from './guards/best-weights.ts';
+import { PoisoningDetector } from './guards/poisoning-detector.ts';
+import { UpdateGuard } from './guards/update-guard.ts';
 import type {
   Adoption,
   ArrivedFrame,
   Drift,
-  EvaluationScope,
   ReplicaInfo,
   ReplicaScores,
   RoundInput,
   RoundOutput,
   SumState,
-} from './replica-host.ts';
-import type { RoundTimes } from './residual-age.ts';
-import { HostEntries } from './residual-entries.ts';
+} from './hosts/replica-host.ts';
+import type { CreateLearner, EvaluationScope, Learner } from './learner.ts';
+import { LocalWeights } from './local-weights.ts';
+import { createLookahead, type Lookahead } from './lookahead.ts';
+import { contributionOf, type Publisher, type PublishingPolicy } from './publishing/publisher.ts';
+import type { RoundTimes } from './publishing/residual-age.ts';
+import { HostEntries } from './publishing/residual-entries.ts';
+import { applyFrames, frameOf } from './publishing/update-frames.ts';
+import { Replica, type ReplicaInit } from './replica.ts';
 import { decodeRunnerState, encodeRunnerState, joinVectors, type RunnerState, splitInto } from './runner-state.ts';
-import { applyFrames, frameOf } from './update-frames.ts';
-import { UpdateGuard } from './update-guard.ts';
 
 /** The dependencies that a `RoundRunner` gets from the process or simulation that hosts it. */
 export interface RunnerEnvironment {
@@ -70,7 +69,7 @@ export class RoundRunner {
   readonly #best: BestWeights;
   /** Null if peers trust each other. */
   readonly #poisoningDetector: PoisoningDetector | null;
-  readonly #read: (frame: ArrivedFrame) => ReadUpdate;
+  readonly #read: (frame: ArrivedFrame) => DecodedUpdate;
   #round = 0;
   #samples = 0;
 
@@ -87,7 +86,7 @@ export class RoundRunner {
     this.#replica = replica;
     this.#lookahead = createLookahead(strategy.lookahead ?? exchange.lookahead, replica);
     this.#learner = components.createLearner(new LocalWeights(layout, replica, this.#lookahead), shard);
-    this.#guard = new UpdateGuard(replica, this.#learner.probe ?? null);
+    this.#guard = new UpdateGuard(replica, this.#learner.lossProbe ?? null);
     this.#best = new BestWeights(replica.sum);
     this.#poisoningDetector = exchange.untrusted ? this.#createPoisoningDetector() : null;
 
@@ -98,7 +97,7 @@ export class RoundRunner {
     this.#publisher = strategy.createPublisher({
       config,
       replica,
-      entries: this.#learner.device?.entries(hostEntries, random) ?? hostEntries,
+      entries: this.#learner.deviceResidual?.entries(hostEntries, random) ?? hostEntries,
       guard: this.#guard,
       phase: shard,
       sinceMs: state?.atMs ?? null,
@@ -154,38 +153,38 @@ export class RoundRunner {
 
   /** Copies device state back to host memory. Call it before `absorb`, `adopt` and `checkpoint`. */
   async settle(): Promise<void> {
-    await this.#learner.device?.settle();
+    await this.#learner.deviceResidual?.syncToHost();
   }
 
   /** Adds updates to the shared sum without training. */
   absorb(arrived: readonly ArrivedFrame[]): readonly Drift[] {
-    this.#learner.device?.requireSettled();
+    this.#learner.deviceResidual?.assertSynced();
     return applyFrames(this.#replica, arrived, this.#read);
   }
 
   /** Replaces the shared sum with another peer's snapshot, then replays the updates that the snapshot lacks. */
   adopt({ snapshot, vector, replay, givenUp }: Adoption): readonly Drift[] {
     const { start, config } = this.#components;
-    this.#learner.device?.requireSettled();
+    this.#learner.deviceResidual?.assertSynced();
     const isResidualDiscarded = this.#replica.adopt(
-      decodeToldSnapshot(snapshot, vector, { start, hashSeed: config.seed }),
+      decodeAnnouncedSnapshot(snapshot, vector, { start, hashSeed: config.seed }),
     );
-    if (isResidualDiscarded) this.#learner.reset?.();
+    if (isResidualDiscarded) this.#learner.resetOptimizer?.();
     if (givenUp !== null) {
       const deltas = givenUp.updates.map((frame) => this.#read(frame).delta);
-      this.#replica.giveUp(givenUp.above, deltas, givenUp.next);
+      this.#replica.abandonOrigin(givenUp.above, deltas, givenUp.next);
     }
     this.#poisoningDetector?.rebase();
     return this.absorb(replay);
   }
 
-  snapshot(): MadeSnapshot {
+  snapshot(): EncodedSnapshot {
     const snapshot = this.#replica.sum.snapshot();
     return { bytes: encodeSnapshot(snapshot, this.#components.start), vector: snapshot.vector };
   }
 
   checkpoint(): Uint8Array {
-    this.#learner.device?.requireSettled();
+    this.#learner.deviceResidual?.assertSynced();
     // An unreadable checkpoint must never replace a good one.
     requireRange(this.#replica.sum.values);
     if (![this.#replica.residual, ...this.#learnerState].every(areFinite)) this.#discardSteps();
@@ -205,9 +204,9 @@ export class RoundRunner {
     const startMs = clock.nowMs();
     const scores = await this.#learner.evaluate(scope, swarmSamples);
     requireRange(sum.values);
-    if (scope === 'stand-in') this.#best.offer(scores.loss, swarmSamples);
-    const defaults = { latentAccuracy: null, replicaBytes: null, whole: scope !== 'stand-in' };
-    return { ...defaults, ...scores, fingerprintHolds: sum.holds(), tookMs: clock.nowMs() - startMs };
+    if (scope === 'subset') this.#best.offer(scores.loss, swarmSamples);
+    const defaults = { latentAccuracy: null, replicaBytes: null, whole: scope !== 'subset' };
+    return { ...defaults, ...scores, fingerprintHolds: sum.isConsistent(), tookMs: clock.nowMs() - startMs };
   }
 
   sumState(): SumState {
@@ -215,23 +214,23 @@ export class RoundRunner {
   }
 
   /** Returns the contents of the model file, or an empty array if the learner has no `save` method. */
-  async ship(): Promise<Uint8Array> {
+  async saveModel(): Promise<Uint8Array> {
     return (await this.#learner.save?.()) ?? new Uint8Array();
   }
 
   /** See `ReplicaHost.rollBack`. */
   async rollBack(): Promise<void> {
-    const { loss } = await this.#learner.evaluate('stand-in', this.#best.swarmSamples);
+    const { loss } = await this.#learner.evaluate('subset', this.#best.swarmSamples);
     this.#best.restoreIfBetterThan(loss);
   }
 
   get #learnerState(): readonly Float32Array[] {
-    return this.#learner.state ?? [];
+    return this.#learner.optimizerState ?? [];
   }
 
   #createPoisoningDetector(): PoisoningDetector {
-    const { probe } = this.#learner;
-    if (probe !== undefined) return new PoisoningDetector(this.#replica, () => probe.trials());
+    const { lossProbe } = this.#learner;
+    if (lossProbe !== undefined) return new PoisoningDetector(this.#replica, () => lossProbe.trials());
     throw new MurmurError({
       code: 'CONFIG_INVALID',
       field: 'exchange.untrusted',
@@ -252,8 +251,8 @@ export class RoundRunner {
   #train({ members, delayRounds, swarmSamples, setting: { localSteps } }: RoundInput): Promise<number> | number {
     const { strategy, config } = this.#components;
     this.#lookahead.beginRound({ members, delayRounds, localSteps, labelSkew: this.#learner.labelSkew ?? 0 });
-    const contribution = contributionOf(strategy, config.exchange, members);
-    return this.#learner.train({ steps: localSteps, contribution, swarmSamples });
+    const learningRateScale = contributionOf(strategy, config.exchange, members);
+    return this.#learner.train({ steps: localSteps, learningRateScale, swarmSamples });
   }
 
   /**
@@ -275,7 +274,7 @@ export class RoundRunner {
       await this.settle();
       this.#discardSteps();
       if (!this.#guard.rejected(error)) throw error;
-      await this.#learner.device?.upload();
+      await this.#learner.deviceResidual?.syncToDevice();
       return { ...(await this.#publish(input, samples, times)), discarded: error.failure.problem };
     }
   }
@@ -284,19 +283,19 @@ export class RoundRunner {
   #discardSteps(): void {
     this.#replica.discardResidual();
     this.#lookahead.ahead.fill(0);
-    this.#learner.reset?.();
+    this.#learner.resetOptimizer?.();
   }
 
   /** Moves one update from the residual to the shared sum, and encodes it as a frame for the other peers. */
   async #publish({ setting, ownSamples }: RoundInput, samples: number, times: RoundTimes): Promise<Published> {
     const { isShared, isCollective = false } = this.#components.strategy;
-    const mask = this.#learner.mask?.() ?? null;
+    const mask = this.#learner.pruningMask?.() ?? null;
     const publication = await this.#publisher.publication({ ...times, round: this.#round, setting, mask });
     const { delta, sparse, residualShare, residualMs } = publication;
     const sequence = this.#replica.publish(delta);
-    await this.#learner.published?.(delta, sparse);
+    await this.#learner.onPublished?.(delta, sparse);
     // A learner that trains on a GPU updates the lookahead there.
-    if (this.#learner.device === undefined) this.#lookahead.published(delta);
+    if (this.#learner.deviceResidual === undefined) this.#lookahead.published(delta);
     if (!isShared) return { frame: null, residualShare, residualMs };
     const header = { sequence, samples: ownSamples + samples, publishedAtMs: times.nowMs, isTraceable: !isCollective };
     return { frame: { sequence, bytes: frameOf(this.#replica, publication, header) }, residualShare, residualMs };

@@ -1,9 +1,9 @@
-import { adaptiveSignsCode } from '../../src/codecs/adaptive-signs.ts';
-import { signMagnitudeCode } from '../../src/codecs/sign-magnitude.ts';
+import { adaptiveSignsCodec } from '../../src/codecs/adaptive-signs.ts';
+import { signMagnitudeCodec } from '../../src/codecs/sign-magnitude.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { isGossip } from '../../src/swarm-config.ts';
 import type { Strategy } from '../exchange/strategy.ts';
-import type { PublisherComponents } from '../replica/publisher.ts';
+import type { PublisherComponents } from '../replica/publishing/publisher.ts';
 import { type PartEncoder, PartitionPublisher } from './partition-publisher.ts';
 
 /** The maximum number of entries for the adaptive codec. Decoding this many takes 2 ms. */
@@ -32,12 +32,12 @@ export function topKEntries({ config, replica, entries }: PublisherComponents): 
   const { layout } = config;
   // Both codecs produce the same delta. The adaptive one is more compact but over ten times slower to decode, which
   // matters with hundreds of peers.
-  const usual = isGossip(config) ? signMagnitudeCode : adaptiveSignsCode;
+  const usual = isGossip(config) ? signMagnitudeCodec : adaptiveSignsCodec;
   return async ({ range, density, mask }) => {
     const { residual, unit } = replica;
     const wanted = Math.max(1, Math.floor((range.high - range.low) * density));
-    const positions = await entries.largest(range, wanted, mask);
-    const code = positions.length > MAX_ADAPTIVE_ENTRIES ? signMagnitudeCode : usual;
+    const positions = await entries.topK(range, wanted, mask);
+    const code = positions.length > MAX_ADAPTIVE_ENTRIES ? signMagnitudeCodec : usual;
     return { code: code.id, ...code.encode(residual, positions, { layout, range, unit }) };
   };
 }

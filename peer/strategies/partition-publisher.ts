@@ -1,11 +1,16 @@
-import type { EncodedDelta } from '../../src/codecs/update-code.ts';
-import { updateCode } from '../../src/codecs/update-codes.ts';
-import { type Delta, lengthOf, partitionRange, type Range } from '../../src/sum/delta.ts';
+import type { EncodedDelta } from '../../src/codecs/update-codec.ts';
+import { updateCodecById } from '../../src/codecs/update-codecs.ts';
+import { type Delta, deltaNorm, partitionRange, type Range } from '../../src/sum/delta.ts';
 import { requireFinite } from '../../src/sum/fixed-point.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
-import { PartitionSchedule } from '../replica/partition-schedule.ts';
-import type { Publication, PublicationMoment, Publisher, PublisherComponents } from '../replica/publisher.ts';
-import { ResidualAge } from '../replica/residual-age.ts';
+import { PartitionSchedule } from '../replica/publishing/partition-schedule.ts';
+import type {
+  Publication,
+  PublicationMoment,
+  Publisher,
+  PublisherComponents,
+} from '../replica/publishing/publisher.ts';
+import { ResidualAge } from '../replica/publishing/residual-age.ts';
 
 /**
  * Momentum masking helps up to this density. With a dense update it would reset all momentum. See docs/algorithm.md.
@@ -63,7 +68,7 @@ export class PartitionPublisher implements Publisher {
     // A sparse update uses one magnitude per tensor, so subtracting its L1 norm only approximates what remains.
     const after =
       delta.positions === null
-        ? await entries.massBehind(range, delta)
+        ? await entries.massAfter(range, delta)
         : Math.max(0, before - replica.unit * delta.values.reduce((sum, value) => sum + Math.abs(value), 0));
     this.#age.repartition(partitions);
     const residualMs = this.#age.publish(partition, before, after, { beganMs, nowMs });
@@ -83,11 +88,11 @@ export function clipUpdate<T extends Pick<Publication, 'partition' | 'partitions
   { layout, unit }: { readonly layout: TensorLayout; readonly unit: number },
 ): T {
   if (maxNorm === null) return publication;
-  const norm = lengthOf(publication.delta);
+  const norm = deltaNorm(publication.delta);
   if (norm <= maxNorm) return publication;
   const { partition, partitions, code } = publication;
   const magnitudes = publication.encoded.magnitudes.map((each) => Math.max(1, Math.floor((each * maxNorm) / norm)));
   const encoded = { ...publication.encoded, magnitudes };
   const range = partitionRange(partition, partitions, layout.size);
-  return { ...publication, encoded, delta: updateCode(code).decode(encoded, { layout, range, unit }) };
+  return { ...publication, encoded, delta: updateCodecById(code).decode(encoded, { layout, range, unit }) };
 }

@@ -1,6 +1,6 @@
-import { ROTATED_SIGNS } from '../../src/codecs/rotated-signs.ts';
 import { MAX_PER_BIT } from '../../src/codecs/trellis.ts';
-import { placedSignBits } from '../../src/entropy-coding/entropy.ts';
+import { TRELLIS_CODEC_ID } from '../../src/codecs/trellis-codec.ts';
+import { sparseSignBits } from '../../src/entropy-coding/entropy.ts';
 import type { Strategy } from '../exchange/strategy.ts';
 import { partial, topKEntries } from './partial.ts';
 import { PartitionPublisher } from './partition-publisher.ts';
@@ -16,12 +16,12 @@ export const trellis: Strategy = {
     const topK = topKEntries(components);
     return new PartitionPublisher(components, async (part) => {
       const { range, density, mask } = part;
-      const entriesPerBit = 1 / (density * placedSignBits(density));
+      const entriesPerBit = 1 / (density * sparseSignBits(density));
       // Fall back to top-k if a sketch would change pruned entries, if the budget exceeds one bit per entry (exact
       // values are then better), or if the budget is below the smallest possible sketch.
       if (mask !== null || entriesPerBit < 1 || entriesPerBit > MAX_PER_BIT) return topK(part);
       const context = { layout, range, unit: replica.unit };
-      return { code: ROTATED_SIGNS, ...(await entries.picture(Math.round(entriesPerBit), context)) };
+      return { code: TRELLIS_CODEC_ID, ...(await entries.sketch(Math.round(entriesPerBit), context)) };
     });
   },
 };

@@ -1,8 +1,8 @@
-import type { FetchedReplica } from '../../protocols/snapshot/snapshot-fetch.ts';
+import type { FetchedSnapshot } from '../../protocols/snapshot/snapshot-fetch.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import type { LogEntry, UpdateLog } from '../../src/sum/update-log.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
-import type { Adoption } from '../replica/replica-host.ts';
+import type { Adoption } from '../replica/hosts/replica-host.ts';
 
 type Entries = readonly (readonly [OriginKey, number])[];
 
@@ -56,7 +56,7 @@ export function droppedUpdates({ othersGivenUp, ownDropped: ownGivenUp }: Adopti
 }
 
 /** Converts a plan to instructions for the replica. `next` is the new origin, or null if no updates are dropped. */
-export function adoptionOf({ bytes, vector }: FetchedReplica, plan: AdoptionPlan, next: OriginKey | null): Adoption {
+export function adoptionOf({ bytes, vector }: FetchedSnapshot, plan: AdoptionPlan, next: OriginKey | null): Adoption {
   const { replay, putBack, putBackAbove } = plan;
   return { snapshot: bytes, vector, replay, givenUp: next && { above: putBackAbove, updates: putBack, next } };
 }

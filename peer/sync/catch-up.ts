@@ -1,6 +1,6 @@
 import type { Network } from '../../protocols/network.ts';
 import { maxSnapshotBytes } from '../../protocols/snapshot/constants.ts';
-import { type FetchedReplica, fetchReplica, type ReplicaHead } from '../../protocols/snapshot/snapshot-fetch.ts';
+import { type FetchedSnapshot, fetchSnapshot, type SnapshotHeader } from '../../protocols/snapshot/snapshot-fetch.ts';
 import type { Identity } from '../../src/sum/identity.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { UpdateLog } from '../../src/sum/update-log.ts';
@@ -14,7 +14,7 @@ import type { Inbox } from '../feeds/inbox.ts';
 import { whileLive } from '../membership/failure-detector.ts';
 import type { Members } from '../membership/members.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
-import type { Drift, ReplicaHost } from '../replica/replica-host.ts';
+import type { Drift, ReplicaHost } from '../replica/hosts/replica-host.ts';
 import { type AdoptionPlan, adoptionOf, countsOf, droppedUpdates, mayAdopt, planAdoption } from './adoption.ts';
 import { LogGaps } from './log-gaps.ts';
 
@@ -53,7 +53,7 @@ export interface CatchUpInit {
 }
 
 interface Fetched {
-  readonly replica: FetchedReplica;
+  readonly replica: FetchedSnapshot;
   readonly source: PeerName;
   readonly startMs: number;
 }
@@ -149,7 +149,7 @@ export class CatchUp {
     this.#joining = { isEmpty: inbox.taken.isEmpty() };
     this.#wake.notify();
     try {
-      while (!signal.aborted && !timeout.isOver && !this.#isCaughtUp()) {
+      while (!signal.aborted && !timeout.hasElapsed && !this.#isCaughtUp()) {
         if (this.ready || inbox.waiting > 0) await absorb();
         else await firstNotified([this.changes, inbox.arrivals, members.changes, timeout], signal);
       }
@@ -157,7 +157,7 @@ export class CatchUp {
       timeout.cancel();
       this.#joining = null;
     }
-    return !timeout.isOver;
+    return !timeout.hasElapsed;
   }
 
   /**
@@ -198,7 +198,7 @@ export class CatchUp {
       feeds.follow(identity.peer);
     }
     const seconds = (clock.nowMs() - startMs) / 1000;
-    reporter.say({ type: 'adopted', source, bytes: snapshot.snapshotBytes, seconds, ...countsOf(plan) });
+    reporter.emit({ type: 'adopted', source, bytes: snapshot.snapshotBytes, seconds, ...countsOf(plan) });
     return drifts;
   }
 
@@ -216,7 +216,7 @@ export class CatchUp {
     // A training peer's status message can arrive before there is a connection to that peer.
     const isBehind = this.#goal === null || !inbox.arrived.covers(this.#goal.vector);
     if (!this.#isFromStart && isBehind && members.trainers().length > 0) return false;
-    return members.everyLive(({ name }) => feeds.reaches(name));
+    return members.everyLive(({ name }) => feeds.isCaughtUp(name));
   }
 
   /** Requests snapshots from one source after another for as long as one is needed. */
@@ -265,10 +265,10 @@ export class CatchUp {
     const { network, clock, members } = this.#components;
     const startMs = clock.nowMs();
     const end = whileLive(members, source, this.#stop.signal);
-    const wants = (head: ReplicaHead) => this.#wants(head, source);
+    const wants = (head: SnapshotHeader) => this.#wants(head, source);
     const limits = { maxSnapshotBytes: maxSnapshotBytes(this.#init.parameters), signal: end.signal };
     try {
-      const replica = await fetchReplica({ network, clock }, { source, wants, ...limits });
+      const replica = await fetchSnapshot({ network, clock }, { source, wants, ...limits });
       if (replica !== null) {
         this.#fetched = { replica, source, startMs };
         this.#components.inbox.arrivals.notify();
@@ -286,7 +286,7 @@ export class CatchUp {
   }
 
   /** Records the contents of a snapshot header, and returns whether to download the snapshot. */
-  #wants(head: ReplicaHead, source: PeerName): boolean {
+  #wants(head: SnapshotHeader, source: PeerName): boolean {
     const { identity, inbox, log, swarm, reporter } = this.#components;
     const { vector, snapshotBytes } = head;
     swarm.recordSnapshotHeader(head, identity.peer);
@@ -301,7 +301,7 @@ export class CatchUp {
     const plan = planAdoption({ origin: identity.origin, arrived: inbox.arrived, log }, vector);
     const adopts = this.#damaged || mayAdopt(plan, inbox.arrived, vector);
     this.#logGaps.settle(source, !adopts);
-    if (adopts) reporter.say({ type: 'transferring', source, bytes: snapshotBytes });
+    if (adopts) reporter.emit({ type: 'transferring', source, bytes: snapshotBytes });
     return adopts;
   }
 }

@@ -10,7 +10,7 @@ import type { Members } from '../membership/members.ts';
  * download about ten million weights over a slow link. A source that lies, or whose transfers all fail, delays the run
  * by this much only once.
  */
-export const STALE_PATIENCE_MS = 60_000;
+export const STALE_TIMEOUT_MS = 60_000;
 
 /** The updates that this peer lacks and that one source has dropped from its log. */
 interface Gap {
@@ -77,7 +77,7 @@ export class LogGaps {
       return live && status?.state === 'training' && status.origin === origin;
     };
     for (const [source, { floors, theirs }] of this.#gaps) {
-      if (theirs || this.#totalMs(source) >= STALE_PATIENCE_MS) continue;
+      if (theirs || this.#totalMs(source) >= STALE_TIMEOUT_MS) continue;
       if ([...floors.keys()].some(isGrowing)) return true;
     }
     return false;

@@ -2,16 +2,16 @@ import { budgetOf } from '../../src/compression/model/budget.ts';
 import { fileGoal } from '../../src/compression/model/file-goal.ts';
 import { prunerOf } from '../../src/compression/pruners/pruners.ts';
 import { quantizerOf } from '../../src/compression/quantizers/quantizers.ts';
-import { regularizerOf } from '../../src/compression/regularizers/regularizers.ts';
+import { regularizerOf } from '../../src/compression/regularizers.ts';
 import { codersNamed } from '../../src/compression/tensor-coders/tensor-coders.ts';
 import { requireKnownOptions } from '../../src/data/data-sources.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { optimizerOf } from '../../src/optimizers/optimizers.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { registered } from '../../src/support/registered.ts';
+import { lookUpRegistered } from '../../src/support/registered.ts';
 import { tasks } from '../../src/tasks/tasks.ts';
-import { MAX_WATCHED } from '../replica/poisoning-detector.ts';
+import { MAX_WATCHED } from '../replica/guards/poisoning-detector.ts';
 import { strategyOf } from '../strategies.ts';
 
 /** Throws CONFIG_INVALID if a manifest or scenario names an unknown task, optimizer, strategy or compression method. */
@@ -25,7 +25,7 @@ export function requireKnownParts({
 }: Pick<Manifest, 'peers' | 'data' | 'training' | 'exchange' | 'compression'> & {
   readonly task?: { readonly name: string | null } | undefined;
 }): void {
-  if (task?.name) registered(tasks, task.name, 'task.name');
+  if (task?.name) lookUpRegistered(tasks, task.name, 'task.name');
   requireKnownOptions(data);
   optimizerOf(training);
   for (const goal of [compression.goal ?? []].flat()) fileGoal(goal);
@@ -69,7 +69,7 @@ export function requirePrunable({
     ...[quantizer].flat().map((name) => ({ kind: 'quantizer', part: quantizerOf(name) })),
   ];
   for (const { kind, part } of parts) {
-    const lacking = part.lacking?.(modelSpecOf(model.topology).layout) ?? null;
+    const lacking = part.unmetRequirement?.(modelSpecOf(model.topology).layout) ?? null;
     if (lacking === null) continue;
     const problem = `${part.name} needs ${lacking}, which ${model.name} does not have`;
     const hint = `choose another ${kind} or another model`;

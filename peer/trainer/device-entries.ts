@@ -1,10 +1,10 @@
-import { codedPicture } from '../../src/codecs/rotated-signs.ts';
-import type { CodeContext } from '../../src/codecs/update-code.ts';
+import { encodeSketch } from '../../src/codecs/trellis-codec.ts';
+import type { CodecContext } from '../../src/codecs/update-codec.ts';
 import type { DeviceLearner } from '../../src/compute/device-learner.ts';
 import type { Delta, Range } from '../../src/sum/delta.ts';
 import type { Random } from '../../src/support/random.ts';
+import type { HostEntries, ResidualEntries } from '../replica/publishing/residual-entries.ts';
 import type { Replica } from '../replica/replica.ts';
-import type { HostEntries, ResidualEntries } from '../replica/residual-entries.ts';
 
 /** Selects entries from a residual in GPU memory. If the GPU cannot do a selection, it falls back to the host. */
 export class DeviceEntries implements ResidualEntries {
@@ -25,26 +25,26 @@ export class DeviceEntries implements ResidualEntries {
     return this.#device.mass(range, null);
   }
 
-  massBehind(range: Range, { values }: Delta): Promise<number> {
+  massAfter(range: Range, { values }: Delta): Promise<number> {
     return this.#device.mass(range, floatsOf(values, this.#replica.unit));
   }
 
-  async largest(range: Range, wanted: number): Promise<Uint32Array> {
-    const positions = await this.#device.largest(range, wanted, this.#replica.residual);
+  async topK(range: Range, wanted: number): Promise<Uint32Array> {
+    const positions = await this.#device.topK(range, wanted, this.#replica.residual);
     if (positions !== null) return positions;
-    await this.whole(range);
-    return this.#host.largest(range, wanted, null);
+    await this.fetchRange(range);
+    return this.#host.topK(range, wanted, null);
   }
 
-  async whole(range: Range): Promise<void> {
+  async fetchRange(range: Range): Promise<void> {
     this.#replica.residual.set(await this.#device.entries(range), range.low);
   }
 
-  async picture(perBit: number, context: CodeContext) {
-    const picture = await this.#device.picture(context.range, perBit, this.#random.below(2 ** 32));
-    if (picture !== null) return codedPicture(picture, context);
-    await this.whole(context.range);
-    return this.#host.picture(perBit, context);
+  async sketch(perBit: number, context: CodecContext) {
+    const picture = await this.#device.sketch(context.range, perBit, this.#random.below(2 ** 32));
+    if (picture !== null) return encodeSketch(picture, context);
+    await this.fetchRange(context.range);
+    return this.#host.sketch(perBit, context);
   }
 }
 

@@ -2,7 +2,7 @@ import type { DeviceLearner } from '../../src/compute/device-learner.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import type { Random } from '../../src/support/random.ts';
 import type { DeviceResidual } from '../replica/learner.ts';
-import type { HostEntries, ResidualEntries } from '../replica/residual-entries.ts';
+import type { HostEntries, ResidualEntries } from '../replica/publishing/residual-entries.ts';
 import { DeviceEntries, floatsOf } from './device-entries.ts';
 import { LocalSteps, type LocalStepsComponents, type LocalStepsInit } from './local-steps.ts';
 
@@ -17,15 +17,15 @@ export class DeviceSteps extends LocalSteps implements DeviceResidual {
     this.#device = device;
   }
 
-  override async take({ localSteps, rate, l1, clipNorm }: LocalStepsInit, weights: Float32Array): Promise<number> {
+  override async run({ localSteps, rate, l1, clipNorm }: LocalStepsInit, weights: Float32Array): Promise<number> {
     const { minibatches, replica, lookahead } = this.#parts;
     const { ahead, factor } = lookahead;
     const isUploaded = this.#device.loaded?.ahead === ahead;
     if (!isUploaded) {
-      await this.settle();
-      await this.upload();
+      await this.syncToHost();
+      await this.syncToDevice();
     }
-    replica.shared(weights);
+    replica.readShared(weights);
     // Freshly uploaded lookahead has already been decayed for this round, so its factor is 1.
     await this.#device.begin(weights, isUploaded ? lookahead.kept : 1);
     for (let step = 0; step < localSteps; step++) {
@@ -38,23 +38,23 @@ export class DeviceSteps extends LocalSteps implements DeviceResidual {
     const { replica, lookahead } = this.#parts;
     const floats = floatsOf(values, replica.unit);
     const [low, sent] = positions === null ? [offset, floats] : toDense(positions, floats);
-    await this.#device.sent(low, sent, isSparse && lookahead.masksMomentum);
+    await this.#device.subtractPublished(low, sent, isSparse && lookahead.masksMomentum);
   }
 
   entries(fallback: HostEntries, random: Random): ResidualEntries {
     return new DeviceEntries(this.#device, this.#parts.replica, random, fallback);
   }
 
-  upload(): Promise<void> {
+  syncToDevice(): Promise<void> {
     const { replica, optimizer, lookahead } = this.#parts;
     return this.#device.load({ residual: replica.residual, state: optimizer.state, ahead: lookahead.ahead });
   }
 
-  settle(): Promise<void> {
+  syncToHost(): Promise<void> {
     return this.#device.unload();
   }
 
-  requireSettled(): void {
+  assertSynced(): void {
     if (this.#device.loaded !== null) throw new Error('the training state is on the device; call settle() first');
   }
 }

@@ -1,7 +1,7 @@
 import type { Minibatch } from '../../src/data/dataset.ts';
-import { type EvaluationSamples, pickSamples } from '../../src/data/evaluation-samples.ts';
+import { type EvaluationSamples, pickSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { type Goal, reaches, type Scores } from '../../src/tasks/metrics.ts';
-import type { EvaluationScope } from '../replica/replica-host.ts';
+import type { EvaluationScope } from '../replica/learner.ts';
 import type { SharedModel } from './shared-model.ts';
 
 /** Number of hard samples to keep per misclassified sample. */
@@ -31,8 +31,8 @@ export class Evaluator implements Record<EvaluationScope, (parameters: Float32Ar
     this.#target = target;
   }
 
-  async 'stand-in'(parameters: Float32Array): Promise<Evaluation> {
-    return { scores: await this.#model.evaluate(parameters, this.#samples.standIn), whole: false };
+  async subset(parameters: Float32Array): Promise<Evaluation> {
+    return { scores: await this.#model.evaluate(parameters, this.#samples.subset), whole: false };
   }
 
   /** Evaluates on the whole test set, or returns early with the hardest samples' scores if they rule out the target. */

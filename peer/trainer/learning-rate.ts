@@ -20,9 +20,9 @@ export class Schedule {
 
   /** Returns the learning rate after `swarmSamples`, before the contribution factor is applied. */
   rate(swarmSamples: number): number {
-    const { learningRate: rate, schedule, warmup = 0 } = this.#manifest.training;
+    const { learningRate, schedule, warmup = 0 } = this.#manifest.training;
     const progress = this.progress(swarmSamples);
-    return rate * factorOf(schedule, progress) * warmupFactor(progress, warmup);
+    return learningRate * factorOf(schedule, progress) * warmupFactor(progress, warmup);
   }
 
   /**

@@ -1,18 +1,18 @@
-import type { ReplicaCompressor } from '../../src/compression/model/replica-compressor.ts';
+import type { ModelCompressor } from '../../src/compression/model/model-compressor.ts';
 import type { Compute } from '../../src/compute/compute.ts';
-import type { Kept } from '../../src/compute/vectors.ts';
+import type { UnprunedIndices } from '../../src/compute/vectors.ts';
 import { squares } from '../../src/compute/vectors.ts';
-import type { Minibatches } from '../../src/data/minibatches.ts';
+import type { Minibatches } from '../../src/data/sampling/minibatches.ts';
 import type { Optimizer } from '../../src/optimizers/optimizer.ts';
 import type { Delta } from '../../src/sum/delta.ts';
-import { type Lookahead, weightsAhead } from '../replica/lookahead.ts';
+import { type Lookahead, writeLocalWeights } from '../replica/lookahead.ts';
 import type { Replica } from '../replica/replica.ts';
 
 export interface LocalStepsComponents {
   readonly model: Pick<Compute, 'layout' | 'gradient'>;
   readonly minibatches: Minibatches;
   readonly replica: Replica;
-  readonly compressor: ReplicaCompressor;
+  readonly compressor: ModelCompressor;
   readonly optimizer: Optimizer;
   readonly lookahead: Lookahead;
 }
@@ -40,20 +40,20 @@ export class LocalSteps {
   }
 
   /** Runs the local steps and returns their mean loss. Overwrites `weights`, which serves as scratch space. */
-  async take({ localSteps, rate, l1, clipNorm }: LocalStepsInit, weights: Float32Array): Promise<number> {
+  async run({ localSteps, rate, l1, clipNorm }: LocalStepsInit, weights: Float32Array): Promise<number> {
     const { model, minibatches, replica, compressor, optimizer, lookahead } = this.#components;
     const gradient = this.#gradient;
-    const learning = compressor.learning();
+    const learning = compressor.trainable();
     let loss = 0;
     for (let step = 0; step < localSteps; step++) {
       this.writeWeights(weights);
-      compressor.disturb(weights);
+      compressor.addNoise(weights);
       loss += await model.gradient(weights, minibatches.next(), gradient);
       compressor.learn(weights, gradient);
       compressor.penalize(gradient, weights, l1);
       const clip = clipFactor(gradient, learning, clipNorm);
-      replica.learn(optimizer, { gradient, clip, weights, rate }, learning);
-      lookahead.learned(optimizer.latest);
+      replica.applyStep(optimizer, { gradient, clip, weights, rate }, learning);
+      lookahead.onStep(optimizer.latest);
     }
     return loss / localSteps;
   }
@@ -69,7 +69,7 @@ export class LocalSteps {
   /** Writes the training weights to `into`: the shared weights plus the lookahead, pruned and quantized if enabled. */
   writeWeights(into: Float32Array): void {
     const { replica, compressor, lookahead } = this.#components;
-    weightsAhead(replica, lookahead, this.#localWeights, compressor.kept());
+    writeLocalWeights(replica, lookahead, this.#localWeights, compressor.kept());
     compressor.compress(this.#localWeights, into);
   }
 }
@@ -79,7 +79,7 @@ export class LocalSteps {
  * null. Clipping keeps one outlier minibatch from undoing training (Pascanu, Mikolov and Bengio, "On the difficulty of
  * training recurrent neural networks", ICML 2013).
  */
-export function clipFactor(gradient: Float32Array, kept: Kept, maxNorm: number | null): number {
+export function clipFactor(gradient: Float32Array, kept: UnprunedIndices, maxNorm: number | null): number {
   if (maxNorm === null) return 1;
   const sum = (kept ?? [null]).reduce((sum, places) => sum + squares(gradient, places), 0);
   return sum > maxNorm ** 2 ? maxNorm / Math.sqrt(sum) : 1;

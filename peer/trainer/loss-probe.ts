@@ -1,6 +1,6 @@
 import type { Dataset, Minibatch } from '../../src/data/dataset.ts';
-import { testSamples } from '../../src/data/evaluation-samples.ts';
-import { Minibatches, type Source } from '../../src/data/minibatches.ts';
+import { testSamples } from '../../src/data/sampling/evaluation-samples.ts';
+import { Minibatches, type Source } from '../../src/data/sampling/minibatches.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import type { Random } from '../../src/support/random.ts';
 import { peerRandom } from '../../src/swarm-config.ts';

@@ -1,16 +1,16 @@
-import { restoreTensors, type ShippedTensor } from '../../src/compression/model/coded-tensor.ts';
-import { distil } from '../../src/compression/model/distillation.ts';
+import { restoreTensors, type StoredTensor } from '../../src/compression/model/coded-tensor.ts';
+import { distill } from '../../src/compression/model/distillation.ts';
 import { fileBytes } from '../../src/compression/model/file-size.ts';
 import { foldNorms } from '../../src/compression/model/fold-norms.ts';
-import type { ReplicaCompressor, Student } from '../../src/compression/model/replica-compressor.ts';
+import type { ModelCompressor, Student } from '../../src/compression/model/model-compressor.ts';
 import { shrink } from '../../src/compression/model/shrink.ts';
 import { smallestStudent } from '../../src/compression/model/smallest-student.ts';
 import type { Dataset, Minibatch } from '../../src/data/dataset.ts';
-import type { EvaluationSamples } from '../../src/data/evaluation-samples.ts';
-import { Minibatches } from '../../src/data/minibatches.ts';
+import type { EvaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
+import { Minibatches } from '../../src/data/sampling/minibatches.ts';
 import { encodeContainer } from '../../src/formats/mur/encode-container.ts';
 import type { Manifest } from '../../src/manifest.ts';
-import { learns, type TensorSlot } from '../../src/models/layout.ts';
+import { isTrainable, type TensorSlot } from '../../src/models/layout.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { formatFingerprint } from '../../src/sum/fingerprint.ts';
 import { seededRandom } from '../../src/support/random.ts';
@@ -20,7 +20,7 @@ import type { SharedModel } from './shared-model.ts';
 
 export interface ModelExportComponents {
   readonly replica: Replica;
-  readonly compressor: ReplicaCompressor;
+  readonly compressor: ModelCompressor;
   readonly model: SharedModel;
   readonly dataset: Dataset;
   /** Indices of the samples in this peer's shard. */
@@ -34,7 +34,7 @@ export class ModelExport {
   readonly #shared: Float32Array;
   readonly #restored: Float32Array;
   /** The last result of post-training compression, and the fingerprint of the weights that it was made from. */
-  #smallest: { readonly of: string; readonly tensors: readonly ShippedTensor[] } | null = null;
+  #smallest: { readonly of: string; readonly tensors: readonly StoredTensor[] } | null = null;
   /** Fingerprint of the weights that were last exported. */
   #exported: string | null = null;
 
@@ -49,13 +49,13 @@ export class ModelExport {
    * Recomputes pruning masks and codebooks if they are due. `progress` is the completed fraction of the run. Returns
    * the new mask (0 for entries that no longer train), or null if nothing was updated or every entry still trains.
    */
-  async keepUp(progress: number): Promise<Uint8Array | null> {
+  async updateMasks(progress: number): Promise<Uint8Array | null> {
     const { compressor, model } = this.#components;
     if (!compressor.isDue(progress)) return null;
     const shared = this.#values();
     await compressor.observe(shared, (tensor) => model.layerInputs(tensor, shared));
-    compressor.renew(shared, progress);
-    return compressor.learningMask();
+    compressor.refresh(shared, progress);
+    return compressor.trainableMask();
   }
 
   /** Applies post-training compression if the peer's budget calls for it. `samples` measure the drop in score. */
@@ -71,10 +71,10 @@ export class ModelExport {
    * Returns the smallest model whose score drops by at most `loss`: either the compressed weights or a distilled
    * student. Students differ from the original on more samples, so they are evaluated on the whole test set.
    */
-  async #smallestWithin(loss: number, samples: EvaluationSamples): Promise<readonly ShippedTensor[]> {
+  async #smallestWithin(loss: number, samples: EvaluationSamples): Promise<readonly StoredTensor[]> {
     const { student, coder } = this.#components.compressor;
     const { layout } = this.#components.model;
-    const shrunk = await this.#shrunk(loss, samples.standIn);
+    const shrunk = await this.#shrunk(loss, samples.subset);
     if (student === undefined) return shrunk;
     const own = await this.#meritOf(this.#values(), samples.whole);
     const target = merit(this.#manifest.target.value, this.#manifest.target.metric);
@@ -94,23 +94,23 @@ export class ModelExport {
     return merit((await this.#components.model.evaluate(parameters, samples))[metric]!, metric);
   }
 
-  async #distilled(student: Student): Promise<readonly ShippedTensor[]> {
+  async #distilled(student: Student): Promise<readonly StoredTensor[]> {
     const { model, dataset, shard } = this.#components;
     const { training, seed } = this.#manifest;
     const minibatches = new Minibatches(dataset, shard, training.batchSize, seededRandom(seed).fork('distillation'));
     const shared = this.#values();
     const teach = await model.teacher(shared);
-    return distil({ model, lesson: () => teach(minibatches.next()) }, shared, student);
+    return distill({ model, nextBatch: () => teach(minibatches.next()) }, shared, student);
   }
 
-  #shrunk(loss: number, samples: Minibatch): Promise<readonly ShippedTensor[]> {
+  #shrunk(loss: number, samples: Minibatch): Promise<readonly StoredTensor[]> {
     const { compressor, model } = this.#components;
     const accuracyOf = (parameters: Float32Array) => this.#meritOf(parameters, samples);
     const trialCost = modelSpecOf(this.#manifest.model.topology).multiplyAdds * samples.count;
     const shared = this.#values();
-    const passing = (kernel: TensorSlot) => model.layerInputs(kernel, shared);
+    const layerInputs = (kernel: TensorSlot) => model.layerInputs(kernel, shared);
     const whole = compressor.tensors(shared);
-    return shrink(whole, { layout: model.layout, loss, accuracyOf, trialCost, model, samples, passing });
+    return shrink(whole, { layout: model.layout, loss, accuracyOf, trialCost, model, samples, layerInputs });
   }
 
   /** Writes the weights to `into` exactly as a reader of the model file would decode them. */
@@ -119,7 +119,7 @@ export class ModelExport {
   }
 
   /** Returns the `.mur` file. These weights are not compressed any further, so later scores describe this file. */
-  handOver(): Promise<Uint8Array> {
+  exportFile(): Promise<Uint8Array> {
     this.#exported = this.#fingerprint();
     return this.#file();
   }
@@ -137,7 +137,7 @@ export class ModelExport {
     const all = await model.complete(this.#restored);
     const { topology, layout } = modelSpecOf(this.#manifest.model.topology);
     const tensors = layout.tensors.map((slot) =>
-      learns(slot) ? learned.shift()! : all.slice(slot.offset, slot.offset + slot.size),
+      isTrainable(slot) ? learned.shift()! : all.slice(slot.offset, slot.offset + slot.size),
     );
     const folded = foldNorms({ topology, tensors });
     const named = { name: this.#manifest.model.name, topology: folded.topology };
@@ -145,7 +145,7 @@ export class ModelExport {
     return encodeContainer({ model: named, fingerprint, tensors: folded.tensors, ...usage }, compressor.coder);
   }
 
-  #tensors(): readonly ShippedTensor[] {
+  #tensors(): readonly StoredTensor[] {
     if (this.#smallest?.of === this.#fingerprint()) return this.#smallest.tensors;
     return this.#components.compressor.tensors(this.#values());
   }
@@ -155,7 +155,7 @@ export class ModelExport {
   }
 
   #values(): Float32Array {
-    this.#components.replica.shared(this.#shared);
+    this.#components.replica.readShared(this.#shared);
     return this.#shared;
   }
 }

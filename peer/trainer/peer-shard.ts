@@ -1,16 +1,16 @@
 import type { Dataset } from '../../src/data/dataset.ts';
-import { type Shard, shardOf } from '../../src/data/split-shards.ts';
+import { type Shard, shardOf } from '../../src/data/sampling/split-shards.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
 import { peerRandom } from '../../src/swarm-config.ts';
 
 /** The manifest fields that determine how samples are split among peers. */
-export type Dealing = Pick<Manifest, 'seed' | 'peers' | 'data'>;
+export type ShardingConfig = Pick<Manifest, 'seed' | 'peers' | 'data'>;
 
 /** Returns the samples that a peer trains on. Throws CONFIG_INVALID if its shard would be empty. */
 export function peerShard(
   dataset: Pick<Dataset, 'train' | 'outputShape'>,
-  { seed, peers, data }: Dealing,
+  { seed, peers, data }: ShardingConfig,
   peer: number,
 ): Shard {
   const { labelsPerPeer, shards } = data;

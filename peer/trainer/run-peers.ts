@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { access, constants, mkdir } from 'node:fs/promises';
 import type { Network } from '../../protocols/network.ts';
-import { isOpen } from '../../protocols/transports/libp2p/own-addresses.ts';
+import { isExternallyReachable } from '../../protocols/transports/libp2p/own-addresses.ts';
 import { sharedReader } from '../../protocols/updates/shared-reader.ts';
 import type { UpdateReader } from '../../protocols/updates/update-reader.ts';
 import type { Manifest } from '../../src/manifest.ts';
@@ -110,7 +110,8 @@ async function runAll(options: PeersOptions, threads: ReplicaThreads, state: Sta
         // The next peer joins this one first, to take handshakes off the bootstrap peer that other processes use.
         if (event.type === 'listening') {
           join = [...event.addresses, ...options.join];
-          if (options.key === null && isFirst && event.addresses.some(isOpen)) options.emit(noKeyWarning(event));
+          if (options.key === null && isFirst && event.addresses.some(isExternallyReachable))
+            options.emit(noKeyWarning(event));
         }
         if (event.type === awaited) ready();
       };

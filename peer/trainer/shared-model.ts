@@ -2,7 +2,7 @@ import type { Compute, LayerInputs } from '../../src/compute/compute.ts';
 import { DeviceLearner } from '../../src/compute/device-learner.ts';
 import type { Minibatch } from '../../src/data/dataset.ts';
 import type { Manifest } from '../../src/manifest.ts';
-import { type Layout, learningPart, learns, type TensorSlot } from '../../src/models/layout.ts';
+import { isTrainable, type Layout, type TensorSlot, trainableLayout } from '../../src/models/layout.ts';
 import { optimizerOf } from '../../src/optimizers/optimizers.ts';
 import type { Scores } from '../../src/tasks/metrics.ts';
 
@@ -39,7 +39,7 @@ export class SharedModel implements Pick<Compute, 'layout' | 'gradient' | 'evalu
 
   constructor(compute: Compute, { start, unit, samples }: SharedModelInit) {
     this.#compute = compute;
-    this.layout = learningPart(compute.layout);
+    this.layout = trainableLayout(compute.layout);
     this.#samples = samples;
     this.start = this.#isAllTrainable ? start : new Int32Array(this.layout.size);
     this.#all = this.#isAllTrainable ? new Float32Array(0) : Float32Array.from(start, (value) => value * unit);
@@ -124,7 +124,7 @@ export class SharedModel implements Pick<Compute, 'layout' | 'gradient' | 'evalu
 
   /** Pairs each trainable tensor with its offset in the full parameter vector. */
   #trainableOffsets() {
-    const offsets = this.#compute.layout.tensors.filter(learns).map(({ offset }) => offset);
+    const offsets = this.#compute.layout.tensors.filter(isTrainable).map(({ offset }) => offset);
     return this.layout.tensors.map((slot, index) => [slot, offsets[index]!] as const);
   }
 }

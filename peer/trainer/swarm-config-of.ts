@@ -1,6 +1,6 @@
-import { mostLoss } from '../../src/compression/model/budget.ts';
+import { maxAllowedLoss } from '../../src/compression/model/budget.ts';
 import type { Manifest } from '../../src/manifest.ts';
-import { type Layout, learningPart } from '../../src/models/layout.ts';
+import { type Layout, trainableLayout } from '../../src/models/layout.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { optimizerOf } from '../../src/optimizers/optimizers.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
@@ -10,7 +10,7 @@ import type { SwarmConfig } from '../../src/swarm-config.ts';
 export function swarmConfigOf(manifest: Manifest): SwarmConfig {
   const { seed, peers, exchange, evaluation, target, limits } = manifest;
   const all = modelSpecOf(manifest.model.topology).layout;
-  const layout = learningPart(all);
+  const layout = trainableLayout(all);
   return {
     seed,
     peers,
@@ -20,9 +20,9 @@ export function swarmConfigOf(manifest: Manifest): SwarmConfig {
     exchange,
     evaluation,
     target,
-    targetMargin: mostLoss(manifest),
+    targetMargin: maxAllowedLoss(manifest),
     limits,
-    maxUpdateNorm: longestUpdate(manifest, layout),
+    maxUpdateNorm: updateNormLimit(manifest, layout),
     manifest,
   };
 }
@@ -34,7 +34,7 @@ export function swarmConfigOf(manifest: Manifest): SwarmConfig {
  * Steps from different minibatches are nearly uncorrelated, so the norm of their sum grows with the square root of
  * their number. See docs/algorithm.md.
  */
-export function longestUpdate(manifest: Manifest, { size }: Pick<Layout, 'size'>): number | null {
+export function updateNormLimit(manifest: Manifest, { size }: Pick<Layout, 'size'>): number | null {
   const { training, exchange, peers } = manifest;
   if (exchange.untrusted !== true) return null;
   const longestStep = optimizerOf(training).longestStep?.(training, size) ?? Math.sqrt(size);

@@ -1,19 +1,25 @@
 import { budgetOf, compresses } from '../../src/compression/model/budget.ts';
 import { createCompressor } from '../../src/compression/model/create-compressor.ts';
-import type { ReplicaCompressor } from '../../src/compression/model/replica-compressor.ts';
+import type { ModelCompressor } from '../../src/compression/model/model-compressor.ts';
 import type { Compute } from '../../src/compute/compute.ts';
 import type { Dataset } from '../../src/data/dataset.ts';
-import { type EvaluationSamples, measuringSamples } from '../../src/data/evaluation-samples.ts';
-import { Minibatches } from '../../src/data/minibatches.ts';
+import { calibrationSamples, type EvaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
+import { Minibatches } from '../../src/data/sampling/minibatches.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import type { Optimizer } from '../../src/optimizers/optimizer.ts';
 import { optimizerOf } from '../../src/optimizers/optimizers.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import type { Learner, LearnerScores, LocalRound, LossProbe } from '../replica/learner.ts';
+import type {
+  EvaluationScope,
+  Learner,
+  LearnerInfo,
+  LearnerScores,
+  LocalRound,
+  LossProbe,
+} from '../replica/learner.ts';
 import type { LocalWeights } from '../replica/local-weights.ts';
-import type { EvaluationScope, LearnerInfo } from '../replica/replica-host.ts';
 import { RoundRunner, type RoundRunnerInit, type RunnerEnvironment } from '../replica/round-runner.ts';
 import { strategyOf } from '../strategies.ts';
 import { DeviceSteps } from './device-steps.ts';
@@ -49,7 +55,7 @@ export function createTrainerRunner(components: TrainerComponents, { manifest, .
   const model = new SharedModel(compute, {
     start: components.start ?? startValues(manifest, compute.layout, null),
     unit: fixedPointUnit(manifest.exchange.latticeBits),
-    samples: () => measuringSamples(dataset, seededRandom(manifest.seed).fork('statistics')),
+    samples: () => calibrationSamples(dataset, seededRandom(manifest.seed).fork('statistics')),
   });
   return new RoundRunner(
     {
@@ -72,15 +78,15 @@ interface TrainerParts extends TrainerComponents {
 class Trainer implements Learner {
   readonly info: LearnerInfo;
   readonly labelSkew: number;
-  readonly probe: LossProbe;
-  readonly device: DeviceSteps | undefined;
+  readonly lossProbe: LossProbe;
+  readonly deviceResidual: DeviceSteps | undefined;
   readonly #manifest: Manifest;
   readonly #model: SharedModel;
   readonly #samples: EvaluationSamples;
   readonly #minibatches: Minibatches;
   readonly #optimizer: Optimizer;
   readonly #schedule: Schedule;
-  readonly #compressor: ReplicaCompressor;
+  readonly #compressor: ModelCompressor;
   readonly #export: ModelExport;
   readonly #evaluator: Evaluator;
   readonly #steps: LocalSteps;
@@ -103,8 +109,8 @@ class Trainer implements Learner {
 
     this.info = describe(parts, manifest, shard, indices.length);
     this.labelSkew = skew;
-    this.probe = lossProbe({ model, dataset, indices }, manifest, shard);
-    this.device = deviceLearner === null ? undefined : new DeviceSteps(stepParts, deviceLearner);
+    this.lossProbe = lossProbe({ model, dataset, indices }, manifest, shard);
+    this.deviceResidual = deviceLearner === null ? undefined : new DeviceSteps(stepParts, deviceLearner);
     this.#manifest = manifest;
     this.#model = model;
     this.#samples = samples;
@@ -114,20 +120,20 @@ class Trainer implements Learner {
     this.#compressor = compressor;
     this.#export = new ModelExport({ replica, compressor, model, dataset, shard: indices }, manifest);
     this.#evaluator = new Evaluator(model, samples, manifest.target);
-    this.#steps = this.device ?? new LocalSteps(stepParts);
+    this.#steps = this.deviceResidual ?? new LocalSteps(stepParts);
     this.#scratch = new Float32Array(model.layout.size);
   }
 
-  get state(): readonly Float32Array[] {
+  get optimizerState(): readonly Float32Array[] {
     return this.#optimizer.state;
   }
 
-  async train({ steps, contribution, swarmSamples }: LocalRound): Promise<number> {
+  async train({ steps, learningRateScale, swarmSamples }: LocalRound): Promise<number> {
     await this.#updateMasks(swarmSamples);
-    const rate = this.#schedule.rate(swarmSamples) * contribution;
+    const rate = this.#schedule.rate(swarmSamples) * learningRateScale;
     const l1 = this.#schedule.l1(swarmSamples);
     const { clipNorm } = this.#manifest.training;
-    return this.#steps.take({ localSteps: steps, rate, l1, clipNorm }, this.#scratch);
+    return this.#steps.run({ localSteps: steps, rate, l1, clipNorm }, this.#scratch);
   }
 
   /** Scores the model as it would be saved, after pruning and quantization. */
@@ -142,35 +148,35 @@ class Trainer implements Learner {
   }
 
   save(): Promise<Uint8Array> {
-    return this.#export.handOver();
+    return this.#export.exportFile();
   }
 
   skipSamples(count: number): void {
     this.#minibatches.advance(count);
   }
 
-  reset(): void {
+  resetOptimizer(): void {
     this.#optimizer.reset();
   }
 
-  mask(): Uint8Array | null {
-    return this.#compressor.learningMask();
+  pruningMask(): Uint8Array | null {
+    return this.#compressor.trainableMask();
   }
 
-  published(delta: Delta, isSparse: boolean): Promise<void> {
+  onPublished(delta: Delta, isSparse: boolean): Promise<void> {
     return this.#steps.published(delta, isSparse);
   }
 
   async #localAccuracy(): Promise<number | null> {
-    await this.device?.settle();
+    await this.deviceResidual?.syncToHost();
     this.#steps.writeWeights(this.#scratch);
     return (await this.#model.evaluate(this.#scratch, this.#samples.whole)).accuracy ?? null;
   }
 
   /** Recomputes pruning masks and codebooks when they are due. */
   async #updateMasks(swarmSamples: number): Promise<void> {
-    const mask = await this.#export.keepUp(this.#schedule.progress(swarmSamples));
-    if (mask !== null) this.#optimizer.rest(mask);
+    const mask = await this.#export.updateMasks(this.#schedule.progress(swarmSamples));
+    if (mask !== null) this.#optimizer.clearPruned(mask);
   }
 }
 

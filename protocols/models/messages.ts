@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { readIntegers } from '../../src/codecs/dense-int32.ts';
+import { readIntegers } from '../../src/codecs/dense.ts';
 import { isWithin, MAX_FIXED_POINT_VALUE } from '../../src/sum/fixed-point.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import { bytesOfEntries } from '../../src/support/bytes.ts';

@@ -34,7 +34,7 @@ export class ModelChannels {
   }
 
   /** Sends a fragment without waiting for a response. Throws STREAM_CLOSED. */
-  async tell(to: PeerName, part: ModelPart): Promise<void> {
+  async send(to: PeerName, part: ModelPart): Promise<void> {
     await this.#withChannel(to, ({ channel }) => channel.send(encodeModelPart(part)));
   }
 
@@ -42,7 +42,7 @@ export class ModelChannels {
    * Sends a fragment and resolves with the response. Only one request per peer may be outstanding. Throws STREAM_CLOSED
    * or MESSAGE_INVALID.
    */
-  ask(to: PeerName, part: ModelPart): Promise<ModelPart> {
+  request(to: PeerName, part: ModelPart): Promise<ModelPart> {
     return this.#withChannel(to, async ({ channel, responses }) => {
       await channel.send(encodeModelPart(part));
       const { done, value } = await responses.next();

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { readIntegers } from '../../src/codecs/dense-int32.ts';
+import { readIntegers } from '../../src/codecs/dense.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import { bytesOfEntries } from '../../src/support/bytes.ts';
 import { packTuple } from '../flat-tuple.ts';
@@ -14,18 +14,18 @@ const SHARE_BYTES = 192;
 const BYTES_PER_ENTRY = 4;
 
 /** The metadata that a peer sends with its vector. */
-export interface Share {
+export interface Contribution {
   readonly origin: OriginKey;
   /** Number of samples that the peer has trained on so far. */
   readonly samples: number;
 }
 
 /** One all-reduce message: a chunk of the partial sum, and the contributors that the receiver may not know yet. */
-export interface Part {
+export interface ReduceChunk {
   /** Number of all-reduces that the sender completed before this one. */
   readonly turn: number;
   readonly step: number;
-  readonly shares: readonly Share[];
+  readonly shares: readonly Contribution[];
   readonly values: Int32Array;
 }
 
@@ -37,13 +37,13 @@ export interface ChunkBounds {
   readonly size: number;
 }
 
-export function encodeChunk({ turn, step, shares, values }: Part): Uint8Array {
+export function encodeChunk({ turn, step, shares, values }: ReduceChunk): Uint8Array {
   const contributions = shares.map(({ origin, samples }) => [origin, samples]);
   return packTuple([turn, step, contributions, bytesOfEntries(values)]);
 }
 
 /** Decodes a message. Returns null if the payload is not a whole number of integers. Throws MESSAGE_INVALID. */
-export function decodeChunk(bytes: Uint8Array, bounds: ChunkBounds): Part | null {
+export function decodeChunk(bytes: Uint8Array, bounds: ChunkBounds): ReduceChunk | null {
   const schema = z.tuple([
     countField,
     countField,

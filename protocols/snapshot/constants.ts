@@ -1,5 +1,5 @@
 /** The snapshot transfer protocol (see README.md). The receiver opens one stream per attempt. */
-export const REPLICA_PROTOCOL = '/murmuration/replica/1';
+export const SNAPSHOT_PROTOCOL = '/murmuration/replica/1';
 
 /** Version of the snapshot format, stored as the first field of the header. */
 export const SNAPSHOT_VERSION = 1;

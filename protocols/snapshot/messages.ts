@@ -14,7 +14,7 @@ import {
  * The header that a source sends before a snapshot. The snapshot repeats the version vector, and only that copy is
  * verified.
  */
-export interface ReplicaHead {
+export interface SnapshotHeader {
   /** Version vector of the updates in the snapshot. */
   readonly vector: readonly (readonly [OriginKey, number])[];
   /** The source's latest sample count for each peer. Schedules follow the total. */
@@ -33,7 +33,7 @@ export type ReceiverMessage =
 
 /** A message from the source to the receiver. */
 export type SourceMessage =
-  | { readonly kind: 'head'; readonly head: ReplicaHead }
+  | { readonly kind: 'head'; readonly head: SnapshotHeader }
   /** The next `PIECE_BYTES` bytes of the snapshot. Only the last piece may be shorter. */
   | { readonly kind: 'piece'; readonly bytes: Uint8Array }
   /** The source is already serving the maximum number of transfers. */

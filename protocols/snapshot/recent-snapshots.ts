@@ -4,12 +4,12 @@ import type { Clock } from '../../src/support/clock.ts';
 import { KEEP_SNAPSHOT_MS, KEPT_SNAPSHOTS, SHARE_SNAPSHOT_MS } from './constants.ts';
 
 /** An encoded snapshot and its version vector, captured at the same instant. */
-export interface MadeSnapshot {
+export interface EncodedSnapshot {
   readonly bytes: Uint8Array;
   readonly vector: readonly (readonly [OriginKey, number])[];
 }
 
-export interface CachedSnapshot extends MadeSnapshot {
+export interface CachedSnapshot extends EncodedSnapshot {
   /** SHA-256 in hexadecimal. */
   readonly hash: string;
 }
@@ -17,7 +17,7 @@ export interface CachedSnapshot extends MadeSnapshot {
 /** A source's cache of recent snapshots, shared by receivers that join together and used to resume transfers. */
 export class RecentSnapshots {
   readonly #clock: Clock;
-  readonly #make: () => Promise<MadeSnapshot>;
+  readonly #make: () => Promise<EncodedSnapshot>;
   /** Ordered from oldest to newest. */
   readonly #cache: { readonly snapshot: CachedSnapshot; madeAtMs: number; cancelEviction: () => void }[] = [];
   #making: Promise<CachedSnapshot> | null = null;
@@ -25,7 +25,7 @@ export class RecentSnapshots {
   #generation = 0;
   #closed = false;
 
-  constructor(clock: Clock, make: () => Promise<MadeSnapshot>) {
+  constructor(clock: Clock, make: () => Promise<EncodedSnapshot>) {
     this.#clock = clock;
     this.#make = make;
   }
@@ -46,7 +46,7 @@ export class RecentSnapshots {
   }
 
   /** Marks all cached and pending snapshots as stale. They can still be resumed, but are not offered again. */
-  outdate(): void {
+  invalidate(): void {
     this.#generation++;
     this.#making = null;
     for (const entry of this.#cache) entry.madeAtMs = Number.NEGATIVE_INFINITY;

@@ -3,23 +3,23 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import { type Clock, sleep } from '../../src/support/clock.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { type Channel, type Network, streamClosed } from '../network.ts';
-import { MAX_HEAD_BYTES, MAX_TRIES, PIECE_BYTES, REPLICA_PROTOCOL, RETRY_DELAY_MS } from './constants.ts';
-import { decodeSourceMessage, encodeReceiverMessage, type ReceiverMessage, type ReplicaHead } from './messages.ts';
+import { MAX_HEAD_BYTES, MAX_TRIES, PIECE_BYTES, RETRY_DELAY_MS, SNAPSHOT_PROTOCOL } from './constants.ts';
+import { decodeSourceMessage, encodeReceiverMessage, type ReceiverMessage, type SnapshotHeader } from './messages.ts';
 import { withStallTimeout } from './stall.ts';
 
-export type { ReplicaHead } from './messages.ts';
+export type { SnapshotHeader } from './messages.ts';
 
-export interface ReplicaFetchInit {
+export interface SnapshotFetchInit {
   readonly source: PeerName;
   /** Size limit for this model's snapshots: `maxSnapshotBytes(parameters)`. */
   readonly maxSnapshotBytes: number;
   /** Decides from the header whether to download the snapshot. Called again if a retry finds a different one. */
-  readonly wants: (head: ReplicaHead) => boolean;
+  readonly wants: (head: SnapshotHeader) => boolean;
   readonly onProgress?: (receivedBytes: number, totalBytes: number) => void;
   readonly signal: AbortSignal;
 }
 
-export interface FetchedReplica extends ReplicaHead {
+export interface FetchedSnapshot extends SnapshotHeader {
   /** The input for `decodeSnapshot`. Its hash has been verified, but its content has not been validated. */
   readonly bytes: Uint8Array;
 }
@@ -35,7 +35,7 @@ interface Components {
  * Throws MESSAGE_INVALID if the source violates the protocol or the hash does not match, STREAM_CLOSED or TIMED_OUT
  * after `MAX_TRIES` failed attempts, and STREAM_CLOSED if `signal` aborts.
  */
-export async function fetchReplica(components: Components, init: ReplicaFetchInit): Promise<FetchedReplica | null> {
+export async function fetchSnapshot(components: Components, init: SnapshotFetchInit): Promise<FetchedSnapshot | null> {
   const fetch = new SnapshotFetch(components, init);
   for (let tries = 1; ; tries++) {
     try {
@@ -52,18 +52,18 @@ export async function fetchReplica(components: Components, init: ReplicaFetchIni
 class SnapshotFetch {
   readonly #network: Network;
   readonly #clock: Clock;
-  readonly #init: ReplicaFetchInit;
-  #head: ReplicaHead | null = null;
+  readonly #init: SnapshotFetchInit;
+  #head: SnapshotHeader | null = null;
   #snapshot = new Uint8Array(0);
   #received = 0;
 
-  constructor({ network, clock }: Components, init: ReplicaFetchInit) {
+  constructor({ network, clock }: Components, init: SnapshotFetchInit) {
     this.#network = network;
     this.#clock = clock;
     this.#init = init;
   }
 
-  async attempt(): Promise<FetchedReplica | null> {
+  async attempt(): Promise<FetchedSnapshot | null> {
     const channel = await this.#open();
     try {
       const snapshot = await this.#receive(channel);
@@ -87,13 +87,13 @@ class SnapshotFetch {
     signal.addEventListener('abort', onAbort, { once: true });
     try {
       const options = { maxMessageBytes: MAX_HEAD_BYTES, signal };
-      return await Promise.race([aborted, this.#network.open(source, REPLICA_PROTOCOL, options)]);
+      return await Promise.race([aborted, this.#network.open(source, SNAPSHOT_PROTOCOL, options)]);
     } finally {
       signal.removeEventListener('abort', onAbort);
     }
   }
 
-  async #receive(channel: Channel): Promise<FetchedReplica | null> {
+  async #receive(channel: Channel): Promise<FetchedSnapshot | null> {
     const messages = channel.messages()[Symbol.asyncIterator]();
     await this.#send(channel, { kind: 'ask', snapshotHash: this.#head?.snapshotHash ?? null });
     const head = await this.#readHead(channel, messages);
@@ -106,11 +106,11 @@ class SnapshotFetch {
     return { ...head, bytes: this.#snapshot };
   }
 
-  #continues({ snapshotHash, snapshotBytes }: ReplicaHead): boolean {
+  #continues({ snapshotHash, snapshotBytes }: SnapshotHeader): boolean {
     return snapshotHash === this.#head?.snapshotHash && snapshotBytes === this.#snapshot.length;
   }
 
-  #begins(head: ReplicaHead): boolean {
+  #begins(head: SnapshotHeader): boolean {
     if (head.snapshotBytes > this.#init.maxSnapshotBytes) {
       throw violation('length', 'exceeds the maximum snapshot size for this model');
     }
@@ -120,7 +120,7 @@ class SnapshotFetch {
     return true;
   }
 
-  async #readHead(channel: Channel, messages: AsyncIterator<Uint8Array>): Promise<ReplicaHead> {
+  async #readHead(channel: Channel, messages: AsyncIterator<Uint8Array>): Promise<SnapshotHeader> {
     const message = decodeSourceMessage(await this.#next(channel, messages));
     if (message.kind === 'busy') throw streamClosed(channel.remote, 'is busy sending snapshots to other peers');
     if (message.kind !== 'head') throw violation('kind', 'expected a header');

@@ -2,43 +2,43 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import type { Channel, Network } from '../network.ts';
-import { MAX_REQUEST_BYTES, MAX_TRANSFERS, PIECE_BYTES, REPLICA_PROTOCOL } from './constants.ts';
+import { MAX_REQUEST_BYTES, MAX_TRANSFERS, PIECE_BYTES, SNAPSHOT_PROTOCOL } from './constants.ts';
 import { decodeReceiverMessage, encodeSourceMessage, type ReceiverMessage, type SourceMessage } from './messages.ts';
-import { type CachedSnapshot, type MadeSnapshot, RecentSnapshots } from './recent-snapshots.ts';
+import { type CachedSnapshot, type EncodedSnapshot, RecentSnapshots } from './recent-snapshots.ts';
 import { withStallTimeout } from './stall.ts';
 
-export interface ReplicaSourceInit {
+export interface SnapshotSourceInit {
   /** Returns whether `peer` has completed the handshake. Requests from other peers are rejected. */
   readonly admits: (peer: PeerName) => boolean;
   /** Takes a snapshot of the shared sum, together with its version vector. Briefly pauses training. */
-  readonly snapshot: () => Promise<MadeSnapshot>;
+  readonly snapshot: () => Promise<EncodedSnapshot>;
   /** Returns the sample count of each peer, so that a joining peer starts at the right point in the schedule. */
   readonly samples: () => readonly (readonly [PeerName, number])[];
   readonly onInvalid: (peer: PeerName, problem: string) => void;
 }
 
 /** Serves snapshots of the shared sum to peers that joined late or fell too far behind. */
-export class ReplicaSource {
+export class SnapshotSource {
   readonly #clock: Clock;
-  readonly #init: ReplicaSourceInit;
+  readonly #init: SnapshotSourceInit;
   readonly #snapshots: RecentSnapshots;
   /** Active transfers, at most one per receiver. */
   readonly #transfers = new Map<PeerName, Channel>();
   #stopped = false;
 
   /** Registers the protocol handler, so it must be called before the network starts. */
-  constructor({ network, clock }: { network: Network; clock: Clock }, init: ReplicaSourceInit) {
+  constructor({ network, clock }: { network: Network; clock: Clock }, init: SnapshotSourceInit) {
     this.#clock = clock;
     this.#init = init;
     this.#snapshots = new RecentSnapshots(clock, init.snapshot);
-    network.handle(REPLICA_PROTOCOL, { maxMessageBytes: MAX_REQUEST_BYTES }, (channel) => {
+    network.handle(SNAPSHOT_PROTOCOL, { maxMessageBytes: MAX_REQUEST_BYTES }, (channel) => {
       void this.#serve(channel);
     });
   }
 
   /** Call after the shared sum has been replaced, so that new requests get a fresh snapshot. */
-  moved(): void {
-    this.#snapshots.outdate();
+  invalidate(): void {
+    this.#snapshots.invalidate();
   }
 
   /** Aborts all transfers and clears the snapshot cache. */

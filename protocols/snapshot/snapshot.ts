@@ -96,7 +96,7 @@ export function decodeSnapshot(
  * Like `decodeSnapshot`, but also checks that the snapshot has the version vector announced in the transfer header,
  * because updates are replayed from that point.
  */
-export function decodeToldSnapshot(
+export function decodeAnnouncedSnapshot(
   bytes: Uint8Array,
   vector: SumSnapshot['vector'],
   context: { start: Int32Array; hashSeed: number },

@@ -3,7 +3,7 @@ import type { Clock } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { RateLimit } from '../../src/support/rate-limit.ts';
 import type { Network } from '../network.ts';
-import { placeOf } from '../updates/scope.ts';
+import { ringPosition } from '../updates/scope.ts';
 import {
   STATUS_COALESCE_MS,
   STATUS_COALESCE_MS_PER_PEER,
@@ -23,7 +23,7 @@ export interface StatusBoardInit {
   /** Returns the current number of peers in the run. */
   readonly peers: () => number;
   /** Returns whether `peer` has completed the handshake. */
-  readonly knows: (peer: PeerName) => boolean;
+  readonly isAdmitted: (peer: PeerName) => boolean;
   readonly receive: (from: PeerName, status: Status) => void;
   /** An equivalent replacement for `decodeStatus`, which is the default. */
   readonly decode?: typeof decodeStatus | undefined;
@@ -51,7 +51,7 @@ export class StatusBoard {
     this.#network = components.network;
     this.#clock = components.clock;
     this.#init = init;
-    this.#phase = placeOf(this.#network.self) / 2 ** 32;
+    this.#phase = ringPosition(this.#network.self) / 2 ** 32;
     this.#network.subscribe(init.topic, (from, bytes) => this.#onMessage(from, bytes));
   }
 
@@ -111,7 +111,8 @@ export class StatusBoard {
    */
   #onMessage(from: PeerName, bytes: Uint8Array): void {
     const nowMs = this.#clock.nowMs();
-    if (!(this.#init.knows(from) ? this.#members.allows(from, nowMs) : this.#unknownPeers.allows('', nowMs))) return;
+    if (!(this.#init.isAdmitted(from) ? this.#members.allows(from, nowMs) : this.#unknownPeers.allows('', nowMs)))
+      return;
     try {
       this.#init.receive(from, (this.#init.decode ?? decodeStatus)(bytes, from));
     } catch (error) {

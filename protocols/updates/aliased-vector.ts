@@ -1,6 +1,6 @@
 import type { OriginKey } from '../../src/sum/origin.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { MAX_NAMES_ASKED } from './constants.ts';
+import { MAX_NAMES_REQUESTED } from './constants.ts';
 import { type Alias, aliasOf, type ShortVector } from './short-vector.ts';
 
 /** An entry in a receiver's version vector: its index, which identifies the origin on the stream, and its count. */
@@ -31,14 +31,14 @@ export class AliasedVector {
   }
 
   /** Returns the indices of unresolved entries, lowest counts first, whose names to request from the receiver. */
-  ask(): number[] {
-    const numbers = [...this.#unresolved.values()].slice(0, MAX_NAMES_ASKED).map(({ number }) => number);
+  requestNames(): number[] {
+    const numbers = [...this.#unresolved.values()].slice(0, MAX_NAMES_REQUESTED).map(({ number }) => number);
     this.#awaited = numbers.length;
     return numbers;
   }
 
   /** Returns the receiver's counts for the origins it named. Throws MESSAGE_INVALID if it named more than requested. */
-  named(origins: readonly OriginKey[]): (readonly [OriginKey, number])[] {
+  receiveNames(origins: readonly OriginKey[]): (readonly [OriginKey, number])[] {
     this.#awaited -= origins.length;
     if (this.#awaited < 0) {
       const problem = 'received more origin names than were requested';

@@ -45,10 +45,10 @@ export const MAX_ORIGIN_NUMBERS = 2 * MAX_FEED_ORIGINS;
 export const ALIAS_BYTES = 8;
 
 /** Maximum number of origin names that a source requests per subscription: four for each of `MAX_MENTIONED` peers. */
-export const MAX_NAMES_ASKED = 256;
+export const MAX_NAMES_REQUESTED = 256;
 
 /** Maximum number of origin names in one source message. At up to 148 bytes each, they fit in `MAX_BATCH_BYTES`. */
-export const MAX_NAMES_TOLD = 256;
+export const MAX_NAMES_ANNOUNCED = 256;
 
 /** Maximum size of the LEB128 difference between two counts, which never exceed `MAX_COUNT`. */
 export const MAX_DIFFERENCE_BYTES = 7;

@@ -79,7 +79,7 @@ export class Deliveries {
     for (const delivery of this.#pending) {
       this.#pending.delete(delivery);
       const { origin, sent } = delivery;
-      const { floor, entries } = this.#components.log.beyond(origin, sent, MAX_MERGED);
+      const { floor, entries } = this.#components.log.entriesAfter(origin, sent, MAX_MERGED);
       if (sent >= floor) {
         // The gap can close again: after loading a snapshot, the source's log continues from that snapshot.
         this.#reaches(delivery, true);

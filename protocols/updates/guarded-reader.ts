@@ -1,9 +1,9 @@
-import { lengthOf } from '../../src/sum/delta.ts';
+import { deltaNorm } from '../../src/sum/delta.ts';
 import { type OriginKey, peerOf } from '../../src/sum/origin.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { Signer } from '../network.ts';
 import { decodeFrame, encodeFrame, type Frame, type FrameContext } from './frame.ts';
-import type { ReadUpdate, UpdateReader } from './update-reader.ts';
+import type { DecodedUpdate, UpdateReader } from './update-reader.ts';
 
 /** The context for signing and verifying frames. */
 export interface Signing {
@@ -23,13 +23,13 @@ export class GuardedReader implements UpdateReader {
     this.#guard = guard;
   }
 
-  read(origin: OriginKey, bytes: Uint8Array, nowMs: number): ReadUpdate {
+  read(origin: OriginKey, bytes: Uint8Array, nowMs: number): DecodedUpdate {
     const read = this.#reader.read(origin, bytes, nowMs);
     const { frame, delta } = read;
     const { signature } = frame;
     const { run, signer, longest } = this.#guard;
     if (frame.to - frame.from !== 1) throw invalid('span', 'merged updates are not allowed in an untrusted swarm');
-    if (lengthOf(delta) > longest) throw invalid('magnitudes', "the update's norm exceeds the limit for this run");
+    if (deltaNorm(delta) > longest) throw invalid('magnitudes', "the update's norm exceeds the limit for this run");
     const isOwn = signature !== null && signer.verify(peerOf(origin), signedPart(run, origin, frame), signature);
     if (!isOwn) throw invalid('signature', "is missing or was not made with the origin's key");
     return read;

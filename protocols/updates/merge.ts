@@ -1,4 +1,4 @@
-import { fixedPointValuesCode, writeValues } from '../../src/codecs/fixed-point-values.ts';
+import { fixedPointValuesCodec, writeValues } from '../../src/codecs/fixed-point-values.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { MAX_MAGNITUDE } from '../../src/sum/fixed-point.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
@@ -20,7 +20,7 @@ export interface MergeContext {
  *
  * Returns null if merging saves no bytes, if an update is dense or signed, or if a sum exceeds `MAX_MAGNITUDE`.
  */
-export function merged(entries: readonly LogEntry[], context: MergeContext): LogEntry | null {
+export function mergeUpdates(entries: readonly LogEntry[], context: MergeContext): LogEntry | null {
   const { layout, unit } = context;
   const sums = new Float64Array(layout.size);
   const frames: Frame[] = [];
@@ -77,7 +77,7 @@ function mergedFrame(frames: readonly Frame[], { positions, values }: Delta, siz
     residualMs: waits.reduce((total, wait) => total + wait, 0) / waits.length,
     partition: 0,
     partitions: 1,
-    code: fixedPointValuesCode.id,
+    code: fixedPointValuesCodec.id,
     magnitudes: [],
     payload: writeValues(positions!, values, { low: 0, high: size }),
   };

@@ -5,13 +5,13 @@ import { countField, decodeTuple, listField, originField, peerNameField } from '
 import {
   MAX_BATCH_UPDATES,
   MAX_FEED_ORIGINS,
-  MAX_NAMES_ASKED,
-  MAX_NAMES_TOLD,
+  MAX_NAMES_ANNOUNCED,
+  MAX_NAMES_REQUESTED,
   MAX_ORIGIN_NUMBERS,
   MAX_SCOPE_PEERS,
   MAX_WINDOW_BYTES,
 } from './constants.ts';
-import { RING, type Scope } from './scope.ts';
+import { RING_SIZE, type Scope } from './scope.ts';
 import { decodeShortVector, encodeShortVector, type ShortVector } from './short-vector.ts';
 
 /** A message from the receiver to the source. */
@@ -64,7 +64,7 @@ const uint32Field = z
   .int()
   .min(0)
   .max(2 ** 32 - 1);
-const placeField = uint32Field.max(RING - 1);
+const placeField = uint32Field.max(RING_SIZE - 1);
 const placeInVector = z
   .number()
   .int()
@@ -92,14 +92,14 @@ const receiverSchema = z.union([
     placeField,
     placeField,
   ]),
-  z.tuple([z.literal(NAMES), listField(originField, MAX_NAMES_ASKED)]),
+  z.tuple([z.literal(NAMES), listField(originField, MAX_NAMES_REQUESTED)]),
 ]);
 
 /** Every source message except `updates`. */
 const noticeSchema = z.union([
   z.tuple([z.literal(LEVEL)]),
-  z.tuple([z.literal(ORIGINS), listField(originField, MAX_NAMES_TOLD)]),
-  z.tuple([z.literal(WHO), listField(placeInVector, MAX_NAMES_ASKED)]),
+  z.tuple([z.literal(ORIGINS), listField(originField, MAX_NAMES_ANNOUNCED)]),
+  z.tuple([z.literal(WHO), listField(placeInVector, MAX_NAMES_REQUESTED)]),
   z.tuple([z.literal(TOO_FAR_BEHIND), originField, countField]),
 ]);
 

@@ -1,7 +1,7 @@
 import { interned, type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 
 /** Size of the hash ring. Each peer name maps to a 32-bit position on it. */
-export const RING = 2 ** 32;
+export const RING_SIZE = 2 ** 32;
 
 /** The ring positions in [`from`, `to`), wrapping around. Covers the whole ring if `from` equals `to`. */
 export interface Arc {
@@ -13,7 +13,7 @@ export interface Arc {
 export type Scope = readonly PeerName[] | { readonly arc: Arc; readonly but: readonly PeerName[] };
 
 /** Returns a name's position on the ring: FNV-1a, then the MurmurHash3 finalizer to spread out similar names. */
-export function placeOf(name: PeerName): number {
+export function ringPosition(name: PeerName): number {
   let hash = 0x811c9dc5;
   for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193);
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
@@ -22,12 +22,12 @@ export function placeOf(name: PeerName): number {
 }
 
 /** Returns the clockwise distance between two ring positions. */
-export function distance(from: number, to: number): number {
+export function ringDistance(from: number, to: number): number {
   return (to - from) >>> 0;
 }
 
 export function isOnArc({ from, to }: Arc, place: number): boolean {
-  return from === to || distance(from, place) < distance(from, to);
+  return from === to || ringDistance(from, place) < ringDistance(from, to);
 }
 
 /** Tests whether a peer is in a scope. Pass the peer's ring position, if known, to avoid recomputing it. */
@@ -43,11 +43,11 @@ export function scopeTest(scope: Scope, receiver: PeerName): ScopeTest {
     return (peer) => named.has(peer);
   }
   const out = new Set([...scope.but, receiver]);
-  return (peer, place = placeOf(peer)) => isOnArc(scope.arc, place) && !out.has(peer);
+  return (peer, place = ringPosition(peer)) => isOnArc(scope.arc, place) && !out.has(peer);
 }
 
 /** Returns whether any peer, known or not, could be in both of a receiver's scopes. */
-export function overlap(one: Scope, other: Scope, receiver: PeerName): boolean {
+export function scopesOverlap(one: Scope, other: Scope, receiver: PeerName): boolean {
   if (!('arc' in one)) return someOf(one, scopeTest(other, receiver));
   if (!('arc' in other)) return someOf(other, scopeTest(one, receiver));
   return isOnArc(one.arc, other.arc.from) || isOnArc(other.arc, one.arc.from);
@@ -83,7 +83,7 @@ export function authorOf(origin: OriginKey): Author {
   const known = authorCache.get(origin);
   if (known !== undefined) return known;
   const peer = interned(peerOf(origin));
-  const publisher = { peer, place: placeOf(peer) };
+  const publisher = { peer, place: ringPosition(peer) };
   if (authorCache.size === MAX_CACHED_AUTHORS) authorCache.clear();
   authorCache.set(origin, publisher);
   return publisher;

@@ -2,7 +2,7 @@ import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import { sameBits } from '../../src/support/bytes.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
-import { FrameReader, type ReadUpdate, type UpdateReader } from './update-reader.ts';
+import { type DecodedUpdate, FrameReader, type UpdateReader } from './update-reader.ts';
 
 /**
  * Minimum cache size. With a thousand peers and a small model, about ten rounds of updates from each peer are in flight
@@ -39,7 +39,7 @@ export function sharedReader({ peers, layout, exchange }: SwarmConfig): UpdateRe
 export class SharedReader implements UpdateReader {
   readonly #reader: UpdateReader;
   /** Decoded updates by frame hash, oldest first. On a hash collision, the newer update replaces the older. */
-  readonly #cache = new Map<number, ReadUpdate>();
+  readonly #cache = new Map<number, DecodedUpdate>();
   readonly #maxBytes: number;
   #cachedBytes = 0;
 
@@ -48,7 +48,7 @@ export class SharedReader implements UpdateReader {
     this.#maxBytes = maxBytes;
   }
 
-  read(origin: OriginKey, bytes: Uint8Array, nowMs: number): ReadUpdate {
+  read(origin: OriginKey, bytes: Uint8Array, nowMs: number): DecodedUpdate {
     const key = hashOf(bytes);
     const known = this.#cache.get(key);
     if (known !== undefined && isOf(known, origin, bytes) && isNear(known, nowMs)) return known;
@@ -69,15 +69,15 @@ export class SharedReader implements UpdateReader {
   }
 }
 
-function bytesOf({ entry, delta }: ReadUpdate): number {
+function bytesOf({ entry, delta }: DecodedUpdate): number {
   return OBJECT_BYTES + entry.bytes.byteLength + delta.values.byteLength + (delta.positions?.byteLength ?? 0);
 }
 
-function isOf({ entry }: ReadUpdate, origin: OriginKey, bytes: Uint8Array): boolean {
+function isOf({ entry }: DecodedUpdate, origin: OriginKey, bytes: Uint8Array): boolean {
   return entry.origin === origin && sameBits(entry.bytes, bytes);
 }
 
-function isNear({ frame }: ReadUpdate, nowMs: number): boolean {
+function isNear({ frame }: DecodedUpdate, nowMs: number): boolean {
   return Math.abs(frame.publishedAtMs - nowMs) < SAME_TIME_MS;
 }
 

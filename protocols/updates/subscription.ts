@@ -8,7 +8,7 @@ import type { BatchTimer } from './batch-timer.ts';
 import {
   MAX_BATCH_BYTES,
   MAX_BATCH_UPDATES,
-  MAX_NAMES_TOLD,
+  MAX_NAMES_ANNOUNCED,
   MAX_SUBSCRIPTION_BYTES,
   MAX_UPDATE_ENVELOPE_BYTES,
 } from './constants.ts';
@@ -146,7 +146,7 @@ export class Subscription {
       const message = decodeReceiverMessage(next.value, MAX_SUBSCRIPTION_BYTES);
       if (message.kind === 'subscribe') throw violation('only one subscription request is allowed per stream');
       if (message.kind === 'names') {
-        for (const [origin, count] of this.#vector.named(message.origins)) this.#onRemoteCount(origin, count);
+        for (const [origin, count] of this.#vector.receiveNames(message.origins)) this.#onRemoteCount(origin, count);
         continue;
       }
       if (message.updates > this.#inFlight.length) throw violation('more updates were acknowledged than were sent');
@@ -160,7 +160,7 @@ export class Subscription {
   }
 
   async #send(): Promise<void> {
-    const numbers = this.#vector.ask();
+    const numbers = this.#vector.requestNames();
     if (numbers.length > 0) await this.#sendMessage({ kind: 'who', numbers });
     while (!this.#isStopped) {
       const found = this.#next();
@@ -198,7 +198,7 @@ export class Subscription {
       updates.push(this.#recordSent(found.delivery, found.entry));
     }
     while (this.#unnamed.length > 0) {
-      await this.#sendMessage({ kind: 'origins', origins: this.#unnamed.splice(0, MAX_NAMES_TOLD) });
+      await this.#sendMessage({ kind: 'origins', origins: this.#unnamed.splice(0, MAX_NAMES_ANNOUNCED) });
     }
     await this.#sendMessage({ kind: 'updates', updates });
     // Delay batches only after the receiver has caught up. With many publishers, it might otherwise never catch up.

@@ -24,14 +24,14 @@ export interface UpdateFeedInit {
    * Send an acknowledgment after this many updates per origin, or after half a window of bytes. This must be frequent
    * enough that the source never stalls merely for lack of an acknowledgment.
    */
-  readonly tellEvery: number;
+  readonly ackEvery: number;
   /** The version vector of received updates, which determines where the feed starts. */
   readonly arrived: VersionVector;
   /** Called for each update, in stream order. Throwing MESSAGE_INVALID closes the feed. */
   readonly receive: (origin: OriginKey, frame: Uint8Array, feed: UpdateFeed) => void;
   /** Called after all updates in one message have been passed to `receive`. */
   readonly onReceived?: () => void;
-  readonly onLevel?: () => void;
+  readonly onCaughtUp?: () => void;
   readonly onTooFarBehind: (origin: OriginKey, floor: number) => void;
 }
 
@@ -101,17 +101,17 @@ export class UpdateFeed {
   }
 
   /** Records that an update of the given size was consumed, and sends an acknowledgment if one is due. */
-  taken(bytes: number): void {
+  consumed(bytes: number): void {
     this.#heldBytes -= bytes;
     this.#unackedUpdates++;
     this.#unackedBytes += bytes;
-    const { tellEvery, windowBytes } = this.#init;
-    const limit = tellEvery * Math.max(1, this.#origins.length);
-    if (this.#unackedUpdates >= limit || 2 * this.#unackedBytes >= windowBytes) this.tell();
+    const { ackEvery, windowBytes } = this.#init;
+    const limit = ackEvery * Math.max(1, this.#origins.length);
+    if (this.#unackedUpdates >= limit || 2 * this.#unackedBytes >= windowBytes) this.acknowledge();
   }
 
   /** Acknowledges all consumed updates. Does nothing if the feed is closed. */
-  tell(): void {
+  acknowledge(): void {
     if (this.#channel === null || this.#unackedUpdates === 0) return;
     this.#isAckDue = this.#isSendingAck;
     if (this.#isSendingAck) return;
@@ -121,7 +121,7 @@ export class UpdateFeed {
     this.#isSendingAck = true;
     void this.#send({ kind: 'taken', updates }).then(() => {
       this.#isSendingAck = false;
-      if (this.#isAckDue) this.tell();
+      if (this.#isAckDue) this.acknowledge();
     });
   }
 
@@ -176,7 +176,7 @@ export class UpdateFeed {
         this.#sendNames(message.numbers);
         return;
       case 'level':
-        this.#init.onLevel?.();
+        this.#init.onCaughtUp?.();
         return;
       case 'too-far-behind':
         this.#checkScope(message.origin);

@@ -5,7 +5,7 @@ import type { LogEntry } from '../../src/sum/update-log.ts';
 import { decodeFrame, decodeUpdate, type Frame } from './frame.ts';
 
 /** A decoded frame and the delta that it adds to the shared sum. */
-export interface ReadUpdate {
+export interface DecodedUpdate {
   readonly frame: Frame;
   readonly delta: Delta;
   /** The entry for the update log. Its bytes equal the input, but may be a copy or be shared with other peers. */
@@ -19,7 +19,7 @@ export interface UpdateReader {
    *
    * @param nowMs the current time by the receiver's clock
    */
-  read(origin: OriginKey, bytes: Uint8Array, nowMs: number): ReadUpdate;
+  read(origin: OriginKey, bytes: Uint8Array, nowMs: number): DecodedUpdate;
 }
 
 /** A frame is copied if its buffer is over this many times its size, so the log does not keep the buffer alive. */
@@ -35,7 +35,7 @@ export class FrameReader implements UpdateReader {
     this.#unit = unit;
   }
 
-  read(origin: OriginKey, message: Uint8Array, nowMs: number): ReadUpdate {
+  read(origin: OriginKey, message: Uint8Array, nowMs: number): DecodedUpdate {
     const isSmallPart = MAX_BUFFER_RATIO * message.length < message.buffer.byteLength;
     const bytes = isSmallPart ? new Uint8Array(message) : message;
     const frame = decodeFrame(bytes, { layout: this.#layout, nowMs });

@@ -13,7 +13,7 @@ import {
   SUBSCRIBER_STALL_TIMEOUT_MS,
   UPDATES_PROTOCOL,
 } from './constants.ts';
-import { merged } from './merge.ts';
+import { mergeUpdates } from './merge.ts';
 import { type Author, authorOf } from './scope.ts';
 import { Subscription } from './subscription.ts';
 
@@ -26,7 +26,7 @@ export interface UpdateSourceInit {
   readonly admits: (peer: PeerName) => boolean;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
   /** Called with a subscriber's update count for an origin, which may be higher than this peer's. */
-  readonly onTold: (origin: OriginKey, sequence: number) => void;
+  readonly onRemoteCount: (origin: OriginKey, sequence: number) => void;
 }
 
 /** A subscriber's last acknowledged sequence number, and the time since which it has made no progress. */
@@ -91,13 +91,13 @@ export class UpdateSource {
   }
 
   /** For each caught-up subscriber among `peers`, returns how many of this peer's updates it has acknowledged. */
-  taken(peers: (peer: PeerName) => boolean): number[] {
+  acknowledgedCounts(peers: (peer: PeerName) => boolean): number[] {
     const { origin } = this.#init.identity;
     return [...this.#own()].filter(({ keepsUp, remote }) => keepsUp && peers(remote)).map((each) => each.taken(origin));
   }
 
   /** Returns whether `peer` has acknowledged all of this peer's updates up to `published`. */
-  hasTaken(peer: PeerName, published: number): boolean {
+  hasAcknowledged(peer: PeerName, published: number): boolean {
     for (const subscription of this.#own()) {
       if (subscription.remote === peer && subscription.taken(this.#init.identity.origin) >= published) return true;
     }
@@ -135,10 +135,10 @@ export class UpdateSource {
   async #serve(channel: Channel): Promise<void> {
     if (!this.#init.admits(channel.remote)) return channel.abort();
     const { clock, log } = this.#components;
-    const { layout, unit, onTold } = this.#init;
-    const merge = (entries: readonly LogEntry[]) => merged(entries, { layout, unit, nowMs: clock.nowMs() });
+    const { layout, unit, onRemoteCount } = this.#init;
+    const merge = (entries: readonly LogEntry[]) => mergeUpdates(entries, { layout, unit, nowMs: clock.nowMs() });
     const batchTimer = this.#batchTimer;
-    const subscription = new Subscription({ channel, log, batchTimer, merge, onRemoteCount: onTold }, this.progress);
+    const subscription = new Subscription({ channel, log, batchTimer, merge, onRemoteCount }, this.progress);
     try {
       this.#enforceSubscriptionLimit(channel.remote);
       this.#subscriptions.add(subscription);

@@ -1,7 +1,7 @@
 import * as Plot from '@observablehq/plot';
 import type { Figure } from '../report/figure.ts';
 import type { Quantity } from '../report/quantity.ts';
-import type { Estimate } from './estimate.ts';
+import type { Estimate } from './trimmed-mean.ts';
 
 export interface Bar {
   readonly name: string;

@@ -2,18 +2,18 @@ import { join } from 'node:path';
 import type { StrategyName } from '../../peer/strategies.ts';
 import type { Scenario } from '../../scenarios/define-scenario.ts';
 import type { ScenarioComponents } from '../run-scenario.ts';
+import { cachedRun, manifestFor, type RunContext } from './cached-run.ts';
 import type { ComparedRun } from './compared-run.ts';
 import { type Contestant, externalContestant, strategyContestant } from './contestants.ts';
-import { isSettled } from './estimate.ts';
 import type { ExternalName } from './external/external-run.ts';
-import { keptRun, manifestFor, type Surroundings } from './keep-runs.ts';
+import { RunExtrapolator } from './extrapolation.ts';
 import type { Link } from './links.ts';
 import { PeerHosts } from './peer-hosts.ts';
 import { Progress } from './progress.ts';
-import { SameLearning } from './same-learning.ts';
 import { machinesWith, type StepTime } from './step-times.ts';
 import type { Comparison, System } from './systems.ts';
-import { formatRate, TUNING_RUNS, tunedRate } from './tune.ts';
+import { isSettled } from './trimmed-mean.ts';
+import { formatRate, TUNING_RUNS, tunedRate } from './tune-learning-rate.ts';
 
 /** How peers run: simulated, as local processes (`real`), or each in its own network namespace (`hosts`). */
 export type ComparisonMode = Scenario['mode'] | 'hosts';
@@ -55,7 +55,7 @@ export async function compare(components: ScenarioComponents, init: ComparisonIn
   );
   const runsOfEach = seeds + (tunes ? TUNING_RUNS : 0);
   const progress = new Progress(components, settings.length * contestants.length * runsOfEach);
-  const learning = new SameLearning();
+  const learning = new RunExtrapolator();
   const comparisons: Comparison[] = [];
   for (const { scenario, link, step } of settings) {
     const { name } = scenario;
@@ -77,15 +77,15 @@ export async function compare(components: ScenarioComponents, init: ComparisonIn
 
 /** Runs all systems under one setting. Returns null if interrupted. */
 async function measureSystems(
-  surroundings: Surroundings,
+  surroundings: RunContext,
   contestants: readonly Contestant[],
   scenario: Scenario,
   { seeds, tunes, target }: Pick<ComparisonInit, 'seeds' | 'tunes'> & Pick<Comparison, 'target'>,
 ): Promise<System[] | null> {
   const systems: { contestant: Contestant; rate: number; runs: ComparedRun[] }[] = [];
-  const run = (contestant: Contestant, rate: number, seed: number, label: string, pacer?: ComparedRun) => {
-    const cell = { ...scenario, seed, training: { ...scenario.training, learningRate: rate } };
-    return keptRun(surroundings, contestant, cell, `${contestant.name}, ${label}`, pacer);
+  const run = (contestant: Contestant, learningRate: number, seed: number, label: string, pacer?: ComparedRun) => {
+    const cell = { ...scenario, seed, training: { ...scenario.training, learningRate } };
+    return cachedRun(surroundings, contestant, cell, `${contestant.name}, ${label}`, pacer);
   };
   // Tune on a seed that none of the compared runs uses.
   const tuningSeed = (scenario.seed + 2 ** 31) % 2 ** 32;

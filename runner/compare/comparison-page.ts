@@ -9,9 +9,9 @@ import { bytes, type Quantity, rate, runTime, samples, scoreIn } from '../report
 import { spread } from '../summary/summary.ts';
 import { type Bar, barsFigure } from './bars.ts';
 import type { ComparedRun } from './compared-run.ts';
-import { trimmedMean } from './estimate.ts';
 import { type Comparison, resultOf, type SystemResult, verdict } from './systems.ts';
-import { formatRate, TUNING_RUNS } from './tune.ts';
+import { trimmedMean } from './trimmed-mean.ts';
+import { formatRate, TUNING_RUNS } from './tune-learning-rate.ts';
 
 const MISSED = 'missed';
 

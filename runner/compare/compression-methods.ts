@@ -6,13 +6,13 @@ import { MAX_LEVELS } from '../../src/compression/model/coded-tensor.ts';
 import { fileGoal } from '../../src/compression/model/file-goal.ts';
 import { DEFAULT_PRUNER, pruners } from '../../src/compression/pruners/pruners.ts';
 import { DEFAULT_QUANTIZER, quantizers } from '../../src/compression/quantizers/quantizers.ts';
-import { DEFAULT_REGULARIZER, regularizers } from '../../src/compression/regularizers/regularizers.ts';
+import { DEFAULT_REGULARIZER, regularizers } from '../../src/compression/regularizers.ts';
 import { codersByName } from '../../src/compression/tensor-coders/tensor-coders.ts';
 import { MAX_DISTILLATION_STEPS } from '../../src/manifest.ts';
 import { structures } from '../../src/models/structures.ts';
 import { DEFAULT_OPTIMIZER } from '../../src/optimizers/optimizers.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
-import { registered } from '../../src/support/registered.ts';
+import { lookUpRegistered } from '../../src/support/registered.ts';
 
 /** A model compression method. Methods of different kinds can be combined. */
 interface CompressionMethod {
@@ -77,7 +77,7 @@ function structure(name: string): [string, CompressionMethod] {
  * Replaces a scenario's compression with a method, or a combination such as `global+ternary`. Throws CONFIG_INVALID.
  */
 export function withMethod(scenario: Scenario, name: string): Scenario {
-  const parts = name.split('+').map((part) => registered(methods, part.trim(), '--methods'));
+  const parts = name.split('+').map((part) => lookUpRegistered(methods, part.trim(), '--methods'));
   const second = parts.find(({ kind }, at) => parts.findIndex((part) => part.kind === kind) < at);
   if (second !== undefined) {
     const problem = `${name} has more than one ${second.kind}`;

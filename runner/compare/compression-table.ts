@@ -1,4 +1,4 @@
-import { formatBytes, formatCount, formatSeconds, formatShare } from '../../src/support/format.ts';
+import { formatBytes, formatCount, formatPercent, formatSeconds } from '../../src/support/format.ts';
 import type { CompressionComparison } from './compression.ts';
 
 /** A compression comparison as formatted text, for a terminal or a page. */
@@ -22,14 +22,14 @@ export function compressionTable({
     name,
     formatBytes(bytes),
     ratio.toFixed(1),
-    formatShare(accuracy),
+    formatPercent(accuracy),
     loss?.toFixed(3) ?? '',
     formatCount(multiplyAdds),
     formatSeconds(seconds),
-    published === null ? '' : `${published.ratio}, ${formatShare(published.accuracy)}`,
+    published === null ? '' : `${published.ratio}, ${formatPercent(published.accuracy)}`,
   ]);
   return {
-    caption: `Uncompressed model: accuracy ${formatShare(unpruned)}, loss ${unprunedLoss?.toFixed(3)}.`,
+    caption: `Uncompressed model: accuracy ${formatPercent(unpruned)}, loss ${unprunedLoss?.toFixed(3)}.`,
     rows: [['method', 'file', 'ratio', 'accuracy', 'loss', 'multiply-adds', 'time', 'published'], ...rows],
     notes: [
       ...diverged.map((name) => `Training diverged with ${name}: try a lower training.learningRate.`),

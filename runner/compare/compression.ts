@@ -2,10 +2,10 @@ import { join } from 'node:path';
 import type { Scenario } from '../../scenarios/define-scenario.ts';
 import { encodeContainer } from '../../src/formats/mur/encode-container.ts';
 import { isFailure } from '../../src/support/errors.ts';
-import { formatBytes, formatSeconds, formatShare } from '../../src/support/format.ts';
+import { formatBytes, formatPercent, formatSeconds } from '../../src/support/format.ts';
 import type { ScenarioComponents } from '../run-scenario.ts';
 import { withMethod } from './compression-methods.ts';
-import { type TrainedNetwork, trainedNetwork } from './trained-network.ts';
+import { type TrainedModel, trainedModel } from './trained-model.ts';
 
 /** The result that a method's authors published for a model. */
 export interface Published {
@@ -34,7 +34,7 @@ const published: Readonly<Record<string, Readonly<Record<string, Published>>>> =
 };
 
 /** The result of one compression method. */
-export interface CompressedNetwork {
+export interface CompressionResult {
   readonly name: string;
   /** The median size of the peers' model files. */
   readonly bytes: number;
@@ -54,7 +54,7 @@ export interface CompressionComparison {
   /** The accuracy of the same run without compression. */
   readonly unpruned: number | null;
   readonly unprunedLoss: number | null;
-  readonly methods: readonly CompressedNetwork[];
+  readonly methods: readonly CompressionResult[];
   /** The methods with which training diverged. */
   readonly diverged: readonly string[];
 }
@@ -79,10 +79,10 @@ export async function compareCompression(
   { network, scenario, methods, folder, working }: CompressionInit,
 ): Promise<CompressionComparison | null> {
   /** Trained models, keyed by every setting that affects training. */
-  const trained = new Map<string, TrainedNetwork>();
+  const trained = new Map<string, TrainedModel>();
   /** The float32 size of the uncompressed model. It is the baseline even for structures with fewer parameters. */
   let wholeBytes: number | undefined;
-  const resultOf = async (name: string, changed: Scenario): Promise<CompressedNetwork | null> => {
+  const resultOf = async (name: string, changed: Scenario): Promise<CompressionResult | null> => {
     const { coder, ...learning } = changed.compression;
     // Evaluate only at the end, because only the final score is shown.
     const everySamples = changed.evaluation.everySamples ?? changed.limits.samples;
@@ -94,7 +94,7 @@ export async function compareCompression(
     };
     const key = JSON.stringify(prepared);
     const paths = { out: join(folder, name), working };
-    const made = trained.get(key) ?? (await trainedNetwork(components, prepared, paths));
+    const made = trained.get(key) ?? (await trainedModel(components, prepared, paths));
     if (made === null) return null;
     trained.set(key, made);
     const { container, denseBytes, ...measures } = made;
@@ -108,7 +108,9 @@ export async function compareCompression(
       published: published[name]?.[container.model.name] ?? null,
     };
     const { accuracy, seconds } = result;
-    components.progress.write(`${name}: ${formatBytes(bytes)}, ${formatShare(accuracy)}, ${formatSeconds(seconds)}\n`);
+    components.progress.write(
+      `${name}: ${formatBytes(bytes)}, ${formatPercent(accuracy)}, ${formatSeconds(seconds)}\n`,
+    );
     return result;
   };
   const { compression, training } = scenario;
@@ -118,7 +120,7 @@ export async function compareCompression(
     training: { ...training, l1: 0 },
   });
   if (whole === null) return null;
-  const results: CompressedNetwork[] = [];
+  const results: CompressionResult[] = [];
   const diverged: string[] = [];
   for (const name of methods) {
     try {

@@ -1,9 +1,9 @@
-import type { ExchangeSetting } from '../../peer/replica/publisher.ts';
+import type { ExchangeSetting } from '../../peer/replica/publishing/publisher.ts';
 import { Population } from '../../src/support/population.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import type { MetricName } from '../../src/tasks/metrics.ts';
 import type { ComparedRun } from './compared-run.ts';
-import { isFaster } from './tune.ts';
+import { isFaster } from './tune-learning-rate.ts';
 
 /** The search space: every combination of these values. */
 const choices = {
@@ -13,7 +13,7 @@ const choices = {
 } as const satisfies Record<keyof ExchangeSetting, readonly number[]>;
 const names = Object.keys(choices) as (keyof ExchangeSetting)[];
 /** The number of combinations besides the scenario's own. */
-export const MOST_TRIALS = names.reduce((product, name) => product * choices[name].length, 1) - 1;
+export const MAX_TRIALS = names.reduce((product, name) => product * choices[name].length, 1) - 1;
 
 /** One exchange setting and the run that used it. */
 export interface ExchangeTrial {
@@ -49,7 +49,7 @@ export async function exchangeTrials(
   );
   while (made.length <= trials) {
     const places = population.child();
-    if (population.knows(places)) continue;
+    if (population.has(places)) continue;
     const setting = settingAt(places);
     const run = await runWith(setting);
     if (run === null) return null;

@@ -1,7 +1,7 @@
 import { formatScore } from '../../src/support/format.ts';
 import type { Summary } from '../summary/summary.ts';
 import type { ComparedRun } from './compared-run.ts';
-import { type Estimate, trimmedMean } from './estimate.ts';
+import { type Estimate, trimmedMean } from './trimmed-mean.ts';
 
 /** A training system and its runs, one per seed, in seed order. */
 export interface System {

@@ -1,11 +1,11 @@
 import type { Scenario } from '../../scenarios/define-scenario.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import type { ScenarioComponents } from '../run-scenario.ts';
+import { cachedRun, manifestFor } from './cached-run.ts';
 import { strategyContestant } from './contestants.ts';
 import { type ExchangeTrial, exchangeTrials, fastest } from './exchange-trials.ts';
-import { keptRun, manifestFor } from './keep-runs.ts';
+import { RunExtrapolator } from './extrapolation.ts';
 import { Progress } from './progress.ts';
-import { SameLearning } from './same-learning.ts';
 
 export interface TuneExchangeInit {
   readonly scenario: Scenario;
@@ -34,8 +34,8 @@ export async function tuneExchange(
     const label = Object.entries(setting)
       .map(([name, value]) => `${name} ${value}`)
       .join(', ');
-    return keptRun(
-      { components, progress, learning: new SameLearning(), place: folder, working, hosts: null },
+    return cachedRun(
+      { components, progress, learning: new RunExtrapolator(), place: folder, working, hosts: null },
       contestant,
       cell,
       label,

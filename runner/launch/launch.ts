@@ -178,7 +178,7 @@ class Launch {
     const { interrupt, warn } = this.#components;
     const onInterrupt = () => {
       const folders = `$TMPDIR/${this.#folderName}-*`;
-      this.#view.say(`stopping the peers and fetching their models; a second interrupt leaves them in ${folders}`);
+      this.#view.print(`stopping the peers and fetching their models; a second interrupt leaves them in ${folders}`);
       this.#stop();
     };
     interrupt.addEventListener('abort', onInterrupt);
@@ -228,7 +228,7 @@ class Launch {
       } else if (isSilent !== peer.isReportedSilent) {
         peer.isReportedSilent = isSilent;
         const state = isSilent ? `has not answered for ${timeoutSeconds} s` : 'is responding again';
-        this.#view.say(`${host.name} ${state}`);
+        this.#view.print(`${host.name} ${state}`);
       }
     }
   }
@@ -283,7 +283,7 @@ class Launch {
       log.append(JSON.stringify({ ...finished, report: { ...finished.report, file: isFetched ? file : null } }));
     }
     const trouble = await log.close();
-    if (trouble !== null) this.#view.say(`the log of peer ${shard + 1} is incomplete: ${trouble.message}`);
+    if (trouble !== null) this.#view.print(`the log of peer ${shard + 1} is incomplete: ${trouble.message}`);
   }
 
   /** A peer that fails before training starts aborts the launch. After that, the other peers continue without it. */
@@ -292,7 +292,7 @@ class Launch {
     this.hasFinishedPeer ||= isCleanExit;
     if (isCleanExit || this.#isStopping) return;
     if (this.#trains) {
-      this.#view.say(host.failure(end).message);
+      this.#view.print(host.failure(end).message);
       return;
     }
     this.#failure = host.failure(end);
@@ -303,7 +303,7 @@ class Launch {
     if (event.type === 'finishing' && event.reason !== 'asked') this.#endingShards.add(shard);
     this.#hasRunEnded ||= event.type === 'finished' && this.#endingShards.has(shard);
     this.#metrics.event({ index: shard, ...event });
-    if (event.type === 'warning') this.#view.say(`peer ${shard + 1}: ${event.message}`);
+    if (event.type === 'warning') this.#view.print(`peer ${shard + 1}: ${event.message}`);
   }
 }
 

@@ -71,7 +71,7 @@ export class RemoteFolder {
     await host.run(script, onFrame, Buffer.concat([...files.values()]));
     // Validate the path, because it is later deleted recursively.
     if (path.startsWith('/') && path.endsWith(`/${name}`)) return new RemoteFolder(host, path);
-    throw host.failure({ status: null, said: 'did not report its working folder' });
+    throw host.failure({ status: null, message: 'did not report its working folder' });
   }
 
   /** Where the model of `shard` is written, for messages. */

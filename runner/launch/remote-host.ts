@@ -18,7 +18,7 @@ export interface RemoteEnd {
   /** The script's exit status, or null if the connection ended first. */
   readonly status: number | null;
   /** The last line of the script's standard error, or the reason why the connection ended. */
-  readonly said: string;
+  readonly message: string;
 }
 
 /** One script that runs over one ssh connection. */
@@ -77,7 +77,7 @@ export class RemoteProcess {
     this.#child.removeAllListeners('exit').kill();
     this.#child.unref();
     for (const stream of [this.#child.stdin, this.#child.stdout, this.#child.stderr]) stream.destroy();
-    this.#resolve({ status: this.#status, said: this.#status === null ? reason : this.#scriptError });
+    this.#resolve({ status: this.#status, message: this.#status === null ? reason : this.#scriptError });
   }
 
   #receive(frame: Frame): void {
@@ -176,11 +176,11 @@ export class RemoteHost {
     if (end.status !== 0) throw this.failure(end);
   }
 
-  failure({ status, said }: RemoteEnd): MurmurError {
+  failure({ status, message }: RemoteEnd): MurmurError {
     const { destination, port } = splitPort(this.name);
     const login = port === null ? destination : `-p ${port} ${destination}`;
     const hint = `check that \`ssh ${login} murmur --version\` works without prompting`;
-    const problem = said === '' ? `exited with status ${status}` : said;
+    const problem = message === '' ? `exited with status ${status}` : message;
     return new MurmurError({ code: 'PEER_FAILED', peer: `on ${this.name}`, problem, hint });
   }
 }

@@ -27,7 +27,7 @@ export class Hosts {
 
   /** Creates the hosts. Throws CONFIG_INVALID if this machine does not support them. */
   static async start(addresses: HostAddresses): Promise<Hosts> {
-    const lack = lackOfHosts();
+    const lack = whyHostsUnavailable();
     if (lack !== null) {
       const problem = `virtual hosts need network namespaces, which are unavailable (${lack})`;
       throw new MurmurError({ code: 'CONFIG_INVALID', field: '--mode', problem, hint: 'use --mode real' });
@@ -96,7 +96,7 @@ export class Hosts {
 }
 
 /** Returns why this machine cannot create virtual hosts, or null if it can. */
-export function lackOfHosts(): string | null {
+export function whyHostsUnavailable(): string | null {
   if (process.platform !== 'linux') return 'the system is not Linux';
   if (process.getuid?.() !== 0) return 'the user is not root';
   const line = 'tc qdisc add dev bridge root tbf rate 1mbit burst 16384 latency 50ms';

@@ -5,7 +5,7 @@ import type { PeerEvent } from '../../peer/events/events.ts';
 import { describeFailure, type Failure, type FailureCode, MurmurError } from '../../src/support/errors.ts';
 import { parseEvent } from './event-schema.ts';
 import { LineSplitter } from './line-splitter.ts';
-import { forkPeer, type PeerCommand, toldArguments } from './prepared-process.ts';
+import { forkPeer, type PeerCommand, sendArguments } from './prepared-process.ts';
 
 /** The longest line accepted from a peer. The final report of the largest run is under 600 kB. */
 export const MAX_LINE_BYTES = 1 << 20;
@@ -46,7 +46,7 @@ export interface PeerListener {
  */
 export function startPeerProcess(command: PeerCommand, args: readonly string[], listener: PeerListener): PeerProcess {
   const prepared = command.takePrepared?.() ?? null;
-  const child = prepared?.connected ? toldArguments(prepared, args) : forkPeer(command, args);
+  const child = prepared?.connected ? sendArguments(prepared, args) : forkPeer(command, args);
   const lines = new LineSplitter(
     MAX_LINE_BYTES,
     (line) => {
@@ -98,7 +98,7 @@ const sharedFailures: readonly FailureCode[] = [
 ];
 
 /** Whether every other peer of the run would fail with the same error. */
-export function isOfAll({ code }: MurmurError): boolean {
+export function affectsAllPeers({ code }: MurmurError): boolean {
   return sharedFailures.includes(code);
 }
 

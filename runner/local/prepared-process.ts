@@ -46,7 +46,7 @@ function partsOf(child: ChildProcess): { ref(): void; unref(): void }[] {
 }
 
 /** Sends a prepared process its arguments, which starts the command. */
-export function toldArguments(prepared: ChildProcess, args: readonly string[]): ChildProcess {
+export function sendArguments(prepared: ChildProcess, args: readonly string[]): ChildProcess {
   for (const part of partsOf(prepared)) part.ref();
   prepared.send({ args });
   return prepared;

@@ -18,7 +18,7 @@ export class RunFolder {
   readonly #events: LineFile;
   #trace: LineFile | null = null;
   /** Called on the first failed log write, so that the user can free up space while the run continues. */
-  onTrouble: (error: MurmurError) => void = () => {};
+  onWriteError: (error: MurmurError) => void = () => {};
   #hasTrouble = false;
   /** The first error that left a file missing or incomplete, or null. */
   missing: MurmurError | null = null;
@@ -79,7 +79,7 @@ export class RunFolder {
   }
 
   /** Like `write`, but records a failure in `missing` instead of throwing, so that other results are still saved. */
-  async keep(name: string, content: string | Uint8Array): Promise<string> {
+  async tryWrite(name: string, content: string | Uint8Array): Promise<string> {
     await this.write(name, content).catch((error: MurmurError) => {
       this.missing ??= error;
     });
@@ -108,7 +108,7 @@ export class RunFolder {
 
   #lines(name: string): LineFile {
     return new LineFile(this.file(name), ({ code }) => {
-      if (!this.#hasTrouble) this.onTrouble(this.#unwritten(`cannot write ${this.file(name)} (${code})`));
+      if (!this.#hasTrouble) this.onWriteError(this.#unwritten(`cannot write ${this.file(name)} (${code})`));
       this.#hasTrouble = true;
     });
   }

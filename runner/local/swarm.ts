@@ -8,7 +8,7 @@ import type { Clock } from '../../src/support/clock.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { RunEvent, RunnerEvent } from '../sinks/event-sink.ts';
 import { freePort } from './free-port.ts';
-import { exitError, isOfAll, type PeerExit, type PeerProcess, startPeerProcess } from './peer-process.ts';
+import { affectsAllPeers, exitError, type PeerExit, type PeerProcess, startPeerProcess } from './peer-process.ts';
 import type { PeerCommand } from './prepared-process.ts';
 import { killAll, stopAll } from './stop-peers.ts';
 
@@ -249,7 +249,7 @@ class Swarm {
     const hasTrained = indices.some((index) => this.#trained.has(index));
     // A peer that has trained had accepted the shared input, and an error in private data concerns only their owner.
     const isOwnData = this.#ownFolders !== null && (error.code === 'DATA_CORRUPT' || error.code === 'DATA_MISSING');
-    const affectsAll = isOfAll(error) && !hasTrained && !isOwnData;
+    const affectsAll = affectsAllPeers(error) && !hasTrained && !isOwnData;
     this.lostFirstPeer = first === 0 && this.#trained.size === 0 && !affectsAll;
     if (affectsAll || this.lostFirstPeer) {
       this.#end({ kind: 'failed', error });

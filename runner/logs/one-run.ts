@@ -6,7 +6,7 @@ import { formatCount } from '../../src/support/format.ts';
 import type { PeerProcessLog } from './peer-process-log.ts';
 
 /** A peer's log that was excluded from the report, with the reason. */
-export interface LeftOut {
+export interface ExcludedLog {
   readonly log: PeerProcessLog;
   readonly reason: string;
 }
@@ -19,8 +19,8 @@ export interface LeftOut {
 export function peersOfOneRun(
   manifest: Manifest,
   logs: readonly PeerProcessLog[],
-): { readonly kept: PeerProcessLog[]; readonly leftOut: LeftOut[] } {
-  const leftOut: LeftOut[] = [];
+): { readonly kept: PeerProcessLog[]; readonly leftOut: ExcludedLog[] } {
+  const leftOut: ExcludedLog[] = [];
   const possible = logs.filter((log) => {
     const reason = manifestMismatch(manifest, log);
     if (reason !== null) leftOut.push({ log, reason });

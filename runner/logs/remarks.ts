@@ -1,7 +1,7 @@
 import type { PeerName } from '../../src/sum/origin.ts';
-import { formatCount, formatSeconds, listed, peerText } from '../../src/support/format.ts';
+import { formatCount, formatList, formatPeer, formatSeconds } from '../../src/support/format.ts';
 import type { PeerMetrics, RunMetrics } from '../sinks/run-metrics.ts';
-import type { LeftOut } from './one-run.ts';
+import type { ExcludedLog } from './one-run.ts';
 import type { PeerProcessLog } from './peer-process-log.ts';
 import type { Log } from './read-log.ts';
 
@@ -34,7 +34,7 @@ export function fileRemarks(logs: readonly Log[], processes: readonly PeerProces
 }
 
 /** Notes about peers from other runs: one note per file and reason. */
-export function leftOutRemarks(leftOut: readonly LeftOut[]): Remark[] {
+export function exclusionRemarks(leftOut: readonly ExcludedLog[]): Remark[] {
   const counts = new Map<string, { readonly files: string; readonly reason: string; readonly peers: Set<PeerName> }>();
   for (const { log, reason } of leftOut) {
     const files = [...log.files].join(', ');
@@ -60,23 +60,23 @@ function clockRemarks(peers: readonly PeerMetrics[], leads: ReadonlyMap<PeerName
     const leadMs = (name === null ? null : leads.get(name)) ?? 0;
     if (Math.abs(leadMs) < MIN_REPORTED_LEAD_MS) return [];
     const by = formatSeconds(Math.abs(leadMs) / 1000);
-    return [`${peerText(index, shard)} was ${by} ${leadMs > 0 ? 'ahead' : 'behind'}`];
+    return [`${formatPeer(index, shard)} was ${by} ${leadMs > 0 ? 'ahead' : 'behind'}`];
   });
   if (off.length === 0) return [];
-  return [`clocks differ: ${listed(off)}; timestamps were corrected, and unreliable staleness values were omitted`];
+  return [`clocks differ: ${formatList(off)}; timestamps were corrected, and unreliable staleness values were omitted`];
 }
 
 function missingRemarks(peers: readonly PeerMetrics[]): string[] {
-  const missing = peers.filter(({ name }) => name === null).map(({ index }) => peerText(index, null));
-  return missing.length === 0 ? [] : [`no log was found for ${listed(missing)}`];
+  const missing = peers.filter(({ name }) => name === null).map(({ index }) => formatPeer(index, null));
+  return missing.length === 0 ? [] : [`no log was found for ${formatList(missing)}`];
 }
 
 function sharedShardRemarks(peers: readonly PeerMetrics[]): string[] {
   const byShard = new Map<number, string[]>();
   for (const { index, shard } of peers) {
-    if (shard !== null) byShard.set(shard, [...(byShard.get(shard) ?? []), peerText(index, null)]);
+    if (shard !== null) byShard.set(shard, [...(byShard.get(shard) ?? []), formatPeer(index, null)]);
   }
   return [...byShard]
     .filter(([, names]) => names.length > 1)
-    .map(([shard, names]) => `${listed(names)} trained on the same shard (${shard}), so some data went unused`);
+    .map(([shard, names]) => `${formatList(names)} trained on the same shard (${shard}), so some data went unused`);
 }

@@ -1,13 +1,13 @@
 import { createReadStream } from 'node:fs';
 import { pipeline, Readable } from 'node:stream';
 import { constants, createGunzip } from 'node:zlib';
-import { ENCODING_HEAD_BYTES, encodingOf } from '../../src/support/decode-text.ts';
+import { detectEncoding, ENCODING_HEAD_BYTES } from '../../src/support/decode-text.ts';
 
 /** Yields a text file as UTF-8 chunks. The file may be gzipped, be in UTF-16 or have a byte-order mark. */
 export async function* textChunks(file: string): AsyncGenerator<Buffer> {
   const saved = await peek(createReadStream(file));
   const plain = isGzip(saved.head) ? await peek(unzip(saved.all)) : saved;
-  const decoder = new TextDecoder(encodingOf(plain.head));
+  const decoder = new TextDecoder(detectEncoding(plain.head));
   for await (const chunk of plain.all) yield Buffer.from(decoder.decode(chunk, { stream: true }));
   yield Buffer.from(decoder.decode());
 }

@@ -1,15 +1,15 @@
 import type { Manifest } from '../../src/manifest.ts';
-import { formatBytes, formatCount, formatScore, formatSeconds, formatShare } from '../../src/support/format.ts';
+import { formatBytes, formatCount, formatPercent, formatScore, formatSeconds } from '../../src/support/format.ts';
 import type { MetricName } from '../../src/tasks/metrics.ts';
 import { detailLines, resultLines, type SummaryLine } from '../summary/final-lines.ts';
 import { type PeerSummary, type Summary, spread } from '../summary/summary.ts';
 import type { Figure } from './figure.ts';
 import { ends, type FinishedRun, MAX_SHOWN_PEERS, peerLabel } from './finished-run.ts';
 import { escapeHtml, figureSection, page, table } from './page.ts';
-import { ageFigure } from './plots/age.ts';
 import { memoryFigures } from './plots/memory.ts';
 import { scoreFigures } from './plots/score.ts';
 import { settingsFigures } from './plots/settings.ts';
+import { ageFigure } from './plots/staleness.ts';
 import { throughputFigure } from './plots/throughput.ts';
 import { trafficFigures } from './plots/traffic.ts';
 
@@ -22,7 +22,7 @@ export function renderReport(run: FinishedRun): string {
   return page(
     `${manifest.name}: training report`,
     `<h1>${escapeHtml(manifest.name)} <span class="${summary.converged ? 'good' : 'bad'}">${verdict(summary)}</span></h1>
-<p>${escapeHtml(lead(manifest, summary))}</p>
+<p>${escapeHtml(runDescription(manifest, summary))}</p>
 ${definitionList('facts results', resultLines(summary, { modelFolder }))}
 ${definitionList('facts', [...detailLines(summary, control), ...notes])}
 ${runFigures(run).map(figureSection).join('\n')}
@@ -57,7 +57,10 @@ function verdict(summary: Summary): string {
 }
 
 /** One line that describes the run: swarm size, model, data, strategy, seed and backend. */
-export function lead({ peers, model, data, seed, exchange }: Manifest, { backend, samplesPerSecond }: Summary): string {
+export function runDescription(
+  { peers, model, data, seed, exchange }: Manifest,
+  { backend, samplesPerSecond }: Summary,
+): string {
   const shards = data.labelsPerPeer === null ? '' : `, ${data.labelsPerPeer} labels per peer`;
   const speed = samplesPerSecond === null ? '' : `, ${formatCount(samplesPerSecond)} samples/s`;
   const parts = [
@@ -81,14 +84,14 @@ const columnsOf = (metric: MetricName): readonly Column[] => [
   { title: 'samples', of: ({ samples }) => samples, format: formatCount },
   { title: metric, of: (peer) => peer[metric], format: (score) => formatScore(score, metric) },
   ...(metric === 'accuracy'
-    ? [{ title: 'local accuracy', of: ({ latentAccuracy }: PeerSummary) => latentAccuracy, format: formatShare }]
+    ? [{ title: 'local accuracy', of: ({ latentAccuracy }: PeerSummary) => latentAccuracy, format: formatPercent }]
     : []),
   { title: 'sent', of: ({ bytesSent }) => bytesSent, format: formatBytes },
   { title: 'received', of: ({ bytesReceived }) => bytesReceived, format: formatBytes },
   { title: 'compute time', of: ({ computeSeconds }) => computeSeconds, format: formatSeconds },
   { title: 'codec time', of: ({ codecSeconds }) => codecSeconds, format: formatSeconds },
   { title: 'blocked time', of: ({ blockedSeconds }) => blockedSeconds, format: formatSeconds },
-  { title: 'updates applied', of: ({ appliedShare }) => appliedShare, format: formatShare },
+  { title: 'updates applied', of: ({ appliedShare }) => appliedShare, format: formatPercent },
   { title: 'staleness p50', of: ({ updateAgeSeconds }) => updateAgeSeconds?.p50 ?? null, format: formatSeconds },
   { title: 'staleness p99', of: ({ updateAgeSeconds }) => updateAgeSeconds?.p99 ?? null, format: formatSeconds },
   { title: 'feeds', of: ({ feeds }) => feeds, format: formatCount },

@@ -49,7 +49,7 @@ export function inject(fault: Fault, peers: readonly VirtualPeer[], hub: Simulat
       peers[fault.peer]!.freezeDisk();
       break;
     case 'part':
-      hub.part(...fault.peers.map(peerName));
+      hub.partition(...fault.peers.map(peerName));
       break;
     case 'block':
       hub.block(fault.from.map(peerName), fault.to.map(peerName));

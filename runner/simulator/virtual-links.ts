@@ -1,10 +1,10 @@
-import type { LineSettings, Links, PathSettings } from '../../protocols/transports/simulated/link-settings.ts';
+import type { BandwidthSettings, Links, PathSettings } from '../../protocols/transports/simulated/link-settings.ts';
 import type { Simulation } from '../../scenarios/simulation.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { peerIndex } from './virtual-peer.ts';
 
 const BYTES_PER_MBIT = 125_000;
-const UNLIMITED: LineSettings = {};
+const UNLIMITED: BandwidthSettings = {};
 
 /** Builds the simulator's links from a scenario's settings. Lists and tables are assigned to peers round-robin. */
 export function virtualLinks(links: Simulation['links']): Links {
@@ -19,7 +19,7 @@ export function virtualLinks(links: Simulation['links']): Links {
     ...(connectionSeconds === null ? {} : { connectionMs: 1000 * connectionSeconds }),
   };
   const paths: PathSettings[][] = table.map((row) => row.map((latencyMs) => ({ ...common, latencyMs })));
-  const lines = new Map<PeerName, LineSettings>();
+  const lines = new Map<PeerName, BandwidthSettings>();
   const lineOf = (peer: PeerName) => {
     const known = lines.get(peer);
     if (known !== undefined) return known;
@@ -32,7 +32,7 @@ export function virtualLinks(links: Simulation['links']): Links {
   // Fast path for uniform links, because these functions are called for every message.
   const [path] = paths.flat();
   return {
-    lineOf: uplinks === null && downlinks === null ? () => UNLIMITED : lineOf,
+    bandwidthOf: uplinks === null && downlinks === null ? () => UNLIMITED : lineOf,
     pathOf: paths.flat().length === 1 ? () => path! : pathOf,
   };
 }
@@ -45,6 +45,6 @@ function roundRobin<T>(list: readonly T[], index: number): T {
   return list[index % list.length]!;
 }
 
-function rate(name: keyof LineSettings, mbits: readonly number[] | null, index: number): LineSettings {
+function rate(name: keyof BandwidthSettings, mbits: readonly number[] | null, index: number): BandwidthSettings {
   return mbits === null ? {} : { [name]: BYTES_PER_MBIT * roundRobin(mbits, index) };
 }

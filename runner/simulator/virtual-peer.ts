@@ -2,8 +2,8 @@ import type { CheckpointStore } from '../../peer/checkpoint/checkpoint-format.ts
 import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { Peer } from '../../peer/peer.ts';
+import type { ArrivedFrame } from '../../peer/replica/hosts/replica-host.ts';
 import { Replica, type ReplicaInit } from '../../peer/replica/replica.ts';
-import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
 import type { RoundRunnerInit, RunnerEnvironment } from '../../peer/replica/round-runner.ts';
 import type { Network } from '../../protocols/network.ts';
 import type { decodeStatus } from '../../protocols/status/messages.ts';
@@ -49,7 +49,7 @@ export interface VirtualPeerInit {
   readonly onPublished?: (update: ArrivedFrame) => void;
   readonly watch?: PeerWatch;
   /** Stores a peer's model file and returns its path. If omitted, the model is not saved. */
-  readonly keepShipped?: (peer: PeerName, file: Uint8Array) => string;
+  readonly saveModel?: (peer: PeerName, file: Uint8Array) => string;
 }
 
 /** Hooks that let tests observe the replica and the network of every started process. */
@@ -106,7 +106,7 @@ export class VirtualPeer {
   start(): void {
     const { clock, hub, machine, reader, readStatus } = this.#components;
     const { index, config, logBytes, checkpointSeconds, keepsCheckpoints, drawIncarnation } = this.#init;
-    const { emit, onPublished, watch, keepShipped } = this.#init;
+    const { emit, onPublished, watch, saveModel } = this.#init;
     this.#power = new AbortController();
     const { signal } = this.#power;
     const identity = new Identity(this.name, drawIncarnation);
@@ -127,7 +127,7 @@ export class VirtualPeer {
       machine,
       onPublished: (bytes) => signal.aborted || onPublished?.({ origin: identity.origin, bytes }),
       // A crashed process saves no model.
-      keepShipped: (file) => (signal.aborted ? null : (keepShipped?.(this.name, file) ?? null)),
+      saveModel: (file) => (signal.aborted ? null : (saveModel?.(this.name, file) ?? null)),
     });
     const network = hub.network(this.name);
     watch?.network(network);

@@ -1,5 +1,6 @@
-import { type HostedRunner, type KeepModel, QueuedHost } from '../../peer/replica/inline-host.ts';
-import type { EvaluationScope, ReplicaScores, RoundInput, RoundOutput } from '../../peer/replica/replica-host.ts';
+import { type HostedRunner, QueuedHost, type StoreModel } from '../../peer/replica/hosts/inline-host.ts';
+import type { ReplicaScores, RoundInput, RoundOutput } from '../../peer/replica/hosts/replica-host.ts';
+import type { EvaluationScope } from '../../peer/replica/learner.ts';
 import { type Clock, sleep } from '../../src/support/clock.ts';
 
 /** The virtual time that computations take. The computations themselves are real. */
@@ -26,7 +27,7 @@ export interface VirtualReplicaInit {
   /** Called with every frame that the peer publishes. */
   readonly onPublished?: (frame: Uint8Array) => void;
   /** Stores the peer's model file and returns its path. If omitted, the model is not saved. */
-  readonly keepShipped?: KeepModel;
+  readonly saveModel?: StoreModel;
 }
 
 /** The replica host of a simulated peer. Each operation takes as much virtual time as the `Machine` specifies. */
@@ -36,7 +37,7 @@ export class VirtualReplica extends QueuedHost<VirtualTrainer> {
   readonly #onPublished: (frame: Uint8Array) => void;
 
   constructor(createTrainer: (checkpoint: Uint8Array | null) => VirtualTrainer, init: VirtualReplicaInit) {
-    super(createTrainer, init.keepShipped);
+    super(createTrainer, init.saveModel);
     this.#clock = init.clock;
     this.#machine = init.machine;
     this.#onPublished = init.onPublished ?? (() => {});

@@ -1,5 +1,5 @@
 import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
-import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
+import type { ArrivedFrame } from '../../peer/replica/hosts/replica-host.ts';
 import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';
 import type { Trace } from '../../protocols/transports/simulated/trace.ts';
@@ -8,7 +8,7 @@ import { START_MS } from '../../scenarios/simulation.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
-import { rejectedBy } from '../../src/support/linked-abort.ts';
+import { rejectOnAbort } from '../../src/support/linked-abort.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { VirtualClock } from '../../src/support/virtual-clock.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
@@ -40,7 +40,7 @@ export interface VirtualSwarmInit {
   /** Aborts the simulation, which then throws the signal's reason. */
   readonly signal?: AbortSignal;
   /** See `VirtualPeerInit`. */
-  readonly keepShipped?: (peer: PeerName, file: Uint8Array) => string;
+  readonly saveModel?: (peer: PeerName, file: Uint8Array) => string;
 
   // The remaining options are for tests and studies.
 
@@ -101,7 +101,7 @@ export async function runVirtualPeers(
   const last = Math.max(0, ...faults.map(({ atMs }) => atMs));
   const injected = new Promise<void>((resolve) => clock.after(last, resolve));
   const ended = injected.then(() => finishersOf(peers.filter(({ life }) => life !== null)));
-  const finishers = await clock.run(Promise.race([ended, rejectedBy(init.signal)]), init.limitMs);
+  const finishers = await clock.run(Promise.race([ended, rejectOnAbort(init.signal)]), init.limitMs);
   return {
     events,
     reports: finishers.map(({ report }) => report),

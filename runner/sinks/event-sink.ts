@@ -19,7 +19,7 @@ export type RunnerEvent = { readonly atMs: number; readonly peer: 'runner' } & (
 /** An event from a peer or from the runner. `index` is the peer's position in the run, if a runner started it. */
 export type RunEvent = ({ readonly index?: number } & PeerEvent) | RunnerEvent;
 
-export function isOfRunner(event: RunEvent): event is RunnerEvent {
+export function isRunnerEvent(event: RunEvent): event is RunnerEvent {
   return event.peer === 'runner';
 }
 

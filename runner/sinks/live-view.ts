@@ -72,7 +72,7 @@ export class LiveView implements EventSink {
   }
 
   /** Prints a permanent line above the table. */
-  say(line: string): void {
+  print(line: string): void {
     writeStyled(this.#output, `${this.#toTop()}${this.#output.isTTY ? '\x1b[2K' : ''}${printable(line)}\n`);
     this.#drawnLines = 0;
   }

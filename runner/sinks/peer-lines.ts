@@ -1,9 +1,9 @@
 import { describePeer } from '../../peer/events/event-reporter.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
-import { formatBytes, formatCount, formatScore, formatSeconds, formatShare } from '../../src/support/format.ts';
+import { formatBytes, formatCount, formatPercent, formatScore, formatSeconds } from '../../src/support/format.ts';
 import { printable } from '../../src/support/printable.ts';
 import type { MetricName } from '../../src/tasks/metrics.ts';
-import { type EventSink, isOfRunner, type RunEvent } from './event-sink.ts';
+import { type EventSink, isRunnerEvent, type RunEvent } from './event-sink.ts';
 
 /** Prints each event of a peer as one human-readable line. */
 export class PeerLines implements EventSink {
@@ -17,7 +17,7 @@ export class PeerLines implements EventSink {
   }
 
   event(event: RunEvent): void {
-    if (!isOfRunner(event)) this.#print(eventLine(event, this.#metric));
+    if (!isRunnerEvent(event)) this.#print(eventLine(event, this.#metric));
   }
 
   end(): void {}
@@ -100,7 +100,7 @@ function textOf(event: PeerEvent, metric: MetricName): string {
     }
     case 'tuned': {
       const { localSteps, partitions, density, allowedBytesPerSecond } = event;
-      const setting = `${localSteps} local steps, ${partitions} partitions, density ${formatShare(density)}`;
+      const setting = `${localSteps} local steps, ${partitions} partitions, density ${formatPercent(density)}`;
       const cause = event.reason === 'queue' ? ' while the send queue drains' : '';
       return `${setting}: sending up to ${formatBytes(allowedBytesPerSecond)}/s${cause}`;
     }

@@ -1,4 +1,4 @@
-import { type EventSink, isOfRunner, type RunEvent } from './event-sink.ts';
+import { type EventSink, isRunnerEvent, type RunEvent } from './event-sink.ts';
 
 /** The warnings that `murmur run` prints. Other warnings are routine in a swarm, or are reported by the runner. */
 const PRINTED_CODES: readonly string[] = [
@@ -19,7 +19,7 @@ export class PeerWarnings implements EventSink {
   }
 
   event(event: RunEvent): void {
-    if (isOfRunner(event) || event.type !== 'warning' || event.index === undefined) return;
+    if (isRunnerEvent(event) || event.type !== 'warning' || event.index === undefined) return;
     const key = `${event.index} ${event.code}`;
     if (!PRINTED_CODES.includes(event.code) || this.#seen.has(key) || this.#messages.has(event.message)) return;
     this.#seen.add(key);

@@ -1,10 +1,17 @@
-import type { Footprint, PeerEvent, PeerReport, Progress, Quantiles, ToldScores } from '../../peer/events/events.ts';
-import type { ExchangeSetting } from '../../peer/replica/publisher.ts';
+import type {
+  Footprint,
+  PeerEvent,
+  PeerReport,
+  Progress,
+  Quantiles,
+  ReportedScores,
+} from '../../peer/events/events.ts';
+import type { ExchangeSetting } from '../../peer/replica/publishing/publisher.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { MetricName } from '../../src/tasks/metrics.ts';
 import { type Totals, withEarlierTotals } from './earlier-processes.ts';
-import { type EventSink, isOfRunner, type RunEvent } from './event-sink.ts';
+import { type EventSink, isRunnerEvent, type RunEvent } from './event-sink.ts';
 
 /** `appliedShareWhileRunning` ignores this first fraction of `limits.samples`, while peers are still connecting. */
 const WATCHED_FROM = 0.05;
@@ -69,7 +76,7 @@ export interface PeerMetrics {
   trainingFromMs: number | null;
   trainingToMs: number | null;
   readonly evaluations: Series<EvaluationPoint>;
-  readonly course: Series<ProgressPoint>;
+  readonly history: Series<ProgressPoint>;
   /** The settings chosen by the bandwidth controller. Empty unless `exchange.control` is `auto`. */
   readonly settings: Series<ExchangeSetting & { readonly atMs: number }>;
 }
@@ -112,14 +119,14 @@ export class RunMetrics implements EventSink {
       trainingFromMs: null,
       trainingToMs: null,
       evaluations: new Series<EvaluationPoint>(),
-      course: new Series<ProgressPoint>(),
+      history: new Series<ProgressPoint>(),
       settings: new Series<ExchangeSetting & { readonly atMs: number }>(),
     }));
   }
 
   event(event: RunEvent): void {
     if (event.type === 'peer-exited') this.exited(event.index, event);
-    else if (!isOfRunner(event) && event.index !== undefined) this.add(event.index, event);
+    else if (!isRunnerEvent(event) && event.index !== undefined) this.add(event.index, event);
   }
 
   end(): void {}
@@ -246,7 +253,7 @@ function noteStart(peer: PeerMetrics, shard: number | null): void {
   peer.trainingToMs = null;
 }
 
-function setScores(peer: PeerMetrics, { accuracy, loss, error }: ToldScores): void {
+function setScores(peer: PeerMetrics, { accuracy, loss, error }: ReportedScores): void {
   peer.accuracy = accuracy;
   peer.loss = loss ?? null;
   peer.error = error ?? null;
@@ -255,7 +262,7 @@ function setScores(peer: PeerMetrics, { accuracy, loss, error }: ToldScores): vo
 function addPoint(peer: PeerMetrics, atMs: number, reported: Progress | PeerReport): void {
   const { samples, bytesSent, updateAgeSeconds, footprint } = reported;
   peer.bytesSent = bytesSent;
-  peer.course.add({ atMs, samples, bytesSent, updateAgeSeconds, footprint });
+  peer.history.add({ atMs, samples, bytesSent, updateAgeSeconds, footprint });
 }
 
 /**

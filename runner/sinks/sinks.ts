@@ -32,7 +32,7 @@ export interface RunSinksInit {
 
 /** Creates the event sinks of `murmur run` and `murmur report`. */
 export function runSinks({ folder, metrics, view }: RunSinksInit): EventSink {
-  const terminal = view === null ? [] : [view, new PeerWarnings((line) => view.say(line))];
+  const terminal = view === null ? [] : [view, new PeerWarnings((line) => view.print(line))];
   return all([new EventsFile(folder), metrics, ...terminal]);
 }
 

@@ -1,5 +1,12 @@
 import { basename, join } from 'node:path';
-import { formatBytes, formatCount, formatScore, formatSeconds, listed, peerText } from '../../src/support/format.ts';
+import {
+  formatBytes,
+  formatCount,
+  formatList,
+  formatPeer,
+  formatScore,
+  formatSeconds,
+} from '../../src/support/format.ts';
 import type { MetricName } from '../../src/tasks/metrics.ts';
 import type { ProcessEnd } from '../sinks/run-metrics.ts';
 import type { PeerEnding } from './endings.ts';
@@ -117,11 +124,11 @@ function listPeers(
 ): string | null {
   const texts = peers.flatMap((peer, index) => {
     if (peer.ending !== ending) return [];
-    const name = peerText(index, peer.shard);
+    const name = formatPeer(index, peer.shard);
     const description = describe(peer);
     return [description === null ? name : `${name} ${description}`];
   });
-  return texts.length === 0 ? null : listed(texts);
+  return texts.length === 0 ? null : formatList(texts);
 }
 
 function exitText(exit: ProcessEnd | null): string {

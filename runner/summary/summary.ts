@@ -2,7 +2,7 @@ import type { Footprint, MemoryUse, Quantiles } from '../../peer/events/events.t
 import { strategyOf } from '../../peer/strategies.ts';
 import type { Scenario } from '../../scenarios/define-scenario.ts';
 import type { Manifest } from '../../src/manifest.ts';
-import { learningPart } from '../../src/models/layout.ts';
+import { trainableLayout } from '../../src/models/layout.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { manifestDigest } from '../../src/run-identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
@@ -165,7 +165,7 @@ function bytes(manifest: Manifest, metrics: RunMetrics): Summary['bytes'] {
   const wireSent = sum(peers.map((peer) => peer.bytesSent));
   // A dense exchange would not send frozen weights either.
   const { layout } = modelSpecOf(manifest.model.topology);
-  const frozen = layout.size - learningPart(layout).size;
+  const frozen = layout.size - trainableLayout(layout).size;
   // The step count of a restarted peer is unknown, because a process only reports it on a clean exit.
   const dense = peers.map(({ report, parameters, starts }) =>
     report && parameters !== null && starts <= 1
@@ -225,8 +225,8 @@ function sentByKind({ report, progress }: PeerMetrics): WireBytes | null {
 }
 
 /** The maximum of one footprint value over the run, or null if the peer never reported it. */
-function peak({ course }: PeerMetrics, select: (footprint: Footprint) => number | undefined): number | null {
-  const values = course.points.flatMap(({ footprint }) => (footprint && select(footprint)) ?? []);
+function peak({ history }: PeerMetrics, select: (footprint: Footprint) => number | undefined): number | null {
+  const values = history.points.flatMap(({ footprint }) => (footprint && select(footprint)) ?? []);
   return values.length === 0 ? null : values.reduce((max, value) => Math.max(max, value));
 }
 

@@ -1,7 +1,7 @@
-import { formatCount, formatShare } from '../../src/support/format.ts';
+import { formatCount, formatPercent } from '../../src/support/format.ts';
 import { MAX_SHOWN_PEERS, peerLabel } from '../report/finished-run.ts';
 import { escapeHtml, figureSection, page, table } from '../report/page.ts';
-import { lead, runFigures } from '../report/report.ts';
+import { runDescription, runFigures } from '../report/report.ts';
 import { progressTable } from '../sinks/progress-table.ts';
 import type { PeerMetrics } from '../sinks/run-metrics.ts';
 import { spread, summarize } from '../summary/summary.ts';
@@ -43,7 +43,7 @@ export function liveContent(run: FollowedRun, figures: string): string {
   const summary = summarize(manifest, metrics, startedAtMs);
   const [heading, ...rows] = progressTable(manifest, metrics);
   return `<h1>${title} ${stateOf(run)}</h1>
-<p>${escapeHtml(lead(manifest, summary))}</p>
+<p>${escapeHtml(runDescription(manifest, summary))}</p>
 ${table(heading!, rows)}
 ${figures}
 <h2>Update delivery</h2>
@@ -69,7 +69,7 @@ function deliveryTable(peers: readonly PeerMetrics[]): string {
     labels[row]!,
     ...counts.map(({ name, published }, column) => {
       if (column === row || name === null || published === 0) return '';
-      return formatShare(Math.min(1, (applied?.[name] ?? 0) / published));
+      return formatPercent(Math.min(1, (applied?.[name] ?? 0) / published));
     }),
   ]);
   return `<p>Each cell shows how many of the column peer's updates the row peer has applied.</p>

@@ -28,7 +28,7 @@ export async function newestRun(folder: string): Promise<string> {
 }
 
 /** Yields a file's content and anything appended later, like `tail -f`, until `signal` aborts. */
-export async function* growing(file: string, clock: Clock, signal: AbortSignal): AsyncIterable<Buffer> {
+export async function* followFile(file: string, clock: Clock, signal: AbortSignal): AsyncIterable<Buffer> {
   for (let from = 0; !signal.aborted; ) {
     const found = await nodeDisk.open(file);
     while (found !== null && from < found.size) {
@@ -41,7 +41,7 @@ export async function* growing(file: string, clock: Clock, signal: AbortSignal):
 }
 
 /** Yields the event stream of the peer at `host:port`, manifest first. Throws CONFIG_INVALID if it is unreachable. */
-export async function* toldAt(address: string, signal: AbortSignal): AsyncIterable<Buffer> {
+export async function* peerEventStream(address: string, signal: AbortSignal): AsyncIterable<Buffer> {
   let answer: Response;
   try {
     answer = await fetch(`http://${address}${EVENTS_PATH}`, { signal });

@@ -1,9 +1,9 @@
 import { defineScenario } from '../define-scenario.ts';
 
-const batch = 8;
+const batchSize = 8;
 const localSteps = 4;
 /** Per peer, for any `--peers`: 200 rounds at the initial setting. */
-const samples = 200 * batch * localSteps;
+const samples = 200 * batchSize * localSteps;
 
 export default defineScenario({
   name: 'gossip-scale',
@@ -11,7 +11,7 @@ export default defineScenario({
   peers: 256,
   model: 'pooled-mlp-64',
   data: { kind: 'digits', train: 16_384, test: 2_000 },
-  training: { batchSize: batch },
+  training: { batchSize },
   exchange: { control: 'auto', budgetBytesPerSecond: 30_000, localSteps, partitions: 1, density: 0.02, warmup: [] },
   evaluation: { samples: 500, everySamples: samples / 5 },
   // Unreachable, so that the run uses all its samples.

@@ -2,8 +2,8 @@ import { AdaptiveBits } from '../entropy-coding/adaptive-bits.ts';
 import { type BitCoder, RangeDecoder, RangeEncoder } from '../entropy-coding/range-coder.ts';
 import type { Placed, TensorLayout } from '../sum/tensor-layout.ts';
 import { countBits, gapsOf, readPositions } from './gaps.ts';
-import { type Signs, signCodec } from './sign-code.ts';
-import { type CodeContext, invalidUpdate } from './update-code.ts';
+import { type Signs, signCodec } from './sign-codec.ts';
+import { type CodecContext, invalidUpdate } from './update-codec.ts';
 
 /** Payloads are padded to at most this many entries per byte, so the payload size limits the decoder's allocation. */
 const MAX_ENTRIES_PER_BYTE = 4;
@@ -20,9 +20,9 @@ const MAX_BIAS = 4;
  * smaller than `signMagnitudeCodec`. It exploits two patterns: large entries cluster (in the rows of active inputs, and
  * in small tensors), and entries in one column (one output unit) tend to have the same sign.
  */
-export const adaptiveSignsCode = signCodec(4, 'adaptive-signs', { write, read });
+export const adaptiveSignsCodec = signCodec(4, 'adaptive-signs', { write, read });
 
-function write({ positions, values }: Signs, { layout, range }: CodeContext): Uint8Array {
+function write({ positions, values }: Signs, { layout, range }: CodecContext): Uint8Array {
   const gaps = gapsOf(positions, range);
   const encoder = new RangeEncoder();
   codeNumber(encoder, gaps.length, countBits(range));
@@ -39,7 +39,7 @@ function write({ positions, values }: Signs, { layout, range }: CodeContext): Ui
   return filled;
 }
 
-function read(payload: Uint8Array, { layout, range }: CodeContext): Signs {
+function read(payload: Uint8Array, { layout, range }: CodecContext): Signs {
   let end = payload.length;
   while (end > 0 && payload[end - 1] === 0) end--;
   const decoder = new RangeDecoder(payload.subarray(0, end));

@@ -1,23 +1,23 @@
 import type { Delta, Range } from '../sum/delta.ts';
 import { areFinite, fixedPointValues, isWithin, requireFinite } from '../sum/fixed-point.ts';
 import { bytesOfEntries, entriesOfBytes } from '../support/bytes.ts';
-import { type CodeContext, type EncodedDelta, invalidUpdate, type UpdateCode } from './update-code.ts';
+import { type CodecContext, type EncodedDelta, invalidUpdate, type UpdateCodec } from './update-codec.ts';
 
 /**
  * Stores the whole range as uncompressed little-endian float32, for use as a baseline. If `positions` is given, all
  * other entries are zero.
  */
-export const denseFp32Code: UpdateCode = {
+export const denseFp32Codec: UpdateCodec = {
   id: 2,
   name: 'dense-fp32',
 
-  encode(residual, positions, { range, unit }: CodeContext) {
+  encode(residual, positions, { range, unit }: CodecContext) {
     const entries = denseEntries(residual, positions, range);
     const delta: Delta = { positions: null, offset: range.low, values: fixedPointValues(entries, unit) };
     return { encoded: { magnitudes: [], payload: bytesOfEntries(entries) }, delta };
   },
 
-  decode({ magnitudes, payload }: EncodedDelta, { range, unit }: CodeContext): Delta {
+  decode({ magnitudes, payload }: EncodedDelta, { range, unit }: CodecContext): Delta {
     if (magnitudes.length > 0) throw invalidUpdate('magnitudes', 'must be empty for this codec');
     const memory = entriesOfBytes(payload);
     const entries = memory && new Float32Array(memory);
@@ -33,17 +33,17 @@ export const denseFp32Code: UpdateCode = {
  * Stores the whole range exactly, as little-endian fixed-point integers. It is used for sums of many updates. If
  * `positions` is given, all other entries are zero.
  */
-export const denseInt32Code: UpdateCode = {
+export const denseInt32Codec: UpdateCodec = {
   id: 6,
   name: 'dense-int32',
 
-  encode(residual, positions, { range, unit }: CodeContext) {
+  encode(residual, positions, { range, unit }: CodecContext) {
     const values = fixedPointValues(denseEntries(residual, positions, range), unit);
     const delta: Delta = { positions: null, offset: range.low, values };
     return { encoded: { magnitudes: [], payload: bytesOfEntries(values) }, delta };
   },
 
-  decode({ magnitudes, payload }: EncodedDelta, { range }: CodeContext): Delta {
+  decode({ magnitudes, payload }: EncodedDelta, { range }: CodecContext): Delta {
     if (magnitudes.length > 0) throw invalidUpdate('magnitudes', 'must be empty for this codec');
     const values = readIntegers(payload);
     if (values?.length !== range.high - range.low) {

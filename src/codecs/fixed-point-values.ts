@@ -3,7 +3,7 @@ import { AdaptiveRice, readRice, writeRice } from '../entropy-coding/rice.ts';
 import type { Delta, Range } from '../sum/delta.ts';
 import { fixedPointValue, MAX_MAGNITUDE, requireFinite } from '../sum/fixed-point.ts';
 import { countBits, everyPosition, gapsOf, readCount, readPositions } from './gaps.ts';
-import { type CodeContext, type EncodedDelta, invalidUpdate, type UpdateCode } from './update-code.ts';
+import { type CodecContext, type EncodedDelta, invalidUpdate, type UpdateCodec } from './update-codec.ts';
 
 /** Bits used to store an absolute value, which ranges from 1 to `MAX_MAGNITUDE`. */
 const AMOUNT_BITS = 29;
@@ -13,11 +13,11 @@ const AMOUNT_BITS = 29;
  * distinct absolute values ("amounts"). The payload lists each amount once, and each entry has a gap, a sign and an
  * index into that list.
  */
-export const fixedPointValuesCode: UpdateCode = {
+export const fixedPointValuesCodec: UpdateCodec = {
   id: 3,
   name: 'fixed-point-values',
 
-  encode(residual, selected, { range, unit }: CodeContext) {
+  encode(residual, selected, { range, unit }: CodecContext) {
     const positions = selected === null ? everyPosition(range) : selected.slice();
     const values = Int32Array.from(positions, (position) => {
       const entry = residual[position]!;
@@ -28,7 +28,7 @@ export const fixedPointValuesCode: UpdateCode = {
     return { encoded: { magnitudes: [], payload: writeValues(positions, values, range) }, delta };
   },
 
-  decode({ magnitudes, payload }: EncodedDelta, { range }: CodeContext): Delta {
+  decode({ magnitudes, payload }: EncodedDelta, { range }: CodecContext): Delta {
     if (magnitudes.length > 0) throw invalidUpdate('magnitudes', 'must be empty for this codec');
     return { ...readValues(payload, range), offset: range.low };
   },

@@ -1,6 +1,6 @@
 import type { BitReader } from '../entropy-coding/bits.ts';
 import type { Range } from '../sum/delta.ts';
-import { invalidUpdate } from './update-code.ts';
+import { invalidUpdate } from './update-codec.ts';
 
 /** Returns the number of bits needed to store an entry count for the range. */
 export function countBits({ low, high }: Range): number {

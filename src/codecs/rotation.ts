@@ -1,14 +1,14 @@
 import { mixedBits } from '../support/random.ts';
 
 /** Size of the Hadamard transform: the number of entries mixed with each other. Must be a power of two. */
-export const MIXED = 128;
+export const HADAMARD_SIZE = 128;
 
 /** Number of random signs taken from each hash. */
 const SIGNS = 16;
 
 /** Rounds `length` up to a multiple of `HADAMARD_SIZE`. */
 export function paddedLength(length: number): number {
-  return MIXED * Math.ceil(length / MIXED);
+  return HADAMARD_SIZE * Math.ceil(length / HADAMARD_SIZE);
 }
 
 /**
@@ -17,7 +17,7 @@ export function paddedLength(length: number): number {
  * for small integers.
  */
 export function hadamard(values: Float32Array): void {
-  const width = values.length / MIXED;
+  const width = values.length / HADAMARD_SIZE;
   for (let distance = width; distance < values.length; distance *= 2) {
     for (let start = 0; start < values.length; start += 2 * distance) {
       for (let i = start, j = start + distance; i < start + distance; i++, j++) {
@@ -31,7 +31,7 @@ export function hadamard(values: Float32Array): void {
 }
 
 /** Negates a pseudorandom half of the values, chosen by `seed`. */
-export function flip(values: Float32Array, seed: number): void {
+export function flipSigns(values: Float32Array, seed: number): void {
   for (let from = 0; from < values.length; from += SIGNS) {
     const signs = mixedBits(seed, from / SIGNS);
     const to = Math.min(from + SIGNS, values.length);

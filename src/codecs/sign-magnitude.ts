@@ -1,19 +1,19 @@
 import { BitReader, BitWriter } from '../entropy-coding/bits.ts';
 import { AdaptiveRice, readRice, writeRice } from '../entropy-coding/rice.ts';
 import { countBits, gapsOf, readCount, readPositions } from './gaps.ts';
-import { type Signs, signCodec } from './sign-code.ts';
-import type { CodeContext } from './update-code.ts';
+import { type Signs, signCodec } from './sign-codec.ts';
+import type { CodecContext } from './update-codec.ts';
 
 /**
  * A sign codec that writes a plain bit stream. The stream starts with the number of entries, in as many bits as the
  * range's length needs. Each entry then has a Rice-coded gap from the previous position, and a sign bit.
  */
-export const signMagnitudeCode = signCodec(1, 'sign-magnitude', { write, read });
+export const signMagnitudeCodec = signCodec(1, 'sign-magnitude', { write, read });
 
 /** Initial buffer size per entry, in bytes. At 1% density an entry takes about one byte. */
 const ENTRY_BYTES = 2;
 
-function write({ positions, values }: Signs, { range }: CodeContext): Uint8Array {
+function write({ positions, values }: Signs, { range }: CodecContext): Uint8Array {
   const gaps = gapsOf(positions, range);
   const count = gaps.length;
   const writer = new BitWriter(ENTRY_BYTES * count);
@@ -26,7 +26,7 @@ function write({ positions, values }: Signs, { range }: CodeContext): Uint8Array
   return writer.finish();
 }
 
-function read(payload: Uint8Array, { range }: CodeContext): Signs {
+function read(payload: Uint8Array, { range }: CodecContext): Signs {
   const reader = new BitReader(payload);
   const count = readCount(reader, range);
   const values = new Int32Array(count);

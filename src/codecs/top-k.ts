@@ -22,7 +22,7 @@ const MAGNITUDE_BITS = 0x7fffffff;
  * candidates. The paper accepts up to 1.3k entries. This implementation trims any excess to exactly k, which is cheap
  * because there are few candidates.
  */
-export class Selector {
+export class TopKSelector {
   readonly #positions: Uint32Array;
   readonly #magnitudes: Float32Array;
 

@@ -1,15 +1,15 @@
 import type { Tensor } from '@tensorflow/tfjs-core';
 import * as core from '@tensorflow/tfjs-core';
-import { codedLength, type Picture } from '../codecs/rotated-signs.ts';
-import { flip, hadamard, MIXED, paddedLength } from '../codecs/rotation.ts';
+import { flipSigns, HADAMARD_SIZE, hadamard, paddedLength } from '../codecs/rotation.ts';
+import { codedLength, type Sketch } from '../codecs/trellis-codec.ts';
 import type { Minibatch } from '../data/dataset.ts';
-import { type Layout, learns } from '../models/layout.ts';
+import { isTrainable, type Layout } from '../models/layout.ts';
 import type { DeviceOptimizer } from '../optimizers/device-optimizers.ts';
 import type { Range } from '../sum/delta.ts';
 import { onBackend } from './backends.ts';
 import type { BackendName, Compute, Differentiate } from './compute.ts';
 import { readSigns, signsOnDevice } from './webgpu/nearest-signs.ts';
-import { readSelection, select } from './webgpu/selection.ts';
+import { readSelection, selectTopK } from './webgpu/top-k.ts';
 import { WEBGPU } from './webgpu/webgpu-backend.ts';
 
 /** A learner's state in host memory. */
@@ -152,7 +152,7 @@ export class DeviceLearner {
    * each position, `into` receives the entry's sign times the mean selected magnitude of its tensor. Returns null if
    * the backend does not support this.
    */
-  async largest(range: Range, wanted: number, into: Float32Array): Promise<Uint32Array | null> {
+  async topK(range: Range, wanted: number, into: Float32Array): Promise<Uint32Array | null> {
     if (this.#backend !== WEBGPU) return null;
     const slots = this.#init.layout.tensors
       .map(({ offset, size }) => ({ low: Math.max(range.low, offset), high: Math.min(range.high, offset + size) }))
@@ -161,7 +161,7 @@ export class DeviceLearner {
     await onBackend(this.#backend, () =>
       Object.assign(
         found,
-        core.tidy(() => ({ ...select(this.#held['residual']!, range, wanted, slots) })),
+        core.tidy(() => ({ ...selectTopK(this.#held['residual']!, range, wanted, slots) })),
       ),
     );
     const [words, means] = await Promise.all([found['words']!.data<'int32'>(), found['means']!.data<'float32'>()]);
@@ -178,16 +178,16 @@ export class DeviceLearner {
   }
 
   /** Returns a trellis-coded sketch of a range, with one bit per `perBit` entries, or null if the backend cannot. */
-  async picture({ low, high }: Range, perBit: number, seed: number): Promise<Picture | null> {
+  async sketch({ low, high }: Range, perBit: number, seed: number): Promise<Sketch | null> {
     if (this.#backend !== WEBGPU) return null;
     const count = high - low;
     const padded = paddedLength(count);
     const length = codedLength(count, perBit);
     const turns = new Float32Array(padded).fill(1);
-    flip(turns, seed);
+    flipSigns(turns, seed);
     const words = await this.#query<'int32'>(({ residual }) => {
       const entries = core.pad(core.slice(residual!, low, count), [[0, padded - count]]);
-      const rows = core.reshape(core.mul(entries, core.tensor1d(turns)), [MIXED, -1]) as core.Tensor2D;
+      const rows = core.reshape(core.mul(entries, core.tensor1d(turns)), [HADAMARD_SIZE, -1]) as core.Tensor2D;
       const mixed = core.reshape(core.matMul(this.#hadamardMatrix(), rows), [-1]);
       return signsOnDevice(core.pad(mixed, [[0, length - padded]]), perBit);
     });
@@ -199,11 +199,11 @@ export class DeviceLearner {
    *
    * @param masksMomentum Whether to zero the optimizer state of the published entries.
    */
-  async sent(low: number, values: Float32Array, masksMomentum: boolean): Promise<void> {
+  async subtractPublished(low: number, values: Float32Array, masksMomentum: boolean): Promise<void> {
     const { pad, sub, where, equal, zerosLike } = core;
     await this.#update(({ residual, ahead, ...held }) => {
       const sent = pad(core.tensor1d(values), [[low, residual!.size - low - values.length]]);
-      const state = masksMomentum && this.#init.optimizer.forgetsWhatIsSent ? Object.entries(held) : [];
+      const state = masksMomentum && this.#init.optimizer.masksMomentum ? Object.entries(held) : [];
       const masked = state.filter(([name]) => name.startsWith('state'));
       return {
         residual: sub(residual!, sent),
@@ -219,7 +219,7 @@ export class DeviceLearner {
     const learning = layout.tensors.values();
     return compute.layout.tensors.map((slot) => {
       const { name, shape, offset, size } = slot;
-      if (learns(slot)) return core.reshape(core.slice(weights, learning.next().value!.offset, size), [...shape]);
+      if (isTrainable(slot)) return core.reshape(core.slice(weights, learning.next().value!.offset, size), [...shape]);
       this.#frozen[name] ??= core.keep(core.tensor(parameters.slice(offset, offset + size), [...shape]));
       return this.#frozen[name]!;
     });
@@ -238,10 +238,10 @@ export class DeviceLearner {
   /** Returns the Hadamard matrix, built by applying `hadamard` to the identity. */
   #hadamardMatrix(): core.Tensor2D {
     if (this.#hadamard !== null) return this.#hadamard as core.Tensor2D;
-    const values = new Float32Array(MIXED ** 2);
-    for (let i = 0; i < MIXED; i++) values[i * (MIXED + 1)] = 1;
+    const values = new Float32Array(HADAMARD_SIZE ** 2);
+    for (let i = 0; i < HADAMARD_SIZE; i++) values[i * (HADAMARD_SIZE + 1)] = 1;
     hadamard(values);
-    this.#hadamard = core.keep(core.tensor2d(values, [MIXED, MIXED]));
+    this.#hadamard = core.keep(core.tensor2d(values, [HADAMARD_SIZE, HADAMARD_SIZE]));
     return this.#hadamard as core.Tensor2D;
   }
 

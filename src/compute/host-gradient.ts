@@ -9,12 +9,12 @@ import {
   valueAndGrads,
 } from '@tensorflow/tfjs-core';
 import type { Minibatch } from '../data/dataset.ts';
-import { learns } from '../models/layout.ts';
+import { isTrainable } from '../models/layout.ts';
 import type { ModelSpec } from '../models/model-spec.ts';
 import { withSoftTargets } from '../tasks/soft-targets.ts';
 import type { Task } from '../tasks/task.ts';
+import { forwardPass, inputsOf, variablesOf } from './forward-pass.ts';
 import { Recording } from './recorded-step.ts';
-import { inputsOf, runNetwork, variablesOf } from './run-network.ts';
 import type { WasmBackend } from './wasm-backend.ts';
 
 /** Maximum number of batch sizes for which a recorded step is cached. */
@@ -35,7 +35,7 @@ export class HostGradient {
   constructor(spec: ModelSpec, task: Task) {
     this.#spec = spec;
     this.#task = task;
-    this.#trainable = [...spec.layout.tensors.keys()].filter((index) => learns(spec.layout.tensors[index]!));
+    this.#trainable = [...spec.layout.tensors.keys()].filter((index) => isTrainable(spec.layout.tensors[index]!));
   }
 
   /** Writes the gradient to `into` and returns the loss. Call it inside `onBackend`. */
@@ -77,12 +77,12 @@ export class HostGradient {
       recording?.reachedOutputs(outputs);
       const gradFunc = () => {
         const errors = tensor(gradient, outputs.shape);
-        recording?.gotErrors(errors);
+        recording?.setOutputGradient(errors);
         return errors;
       };
       return { value: scalar(loss), gradFunc };
     });
-    const forward = () => lossOf(runNetwork(this.#spec, inputs, variables, { mode: 'train', seed }));
+    const forward = () => lossOf(forwardPass(this.#spec, inputs, variables, { mode: 'train', seed }));
     const take = () => valueAndGrads(forward)(this.#trainable.map((index) => variables[index]!)).grads;
     const gradients = recording === null ? take() : recording.during([inputs, ...variables], take);
     for (const [index, gradient] of gradients.entries()) this.#put(gradient, index, into);

@@ -86,7 +86,7 @@ export class Recording {
   }
 
   /** Registers the gradient of the outputs, from which the backward pass starts. */
-  gotErrors(errors: TensorInfo): void {
+  setOutputGradient(errors: TensorInfo): void {
     this.#errors = this.#register(errors);
   }
 

@@ -3,8 +3,8 @@ import { keep, type Tensor, tensor1d, tidy, valueAndGrads } from '@tensorflow/tf
 // In Node, tfjs-core has no gradients until they are registered by this import.
 import '@tensorflow/tfjs-layers';
 import type { Minibatch } from '../data/dataset.ts';
-import { entriesOf } from '../models/layers/layer.ts';
-import { type Layout, learns } from '../models/layout.ts';
+import { elementCount } from '../models/layers/layer.ts';
+import { isTrainable, type Layout } from '../models/layout.ts';
 import { type ModelSpec, modelSpecOf } from '../models/model-spec.ts';
 import { MurmurError } from '../support/errors.ts';
 import type { MetricName, Scores } from '../tasks/metrics.ts';
@@ -21,15 +21,15 @@ import {
   type Differentiate,
   type LayerInputs,
 } from './compute.ts';
+import { forwardPass, inputsOf, variablesOf } from './forward-pass.ts';
 import { HostGradient } from './host-gradient.ts';
 import { locateBuild } from './native-builds.ts';
 import { NoGpu } from './native-tensorflow.ts';
-import { inputsOf, runNetwork, variablesOf } from './run-network.ts';
 import { runTrialStep } from './trial-step.ts';
 import { locateWebGpu, NoAdapter, openGpu } from './webgpu/adapter.ts';
 
 /** Batch size for evaluation: large enough to keep the backend busy, and small enough to fit wide layers in memory. */
-export const EVALUATION_PIECE = 512;
+export const EVALUATION_BATCH_SIZE = 512;
 /** Maximum activations per layer in an evaluation batch (64 MiB). Models with wide layers use smaller batches. */
 const MAX_CHUNK_ENTRIES = 2 ** 24;
 
@@ -121,9 +121,9 @@ class TensorFlowCompute implements Compute {
     this.#spec = spec;
     this.#task = task;
     this.#host = new HostGradient(spec, task);
-    this.#trainable = [...spec.layout.tensors.keys()].filter((place) => learns(spec.layout.tensors[place]!));
-    const widest = spec.nodes.reduce((most, { outputShape }) => Math.max(most, entriesOf(outputShape)), 1);
-    this.#chunkSize = Math.max(1, Math.min(EVALUATION_PIECE, Math.floor(MAX_CHUNK_ENTRIES / widest)));
+    this.#trainable = [...spec.layout.tensors.keys()].filter((place) => isTrainable(spec.layout.tensors[place]!));
+    const widest = spec.nodes.reduce((most, { outputShape }) => Math.max(most, elementCount(outputShape)), 1);
+    this.#chunkSize = Math.max(1, Math.min(EVALUATION_BATCH_SIZE, Math.floor(MAX_CHUNK_ENTRIES / widest)));
   }
 
   async gradient(parameters: Float32Array, batch: Minibatch, into: Float32Array): Promise<number> {
@@ -148,7 +148,7 @@ class TensorFlowCompute implements Compute {
     const lossOf = () =>
       withSoftTargets(this.#task, batch).lossOn(
         core,
-        runNetwork(this.#spec, inputs, variables, { mode: 'train', seed: () => seed }),
+        forwardPass(this.#spec, inputs, variables, { mode: 'train', seed: () => seed }),
         targets,
       ) as core.Scalar;
     const { value, grads } = valueAndGrads(lossOf)(this.#trainable.map((place) => variables[place]!));
@@ -176,7 +176,7 @@ class TensorFlowCompute implements Compute {
 
   async outputs(parameters: Float32Array, samples: Pick<Minibatch, 'count' | 'inputs'>): Promise<Float32Array> {
     this.#checkInputs(parameters, samples);
-    const size = entriesOf(this.#spec.outputShape);
+    const size = elementCount(this.#spec.outputShape);
     const all = new Float32Array(samples.count * size);
     await this.#forward(parameters, samples, (outputs, from) => all.set(outputs, from * size));
     return all;
@@ -191,15 +191,15 @@ class TensorFlowCompute implements Compute {
     const { nodes, inputShape } = this.#spec;
     const at = nodes.findIndex(({ variables }) => variables.includes(tensor));
     const shape = nodes[nodes[at]!.inputs[0]!]?.outputShape ?? inputShape;
-    const values = new Float32Array(samples.count * entriesOf(shape));
+    const values = new Float32Array(samples.count * elementCount(shape));
     await this.#inChunks(parameters, samples, (variables, from, to) => {
       let given: Tensor | null = null;
-      const passing = (place: number, [first]: readonly Tensor[]) => {
+      const onInputs = (place: number, [first]: readonly Tensor[]) => {
         if (place === at) given = keep(core.clone(first!));
       };
-      const run = { mode: 'infer', seed: NO_SEED, passing } as const;
-      runNetwork(this.#spec, inputsOf(this.#spec, samples, from, to), variables, run);
-      return async () => values.set(await readAndDispose(given!), from * entriesOf(shape));
+      const run = { mode: 'infer', seed: NO_SEED, onInputs } as const;
+      forwardPass(this.#spec, inputsOf(this.#spec, samples, from, to), variables, run);
+      return async () => values.set(await readAndDispose(given!), from * elementCount(shape));
     });
     return { count: samples.count, shape, values };
   }
@@ -213,7 +213,7 @@ class TensorFlowCompute implements Compute {
     await this.#inChunks(parameters, samples, (variables, from, to) => {
       const found: { place: number; value: Tensor }[] = [];
       const measured = (place: number, value: Tensor) => found.push({ place, value: keep(value) });
-      runNetwork(this.#spec, inputsOf(this.#spec, samples, from, to), variables, {
+      forwardPass(this.#spec, inputsOf(this.#spec, samples, from, to), variables, {
         mode: 'measure',
         seed: NO_SEED,
         measured,
@@ -241,7 +241,7 @@ class TensorFlowCompute implements Compute {
   ): Promise<void> {
     await this.#inChunks(parameters, samples, (variables, from, to) => {
       const inputs = inputsOf(this.#spec, samples, from, to);
-      const outputs = keep(runNetwork(this.#spec, inputs, variables, { mode: 'infer', seed: NO_SEED }));
+      const outputs = keep(forwardPass(this.#spec, inputs, variables, { mode: 'infer', seed: NO_SEED }));
       return async () => take(await readAndDispose(outputs), from, to);
     });
   }
@@ -273,14 +273,14 @@ class TensorFlowCompute implements Compute {
     this.#checkInputs(parameters, batch);
     const { count, targets } = batch;
     if (targets.length === 0 || targets.length % count !== 0) this.#checkLength('batch.targets', targets.length, count);
-    const misfit = this.#task.misfit(batch.targets, batch.count * entriesOf(this.#spec.outputShape));
+    const misfit = this.#task.checkTargets(batch.targets, batch.count * elementCount(this.#spec.outputShape));
     if (misfit !== null) throw invalidArgument('batch.targets', misfit.problem, misfit.hint);
   }
 
   #checkInputs(parameters: Float32Array, { count, inputs }: Pick<Minibatch, 'count' | 'inputs'>): void {
     this.#checkLength('parameters', parameters.length, this.layout.size);
     if (count < 1) throw invalidArgument('batch.count', `is ${count}`, 'pass at least one sample');
-    this.#checkLength('batch.inputs', inputs.length, count * entriesOf(this.#spec.inputShape));
+    this.#checkLength('batch.inputs', inputs.length, count * elementCount(this.#spec.inputShape));
   }
 
   #checkLength(field: string, actual: number, expected: number): void {

@@ -1,4 +1,4 @@
-import { entriesOf } from '../models/layers/layer.ts';
+import { elementCount } from '../models/layers/layer.ts';
 import type { ModelSpec } from '../models/model-spec.ts';
 import type { Compute } from './compute.ts';
 
@@ -23,8 +23,8 @@ export async function runTrialStep(compute: Compute, { layout, inputShape, outpu
     }
   }
   // Zero is a valid pixel, number and token.
-  const inputs = new Float32Array(entriesOf(inputShape));
-  const targets = new Float32Array(entriesOf(outputShape)).fill(1);
+  const inputs = new Float32Array(elementCount(inputShape));
+  const targets = new Float32Array(elementCount(outputShape)).fill(1);
   const gradient = new Float32Array(layout.size);
   const loss = await compute.gradient(parameters, { count: 1, inputs, targets, seed: 1 }, gradient);
   if (!Number.isFinite(loss)) throw new Error(`the loss is ${loss}`);

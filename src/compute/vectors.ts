@@ -11,10 +11,10 @@ export type NativeVectors = Readonly<
     (...given: (Float32Array | Float64Array | Int32Array | number)[]) => void
   >
 >;
-export type Places = Uint32Array | null;
+export type Indices = Uint32Array | null;
 
 /** For each tensor, the ascending flat indices of its unpruned entries. Null if nothing is pruned. */
-export type Kept = readonly Uint32Array[] | null;
+export type UnprunedIndices = readonly Uint32Array[] | null;
 
 let native: NativeVectors | null = null;
 
@@ -28,7 +28,7 @@ export function lookAhead(
   into: Float32Array,
   { sum, unit }: { readonly sum: Int32Array; readonly unit: number },
   { ahead, factor }: { readonly ahead: Float32Array; readonly factor: number },
-  places: Places,
+  places: Indices,
 ): void {
   if (places !== null) {
     for (let k = 0; k < places.length; k++) {
@@ -46,7 +46,7 @@ export function addScaled(into: Float32Array, from: Float32Array, factor: number
 }
 
 /** Returns the sum of squares. */
-export function squares(of: Float32Array, places: Places): number {
+export function squares(of: Float32Array, places: Indices): number {
   let sum = 0;
   if (places !== null) for (let k = 0; k < places.length; k++) sum += of[places[k]!]! ** 2;
   else if (native) {
@@ -62,7 +62,7 @@ export function momentumStep(
   into: Float32Array,
   { velocity, gradient }: { readonly velocity: Float32Array; readonly gradient: Float32Array },
   { momentum, rate }: { readonly momentum: number; readonly rate: number },
-  places: Places,
+  places: Indices,
 ): void {
   if (places !== null) {
     for (let k = 0; k < places.length; k++) {
@@ -105,7 +105,7 @@ export interface AdamNumbers {
 }
 
 /** One AdamW step: updates both moments, stores the step in `latest` and subtracts it from `into`. */
-export function adamStep(into: Float32Array, vectors: AdamVectors, numbers: AdamNumbers, places: Places): void {
+export function adamStep(into: Float32Array, vectors: AdamVectors, numbers: AdamNumbers, places: Indices): void {
   const { latest, mean, square, gradient, weights } = vectors;
   const { clip, beta1, beta2, rate, root, epsilon, decay } = numbers;
   if (native && places === null) {
@@ -132,7 +132,7 @@ export function meanAhead(
   ahead: Float32Array,
   { mean, gradient }: Pick<AdamVectors, 'mean' | 'gradient'>,
   { clip, beta1 }: Pick<AdamNumbers, 'clip' | 'beta1'>,
-  places: Places,
+  places: Indices,
 ): void {
   if (native && places === null) {
     native.meanAhead(ahead, mean, gradient, clip, beta1, ahead.length);
@@ -153,7 +153,7 @@ export function directedStep(
   into: Float32Array,
   vectors: Pick<AdamVectors, 'latest' | 'weights'> & { readonly direction: Float32Array },
   { length, decay }: { readonly length: number; readonly decay: number },
-  places: Places,
+  places: Indices,
 ): void {
   const { latest, weights, direction } = vectors;
   if (native && places === null) {

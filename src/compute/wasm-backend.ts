@@ -43,6 +43,6 @@ export function scratchOf(entries: number, { wasm }: WasmBackend): number {
 }
 
 /** Returns the kernel that is currently registered under this name for the `wasm` backend. */
-export function registered(kernelName: string): KernelConfig {
+export function registeredKernel(kernelName: string): KernelConfig {
   return getKernel(kernelName, WASM);
 }

@@ -1,9 +1,9 @@
 import type { KernelFunc, TensorInfo } from '@tensorflow/tfjs-core';
 import type { FusedOperation } from '../models/layers/fused.ts';
-import { entriesOf } from '../models/layers/layer.ts';
+import { elementCount } from '../models/layers/layer.ts';
 import { type KernelSet, kernels } from './kernel-set.ts';
 import { addressOf, scratchOf, type WasmBackend } from './wasm-backend.ts';
-import { PACKED_ENTRIES } from './wasm-products.ts';
+import { PACKED_ENTRIES } from './wasm-matmul.ts';
 
 /** The forward and gradient kernels of each fused operation. */
 export const fusedKernels: Readonly<Record<FusedOperation, { forward: KernelFunc; gradient: KernelFunc }>> = {
@@ -37,7 +37,7 @@ function gate(kernel: 'gated' | 'gatedGradient'): KernelFunc {
     const { x, dy } = args.inputs as { x: TensorInfo; dy?: TensorInfo };
     const result = backend.makeOutput(x.shape, 'float32');
     const tensors = (dy ? [x, dy, result] : [x, result]).map((each) => addressOf(each, backend));
-    kernels()[kernel](...tensors, entriesOf(x.shape), linear, cubic);
+    kernels()[kernel](...tensors, elementCount(x.shape), linear, cubic);
     return result;
   };
 }
@@ -73,7 +73,7 @@ function rectification({ inputs, backend: on }: Parameters<KernelFunc>[0]): Tens
   const { x } = inputs as { x: TensorInfo };
   const backend = on as WasmBackend;
   const y = backend.makeOutput(x.shape, 'float32');
-  kernels().rectified(...[x, y].map((each) => addressOf(each, backend)), entriesOf(x.shape));
+  kernels().rectified(...[x, y].map((each) => addressOf(each, backend)), elementCount(x.shape));
   return y;
 }
 
@@ -81,6 +81,6 @@ function rectificationGradient({ inputs, backend: on }: Parameters<KernelFunc>[0
   const { x, dy } = inputs as { x: TensorInfo; dy: TensorInfo };
   const backend = on as WasmBackend;
   const dx = backend.makeOutput(x.shape, 'float32');
-  kernels().rectifiedGradient(...[x, dy, dx].map((each) => addressOf(each, backend)), entriesOf(x.shape));
+  kernels().rectifiedGradient(...[x, dy, dx].map((each) => addressOf(each, backend)), elementCount(x.shape));
   return dx;
 }

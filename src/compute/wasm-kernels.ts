@@ -21,12 +21,12 @@ import {
 } from '@tensorflow/tfjs-core';
 import { type FusedOperation, gradientKernelOf } from '../models/layers/fused.ts';
 import { watchKernels } from './recorded-step.ts';
-import { registered, WASM, type WasmBackend } from './wasm-backend.ts';
+import { registeredKernel, WASM, type WasmBackend } from './wasm-backend.ts';
 import { convolution, filterGradient, inputGradient } from './wasm-convolution.ts';
 import { depthwiseFilterGradient, depthwiseInputGradient } from './wasm-depthwise.ts';
 import { fusedKernels } from './wasm-fused.ts';
+import { batchedProduct, fusedProduct, orthogonalization } from './wasm-matmul.ts';
 import { averagePoolingGradient, maxPoolingGradient } from './wasm-pooling.ts';
-import { batchedProduct, fusedProduct, orthogonalization } from './wasm-products.ts';
 import { addingRows, gatheringRows, segmentSum } from './wasm-sum.ts';
 
 /** Kernels that handle the common cases and fall back to the stock kernel for the rest. */
@@ -58,7 +58,7 @@ const replacements: readonly [string, KernelFunc][] = [
 /** Registers the training kernels that `wasm` lacks or runs slowly. Call it once, before the backend starts. */
 export function installWasmKernels(): void {
   for (const [kernelName, wrap] of wrappers) {
-    const stock = registered(kernelName);
+    const stock = registeredKernel(kernelName);
     unregisterKernel(kernelName, WASM);
     registerKernel({ ...stock, kernelFunc: wrap(stock.kernelFunc) });
   }

@@ -6,7 +6,7 @@ import { type Dataset, sampleSize } from './dataset.ts';
 export const modelAtFault = { field: 'model', hint: "match the model's input and output shapes to the data" };
 
 /** Throws CONFIG_INVALID for `field` if the model's input or output shape does not match the data set. */
-export function requireFit(
+export function requireMatchingShapes(
   topology: unknown,
   dataset: Dataset,
   { field, hint }: { field: string; hint: string },

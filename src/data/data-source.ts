@@ -66,7 +66,7 @@ export interface DataFields extends SampleCounts, DataOptions {
 }
 
 /** The manifest fields that select the samples, plus the kind and location of the data. */
-export interface PlacedData extends DataFields {
+export interface DataSpec extends DataFields {
   readonly kind: string;
   readonly path: string | null;
 }

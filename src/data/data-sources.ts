@@ -1,5 +1,5 @@
 import { MurmurError } from '../support/errors.ts';
-import { registered } from '../support/registered.ts';
+import { lookUpRegistered } from '../support/registered.ts';
 import { arrays } from './arrays/arrays.ts';
 import { cifar10 } from './builtin/cifar10.ts';
 import { cifar100 } from './builtin/cifar100.ts';
@@ -29,7 +29,7 @@ export type DataSourceName = (typeof members)[number][0];
 
 /** Throws CONFIG_INVALID. */
 export function dataSourceOf(kind: string): DataSource {
-  return registered(dataSources, kind, 'data.kind');
+  return lookUpRegistered(dataSources, kind, 'data.kind');
 }
 
 /** Throws CONFIG_INVALID if the manifest's `data` section sets an option that its source does not support. */

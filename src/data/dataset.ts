@@ -74,7 +74,9 @@ export function sampleSize({ sampleShape }: Pick<Dataset, 'sampleShape'>): numbe
 }
 
 /** Returns the `Dataset` fields that all classification data sets have in common. */
-export function classesOf(classes: number): Pick<Dataset, 'task' | 'targetSize' | 'outputShape' | 'preparation'> {
+export function classificationFields(
+  classes: number,
+): Pick<Dataset, 'task' | 'targetSize' | 'outputShape' | 'preparation'> {
   return { task: 'classification', targetSize: 1, outputShape: [classes], preparation: null };
 }
 

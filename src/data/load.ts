@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import type { Disk } from '../support/disk.ts';
 import { isFailure, MurmurError } from '../support/errors.ts';
 import type { DownloadComponents, DownloadOptions } from './builtin/download.ts';
-import { type DataSource, type PlacedData, trainCountForEvaluation } from './data-source.ts';
+import { type DataSource, type DataSpec, trainCountForEvaluation } from './data-source.ts';
 import { dataSourceOf, dataSources } from './data-sources.ts';
 import type { Dataset } from './dataset.ts';
 import { type FileSource, findFiles } from './discovery/find-files.ts';
@@ -16,7 +16,7 @@ import { type OpenData, openPrivateData } from './private-data.ts';
  * @throws CONFIG_INVALID, DATA_MISSING, DATA_CORRUPT
  */
 export async function loadDataset(
-  data: PlacedData,
+  data: DataSpec,
   seed: number,
   { disk, cacheFolder }: { disk: Disk; cacheFolder: string },
 ): Promise<Dataset> {
@@ -83,7 +83,7 @@ export async function firstReadable(
 }
 
 /** Whether the data set comes from a download, as opposed to being generated or supplied by the user. */
-export function isDownloaded({ kind, path }: Pick<PlacedData, 'kind' | 'path'>): boolean {
+export function isDownloaded({ kind, path }: Pick<DataSpec, 'kind' | 'path'>): boolean {
   return path === null && dataSourceOf(kind).fetch !== undefined;
 }
 
@@ -95,7 +95,7 @@ export function isDownloaded({ kind, path }: Pick<PlacedData, 'kind' | 'path'>):
  * @throws DATA_MISSING, DATA_CORRUPT
  */
 export async function fetchDataset(
-  data: PlacedData,
+  data: DataSpec,
   cacheFolder: string,
   components: DownloadComponents,
   options: Partial<DownloadOptions> = {},

@@ -2,7 +2,7 @@ import { MurmurError } from '../support/errors.ts';
 import {
   type DataFields,
   type DataSource,
-  type PlacedData,
+  type DataSpec,
   type SourceContext,
   trainCountForEvaluation,
 } from './data-source.ts';
@@ -20,7 +20,7 @@ export type OpenData = (
  *
  * @throws CONFIG_INVALID if the classes or the sample shape differ from those of the run
  */
-export async function openPrivateData(data: PlacedData, source: DataSource, open: OpenData): Promise<Dataset> {
+export async function openPrivateData(data: DataSpec, source: DataSource, open: OpenData): Promise<Dataset> {
   const { path, testPath, classes } = data;
   const own = { path, field: 'data.path' };
   if (testPath === undefined) {

@@ -2,7 +2,7 @@ import type { Manifest } from '../manifest.ts';
 import { MurmurError } from '../support/errors.ts';
 import type { Task } from '../tasks/task.ts';
 import { taskOf } from '../tasks/tasks.ts';
-import type { PlacedData } from './data-source.ts';
+import type { DataSpec } from './data-source.ts';
 import type { Dataset } from './dataset.ts';
 
 /** Returns the task from the manifest, or by default the data set's task. Throws CONFIG_INVALID if the two conflict. */
@@ -23,7 +23,7 @@ export function taskForData({ task }: Pick<Manifest, 'task'>, dataset: Dataset):
 }
 
 /** Extracts the manifest fields that select and locate the data. */
-export function dataFieldsOf({ data, task }: Pick<Manifest, 'data' | 'task'>): PlacedData {
+export function dataFieldsOf({ data, task }: Pick<Manifest, 'data' | 'task'>): DataSpec {
   return { ...data, task: task?.name };
 }
 

@@ -6,7 +6,7 @@ export function entropyBits(counts: Uint32Array, symbols: number): number {
 }
 
 /** Returns the entropy of one entry's position and sign, in bits, for a sparse update with density `share`. */
-export function placedSignBits(share: number): number {
+export function sparseSignBits(share: number): number {
   return 1 + Math.log2(1 / share) + (share < 1 ? ((share - 1) / share) * Math.log2(1 - share) : 0);
 }
 

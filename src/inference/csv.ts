@@ -1,7 +1,7 @@
 import Papa from 'papaparse';
 import type { Container } from '../formats/mur/container.ts';
 import type { Usage } from '../formats/mur/usage.ts';
-import { entriesOf } from '../models/layers/layer.ts';
+import { elementCount } from '../models/layers/layer.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import { labelProbability, type PredictedRow, topClass } from './prediction.ts';
 import { usageOf } from './usage-of.ts';
@@ -22,7 +22,7 @@ export interface CsvLayout {
 
 export function csvLayout(container: Container): CsvLayout {
   const { task, preparation } = usageOf(container);
-  const outputCount = entriesOf(modelSpecOf(container.model.topology).outputShape);
+  const outputCount = elementCount(modelSpecOf(container.model.topology).outputShape);
   const columns = columnsOf(task, (output) => preparation.outputs?.[output] ?? `${output}`, outputCount);
   return {
     header: (idName) => [idName, ...columns],

@@ -1,11 +1,11 @@
 import { type ShrinkInit, shrink } from '../compression/model/shrink.ts';
 import type { BackendName, Compute } from '../compute/compute.ts';
-import { requireFit } from '../data/check-sample-shape.ts';
+import { requireMatchingShapes } from '../data/check-sample-shape.ts';
 import type { Dataset, Minibatch } from '../data/dataset.ts';
-import { type EvaluationSamples, evaluationSamples } from '../data/evaluation-samples.ts';
+import { type EvaluationSamples, evaluationSamples } from '../data/sampling/evaluation-samples.ts';
 import { taskForData } from '../data/task-for-data.ts';
 import { type Container, parametersOf } from '../formats/mur/container.ts';
-import { entriesOf } from '../models/layers/layer.ts';
+import { elementCount } from '../models/layers/layer.ts';
 import type { TensorSlot } from '../models/layout.ts';
 import { modelSpecOf, type Topology } from '../models/model-spec.ts';
 import { seededRandom } from '../support/random.ts';
@@ -59,13 +59,13 @@ export function shrinkContainer(
   return withTestSet(topology, components, async (compute, samples, { metrics: [metric] }) => {
     const scoreOn = async (parameters: Float32Array, by: Minibatch) =>
       (await compute.evaluate(parameters, by))[metric]!;
-    const accuracyOf = async (parameters: Float32Array) => merit(await scoreOn(parameters, samples.standIn), metric);
+    const accuracyOf = async (parameters: Float32Array) => merit(await scoreOn(parameters, samples.subset), metric);
     const { layout, multiplyAdds } = modelSpecOf(topology);
     const trained = parametersOf(container);
-    const seen = firstOf(samples.standIn, Math.ceil(MAX_ACTIVATIONS / largestLayer(topology)));
-    const passing = (slot: TensorSlot) => compute.layerInputs(layout.tensors.indexOf(slot), trained, seen);
-    const trialCost = multiplyAdds * samples.standIn.count;
-    const curvature = { model: compute, samples: samples.standIn, passing };
+    const seen = firstOf(samples.subset, Math.ceil(MAX_ACTIVATIONS / largestLayer(topology)));
+    const layerInputs = (slot: TensorSlot) => compute.layerInputs(layout.tensors.indexOf(slot), trained, seen);
+    const trialCost = multiplyAdds * samples.subset.count;
+    const curvature = { model: compute, samples: samples.subset, layerInputs };
     const tensors = await shrink(container.tensors, { ...curvature, layout, loss, accuracyOf, trialCost, search });
     const smaller = { ...container, tensors };
     const rest = otherHalf(samples);
@@ -88,7 +88,10 @@ async function withTestSet<T>(
   { dataset, openCompute }: EvaluationComponents,
   use: (compute: Compute, samples: EvaluationSamples, task: Task) => Promise<T>,
 ): Promise<T> {
-  requireFit(topology, dataset, { field: '--data', hint: 'use data of the kind that the model was trained on' });
+  requireMatchingShapes(topology, dataset, {
+    field: '--data',
+    hint: 'use data of the kind that the model was trained on',
+  });
   const task = taskForData({}, dataset);
   const compute = await openCompute(topology, task);
   try {
@@ -101,7 +104,7 @@ async function withTestSet<T>(
 /** Returns the number of activations per sample in the largest layer. */
 function largestLayer(topology: Topology): number {
   const { nodes, inputShape } = modelSpecOf(topology);
-  return Math.max(...[inputShape, ...nodes.map(({ outputShape }) => outputShape)].map(entriesOf));
+  return Math.max(...[inputShape, ...nodes.map(({ outputShape }) => outputShape)].map(elementCount));
 }
 
 function firstOf({ count, inputs }: Minibatch, most: number): Pick<Minibatch, 'count' | 'inputs'> {
@@ -109,10 +112,10 @@ function firstOf({ count, inputs }: Minibatch, most: number): Pick<Minibatch, 'c
   return { count: taken, inputs: inputs.subarray(0, (taken * inputs.length) / count) };
 }
 
-function otherHalf({ whole, standIn }: EvaluationSamples): Minibatch {
+function otherHalf({ whole, subset }: EvaluationSamples): Minibatch {
   return {
-    count: whole.count - standIn.count,
-    inputs: whole.inputs.subarray(standIn.inputs.length),
-    targets: whole.targets.subarray(standIn.targets.length),
+    count: whole.count - subset.count,
+    inputs: whole.inputs.subarray(subset.inputs.length),
+    targets: whole.targets.subarray(subset.targets.length),
   };
 }

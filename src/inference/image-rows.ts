@@ -1,9 +1,9 @@
 import { findImageColumn, openImageTable } from '../data/images/image-metadata.ts';
 import { distinctNames, sourceOf } from '../data/images/image-records.ts';
 import { findLabelColumn } from '../data/images/label-column.ts';
+import { unreadable } from '../data/read-file.ts';
 import type { RecordColumn } from '../data/records/records.ts';
 import { isIdName } from '../data/tables/row-index.ts';
-import { unreadable } from '../data/tables/table-errors.ts';
 import type { Disk } from '../support/disk.ts';
 import type { ImageList, ImageLocation } from './image-samples.ts';
 

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import { isSystemName } from '../data/discovery/system-files.ts';
-import { type DecodePicture, pictureDecoder } from '../data/images/decode.ts';
+import { type DecodeImage, imageDecoder } from '../data/images/decode.ts';
 import { withChannels } from '../data/images/image.ts';
 import { isImageName } from '../data/images/image-formats.ts';
-import { openPicture } from '../data/images/open-image.ts';
+import { openImage } from '../data/images/open-image.ts';
 import { resized } from '../data/images/resize.ts';
-import { LeftOut } from '../data/images/skipped-files.ts';
+import { SkippedFiles } from '../data/images/skipped-files.ts';
 import { textFinder } from '../data/tables/table-samples.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import type { Disk } from '../support/disk.ts';
@@ -47,10 +47,10 @@ export async function imageSamples(
   disk: Disk,
 ): Promise<InputSamples> {
   const classOf = textFinder(preparation.outputs ?? []);
-  const decode = await pictureDecoder();
-  const leftOut = new LeftOut();
+  const decode = await imageDecoder();
+  const skipped = new SkippedFiles();
   const open = openerOf(disk, decode, input);
-  const looked = files.slice(0, INSPECTED_IMAGES).map((file) => open(file, new LeftOut())?.pixels ?? []);
+  const looked = files.slice(0, INSPECTED_IMAGES).map((file) => open(file, new SkippedFiles())?.pixels ?? []);
   const write = pixelWriter(input, whiteLevel(looked));
   const [height, width, channels] = input.shape;
   return {
@@ -58,7 +58,7 @@ export async function imageSamples(
     name: (index) => files[index]!.path,
     ids,
     read(index, into, offset) {
-      const picture = open(files[index]!, leftOut);
+      const picture = open(files[index]!, skipped);
       if (picture === null) return false;
       write(resized(withChannels(picture, channels === 1 ? 1 : 3), width, height).pixels, 0, into, offset);
       return true;
@@ -68,13 +68,13 @@ export async function imageSamples(
       const place = className === null ? -1 : classOf(className);
       return place < 0 ? null : [place];
     },
-    notes: leftOut.notes,
+    notes: skipped.notes,
   };
 }
 
-function openerOf(disk: Disk, decode: DecodePicture, rendering: PicturesInput) {
-  return (file: ImageLocation, leftOut: LeftOut) =>
-    openPicture({ ...file, label: 0 }, { disk, decode, leftOut, rendering });
+function openerOf(disk: Disk, decode: DecodeImage, rendering: PicturesInput) {
+  return (file: ImageLocation, skipped: SkippedFiles) =>
+    openImage({ ...file, label: 0 }, { disk, decode, skipped, rendering });
 }
 
 /** Lists the images below a folder in natural sort order. Returns null if the path is not a folder. */

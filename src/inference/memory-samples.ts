@@ -1,7 +1,7 @@
 import { writeNumbers } from '../data/arrays/numbers-preparation.ts';
 import type { TableRows } from '../data/tables/table-rows.ts';
 import type { Usage } from '../formats/mur/usage.ts';
-import { entriesOf } from '../models/layers/layer.ts';
+import { elementCount } from '../models/layers/layer.ts';
 import type { Disk } from '../support/disk.ts';
 import { MurmurError } from '../support/errors.ts';
 import { arrayWarnings } from './array-warnings.ts';
@@ -70,7 +70,7 @@ function imageOf(sample: unknown, index: number): ImageLocation {
 }
 
 function numberSamples(input: NumbersInput, samples: MemorySamples): InputSamples {
-  const size = entriesOf(input.shape);
+  const size = elementCount(input.shape);
   const values = new Float64Array(samples.length * size);
   for (const [index, sample] of samples.entries()) {
     const entries = isList(sample) ? Array.from(sample).flat(input.shape.length) : [];

@@ -1,4 +1,4 @@
-import { pictureFormat, SUPPORTED_FORMATS } from '../data/images/image-formats.ts';
+import { imageFormat, SUPPORTED_FORMATS } from '../data/images/image-formats.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import type { Disk } from '../support/disk.ts';
 import { MurmurError } from '../support/errors.ts';
@@ -97,7 +97,7 @@ async function contentOf(path: string, disk: Disk): Promise<Content> {
   }
   const head = file.read(0, Math.min(HEAD_BYTES, file.size));
   // Require a zero byte, because a table that starts with the column BMI has the signature of a BMP file.
-  if (pictureFormat(head) !== undefined && head.includes(0)) return 'image';
+  if (imageFormat(head) !== undefined && head.includes(0)) return 'image';
   // Map each byte to one character. TextDecoder's latin1 is Windows-1252, which would remap 0x93.
   const text = Array.from(head, (byte) => String.fromCharCode(byte)).join('');
   if (text.startsWith('\x93NUMPY') || (text.startsWith('PK') && /\.npz$/i.test(path))) return 'arrays';

@@ -1,7 +1,7 @@
 import type { NpyArray } from '../data/arrays/npy-array.ts';
 import { MAX_IDX_BYTES, parseIdx } from '../data/builtin/idx.ts';
-import { openShards } from '../data/records/sharded-rows.ts';
-import { labelOfPictures } from '../data/tables/pixel-table.ts';
+import { openShards } from '../data/tables/open-rows.ts';
+import { labelColumnOfImages } from '../data/tables/pixel-table.ts';
 import { readColumns } from '../data/tables/read-columns.ts';
 import { targetReader } from '../data/tables/table-target.ts';
 import type { Usage } from '../formats/mur/usage.ts';
@@ -67,7 +67,7 @@ export async function pixelsInTable(
     next: () => 'test',
   });
   const { names, headed, head } = rows;
-  const labelAt = headed ? names.findIndex((name) => LABEL_NAMES.test(name)) : (labelOfPictures(head) ?? -1);
+  const labelAt = headed ? names.findIndex((name) => LABEL_NAMES.test(name)) : (labelColumnOfImages(head) ?? -1);
   const rowIds = ids();
   const isPixel = (name: string, at: number) =>
     at !== labelAt && name !== rowIds?.name && !rows.indexColumns?.includes(at);

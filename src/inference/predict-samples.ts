@@ -1,6 +1,6 @@
 import type { Compute } from '../compute/compute.ts';
 import type { Usage } from '../formats/mur/usage.ts';
-import { entriesOf } from '../models/layers/layer.ts';
+import { elementCount } from '../models/layers/layer.ts';
 import type { ModelSpec, Topology } from '../models/model-spec.ts';
 import type { MetricName } from '../tasks/metrics.ts';
 import type { Task } from '../tasks/task.ts';
@@ -27,8 +27,8 @@ export async function predictSamples(
   { usage, task }: { readonly usage: Usage; readonly task: Task },
   take: (row: PredictedRow) => void,
 ): Promise<PredictionScore> {
-  const size = entriesOf(inputShape);
-  const width = entriesOf(outputShape);
+  const size = elementCount(inputShape);
+  const width = elementCount(outputShape);
   const sums = new Map<MetricName, number>(task.metrics.map((metric) => [metric, 0]));
   let scored = 0;
   let targets = 0;

@@ -1,7 +1,7 @@
 import type { TextFile } from '../data/text/text-file.ts';
 import { findText } from '../data/text/text-files.ts';
 import type { Tokenizer } from '../data/text/tokenizer.ts';
-import { entriesOf } from '../models/layers/layer.ts';
+import { elementCount } from '../models/layers/layer.ts';
 import { nodeDisk } from '../support/disk.ts';
 import { scoreClasses } from '../tasks/classification.ts';
 import type { LoadedModel } from './predict-samples.ts';
@@ -70,11 +70,11 @@ async function scoreText(model: LoadedModel, tokens: readonly number[]): Promise
   const { compute, parameters, inputShape, outputShape } = model;
   const [context, vocabulary] = outputShape as [number, number];
   const sums: Sums = { loss: 0, accuracy: 0, tokens: 0 };
-  const most = context * Math.max(1, Math.floor(BATCH_LOGITS / entriesOf(outputShape)));
+  const most = context * Math.max(1, Math.floor(BATCH_LOGITS / elementCount(outputShape)));
   for (let from = 0; from < tokens.length - 1; from += most) {
     const targets = tokens.slice(from + 1, from + 1 + most);
     const count = Math.ceil(targets.length / context);
-    const inputs = new Float32Array(count * entriesOf(inputShape));
+    const inputs = new Float32Array(count * elementCount(inputShape));
     inputs.set(tokens.slice(from, from + targets.length));
     const outputs = await compute.outputs(parameters, { count, inputs });
     const scored = scoreClasses(outputs.subarray(0, targets.length * vocabulary), Float32Array.from(targets));
@@ -88,7 +88,7 @@ async function scoreText(model: LoadedModel, tokens: readonly number[]): Promise
 async function nextToken({ compute, parameters, inputShape, outputShape }: LoadedModel, tokens: readonly number[]) {
   const [context, vocabulary] = outputShape as [number, number];
   const seen = tokens.slice(-context);
-  const inputs = new Float32Array(entriesOf(inputShape));
+  const inputs = new Float32Array(elementCount(inputShape));
   inputs.set(seen);
   const outputs = await compute.outputs(parameters, { count: 1, inputs });
   // The model is causal, so the zero padding after the last token does not affect its logits.

@@ -3,7 +3,7 @@ import { inputsOf } from '../data/tables/table-samples.ts';
 import { tokenizerOf } from '../data/text/tokens.ts';
 import { type Container, parametersOf } from '../formats/mur/container.ts';
 import type { Usage } from '../formats/mur/usage.ts';
-import { entriesOf } from '../models/layers/layer.ts';
+import { elementCount } from '../models/layers/layer.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import { nodeDisk } from '../support/disk.ts';
 import { MurmurError } from '../support/errors.ts';
@@ -56,7 +56,7 @@ type TextInput = Input & { readonly kind: 'text' };
 function requireFit({ model }: Container, { preparation: { input } }: Usage): void {
   const { inputShape, outputShape } = modelSpecOf(model.topology);
   const isText = input.kind === 'text';
-  const actual = isText ? outputShape.at(-1)! : entriesOf(inputShape);
+  const actual = isText ? outputShape.at(-1)! : elementCount(inputShape);
   const declared = isText ? tokenizerOf(input.tokens).vocabulary : sizeOf(input);
   if (actual === declared) return;
   const problem = `the file declares ${declared} ${isText ? 'tokens' : 'inputs'}, but its model has ${actual}`;
@@ -70,5 +70,5 @@ function requireFit({ model }: Container, { preparation: { input } }: Usage): vo
 }
 
 function sizeOf(input: Exclude<Input, TextInput>): number {
-  return input.kind === 'table' ? inputsOf(input) : entriesOf(input.shape);
+  return input.kind === 'table' ? inputsOf(input) : elementCount(input.shape);
 }

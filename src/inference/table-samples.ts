@@ -1,9 +1,9 @@
 import { withLabelIndices } from '../data/records/record-rows.ts';
-import { openShards } from '../data/records/sharded-rows.ts';
 import { isMissing, isMissingNumber } from '../data/tables/cells.ts';
 import { columnFinder } from '../data/tables/column-types.ts';
+import { majorityFormat } from '../data/tables/infer-format.ts';
+import { openShards } from '../data/tables/open-rows.ts';
 import { type ReadColumns, readColumns } from '../data/tables/read-columns.ts';
-import { majorityReading } from '../data/tables/readings.ts';
 import type { TablePreparation } from '../data/tables/table-preparation.ts';
 import type { TableRows } from '../data/tables/table-rows.ts';
 import { columnNamed, rowWriter } from '../data/tables/table-samples.ts';
@@ -98,7 +98,7 @@ function tableTargets(table: ReadColumns, name: string, { outputs, scale = [] }:
   if (column === null) return { valueIn: null, notes: [] };
   const target = numbers ? { classes: null, scale: numbers } : { classes: [...(outputs ?? [])], scale: null };
   const valueIn =
-    numbers && majorityReading(column, table) === null ? () => Number.NaN : targetReader(table, column, target);
+    numbers && majorityFormat(column, table) === null ? () => Number.NaN : targetReader(table, column, target);
   const isAbsent = numbers ? isMissingNumber : isMissing;
   const unknown = table.rows.test.filter((row) => Number.isNaN(valueIn(row)) && !isAbsent(column.cellAt(row)));
   const [first] = unknown;

@@ -1,4 +1,4 @@
-import { picturePreparation } from '../data/input-scaling.ts';
+import { imagePreparation } from '../data/images/normalization.ts';
 import type { Container } from '../formats/mur/container.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
@@ -14,7 +14,7 @@ export function usageOf({ usage, model }: Pick<Container, 'usage' | 'model'>): U
   const { inputShape, outputShape } = modelSpecOf(model.topology);
   const names = Array.from({ length: outputShape.at(-1)! }, (_, output) => String(output));
   const sides = sidesOf(inputShape);
-  if (sides !== null) return { task: 'classification', preparation: picturePreparation(sides, names) };
+  if (sides !== null) return { task: 'classification', preparation: imagePreparation(sides, names) };
   const input = { kind: 'numbers' as const, shape: [...inputShape], mean: [0], deviation: [1] };
   return { task: 'classification', preparation: { input, outputs: names } };
 }

@@ -27,7 +27,7 @@ export interface VariableSpec {
 }
 
 /** Returns whether a variable is updated by gradients. */
-export function learns({ role, frozen }: Pick<VariableSpec, 'role' | 'frozen'>): boolean {
+export function isTrainable({ role, frozen }: Pick<VariableSpec, 'role' | 'frozen'>): boolean {
   return frozen !== true && role !== 'statistic';
 }
 
@@ -40,6 +40,6 @@ export type Layout = TensorLayout<VariableSpec>;
 export const layoutOf: (variables: readonly VariableSpec[]) => Layout = concatenate;
 
 /** Returns the layout of only the trainable tensors, which peers exchange. Returns `layout` itself if all train. */
-export function learningPart(layout: Layout): Layout {
-  return layout.tensors.every(learns) ? layout : layoutOf(layout.tensors.filter(learns));
+export function trainableLayout(layout: Layout): Layout {
+  return layout.tensors.every(isTrainable) ? layout : layoutOf(layout.tensors.filter(isTrainable));
 }

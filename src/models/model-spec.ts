@@ -1,9 +1,9 @@
 import * as z from 'zod';
 import { MurmurError } from '../support/errors.ts';
 import { type GraphLayer, isChain, layerGraph } from './layer-graph.ts';
-import { entriesOf, type Layer, type LayerSpec, shapeSchema } from './layers/layer.ts';
+import { elementCount, type Layer, type LayerSpec, shapeSchema } from './layers/layer.ts';
 import { layers } from './layers/layers.ts';
-import { type Layout, layoutOf, learns, type VariableSpec } from './layout.ts';
+import { isTrainable, type Layout, layoutOf, type VariableSpec } from './layout.ts';
 
 /**
  * Maximum number of parameters in a model. A peer holds about eight 4-byte values per parameter (shared sum, residual,
@@ -47,7 +47,7 @@ export interface ModelNode {
   /** Indices into the layout's tensors. */
   readonly variables: readonly number[];
   /** Whether any earlier layer is trainable. */
-  readonly learnsBefore: boolean;
+  readonly needsInputGradient: boolean;
 }
 
 /** A static description of a model, derived from its topology without loading TensorFlow.js. */
@@ -112,7 +112,7 @@ export function specifyGraph(graph: readonly GraphLayer[]): ModelSpec {
     const first = variables.length;
     for (const variable of spec.variables) {
       variables.push({ ...variable, name: `${name}/${variable.name}` });
-      parameters += entriesOf(variable.shape);
+      parameters += elementCount(variable.shape);
     }
     if (parameters > MAX_PARAMETERS) {
       throw invalidTopology(
@@ -128,9 +128,9 @@ export function specifyGraph(graph: readonly GraphLayer[]): ModelSpec {
       );
     }
     const own = spec.variables.map((_, place) => first + place);
-    const tiedNode = spec.borrows && nodes[names.get(spec.config['tied_to']) ?? -1];
-    if (spec.borrows && variables[tiedNode?.variables[0] ?? -1]?.shape.join() !== spec.borrows.join()) {
-      const problem = `${where}: tied_to must name an earlier layer with weights of shape [${spec.borrows}]`;
+    const tiedNode = spec.tiedShape && nodes[names.get(spec.config['tied_to']) ?? -1];
+    if (spec.tiedShape && variables[tiedNode?.variables[0] ?? -1]?.shape.join() !== spec.tiedShape.join()) {
+      const problem = `${where}: tied_to must name an earlier layer with weights of shape [${spec.tiedShape}]`;
       throw invalidTopology(problem, LAYER_HINT);
     }
     names.set(givenName(config['name']) ?? name, nodes.length);
@@ -142,10 +142,10 @@ export function specifyGraph(graph: readonly GraphLayer[]): ModelSpec {
       inputs,
       outputShape: spec.outputShape,
       variables: tiedNode ? [tiedNode.variables[0]!] : own,
-      learnsBefore: inputs.some((at) => at >= 0 && learnsUpTo(nodes[at]!, variables)),
+      needsInputGradient: inputs.some((at) => at >= 0 && learnsUpTo(nodes[at]!, variables)),
     });
   }
-  if (nodes.length === 0 || !variables.some(learns)) {
+  if (nodes.length === 0 || !variables.some(isTrainable)) {
     throw invalidTopology('the model has no trainable parameters', 'add a dense layer');
   }
   return {
@@ -158,8 +158,8 @@ export function specifyGraph(graph: readonly GraphLayer[]): ModelSpec {
   };
 }
 
-function learnsUpTo({ learnsBefore, variables: own }: ModelNode, variables: readonly VariableSpec[]): boolean {
-  return learnsBefore || own.some((place) => learns(variables[place]!));
+function learnsUpTo({ needsInputGradient, variables: own }: ModelNode, variables: readonly VariableSpec[]): boolean {
+  return needsInputGradient || own.some((place) => isTrainable(variables[place]!));
 }
 
 function canonical(nodes: readonly ModelNode[], inputShape: readonly number[]): Topology {

@@ -1,7 +1,7 @@
 import { MurmurError } from '../support/errors.ts';
-import { registered } from '../support/registered.ts';
+import { lookUpRegistered } from '../support/registered.ts';
 import type { GraphLayer } from './layer-graph.ts';
-import { isMadeKernel } from './layers/reparameterized-weights.ts';
+import { isReparameterized } from './layers/reparameterized-weights.ts';
 import { type ModelNode, modelSpecOf, specifyGraph, type Topology } from './model-spec.ts';
 
 /** Returns the layers that replace `node`, or null to keep it. `inputs` is the last dimension of its input. */
@@ -63,7 +63,7 @@ const crelu: Replace = ({ className, config }) => {
 };
 
 function isPlain(config: ModelNode['config']): boolean {
-  return !('lora_rank' in config || isMadeKernel(config));
+  return !('lora_rank' in config || isReparameterized(config));
 }
 
 /** Layer reparameterizations, keyed by the scenario's `structure` field. Most reduce the number of parameters. */
@@ -86,7 +86,7 @@ function inputWidth(
 
 /** Applies the named structure to a model. Throws CONFIG_INVALID if the name is unknown or no layer would change. */
 export function restructured(topology: Topology, name: string): Topology {
-  const replace = registered(structures, name, 'structure');
+  const replace = lookUpRegistered(structures, name, 'structure');
   const { nodes, inputShape } = modelSpecOf(topology);
   if (nodes.every((node) => replace(node, inputWidth(node, nodes, inputShape)) === null)) {
     const problem = `${name} does not apply to any layer of this model`;

@@ -4,7 +4,7 @@ import type { Manifest } from '../manifest.ts';
 import { MurmurError } from '../support/errors.ts';
 import { modelSpecOf, type Topology } from './model-spec.ts';
 import { type Network, network } from './network.ts';
-import { residualNetwork, wideResidualNetwork } from './residual-network.ts';
+import { residualNetwork, wideResidualNetwork } from './resnet.ts';
 import { transformer } from './transformer.ts';
 
 /** The input and output shapes that a model must match. */

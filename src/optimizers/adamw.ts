@@ -1,5 +1,5 @@
-import type { Kept } from '../compute/vectors.ts';
-import { adamStep, type Places } from '../compute/vectors.ts';
+import type { UnprunedIndices } from '../compute/vectors.ts';
+import { adamStep, type Indices } from '../compute/vectors.ts';
 import type { Layout, TensorSlot } from '../models/layout.ts';
 import { decays, type Optimizer, type OptimizerSettings, type StepInput } from './optimizer.ts';
 
@@ -21,25 +21,25 @@ export class AdamW implements Optimizer {
   protected readonly decay: number;
   readonly state: readonly Float32Array[];
 
-  constructor(layout: Layout, { momentum, beta2 = DEFAULT_BETA2, weightDecay: decay = 0 }: OptimizerSettings) {
+  constructor(layout: Layout, { momentum, beta2 = DEFAULT_BETA2, weightDecay = 0 }: OptimizerSettings) {
     this.latest = new Float32Array(layout.size);
     this.#layout = layout;
     this.mean = new Float32Array(layout.size);
     this.#square = new Float32Array(layout.size);
     this.beta1 = momentum;
     this.#beta2 = beta2;
-    this.decay = decay;
+    this.decay = weightDecay;
     this.state = [this.mean, this.#square, this.#steps];
   }
 
-  step(input: StepInput, into: Float32Array, kept: Kept): void {
+  step(input: StepInput, into: Float32Array, kept: UnprunedIndices): void {
     this.#steps[0]!++;
     for (const [index, slot] of this.#layout.tensors.entries())
       this.stepTensor(slot, input, into, kept?.[index] ?? null);
   }
 
   /** Updates the entries of one tensor at `places`, or all of its entries if `places` is null. */
-  protected stepTensor({ role, ...slot }: TensorSlot, input: StepInput, into: Float32Array, places: Places): void {
+  protected stepTensor({ role, ...slot }: TensorSlot, input: StepInput, into: Float32Array, places: Indices): void {
     const { beta1 } = this;
     const beta2 = this.#beta2;
     const steps = this.#steps[0]!;
@@ -67,7 +67,7 @@ export class AdamW implements Optimizer {
   /** AdamW skips momentum masking. Its steps are normalized, so clearing the momentum would not shorten them. */
   published(): void {}
 
-  rest(mask: Uint8Array): void {
+  clearPruned(mask: Uint8Array): void {
     for (const vector of [this.latest, this.mean, this.#square]) {
       for (let i = 0; i < mask.length; i++) if (mask[i] === 0) vector[i] = 0;
     }
@@ -84,7 +84,7 @@ export class AdamW implements Optimizer {
  */
 export function partOf(
   { offset, size }: Pick<TensorSlot, 'offset' | 'size'>,
-  places: Places,
+  places: Indices,
 ): (vector: Float32Array) => Float32Array {
   return (vector) => (places === null ? vector.subarray(offset, offset + size) : vector);
 }

@@ -2,7 +2,7 @@ import type * as core from '@tensorflow/tfjs-core';
 import type { Tensor, Tensor1D, Tensor2D } from '@tensorflow/tfjs-core';
 import type { Layout, TensorSlot } from '../models/layout.ts';
 import { DEFAULT_BETA2, EPSILON } from './adamw.ts';
-import { orthogonalised, stepLength } from './muon.ts';
+import { orthogonalize, stepLength } from './muon.ts';
 import { decays, type OptimizerSettings } from './optimizer.ts';
 
 type Core = typeof core;
@@ -22,20 +22,20 @@ export interface DeviceOptimizer {
   /** Returns the step to subtract from the weights, followed by the new state. */
   step(core: Core, input: DeviceStepInput): [step: Tensor, ...state: Tensor[]];
   /** Whether to clear the momentum of entries sent in a sparse update. See `Optimizer.published`. */
-  readonly forgetsWhatIsSent: boolean;
+  readonly masksMomentum: boolean;
 }
 
 export type CreateDeviceOptimizer = (layout: Layout, settings: OptimizerSettings) => DeviceOptimizer;
 
 /** SGD with classical or Nesterov momentum. */
 export function deviceSgd(isNesterov: boolean): CreateDeviceOptimizer {
-  return (layout, { momentum, weightDecay: decay = 0 }) => {
-    const decaying = constantOf(layout, ({ role }) => (decays(role) ? decay : 0));
+  return (layout, { momentum, weightDecay = 0 }) => {
+    const decaying = constantOf(layout, ({ role }) => (decays(role) ? weightDecay : 0));
     return {
-      forgetsWhatIsSent: true,
+      masksMomentum: true,
       step({ add, mul, ...core }, { gradient, clip, weights, rate, state: [velocity] }) {
         const clipped = mul(gradient, clip);
-        const decayed = decay === 0 ? clipped : add(clipped, mul(weights, decaying(core)));
+        const decayed = weightDecay === 0 ? clipped : add(clipped, mul(weights, decaying(core)));
         const change = mul(decayed, rate);
         const next = add(mul(velocity!, momentum), change);
         return isNesterov ? [add(mul(next, momentum), change), next] : [core.clone(next), next];
@@ -46,12 +46,12 @@ export function deviceSgd(isNesterov: boolean): CreateDeviceOptimizer {
 
 /** AdamW, or Muon if `isMuon` is set. The two differ only in how they update weight matrices. */
 export function deviceAdam(isMuon: boolean): CreateDeviceOptimizer {
-  return (layout, { momentum, beta2 = DEFAULT_BETA2, weightDecay: decay = 0 }) => {
+  return (layout, { momentum, beta2 = DEFAULT_BETA2, weightDecay = 0 }) => {
     const usesMuon = ({ role }: Pick<TensorSlot, 'role'>) => isMuon && role === 'kernel';
     const squared = constantOf(layout, (slot) => (usesMuon(slot) ? 0 : 1));
-    const decaying = constantOf(layout, ({ role }) => (decays(role) ? decay : 0));
+    const decaying = constantOf(layout, ({ role }) => (decays(role) ? weightDecay : 0));
     return {
-      forgetsWhatIsSent: false,
+      masksMomentum: false,
       step(core, { gradient, clip, weights, rate, state }) {
         const { add, concat, div, mul, pow, sqrt, square, sub } = core;
         const [mean, squares, steps] = state as [Tensor, Tensor, Tensor];
@@ -83,7 +83,7 @@ function muonDirection(core: Core, whole: Tensor, { offset, shape, size, kernels
   const rows = size / width;
   const columns = width / kernels;
   const matrix = core.reshape(core.slice(whole, offset, size), [rows, width]);
-  const directions = core.split(matrix, kernels, 1).map((each) => orthogonalised(core, each as Tensor2D));
+  const directions = core.split(matrix, kernels, 1).map((each) => orthogonalize(core, each as Tensor2D));
   return core.reshape(core.mul(core.concat(directions, 1), stepLength(rows, columns)), [size]);
 }
 

@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module';
 import type { Tensor2D } from '@tensorflow/tfjs-core';
-import { directedStep, meanAhead, type Places } from '../compute/vectors.ts';
+import { directedStep, type Indices, meanAhead } from '../compute/vectors.ts';
 import type { Layout, TensorSlot } from '../models/layout.ts';
 import { AdamW, partOf } from './adamw.ts';
 import type { OptimizerSettings, StepInput } from './optimizer.ts';
@@ -37,7 +37,7 @@ export class Muon extends AdamW {
     this.#direction = new Float32Array(layout.size);
   }
 
-  protected override stepTensor(slot: TensorSlot, input: StepInput, into: Float32Array, places: Places): void {
+  protected override stepTensor(slot: TensorSlot, input: StepInput, into: Float32Array, places: Indices): void {
     const { role, shape, size, offset, kernels = 1 } = slot;
     if (role !== 'kernel') {
       super.stepTensor(slot, input, into, places);
@@ -75,7 +75,7 @@ function orthogonalizeColumns(whole: Float32Array, first: number, columns: numbe
   // Do not return the array from `tidy`, which would search each of its elements for tensors.
   let direction = matrix;
   core.tidy(() => {
-    direction = orthogonalised(core, core.tensor2d(matrix, [rows, columns])).dataSync<'float32'>();
+    direction = orthogonalize(core, core.tensor2d(matrix, [rows, columns])).dataSync<'float32'>();
   });
   if (isWhole) whole.set(direction);
   for (let row = 0; row < rows && !isWhole; row++) {
@@ -87,7 +87,7 @@ function orthogonalizeColumns(whole: Float32Array, first: number, columns: numbe
  * Approximates the nearest semi-orthogonal matrix by Newton-Schulz iteration. Uses the backend's fused kernel if it has
  * one.
  */
-export function orthogonalised(core: Core, given: Tensor2D): Tensor2D {
+export function orthogonalize(core: Core, given: Tensor2D): Tensor2D {
   if (core.getKernel('Orthogonalise', core.getBackend())) {
     return core
       .engine()

@@ -1,4 +1,4 @@
-import type { Kept } from '../compute/vectors.ts';
+import type { UnprunedIndices } from '../compute/vectors.ts';
 import type { Layout } from '../models/layout.ts';
 import type { OptimizerSettings, StepInput } from './optimizer.ts';
 import { Sgd } from './sgd.ts';
@@ -16,7 +16,7 @@ export class Nesterov extends Sgd {
     return this.#latest;
   }
 
-  override step(input: StepInput, into: Float32Array, kept: Kept): void {
+  override step(input: StepInput, into: Float32Array, kept: UnprunedIndices): void {
     this.addWeightDecay(input);
     const { velocity, momentum } = this;
     const latest = this.#latest;
@@ -35,8 +35,8 @@ export class Nesterov extends Sgd {
     }
   }
 
-  override rest(mask: Uint8Array): void {
-    super.rest(mask);
+  override clearPruned(mask: Uint8Array): void {
+    super.clearPruned(mask);
     for (let i = 0; i < mask.length; i++) if (mask[i] === 0) this.#latest[i] = 0;
   }
 

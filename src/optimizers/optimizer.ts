@@ -1,4 +1,4 @@
-import type { Kept } from '../compute/vectors.ts';
+import type { UnprunedIndices } from '../compute/vectors.ts';
 import type { Layout, Role } from '../models/layout.ts';
 import type { Delta } from '../sum/delta.ts';
 
@@ -23,13 +23,13 @@ export interface Optimizer {
    *
    * @param kept the trainable entries; all others must have been passed to `clearPruned` and are left unchanged
    */
-  step(input: StepInput, into: Float32Array, kept: Kept): void;
+  step(input: StepInput, into: Float32Array, kept: UnprunedIndices): void;
   /** The most recent step, as subtracted from `into`. It is 0 for entries that are not trainable. */
   readonly latest: Float32Array;
   /** Called after a sparse update is published, so that SGD can clear the momentum of the entries that were sent. */
   published(delta: Delta): void;
   /** Clears the state of pruned entries, whose `mask` is 0. */
-  rest(mask: Uint8Array): void;
+  clearPruned(mask: Uint8Array): void;
   /** Clears all state. */
   reset(): void;
   /** The optimizer state, as fixed-length vectors. A checkpoint stores them in order and restores them in place. */

@@ -1,5 +1,5 @@
 import type { Manifest } from '../manifest.ts';
-import { registered } from '../support/registered.ts';
+import { lookUpRegistered } from '../support/registered.ts';
 import { AdamW } from './adamw.ts';
 import { type CreateDeviceOptimizer, deviceAdam, deviceSgd } from './device-optimizers.ts';
 import { Muon } from './muon.ts';
@@ -68,5 +68,5 @@ export const optimizers = new Map<string, OptimizerKind>([
 
 /** Looks up `training.optimizer`. Throws CONFIG_INVALID if the name is unknown. */
 export function optimizerOf({ optimizer }: { readonly optimizer?: string | undefined }): OptimizerKind {
-  return registered(optimizers, optimizer ?? DEFAULT_OPTIMIZER, 'training.optimizer');
+  return lookUpRegistered(optimizers, optimizer ?? DEFAULT_OPTIMIZER, 'training.optimizer');
 }

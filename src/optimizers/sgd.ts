@@ -1,4 +1,4 @@
-import type { Kept } from '../compute/vectors.ts';
+import type { UnprunedIndices } from '../compute/vectors.ts';
 import { addScaled, momentumStep } from '../compute/vectors.ts';
 import type { Layout } from '../models/layout.ts';
 import type { Delta } from '../sum/delta.ts';
@@ -15,11 +15,11 @@ export class Sgd implements Optimizer {
   readonly #decay: number;
   readonly state: readonly Float32Array[];
 
-  constructor(layout: Layout, { momentum, weightDecay: decay = 0 }: OptimizerSettings) {
+  constructor(layout: Layout, { momentum, weightDecay = 0 }: OptimizerSettings) {
     this.velocity = new Float32Array(layout.size);
     this.momentum = momentum;
     this.#layout = layout;
-    this.#decay = decay;
+    this.#decay = weightDecay;
     this.state = [this.velocity];
   }
 
@@ -27,7 +27,7 @@ export class Sgd implements Optimizer {
     return this.velocity;
   }
 
-  step(input: StepInput, into: Float32Array, kept: Kept): void {
+  step(input: StepInput, into: Float32Array, kept: UnprunedIndices): void {
     this.addWeightDecay(input);
     const { velocity, momentum } = this;
     const { gradient } = input;
@@ -51,7 +51,7 @@ export class Sgd implements Optimizer {
     for (let k = 0; k < values.length; k++) velocity[positions === null ? offset + k : positions[k]!] = 0;
   }
 
-  rest(mask: Uint8Array): void {
+  clearPruned(mask: Uint8Array): void {
     const { velocity } = this;
     for (let i = 0; i < mask.length; i++) if (mask[i] === 0) velocity[i] = 0;
   }

@@ -31,7 +31,7 @@ const addUnits = nativeLoop('addUnits', (into: Float32Array, values: Int32Array,
 });
 
 /** Returns the Euclidean norm of a delta in fixed-point units. The result is identical on every peer. */
-export function lengthOf({ values }: Pick<Delta, 'values'>): number {
+export function deltaNorm({ values }: Pick<Delta, 'values'>): number {
   let squares = 0;
   for (let i = 0; i < values.length; i++) squares += values[i]! * values[i]!;
   return Math.sqrt(squares);

@@ -1,7 +1,7 @@
 import { addTo, type Delta } from './delta.ts';
 import { addFingerprints, type Fingerprint, LinearHash, sameFingerprint, zeroFingerprint } from './fingerprint.ts';
 import type { OriginKey } from './origin.ts';
-import { type Standing, VersionVector } from './version-vector.ts';
+import { type UpdateOrder, VersionVector } from './version-vector.ts';
 
 /** The updates of one origin with sequence numbers in `(from, to]`, as a delta to add to the shared sum. */
 export interface Update {
@@ -43,8 +43,8 @@ export class ReplicatedSum {
   }
 
   /** Applies the update if it is the next one from its origin, and ignores it otherwise. Returns which case applied. */
-  apply(update: Update): Standing {
-    const standing = this.vector.standing(update.origin, update.from, update.to);
+  apply(update: Update): UpdateOrder {
+    const standing = this.vector.classify(update.origin, update.from, update.to);
     if (standing !== 'next') return standing;
     addDelta(this.values, update.delta);
     this.#origins.set(
@@ -79,7 +79,7 @@ export class ReplicatedSum {
   }
 
   /** Checks that the fingerprint equals the hash of the initial weights plus the fingerprints of all origins. */
-  holds(fingerprint = this.fingerprint()): boolean {
+  isConsistent(fingerprint = this.fingerprint()): boolean {
     let expected = this.#start;
     for (const part of this.#origins.values()) expected = addFingerprints(expected, part);
     return sameFingerprint(fingerprint, expected);

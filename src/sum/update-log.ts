@@ -22,14 +22,14 @@ interface OriginLog {
 }
 
 /** The result of looking up one origin's updates after a given sequence number. */
-export interface Supply {
+export interface LogSlice {
   /** The log cannot serve a request that starts below this sequence number. */
   readonly floor: number;
   /** Consecutive entries starting at the requested sequence number. Empty if the log has none to send. */
   readonly entries: readonly LogEntry[];
 }
 
-const NOTHING: Supply = { floor: 0, entries: [] };
+const NOTHING: LogSlice = { floor: 0, entries: [] };
 
 /**
  * The most recent updates from all origins, kept so that they can be served to other peers even after their publisher
@@ -119,7 +119,7 @@ export class UpdateLog {
   /**
    * Returns up to `limit` entries after `from`. A merged entry that spans `from` cannot be split, so it is not served.
    */
-  beyond(origin: OriginKey, from: number, limit: number): Supply {
+  entriesAfter(origin: OriginKey, from: number, limit: number): LogSlice {
     const log = this.#origins.get(origin);
     if (log === undefined) return NOTHING;
     const { entries, floor, end } = log;

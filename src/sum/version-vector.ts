@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { type OriginKey, type PeerName, peerOf } from './origin.ts';
 
 /** How an update `(from, to]` relates to the updates that a version vector already covers. */
-export type Standing =
+export type UpdateOrder =
   /** The update directly follows the last applied one. */
   | 'next'
   /** The update has already been applied. */
@@ -34,7 +34,7 @@ export class VersionVector {
     return this.#highest.get(origin) ?? 0;
   }
 
-  standing(origin: OriginKey, from: number, to: number): Standing {
+  classify(origin: OriginKey, from: number, to: number): UpdateOrder {
     const highest = this.get(origin);
     if (from === highest) return 'next';
     if (to <= highest) return 'covered';

@@ -2,7 +2,7 @@ import type { Clock } from './clock.ts';
 import { MurmurError } from './errors.ts';
 
 /** A download that receives no data for this long is abandoned, so that the next mirror can be tried. */
-export const SILENCE_TIMEOUT_MS = 20_000;
+export const DOWNLOAD_IDLE_TIMEOUT_MS = 20_000;
 
 /** The published name, size and checksum of a file. A download is never allowed to exceed this size. */
 export interface PublishedFile {
@@ -28,7 +28,7 @@ export interface FetchOptions {
 }
 
 /** The destination of a download. An interrupted download resumes after the bytes it already holds. */
-export interface Draft {
+export interface DownloadTarget {
   /** Number of bytes written so far. */
   readonly received: number;
   write(chunk: Uint8Array): Promise<void>;
@@ -46,13 +46,13 @@ export async function fetchFile(
   { fetch, clock }: FetchComponents,
   file: PublishedFile,
   url: string,
-  draft: Draft,
+  draft: DownloadTarget,
   options: FetchOptions,
 ): Promise<void> {
   const controller = new AbortController();
   const signal = options.signal ? AbortSignal.any([controller.signal, options.signal]) : controller.signal;
-  const onTimeout = () => controller.abort(new Error(`no data received for ${SILENCE_TIMEOUT_MS} ms`));
-  let cancel = clock.after(SILENCE_TIMEOUT_MS, onTimeout);
+  const onTimeout = () => controller.abort(new Error(`no data received for ${DOWNLOAD_IDLE_TIMEOUT_MS} ms`));
+  let cancel = clock.after(DOWNLOAD_IDLE_TIMEOUT_MS, onTimeout);
   const mismatch = async (field: string, problem: string) => {
     await draft.clear();
     return new MurmurError({ code: 'DATA_CORRUPT', file: url, field, problem, hint: options.hint });
@@ -67,7 +67,7 @@ export async function fetchFile(
       if (!resumesAt(response, draft.received)) await draft.clear();
       for await (const chunk of response.body as AsyncIterable<Uint8Array>) {
         cancel();
-        cancel = clock.after(SILENCE_TIMEOUT_MS, onTimeout);
+        cancel = clock.after(DOWNLOAD_IDLE_TIMEOUT_MS, onTimeout);
         if (draft.received + chunk.length > file.bytes) {
           throw await mismatch('size', `exceeds the expected ${file.bytes} bytes`);
         }

@@ -18,7 +18,7 @@ export function formatBytes(bytes: number | null): string {
 }
 
 /** Formats a fraction in [0, 1] as a percentage, such as "97.80 %". */
-export function formatShare(share: number | null): string {
+export function formatPercent(share: number | null): string {
   return share === null ? UNKNOWN : `${(share * 100).toFixed(2)} %`;
 }
 
@@ -27,7 +27,7 @@ const EXPONENTIAL_FROM = 1e9;
 
 /** Formats an accuracy as a percentage ("97.80 %"), and a loss or error with three significant digits ("1.88"). */
 export function formatScore(score: number | null, metric: MetricName): string {
-  if (metric === 'accuracy' || score === null) return formatShare(score);
+  if (metric === 'accuracy' || score === null) return formatPercent(score);
   if (Math.abs(score) >= EXPONENTIAL_FROM) return score.toExponential(2);
   return score.toLocaleString('en-US', { minimumSignificantDigits: 3, maximumSignificantDigits: 3 });
 }
@@ -47,12 +47,12 @@ export function formatSeconds(seconds: number | null): string {
 const MAX_LISTED = 8;
 
 /** Returns a peer's display name: its 1-based row number and, if known, its shard. */
-export function peerText(index: number, shard: number | null): string {
+export function formatPeer(index: number, shard: number | null): string {
   return shard === null ? `peer ${index + 1}` : `peer ${index + 1} (shard ${shard})`;
 }
 
 /** Joins items with commas. A long list is truncated and ends with the number of omitted items. */
-export function listed(texts: readonly string[]): string {
+export function formatList(texts: readonly string[]): string {
   const more = texts.length - MAX_LISTED;
   return [...texts.slice(0, MAX_LISTED), ...(more > 0 ? [`${formatCount(more)} more`] : [])].join(', ');
 }

@@ -24,7 +24,7 @@ export function linkedAbort(signal: AbortSignal): AbortController {
 }
 
 /** Returns a promise that rejects with the abort reason when `signal` aborts. */
-export function rejectedBy(signal: AbortSignal | undefined): Promise<never> {
+export function rejectOnAbort(signal: AbortSignal | undefined): Promise<never> {
   return new Promise((_resolve, reject) => {
     if (signal?.aborted) reject(signal.reason);
     signal?.addEventListener('abort', () => reject(signal.reason), { once: true });

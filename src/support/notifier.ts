@@ -40,13 +40,13 @@ export function firstNotified(notifiers: readonly Notifier[], signal?: AbortSign
 /** A notifier that fires once after a delay, to put a time limit on `firstNotified`. Cancel it after use. */
 export class Timeout extends Notifier {
   /** Whether the delay has elapsed. */
-  isOver = false;
+  hasElapsed = false;
   readonly cancel: () => void;
 
   constructor(clock: Clock, delayMs: number) {
     super();
     this.cancel = clock.after(delayMs, () => {
-      this.isOver = true;
+      this.hasElapsed = true;
       this.notify();
     });
   }

@@ -36,7 +36,7 @@ export class Population<Result> {
   }
 
   /** Returns whether an individual with these genes has ever been added. */
-  knows(genes: readonly number[]): boolean {
+  has(genes: readonly number[]): boolean {
     return this.#known.has(String(genes));
   }
 

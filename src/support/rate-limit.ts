@@ -5,7 +5,7 @@ export interface Rate {
 }
 
 /** Maximum number of buckets, equal to the maximum number of peers. An evicted name restarts with a full bucket. */
-export const MAX_REMEMBERED = 4096;
+export const MAX_RATE_BUCKETS = 4096;
 
 /** A token bucket, measured in whole milliseconds if possible, because V8 stores small integers without boxing. */
 interface Bucket {
@@ -45,7 +45,7 @@ export class RateLimit {
 
   /** Adds a bucket, evicting the least recently used one if needed. Eviction is rare, so a linear scan is fine. */
   #add(name: string, bucket: Bucket): Bucket {
-    if (this.#buckets.size === MAX_REMEMBERED) {
+    if (this.#buckets.size === MAX_RATE_BUCKETS) {
       let oldest: readonly [string, Bucket] | undefined;
       for (const entry of this.#buckets) if (oldest === undefined || entry[1].used < oldest[1].used) oldest = entry;
       this.#buckets.delete(oldest![0]);

@@ -3,7 +3,7 @@ import { MurmurError } from './errors.ts';
 /**
  * Looks up `name`, the value of `field`, in a registry. Throws CONFIG_INVALID with the valid names if it is missing.
  */
-export function registered<T>(registry: ReadonlyMap<string, T>, name: string, field: string): T {
+export function lookUpRegistered<T>(registry: ReadonlyMap<string, T>, name: string, field: string): T {
   const found = registry.get(name);
   if (found !== undefined) return found;
   const known = [...registry.keys()].map((each) => JSON.stringify(each)).join(', ');

@@ -13,7 +13,7 @@ export const classification: TaskKind = {
       loss: (logits, targets, gradient) => softmaxCrossEntropy(logits, targets, settings, gradient),
       lossOn: (core, logits, targets) => crossEntropyOn(core, logits, targets, settings),
       scores: scoreClasses,
-      misfit: (targets, outputs) => findInvalidClass(targets, outputs, 'class'),
+      checkTargets: (targets, outputs) => findInvalidClass(targets, outputs, 'class'),
     };
   },
 };
@@ -29,7 +29,7 @@ export const nextToken: TaskKind = {
       loss: (logits, targets, gradient) => softmaxCrossEntropy(logits, targets, settings, gradient),
       lossOn: (core, logits, targets) => crossEntropyOn(core, logits, targets, settings),
       scores: scoreClasses,
-      misfit: (targets, outputs) => findInvalidClass(targets, outputs, 'token'),
+      checkTargets: (targets, outputs) => findInvalidClass(targets, outputs, 'token'),
     };
   },
 };

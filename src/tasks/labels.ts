@@ -17,7 +17,7 @@ export const labels: TaskKind = {
       },
       scores: scoreLabels,
 
-      misfit(targets, outputs) {
+      checkTargets(targets, outputs) {
         if (outputs !== targets.length) {
           const problem = `the model has ${outputs / targets.length} outputs per label`;
           return { problem, hint: 'use a model with one output for each label of the data set' };

@@ -19,7 +19,7 @@ export const regression: TaskKind = {
         return { loss: meanSquaredError(outputs, targets) * targets.length, error };
       },
 
-      misfit(targets, outputs) {
+      checkTargets(targets, outputs) {
         if (outputs !== targets.length) {
           const problem = `the model has ${outputs / targets.length} outputs per target`;
           return { problem, hint: 'use a model with one output for each value to predict' };

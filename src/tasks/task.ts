@@ -18,7 +18,7 @@ export interface Task {
   /** Returns each metric summed over the targets, so that batches can be added up before taking the mean. */
   scores(outputs: Float32Array, targets: Float32Array): Scores;
   /** Checks the targets against the number of model outputs. Returns the mismatch, or null if they are compatible. */
-  misfit(targets: Float32Array, outputs: number): TargetMismatch | null;
+  checkTargets(targets: Float32Array, outputs: number): TargetMismatch | null;
 }
 
 export interface TargetMismatch {

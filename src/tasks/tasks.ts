@@ -1,5 +1,5 @@
 import { MurmurError } from '../support/errors.ts';
-import { registered } from '../support/registered.ts';
+import { lookUpRegistered } from '../support/registered.ts';
 import { classification, nextToken } from './classification.ts';
 import { labels } from './labels.ts';
 import { regression } from './regression.ts';
@@ -18,7 +18,7 @@ export function taskOf({
   name = 'classification',
   ...settings
 }: { readonly name?: string | undefined } & TaskSettings = {}): Task {
-  const kind = registered(tasks, name, 'task.name');
+  const kind = lookUpRegistered(tasks, name, 'task.name');
   for (const [key, value] of Object.entries(settings)) {
     if (value === undefined || (kind.settings as readonly string[]).includes(key)) continue;
     const takes = [...tasks].filter(([, each]) => (each.settings as readonly string[]).includes(key));

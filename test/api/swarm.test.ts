@@ -12,10 +12,10 @@ function createLearner(weights: LocalWeights): Learner {
   const w = new Float32Array(3);
   const loss = () => w.reduce((sum, value, i) => sum + (value - i - 1) ** 2, 0);
   return {
-    train({ steps, contribution }) {
+    train({ steps, learningRateScale }) {
       for (let step = 0; step < steps; step++) {
         weights.readLocal(w);
-        weights.applyStep(w.map((value, i) => 0.02 * contribution * (value - i - 1)));
+        weights.applyStep(w.map((value, i) => 0.02 * learningRateScale * (value - i - 1)));
       }
       return loss();
     },

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import type { Finding } from '../../bin/doctor/finding.ts';
 import { peerFindings } from '../../bin/doctor/peers.ts';
-import { readManifest } from '../../bin/manifest-file.ts';
-import { givenKey } from '../../bin/run-key.ts';
+import { readManifest } from '../../runner/manifest-file.ts';
+import { readRunKey } from '../../runner/run-key.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 import { testManifest } from '../support/manifest.ts';
@@ -37,6 +37,6 @@ test('peers are told apart: one that is reached, one that runs something else, o
   expect(of('backend wasm')!.found).toMatch(/^[\d,]+ samples\/s of lenet-300-100; usual: /);
 
   const other = { manifest: await readManifest(workplace.path('other.json')), addresses: [address!] };
-  const [finding] = await peerFindings(systemClock, { ...other, key: await givenKey(workplace.path('swarm.key')) });
+  const [finding] = await peerFindings(systemClock, { ...other, key: await readRunKey(workplace.path('swarm.key')) });
   expect(finding).toMatchObject({ state: 'bad', hint: expect.stringContaining('same manifest') });
 });

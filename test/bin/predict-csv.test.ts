@@ -3,7 +3,7 @@ import { encode } from 'fast-png';
 import Papa from 'papaparse';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import { picturePreparation } from '../../src/data/input-scaling.ts';
+import { imagePreparation } from '../../src/data/images/normalization.ts';
 import { encodeContainer } from '../../src/formats/mur/encode-container.ts';
 import type { Usage } from '../../src/formats/mur/usage.ts';
 import { csvRecord } from '../../src/inference/csv.ts';
@@ -55,7 +55,7 @@ beforeAll(async () => {
   await writeModel('labels.mur', { task: 'labels', preparation: { input, outputs: ['a', 'b'] } }, identity);
   const pair = { input, outputs: null, scale: [...scale, ...scale] };
   await writeModel('pair.mur', { task: 'regression', preparation: pair }, identity);
-  const preparation = picturePreparation([2, 2], ['dark', 'light']);
+  const preparation = imagePreparation([2, 2], ['dark', 'light']);
   await writeModel('pixels.mur', { task: 'classification', preparation }, [
     [0, 1],
     [0, 1],
@@ -207,7 +207,7 @@ describe('evaluate', () => {
   });
 
   test('warns where a folder of images is decoded differently from the training data', async () => {
-    const base = picturePreparation([28, 28], [...'0123456789']);
+    const base = imagePreparation([28, 28], [...'0123456789']);
     const preparation = { ...base, input: { ...base.input, bitDepth: 10 } };
     await writeModel('deep.mur', { task: 'classification', preparation }, Array(784).fill(Array(10).fill(0)));
     await writePictures(workplace.path('png'), digitsDataset({ seed: 1, train: 60, test: 60 }));

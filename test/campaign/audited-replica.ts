@@ -1,10 +1,10 @@
 import type { StepSource } from '../../peer/replica/replica.ts';
 import { Replica, type ReplicaInit, type ReplicaState } from '../../peer/replica/replica.ts';
-import type { Kept } from '../../src/compute/vectors.ts';
+import type { UnprunedIndices } from '../../src/compute/vectors.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { type OriginKey, peerOf } from '../../src/sum/origin.ts';
 import type { SumSnapshot, Update } from '../../src/sum/replicated-sum.ts';
-import { type Standing, VersionVector } from '../../src/sum/version-vector.ts';
+import { type UpdateOrder, VersionVector } from '../../src/sum/version-vector.ts';
 import { Ledger } from './ledger.ts';
 import { ReturnedLedger } from './returned-ledger.ts';
 
@@ -60,11 +60,11 @@ export class AuditedReplica extends Replica {
     return state;
   }
 
-  override learn<Input>(optimizer: StepSource<Input>, input: Input, kept: Kept): void {
+  override applyStep<Input>(optimizer: StepSource<Input>, input: Input, kept: UnprunedIndices): void {
     // Only the peer that is behind may adopt a snapshot, or two peers could swap snapshots forever.
     if (this.sum.vector.total() < this.#totalBefore) this.#audit.found('adopting a snapshot lost updates');
     this.#totalBefore = 0;
-    super.learn(optimizer, input, kept);
+    super.applyStep(optimizer, input, kept);
     this.ledger.add(optimizer.latest, -1);
   }
 
@@ -75,7 +75,7 @@ export class AuditedReplica extends Replica {
     return sequence;
   }
 
-  override apply(update: Update): Standing {
+  override apply(update: Update): UpdateOrder {
     const { origin, from, to, delta } = update;
     const before = this.#isReturnedUpdates(origin) ? this.residual.slice() : null;
     const standing = super.apply(update);
@@ -100,9 +100,9 @@ export class AuditedReplica extends Replica {
     return isDropped;
   }
 
-  override giveUp(above: number, deltas: readonly Delta[], next: OriginKey): void {
+  override abandonOrigin(above: number, deltas: readonly Delta[], next: OriginKey): void {
     const { origin } = this;
-    super.giveUp(above, deltas, next);
+    super.abandonOrigin(above, deltas, next);
     for (const delta of deltas) this.ledger.addDelta(delta, this.unit);
     this.#past.gaveUp(origin, above, deltas.length);
   }

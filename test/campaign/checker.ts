@@ -1,23 +1,23 @@
-import type { TrainerSwarmInit } from '../../runner/simulator/trainer-swarm.ts';
+import type { TrainerSwarmInit } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import type { VirtualSwarmResult } from '../../runner/simulator/virtual-swarm.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { AuditedReplica } from './audited-replica.ts';
 import type { PublishedUpdates } from './published-updates.ts';
 
 /** A running peer of a simulated swarm. */
-export interface PeerSight {
+export interface PeerView {
   readonly name: PeerName;
   readonly replica: AuditedReplica;
 }
 
 /** The observable state of a swarm at one instant. */
-export interface Sight {
-  readonly peers: readonly PeerSight[];
+export interface SwarmState {
+  readonly peers: readonly PeerView[];
   readonly published: PublishedUpdates;
 }
 
 /** The state of a swarm after its run. */
-export interface Ending extends Sight {
+export interface Ending extends SwarmState {
   readonly init: TrainerSwarmInit;
   readonly result: VirtualSwarmResult;
   /** The origins of the peers that survived to the end. */
@@ -28,7 +28,7 @@ export interface Ending extends Sight {
 export interface Checker {
   readonly name: string;
   /** Called periodically during the run. */
-  readonly look?: (sight: Sight) => Iterable<string>;
+  readonly checkRunning?: (sight: SwarmState) => Iterable<string>;
   /** Called once after the run. */
-  readonly judge?: (ending: Ending) => Iterable<string>;
+  readonly checkFinal?: (ending: Ending) => Iterable<string>;
 }

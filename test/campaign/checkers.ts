@@ -1,10 +1,10 @@
 import { addFingerprints, type Fingerprint, LinearHash, sameFingerprint } from '../../src/sum/fingerprint.ts';
-import type { Checker, Ending, Sight } from './checker.ts';
+import type { Checker, Ending, SwarmState } from './checker.ts';
 
 /** Each shared sum equals, bit for bit, the initial weights plus every update in its version vector, exactly once. */
-export const law: Checker = { name: 'law', look: lawViolations, judge: lawViolations };
+export const law: Checker = { name: 'law', checkRunning: lawViolations, checkFinal: lawViolations };
 
-function* lawViolations({ peers, published }: Sight): Generator<string> {
+function* lawViolations({ peers, published }: SwarmState): Generator<string> {
   for (const { name, replica } of peers) {
     const { sum, start } = replica;
     for (const [origin, sequence] of sum.vector.entries()) {
@@ -23,12 +23,12 @@ const FINGERPRINT_EVERY = 16;
 /** Fingerprints match the shared sum, and every origin publishes a correct fingerprint often enough. */
 export const fingerprints: Checker = {
   name: 'fingerprints',
-  *look({ peers }: Sight) {
+  *checkRunning({ peers }: SwarmState) {
     for (const { name, replica } of peers) {
-      if (!replica.sum.holds()) yield `the shared sum of ${name} does not match its fingerprints`;
+      if (!replica.sum.isConsistent()) yield `the shared sum of ${name} does not match its fingerprints`;
     }
   },
-  *judge({ published, result, init }: Ending) {
+  *checkFinal({ published, result, init }: Ending) {
     const hash = new LinearHash(init.manifest.seed);
     for (const [origin, updates] of published.origins()) {
       let all: Fingerprint = [0, 0];
@@ -49,9 +49,9 @@ export const fingerprints: Checker = {
 };
 
 /** For each peer and parameter, steps taken = published + residual + damped, up to float rounding. */
-export const ledger: Checker = { name: 'ledger', look: ledgerViolations, judge: ledgerViolations };
+export const ledger: Checker = { name: 'ledger', checkRunning: ledgerViolations, checkFinal: ledgerViolations };
 
-function* ledgerViolations({ peers }: Sight): Generator<string> {
+function* ledgerViolations({ peers }: SwarmState): Generator<string> {
   for (const { name, replica } of peers) {
     const index = replica.ledger.mismatch(replica.residual);
     if (index < 0) continue;
@@ -63,7 +63,7 @@ function* ledgerViolations({ peers }: Sight): Generator<string> {
 /** No sequence number is used twice, and nothing is applied twice. */
 export const once: Checker = {
   name: 'once',
-  *look({ peers }: Sight) {
+  *checkRunning({ peers }: SwarmState) {
     for (const { name, replica } of peers) {
       const total = replica.sum.vector.total();
       if (total !== replica.appliedTotal) {
@@ -71,7 +71,7 @@ export const once: Checker = {
       }
     }
   },
-  *judge({ published }: Ending) {
+  *checkFinal({ published }: Ending) {
     for (const [origin, updates] of published.origins()) {
       const odd = updates.findIndex(({ from, to }, index) => from !== index || to !== index + 1);
       if (odd >= 0) yield `${origin} published update ${updates[odd]!.to} instead of ${odd + 1}`;
@@ -82,7 +82,7 @@ export const once: Checker = {
 /** Every update from an origin that survives to the end reaches all peers. */
 export const survival: Checker = {
   name: 'survival',
-  *judge({ published, origins, result }: Ending) {
+  *checkFinal({ published, origins, result }: Ending) {
     for (const origin of origins) {
       const last = published.of(origin).length;
       for (const [index, { vector }] of result.reports.entries()) {
@@ -96,7 +96,7 @@ export const survival: Checker = {
 /** The update log is within its budget in every progress event. */
 export const memory: Checker = {
   name: 'memory',
-  *judge({ result, init }: Ending) {
+  *checkFinal({ result, init }: Ending) {
     const most = init.logBytes ?? Number.POSITIVE_INFINITY;
     for (const event of result.events) {
       if (event.type !== 'progress') continue;
@@ -112,7 +112,7 @@ const EXPECTED_WARNINGS = ['TOO_FAR_BEHIND', 'PEER_UNREACHABLE', 'SHARD_TAKEN', 
 /** Once faults stop, the swarm reaches its sample limit in time, and all peers finish with the same updates. */
 export const progress: Checker = {
   name: 'progress',
-  *judge({ result }: Ending) {
+  *checkFinal({ result }: Ending) {
     const { events, reports } = result;
     for (const event of events) {
       if (event.type === 'finishing' && event.reason !== 'samples')

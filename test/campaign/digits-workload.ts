@@ -1,7 +1,7 @@
 import { chooseBackend } from '../../src/compute/backends.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
 import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
+import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import type { Workload } from './workload.ts';

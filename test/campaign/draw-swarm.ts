@@ -1,4 +1,4 @@
-import type { TrainerSwarmInit } from '../../runner/simulator/trainer-swarm.ts';
+import type { TrainerSwarmInit } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import { MANIFEST_VERSION, type Manifest, manifestSchema } from '../../src/manifest.ts';
 import { ENTRY_OVERHEAD_BYTES } from '../../src/sum/update-log.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';

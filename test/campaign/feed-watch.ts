@@ -1,7 +1,7 @@
 import type { Channel, Network } from '../../protocols/network.ts';
 import { MAX_SUBSCRIPTION_BYTES, UPDATES_PROTOCOL } from '../../protocols/updates/constants.ts';
 import { decodeReceiverMessage } from '../../protocols/updates/messages.ts';
-import { overlap, type Scope } from '../../protocols/updates/scope.ts';
+import { type Scope, scopesOverlap } from '../../protocols/updates/scope.ts';
 
 /**
  * Checks that a peer never has two open feeds that carry the same peer's updates. A new feed may only open once the
@@ -14,7 +14,7 @@ export function watchFeeds(network: Network, found: (problem: string) => void): 
     const message = decodeReceiverMessage(bytes, MAX_SUBSCRIPTION_BYTES);
     if (message.kind !== 'subscribe') return;
     for (const [{ remote }, scope] of owned) {
-      if (overlap(scope, message.scope, network.self)) {
+      if (scopesOverlap(scope, message.scope, network.self)) {
         found(`${network.self} has overlapping feeds from ${remote} and ${channel.remote}`);
       }
     }

@@ -3,7 +3,7 @@ import type { Network } from '../../protocols/network.ts';
 import type { PeerWatch, VirtualPeer } from '../../runner/simulator/virtual-peer.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { AuditedReplica, type CheckpointNote } from './audited-replica.ts';
-import type { PeerSight } from './checker.ts';
+import type { PeerView } from './checker.ts';
 import { watchFeeds } from './feed-watch.ts';
 
 /** Installs audited replicas and feed checks in the peers of a simulation. */
@@ -23,7 +23,7 @@ export class Instrumentation implements PeerWatch {
   }
 
   /** Returns an empty list if the peer is not running or has not loaded its replica yet. */
-  sightOf({ name, replica }: VirtualPeer): readonly PeerSight[] {
+  sightOf({ name, replica }: VirtualPeer): readonly PeerView[] {
     return replica instanceof AuditedReplica ? [{ name, replica }] : [];
   }
 

@@ -1,6 +1,6 @@
 import type { Compute } from '../../src/compute/compute.ts';
-import { classesOf, type Dataset, type Minibatch, type Split } from '../../src/data/dataset.ts';
-import type { EvaluationSamples } from '../../src/data/evaluation-samples.ts';
+import { classificationFields, type Dataset, type Minibatch, type Split } from '../../src/data/dataset.ts';
+import type { EvaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import type { Workload } from './workload.ts';
 
@@ -32,13 +32,13 @@ const numbered = (count: number): Split => ({
 const dataset: Dataset = {
   name: 'numbers',
   sampleShape: [1],
-  ...classesOf(6),
+  ...classificationFields(6),
   digest: null,
   train: numbered(SAMPLES),
   test: numbered(1),
 };
 const oneSample: Minibatch = { count: 1, inputs: new Float32Array(1), targets: new Float32Array(1) };
-const samples: EvaluationSamples = { whole: oneSample, standIn: oneSample };
+const samples: EvaluationSamples = { whole: oneSample, subset: oneSample };
 
 /**
  * A fake backend that takes microseconds per step. Its gradients are sparse integers derived from the index of the

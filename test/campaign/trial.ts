@@ -2,10 +2,10 @@ import {
   runVirtualSwarm,
   type TrainerSwarmInit,
   type VirtualSwarmComponents,
-} from '../../runner/simulator/trainer-swarm.ts';
+} from '../../runner/simulator/trainer/trainer-swarm.ts';
 import type { VirtualPeer } from '../../runner/simulator/virtual-peer.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
-import type { Checker, Ending, Sight } from './checker.ts';
+import type { Checker, Ending, SwarmState } from './checker.ts';
 import { Instrumentation } from './instrumentation.ts';
 import { PublishedUpdates } from './published-updates.ts';
 
@@ -34,10 +34,10 @@ export async function attempt(
   };
   const limitMs = 1000 * init.manifest.limits.seconds + GRACE_MS;
   let peers: readonly VirtualPeer[] = [];
-  const sight = (): Sight => ({ peers: peers.flatMap((peer) => watch.sightOf(peer)), published });
+  const sight = (): SwarmState => ({ peers: peers.flatMap((peer) => watch.sightOf(peer)), published });
   const look = () => {
     const seen = sight();
-    for (const { name, look } of checkers) if (look !== undefined) note(name, look(seen));
+    for (const { name, checkRunning } of checkers) if (checkRunning !== undefined) note(name, checkRunning(seen));
   };
   const accompany: TrainerSwarmInit['accompany'] = (all, clock, hub) => {
     peers = all;
@@ -60,7 +60,7 @@ export async function attempt(
     look();
     const origins = sight().peers.map(({ replica }) => replica.origin);
     const ending: Ending = { ...sight(), init, result, origins };
-    for (const { name, judge } of checkers) if (judge !== undefined) note(name, judge(ending));
+    for (const { name, checkFinal } of checkers) if (checkFinal !== undefined) note(name, checkFinal(ending));
   } catch (error) {
     note('failure', [error instanceof Error ? (error.stack ?? error.message) : String(error)]);
   }

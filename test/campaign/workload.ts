@@ -1,4 +1,4 @@
-import type { VirtualSwarmComponents } from '../../runner/simulator/trainer-swarm.ts';
+import type { VirtualSwarmComponents } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import type { Topology } from '../../src/models/model-spec.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { resolveScenario } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
-import { PICTURE_BYTES } from '../../src/data/builtin/cifar.ts';
+import { IMAGE_BYTES } from '../../src/data/builtin/cifar.ts';
 import { digitsDataset } from '../../src/data/builtin/digits.ts';
 import { dataSources } from '../../src/data/data-sources.ts';
 import { type Dataset, readTargets, type Split, sampleSize } from '../../src/data/dataset.ts';
@@ -62,7 +62,7 @@ const writers: Readonly<Record<string, (folder: string) => Promise<void>>> = {
 /** Noise in color, with so many labels each. */
 function cifarRecords(count: number, labels: number): Uint8Array {
   const random = seededRandom(1);
-  const record = labels + PICTURE_BYTES;
+  const record = labels + IMAGE_BYTES;
   const bytes = Uint8Array.from({ length: count * record }, () => random.below(256));
   for (let sample = 0; sample < count; sample++) bytes.fill(sample % 10, sample * record, sample * record + labels);
   return bytes;
@@ -94,7 +94,7 @@ describe.each([...dataSources.values(), stripes])('the data source $name', (sour
     const outputs = dataset.outputShape.reduce((product, side) => product * side, 1);
     for (const [split, count] of [[dataset.train, 30] as const, [dataset.test, 10] as const]) {
       expect([split.count, split.labels?.length ?? count]).toEqual([count, count]);
-      expect(taskOf({ name: dataset.task }).misfit(targetsOf(dataset, split, count), count * outputs)).toBeNull();
+      expect(taskOf({ name: dataset.task }).checkTargets(targetsOf(dataset, split, count), count * outputs)).toBeNull();
     }
   });
 

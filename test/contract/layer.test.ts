@@ -8,7 +8,7 @@ import { parametersOf } from '../../src/formats/mur/container.ts';
 import { encodeContainer } from '../../src/formats/mur/encode-container.ts';
 import { readContainer } from '../../src/formats/mur/read-container.ts';
 import { initialParameters } from '../../src/models/initial-parameters.ts';
-import { entriesOf } from '../../src/models/layers/layer.ts';
+import { elementCount } from '../../src/models/layers/layer.ts';
 import { layers } from '../../src/models/layers/layers.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { seededRandom } from '../../src/support/random.ts';
@@ -30,7 +30,7 @@ function randomBatch(topology: unknown, count: number, seed = 1): Minibatch {
   const tokens = nodes[0]!.config['input_dim'] as number | undefined;
   return {
     count,
-    inputs: Float32Array.from({ length: count * entriesOf(inputShape) }, () =>
+    inputs: Float32Array.from({ length: count * elementCount(inputShape) }, () =>
       tokens === undefined ? random.uniform() : random.below(tokens),
     ),
     targets: Float32Array.from({ length: count }, () => random.below(outputShape.at(-1)!)),

@@ -105,7 +105,7 @@ describe.each([...optimizers])('optimizer contract: %s', (_name, { create, onDev
     const optimizer = fresh();
     walk(optimizer, 10);
     const learns = (i: number) => i % 3 === 0;
-    optimizer.rest(Uint8Array.from({ length: SIZE }, (_, i) => Number(learns(i))));
+    optimizer.clearPruned(Uint8Array.from({ length: SIZE }, (_, i) => Number(learns(i))));
     const kept = layout.tensors.map(({ offset, size }) =>
       Uint32Array.from({ length: size }, (_, k) => offset + k).filter(learns),
     );
@@ -122,7 +122,7 @@ describe.each([...optimizers])('optimizer contract: %s', (_name, { create, onDev
     walk(rested, 10);
     for (let step = 0; step < 10; step++)
       idle.step(stepInput(new Float32Array(SIZE), RATE), new Float32Array(SIZE), null);
-    rested.rest(new Uint8Array(SIZE));
+    rested.clearPruned(new Uint8Array(SIZE));
     expect(walk(rested, 3)).toEqual(walk(idle, 3));
   });
 

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { Publication, Publisher } from '../../peer/replica/publisher.ts';
-import { contributionOf } from '../../peer/replica/publisher.ts';
+import type { Publication, Publisher } from '../../peer/replica/publishing/publisher.ts';
+import { contributionOf } from '../../peer/replica/publishing/publisher.ts';
+import { HostEntries } from '../../peer/replica/publishing/residual-entries.ts';
 import { Replica } from '../../peer/replica/replica.ts';
-import { HostEntries } from '../../peer/replica/residual-entries.ts';
 import { strategies, strategyOf } from '../../peer/strategies.ts';
 import { swarmConfigOf } from '../../peer/trainer/swarm-config-of.ts';
-import { updateCode } from '../../src/codecs/update-codes.ts';
+import { updateCodecById } from '../../src/codecs/update-codecs.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import type { Optimizer } from '../../src/optimizers/optimizer.ts';
 import { optimizerOf } from '../../src/optimizers/optimizers.ts';
@@ -53,7 +53,7 @@ function peerOf(exchange: Partial<Manifest['exchange']>, phase = 0, seed = 1): P
       gradient.forEach((_, i) => {
         gradient[i] = random.normal();
       });
-      replica.learn(optimizer, stepInput(gradient, 0.1));
+      replica.applyStep(optimizer, stepInput(gradient, 0.1));
       return publisher.publication({
         round,
         setting: setting(swarmSamples),
@@ -86,7 +86,7 @@ describe.each([...strategies])('strategy contract: %s', (name, strategy) => {
           expect(partition).toBeLessThan(partitions);
           expect(residualMs).toBeGreaterThanOrEqual(0);
           expect(residualMs).toBeLessThanOrEqual(100 * (n + 1));
-          const received = updateCode(code).decode(structuredClone(encoded), { layout, range, unit });
+          const received = updateCodecById(code).decode(structuredClone(encoded), { layout, range, unit });
           expect(receiver.apply({ origin, from: n, to: n + 1, delta: received })).toBe('next');
           expect(replica.publish(delta)).toBe(n + 1);
         }

@@ -164,13 +164,13 @@ describe.each([...tasks])('the task %s', (name, kind) => {
   test('takes targets that a model can be trained for, and says which it cannot', () => {
     fc.assert(
       fc.property(problems, ({ task, each, outputs, targets }) => {
-        expect(task.misfit(targets, outputs.length)).toBeNull();
+        expect(task.checkTargets(targets, outputs.length)).toBeNull();
         for (const target of stray(each)) {
           const withStray = Float32Array.of(...targets, target);
-          const misfit = task.misfit(withStray, withStray.length * each);
+          const misfit = task.checkTargets(withStray, withStray.length * each);
           expect(misfit?.problem).toContain(` ${target} `);
         }
-        if (!hasClasses) expect(task.misfit(targets, 2 * targets.length)?.problem).toMatch(/^2 outputs for each/);
+        if (!hasClasses) expect(task.checkTargets(targets, 2 * targets.length)?.problem).toMatch(/^2 outputs for each/);
       }),
     );
   });

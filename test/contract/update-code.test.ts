@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { CodeContext, UpdateCode } from '../../src/codecs/update-code.ts';
-import { updateCode, updateCodes } from '../../src/codecs/update-codes.ts';
+import type { CodecContext, UpdateCodec } from '../../src/codecs/update-codec.ts';
+import { updateCodecById, updateCodecs } from '../../src/codecs/update-codecs.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { isMagnitude, MAX_MAGNITUDE } from '../../src/sum/fixed-point.ts';
 import { isFailure } from '../../src/support/errors.ts';
@@ -11,12 +11,12 @@ import { layoutOf } from '../support/layouts.ts';
 const unit = 2 ** -24;
 
 /** Moves all entries of its range, whatever it is given. */
-const pictures = updateCode(5);
+const pictures = updateCodecById(5);
 
 interface Case {
   readonly residual: Float32Array;
   readonly positions: Uint32Array | null;
-  readonly context: CodeContext;
+  readonly context: CodecContext;
 }
 
 /** Ranges that cross the borders of small tensors, empty ones included, at densities from 0 to 1. */
@@ -43,7 +43,7 @@ const cases: fc.Arbitrary<Case> = fc
   });
 
 /** Decodes; null where the code refuses as it should. Any other error is a failure of the test. */
-function decodeOrRefuse(code: UpdateCode, magnitudes: number[], payload: Uint8Array, context: CodeContext) {
+function decodeOrRefuse(code: UpdateCodec, magnitudes: number[], payload: Uint8Array, context: CodecContext) {
   try {
     return code.decode({ magnitudes, payload }, context);
   } catch (error) {
@@ -52,7 +52,7 @@ function decodeOrRefuse(code: UpdateCode, magnitudes: number[], payload: Uint8Ar
   }
 }
 
-function expectSound({ positions, offset, values }: Delta, { range }: CodeContext): void {
+function expectSound({ positions, offset, values }: Delta, { range }: CodecContext): void {
   if (positions === null) {
     expect(offset).toBe(range.low);
     expect(values.length).toBe(range.high - range.low);
@@ -66,7 +66,7 @@ function expectSound({ positions, offset, values }: Delta, { range }: CodeContex
   expect(values.every((value) => Math.abs(value) <= MAX_MAGNITUDE)).toBe(true);
 }
 
-describe.each(updateCodes.map((code) => [code.name, code] as const))('the update code %s', (_name, code) => {
+describe.each(updateCodecs.map((code) => [code.name, code] as const))('the update code %s', (_name, code) => {
   test('decodes to the very delta that its sender subtracts', () => {
     fc.assert(
       fc.property(cases, ({ residual, positions, context }) => {
@@ -164,7 +164,7 @@ describe.each(updateCodes.map((code) => [code.name, code] as const))('the update
 });
 
 test('every code has a number of its own, and an unknown number is refused', () => {
-  expect(new Set(updateCodes.map((code) => code.id)).size).toBe(updateCodes.length);
-  for (const code of updateCodes) expect(updateCode(code.id)).toBe(code);
-  expect(() => updateCode(0)).toThrow(/code/);
+  expect(new Set(updateCodecs.map((code) => code.id)).size).toBe(updateCodecs.length);
+  for (const code of updateCodecs) expect(updateCodecById(code.id)).toBe(code);
+  expect(() => updateCodecById(0)).toThrow(/code/);
 });

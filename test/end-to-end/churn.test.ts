@@ -19,11 +19,11 @@ const AMPLE_LOG = ['--log-bytes', '1000000000'];
 // moment, is asserted on virtual time in test/simulation/churn.test.ts.
 
 /** A run that goes on until it is stopped. */
-const endlessRun = (rate: number) =>
+const endlessRun = (learningRate: number) =>
   testManifest({
     peers: 4,
     data: { train: 4_000, test: 3_000 },
-    training: { learningRate: rate },
+    training: { learningRate },
     exchange: { localSteps: 4, density: 0.05 },
     evaluation: { everySamples: 10_000, samples: 3_000 },
     target: { value: 1 },

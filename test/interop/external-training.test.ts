@@ -11,7 +11,7 @@ import { openData } from '../../scenarios/data.ts';
 import { resolveScenario } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { Minibatches } from '../../src/data/minibatches.ts';
+import { Minibatches } from '../../src/data/sampling/minibatches.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 

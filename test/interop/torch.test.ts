@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { picturePreparation } from '../../src/data/input-scaling.ts';
+import { imagePreparation } from '../../src/data/images/normalization.ts';
 import { tokenizerOf } from '../../src/data/text/tokens.ts';
 import { encodeContainer } from '../../src/formats/mur/encode-container.ts';
 import type { Usage } from '../../src/formats/mur/usage.ts';
@@ -50,7 +50,7 @@ interface Case {
   readonly inputs: () => Float32Array;
 }
 
-const preparation = picturePreparation([8, 8, 3], ['cat', 'dog', 'sparrow']);
+const preparation = imagePreparation([8, 8, 3], ['cat', 'dog', 'sparrow']);
 const pixels = Uint8Array.from({ length: 4 * 192 }, (_, at) => (at * 89) % 256);
 const tokens = { kind: 'characters', characters } as const;
 const cases: Record<'pictures' | 'text', Case> = {

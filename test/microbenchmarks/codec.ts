@@ -5,10 +5,10 @@
  * per entry at density `d`.
  */
 import { decodeFrame, decodeUpdate, encodeFrame, type Frame } from '../../protocols/updates/frame.ts';
-import { denseFp32Code } from '../../src/codecs/dense-fp32.ts';
-import { signMagnitudeCode } from '../../src/codecs/sign-magnitude.ts';
-import { Selector } from '../../src/codecs/top-k.ts';
-import type { EncodedDelta } from '../../src/codecs/update-code.ts';
+import { denseFp32Codec } from '../../src/codecs/dense.ts';
+import { signMagnitudeCodec } from '../../src/codecs/sign-magnitude.ts';
+import { TopKSelector } from '../../src/codecs/top-k.ts';
+import type { EncodedDelta } from '../../src/codecs/update-codec.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { topologyOf } from '../../src/models/zoo.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
@@ -33,11 +33,11 @@ const residual = new Float32Array(layout.size).map(() => random.normal() ** 3 * 
 const copy = new Float32Array(range.high - range.low);
 
 export function codecRows(): Row[] {
-  const selector = new Selector(layout.size);
+  const selector = new TopKSelector(layout.size);
   const wanted = Math.round(DENSITY * copy.length);
   const select = () => selector.select(residual, range, wanted, random, null);
-  const sparse = signMagnitudeCode.encode(residual, select(), context).encoded;
-  const dense = denseFp32Code.encode(residual, null, context).encoded;
+  const sparse = signMagnitudeCodec.encode(residual, select(), context).encoded;
+  const dense = denseFp32Codec.encode(residual, null, context).encoded;
   const sum = new ReplicatedSum(new Int32Array(layout.size), 1);
   let sequence = 0;
   const apply = (encoded: EncodedDelta, code: number) => {
@@ -49,11 +49,11 @@ export function codecRows(): Row[] {
   };
   return [
     beside('encodeOverMemcpy', 'select the top 1 % and encode it', () =>
-      signMagnitudeCode.encode(residual, select(), context),
+      signMagnitudeCodec.encode(residual, select(), context),
     ),
-    beside('decodeOverMemcpy', 'read, decode and apply it', apply(sparse, signMagnitudeCode.id)),
-    beside(null, 'encode the partition as dense-fp32', () => denseFp32Code.encode(residual, null, context)),
-    beside(null, 'read, decode and apply that', apply(dense, denseFp32Code.id)),
+    beside('decodeOverMemcpy', 'read, decode and apply it', apply(sparse, signMagnitudeCodec.id)),
+    beside(null, 'encode the partition as dense-fp32', () => denseFp32Codec.encode(residual, null, context)),
+    beside(null, 'read, decode and apply that', apply(dense, denseFp32Codec.id)),
   ];
 }
 
@@ -93,7 +93,7 @@ function positionRow(density: number): Row {
   const chosen = Uint32Array.from(Array(LONG_RANGE).keys()).filter(() => random.uniform() < density);
   const long = layoutOf([{ name: 'long', shape: [LONG_RANGE] }]);
   const values = new Float32Array(LONG_RANGE).fill(1);
-  const { encoded } = signMagnitudeCode.encode(values, chosen, {
+  const { encoded } = signMagnitudeCodec.encode(values, chosen, {
     layout: long,
     range: { low: 0, high: LONG_RANGE },
     unit,
@@ -105,9 +105,9 @@ function positionRow(density: number): Row {
 
 /** Measures a complete frame of about 1 kB. */
 function frameRow(): Row {
-  const positions = new Selector(layout.size).select(residual, range, 815, random, null);
+  const positions = new TopKSelector(layout.size).select(residual, range, 815, random, null);
   const bytes = encodeFrame(
-    frameOf(signMagnitudeCode.encode(residual, positions, context).encoded, signMagnitudeCode.id),
+    frameOf(signMagnitudeCodec.encode(residual, positions, context).encoded, signMagnitudeCodec.id),
   ).length;
   const what = `a whole frame of ${bytes} bytes`;
   const row = against('frameBitsOverEntropy', what, (8 * bytes) / positions.length, positions.length / copy.length);

@@ -23,7 +23,7 @@ export async function updatesPair(frameBytes: number, frames: number): Promise<P
   const identity = new Identity(server.self, () => 0n);
   const source = new UpdateSource(
     { network: server, clock: systemClock, log },
-    { layout: layoutOf([]), unit: 1, identity, admits: () => true, onTold: () => {}, onInvalid: unexpected },
+    { layout: layoutOf([]), unit: 1, identity, admits: () => true, onRemoteCount: () => {}, onInvalid: unexpected },
   );
   await Promise.all([server.start(), client.start()]);
   await client.dial(server.addresses[0]!);
@@ -36,10 +36,10 @@ export async function updatesPair(frameBytes: number, frames: number): Promise<P
       scope: [server.self],
       windowBytes: WINDOW_BYTES,
       maxMessageBytes: Math.max(MAX_BATCH_BYTES, frameBytes + MAX_UPDATE_ENVELOPE_BYTES),
-      tellEvery: Number.POSITIVE_INFINITY,
+      ackEvery: Number.POSITIVE_INFINITY,
       arrived: new VersionVector(),
       receive: (_origin, { length }, from) => {
-        from.taken(length);
+        from.consumed(length);
         received.pass(length);
       },
       onTooFarBehind: unexpected,

@@ -44,8 +44,8 @@ async function leaverOf(world: SimulatedWorld, name: PeerName): Promise<Leaver> 
           dataDigest: null,
         }),
         peers: () => 1,
-        knows: () => true,
-        receive: (from, status) => node.members.heard(from, status),
+        isAdmitted: () => true,
+        receive: (from, status) => node.members.onStatus(from, status),
         onInvalid: node.onInvalid,
       },
     );
@@ -55,7 +55,7 @@ async function leaverOf(world: SimulatedWorld, name: PeerName): Promise<Leaver> 
     { network, clock: world.clock, members, inbox },
     {
       layout: frameLayout,
-      tellEvery: 1,
+      ackEvery: 1,
       onInvalid: node.onInvalid,
       onTooFarBehind: () => expect.fail('nothing is evicted'),
     },
@@ -123,7 +123,7 @@ test('a peer announces its version vector once it has every update that the othe
   return world.run(async () => {
     const { members, inbox, source } = await UpdateNode.start(world, 'a', () => {}, { byGossip: true });
     const other = statusOf('b', { published: 3 });
-    members.heard('b', other);
+    members.onStatus('b', other);
     let arrived = 0;
     const told: number[] = [];
     await shutDownGracefully(
@@ -170,7 +170,7 @@ test('a peer does not wait for one that has voted and resumed training', () => {
     const startMs = world.clock.nowMs();
     const heard = (origin: string, state: PeerState, digest: string | null) => {
       const applied = digest === null ? null : { updates: taken.total(), digest };
-      a.node.members.heard('b', statusOf('b', { origin, state, applied }));
+      a.node.members.onStatus('b', statusOf('b', { origin, state, applied }));
     };
     // The status message sent before resuming arrives late, together with the next one.
     heard('b/0000000000000002', 'finishing', 'f'.repeat(32));

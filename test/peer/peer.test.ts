@@ -1,14 +1,14 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { Peer } from '../../peer/peer.ts';
-import type { RoundInput, RoundOutput } from '../../peer/replica/replica-host.ts';
+import type { RoundInput, RoundOutput } from '../../peer/replica/hosts/replica-host.ts';
 import { swarmConfigOf } from '../../peer/trainer/swarm-config-of.ts';
 import { createTrainerRunner } from '../../peer/trainer/trainer.ts';
 import { VirtualReplica } from '../../runner/simulator/virtual-replica.ts';
 import type { Compute } from '../../src/compute/compute.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
 import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
+import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { sleep } from '../../src/support/clock.ts';
 import { seededRandom } from '../../src/support/random.ts';

@@ -56,7 +56,7 @@ class Node {
     const members = new Members(clock, () => {});
     const onInvalid = (peer: string, problem: string) => {
       this.happened.push(`invalid: ${problem}`);
-      this.connector.offended(peer);
+      this.connector.recordViolation(peer);
     };
     this.connector = new Connector(
       { network, clock, members, hello: new Hello({ network, clock }, digests) },
@@ -74,7 +74,7 @@ class Node {
     const admits = (peer: string) => connector.admits(peer);
     this.#source = new UpdateSource(
       { network, clock, log },
-      { layout: frameLayout, unit: frameUnit, identity, admits, onInvalid, onTold: () => {} },
+      { layout: frameLayout, unit: frameUnit, identity, admits, onInvalid, onRemoteCount: () => {} },
     );
     this.inbox = new Inbox(
       { clock, log, identity, reader: new FrameReader(frameLayout, frameUnit) },
@@ -83,7 +83,7 @@ class Node {
     const { inbox } = this;
     const feeds = new DirectFeeds(
       { network, clock, members, inbox },
-      { layout: frameLayout, tellEvery: 4, onInvalid, onTooFarBehind: () => {} },
+      { layout: frameLayout, ackEvery: 4, onInvalid, onTooFarBehind: () => {} },
     );
     stops.push(async () => {
       connector.stop();

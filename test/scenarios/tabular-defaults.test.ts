@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf, requireData } from '../../scenarios/manifest.ts';
-import { resolveWithTabularDefaults } from '../../scenarios/tabular-defaults.ts';
+import { resolveScenarioForData } from '../../scenarios/tabular-defaults.ts';
 import { encodeContainer } from '../../src/formats/mur/encode-container.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { topologyOf } from '../../src/models/zoo.ts';
@@ -32,7 +32,7 @@ const definitionOf = (path: string, more: Partial<ScenarioDefinition> = {}): Sce
   ...more,
 });
 const resolved = (path: string, more?: Partial<ScenarioDefinition>) =>
-  resolveWithTabularDefaults(definitionOf(path, more), folder);
+  resolveScenarioForData(definitionOf(path, more), folder);
 
 describe('the defaults for tables', () => {
   test('follow the number of rows, and not the limits', async () => {

@@ -1,7 +1,7 @@
 import { afterAll, describe, expect, test, vi } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import type { Fault } from '../../runner/simulator/faults.ts';
-import type { TrainerSwarmInit } from '../../runner/simulator/trainer-swarm.ts';
+import type { TrainerSwarmInit } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import { ReplicatedSum } from '../../src/sum/replicated-sum.ts';
 import { expectLaw, expectOneModel, type Outcome, witness } from './law.ts';
 import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';

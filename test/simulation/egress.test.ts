@@ -1,13 +1,13 @@
 import { layers, sequential } from '@tensorflow/tfjs-layers';
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
-import { runVirtualSwarm, type TrainerSwarmInit } from '../../runner/simulator/trainer-swarm.ts';
+import { runVirtualSwarm, type TrainerSwarmInit } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
 import { chooseBackend } from '../../src/compute/backends.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
 import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
+import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { seededRandom } from '../../src/support/random.ts';
 
 const dataset = digitsDataset({ seed: 1, train: 300, test: 20 });

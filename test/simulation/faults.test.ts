@@ -1,11 +1,11 @@
 import { beforeAll, expect, test } from 'vitest';
 import type { Fault } from '../../runner/simulator/faults.ts';
-import type { TrainerSwarmInit } from '../../runner/simulator/trainer-swarm.ts';
+import type { TrainerSwarmInit } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import { chooseBackend } from '../../src/compute/backends.ts';
 import type { Compute } from '../../src/compute/compute.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
 import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
+import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { testManifest } from '../support/manifest.ts';
 import { expectLaw, expectOneModel, type Outcome, witness } from './law.ts';

@@ -4,7 +4,7 @@ import { runVirtualPeers } from '../../runner/simulator/virtual-swarm.ts';
 import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { digitsDataset } from '../../src/data/builtin/digits.ts';
 import type { Dataset } from '../../src/data/dataset.ts';
-import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
+import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { perceptron, prepared } from './small-swarm.ts';
@@ -52,7 +52,7 @@ export async function runWithFault(definition: Partial<ScenarioDefinition>, faul
       link: { latencyMs: 1 },
       model: { stepMs: 5, evaluationMs: 5 },
       onEvent: (event) => event.type === 'warning' && warnings.push(event),
-      keepShipped: (peer, file) => {
+      saveModel: (peer, file) => {
         files.set(peer, file);
         return peer;
       },

@@ -7,7 +7,7 @@ import { chooseBackend } from '../../src/compute/backends.ts';
 import type { Compute } from '../../src/compute/compute.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
 import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
+import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { expectOneModel, witness } from './law.ts';

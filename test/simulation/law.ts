@@ -3,20 +3,17 @@ import {
   runVirtualSwarm,
   type TrainerSwarmInit,
   type VirtualSwarmComponents,
-} from '../../runner/simulator/trainer-swarm.ts';
+} from '../../runner/simulator/trainer/trainer-swarm.ts';
 import type { VirtualPeer } from '../../runner/simulator/virtual-peer.ts';
 import type { VirtualSwarmResult } from '../../runner/simulator/virtual-swarm.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
-import type { Sight } from '../campaign/checker.ts';
-import { fingerprints } from '../campaign/checkers/fingerprints.ts';
-import { law } from '../campaign/checkers/law.ts';
-import { ledger } from '../campaign/checkers/ledger.ts';
-import { once } from '../campaign/checkers/once.ts';
+import type { SwarmState } from '../campaign/checker.ts';
+import { fingerprints, law, ledger, once } from '../campaign/checkers.ts';
 import { Instrumentation } from '../campaign/instrumentation.ts';
 import { PublishedUpdates } from '../campaign/published-updates.ts';
 
 /** What came of a simulated swarm, and what its peers hold at the end. */
-export interface Outcome extends VirtualSwarmResult, Sight {}
+export interface Outcome extends VirtualSwarmResult, SwarmState {}
 
 export async function witness(components: VirtualSwarmComponents, init: TrainerSwarmInit): Promise<Outcome> {
   const published = new PublishedUpdates(components.compute.layout, fixedPointUnit(init.manifest.exchange.latticeBits));
@@ -37,7 +34,7 @@ export async function witness(components: VirtualSwarmComponents, init: TrainerS
 /** Each S is start plus every update that its vector covers, exactly once: added up anew from what was published. */
 export function expectLaw(outcome: Outcome): void {
   const { reports, replicas, peers } = outcome;
-  for (const { look } of [law, fingerprints, ledger, once]) expect([...look!(outcome)]).toEqual([]);
+  for (const { checkRunning } of [law, fingerprints, ledger, once]) expect([...checkRunning!(outcome)]).toEqual([]);
   for (const [index, { vector, fingerprintHolds, invalidMessages }] of reports.entries()) {
     const { sum } = peers[index]!.replica;
     expect(Object.fromEntries(sum.vector.entries())).toEqual(vector);

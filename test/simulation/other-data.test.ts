@@ -6,7 +6,7 @@ import { swarmConfigOf } from '../../peer/trainer/swarm-config-of.ts';
 import { createTrainerRunner } from '../../peer/trainer/trainer.ts';
 import { runVirtualPeers } from '../../runner/simulator/virtual-swarm.ts';
 import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
+import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { writeDigits } from '../support/digits-folder.ts';
 import { openData } from '../support/open-data.ts';

@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from 'vitest';
-import { runVirtualSwarm } from '../../runner/simulator/trainer-swarm.ts';
+import { runVirtualSwarm } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import { peerOf } from '../../src/sum/origin.ts';
 import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';
 

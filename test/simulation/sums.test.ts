@@ -1,7 +1,7 @@
 import { afterAll, expect, test, vi } from 'vitest';
-import { allReduce } from '../../peer/baselines/all-reduce.ts';
-import type { Sum } from '../../protocols/reduce/addends.ts';
-import { sums } from '../../protocols/reduce/sums.ts';
+import { allReduce } from '../../peer/baselines/synchronous.ts';
+import type { AllReduceResult } from '../../protocols/reduce/all-reduce.ts';
+import { allReduceAlgorithms } from '../../protocols/reduce/all-reduce.ts';
 import type { Fault } from '../../runner/simulator/faults.ts';
 import { expectOneModel, witness } from './law.ts';
 import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';
@@ -61,13 +61,13 @@ test.each<[string, Fault[], number]>([
   for (const { rounds } of outcome.reports) expect(rounds).toBeGreaterThan(20);
 });
 
-test.each<[string, (sum: Sum) => Sum]>([
+test.each<[string, (sum: AllReduceResult) => AllReduceResult]>([
   ['has a number that no updates add up to', ({ total, shares }) => ({ total: total.fill(2 ** 30, 3, 4), shares })],
   ['names a peer twice', ({ total, shares }) => ({ total, shares: [...shares.slice(0, 3), shares[1]!] })],
 ])('a sum that %s is not taken, and all end with one model', async (_, change) => {
-  const { ring } = sums;
+  const { ring } = allReduceAlgorithms;
   let made = 0;
-  const spy = vi.spyOn(sums, 'ring').mockImplementation(async (addends) => {
+  const spy = vi.spyOn(allReduceAlgorithms, 'ring').mockImplementation(async (addends) => {
     const sum = await ring(addends);
     return ++made === 30 ? change(sum) : sum;
   });

@@ -2,13 +2,13 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { runVirtualSwarm } from '../../runner/simulator/trainer-swarm.ts';
+import { runVirtualSwarm } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import { openData } from '../../scenarios/data.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
-import { resolveWithTabularDefaults } from '../../scenarios/tabular-defaults.ts';
+import { resolveScenarioForData } from '../../scenarios/tabular-defaults.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
 import { type Dataset, readTargets, type Split, sampleSize } from '../../src/data/dataset.ts';
-import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
+import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { taskForData } from '../../src/data/task-for-data.ts';
 import { seededRandom } from '../../src/support/random.ts';
 
@@ -50,7 +50,7 @@ async function train(workload: Workload, targetValue: number) {
   await writeFile(join(folder, 'table.csv'), generateTable(workload));
   const data = { kind: 'table', path: 'table.csv' } as const;
   const definition = { name: 'baseline', seed, peers, data, target: { value: targetValue }, limits: { samples } };
-  const manifest = await manifestOf(await resolveWithTabularDefaults(definition, folder), folder);
+  const manifest = await manifestOf(await resolveScenarioForData(definition, folder), folder);
   const dataset = await openData(manifest.data, seed);
   const task = taskForData(manifest, dataset);
   const compute = await createCompute({ topology: manifest.model.topology, task, backend: 'wasm' });

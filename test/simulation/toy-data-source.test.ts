@@ -1,9 +1,9 @@
 import { layers, sequential } from '@tensorflow/tfjs-layers';
 import { expect, test } from 'vitest';
-import { runVirtualSwarm } from '../../runner/simulator/trainer-swarm.ts';
+import { runVirtualSwarm } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import { type DataSourceName, dataSources } from '../../src/data/data-sources.ts';
-import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
 import { loadDataset } from '../../src/data/load.ts';
+import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { stripes } from '../support/stripes.ts';

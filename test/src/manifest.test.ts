@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type Manifest, manifestIn, manifestSchema } from '../../src/manifest.ts';
+import { type Manifest, manifestSchema, resolveManifestPaths } from '../../src/manifest.ts';
 import { canonicalJson, manifestDigest, manifestDigests, manifestSections } from '../../src/run-identity.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { MAX_FEEDS, MAX_PARTITIONS, MAX_PEERS } from '../../src/swarm-config.ts';
@@ -101,9 +101,9 @@ describe('digests', () => {
     expect(manifestDigests(local)).toEqual(manifestDigests(manifest));
     expect(manifestDigest(local)).toBe(manifestDigest(manifest));
     const begun = { ...manifest, start: { path: 'start.mur', sha256: 'ab'.repeat(32) } };
-    const here = manifestIn('/runs/one', begun);
+    const here = resolveManifestPaths('/runs/one', begun);
     expect(here.start!.path).toBe('/runs/one/start.mur');
-    expect(manifestIn('/elsewhere', here)).toEqual(here);
+    expect(resolveManifestPaths('/elsewhere', here)).toEqual(here);
     expect(manifestDigest(here)).toBe(manifestDigest(begun));
   });
 

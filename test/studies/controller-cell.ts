@@ -2,13 +2,13 @@ import { layers, sequential } from '@tensorflow/tfjs-layers';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import type { LinkSettings } from '../../protocols/transports/simulated/link-settings.ts';
 import type { Fault } from '../../runner/simulator/faults.ts';
-import { runVirtualSwarm } from '../../runner/simulator/trainer-swarm.ts';
+import { runVirtualSwarm } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
 import { chooseBackend } from '../../src/compute/backends.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
 import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
+import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { seededRandom } from '../../src/support/random.ts';
 
 /** One simulated run: a 784-32-10 model on digits, batch size 16, and four peers that take 20 ms per step. */

@@ -1,6 +1,6 @@
 import { curvesFigure } from '../../runner/report/curves.ts';
 import { type FinishedRun, peerCurves, peerLabel } from '../../runner/report/finished-run.ts';
-import { type FootprintValue, footprintCourse } from '../../runner/report/plots/memory.ts';
+import { type FootprintValue, footprintSeries } from '../../runner/report/plots/memory.ts';
 import { bytes, runTime } from '../../runner/report/quantity.ts';
 import { formatCount } from '../../src/support/format.ts';
 import { standAlone, table } from './page-parts.ts';
@@ -56,7 +56,7 @@ ${table(['peer', ...measures.map(([name]) => name)], slopesOf(run, fromSeconds, 
 /** Renders the memory curves as a standalone SVG. */
 export function memoryDrawing(run: FinishedRun): string {
   const course = (value: FootprintValue) => (peer: FinishedRun['metrics']['peers'][number]) =>
-    footprintCourse(run, peer, value);
+    footprintSeries(run, peer, value);
   const once = (name: string) => (index: number) => (index === 0 ? name : null);
   const figure = curvesFigure({
     title: 'Memory of each peer over time',
@@ -94,7 +94,7 @@ function rowsOf(run: FinishedRun, seconds: number): string[][] {
   return times.map((time, row) => {
     const cells = run.metrics.peers.map((peer) => {
       const values = measures.map(([, value]) => {
-        const points = footprintCourse(run, peer, value);
+        const points = footprintSeries(run, peer, value);
         return megabytes((row === 0 ? points[0] : points.findLast(({ x }) => x <= time))?.y ?? null);
       });
       return values.join(' / ');
@@ -106,7 +106,7 @@ function rowsOf(run: FinishedRun, seconds: number): string[][] {
 function slopesOf(run: FinishedRun, fromSeconds: number, seconds: number): string[][] {
   return run.metrics.peers.map((peer) => {
     const cells = measures.map(([, value]) => {
-      const trend = trendOf(footprintCourse(run, peer, value).filter(({ x }) => x >= fromSeconds && x <= seconds));
+      const trend = trendOf(footprintSeries(run, peer, value).filter(({ x }) => x >= fromSeconds && x <= seconds));
       if (trend === null) return '–';
       const [slope, error] = [trend.slope, trend.standardError].map((each) => megabytes(3600 * each));
       return `${slope} ± ${error}`;

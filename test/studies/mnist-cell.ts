@@ -1,10 +1,10 @@
 import { dataCacheFolder } from '../../peer/machine/cache-folder.ts';
-import { runVirtualSwarm } from '../../runner/simulator/trainer-swarm.ts';
+import { runVirtualSwarm } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
 import { loadDataset } from '../../src/data/load.ts';
+import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
 import { seededRandom } from '../../src/support/random.ts';
 

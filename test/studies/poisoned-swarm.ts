@@ -1,15 +1,15 @@
-import type { PublisherComponents } from '../../peer/replica/publisher.ts';
+import type { PublisherComponents } from '../../peer/replica/publishing/publisher.ts';
 import { partial, topKEntries } from '../../peer/strategies/partial.ts';
 import { PartitionPublisher } from '../../peer/strategies/partition-publisher.ts';
 import { strategies } from '../../peer/strategies.ts';
-import { runVirtualSwarm } from '../../runner/simulator/trainer-swarm.ts';
+import { runVirtualSwarm } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
-import { signMagnitudeCode } from '../../src/codecs/sign-magnitude.ts';
+import { signMagnitudeCodec } from '../../src/codecs/sign-magnitude.ts';
 import type { BackendName } from '../../src/compute/compute.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
 import { loadDataset } from '../../src/data/load.ts';
+import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
 
@@ -119,11 +119,11 @@ function poisoner(components: PublisherComponents, { attack, since, samples, pee
       hostile[position] = attacks[attack](values[i]! * replica.unit, random);
     });
     const context = { layout, range: part.range, unit: replica.unit };
-    const coded = signMagnitudeCode.encode(hostile, positions, context);
+    const coded = signMagnitudeCodec.encode(hostile, positions, context);
     // Publishing subtracts the sent update from the residual. Compensate, as if the honest update had been sent.
     positions!.forEach((position, i) => {
       replica.residual[position]! += (coded.delta.values[i]! - values[i]!) * replica.unit;
     });
-    return { code: signMagnitudeCode.id, ...coded };
+    return { code: signMagnitudeCodec.id, ...coded };
   });
 }

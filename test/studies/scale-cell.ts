@@ -1,7 +1,7 @@
 import type { PeerReport } from '../../peer/events/events.ts';
 import { swarmConfigOf } from '../../peer/trainer/swarm-config-of.ts';
 import type { Network } from '../../protocols/network.ts';
-import { RemoteTrainers } from '../../runner/simulator/remote-trainers.ts';
+import { RemoteTrainers } from '../../runner/simulator/trainer/remote-trainers.ts';
 import { virtualLinks } from '../../runner/simulator/virtual-links.ts';
 import { runVirtualPeers } from '../../runner/simulator/virtual-swarm.ts';
 import { spread } from '../../runner/summary/summary.ts';
@@ -11,7 +11,7 @@ import gossipScale from '../../scenarios/scripts/gossip-scale.ts';
 import { chooseBackend } from '../../src/compute/backends.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
 import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
+import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { systemClock } from '../../src/support/system-clock.ts';

@@ -4,7 +4,7 @@ import { manifestOf } from '../../scenarios/manifest.ts';
 import { chooseBackend } from '../../src/compute/backends.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
 import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import { evaluationSamples } from '../../src/data/evaluation-samples.ts';
+import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { synchronousAccuracy } from './synchronous.ts';
 

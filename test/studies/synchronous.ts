@@ -1,8 +1,8 @@
 import { Schedule } from '../../peer/trainer/learning-rate.ts';
-import type { VirtualSwarmComponents } from '../../runner/simulator/trainer-swarm.ts';
+import type { VirtualSwarmComponents } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import { type Minibatch, sampleSize } from '../../src/data/dataset.ts';
-import { Minibatches } from '../../src/data/minibatches.ts';
-import { shardIndices } from '../../src/data/split-shards.ts';
+import { Minibatches } from '../../src/data/sampling/minibatches.ts';
+import { shardIndices } from '../../src/data/sampling/split-shards.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { initialParameters } from '../../src/models/initial-parameters.ts';
 import { seededRandom } from '../../src/support/random.ts';
@@ -14,12 +14,12 @@ import { seededRandom } from '../../src/support/random.ts';
 export async function synchronousAccuracy(components: VirtualSwarmComponents, manifest: Manifest): Promise<number> {
   const { compute, dataset, samples } = components;
   const { peers, seed, limits } = manifest;
-  const { batchSize: batch, momentum } = manifest.training;
+  const { batchSize, momentum } = manifest.training;
   const random = seededRandom(seed);
   const size = sampleSize(dataset);
   const streams = Array.from({ length: peers }, (_, peer) => {
     const shard = shardIndices(dataset.train, { ...manifest.data, peers, peer, random });
-    return new Minibatches(dataset, shard, batch, random.fork('peer').fork(peer).fork('minibatches'));
+    return new Minibatches(dataset, shard, batchSize, random.fork('peer').fork(peer).fork('minibatches'));
   });
   const schedule = new Schedule(manifest);
   const weights = initialParameters(compute.layout, random.fork('start'));
@@ -27,9 +27,9 @@ export async function synchronousAccuracy(components: VirtualSwarmComponents, ma
   const gradient = new Float32Array(weights.length);
   // The gradient of one combined minibatch equals the mean of the peers' gradients.
   const whole = {
-    count: peers * batch,
-    inputs: new Float32Array(peers * batch * size),
-    targets: new Float32Array(peers * batch * dataset.targetSize),
+    count: peers * batchSize,
+    inputs: new Float32Array(peers * batchSize * size),
+    targets: new Float32Array(peers * batchSize * dataset.targetSize),
   };
   for (let seen = 0; seen < limits.samples; seen += whole.count) {
     gather(streams, whole);

@@ -1,5 +1,5 @@
 import { encodeFrame, type Frame } from '../../protocols/updates/frame.ts';
-import { signMagnitudeCode } from '../../src/codecs/sign-magnitude.ts';
+import { signMagnitudeCodec } from '../../src/codecs/sign-magnitude.ts';
 import { layoutOf } from './layouts.ts';
 
 export const frameUnit = 2 ** -24;
@@ -10,7 +10,7 @@ export const frameLayout = layoutOf([
 
 const range = { low: 0, high: frameLayout.size };
 const residual = new Float32Array(frameLayout.size).fill(0.01);
-const { encoded } = signMagnitudeCode.encode(residual, Uint32Array.of(3, 41), {
+const { encoded } = signMagnitudeCodec.encode(residual, Uint32Array.of(3, 41), {
   layout: frameLayout,
   range,
   unit: frameUnit,
@@ -30,7 +30,7 @@ export function frameFields(to: number): Frame {
     residualMs: 50,
     partition: 0,
     partitions: 1,
-    code: signMagnitudeCode.id,
+    code: signMagnitudeCodec.id,
     fingerprint: null,
     signature: null,
     ...encoded,

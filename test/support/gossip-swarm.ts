@@ -6,7 +6,7 @@ import { Hello } from '../../protocols/hello/hello.ts';
 import type { Channel, Network } from '../../protocols/network.ts';
 import { MAX_SUBSCRIPTION_BYTES, UPDATES_PROTOCOL } from '../../protocols/updates/constants.ts';
 import { decodeReceiverMessage } from '../../protocols/updates/messages.ts';
-import { overlap, type Scope } from '../../protocols/updates/scope.ts';
+import { type Scope, scopesOverlap } from '../../protocols/updates/scope.ts';
 import { manifestDigests } from '../../src/run-identity.ts';
 import { frameLayout } from './frames.ts';
 import { testManifest } from './manifest.ts';
@@ -61,7 +61,7 @@ export class GossipSwarm {
             dialsAll: false,
             lacks: (origin, sequence) => origin !== node.origin && sequence > node.inbox.arrived.get(origin),
             onAdmitted: (other) => feeds.follow(other),
-            onMentioned: (origin, sequence) => feeds.told(origin, sequence),
+            onMentioned: (origin, sequence) => feeds.onMissing(origin, sequence),
             onRefused: (other) => node.onInvalid(other, 'was refused'),
             onOutOfReach: () => {},
             onBanned: (other) => node.onInvalid(other, 'is banned'),
@@ -72,7 +72,7 @@ export class GossipSwarm {
           { network, clock, members, fingerTable, inbox, delays: { delayMs: 0 } },
           {
             layout: frameLayout,
-            tellEvery: 8,
+            ackEvery: 8,
             onInvalid: node.onInvalid,
             onTooFarBehind: (origin) => this.tooFarBehind.push(origin),
             admits: (other) => connector.admits(other),
@@ -132,7 +132,7 @@ export class GossipSwarm {
         const message = decodeReceiverMessage(Buffer.concat(pieces), MAX_SUBSCRIPTION_BYTES);
         if (message.kind === 'subscribe') {
           scope = message.scope;
-          if ([...owners].some((owned) => overlap(owned, message.scope, network.self))) this.overlaps++;
+          if ([...owners].some((owned) => scopesOverlap(owned, message.scope, network.self))) this.overlaps++;
           owners.add(scope);
           this.handOvers++;
         }
@@ -155,13 +155,13 @@ export class GossipSwarm {
     for (const { node } of this.peers) {
       const { published, network } = node;
       for (const other of this.peers) {
-        if (other.node !== node) other.node.members.heard(network.self, statusOf(network.self, { published }));
+        if (other.node !== node) other.node.members.onStatus(network.self, statusOf(network.self, { published }));
       }
     }
     for (const { node, neighbors } of this.peers) {
       node.absorb();
-      node.members.suspectSilent();
-      neighbors.tend([]);
+      node.members.detectFailures();
+      neighbors.maintain([]);
     }
     this.#world.clock.after(1000, () => this.#tend());
   }

@@ -1,13 +1,13 @@
 import { isIPv6 } from 'node:net';
 import { describe, it } from 'vitest';
-import { type Hosts, lackOfHosts } from '../../runner/local/hosts.ts';
+import { type Hosts, whyHostsUnavailable } from '../../runner/local/hosts.ts';
 
 /** Of no host: what is sent there is lost. */
 const NOBODY = '02:00:00:00:ff:ff';
 
 /** Tests that need hosts; where the machine allows none, one skipped test tells why. */
 export function describeOnHosts(title: string, tests: () => void): void {
-  const lack = lackOfHosts();
+  const lack = whyHostsUnavailable();
   if (lack === null) describe(title, tests);
   else it.skip(`${title}: no hosts here (${lack})`, () => {});
 }

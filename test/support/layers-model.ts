@@ -1,7 +1,7 @@
 import { io } from '@tensorflow/tfjs-core';
 import { type LayersModel, loadLayersModel } from '@tensorflow/tfjs-layers';
-import { mergedAdapters } from '../../src/formats/interchange/merged-adapters.ts';
-import { plainKernels } from '../../src/formats/interchange/plain-kernels.ts';
+import { mergeLoraAdapters } from '../../src/formats/interchange/merge-lora-adapters.ts';
+import { withPlainWeights } from '../../src/formats/interchange/plain-weights.ts';
 import { layersModelJson } from '../../src/formats/interchange/write-layers-model.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 
@@ -11,8 +11,8 @@ export function layersModel(
   parameters: Float32Array = new Float32Array(modelSpecOf(topology).layout.size),
   metadata: object = {},
 ): Promise<LayersModel> {
-  const plain = plainKernels(modelSpecOf(topology).topology, parameters);
-  const merged = mergedAdapters(plain.topology, plain.parameters);
+  const plain = withPlainWeights(modelSpecOf(topology).topology, parameters);
+  const merged = mergeLoraAdapters(plain.topology, plain.parameters);
   const { modelTopology, weightsManifest, userDefinedMetadata } = JSON.parse(
     layersModelJson(merged.topology, metadata),
   );

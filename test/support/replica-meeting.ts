@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { Channel } from '../../protocols/network.ts';
-import type { ReplicaFetchInit } from '../../protocols/snapshot/snapshot-fetch.ts';
-import type { ReplicaSourceInit } from '../../protocols/snapshot/snapshot-source.ts';
+import type { SnapshotFetchInit } from '../../protocols/snapshot/snapshot-fetch.ts';
+import type { SnapshotSourceInit } from '../../protocols/snapshot/snapshot-source.ts';
 import { fetchFrom, serveReplica, snapshotBytes, watched } from './replica-transfers.ts';
 import type { SimulatedWorld } from './simulated-world.ts';
 
@@ -10,7 +10,7 @@ export const largeSnapshot = snapshotBytes(3 * 2 ** 20 + 1234);
 export const largeSnapshotHash = createHash('sha256').update(largeSnapshot).digest('hex');
 
 /** The source `s`, which serves the large snapshot, and who fetches from it; `channels` are those that `r` has opened. */
-export async function meetReplica(world: SimulatedWorld, init: Partial<ReplicaSourceInit> = {}) {
+export async function meetReplica(world: SimulatedWorld, init: Partial<SnapshotSourceInit> = {}) {
   const { clock } = world;
   let served!: ReturnType<typeof serveReplica>;
   const network = await world.start('s', (prepared) => {
@@ -19,9 +19,9 @@ export async function meetReplica(world: SimulatedWorld, init: Partial<ReplicaSo
   const receiver = await world.connected('r', network);
   const channels: Channel[] = [];
   const seen = watched(receiver, (channel) => channels.push(channel));
-  const fetch = (how: Partial<ReplicaFetchInit> = {}) => fetchFrom('s', { network: seen, clock }, how);
+  const fetch = (how: Partial<SnapshotFetchInit> = {}) => fetchFrom('s', { network: seen, clock }, how);
   /** Fetches as another receiver than `r`. */
-  const fetchAs = async (name: string, how: Partial<ReplicaFetchInit> = {}) =>
+  const fetchAs = async (name: string, how: Partial<SnapshotFetchInit> = {}) =>
     fetchFrom('s', { network: await world.connected(name, network), clock }, how);
   return { ...served, network, receiver, channels, fetch, fetchAs };
 }

@@ -1,7 +1,11 @@
 import type { Channel, Network } from '../../protocols/network.ts';
-import { maxSnapshotBytes, REPLICA_PROTOCOL } from '../../protocols/snapshot/constants.ts';
-import { type FetchedReplica, fetchReplica, type ReplicaFetchInit } from '../../protocols/snapshot/snapshot-fetch.ts';
-import { ReplicaSource, type ReplicaSourceInit } from '../../protocols/snapshot/snapshot-source.ts';
+import { maxSnapshotBytes, SNAPSHOT_PROTOCOL } from '../../protocols/snapshot/constants.ts';
+import {
+  type FetchedSnapshot,
+  fetchSnapshot,
+  type SnapshotFetchInit,
+} from '../../protocols/snapshot/snapshot-fetch.ts';
+import { SnapshotSource, type SnapshotSourceInit } from '../../protocols/snapshot/snapshot-source.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { seededRandom } from '../../src/support/random.ts';
 
@@ -26,10 +30,10 @@ export function serveReplica(
   network: Network,
   clock: Clock,
   bytes: Uint8Array,
-  init: Partial<ReplicaSourceInit> = {},
-): { readonly source: ReplicaSource; readonly invalid: string[] } {
+  init: Partial<SnapshotSourceInit> = {},
+): { readonly source: SnapshotSource; readonly invalid: string[] } {
   const invalid: string[] = [];
-  const source = new ReplicaSource(
+  const source = new SnapshotSource(
     { network, clock },
     {
       admits: () => true,
@@ -46,9 +50,9 @@ export function serveReplica(
 export function fetchFrom(
   source: string,
   components: { network: Network; clock: Clock },
-  init: Partial<ReplicaFetchInit> = {},
-): Promise<FetchedReplica | null> {
-  return fetchReplica(components, {
+  init: Partial<SnapshotFetchInit> = {},
+): Promise<FetchedSnapshot | null> {
+  return fetchSnapshot(components, {
     source,
     maxSnapshotBytes: maxSnapshotBytes(2_000_000),
     wants: () => true,
@@ -66,7 +70,7 @@ export function watched(network: Network, opened: (channel: Channel) => void): N
       if (name !== 'open') return value.bind(target);
       return async (...request: Parameters<Network['open']>) => {
         const channel = await target.open(...request);
-        if (request[1] === REPLICA_PROTOCOL) opened(channel);
+        if (request[1] === SNAPSHOT_PROTOCOL) opened(channel);
         return channel;
       };
     },

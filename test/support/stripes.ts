@@ -1,5 +1,5 @@
 import type { DataSource } from '../../src/data/data-source.ts';
-import { classesOf, type Split } from '../../src/data/dataset.ts';
+import { classificationFields, type Split } from '../../src/data/dataset.ts';
 import { seededRandom } from '../../src/support/random.ts';
 
 const SIDE = 8;
@@ -13,7 +13,7 @@ export const stripes: DataSource = {
   open: async ({ train, test }, { seed }) => ({
     name: 'stripes',
     sampleShape: [SIDE, SIDE],
-    ...classesOf(CLASSES),
+    ...classificationFields(CLASSES),
     digest: null,
     train: splitOf(train ?? 400, `${seed} train`),
     test: splitOf(test ?? 100, `${seed} test`),

@@ -1,4 +1,4 @@
-import type { Kept } from '../../src/compute/vectors.ts';
+import type { UnprunedIndices } from '../../src/compute/vectors.ts';
 import type { Layout } from '../../src/models/layout.ts';
 import type { Optimizer, StepInput } from '../../src/optimizers/optimizer.ts';
 import type { Delta } from '../../src/sum/delta.ts';
@@ -20,7 +20,7 @@ export class ToyOptimizer implements Optimizer {
     return this.#steps[0]!;
   }
 
-  step({ gradient: whole, clip, rate }: StepInput, into: Float32Array, kept: Kept): void {
+  step({ gradient: whole, clip, rate }: StepInput, into: Float32Array, kept: UnprunedIndices): void {
     const gradient = whole.map((value) => clip * value);
     const { latest } = this;
     const squares = this.#squares;
@@ -37,7 +37,7 @@ export class ToyOptimizer implements Optimizer {
   /** Nothing of it goes on by itself. */
   published(_delta: Delta): void {}
 
-  rest(mask: Uint8Array): void {
+  clearPruned(mask: Uint8Array): void {
     for (const vector of [this.latest, this.#squares]) {
       for (let i = 0; i < mask.length; i++) if (mask[i] === 0) vector[i] = 0;
     }

@@ -1,7 +1,7 @@
 import type { CodedTensor } from '../../src/compression/model/coded-tensor.ts';
 import { createCompute } from '../../src/compute/tensorflow-compute.ts';
 import type { Dataset } from '../../src/data/dataset.ts';
-import { Minibatches } from '../../src/data/minibatches.ts';
+import { Minibatches } from '../../src/data/sampling/minibatches.ts';
 import { toHalf } from '../../src/entropy-coding/half.ts';
 import type { Container } from '../../src/formats/mur/container.ts';
 import { initialParameters } from '../../src/models/initial-parameters.ts';

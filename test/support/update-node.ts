@@ -51,7 +51,7 @@ export class UpdateNode {
           identity: node.identity,
           admits: () => true,
           onInvalid: node.onInvalid,
-          onTold: (origin, sequence) => {
+          onRemoteCount: (origin, sequence) => {
             if (sequence > node.inbox.arrived.get(origin)) node.onLacking(origin, sequence);
           },
         },
@@ -112,7 +112,7 @@ export class UpdateNode {
         scope,
         windowBytes: 2 ** 20,
         maxMessageBytes: maxSourceMessageBytes(frameLayout),
-        tellEvery: 1,
+        ackEvery: 1,
         arrived: this.inbox.arrived,
         receive: (...update) => this.inbox.accept(...update),
         onTooFarBehind: (origin, floor) => tooFarBehind.push([origin, floor]),

@@ -28,14 +28,14 @@ export class UpdateReader {
         source,
         scope: [source],
         windowBytes: 1_000_000,
-        tellEvery: 1,
+        ackEvery: 1,
         maxMessageBytes: 100_000,
         arrived: new VersionVector(),
         receive: (origin, frame, feed) => {
           this.received.push(labelOf(origin, frame));
-          if (init.takes ?? true) feed.taken(frame.length);
+          if (init.takes ?? true) feed.consumed(frame.length);
         },
-        onLevel: () => this.levels++,
+        onCaughtUp: () => this.levels++,
         onTooFarBehind: (origin, floor) => this.tooFarBehind.push([origin, floor]),
         ...init,
       },

@@ -31,7 +31,7 @@ export class UpdateServer {
           identity: new Identity(name, () => 1n),
           admits: () => admits,
           onInvalid: (peer, problem) => server.invalid.push(`${peer}: ${problem}`),
-          onTold: (origin, sequence) => server.told.push([origin, sequence]),
+          onRemoteCount: (origin, sequence) => server.told.push([origin, sequence]),
         },
       );
     });

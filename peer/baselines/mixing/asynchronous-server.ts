@@ -44,7 +44,7 @@ export class AsynchronousServer implements Mixer {
     const own = await model.values();
     const given = this.#given ?? own;
     const progress = difference(own, given);
-    const { values, ...theirs } = await channels.ask(server, model.part(progress));
+    const { values, ...theirs } = await channels.request(server, model.part(progress));
     model.add(difference(values, own), theirs);
     this.#given = values;
   }

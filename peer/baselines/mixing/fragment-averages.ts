@@ -51,7 +51,7 @@ export class FragmentAverages implements Mixer {
     if (this.#isSending) return;
     this.#isSending = true;
     for (let next = this.#queue.pop(); next !== undefined; next = this.#queue.pop()) {
-      await this.#components.channels.tell(next.to, next.part).catch((error) => {
+      await this.#components.channels.send(next.to, next.part).catch((error) => {
         if (!isFailure(error)) throw error;
       });
     }

@@ -6,7 +6,7 @@ import type { OwnModel } from './own-model.ts';
 
 export interface MixerComponents {
   readonly model: Pick<OwnModel, 'values' | 'add' | 'part'>;
-  readonly channels: Pick<ModelChannels, 'tell' | 'ask'>;
+  readonly channels: Pick<ModelChannels, 'send' | 'request'>;
   readonly self: PeerName;
   /** Returns the names of the other peers that are currently reachable, sorted. */
   readonly others: () => readonly PeerName[];

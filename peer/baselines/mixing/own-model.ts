@@ -5,7 +5,7 @@ import type { Identity } from '../../../src/sum/identity.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
 import type { Clock } from '../../../src/support/clock.ts';
 import type { Inbox } from '../../feeds/inbox.ts';
-import type { ReplicaHost } from '../../replica/replica-host.ts';
+import type { ReplicaHost } from '../../replica/hosts/replica-host.ts';
 import { denseFrame } from '../local-frames.ts';
 
 export interface OwnModelComponents {

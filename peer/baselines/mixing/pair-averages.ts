@@ -16,7 +16,7 @@ export class PairAverages implements Mixer {
     const names = others();
     if (names.length === 0) return;
     const own = await model.values();
-    const theirs = await channels.ask(names[random.below(names.length)]!, model.part(own));
+    const theirs = await channels.request(names[random.below(names.length)]!, model.part(own));
     model.add(halfway(own, theirs.values), theirs);
   }
 

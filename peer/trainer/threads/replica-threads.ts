@@ -1,5 +1,5 @@
 import { SHARE_ENV, Worker } from 'node:worker_threads';
-import type { MadeSnapshot } from '../../../protocols/snapshot/recent-snapshots.ts';
+import type { EncodedSnapshot } from '../../../protocols/snapshot/recent-snapshots.ts';
 import { type BackendName, computesInThreads } from '../../../src/compute/compute.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
 import type { OwnShard } from '../../membership/shard-assignment.ts';
@@ -7,15 +7,15 @@ import type {
   Adoption,
   ArrivedFrame,
   Drift,
-  EvaluationScope,
   ReplicaHost,
   ReplicaInfo,
   ReplicaScores,
   RoundInput,
   RoundOutput,
-  Shipped,
+  SavedModel,
   SumState,
-} from '../../replica/replica-host.ts';
+} from '../../replica/hosts/replica-host.ts';
+import type { EvaluationScope } from '../../replica/learner.ts';
 import type { ReplicaCall, ReplicaStart, ReplicaThreadInit } from './replica-worker.ts';
 import { ThreadCalls } from './thread-calls.ts';
 
@@ -158,15 +158,15 @@ class ThreadReplica implements ReplicaHost {
     return this.#call('sumState');
   }
 
-  ship(): Promise<Shipped> {
-    return this.#call('ship');
+  saveModel(): Promise<SavedModel> {
+    return this.#call('saveModel');
   }
 
   rollBack(): Promise<void> {
     return this.#call('rollBack');
   }
 
-  snapshot(): Promise<MadeSnapshot> {
+  snapshot(): Promise<EncodedSnapshot> {
     return this.#call('snapshot');
   }
 

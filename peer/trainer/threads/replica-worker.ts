@@ -6,9 +6,9 @@ import { sharedReader } from '../../../protocols/updates/shared-reader.ts';
 import { type BackendName, isGpu } from '../../../src/compute/compute.ts';
 import { useKernelThreads } from '../../../src/compute/kernel-set.ts';
 import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
-import { modelAtFault, requireFit } from '../../../src/data/check-sample-shape.ts';
-import { evaluationSamples } from '../../../src/data/evaluation-samples.ts';
+import { modelAtFault, requireMatchingShapes } from '../../../src/data/check-sample-shape.ts';
 import { loadDataset } from '../../../src/data/load.ts';
+import { evaluationSamples } from '../../../src/data/sampling/evaluation-samples.ts';
 import { dataFieldsOf, taskForData } from '../../../src/data/task-for-data.ts';
 import type { Manifest } from '../../../src/manifest.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
@@ -17,19 +17,13 @@ import { isFailure } from '../../../src/support/errors.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { systemClock } from '../../../src/support/system-clock.ts';
 import { probeBackend } from '../../machine/tensorflow-home.ts';
-import type {
-  Adoption,
-  ArrivedFrame,
-  EvaluationScope,
-  ReplicaInfo,
-  RoundInput,
-  Shipped,
-} from '../../replica/replica-host.ts';
+import type { Adoption, ArrivedFrame, ReplicaInfo, RoundInput, SavedModel } from '../../replica/hosts/replica-host.ts';
+import type { EvaluationScope } from '../../replica/learner.ts';
 import type { RoundRunner } from '../../replica/round-runner.ts';
 import { readStart, startValues } from '../start-values.ts';
 import { swarmConfigOf } from '../swarm-config-of.ts';
 import { createTrainerRunner, type TrainerComponents } from '../trainer.ts';
-import { moved, serve } from './thread-calls.ts';
+import { serve, withTransfer } from './thread-calls.ts';
 
 /** Settings shared by all replicas of a worker thread. */
 export interface ReplicaThreadInit {
@@ -86,7 +80,7 @@ async function loadComponents(): Promise<TrainerComponents> {
   const { manifest, isShared, cacheFolder, tensorflowFolder } = init;
   const dataset = await loadDataset(dataFieldsOf(manifest), manifest.seed, { disk: nodeDisk, cacheFolder });
   const { model, backend } = manifest;
-  requireFit(model.topology, dataset, modelAtFault);
+  requireMatchingShapes(model.topology, dataset, modelAtFault);
   const compute = await createCompute({
     topology: model.topology,
     task: taskForData(manifest, dataset),
@@ -143,7 +137,7 @@ serve(parentPort!, {
   },
   round: forReplica(async (trainer, input: RoundInput) => {
     const output = await trainer.round(input);
-    return output.frame === null ? output : moved(output, output.frame.bytes);
+    return output.frame === null ? output : withTransfer(output, output.frame.bytes);
   }),
   absorb: forSettledReplica((trainer, arrived: readonly ArrivedFrame[]) => trainer.absorb(arrived)),
   evaluate: forReplica((trainer, { scope, swarmSamples }: { scope: EvaluationScope; swarmSamples: number }) =>
@@ -151,10 +145,10 @@ serve(parentPort!, {
   ),
   sumState: forReplica((trainer) => {
     const sumState = trainer.sumState();
-    return moved(sumState, sumState.values);
+    return withTransfer(sumState, sumState.values);
   }),
-  ship: async ({ replica }: ReplicaCall<undefined>): Promise<Shipped> => {
-    const bytes = await trainers.get(replica)!.ship();
+  saveModel: async ({ replica }: ReplicaCall<undefined>): Promise<SavedModel> => {
+    const bytes = await trainers.get(replica)!.saveModel();
     const replicaBytes = bytes.length;
     const file = init.modelFolder && resolve(init.modelFolder, `${shards.get(replica)}.mur`);
     try {
@@ -169,11 +163,11 @@ serve(parentPort!, {
   rollBack: forReplica((trainer) => trainer.rollBack()),
   snapshot: forReplica((trainer) => {
     const snapshot = trainer.snapshot();
-    return moved(snapshot, snapshot.bytes);
+    return withTransfer(snapshot, snapshot.bytes);
   }),
   adopt: forSettledReplica((trainer, adoption: Adoption) => trainer.adopt(adoption)),
   checkpoint: forSettledReplica((trainer) => {
     const checkpoint = trainer.checkpoint();
-    return moved(checkpoint, checkpoint);
+    return withTransfer(checkpoint, checkpoint);
   }),
 });

@@ -1,5 +1,5 @@
-import { keepCompiledCode } from '../../machine/compiled-code.ts';
+import { enableCodeCache } from '../../machine/compile-cache.ts';
 
 // Enable the compile cache before importing any large module.
-keepCompiledCode();
+enableCodeCache();
 await import('./replica-worker.ts');

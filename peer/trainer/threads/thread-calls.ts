@@ -13,7 +13,7 @@ export type Outcome = { readonly value: unknown } | { readonly failure: Failure 
 type Answer = { readonly id: number } & Outcome;
 
 /** A handler's result whose `buffers` are transferred to the other thread instead of copied. */
-export class MovedAnswer {
+export class TransferResult {
   readonly value: unknown;
   readonly buffers: readonly ArrayBuffer[];
 
@@ -26,8 +26,8 @@ export class MovedAnswer {
 /**
  * Marks the buffers of `parts` for transfer. Each part must own its buffer, as frames, snapshots and checkpoints do.
  */
-export function moved(value: unknown, ...parts: readonly ArrayBufferView[]): MovedAnswer {
-  return new MovedAnswer(
+export function withTransfer(value: unknown, ...parts: readonly ArrayBufferView[]): TransferResult {
+  return new TransferResult(
     value,
     parts.map(({ buffer }) => buffer as ArrayBuffer),
   );
@@ -42,7 +42,7 @@ export function serve(port: MessagePort, handlers: Handlers): void {
     last = last.then(async () => {
       try {
         const answer = await handlers[method]!(argument as never);
-        const { value, buffers } = answer instanceof MovedAnswer ? answer : new MovedAnswer(answer, []);
+        const { value, buffers } = answer instanceof TransferResult ? answer : new TransferResult(answer, []);
         port.postMessage({ id, value } satisfies Answer, buffers);
       } catch (error) {
         port.postMessage({ id, ...failureOutcome(error) } satisfies Answer);
@@ -58,7 +58,7 @@ export function failureOutcome(error: unknown): Outcome {
 }
 
 /** Returns the value of an outcome, or rethrows its error. */
-export function valueIn(outcome: Outcome): unknown {
+export function unwrapOutcome(outcome: Outcome): unknown {
   if ('value' in outcome) return outcome.value;
   throw 'failure' in outcome ? new MurmurError(outcome.failure) : new Error(outcome.error);
 }
@@ -91,7 +91,7 @@ export class ThreadCalls {
     const { resolve, reject } = this.#waiting.get(answer.id)!;
     this.#waiting.delete(answer.id);
     try {
-      resolve(valueIn(answer));
+      resolve(unwrapOutcome(answer));
     } catch (error) {
       reject(error as Error);
     }

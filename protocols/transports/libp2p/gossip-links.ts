@@ -35,7 +35,7 @@ export class GossipLinks {
   }
 
   /** Wraps the node's registrar. Pass the result to the gossipsub router. */
-  between(registrar: Registrar): Registrar {
+  wrapRegistrar(registrar: Registrar): Registrar {
     const handle: Registrar['handle'] = (protocol, handler, options) => {
       this.#protocols.add(protocol);
       return registrar.handle(protocol, this.#wrapInbound(handler), options);

@@ -251,7 +251,7 @@ function gaterOf(allowed: ReadonlySet<PeerName>): ConnectionGater {
 /** Returns the node components for the gossipsub router, with its streams managed by `GossipLinks`. */
 function throughLinks(components: GossipSubComponents & { links: GossipLinks }): GossipSubComponents {
   const { privateKey, peerId, peerStore, connectionManager, logger, links, registrar } = components;
-  return { privateKey, peerId, peerStore, connectionManager, logger, registrar: links.between(registrar) };
+  return { privateKey, peerId, peerStore, connectionManager, logger, registrar: links.wrapRegistrar(registrar) };
 }
 
 /** Extracts a one-line cause from an error. libp2p wraps the cause in its own advice and a stack trace. */

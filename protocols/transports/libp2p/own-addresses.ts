@@ -50,7 +50,7 @@ export class OwnAddresses {
 }
 
 /** Returns whether an address is reachable from other hosts, that is, not a loopback address. */
-export function isOpen(address: string): boolean {
+export function isExternallyReachable(address: string): boolean {
   return reachOf(multiaddr(address), new Set()) !== 'host';
 }
 

@@ -5,7 +5,7 @@ import type { Network } from '../../network.ts';
 import { ConnectionEpochs } from './connection-epochs.ts';
 import { type LinkSettings, type Links, linksOf } from './link-settings.ts';
 import { NetworkPartitions } from './network-partitions.ts';
-import { SimulatedNetwork, type Surroundings } from './simulated-network.ts';
+import { type HubState, SimulatedNetwork } from './simulated-network.ts';
 import type { Trace } from './trace.ts';
 
 /** A blocked connection is dropped after this long, which matches the failure detection timeout. */
@@ -20,7 +20,7 @@ export interface HubComponents {
 
 /** Connects the simulated networks of the peers in one process through seeded links, and injects faults. */
 export class SimulatedHub {
-  readonly #shared: Surroundings;
+  readonly #shared: HubState;
 
   constructor({ clock, random, trace }: HubComponents, settings: LinkSettings | Links) {
     this.#shared = {
@@ -47,8 +47,8 @@ export class SimulatedHub {
   }
 
   /** Partitions these peers from all others, replacing any previous partition. Pass no names to heal the network. */
-  part(...names: readonly PeerName[]): void {
-    this.#shared.networkPartitions.part(names);
+  partition(...names: readonly PeerName[]): void {
+    this.#shared.networkPartitions.partition(names);
     for (const network of this.#networks()) network.applyPartition();
   }
 
@@ -61,9 +61,9 @@ export class SimulatedHub {
     networkPartitions.block(from, to);
     for (const network of this.#networks()) network.release();
     for (const link of [...ending]) link.release();
-    const { blockade } = networkPartitions;
+    const { blockCount } = networkPartitions;
     clock.after(SILENT_CONNECTION_MS, () => {
-      if (networkPartitions.blockade !== blockade) return;
+      if (networkPartitions.blockCount !== blockCount) return;
       for (const network of this.#networks()) network.dropBlockedConnections();
     });
   }

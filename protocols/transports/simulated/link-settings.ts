@@ -1,7 +1,7 @@
 import type { PeerName } from '../../../src/sum/origin.ts';
 
 /** The bandwidth of a peer's access link. Unlimited by default. */
-export interface LineSettings {
+export interface BandwidthSettings {
   /** Upload bandwidth, shared by all of the peer's connections. */
   readonly bytesPerSecond?: number;
   /** Download bandwidth, shared by all of the peer's connections. */
@@ -22,16 +22,16 @@ export interface PathSettings {
 }
 
 /** Settings that apply to all peers and paths alike. */
-export interface LinkSettings extends LineSettings, PathSettings {}
+export interface LinkSettings extends BandwidthSettings, PathSettings {}
 
 /**
  * Per-peer and per-path settings. These functions run for every message, so they may vary over time but must be fast.
  */
 export interface Links {
-  readonly lineOf: (peer: PeerName) => LineSettings;
+  readonly bandwidthOf: (peer: PeerName) => BandwidthSettings;
   readonly pathOf: (from: PeerName, to: PeerName) => PathSettings;
 }
 
 export function linksOf(settings: LinkSettings | Links): Links {
-  return 'pathOf' in settings ? settings : { lineOf: () => settings, pathOf: () => settings };
+  return 'pathOf' in settings ? settings : { bandwidthOf: () => settings, pathOf: () => settings };
 }

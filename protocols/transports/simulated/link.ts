@@ -3,7 +3,7 @@ import type { Random } from '../../../src/support/random.ts';
 import type { PathSettings } from './link-settings.ts';
 
 /** One direction of a peer's access link: a FIFO queue that serves each message at the rate in effect on arrival. */
-export class Line {
+export class AccessLink {
   readonly #clock: Clock;
   readonly #bytesPerSecond: () => number | undefined;
   #freeAtMs = 0;
@@ -49,9 +49,9 @@ export interface Lane {
 export interface LinkComponents {
   readonly clock: Clock;
   readonly random: Random;
-  readonly uplink: Line;
+  readonly uplink: AccessLink;
   /** Returns the remote peer's downlink, or undefined if that peer is not running. */
-  readonly downlink: () => Line | undefined;
+  readonly downlink: () => AccessLink | undefined;
   readonly path: () => PathSettings;
   /** Returns whether this direction is currently blocked. */
   readonly isBlocked: () => boolean;

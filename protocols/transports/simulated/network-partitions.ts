@@ -11,7 +11,7 @@ export class NetworkPartitions {
   #blockCount = 0;
 
   /** Partitions these peers from all others. An empty list heals the partition. */
-  part(names: readonly PeerName[]): void {
+  partition(names: readonly PeerName[]): void {
     this.#parted = new Set(names);
   }
 
@@ -22,12 +22,12 @@ export class NetworkPartitions {
     this.#blockCount++;
   }
 
-  get blockade(): number {
+  get blockCount(): number {
     return this.#blockCount;
   }
 
   /** Returns whether two peers are on opposite sides of the partition. */
-  parts(one: PeerName, other: PeerName): boolean {
+  separates(one: PeerName, other: PeerName): boolean {
     return this.#parted.size > 0 && this.#parted.has(one) !== this.#parted.has(other);
   }
 
@@ -37,7 +37,7 @@ export class NetworkPartitions {
   }
 
   /** Returns whether either direction is blocked, which prevents new connections. */
-  silences(one: PeerName, other: PeerName): boolean {
+  blocksEitherWay(one: PeerName, other: PeerName): boolean {
     return this.blocks(one, other) || this.blocks(other, one);
   }
 }

@@ -16,7 +16,7 @@ import { Connection, type ConnectionEnd } from './connection.ts';
 import type { ConnectionEpochs } from './connection-epochs.ts';
 import { type ConnectAttempt, type DialState, firstToAnswer } from './dial.ts';
 import { SimulatedGossip } from './gossip.ts';
-import { Line, Link } from './link.ts';
+import { AccessLink, Link } from './link.ts';
 import type { Links } from './link-settings.ts';
 import type { NetworkPartitions } from './network-partitions.ts';
 import { SimulatedChannel } from './simulated-channel.ts';
@@ -27,7 +27,7 @@ import type { Trace } from './trace.ts';
 const CONNECT_RETRY_MS = 1_000;
 
 /** State shared by all networks of one hub. */
-export interface Surroundings {
+export interface HubState {
   readonly clock: Clock;
   readonly random: Random;
   links: Links;
@@ -51,10 +51,10 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
   readonly self: PeerName;
   readonly signer: Signer;
   readonly connected = new Set<PeerName>();
-  readonly #shared: Surroundings;
-  readonly #uplink: Line;
+  readonly #shared: HubState;
+  readonly #uplink: AccessLink;
   /** Shared by all incoming traffic. */
-  readonly downlink: Line;
+  readonly downlink: AccessLink;
   readonly #connections = new Map<PeerName, Connection<SimulatedNetwork>>();
   readonly #handlers = new Map<string, Handler>();
   readonly #connectionListeners: ((peer: PeerName, connected: boolean) => void)[] = [];
@@ -63,13 +63,13 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
   #bytesSent = 0;
   #bytesReceived = 0;
 
-  constructor(self: PeerName, shared: Surroundings) {
+  constructor(self: PeerName, shared: HubState) {
     this.self = self;
     this.signer = new SimulatedSigner(self);
     this.#shared = shared;
-    this.#uplink = new Line(shared.clock, () => shared.links.lineOf(self).bytesPerSecond);
+    this.#uplink = new AccessLink(shared.clock, () => shared.links.bandwidthOf(self).bytesPerSecond);
     this.gossip = new SimulatedGossip(this, shared, () => this.#connections.values());
-    this.downlink = new Line(shared.clock, () => shared.links.lineOf(self).downBytesPerSecond);
+    this.downlink = new AccessLink(shared.clock, () => shared.links.bandwidthOf(self).downBytesPerSecond);
   }
 
   get addresses(): readonly string[] {
@@ -112,7 +112,7 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
   applyPartition(): void {
     const { networkPartitions } = this.#shared;
     for (const peer of [...this.#connections.keys()]) {
-      if (networkPartitions.parts(this.self, peer)) this.disconnect(peer);
+      if (networkPartitions.separates(this.self, peer)) this.disconnect(peer);
     }
   }
 
@@ -124,7 +124,7 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
   /** Drops the connections that are blocked in either direction, without notifying the remote peers. */
   dropBlockedConnections(): void {
     for (const connection of [...this.#connections.values()]) {
-      if (!this.#shared.networkPartitions.silences(this.self, connection.remote.self)) continue;
+      if (!this.#shared.networkPartitions.blocksEitherWay(this.self, connection.remote.self)) continue;
       connection.link.cut();
       this.#disconnect(connection);
     }
@@ -200,7 +200,7 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
     const retry = () => {
       clock.after(CONNECT_RETRY_MS, () => this.#attemptConnect(peer, state, answer));
     };
-    if (networkPartitions.silences(this.self, peer)) {
+    if (networkPartitions.blocksEitherWay(this.self, peer)) {
       retry();
       return;
     }
@@ -208,16 +208,16 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
     const there = this.#link(peer);
     there.carry(0, () => {
       const remote = running.get(peer);
-      if (networkPartitions.silences(this.self, peer)) return retry();
+      if (networkPartitions.blocksEitherWay(this.self, peer)) return retry();
       const isOver = () => epoch < connectionEpochs.current(this.self, peer);
-      if (remote === undefined || isOver() || networkPartitions.parts(this.self, peer)) {
+      if (remote === undefined || isOver() || networkPartitions.separates(this.self, peer)) {
         return there.carry(0, () => answer(null));
       }
       const back = remote.#link(this.self);
       // Send the response first, so that the connection exists here before the remote peer's first message arrives.
       back.carry(0, () => {
         const isWanted = this.isRunning && !state.isWon;
-        if (!isWanted || networkPartitions.parts(this.self, peer)) return remote.#disconnectFrom(this, epoch);
+        if (!isWanted || networkPartitions.separates(this.self, peer)) return remote.#disconnectFrom(this, epoch);
         // With two concurrent dials, the later response can arrive after the connection has already closed.
         if (isOver()) return answer(null);
         this.#connect(remote, epoch, there);

@@ -5,7 +5,7 @@ import { peerShard, sampleRandom } from '../../../peer/trainer/peer-shard.ts';
 import { readStart, startValues } from '../../../peer/trainer/start-values.ts';
 import { openData } from '../../../scenarios/data.ts';
 import { type Dataset, type Split, sampleSize } from '../../../src/data/dataset.ts';
-import { Minibatches } from '../../../src/data/minibatches.ts';
+import { Minibatches } from '../../../src/data/sampling/minibatches.ts';
 import type { Manifest } from '../../../src/manifest.ts';
 import { modelSpecOf } from '../../../src/models/model-spec.ts';
 import { fixedPointUnit } from '../../../src/sum/fixed-point.ts';
@@ -89,12 +89,12 @@ export function orderOf(
   steps: number,
 ): Int32Array {
   const { indices } = peerShard({ train, outputShape }, manifest, peer);
-  const { batchSize: batch } = manifest.training;
-  const order = new Int32Array(steps * batch);
+  const { batchSize } = manifest.training;
+  const order = new Int32Array(steps * batchSize);
   let drawn = 0;
   const read = (index: number) => void (order[drawn++] = index);
   const numbered = { train: { ...train, labels: train.labels, read }, sampleShape: [], targetSize: 1 };
-  const minibatches = new Minibatches(numbered, indices, batch, sampleRandom(manifest.seed, peer));
+  const minibatches = new Minibatches(numbered, indices, batchSize, sampleRandom(manifest.seed, peer));
   while (drawn < order.length) minibatches.next();
   return order;
 }

@@ -9,8 +9,8 @@ import { bytes, runTime } from '../quantity.ts';
 export type FootprintValue = (footprint: Footprint) => number | undefined;
 
 /** The time series of one footprint value for one peer, in seconds since the start of the run. */
-export function footprintCourse(run: FinishedRun, { course }: PeerMetrics, value: FootprintValue): Point[] {
-  return course.points.flatMap(({ atMs, footprint }) => {
+export function footprintSeries(run: FinishedRun, { history }: PeerMetrics, value: FootprintValue): Point[] {
+  return history.points.flatMap(({ atMs, footprint }) => {
     const y = footprint === null ? undefined : value(footprint);
     return y === undefined ? [] : [{ x: secondsInto(run, atMs), y }];
   });
@@ -18,7 +18,7 @@ export function footprintCourse(run: FinishedRun, { course }: PeerMetrics, value
 
 /** Plots each process's resident memory, and the part used by the network thread and the update log. */
 export function memoryFigures(run: FinishedRun): Figure[] {
-  const course = (value: FootprintValue) => (peer: PeerMetrics) => footprintCourse(run, peer, value);
+  const course = (value: FootprintValue) => (peer: PeerMetrics) => footprintSeries(run, peer, value);
   const heap = course(({ memory }) => memory?.heapUsedBytes);
   const buffers = course(({ memory }) => memory?.externalBytes);
   const log = course(({ logBytes }) => logBytes);

@@ -9,8 +9,8 @@ const SPAN_SECONDS = 5;
 
 /** Plots samples per second of wall-clock time, including time spent loading, evaluating and waiting. */
 export function throughputFigure(run: FinishedRun): Figure {
-  const samples = run.metrics.peers.map(({ course }) =>
-    course.points.map((point) => ({ x: secondsInto(run, point.atMs), y: point.samples })),
+  const samples = run.metrics.peers.map(({ history }) =>
+    history.points.map((point) => ({ x: secondsInto(run, point.atMs), y: point.samples })),
   );
   return curvesFigure({
     title: 'Throughput over time',

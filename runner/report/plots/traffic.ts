@@ -29,8 +29,8 @@ export function trafficFigures(run: FinishedRun): Figure[] {
 
 function sentByPeer(run: FinishedRun): Figure {
   const { metrics, summary } = run;
-  const sent = metrics.peers.map(({ course }) =>
-    course.points.map(({ atMs, bytesSent }) => ({ x: secondsInto(run, atMs), y: bytesSent })),
+  const sent = metrics.peers.map(({ history }) =>
+    history.points.map(({ atMs, bytesSent }) => ({ x: secondsInto(run, atMs), y: bytesSent })),
   );
   return curvesFigure({
     title: 'Bytes sent over time',
@@ -55,8 +55,8 @@ interface Part {
 }
 
 function swarmByKind(run: FinishedRun): Figure {
-  const courses = run.metrics.peers.map(({ course }) =>
-    course.points.flatMap(({ atMs, footprint }) =>
+  const courses = run.metrics.peers.map(({ history }) =>
+    history.points.flatMap(({ atMs, footprint }) =>
       footprint === null ? [] : [{ x: secondsInto(run, atMs), sent: wireBytes(footprint) }],
     ),
   );

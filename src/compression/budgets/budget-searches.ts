@@ -1,4 +1,4 @@
-import { registered } from '../../support/registered.ts';
+import { lookUpRegistered } from '../../support/registered.ts';
 import type { BudgetSearch } from './budget-search.ts';
 import { learnedController } from './controller.ts';
 import { errorBoundSearch } from './error-bound.ts';
@@ -11,5 +11,5 @@ export const budgetSearches = new Map<string, BudgetSearch>(
 
 /** Looks up a search. Throws CONFIG_INVALID if the name is unknown. */
 export function budgetSearchOf(name = errorBoundSearch.name): BudgetSearch {
-  return registered(budgetSearches, name, '--search');
+  return lookUpRegistered(budgetSearches, name, '--search');
 }

@@ -24,7 +24,7 @@ export const geneticSearch: BudgetSearch = {
       const places = population.child();
       const bytes = bytesOf(problem, places);
       // Skip candidates that were already evaluated or are no smaller than the best.
-      if (bytes >= bytesOf(problem, best) || population.knows(places)) {
+      if (bytes >= bytesOf(problem, best) || population.has(places)) {
         skipped++;
         continue;
       }

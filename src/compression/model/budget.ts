@@ -3,7 +3,7 @@ import { modelSpecOf } from '../../models/model-spec.ts';
 import { damagePruner } from '../pruners/gradients.ts';
 import { quantizerOf } from '../quantizers/quantizers.ts';
 import { fileGoal } from './file-goal.ts';
-import type { CompressionBudget } from './replica-compressor.ts';
+import type { CompressionBudget } from './model-compressor.ts';
 
 /** The default number of distillation steps per student when the goal is an allowed drop in score. */
 const STUDENT_STEPS = 500;
@@ -47,7 +47,7 @@ export function compresses(budget: CompressionBudget | null): budget is Compress
 }
 
 /** Returns the largest drop in score that any peer's goal allows. */
-export function mostLoss({ compression: { enabled, goal = [] } }: Pick<Manifest, 'compression'>): number {
+export function maxAllowedLoss({ compression: { enabled, goal = [] } }: Pick<Manifest, 'compression'>): number {
   const aims = enabled ? [goal].flat().map(fileGoal) : [];
   return Math.max(0, ...aims.map((aim) => ('loss' in aim ? aim.loss : 0)));
 }

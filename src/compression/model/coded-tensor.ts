@@ -4,7 +4,7 @@ import type { Layout } from '../../models/layout.ts';
 export const MAX_LEVELS = 255;
 
 /** A tensor as saved in a model file: either quantized or plain float32. */
-export type ShippedTensor = CodedTensor | Float32Array;
+export type StoredTensor = CodedTensor | Float32Array;
 
 /** A quantized tensor: a codebook, and a code for each entry. */
 export interface CodedTensor {
@@ -15,7 +15,7 @@ export interface CodedTensor {
 }
 
 /** Decodes the tensors into the flat vector `into`. Pruned entries become zero. */
-export function restoreTensors(tensors: readonly ShippedTensor[], layout: Layout, into: Float32Array): void {
+export function restoreTensors(tensors: readonly StoredTensor[], layout: Layout, into: Float32Array): void {
   for (const [index, { offset, size }] of layout.tensors.entries()) {
     const tensor = tensors[index]!;
     if (tensor instanceof Float32Array) {

@@ -1,17 +1,17 @@
 import { nativeLoop } from '../../compute/native-loop.ts';
-import type { Kept } from '../../compute/vectors.ts';
+import type { UnprunedIndices } from '../../compute/vectors.ts';
 import type { Layout, TensorSlot } from '../../models/layout.ts';
 import type { GetLayerInputs, ImportanceScorer, Pruner } from '../pruners/pruner.ts';
 import { prunerOf } from '../pruners/pruners.ts';
 import type { Quantizer } from '../quantizers/quantizer.ts';
 import { quantizerOf } from '../quantizers/quantizers.ts';
 import { hasWindows } from '../quantizers/shared-windows.ts';
-import type { Regularizer } from '../regularizers/regularizers.ts';
-import { penalize, regularizerOf } from '../regularizers/regularizers.ts';
+import type { Regularizer } from '../regularizers.ts';
+import { penalize, regularizerOf } from '../regularizers.ts';
 import { Codebooks } from './codebooks.ts';
-import type { ShippedTensor } from './coded-tensor.ts';
+import type { StoredTensor } from './coded-tensor.ts';
 import { densityFor, fileBytes } from './file-size.ts';
-import type { CompressionBudget, ReplicaCompressor } from './replica-compressor.ts';
+import type { CompressionBudget, ModelCompressor } from './model-compressor.ts';
 
 /** Pruning starts and ends at these fractions of the run, leaving time to train before it and to recover after it. */
 export const PRUNE_FROM = 0.25;
@@ -54,7 +54,7 @@ const TRIMMING_STEP = 0.02;
  * prune, or not to prune, 2017) with regrowth (Guo et al., Dynamic Network Surgery, 2016), followed by
  * quantization-aware training with codebooks (Han et al., Deep Compression, 2016).
  */
-export class CompressedModel implements ReplicaCompressor {
+export class CompressedModel implements ModelCompressor {
   readonly #layout: Layout;
   readonly #budget: CompressionBudget;
   /** The weight tensors that may be pruned. */
@@ -102,7 +102,7 @@ export class CompressedModel implements ReplicaCompressor {
     return this.#budget.coder;
   }
 
-  disturb(weights: Float32Array): void {
+  addNoise(weights: Float32Array): void {
     this.#scorer?.addNoise?.(weights);
   }
 
@@ -123,7 +123,7 @@ export class CompressedModel implements ReplicaCompressor {
     return progress >= PRUNE_FROM && Math.floor(progress * REFRESHES) > this.#refreshedAt;
   }
 
-  renew(shared: Float32Array, progress: number): void {
+  refresh(shared: Float32Array, progress: number): void {
     this.#refreshedAt = Math.floor(progress * REFRESHES);
     if (progress >= PRUNE_TO && this.#refreshedAt % MEASURED_EVERY === 0) this.#reachSize(shared);
     if (this.#budget.density < 1) this.#prune(shared, densityAt(progress, this.#density));
@@ -149,7 +149,7 @@ export class CompressedModel implements ReplicaCompressor {
     else for (const kept of this.#kept) copyAt(into, parameters, kept);
   }
 
-  kept(): Kept {
+  kept(): UnprunedIndices {
     return this.#isPruned ? this.#kept : null;
   }
 
@@ -157,15 +157,15 @@ export class CompressedModel implements ReplicaCompressor {
     return this.#budget.density >= REGROWS_FROM;
   }
 
-  learning(): Kept {
+  trainable(): UnprunedIndices {
     return this.#regrows ? null : this.kept();
   }
 
-  learningMask(): Uint8Array | null {
+  trainableMask(): Uint8Array | null {
     return this.#isPruned && !this.#regrows ? this.#mask : null;
   }
 
-  tensors(parameters: Float32Array): readonly ShippedTensor[] {
+  tensors(parameters: Float32Array): readonly StoredTensor[] {
     const codebooks = this.#codebooks?.isEmpty === false ? this.#codebooks : this.#createCodebooks();
     if (codebooks !== null) {
       if (codebooks.isEmpty) codebooks.refresh(parameters, this.#kept);

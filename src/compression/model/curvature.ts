@@ -16,7 +16,7 @@ export interface CurvatureSource {
   readonly model: Pick<Compute, 'gradient'>;
   readonly samples: Minibatch;
   /** Returns the input activations of a tensor's layer for a few samples. */
-  readonly passing: GetLayerInputs;
+  readonly layerInputs: GetLayerInputs;
 }
 
 /**
@@ -27,7 +27,7 @@ export interface CurvatureSource {
 export async function roundingsOf(
   kernels: readonly TensorSlot[],
   parameters: Float32Array,
-  { model, samples, passing }: CurvatureSource,
+  { model, samples, layerInputs }: CurvatureSource,
 ): Promise<Map<TensorSlot, CompensatedRounding>> {
   if (kernels.length === 0) return new Map();
   const sideOf = (size: number) => (size <= MAX_DIMENSION ? new SecondMoments(size) : size);
@@ -45,7 +45,7 @@ export async function roundingsOf(
     }
   }
   for (const { slot, inputs } of sides) {
-    if (inputs instanceof SecondMoments && takesLayerInputs(slot)) inputs.addRows((await passing(slot)).values);
+    if (inputs instanceof SecondMoments && takesLayerInputs(slot)) inputs.addRows((await layerInputs(slot)).values);
   }
   return new Map(sides.map(({ slot, inputs, outputs }) => [slot, new CompensatedRounding(inputs, outputs)]));
 }

@@ -3,9 +3,9 @@ import { squares } from '../../compute/vectors.ts';
 import type { Minibatch } from '../../data/dataset.ts';
 import type { TensorSlot } from '../../models/layout.ts';
 import { AdamW } from '../../optimizers/adamw.ts';
-import type { ShippedTensor } from './coded-tensor.ts';
+import type { StoredTensor } from './coded-tensor.ts';
 import { CompressedModel, PRUNE_FROM } from './compressed-model.ts';
-import type { Student } from './replica-compressor.ts';
+import type { Student } from './model-compressor.ts';
 
 /** The initial learning rate, as a fraction of the RMS of the teacher's weights. */
 const RELATIVE_LEARNING_RATE = 0.05;
@@ -16,7 +16,7 @@ export interface DistillationComponents {
     layerInputs(tensor: TensorSlot, parameters: Float32Array): Promise<LayerInputs>;
   };
   /** Returns the next batch, including the teacher's outputs for it. */
-  readonly lesson: () => Promise<Minibatch>;
+  readonly nextBatch: () => Promise<Minibatch>;
 }
 
 /**
@@ -24,11 +24,11 @@ export interface DistillationComponents {
  * and follows the usual pruning and quantization schedule. Its updates are not shared, because training would diverge
  * if they also moved the teacher.
  */
-export async function distil(
-  { model, lesson }: DistillationComponents,
+export async function distill(
+  { model, nextBatch }: DistillationComponents,
   teacher: Float32Array,
   { budget, steps }: Student,
-): Promise<readonly ShippedTensor[]> {
+): Promise<readonly StoredTensor[]> {
   const { layout } = model;
   const student = new CompressedModel(layout, budget);
   const optimizer = new AdamW(layout, { momentum: MOMENTUM });
@@ -40,13 +40,13 @@ export async function distil(
     const progress = PRUNE_FROM + ((1 - PRUNE_FROM) * (step + 1)) / steps;
     if (student.isDue(progress)) {
       await student.observe(localWeights, (tensor) => model.layerInputs(tensor, localWeights));
-      student.renew(localWeights, progress);
+      student.refresh(localWeights, progress);
     }
     student.compress(localWeights, weights);
-    student.disturb(weights);
-    await model.gradient(weights, await lesson(), gradient);
+    student.addNoise(weights);
+    await model.gradient(weights, await nextBatch(), gradient);
     student.learn(weights, gradient);
-    optimizer.step({ gradient, clip: 1, weights, rate: rate * (1 - step / steps) }, localWeights, student.learning());
+    optimizer.step({ gradient, clip: 1, weights, rate: rate * (1 - step / steps) }, localWeights, student.trainable());
   }
   return student.tensors(localWeights);
 }

@@ -1,7 +1,7 @@
-import { placedSignBits } from '../../entropy-coding/entropy.ts';
+import { sparseSignBits } from '../../entropy-coding/entropy.ts';
 import type { Layout } from '../../models/layout.ts';
 import { codersNamed, shortestCode } from '../tensor-coders/tensor-coders.ts';
-import type { ShippedTensor } from './coded-tensor.ts';
+import type { StoredTensor } from './coded-tensor.ts';
 
 /** Approximate bits per parameter in tensors that are never pruned, such as biases. */
 const FINE_BITS = 4;
@@ -10,7 +10,7 @@ const FINE_BITS = 4;
 const HEAD_BYTES = 120;
 
 /** Estimates the size of a `.mur` file with these tensors. */
-export function fileBytes(tensors: readonly ShippedTensor[], { tensors: slots }: Layout, coder?: string): number {
+export function fileBytes(tensors: readonly StoredTensor[], { tensors: slots }: Layout, coder?: string): number {
   const coders = codersNamed(coder);
   return tensors.reduce((sum, tensor, index) => {
     if (tensor instanceof Float32Array) return sum + tensor.byteLength;
@@ -26,7 +26,7 @@ export function densityFor(bytes: number, { tensors }: Layout, levels: number | 
     tensors.reduce((sum, { role, size }) => sum + ((role === 'kernel') === isKernel ? size : 0), 0);
   const left = 8 * (bytes - HEAD_BYTES) - FINE_BITS * entries(false);
   const bitsOf = (density: number) =>
-    density * entries(true) * (placedSignBits(density) - 1 + (levels === null ? 32 : Math.log2(levels)));
+    density * entries(true) * (sparseSignBits(density) - 1 + (levels === null ? 32 : Math.log2(levels)));
   let low = 1e-5;
   let high = 1;
   for (let i = 0; i < 30; i++) {

@@ -1,18 +1,18 @@
 import type { GraphLayer } from '../../models/layer-graph.ts';
-import { entriesOf } from '../../models/layers/layer.ts';
-import { isMadeKernel } from '../../models/layers/reparameterized-weights.ts';
+import { elementCount } from '../../models/layers/layer.ts';
+import { isReparameterized } from '../../models/layers/reparameterized-weights.ts';
 import { type ModelNode, modelSpecOf, specifyGraph, type Topology } from '../../models/model-spec.ts';
-import type { ShippedTensor } from './coded-tensor.ts';
+import type { StoredTensor } from './coded-tensor.ts';
 
 /** A model's topology and tensors, as saved in a file. */
 export interface StoredModel {
   readonly topology: Topology;
   /** The tensors, in layout order. */
-  readonly tensors: readonly ShippedTensor[];
+  readonly tensors: readonly StoredTensor[];
 }
 
 interface StoredLayer extends GraphLayer {
-  readonly tensors: readonly ShippedTensor[];
+  readonly tensors: readonly StoredTensor[];
 }
 
 /** A batch norm at inference time: a scale and a shift per channel. */
@@ -59,7 +59,7 @@ export function foldNorms(model: StoredModel): StoredModel {
   return { topology: specifyGraph(layers).topology, tensors: layers.flatMap((layer) => layer.tensors) };
 }
 
-function affineOf(config: ModelNode['config'], tensors: readonly ShippedTensor[]): Affine {
+function affineOf(config: ModelNode['config'], tensors: readonly StoredTensor[]): Affine {
   const values = tensors.map((tensor) =>
     tensor instanceof Float32Array
       ? tensor
@@ -85,7 +85,7 @@ function isOnlyConsumer({ inputs: [from] }: ModelNode, nodes: readonly ModelNode
 }
 
 function canFoldInto({ className, config, tensors }: StoredLayer): boolean {
-  const isPlain = config['activation'] === 'linear' && config['lora_rank'] === undefined && !isMadeKernel(config);
+  const isPlain = config['activation'] === 'linear' && config['lora_rank'] === undefined && !isReparameterized(config);
   return FOLDABLE_LAYERS.includes(className) && isPlain && tensors.every((tensor) => tensor instanceof Float32Array);
 }
 
@@ -107,5 +107,5 @@ function pixelwise({ factors, shifts }: Affine, shape: readonly number[]): Omit<
     config: { target_shape },
     tensors: [],
   });
-  return [reshape([entriesOf(shape) / factors.length, 1, factors.length]), convolution, reshape(shape)];
+  return [reshape([elementCount(shape) / factors.length, 1, factors.length]), convolution, reshape(shape)];
 }

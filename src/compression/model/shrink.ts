@@ -8,7 +8,7 @@ import { quantizeUniform } from '../quantizers/even-steps.ts';
 import { linearKMeans } from '../quantizers/k-means.ts';
 import { nearest, toHalfCodebook } from '../quantizers/quantizer.ts';
 import { shortestCode } from '../tensor-coders/tensor-coders.ts';
-import { type CodedTensor, restoreTensors, type ShippedTensor } from './coded-tensor.ts';
+import { type CodedTensor, restoreTensors, type StoredTensor } from './coded-tensor.ts';
 import { type CurvatureSource, roundingsOf } from './curvature.ts';
 
 /** Candidate fractions of a weight matrix's nonzero entries to keep, and candidate codebook sizes, largest first. */
@@ -50,7 +50,7 @@ export interface ShrinkInit extends CurvatureSource {
 }
 
 interface Candidate extends Choice {
-  readonly tensor: ShippedTensor;
+  readonly tensor: StoredTensor;
   /** Returns the tensor with error-compensated rounding. This is slow, so it runs only for chosen candidates. */
   readonly compensated?: () => CodedTensor;
 }
@@ -60,14 +60,14 @@ interface Candidate extends Choice {
  * drops by at most `init.loss`. The drop on other samples may be slightly larger. Returns the original tensors if
  * nothing can be saved.
  */
-export async function shrink(tensors: readonly ShippedTensor[], init: ShrinkInit): Promise<readonly ShippedTensor[]> {
+export async function shrink(tensors: readonly StoredTensor[], init: ShrinkInit): Promise<readonly StoredTensor[]> {
   const { layout, accuracyOf } = init;
   const loss = init.loss + ROUNDING;
   const trained = new Float32Array(layout.size);
   restoreTensors(tensors, layout, trained);
   const accuracy = await accuracyOf(trained);
   const changed = trained.slice();
-  const lossOf = async (others: readonly ShippedTensor[]) => {
+  const lossOf = async (others: readonly StoredTensor[]) => {
     restoreTensors(others, layout, changed);
     return Math.max(0, accuracy - (await accuracyOf(changed)));
   };
@@ -84,7 +84,7 @@ export async function shrink(tensors: readonly ShippedTensor[], init: ShrinkInit
     const shares = slot.role === 'kernel' && !rounding ? KEPT_FRACTIONS : [1];
     const measured = (smaller: CodedTensor) => lossOf(tensors.with(index, smaller));
     const lossWith = triesOnce ? await estimate(values, rounding, measured) : measured;
-    const bytesOf = triesOnce ? estimatedBytes : (tensor: ShippedTensor) => exactBytes(tensor, slot.shape);
+    const bytesOf = triesOnce ? estimatedBytes : (tensor: StoredTensor) => exactBytes(tensor, slot.shape);
     const allowed = triesOnce ? most : loss;
     const choices = await choicesOf(tensors[index]!, { values, shares, rounding, allowed, lossWith, bytesOf });
     tried.push(triesOnce ? choices : withLossFloor(choices, values, loss));
@@ -126,12 +126,12 @@ interface Trial {
   readonly rounding: CompensatedRounding | undefined;
   readonly allowed: number;
   readonly lossWith: LossWith;
-  readonly bytesOf: (tensor: ShippedTensor) => number;
+  readonly bytesOf: (tensor: StoredTensor) => number;
 }
 
 /** Returns the original tensor, followed by the smaller candidates whose accuracy drop is within the limit. */
 async function choicesOf(
-  tensor: ShippedTensor,
+  tensor: StoredTensor,
   { values, shares, rounding, allowed, lossWith, bytesOf }: Trial,
 ): Promise<Candidate[]> {
   const choices: Candidate[] = [{ tensor, bytes: bytesOf(tensor), loss: 0 }];
@@ -195,14 +195,14 @@ function quantizeKMeans(values: Float32Array, levels: number): CodedTensor {
 }
 
 /** Returns the size of the tensor's codebook and data in a `.mur` file. */
-function exactBytes(tensor: ShippedTensor, shape: readonly number[]): number {
+function exactBytes(tensor: StoredTensor, shape: readonly number[]): number {
   if (tensor instanceof Float32Array) return tensor.byteLength;
   const { codes, codebook } = tensor;
   return 2 * codebook.length + shortestCode(codes, { shape, levels: codebook.length }).payload.length;
 }
 
 /** Estimates the size from the entropy. The coders come close to it, but running them takes ten times as long. */
-function estimatedBytes(tensor: ShippedTensor): number {
+function estimatedBytes(tensor: StoredTensor): number {
   if (tensor instanceof Float32Array) return tensor.byteLength;
   return 2 * tensor.codebook.length + entropyBits(histogramOf(tensor.codes), tensor.codes.length) / 8;
 }

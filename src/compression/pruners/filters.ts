@@ -28,7 +28,7 @@ export const scalePruner: Pruner = {
       return Float64Array.from(parameters.subarray(scales.offset, scales.offset + scales.size), Math.abs);
     });
   },
-  lacking(layout) {
+  unmetRequirement(layout) {
     const kernels = kernelsOf(layout).slice(0, -1);
     const bare = kernels.find((kernel) => scalesOf(layout, kernel) === null || !hasBatchNorm(layout, kernel));
     return kernels.length === 0 || bare ? `a batch norm after ${(bare ?? kernelsOf(layout)[0])?.name}` : null;

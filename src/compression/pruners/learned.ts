@@ -1,5 +1,5 @@
 import { mixedBits } from '../../support/random.ts';
-import { GradientNormalizer } from '../slopes.ts';
+import { GradientNormalizer } from '../gradient-normalizer.ts';
 import { globalPruner } from './magnitude.ts';
 import type { Pruner } from './pruner.ts';
 

@@ -15,7 +15,7 @@ export interface Pruner {
   /** Creates the importance scorer. If omitted, a weight's importance is its magnitude. */
   readonly createScorer?: (layout: Layout) => ImportanceScorer;
   /** Describes what this pruner requires but the model lacks, or returns null. If omitted, all models are supported. */
-  readonly lacking?: (layout: Layout) => string | null;
+  readonly unmetRequirement?: (layout: Layout) => string | null;
 }
 
 /** Returns the input activations of a tensor's layer for a few samples. */

@@ -1,4 +1,4 @@
-import { registered } from '../../support/registered.ts';
+import { lookUpRegistered } from '../../support/registered.ts';
 import { filterPruner, scalePruner } from './filters.ts';
 import { damagePruner, movementPruner } from './gradients.ts';
 import { thresholdPruner, variationalPruner } from './learned.ts';
@@ -28,5 +28,5 @@ export const DEFAULT_PRUNER = layerAdaptivePruner.name;
 
 /** Looks up a pruner. Throws CONFIG_INVALID if the name is unknown. */
 export function prunerOf(name = DEFAULT_PRUNER): Pruner {
-  return registered(pruners, name, 'compression.pruner');
+  return lookUpRegistered(pruners, name, 'compression.pruner');
 }

@@ -42,7 +42,7 @@ export const thinetPruner: Pruner = {
       },
     };
   },
-  lacking(layout) {
+  unmetRequirement(layout) {
     const kernels = kernelsOf(layout);
     const alone = kernels.slice(0, -1).find((kernel, place) => !consumes(kernels[place + 1]!, kernel));
     if (kernels.length > 1 && !alone) return null;

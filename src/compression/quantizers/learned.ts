@@ -1,4 +1,4 @@
-import { GradientNormalizer } from '../slopes.ts';
+import { GradientNormalizer } from '../gradient-normalizer.ts';
 import { sortedDistinct } from './fixed-point.ts';
 import type { LearnedValues, Quantizer } from './quantizer.ts';
 

@@ -5,7 +5,7 @@ import type { Layout } from '../../models/layout.ts';
 export interface Quantizer {
   readonly name: string;
   /** Describes what this quantizer requires but the model lacks, or returns null if the model is supported. */
-  readonly lacking?: (layout: Layout) => string | null;
+  readonly unmetRequirement?: (layout: Layout) => string | null;
   /** Fits 1 to `levels` distinct ascending values to `values`, which must not be empty and can be in any order. */
   codebook(values: Float32Array, levels: number): Float32Array;
   /** Refines the previous codebook after the values have changed slightly. If omitted, `codebook` is used. */

@@ -1,5 +1,5 @@
 import { seededRandom } from '../../support/random.ts';
-import { registered } from '../../support/registered.ts';
+import { lookUpRegistered } from '../../support/registered.ts';
 import { binaryQuantizer, powerOfTwoQuantizer, ternaryQuantizer, uniformQuantizer } from './fixed-point.ts';
 import { densityKMeans, forgyKMeans, intervalMeans, linearKMeans } from './k-means.ts';
 import { learnedSteps } from './learned.ts';
@@ -28,5 +28,5 @@ export const DEFAULT_QUANTIZER = linearKMeans.name;
 
 /** Looks up a quantizer. Throws CONFIG_INVALID if the name is unknown. */
 export function quantizerOf(name = DEFAULT_QUANTIZER): Quantizer {
-  return registered(quantizers, name, 'compression.quantizer');
+  return lookUpRegistered(quantizers, name, 'compression.quantizer');
 }

@@ -16,7 +16,7 @@ export const clusteredKernels: Quantizer = {
   ...linearKMeans,
   name: 'clustered-kernels',
   sharesWindows: true,
-  lacking: ({ tensors }: Layout) =>
+  unmetRequirement: ({ tensors }: Layout) =>
     tensors.some(hasWindows) ? null : `a convolution with at least ${MIN_WINDOWS} channel-filter pairs`,
 };
 

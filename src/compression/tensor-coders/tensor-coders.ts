@@ -1,5 +1,5 @@
 import { invalidCode } from '../../entropy-coding/bits.ts';
-import { registered } from '../../support/registered.ts';
+import { lookUpRegistered } from '../../support/registered.ts';
 import { contextCoder } from './context.ts';
 import { huffmanCoder } from './huffman.ts';
 import { riceCoder } from './rice.ts';
@@ -19,7 +19,7 @@ export const codersByName = new Map(generalCoders.map((coder) => [coder.name, co
 /** Returns the named coder, or all coders if `name` is omitted. Throws CONFIG_INVALID if the name is unknown. */
 export function codersNamed(name?: string): readonly TensorCoder[] {
   if (name === undefined) return tensorCoders;
-  return [registered(codersByName, name, 'compression.coder')];
+  return [lookUpRegistered(codersByName, name, 'compression.coder')];
 }
 
 /** Encodes a tensor with every suitable coder, and returns the shortest payload and its coder. */

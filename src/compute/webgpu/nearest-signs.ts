@@ -78,15 +78,15 @@ export function signsOnDevice(values: Tensor, perBit: number): Tensor {
 }
 
 /** Unpacks the result of `signsOnDevice` into one byte per bit and the sum of all parts' dot products. */
-export function readSigns(words: Int32Array, groups: number): { bits: Uint8Array; likeness: number } {
+export function readSigns(words: Int32Array, groups: number): { bits: Uint8Array; dotProduct: number } {
   const floats = new Float32Array(words.buffer, words.byteOffset, words.length);
   const bits = new Uint8Array(groups);
-  let likeness = 0;
+  let dotProduct = 0;
   for (let part = 0; part * PART < groups; part++) {
     const start = part * (WORDS + 1);
     const count = Math.min(PART, groups - part * PART);
     for (let bit = 0; bit < count; bit++) bits[part * PART + bit] = (words[start + (bit >> 5)]! >>> (bit & 31)) & 1;
-    likeness += floats[start + WORDS]!;
+    dotProduct += floats[start + WORDS]!;
   }
-  return { bits, likeness };
+  return { bits, dotProduct };
 }

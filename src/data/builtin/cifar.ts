@@ -2,16 +2,16 @@ import { join } from 'node:path';
 import type { Disk } from '../../support/disk.ts';
 import { MurmurError } from '../../support/errors.ts';
 import { type SampleCounts, usedSamples } from '../data-source.ts';
-import { classesOf, type Dataset, type Split } from '../dataset.ts';
+import { classificationFields, type Dataset, type Split } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
 import type { FileSet } from '../discovery/file-sets.ts';
+import { normalizationTables } from '../images/normalization.ts';
 import { type SplitPixels, whiteLevel } from '../images/pixel-range.ts';
-import { normalizationTables } from '../input-scaling.ts';
 
 const SIDE = 32;
 const PIXELS = SIDE * SIDE;
 const CHANNELS = 3;
-export const PICTURE_BYTES = CHANNELS * PIXELS;
+export const IMAGE_BYTES = CHANNELS * PIXELS;
 
 /**
  * The file layout of a CIFAR data set. Each record holds the label bytes, followed by the pixels in channels-first
@@ -52,14 +52,14 @@ export async function readCifar(disk: Disk, form: CifarLayout, found: FileSet, c
   return withDigest({
     name: form.name,
     sampleShape: [SIDE, SIDE, CHANNELS],
-    ...classesOf(form.classes),
+    ...classificationFields(form.classes),
     train: split('train', train),
     test: split('test', test),
   });
 }
 
 function recordBytes({ labels }: CifarLayout): number {
-  return labels + PICTURE_BYTES;
+  return labels + IMAGE_BYTES;
 }
 
 interface Batch {
@@ -95,7 +95,7 @@ function splitPixels(form: CifarLayout, batches: readonly Batch[]): SplitPixels 
 function* pixelsOf(form: CifarLayout, batches: readonly Batch[]): Generator<Uint8Array> {
   for (const { bytes } of batches) {
     for (let end = recordBytes(form); end <= bytes.length; end += recordBytes(form)) {
-      yield bytes.subarray(end - PICTURE_BYTES, end);
+      yield bytes.subarray(end - IMAGE_BYTES, end);
     }
   }
 }

@@ -1,10 +1,10 @@
 import { type DataSource, privateDataOptions } from '../data-source.ts';
-import { type CifarLayout, PICTURE_BYTES, readCifar } from './cifar.ts';
+import { type CifarLayout, IMAGE_BYTES, readCifar } from './cifar.ts';
 import { cifar10Archive, cifarMirrors } from './cifar-files.ts';
 import { downloadArchive } from './download-archive.ts';
 
 /** The size of a record, which holds one label byte and one image. */
-export const RECORD_BYTES = 1 + PICTURE_BYTES;
+export const RECORD_BYTES = 1 + IMAGE_BYTES;
 /** The maximum size of one file. Each published file has 10,000 records. */
 export const MAX_BATCH_BYTES = 10_000 * RECORD_BYTES;
 

@@ -1,6 +1,6 @@
 import { type DataSource, privateDataOptions } from '../data-source.ts';
-import { picturePreparation } from '../input-scaling.ts';
-import { type CifarLayout, PICTURE_BYTES, readCifar } from './cifar.ts';
+import { imagePreparation } from '../images/normalization.ts';
+import { type CifarLayout, IMAGE_BYTES, readCifar } from './cifar.ts';
 import { cifar100Archive, cifarMirrors } from './cifar-files.ts';
 import { downloadArchive } from './download-archive.ts';
 
@@ -15,7 +15,7 @@ const CLASSES =
   'tractor train trout tulip turtle wardrobe whale willow_tree wolf woman worm';
 
 /** The size of a record, which holds a coarse label, a fine label (the target) and one image. */
-const RECORD_BYTES = 2 + PICTURE_BYTES;
+const RECORD_BYTES = 2 + IMAGE_BYTES;
 
 const form: CifarLayout = {
   name: 'cifar100',
@@ -47,6 +47,6 @@ export const cifar100: DataSource = {
     downloadArchive(components, cifar100Archive, folder, { mirrors: cifarMirrors, ...options }),
   open: async (counts, { disk, findFiles }) => {
     const dataset = await readCifar(disk, form, await findFiles(), counts);
-    return { ...dataset, preparation: picturePreparation(dataset.sampleShape, CLASSES.split(' ')) };
+    return { ...dataset, preparation: imagePreparation(dataset.sampleShape, CLASSES.split(' ')) };
   },
 };

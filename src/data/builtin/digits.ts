@@ -1,7 +1,7 @@
 import { MurmurError } from '../../support/errors.ts';
 import { type Random, seededRandom } from '../../support/random.ts';
 import type { DataSource } from '../data-source.ts';
-import { classesOf, type Dataset, type Split } from '../dataset.ts';
+import { classificationFields, type Dataset, type Split } from '../dataset.ts';
 import { scaleBytes } from '../images/pixel-range.ts';
 import { DIGIT_SIDE, DigitPen } from './digits-pen.ts';
 
@@ -36,7 +36,7 @@ export function digitsDataset(options: { seed: number; train: number; test: numb
   return {
     name: digits.name,
     sampleShape: [DIGIT_SIDE, DIGIT_SIDE],
-    ...classesOf(CLASSES),
+    ...classificationFields(CLASSES),
     digest: null,
     train: new DigitSplit('train', options.train, random),
     test: new DigitSplit('test', options.test, random),

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import type { Disk } from '../../support/disk.ts';
 import {
-  type Draft,
+  type DownloadTarget,
   type FetchComponents,
   fetchFile,
   type PublishedFile,
@@ -99,7 +99,7 @@ export async function fetchFromAny(
 }
 
 /** An in-memory download buffer with the published size of the file. */
-class MemoryDraft implements Draft {
+class MemoryDraft implements DownloadTarget {
   readonly #content: Uint8Array;
   received = 0;
 

@@ -1,10 +1,10 @@
 import type { Dataset } from '../dataset.ts';
 import type { ImageListing } from './image-folder.ts';
-import { pictureFormat } from './image-formats.ts';
+import { imageFormat } from './image-formats.ts';
 import type { ImageFile } from './image-order.ts';
-import { type ImageReader, openPicture } from './open-image.ts';
+import { type ImageReader, openImage } from './open-image.ts';
 import { isInvisibleOn, type RenderedImage, type Rendering, WHITE } from './raster.ts';
-import { LeftOut } from './skipped-files.ts';
+import { SkippedFiles } from './skipped-files.ts';
 
 /** The bit depths of masks, cameras and scanners whose values are commonly stored unscaled in 16-bit files. */
 const BIT_DEPTHS = [1, 8, 10, 12, 14];
@@ -37,15 +37,15 @@ export function renderingSample({ train, test }: ImageListing): ImageFile[] {
 
 export function detectRendering(sample: readonly ImageFile[], reader: Pick<ImageReader, 'disk' | 'decode'>): Rendering {
   const decode: ImageReader['decode'] = (content) => {
-    if (pictureFormat(content) === 'JPEG') throw new Error('has neither transparency nor 16-bit samples');
+    if (imageFormat(content) === 'JPEG') throw new Error('has neither transparency nor 16-bit samples');
     return reader.decode(content);
   };
-  const silent = { disk: reader.disk, decode, leftOut: new LeftOut() };
+  const silent = { disk: reader.disk, decode, skipped: new SkippedFiles() };
   const statistics: ImageStatistics[] = [];
   let pixels = 0;
   for (const [step, file] of sample.entries()) {
     if (step >= FIRST_SAMPLE && (statistics.length === 0 || pixels > MAX_SAMPLED_PIXELS)) break;
-    const image = openPicture(file, silent);
+    const image = openImage(file, silent);
     if (image === null) continue;
     const { width, height, peak, foreground } = image;
     pixels += width * height;

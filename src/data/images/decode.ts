@@ -1,12 +1,12 @@
-import { pictureFormat, SUPPORTED_FORMATS } from './image-formats.ts';
+import { imageFormat, SUPPORTED_FORMATS } from './image-formats.ts';
 import type { RenderedImage, Rendering } from './raster.ts';
 
-export { pictureFormat };
+export { imageFormat };
 
 /** Decodes an image file. On failure, throws an `Error` whose message is meant to follow the file name ("is empty"). */
-export type DecodePicture = (content: Uint8Array, rendering?: Rendering) => RenderedImage;
+export type DecodeImage = (content: Uint8Array, rendering?: Rendering) => RenderedImage;
 
-export async function pictureDecoder(): Promise<DecodePicture> {
+export async function imageDecoder(): Promise<DecodeImage> {
   const [decodeJpeg, decodeWebp, { decodePng }, { decodeBmp }] = await Promise.all([
     import('./decoders/jpeg.ts').then(({ jpegDecoder }) => jpegDecoder()),
     import('./decoders/webp.ts').then(({ webpDecoder }) => webpDecoder()),
@@ -14,7 +14,7 @@ export async function pictureDecoder(): Promise<DecodePicture> {
     import('./decoders/bmp.ts'),
   ]);
   return (content, rendering = {}) => {
-    const format = pictureFormat(content);
+    const format = imageFormat(content);
     if (format === 'PNG') return decodePng(content, rendering);
     if (format === 'JPEG') return decodeJpeg(content);
     if (format === 'WebP') return decodeWebp(content, rendering);

@@ -4,15 +4,15 @@ import { MurmurError } from '../../support/errors.ts';
 import type { FoundFile } from '../discovery/folder-tree.ts';
 import { isSystemName } from '../discovery/system-files.ts';
 import {
+  imageFormat,
   isImageName,
   isSupportedFormat,
   isSupportedImageName,
-  pictureFormat,
   SIGNATURE_BYTES,
   SUPPORTED_FORMATS,
 } from './image-formats.ts';
 import { type ImageFile, inOrder } from './image-order.ts';
-import { LeftOut } from './skipped-files.ts';
+import { SkippedFiles } from './skipped-files.ts';
 
 /** The maximum number of files in a data set. For comparison, ImageNet has 1.3 million. */
 export const MAX_FILES = 4_000_000;
@@ -40,7 +40,7 @@ export interface ImageListing {
   readonly train: readonly ImageFile[];
   /** Null if the data set has no separate test split. */
   readonly test: readonly ImageFile[] | null;
-  readonly skipped: LeftOut;
+  readonly skipped: SkippedFiles;
   /** Loads images that are embedded in a table, so that they can be opened. Undefined for images in folders. */
   load?(files: readonly ImageFile[]): Promise<void>;
 }
@@ -56,7 +56,7 @@ interface ClassFolder {
  * @throws DATA_MISSING if there are no class folders
  */
 export async function listImageFolder(disk: Disk, place: string): Promise<ImageListing> {
-  const skipped = new LeftOut();
+  const skipped = new SkippedFiles();
   const lister = new Lister(disk, skipped);
   const { path: root, folders } = await lister.descend(place);
   const [trainFolder] = await foldersOfClasses(lister, root, folders, TRAINING);
@@ -91,7 +91,11 @@ async function foldersOfClasses(lister: Lister, root: string, folders: readonly 
   return found;
 }
 
-function numbered(train: readonly ClassFolder[], test: readonly ClassFolder[] | null, skipped: LeftOut): ImageListing {
+function numbered(
+  train: readonly ClassFolder[],
+  test: readonly ClassFolder[] | null,
+  skipped: SkippedFiles,
+): ImageListing {
   const own = new Set(train.map(({ name }) => name));
   const others = new Set(test?.map(({ name }) => name));
   /** Maps a test class to the training class that differs only in case, unless the test split has both spellings. */
@@ -120,14 +124,14 @@ export function byName(a: string, b: string): number {
 
 class Lister {
   readonly #disk: Disk;
-  readonly #skipped: LeftOut;
+  readonly #skipped: SkippedFiles;
   /** Caches the few folders that are listed twice. */
   readonly #seen = new Map<string, Promise<FolderEntry[]>>();
   #left = MAX_FILES;
   /** The first image found in an unsupported format. */
   #unsupported: { readonly file: string; readonly format: string } | null = null;
 
-  constructor(disk: Disk, skipped: LeftOut) {
+  constructor(disk: Disk, skipped: SkippedFiles) {
     this.#disk = disk;
     this.#skipped = skipped;
   }
@@ -194,7 +198,7 @@ class Lister {
   async #sniff(folder: string, name: string): Promise<boolean> {
     const file = join(folder, name);
     const opened = SIDECAR.test(name) ? null : await this.#disk.open(file).catch(() => null);
-    const detected = pictureFormat(opened?.read(0, Math.min(opened.size, SIGNATURE_BYTES)) ?? new Uint8Array());
+    const detected = imageFormat(opened?.read(0, Math.min(opened.size, SIGNATURE_BYTES)) ?? new Uint8Array());
     if (detected !== undefined && isSupportedFormat(detected)) return true;
     const format = detected ?? (isImageName(name) ? extname(name).slice(1).toUpperCase() : null);
     if (format === null) this.#skipped.add('non-image files', name);

@@ -21,7 +21,7 @@ const UNSUPPORTED_EXTENSION = /\.(gif|tiff?|hei[cf]|avif|jp2|jxl|p[bgpn]m|svg|dc
 export const SUPPORTED_FORMATS = 'PNG, JPEG, WebP or BMP';
 
 /** Detects the image format from the first bytes of a file. Returns undefined if the file is not an image. */
-export function pictureFormat(head: Uint8Array): string | undefined {
+export function imageFormat(head: Uint8Array): string | undefined {
   const text = String.fromCharCode(...head.subarray(0, SIGNATURE_BYTES));
   return SIGNATURES.find(([, signature]) => signature.test(text))?.[0];
 }

@@ -10,7 +10,7 @@ import { isImageName } from './image-formats.ts';
 import { findImageColumn, openImageTable, splitOfFolder } from './image-metadata.ts';
 import { type ImageFile, inOrder } from './image-order.ts';
 import { findLabelColumn, labelColumnNotes, noLabelColumn } from './label-column.ts';
-import { LeftOut } from './skipped-files.ts';
+import { SkippedFiles } from './skipped-files.ts';
 
 /** The memory limit for embedded images. They stay in memory because samples are read synchronously in random order. */
 const MAX_EMBEDDED_BYTES = 2 ** 32;
@@ -43,7 +43,7 @@ export async function imageRecords(disk: Disk, splits: Splits, target: string | 
   const image = findImageColumn(first)!;
   const label = findLabelColumn(first, target);
   if (label === null) throw noLabelColumn(first, target);
-  const skipped = new LeftOut();
+  const skipped = new SkippedFiles();
   skipped.notes.push(
     ...missingShardsNote(splits.train),
     ...(target === undefined ? labelColumnNotes(first, label) : []),
@@ -90,10 +90,10 @@ class LabelReader {
   readonly classes = new Map<string, number>();
   readonly #disk: Disk;
   readonly #column: string;
-  readonly #skipped: LeftOut;
+  readonly #skipped: SkippedFiles;
   #count = 0;
 
-  constructor(disk: Disk, label: RecordColumn, skipped: LeftOut) {
+  constructor(disk: Disk, label: RecordColumn, skipped: SkippedFiles) {
     this.#disk = disk;
     this.#column = label.name;
     this.#skipped = skipped;
@@ -157,7 +157,7 @@ class LabelReader {
 }
 
 /** One metadata file may list the images of several splits, as in `train/1.png` and `test/2.png`. */
-function splitByFolder(rows: ImageRow[], skipped: LeftOut): Record<'train' | 'test', ImageRow[]> {
+function splitByFolder(rows: ImageRow[], skipped: SkippedFiles): Record<'train' | 'test', ImageRow[]> {
   const splits = { train: [] as ImageRow[], validation: [] as ImageRow[], test: [] as ImageRow[] };
   for (const row of rows) {
     const folders = relative(dirname(row.table.path), row.folder).split(sep);

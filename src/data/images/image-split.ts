@@ -1,9 +1,9 @@
 import { MurmurError } from '../../support/errors.ts';
 import type { Split } from '../dataset.ts';
-import { type Picture, withChannels } from './image.ts';
+import { type Image, withChannels } from './image.ts';
 import { SUPPORTED_FORMATS } from './image-formats.ts';
 import type { ImageFile } from './image-order.ts';
-import { type ImageReader, openPicture } from './open-image.ts';
+import { type ImageReader, openImage } from './open-image.ts';
 import { resized } from './resize.ts';
 
 /** The number of substitutes that are tried for an unreadable image before giving an error. */
@@ -38,7 +38,7 @@ export class ImageSplit implements Split {
     files: readonly ImageFile[],
     reader: ImageReader,
     form: ImageShape,
-    opened: ReadonlyMap<number, Picture | null>,
+    opened: ReadonlyMap<number, Image | null>,
   ) {
     this.count = files.length;
     this.labels = Int32Array.from(files, ({ label }) => label);
@@ -64,7 +64,7 @@ export class ImageSplit implements Split {
     return this.#kept.get(index) ?? this.#keep(index, this.#readableImage(index));
   }
 
-  #keep(index: number, image: Picture): Uint8Array {
+  #keep(index: number, image: Image): Uint8Array {
     const { height, width, channels } = this.#form;
     const { pixels } = resized(withChannels(image, channels), width, height);
     if (pixels.length <= this.#room) {
@@ -78,18 +78,18 @@ export class ImageSplit implements Split {
    * Decodes an image. If it is unreadable, uses the next image of the same class, so that one bad file cannot stop a
    * run.
    */
-  #readableImage(index: number): Picture {
+  #readableImage(index: number): Image {
     for (let step = 0, tries = 0; step < this.count && tries < MAX_TRIES; step++) {
       const at = (index + step) % this.count;
       if (this.labels[at] !== this.labels[index]) continue;
       tries++;
       if (this.#broken.has(at)) continue;
-      const image = openPicture(this.#files[at]!, this.#reader);
+      const image = openImage(this.#files[at]!, this.#reader);
       if (image !== null) return image;
       this.#broken.add(at);
     }
     const { folder } = this.#files[index]!;
-    const reason = this.#reader.leftOut.notes.find((note) => note.includes('unreadable images'));
+    const reason = this.#reader.skipped.notes.find((note) => note.includes('unreadable images'));
     const problem = `no image of this class could be decoded: ${reason}`;
     throw new MurmurError({
       code: 'DATA_CORRUPT',

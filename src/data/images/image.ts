@@ -1,5 +1,5 @@
 /** A decoded, upright image with 8 bits per channel, in row-major, channels-last order. */
-export interface Picture {
+export interface Image {
   readonly width: number;
   readonly height: number;
   /** 1 for grayscale, or 3 for RGB. */
@@ -20,7 +20,7 @@ export function requirePixels(width: number, height: number): void {
 }
 
 /** Whether every pixel is gray, as in a grayscale image that was saved as RGB. */
-export function isGrayscale({ channels, pixels }: Picture): boolean {
+export function isGrayscale({ channels, pixels }: Image): boolean {
   if (channels === 1) return true;
   for (let at = 0; at < pixels.length; at += 3) {
     if (pixels[at] !== pixels[at + 1] || pixels[at] !== pixels[at + 2]) return false;
@@ -29,7 +29,7 @@ export function isGrayscale({ channels, pixels }: Picture): boolean {
 }
 
 /** Converts an image to grayscale (ITU-R BT.601 luma) or to RGB. */
-export function withChannels(image: Picture, channels: 1 | 3): Picture {
+export function withChannels(image: Image, channels: 1 | 3): Image {
   if (image.channels === channels) return image;
   const { pixels: from, width, height } = image;
   const pixels = new Uint8Array(width * height * channels);

@@ -7,18 +7,18 @@ import {
   type SourceContext,
   usedSamples,
 } from '../data-source.ts';
-import { classesOf, type Dataset } from '../dataset.ts';
+import { classificationFields, type Dataset } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
-import { normalizationTables, picturePreparation } from '../input-scaling.ts';
 import { holdoutSplit } from '../sampling/holdout.ts';
 import { describeRendering, detectRendering, renderingOf, renderingSample } from './choose-rendering.ts';
-import { pictureDecoder } from './decode.ts';
-import { isGrayscale, type Picture } from './image.ts';
+import { imageDecoder } from './decode.ts';
+import { type Image, isGrayscale } from './image.ts';
 import { hasImages, type ImageListing } from './image-folder.ts';
 import { SUPPORTED_FORMATS } from './image-formats.ts';
 import type { ImageFile } from './image-order.ts';
 import { type ImageShape, ImageSplit } from './image-split.ts';
-import { type ImageReader, openPicture } from './open-image.ts';
+import { imagePreparation, normalizationTables } from './normalization.ts';
+import { type ImageReader, openImage } from './open-image.ts';
 import { whiteLevel } from './pixel-range.ts';
 
 /** The number of evenly spaced images per split that are inspected to choose the input size and channels. */
@@ -61,19 +61,19 @@ async function openImages(fields: DataFields, context: SourceContext): Promise<D
   };
   const sample = renderingSample(listed);
   await listed.load?.([...used.train, ...used.test, ...sample]);
-  const decode = await pictureDecoder();
+  const decode = await imageDecoder();
   const rendering = shared === null ? detectRendering(sample, { disk, decode }) : renderingOf(shared);
   skipped.notes.push(...describeRendering(rendering));
-  const reader: ImageReader = { disk, decode, leftOut: skipped, rendering };
+  const reader: ImageReader = { disk, decode, skipped: skipped, rendering };
   const inspected = { train: inspect(used.train, reader, folder), test: inspect(used.test, reader, folder) };
   const form = chooseShape(inspected.train, inspected.test, fields.size);
   const { height, width, channels } = form;
   const sampleShape = channels === 1 ? [height, width] : [height, width, channels];
-  const preparation = picturePreparation(sampleShape, classes);
+  const preparation = imagePreparation(sampleShape, classes);
   return withDigest({
     name: images.name,
     sampleShape,
-    ...classesOf(classes.length),
+    ...classificationFields(classes.length),
     preparation: { ...preparation, input: { ...preparation.input, ...rendering } },
     notes: skipped.notes,
     train: new ImageSplit(used.train, reader, form, inspected.train.opened),
@@ -94,9 +94,9 @@ function withTest(
 
 interface Inspected {
   readonly file: string;
-  readonly readable: readonly Picture[];
+  readonly readable: readonly Image[];
   /** The inspected images by index. Null marks an unreadable image. */
-  readonly opened: ReadonlyMap<number, Picture | null>;
+  readonly opened: ReadonlyMap<number, Image | null>;
 }
 
 /** Decodes a few evenly spaced images. Throws DATA_CORRUPT if none can be decoded. */
@@ -106,10 +106,10 @@ function inspect(files: readonly ImageFile[], reader: ImageReader, folder: strin
   const places = Array.from({ length: INSPECTED_IMAGES }, (_, at) =>
     Math.floor((at * files.length) / INSPECTED_IMAGES),
   );
-  const opened = new Map([...new Set(places)].map((place) => [place, openPicture(files[place]!, reader)]));
+  const opened = new Map([...new Set(places)].map((place) => [place, openImage(files[place]!, reader)]));
   const readable = [...opened.values()].filter((image) => image !== null);
   if (readable.length > 0) return { file: folder, readable, opened };
-  const problem = `none of the inspected images could be decoded: ${reader.leftOut.notes.at(-1)}`;
+  const problem = `none of the inspected images could be decoded: ${reader.skipped.notes.at(-1)}`;
   throw corrupt(folder, problem, `save them as ${SUPPORTED_FORMATS}`);
 }
 
@@ -121,7 +121,7 @@ function chooseShape(train: Inspected, test: Inspected, size: number | undefined
   const channels = all.every(isGrayscale) ? 1 : 3;
   const pixelsOf = ({ file, readable }: Inspected) => ({ file, pixels: readable.map(({ pixels }) => pixels) });
   const numbers = normalizationTables(channels, whiteLevel(pixelsOf(train), pixelsOf(test)));
-  const [{ width, height }] = all as [Picture];
+  const [{ width, height }] = all as [Image];
   const isOwn = all.every((each) => each.width === width && each.height === height);
   if (size === undefined && isOwn && Math.max(width, height) <= MAX_NATIVE_SIDE)
     return { width, height, channels, numbers };

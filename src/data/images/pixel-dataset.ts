@@ -1,6 +1,6 @@
-import { classesOf, type Dataset, type Split } from '../dataset.ts';
+import { classificationFields, type Dataset, type Split } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
-import { normalizationTables, picturePreparation } from '../input-scaling.ts';
+import { imagePreparation, normalizationTables } from './normalization.ts';
 import { whiteLevel } from './pixel-range.ts';
 
 /** Concatenated 8-bit images and their labels. */
@@ -39,8 +39,8 @@ export function pixelDataset(
   return withDigest({
     name,
     sampleShape,
-    ...classesOf(classes.length),
-    preparation: picturePreparation(sampleShape, classes),
+    ...classificationFields(classes.length),
+    preparation: imagePreparation(sampleShape, classes),
     train: splitOf(train),
     test: splitOf(test),
   });

@@ -1,4 +1,4 @@
-import type { Picture } from './image.ts';
+import type { Image } from './image.ts';
 
 /** The interleaved samples that a decoder returns: gray or RGB, with or without alpha. */
 export interface Raster {
@@ -18,7 +18,7 @@ export interface Rendering {
 }
 
 /** A rendered image, with the statistics from which a data set's rendering is chosen. */
-export interface RenderedImage extends Picture {
+export interface RenderedImage extends Image {
   /** The largest visible sample of a 16-bit image. */
   readonly peak?: number | undefined;
   /** The darkest and brightest visible samples of an image that has transparent pixels, from 0 to 255. */

@@ -1,4 +1,4 @@
-import type { Picture } from './image.ts';
+import type { Image } from './image.ts';
 
 /**
  * The filter for one output row or column: the index of the first source row or column, and the weights from there on.
@@ -9,7 +9,7 @@ interface Filter {
 }
 
 /** Resizes an image with antialiased bilinear interpolation, as Pillow and torchvision do. */
-export function resized(image: Picture, width: number, height: number): Picture {
+export function resized(image: Image, width: number, height: number): Image {
   if (width === image.width && height === image.height) return image;
   const { channels } = image;
   const low = resizeVertically(image, height);
@@ -32,7 +32,7 @@ export function resized(image: Picture, width: number, height: number): Picture 
 /**
  * Resizes an image vertically. This pass does most of the work, and comes first because it reads memory sequentially.
  */
-function resizeVertically({ width, height: oldHeight, channels, pixels }: Picture, height: number): Float32Array {
+function resizeVertically({ width, height: oldHeight, channels, pixels }: Image, height: number): Float32Array {
   const line = width * channels;
   const low = new Float32Array(line * height);
   const mixed = filters(oldHeight, height);

@@ -1,5 +1,5 @@
 /** Collects the files of a data set that are skipped, grouped by reason. */
-export class LeftOut {
+export class SkippedFiles {
   /**
    * One line per reason. The lines can change during training, because unreadable files are found when they are read.
    */

@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import { encodingOf } from '../../support/decode-text.ts';
+import { detectEncoding } from '../../support/decode-text.ts';
 import type { LargeFile } from '../../support/disk.ts';
 import { fileChunks, unreadable } from '../read-file.ts';
 
@@ -24,7 +24,7 @@ export async function* fileText(file: LargeFile, legacy: boolean): AsyncGenerato
   let last: Uint8Array = new Uint8Array(0);
   try {
     for await (const bytes of isGzipped(file) ? gunzipped(file) : fileChunks(file)) {
-      decoder ??= new TextDecoder(legacy ? LEGACY_ENCODING : encodingOf(bytes), { fatal: true });
+      decoder ??= new TextDecoder(legacy ? LEGACY_ENCODING : detectEncoding(bytes), { fatal: true });
       last = bytes;
       const text = decoder.decode(bytes, { stream: true });
       if (legacy && UNDEFINED_BYTES.test(text)) throw unknownEncoding(file);

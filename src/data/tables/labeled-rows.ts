@@ -4,7 +4,7 @@ import { type DataFields, type SourceContext, usedSamples } from '../data-source
 import { missingShardsNote } from '../records/shards.ts';
 import { holdoutSelector, SAMPLES_PER_TEST } from '../sampling/holdout.ts';
 import { openShards } from './open-rows.ts';
-import { labelOfPictures } from './pixel-table.ts';
+import { labelColumnOfImages } from './pixel-table.ts';
 import { readColumns } from './read-columns.ts';
 import { splitsOf } from './table-files.ts';
 import type { TableRows } from './table-rows.ts';
@@ -79,7 +79,7 @@ function requireNoImages(path: string, { names, imageColumns = [] }: TableRows, 
 }
 
 function targetOf(rows: TableRows, fields: DataFields): { index: number; note: string[] } {
-  const labelColumn = rows.headed || fields.target !== undefined ? null : labelOfPictures(rows.head);
+  const labelColumn = rows.headed || fields.target !== undefined ? null : labelColumnOfImages(rows.head);
   if (labelColumn !== null)
     return {
       index: labelColumn,

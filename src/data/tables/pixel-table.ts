@@ -46,7 +46,7 @@ export function pixelsOf(columns: readonly Column[], rows: Uint32Array): Uint8Ar
  * Returns the label column of an MNIST-like table without a header, which is the first column (as in most copies of
  * MNIST) or the last. Returns null for any other table.
  */
-export function labelOfPictures(rows: readonly (readonly string[])[]): number | null {
+export function labelColumnOfImages(rows: readonly (readonly string[])[]): number | null {
   const width = rows[0]?.length ?? 0;
   if (width !== MNIST_PIXELS + 1 || !rows.every((row) => row.every((cell) => byteOf(cell.trim()) !== null)))
     return null;

@@ -3,7 +3,7 @@ import { unreadable } from '../read-file.ts';
 import { type CellFormat, isMissing, isMissingNumber } from './cells.ts';
 import { type Column, type DistinctValue, MAX_DISTINCT } from './column.ts';
 import type { ColumnSummary, ColumnType } from './column-types.ts';
-import { type FileColumns, inferFormat, requireNumbers, unitOf } from './readings.ts';
+import { type FileColumns, inferFormat, requireNumbers, unitOf } from './infer-format.ts';
 import { rowIndexReason } from './row-index.ts';
 import { mergeSpellings } from './spellings.ts';
 import { spreadOf } from './spread.ts';

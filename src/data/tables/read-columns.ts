@@ -1,7 +1,7 @@
 import { unreadable } from '../read-file.ts';
 import { isMissing } from './cells.ts';
 import { Column, type ColumnContext } from './column.ts';
-import { type FileColumns, storageFormat, unambiguousFormat } from './readings.ts';
+import { type FileColumns, storageFormat, unambiguousFormat } from './infer-format.ts';
 import { RowPlaces } from './row-places.ts';
 import { MAX_TEXT_LENGTH } from './table-preparation.ts';
 import type { TableRows } from './table-rows.ts';

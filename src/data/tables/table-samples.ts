@@ -2,7 +2,7 @@ import { unreadable } from '../read-file.ts';
 import { isMissing } from './cells.ts';
 import type { Column } from './column.ts';
 import { columnFinder } from './column-types.ts';
-import { type FileColumns, requireNumbers } from './readings.ts';
+import { type FileColumns, requireNumbers } from './infer-format.ts';
 import { folded, normalized } from './spellings.ts';
 import { clipLimit, clipped } from './spread.ts';
 import {

@@ -5,8 +5,8 @@ import { unknownClass } from '../private-data.ts';
 import { type CellFormat, parseCell } from './cells.ts';
 import { Column } from './column.ts';
 import { type ColumnType, columnFinder, resolveColumnTypes, unknownColumn } from './column-types.ts';
+import { type FileColumns, inferFormat, majorityFormat, requireNumbers } from './infer-format.ts';
 import { hasLeadingZeros, textsIn } from './prepare-columns.ts';
-import { type FileColumns, inferFormat, majorityReading, requireNumbers } from './readings.ts';
 import { countsRows, isNamedIndex } from './row-index.ts';
 import { mergeSpellings } from './spellings.ts';
 import { spreadOf } from './spread.ts';
@@ -214,7 +214,7 @@ export function targetReader(table: FileColumns, column: Column, { classes, scal
   const placeOf = textFinder(classes);
   // Classes that are whole numbers may be written in other ways, such as 1,0 or 1e0.
   const areNumbers = classes.every((name) => /^(0|-?[1-9]\d*)$/.test(name));
-  const format = areNumbers ? majorityReading(column, table) : null;
+  const format = areNumbers ? majorityFormat(column, table) : null;
   const classOf = (text: string) => {
     const number = format === null ? Number.NaN : parseCell(text, format);
     const place = placeOf(Number.isNaN(number) ? text : String(number));

@@ -6,10 +6,10 @@ import { pixelDataset } from '../images/pixel-dataset.ts';
 import { unreadable } from '../read-file.ts';
 import type { Column } from './column.ts';
 import { type ColumnSummary, columnFinder, resolveColumnTypes } from './column-types.ts';
+import { majorityFormat, unitOf } from './infer-format.ts';
 import { readTrainAndTest, type TrainAndTest } from './labeled-rows.ts';
 import { imageSide, pixelsOf } from './pixel-table.ts';
 import { inputSummary, type PreparedColumns, prepareColumns } from './prepare-columns.ts';
-import { majorityReading, unitOf } from './readings.ts';
 import { isNamedIndex } from './row-index.ts';
 import { clipLimit, clipped, spreadOf } from './spread.ts';
 import { tableFiles } from './table-files.ts';
@@ -96,7 +96,7 @@ function sharedColumns({ table, column: target }: LabeledRows, { columns }: Tabl
 
 /** Describes a regression target like a numeric input, so that it is clipped and checked in the same way. */
 function numericTarget({ table, column, rows }: LabeledRows, scale: NonNullable<Target['scale']>): NumberColumn {
-  const format = majorityReading(column, table)!;
+  const format = majorityFormat(column, table)!;
   const { maxDeviations } = spreadOf(column.numbers(format), rows)!;
   return { kind: 'number', name: column.name, ...scale, missing: false, maxDeviations, unit: unitOf(column, format) };
 }

@@ -1,8 +1,8 @@
 import { type CellFormat, isMissing, isMissingNumber, parseCell } from './cells.ts';
 import type { Column } from './column.ts';
 import { columnFinder } from './column-types.ts';
+import { type FileColumns, majorityFormat, unitOf } from './infer-format.ts';
 import { textsIn } from './prepare-columns.ts';
-import { type FileColumns, majorityReading, unitOf } from './readings.ts';
 import {
   clipLimit,
   MIN_CLIP_DEVIATIONS,
@@ -39,7 +39,7 @@ export function valueWarnings(
     const problems =
       prepared.kind === 'category'
         ? categoryProblems(column, prepared, rows)
-        : numberProblems(column, majorityReading(column, table), prepared, rows);
+        : numberProblems(column, majorityFormat(column, table), prepared, rows);
     return problems.map((problem) => columnWarning(table, column, problem));
   });
   return truncated(warnings, MAX_WARNINGS, `warnings about values in ${table.file}`);
@@ -52,7 +52,7 @@ export function targetWarnings(
   prepared: NumberColumn,
   rows: Uint32Array,
 ): string[] {
-  const problems = numberProblems(column, majorityReading(column, table), prepared, rows, 'their rows are skipped');
+  const problems = numberProblems(column, majorityFormat(column, table), prepared, rows, 'their rows are skipped');
   return problems.map((problem) => columnWarning(table, column, problem));
 }
 

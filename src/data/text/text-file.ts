@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { ENCODING_HEAD_BYTES, encodingOf, type TextEncoding } from '../../support/decode-text.ts';
+import { detectEncoding, ENCODING_HEAD_BYTES, type TextEncoding } from '../../support/decode-text.ts';
 import type { LargeFile } from '../../support/disk.ts';
 import { MurmurError } from '../../support/errors.ts';
 
@@ -22,7 +22,7 @@ export class TextFile {
     this.size = file.size;
     this.path = file.path;
     this.#file = file;
-    this.#encoding = encodingOf(file.read(0, Math.min(ENCODING_HEAD_BYTES, file.size)));
+    this.#encoding = detectEncoding(file.read(0, Math.min(ENCODING_HEAD_BYTES, file.size)));
   }
 
   /**

@@ -4,7 +4,7 @@ import { MurmurError } from '../../support/errors.ts';
 import { findRecordSplits, type RecordSplits } from '../discovery/find-files.ts';
 import { type FoundFile, folderTree } from '../discovery/folder-tree.ts';
 import { unsupportedFormatHint } from '../discovery/unsupported-formats.ts';
-import { LeftOut } from '../images/skipped-files.ts';
+import { SkippedFiles } from '../images/skipped-files.ts';
 import { openRecords, openRecordsAt, RECORDS_NAME, requireDownloaded } from '../records/open-records.ts';
 import { missingShardsNote } from '../records/shards.ts';
 import { documentField, readCorpus } from '../records/text-corpus.ts';
@@ -78,7 +78,7 @@ export async function findText(disk: Disk, place: string, field: string, textFie
     if (splits !== null) return recordText(disk, splits, textField);
   }
   requireNoField(place, textField);
-  const skipped = new LeftOut();
+  const skipped = new SkippedFiles();
   const texts = await textsIn(disk, files, skipped);
   const plain = texts.filter(({ path }) => /\.txt$/i.test(path));
   const chosen = 2 * sizeOf(plain) > sizeOf(texts) ? plain : texts;
@@ -149,7 +149,7 @@ async function filesIn(disk: Disk, place: string, field: string): Promise<readon
   return tree?.files ?? [];
 }
 
-async function textsIn(disk: Disk, files: readonly FoundFile[], skipped: LeftOut): Promise<TextFile[]> {
+async function textsIn(disk: Disk, files: readonly FoundFile[], skipped: SkippedFiles): Promise<TextFile[]> {
   let texts: TextFile[] = [];
   for (const { folder, name } of files) {
     if (name === TOKENIZER_NAME) continue;
@@ -183,7 +183,7 @@ async function isDatasetRepository(disk: Disk, files: readonly FoundFile[]): Pro
  * Assigns files to splits by their file or folder names. Source code also has files called "train" and "test", so
  * unless the files are `plain` .txt files, the names count only if every file belongs to a split.
  */
-function splitByName(files: readonly TextFile[], place: string, plain: boolean, skipped: LeftOut) {
+function splitByName(files: readonly TextFile[], place: string, plain: boolean, skipped: SkippedFiles) {
   const splits = new Map<string, TextFile[]>();
   for (const file of files) {
     const [, name] = SPLIT.exec(relative(place, file.path)) ?? [];

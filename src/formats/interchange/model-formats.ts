@@ -30,13 +30,13 @@ const unsupportedFormats: readonly UnsupportedFormat[] = [
     what: 'a Keras model in HDF5',
     named: /\.(h5|hdf5)$/i,
     begins: (head) => head.startsWith('\x89HDF'),
-    hint: (path) => conversion(path, 'keras'),
+    hint: (path) => conversionHint(path, 'keras'),
   },
   {
     what: 'a Keras model',
     named: /\.keras$/i,
     begins: (head) => /^(metadata\.json|config\.json|model\.weights\.h5)/.test(firstInZip(head)),
-    hint: (path) => conversion(path, 'keras_keras'),
+    hint: (path) => conversionHint(path, 'keras_keras'),
   },
   {
     what: 'a PyTorch model or another Python pickle',
@@ -103,7 +103,7 @@ function firstInZip(head: string): string {
 }
 
 /** Returns a hint with the command that converts a Keras model to a `model.json`. */
-export function conversion(path: string, inputFormat: 'keras' | 'keras_keras' | 'keras_saved_model'): string {
+export function conversionHint(path: string, inputFormat: 'keras' | 'keras_keras' | 'keras_saved_model'): string {
   const folder = `${path.replace(/\.\w+$/, '')}-tfjs`;
   const flags = `--input_format=${inputFormat} --output_format=tfjs_layers_model`;
   return `run tensorflowjs_converter ${flags} ${quoted(path)} ${quoted(folder)} and start from ${folder}/model.json`;

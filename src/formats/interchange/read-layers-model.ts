@@ -13,7 +13,7 @@ const MAX_JSON_BYTES = 2 ** 26;
 const MAX_WEIGHT_BYTES = 4 * MAX_PARAMETERS;
 
 /** A model imported from another framework's format. */
-export interface ForeignModel {
+export interface ImportedModel {
   readonly topology: Topology;
   /** The model's tensors, in layout order. */
   readonly tensors: readonly Float32Array[];
@@ -28,7 +28,7 @@ const weightsSchema = z.looseObject({ weightsManifest: weightsManifestSchema });
  *
  * @throws FILE_INVALID if the files are malformed or the model is not supported
  */
-export function readLayersModel(disk: Disk, path: string): Promise<ForeignModel> {
+export function readLayersModel(disk: Disk, path: string): Promise<ImportedModel> {
   return withFileErrors(path, async () => {
     const { json, keras, spec } = await readLayers(disk, path);
     if (!('weightsManifest' in json)) {

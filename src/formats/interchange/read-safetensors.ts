@@ -4,7 +4,7 @@ import type { TensorSlot } from '../../models/layout.ts';
 import { MAX_PARAMETERS, type ModelSpec, modelSpecOf } from '../../models/model-spec.ts';
 import type { Disk } from '../../support/disk.ts';
 import { isFailure, MurmurError } from '../../support/errors.ts';
-import type { ForeignModel } from './read-layers-model.ts';
+import type { ImportedModel } from './read-layers-model.ts';
 
 /** The same limit as the safetensors library. The header may embed a tokenizer. */
 const MAX_HEADER_BYTES = 100_000_000;
@@ -34,7 +34,7 @@ const dtypes: ReadonlyMap<string, readonly [bytes: number, read: (view: DataView
  * @param wanted the model to assume if the file's metadata has no topology
  * @throws FILE_INVALID
  */
-export async function readSafetensors(disk: Disk, path: string, wanted: ModelSpec): Promise<ForeignModel> {
+export async function readSafetensors(disk: Disk, path: string, wanted: ModelSpec): Promise<ImportedModel> {
   const bytes = await disk.read(path, MAX_BYTES).catch((error: unknown) => {
     throw isFailure(error) ? invalid(path, `is unreadable or larger than ${MAX_BYTES} bytes`, SOURCE_HINT) : error;
   });

@@ -1,4 +1,4 @@
-import { describeInput } from '../../data/input-scaling.ts';
+import { describeInput } from '../../data/images/normalization.ts';
 import type { Preparation } from '../../data/preparation.ts';
 import { usageOf } from '../../inference/usage-of.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';

@@ -1,4 +1,4 @@
-import { restoreTensors, type ShippedTensor } from '../../compression/model/coded-tensor.ts';
+import { restoreTensors, type StoredTensor } from '../../compression/model/coded-tensor.ts';
 import { modelSpecOf, type Topology } from '../../models/model-spec.ts';
 import type { Usage } from './usage.ts';
 
@@ -8,7 +8,7 @@ export interface Container {
   /** The fingerprint of the shared sum that the model was saved from, in hexadecimal. */
   readonly fingerprint: string;
   /** The model's tensors, in layout order. */
-  readonly tensors: readonly ShippedTensor[];
+  readonly tensors: readonly StoredTensor[];
   /** Omitted if it is unknown or can be inferred from the input shape. */
   readonly usage?: Usage;
 }

@@ -1,11 +1,11 @@
 import type { Tensor, Tensor2D, Tensor4D } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
 import { fused } from './fused.ts';
-import { biasOf, frozenIf, learningSettings } from './kernel.ts';
-import { type Layer, type LayerCall, sideSchema, unusable } from './layer.ts';
+import { dimensionSchema, invalidSetting, type Layer, type LayerCall } from './layer.ts';
+import { biasOf, frozenIf, learningSettings } from './weights.ts';
 
 const schema = z.object({
-  num_heads: sideSchema,
+  num_heads: dimensionSchema,
   /** Whether each position attends only to itself and earlier positions, as next-token prediction requires. */
   causal: z.boolean().default(false),
   use_bias: z.boolean().default(true),
@@ -25,9 +25,10 @@ export const attention: Layer = {
   specify(config, inputShape) {
     const { num_heads, causal, use_bias, trainable, deviation } = schema.parse(config);
     const [places, width] = inputShape as [number, number];
-    if (inputShape.length !== 2) throw unusable('input', `expected the shape [length, width], got [${inputShape}]`);
+    if (inputShape.length !== 2)
+      throw invalidSetting('input', `expected the shape [length, width], got [${inputShape}]`);
     if (width % num_heads !== 0) {
-      throw unusable('num_heads', `is ${num_heads}, which does not divide the width ${width}`);
+      throw invalidSetting('num_heads', `is ${num_heads}, which does not divide the width ${width}`);
     }
     const initializer = { mean: 0, deviation: deviation ?? 1 / Math.sqrt(width) };
     const kernel = (name: string, units: number) => ({

@@ -1,9 +1,15 @@
 import type { Tensor, Tensor4D } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
 import { activate } from './activation.ts';
-import { biasOf, frozenIf, keptSettings, kernelSettings, kernelVariables } from './kernel.ts';
-import { entriesOf, type Layer, type LayerCall, type LayerSpec, sideSchema, unusable } from './layer.ts';
-import { keptMadeSettings, madeKernel, madeSettings, madeVariables, pairedSetting } from './reparameterized-weights.ts';
+import { dimensionSchema, elementCount, invalidSetting, type Layer, type LayerCall, type LayerSpec } from './layer.ts';
+import {
+  effectiveWeights,
+  pairedSetting,
+  reparameterizationSettings,
+  reparameterizeVariables,
+  storedReparameterization,
+} from './reparameterized-weights.ts';
+import { biasOf, frozenIf, storedSettings, weightSettings, weightVariables } from './weights.ts';
 import { channelsOf, formatSchema, paddingSchema, type Sides, sidesSchema, windowsOf } from './windows.ts';
 
 const one = z.literal(1);
@@ -18,12 +24,17 @@ const windowSettings = {
   data_format: formatSchema,
   dilation_rate: undilated,
   groups: z.literal(1, 'must be 1, because TensorFlow.js does not support grouped convolutions').optional(),
-  ...kernelSettings,
+  ...weightSettings,
 };
 
-const schema = z.object({ filters: sideSchema, ...windowSettings, ...madeSettings, ...pairedSetting });
-const depthSchema = z.object({ ...windowSettings, depth_multiplier: sideSchema.default(1) });
-const separableSchema = depthSchema.extend({ filters: sideSchema });
+const schema = z.object({
+  filters: dimensionSchema,
+  ...windowSettings,
+  ...reparameterizationSettings,
+  ...pairedSetting,
+});
+const depthSchema = z.object({ ...windowSettings, depth_multiplier: dimensionSchema.default(1) });
+const separableSchema = depthSchema.extend({ filters: dimensionSchema });
 
 /** Initialization gain. Without an activation, a gain of 2 would double the variance per layer and cause divergence. */
 const gainOf = (activation: unknown) => (activation === 'linear' ? 1 : 2);
@@ -38,13 +49,20 @@ export const convolution: Layer = {
     const channels = channelsOf(inputShape);
     const outputShape = [...outputSize(inputShape, settings), filters];
     return {
-      config: { filters, kernel_size, strides, padding, ...keptSettings(settings), ...keptMadeSettings(settings) },
+      config: {
+        filters,
+        kernel_size,
+        strides,
+        padding,
+        ...storedSettings(settings),
+        ...storedReparameterization(settings),
+      },
       outputShape,
-      variables: madeVariables(
-        kernelVariables([...kernel_size, channels, filters], gainOf(activation), settings),
+      variables: reparameterizeVariables(
+        weightVariables([...kernel_size, channels, filters], gainOf(activation), settings),
         settings,
       ),
-      multiplyAdds: entriesOf(outputShape) * entriesOf(kernel_size) * channels,
+      multiplyAdds: elementCount(outputShape) * elementCount(kernel_size) * channels,
     };
   },
 
@@ -53,13 +71,13 @@ export const convolution: Layer = {
    * LeNet-5 step. If no earlier layer is trainable, the unfused operations avoid that work.
    */
   call([x], call) {
-    const { core, config, variables, mode, learnsBefore } = call;
+    const { core, config, variables, mode, needsInputGradient } = call;
     const { activation, kernel_size, filters } = config;
     const shape = [...(kernel_size as number[]), x!.shape.at(-1)!, Number(filters)];
-    const filter = madeKernel(call, shape) as Tensor4D;
+    const filter = effectiveWeights(call, shape) as Tensor4D;
     const bias = config['use_bias'] === true ? variables[1] : undefined;
     const given = { x: x as Tensor4D, filter, ...stridesAndPadding(config) };
-    if (activation === 'linear' && mode === 'train' && !learnsBefore) {
+    if (activation === 'linear' && mode === 'train' && !needsInputGradient) {
       return withBias(core, core.conv2d(given.x, filter, given.strides, given.pad), bias);
     }
     // In training, fusing the activation does not help, because TensorFlow.js would split off activation and bias.
@@ -80,10 +98,10 @@ export const depthwiseConvolution: Layer = {
     const channels = channelsOf(inputShape);
     const outputShape = [...outputSize(inputShape, settings), channels * depth_multiplier];
     return {
-      config: { kernel_size, strides, padding, depth_multiplier, ...keptSettings(settings) },
+      config: { kernel_size, strides, padding, depth_multiplier, ...storedSettings(settings) },
       outputShape,
       variables: depthVariables(channels, gainOf(activation), settings),
-      multiplyAdds: entriesOf(outputShape) * entriesOf(kernel_size),
+      multiplyAdds: elementCount(outputShape) * elementCount(kernel_size),
     };
   },
 
@@ -106,17 +124,17 @@ export const separableConvolution: Layer = {
     const size = outputSize(inputShape, settings);
     const between = channels * depth_multiplier;
     const [depth] = depthVariables(channels, 1, { ...settings, use_bias: false });
-    const point = kernelVariables([1, 1, between, filters], gainOf(activation), { ...settings, use_bias: false });
+    const point = weightVariables([1, 1, between, filters], gainOf(activation), { ...settings, use_bias: false });
     const variables = [
       depth!,
       { ...point[0]!, name: 'pointwise_kernel' },
       ...frozenIf(trainable === false, use_bias ? [biasOf(filters)] : []),
     ];
     return {
-      config: { filters, kernel_size, strides, padding, depth_multiplier, ...keptSettings(settings) },
+      config: { filters, kernel_size, strides, padding, depth_multiplier, ...storedSettings(settings) },
       outputShape: [...size, filters],
       variables,
-      multiplyAdds: entriesOf(size) * between * (entriesOf(kernel_size) + filters),
+      multiplyAdds: elementCount(size) * between * (elementCount(kernel_size) + filters),
     };
   },
 
@@ -141,13 +159,13 @@ export const transposedConvolution: Layer = {
       return padding === 'same' ? length : length + Math.max(side - strides[axis]!, 0);
     });
     const outputShape = [...grown, filters];
-    const [kernel, ...bias] = kernelVariables([...kernel_size, channels, filters], gainOf(activation), settings);
+    const [kernel, ...bias] = weightVariables([...kernel_size, channels, filters], gainOf(activation), settings);
     return {
-      config: { filters, kernel_size, strides, padding, ...keptSettings(settings) },
+      config: { filters, kernel_size, strides, padding, ...storedSettings(settings) },
       outputShape,
       // The kernel has the shape of the forward convolution's kernel, so input and output channels are swapped.
       variables: [{ ...kernel!, shape: [...kernel_size, filters, channels] }, ...bias],
-      multiplyAdds: entriesOf(inputShape) * entriesOf(kernel_size) * filters,
+      multiplyAdds: elementCount(inputShape) * elementCount(kernel_size) * filters,
     };
   },
 
@@ -174,7 +192,7 @@ function outputSize(
 ): number[] {
   const { kernel_size, strides, padding } = settings;
   if (padding === 'same' && strides.some((stride, axis) => stride > kernel_size[axis]!)) {
-    throw unusable(
+    throw invalidSetting(
       'strides',
       'must not exceed the kernel size with "same" padding, because backends would pad differently',
     );
@@ -184,7 +202,7 @@ function outputSize(
 
 function depthVariables(channels: number, gain: number, settings: WindowSettings): LayerSpec['variables'] {
   const { kernel_size, depth_multiplier, trainable, use_bias, deviation } = settings;
-  const initializer = { mean: 0, deviation: deviation ?? Math.sqrt(gain / entriesOf(kernel_size)) };
+  const initializer = { mean: 0, deviation: deviation ?? Math.sqrt(gain / elementCount(kernel_size)) };
   const shape = [...kernel_size, channels, depth_multiplier];
   const kernel = { name: 'depthwise_kernel', shape, role: 'kernel' as const, initializer };
   return frozenIf(trainable === false, use_bias ? [kernel, biasOf(channels * depth_multiplier)] : [kernel]);

@@ -2,19 +2,24 @@ import type { Tensor, Tensor2D } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
 import { zeros } from '../layout.ts';
 import { activate } from './activation.ts';
-import { frozenIf, keptSettings, kernelSettings, kernelVariables } from './kernel.ts';
-import { entriesOf, type Layer, type LayerCall, sideSchema } from './layer.ts';
-import { keptMadeSettings, madeKernel, madeSettings, madeVariables } from './reparameterized-weights.ts';
+import { dimensionSchema, elementCount, type Layer, type LayerCall } from './layer.ts';
+import {
+  effectiveWeights,
+  reparameterizationSettings,
+  reparameterizeVariables,
+  storedReparameterization,
+} from './reparameterized-weights.ts';
+import { frozenIf, storedSettings, weightSettings, weightVariables } from './weights.ts';
 
 /** Activations that TensorFlow.js can fuse with a matrix product outside of training. */
 const FUSED: readonly unknown[] = ['linear', 'relu', 'elu'];
 
 const schema = z.object({
-  units: sideSchema,
-  ...kernelSettings,
-  ...madeSettings,
+  units: dimensionSchema,
+  ...weightSettings,
+  ...reparameterizationSettings,
   /** Rank of a LoRA adapter. If set, the layer's weights and bias are frozen and two low-rank matrices are trained. */
-  lora_rank: sideSchema.nullish().transform((rank) => rank ?? undefined),
+  lora_rank: dimensionSchema.nullish().transform((rank) => rank ?? undefined),
 });
 
 /** A fully connected layer, applied to the last axis. */
@@ -25,15 +30,15 @@ export const dense: Layer = {
     const settings = schema.parse(config);
     const { units, lora_rank: rank } = settings;
     const inputs = inputShape.at(-1)!;
-    const variables = madeVariables(kernelVariables([inputs, units], 2, settings), settings);
+    const variables = reparameterizeVariables(weightVariables([inputs, units], 2, settings), settings);
     const outputShape = [...inputShape.slice(0, -1), units];
     const kept = {
       units,
-      ...keptSettings(settings),
-      ...keptMadeSettings(settings),
+      ...storedSettings(settings),
+      ...storedReparameterization(settings),
       ...(rank !== undefined && { lora_rank: rank }),
     };
-    const multiplyAdds = entriesOf(inputShape) * units;
+    const multiplyAdds = elementCount(inputShape) * units;
     if (rank === undefined) return { config: kept, outputShape, variables, multiplyAdds };
     // B starts at zero, so the adapter initially has no effect (Hu et al., "LoRA", ICLR 2022, section 4.1).
     const down = { mean: 0, deviation: 1 / Math.sqrt(inputs) };
@@ -45,13 +50,13 @@ export const dense: Layer = {
         { name: 'lora_kernel_a', shape: [inputs, rank], role: 'kernel', initializer: down },
         { name: 'lora_kernel_b', shape: [rank, units], role: 'kernel', initializer: zeros },
       ],
-      multiplyAdds: multiplyAdds + (entriesOf(inputShape) + entriesOf(outputShape)) * rank,
+      multiplyAdds: multiplyAdds + (elementCount(inputShape) + elementCount(outputShape)) * rank,
     };
   },
 
   call([x], call) {
     const { core, config, variables, mode } = call;
-    const kernel = madeKernel(call, [x!.shape.at(-1)!, Number(config['units'])]) as Tensor2D;
+    const kernel = effectiveWeights(call, [x!.shape.at(-1)!, Number(config['units'])]) as Tensor2D;
     const others = variables.slice(1, config['weight_norm'] === true ? -1 : undefined) as Tensor2D[];
     const bias = config['use_bias'] === true ? others.shift() : undefined;
     const rows = core.reshape(x!, [-1, x!.shape.at(-1)!]) as Tensor2D;

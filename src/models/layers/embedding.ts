@@ -1,12 +1,12 @@
 import type { Tensor1D, Tensor2D } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
-import { frozenIf, learningSettings } from './kernel.ts';
-import { entriesOf, type Layer, sideSchema, unusable } from './layer.ts';
+import { dimensionSchema, elementCount, invalidSetting, type Layer } from './layer.ts';
+import { frozenIf, learningSettings } from './weights.ts';
 
 /** Standard deviation of the initial embeddings, as in GPT-2. */
 const DEVIATION = 0.02;
 
-const embeddingSchema = z.object({ input_dim: sideSchema, output_dim: sideSchema, ...learningSettings });
+const embeddingSchema = z.object({ input_dim: dimensionSchema, output_dim: dimensionSchema, ...learningSettings });
 
 /** A lookup table that maps token IDs to learned vectors. */
 export const embedding: Layer = {
@@ -40,7 +40,8 @@ export const positionEmbedding: Layer = {
   prefix: 'position_embedding',
   specify(config, inputShape) {
     const { trainable, deviation } = positionSchema.parse(config);
-    if (inputShape.length !== 2) throw unusable('input', `expected the shape [length, width], got [${inputShape}]`);
+    if (inputShape.length !== 2)
+      throw invalidSetting('input', `expected the shape [length, width], got [${inputShape}]`);
     const initializer = { mean: 0, deviation: deviation ?? DEVIATION };
     const table = { name: 'embeddings', shape: inputShape, role: 'embedding' as const, initializer };
     return {
@@ -52,7 +53,7 @@ export const positionEmbedding: Layer = {
   call: ([x], { core, variables }) => core.add(x!, variables[0]!),
 };
 
-const tiedSchema = z.object({ units: sideSchema, tied_to: z.string().max(64) });
+const tiedSchema = z.object({ units: dimensionSchema, tied_to: z.string().max(64) });
 
 /**
  * An output layer that shares its weights with an embedding (Press and Wolf, "Using the output embedding", EACL 2017).
@@ -65,8 +66,8 @@ export const tiedLogits: Layer = {
       config: { units, tied_to },
       outputShape: [...inputShape.slice(0, -1), units],
       variables: [],
-      borrows: [units, inputShape.at(-1)!],
-      multiplyAdds: entriesOf(inputShape) * units,
+      tiedShape: [units, inputShape.at(-1)!],
+      multiplyAdds: elementCount(inputShape) * units,
     };
   },
   call([x], { core, variables }) {

@@ -31,7 +31,7 @@ export interface LayerSpec {
   /** The layer's variables in Keras order. Their names do not include the layer's name. */
   readonly variables: readonly VariableSpec[];
   /** For weight tying: the expected shape of the first variable of the layer named in `config.tied_to`. */
-  readonly borrows?: Shape;
+  readonly tiedShape?: Shape;
   /** Multiply-adds in the forward pass of one sample. Defaults to 0. */
   readonly multiplyAdds?: number;
 }
@@ -48,7 +48,7 @@ export interface LayerCall {
   /** Random seed for this layer at this step, used by dropout. */
   readonly seed: number;
   /** Whether any earlier layer is trainable. If not, the gradient of this layer's input is not needed. */
-  readonly learnsBefore: boolean;
+  readonly needsInputGradient: boolean;
   /** In `measure` mode, records the value of the statistic with the given variable index. */
   measured(variable: number, value: core.Tensor): void;
 }
@@ -62,19 +62,19 @@ export type Mode = 'train' | 'infer' | 'measure';
  */
 export const MAX_SAMPLE_ENTRIES = 2 ** 22;
 
-export const sideSchema = z.int().positive().max(MAX_SAMPLE_ENTRIES);
+export const dimensionSchema = z.int().positive().max(MAX_SAMPLE_ENTRIES);
 
 export const shapeSchema = z
-  .array(sideSchema)
+  .array(dimensionSchema)
   .min(1)
   .max(8)
-  .refine((shape) => entriesOf(shape) <= MAX_SAMPLE_ENTRIES, `must have at most ${MAX_SAMPLE_ENTRIES} elements`);
+  .refine((shape) => elementCount(shape) <= MAX_SAMPLE_ENTRIES, `must have at most ${MAX_SAMPLE_ENTRIES} elements`);
 
-export function entriesOf(shape: Shape): number {
+export function elementCount(shape: Shape): number {
   return shape.reduce((product, length) => product * length, 1);
 }
 
 /** Returns a `ZodError` for an invalid layer setting. */
-export function unusable(field: string, message: string): z.ZodError {
+export function invalidSetting(field: string, message: string): z.ZodError {
   return new z.ZodError([{ code: 'custom', path: [field], message, input: undefined }]);
 }

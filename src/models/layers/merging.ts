@@ -1,6 +1,6 @@
 import type { Tensor } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
-import { type Layer, type LayerCall, unusable } from './layer.ts';
+import { invalidSetting, type Layer, type LayerCall } from './layer.ts';
 
 /** Adds its inputs element-wise, as in a skip connection. */
 export const add = elementwise('add', (one, other, core) => core.add(one, other));
@@ -17,7 +17,7 @@ export const concatenate: Layer = {
     z.object({ axis }).parse(config);
     const before = shapes.map((shape) => shape.slice(0, -1).join('x'));
     if (new Set(before).size > 1) {
-      throw unusable('inputs', `must match in all but the last dimension, got ${before.join(', ')}`);
+      throw invalidSetting('inputs', `must match in all but the last dimension, got ${before.join(', ')}`);
     }
     const width = shapes.reduce((sum, shape) => sum + shape.at(-1)!, 0);
     return { config: {}, outputShape: [...shapes[0]!.slice(0, -1), width], variables: [] };
@@ -35,7 +35,10 @@ function elementwise(prefix: string, merge: (one: Tensor, other: Tensor, core: L
       const fits = (shape: readonly number[]) =>
         shape.length === first!.length && shape.every((side, axis) => side === first![axis] || side === 1);
       if (!shapes.every(fits)) {
-        throw unusable('inputs', `have different shapes: ${shapes.map((shape) => shape.join('x')).join(' and ')}`);
+        throw invalidSetting(
+          'inputs',
+          `have different shapes: ${shapes.map((shape) => shape.join('x')).join(' and ')}`,
+        );
       }
       return { config: {}, outputShape: first!, variables: [] };
     },

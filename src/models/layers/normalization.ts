@@ -2,8 +2,8 @@ import type { Tensor } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
 import type { VariableSpec } from '../layout.ts';
 import { fused } from './fused.ts';
-import { frozenIf, learningSettings } from './kernel.ts';
-import { type Layer, type LayerCall, type LayerSpec, sideSchema, unusable } from './layer.ts';
+import { dimensionSchema, invalidSetting, type Layer, type LayerCall, type LayerSpec } from './layer.ts';
+import { frozenIf, learningSettings } from './weights.ts';
 
 const absent = z.null('is not supported').optional();
 const ones = { mean: 1, deviation: 0 };
@@ -83,9 +83,10 @@ export const groupNormalization: Layer = {
   prefix: 'group_normalization',
   specify(config, inputShape) {
     const channels = inputShape.at(-1)!;
-    const { groups } = z.object({ groups: z.union([z.literal(-1), sideSchema]).default(32) }).parse(config);
+    const { groups } = z.object({ groups: z.union([z.literal(-1), dimensionSchema]).default(32) }).parse(config);
     const count = groups === -1 ? channels : groups;
-    if (channels % count !== 0) throw unusable('groups', `is ${count}, which does not divide ${channels} channels`);
+    if (channels % count !== 0)
+      throw invalidSetting('groups', `is ${count}, which does not divide ${channels} channels`);
     const spec = specifyNorm(schema(inputShape.length).parse(config), inputShape);
     return { ...spec, config: { groups: count, ...spec.config } };
   },

@@ -1,6 +1,6 @@
 import type { Tensor4D } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
-import { type Layer, type LayerCall, unusable } from './layer.ts';
+import { invalidSetting, type Layer, type LayerCall } from './layer.ts';
 import { channelsOf, formatSchema, paddingSchema, type Sides, sidesSchema, windowsOf } from './windows.ts';
 
 const schema = z.object({
@@ -23,7 +23,7 @@ export const averagePooling: Layer = {
     const { pool_size, strides } = spec.config;
     const reach = pool_size.map((side, axis) => (spec.outputShape[axis]! - 1) * strides[axis]! + side);
     if (reach[0]! > inputShape[0]! || reach[1]! > inputShape[1]!) {
-      throw unusable(
+      throw invalidSetting(
         'padding',
         'must be "valid" if windows extend past the edge, because backends would compute different gradients',
       );
@@ -44,7 +44,8 @@ export const globalAveragePooling1d: Layer = {
   prefix: 'global_average_pooling1d',
   specify(config, inputShape) {
     z.object({ data_format: formatSchema }).parse(config);
-    if (inputShape.length !== 2) throw unusable('input', `expected the shape [length, width], got [${inputShape}]`);
+    if (inputShape.length !== 2)
+      throw invalidSetting('input', `expected the shape [length, width], got [${inputShape}]`);
     return { config: {}, outputShape: [inputShape[1]!], variables: [] };
   },
   call: ([x], { core }) => core.mean(x!, 1),

@@ -1,6 +1,6 @@
 import * as z from 'zod';
-import { frozenIf, learningSettings } from './kernel.ts';
-import { type Layer, unusable } from './layer.ts';
+import { invalidSetting, type Layer } from './layer.ts';
+import { frozenIf, learningSettings } from './weights.ts';
 
 /** Parametric ReLU (He et al., ICCV 2015). It learns one negative slope per element, shared along `shared_axes`. */
 export const prelu: Layer = {
@@ -11,7 +11,8 @@ export const prelu: Layer = {
       trainable: learningSettings.trainable,
     });
     const { shared_axes: shared, trainable } = schema.parse(config);
-    if (new Set(shared).size !== (shared?.length ?? 0)) throw unusable('shared_axes', 'contains a duplicate axis');
+    if (new Set(shared).size !== (shared?.length ?? 0))
+      throw invalidSetting('shared_axes', 'contains a duplicate axis');
     const shape = inputShape.map((side, axis) => (shared?.includes(axis + 1) ? 1 : side));
     const alpha = { name: 'alpha', shape, role: 'other' as const, initializer: { mean: 0.25, deviation: 0 } };
     return {

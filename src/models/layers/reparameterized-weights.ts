@@ -2,7 +2,7 @@ import type { Tensor } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
 import { mixedBits } from '../../support/random.ts';
 import type { VariableSpec } from '../layout.ts';
-import { entriesOf, type LayerCall, type LayerSpec, sideSchema, unusable } from './layer.ts';
+import { dimensionSchema, elementCount, invalidSetting, type LayerCall, type LayerSpec } from './layer.ts';
 
 type Config = LayerSpec['config'];
 type Shape = readonly number[];
@@ -14,7 +14,7 @@ const MAX_HASHED_ENTRIES = 2 ** 25;
 const NORM_EPSILON = 1e-4;
 
 /** Optional settings that compute a layer's weights from other trainable parameters. */
-export const madeSettings = {
+export const reparameterizationSettings = {
   /** Learns each output's direction and norm separately (Salimans and Kingma, "Weight Normalization", NIPS 2016). */
   weight_norm: z
     .boolean()
@@ -24,7 +24,7 @@ export const madeSettings = {
    * Number of trainable values that the weights share. A hash assigns each weight a value and a sign (Chen et al.,
    * "Compressing Neural Networks with the Hashing Trick", ICML 2015).
    */
-  hashed_to: sideSchema.optional(),
+  hashed_to: dimensionSchema.optional(),
 };
 
 /** A reparameterization that applies only to convolutions. */
@@ -36,14 +36,18 @@ export const pairedSetting = {
     .transform((pairs) => pairs || undefined),
 };
 
-interface MadeSettings {
+interface Reparameterization {
   readonly weight_norm?: true | undefined;
   readonly hashed_to?: number | undefined;
   readonly paired?: true | undefined;
 }
 
 /** Returns the reparameterization settings to store in the canonical topology. */
-export function keptMadeSettings({ weight_norm, hashed_to, paired }: MadeSettings): Record<string, unknown> {
+export function storedReparameterization({
+  weight_norm,
+  hashed_to,
+  paired,
+}: Reparameterization): Record<string, unknown> {
   return {
     ...(weight_norm && { weight_norm }),
     ...(hashed_to !== undefined && { hashed_to }),
@@ -52,11 +56,11 @@ export function keptMadeSettings({ weight_norm, hashed_to, paired }: MadeSetting
 }
 
 /** Returns a layer's settings without reparameterization, as other frameworks expect them. */
-export function withPlainKernel(config: Config): Config {
+export function withoutReparameterization(config: Config): Config {
   return { ...config, weight_norm: undefined, hashed_to: undefined, paired: undefined };
 }
 
-export function isMadeKernel({ weight_norm, hashed_to, paired }: Config): boolean {
+export function isReparameterized({ weight_norm, hashed_to, paired }: Config): boolean {
   return weight_norm !== undefined || hashed_to !== undefined || paired !== undefined;
 }
 
@@ -64,20 +68,23 @@ export function isMadeKernel({ weight_norm, hashed_to, paired }: Config): boolea
  * Replaces a layer's weight matrix (its first variable) with the parameters that it is computed from. The computed
  * weights have the same initial distribution as plain ones.
  */
-export function madeVariables(
+export function reparameterizeVariables(
   [kernel, ...others]: readonly VariableSpec[],
-  { weight_norm, hashed_to, paired }: MadeSettings,
+  { weight_norm, hashed_to, paired }: Reparameterization,
 ): VariableSpec[] {
   const { shape, initializer, frozen } = kernel!;
   const { deviation } = initializer;
-  const size = entriesOf(shape);
+  const size = elementCount(shape);
   const outputs = shape.at(-1)!;
   if (paired && (outputs % 2 === 1 || weight_norm || hashed_to !== undefined)) {
-    throw unusable('paired', 'needs an even number of filters and cannot be combined with weight_norm or hashed_to');
+    throw invalidSetting(
+      'paired',
+      'needs an even number of filters and cannot be combined with weight_norm or hashed_to',
+    );
   }
   if (paired) return [{ ...kernel!, shape: [...shape.slice(0, -1), outputs / 2] }, ...others];
   if (hashed_to !== undefined && size > MAX_HASHED_ENTRIES) {
-    throw unusable('hashed_to', `supports weight matrices of at most ${MAX_HASHED_ENTRIES} entries`);
+    throw invalidSetting('hashed_to', `supports weight matrices of at most ${MAX_HASHED_ENTRIES} entries`);
   }
   const made: VariableSpec =
     hashed_to === undefined
@@ -95,9 +102,9 @@ export function madeVariables(
 }
 
 /** Computes a layer's effective weight tensor from its variables. */
-export function madeKernel({ core, config, variables }: LayerCall, shape: Shape): Tensor {
+export function effectiveWeights({ core, config, variables }: LayerCall, shape: Shape): Tensor {
   const [kernel] = variables;
-  if (!isMadeKernel(config)) return kernel!;
+  if (!isReparameterized(config)) return kernel!;
   if (config['paired'] === true) return core.concat([kernel!, core.neg(kernel!)], -1);
   const hashed = config['hashed_to'] === undefined ? kernel! : expandHashed(core, kernel!, hashTableFor(config, shape));
   if (config['weight_norm'] !== true) return core.reshape(hashed, [...shape]);
@@ -111,7 +118,7 @@ function expandHashed(core: LayerCall['core'], values: Tensor, { indices, factor
 }
 
 /** Computes the effective weights as a plain array, for export. */
-export function wholeKernel(
+export function materializeWeights(
   config: Config,
   shape: Shape,
   { kernel, length }: { kernel: Float32Array; length: Float32Array | undefined },
@@ -149,7 +156,7 @@ const hashTables = new WeakMap<Config, HashTable>();
 function hashTableFor(config: Config, shape: Shape): HashTable {
   const known = hashTables.get(config);
   if (known !== undefined) return known;
-  const size = entriesOf(shape);
+  const size = elementCount(shape);
   const values = Number(config['hashed_to']);
   const scale = scaleOf(size, values);
   const made = { indices: new Int32Array(size), factors: new Float32Array(size) };

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { entriesOf, type Layer, shapeSchema, sideSchema } from './layer.ts';
+import { dimensionSchema, elementCount, type Layer, shapeSchema } from './layer.ts';
 import { channelsOf, formatSchema } from './windows.ts';
 
 export const flatten: Layer = {
@@ -7,7 +7,7 @@ export const flatten: Layer = {
   reshapes: true,
   specify(config, inputShape) {
     z.object({ data_format: formatSchema }).parse(config);
-    return { config: {}, outputShape: [entriesOf(inputShape)], variables: [] };
+    return { config: {}, outputShape: [elementCount(inputShape)], variables: [] };
   },
   call: ([x], { core }) => core.reshape(x!, [x!.shape[0]!, -1]),
 };
@@ -22,13 +22,13 @@ export const reshape: Layer = {
   prefix: 'reshape',
   reshapes: true,
   specify(config, inputShape) {
-    const entries = entriesOf(inputShape);
-    const given = z.array(sideSchema.or(openSide)).max(8);
+    const entries = elementCount(inputShape);
+    const given = z.array(dimensionSchema.or(openSide)).max(8);
     const closed = given.transform((shape) => {
-      const rest = entries / entriesOf(shape.map((side) => side ?? 1));
+      const rest = entries / elementCount(shape.map((side) => side ?? 1));
       return shape.filter((side) => side === null).length === 1 ? shape.map((side) => side ?? rest) : shape;
     });
-    const holding = shapeSchema.refine((shape) => entriesOf(shape) === entries, `must have ${entries} elements`);
+    const holding = shapeSchema.refine((shape) => elementCount(shape) === entries, `must have ${entries} elements`);
     const { target_shape } = z.object({ target_shape: closed.pipe(holding) }).parse(config);
     return { config: { target_shape }, outputShape: target_shape, variables: [] };
   },

@@ -1,11 +1,11 @@
 import * as z from 'zod';
-import { MAX_SAMPLE_ENTRIES, sideSchema, unusable } from './layer.ts';
+import { dimensionSchema, invalidSetting, MAX_SAMPLE_ENTRIES } from './layer.ts';
 
 /** Height and width. A topology may give one number for both. */
 export type Sides = [height: number, width: number];
 
 export const sidesSchema = z.union(
-  [sideSchema.transform((side): Sides => [side, side]), z.tuple([sideSchema, sideSchema])],
+  [dimensionSchema.transform((side): Sides => [side, side]), z.tuple([dimensionSchema, dimensionSchema])],
   `must be an integer or [height, width], between 1 and ${MAX_SAMPLE_ENTRIES}`,
 );
 
@@ -23,7 +23,7 @@ export function windowsOf(
   return size.map((side, axis) => {
     const corners = padding === 'same' ? inputShape[axis]! : inputShape[axis]! - side + 1;
     if (corners < 1) {
-      throw unusable('padding', `must be "same", because the ${size.join('x')} window is larger than the image`);
+      throw invalidSetting('padding', `must be "same", because the ${size.join('x')} window is larger than the image`);
     }
     return Math.ceil(corners / strides[axis]!);
   });
@@ -31,5 +31,5 @@ export function windowsOf(
 
 export function channelsOf(inputShape: readonly number[]): number {
   if (inputShape.length === 3) return inputShape[2]!;
-  throw unusable('input', `expected images of shape [height, width, channels], got [${inputShape}]`);
+  throw invalidSetting('input', `expected images of shape [height, width, channels], got [${inputShape}]`);
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { crc32 } from 'node:zlib';
-import { picturePreparation } from '../../../src/data/input-scaling.ts';
+import { imagePreparation } from '../../../src/data/images/normalization.ts';
 import { parametersOf } from '../../../src/formats/mur/container.ts';
 import { encodeContainer } from '../../../src/formats/mur/encode-container.ts';
 import { readContainer } from '../../../src/formats/mur/read-container.ts';
@@ -22,7 +22,7 @@ const { topology } = modelSpecOf({
   },
 });
 const { layout } = modelSpecOf(topology);
-const usage: Usage = { task: 'classification', preparation: picturePreparation([6, 5], ['a', 'b', 'c', 'd']) };
+const usage: Usage = { task: 'classification', preparation: imagePreparation([6, 5], ['a', 'b', 'c', 'd']) };
 /** Sparse ones and dense ones, which different coders write. */
 const samples = [1, 2, 5, 17].map((every, index) => {
   const tensors = layout.tensors.map(({ size, role }) => {

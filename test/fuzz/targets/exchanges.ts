@@ -73,7 +73,7 @@ export const feeds: FuzzTarget = {
           scope: ['rogue'],
           windowBytes: 2 ** 12,
           maxMessageBytes: MAX_MESSAGE_BYTES,
-          tellEvery: 1,
+          ackEvery: 1,
           arrived: inbox.arrived,
           receive: (...update) => {
             const { waiting } = inbox;
@@ -128,7 +128,7 @@ export const sources: FuzzTarget = {
       await world.pass(1000);
       const backlog = honest.source.backlog(PUBLISHED, () => true, world.clock.nowMs());
       assert.deepEqual([honest.log.bytes, backlog], [logBytes, 0]);
-      assert.ok(!honest.source.hasTaken('rogue', 0));
+      assert.ok(!honest.source.hasAcknowledged('rogue', 0));
       assert.ok(honest.invalid.length <= 1);
     }),
 };

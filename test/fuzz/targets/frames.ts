@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { packTuple, unpackTuple } from '../../../protocols/flat-tuple.ts';
 import { decodeFrame, decodeUpdate, encodeFrame } from '../../../protocols/updates/frame.ts';
-import { updateCodes } from '../../../src/codecs/update-codes.ts';
+import { updateCodecs } from '../../../src/codecs/update-codecs.ts';
 import { type Delta, partitionRange, type Range } from '../../../src/sum/delta.ts';
 import { MAX_MAGNITUDE } from '../../../src/sum/fixed-point.ts';
 import { type Random, seededRandom } from '../../../src/support/random.ts';
@@ -14,7 +14,7 @@ const PARTITIONS = [1, 3];
 const PAYLOAD = 10;
 
 /** Frames of every code, of whole and of divided models, as the fields that travel. */
-const samples = updateCodes.flatMap(({ id }) =>
+const samples = updateCodecs.flatMap(({ id }) =>
   PARTITIONS.flatMap((partitions) => Array.from({ length: 6 }, (_, seed) => fieldsOf(id, partitions, seed))),
 );
 
@@ -25,7 +25,7 @@ function fieldsOf(code: number, partitions: number, seed: number): readonly unkn
   const residual = new Float32Array(layout.size).map(() => 0.01 * random.normal());
   const chosen = Uint32Array.from({ length: range.high - range.low }, (_, i) => range.low + i);
   const positions = chosen.filter(() => random.below(4) === 0);
-  const { encoded } = updateCodes.find(({ id }) => id === code)!.encode(residual, positions, { layout, range, unit });
+  const { encoded } = updateCodecs.find(({ id }) => id === code)!.encode(residual, positions, { layout, range, unit });
   const bytes = encodeFrame({
     from: seed,
     to: seed + 1,

@@ -75,7 +75,7 @@ export const inboxes: FuzzTarget = {
       if (random.below(4) === 0) apply(inbox, sum);
     }
     apply(inbox, sum);
-    assert.ok(sum.holds());
+    assert.ok(sum.isConsistent());
     assert.ok(sum.vector.equals(inbox.arrived) && inbox.taken.equals(inbox.arrived));
   },
 };

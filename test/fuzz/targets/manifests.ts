@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { parseManifest } from '../../../bin/manifest-file.ts';
+import { parseManifest } from '../../../runner/manifest-file.ts';
 import { MAX_PARAMETERS, modelSpecOf } from '../../../src/models/model-spec.ts';
 import { manifestDigest } from '../../../src/run-identity.ts';
 import type { Random } from '../../../src/support/random.ts';

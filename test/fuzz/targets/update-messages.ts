@@ -4,8 +4,8 @@ import { MAX_COUNT } from '../../../protocols/tuples.ts';
 import {
   MAX_BATCH_UPDATES,
   MAX_FEED_ORIGINS,
-  MAX_NAMES_ASKED,
-  MAX_NAMES_TOLD,
+  MAX_NAMES_ANNOUNCED,
+  MAX_NAMES_REQUESTED,
   MAX_ORIGIN_NUMBERS,
   MAX_SCOPE_PEERS,
   MAX_WINDOW_BYTES,
@@ -17,7 +17,7 @@ import {
   type ReceiverMessage,
   type SourceMessage,
 } from '../../../protocols/updates/messages.ts';
-import { RING } from '../../../protocols/updates/scope.ts';
+import { RING_SIZE } from '../../../protocols/updates/scope.ts';
 import {
   aliasOf,
   decodeShortVector,
@@ -70,10 +70,10 @@ export const subscriptions: FuzzTarget = {
   attempt(random) {
     const message = decodeReceiverMessage(hostileTuple(random, receiverSamples), MAX_BYTES);
     if (message.kind === 'taken') return assert.ok(isWithin(message.updates, 1, MAX_WINDOW_BYTES));
-    if (message.kind === 'names') return assert.ok(isWithin(message.origins.length, 0, MAX_NAMES_ASKED));
+    if (message.kind === 'names') return assert.ok(isWithin(message.origins.length, 0, MAX_NAMES_REQUESTED));
     const { scope } = message;
     if ('arc' in scope) {
-      assert.ok(isWithin(scope.arc.from, 0, RING - 1) && isWithin(scope.arc.to, 0, RING - 1));
+      assert.ok(isWithin(scope.arc.from, 0, RING_SIZE - 1) && isWithin(scope.arc.to, 0, RING_SIZE - 1));
       assert.ok(isWithin(scope.but.length, 0, MAX_SCOPE_PEERS));
     } else {
       assert.ok(isWithin(scope.length, 1, MAX_SCOPE_PEERS));
@@ -121,10 +121,10 @@ export const updateStreams: FuzzTarget = {
     const message = decodeSourceMessage(hostileTuple(random, sourceSamples), MAX_BYTES);
     if (message.kind === 'too-far-behind') assert.ok(isWithin(message.floor, 0, 2 ** 48));
     if (message.kind === 'who') {
-      assert.ok(message.numbers.length <= MAX_NAMES_ASKED);
+      assert.ok(message.numbers.length <= MAX_NAMES_REQUESTED);
       assert.ok(message.numbers.every((number) => isWithin(number, 0, MAX_FEED_ORIGINS - 1)));
     }
-    if (message.kind === 'origins') assert.ok(isWithin(message.origins.length, 0, MAX_NAMES_TOLD));
+    if (message.kind === 'origins') assert.ok(isWithin(message.origins.length, 0, MAX_NAMES_ANNOUNCED));
     if (message.kind !== 'updates') return;
     assert.ok(isWithin(message.updates.length, 1, MAX_BATCH_UPDATES));
     for (const { origin, frame } of message.updates) {

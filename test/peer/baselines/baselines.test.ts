@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { createLookahead } from '../../../peer/replica/lookahead.ts';
+import { HostEntries } from '../../../peer/replica/publishing/residual-entries.ts';
 import { Replica } from '../../../peer/replica/replica.ts';
-import { HostEntries } from '../../../peer/replica/residual-entries.ts';
 import { strategyOf } from '../../../peer/strategies.ts';
 import { swarmConfigOf } from '../../../peer/trainer/swarm-config-of.ts';
 import { optimizerOf } from '../../../src/optimizers/optimizers.ts';
@@ -33,8 +33,8 @@ function peerOf(strategy: string, gradient: readonly number[], partitions = 1) {
     async next(): Promise<number[]> {
       lookahead.beginRound({ members: 2, delayRounds: 1, localSteps: setting.localSteps, labelSkew: 0 });
       for (let step = 0; step < setting.localSteps; step++) {
-        replica.learn(optimizer, stepInput(Float32Array.from(gradient), RATE));
-        lookahead.learned(optimizer.latest);
+        replica.applyStep(optimizer, stepInput(Float32Array.from(gradient), RATE));
+        lookahead.onStep(optimizer.latest);
       }
       const times = { beganMs: 0, nowMs: 1 };
       const { delta, sparse } = await publisher.publication({ round: round++, setting, mask: null, ...times });

@@ -6,7 +6,7 @@ import { Members } from '../../../peer/membership/members.ts';
 import { OwnShard } from '../../../peer/membership/shard-assignment.ts';
 import { Counters } from '../../../peer/progress/counters.ts';
 import { SwarmClock } from '../../../peer/progress/swarm-clock.ts';
-import type { ReplicaHost, ReplicaInfo } from '../../../peer/replica/replica-host.ts';
+import type { ReplicaHost, ReplicaInfo } from '../../../peer/replica/hosts/replica-host.ts';
 import { MAX_INCARNATIONS } from '../../../protocols/updates/constants.ts';
 import { manifestDigest } from '../../../src/run-identity.ts';
 import { sleep } from '../../../src/support/clock.ts';

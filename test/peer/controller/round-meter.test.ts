@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { DecayingRatio, RoundMeter, type RoundStatistics } from '../../../peer/controller/round-meter.ts';
-import type { RoundOutput } from '../../../peer/replica/replica-host.ts';
+import type { RoundOutput } from '../../../peer/replica/hosts/replica-host.ts';
 
 const round: RoundOutput = {
   frame: { sequence: 1, bytes: new Uint8Array(200) },

@@ -15,7 +15,7 @@ function feedsOf(world: SimulatedWorld, node: UpdateNode, ...followed: PeerName[
   const { network, members, inbox, onInvalid } = node;
   const feeds = new DirectFeeds(
     { network, clock: world.clock, members, inbox },
-    { layout: frameLayout, tellEvery: 1, onInvalid, onTooFarBehind: (origin) => tooFarBehind.push(origin) },
+    { layout: frameLayout, ackEvery: 1, onInvalid, onTooFarBehind: (origin) => tooFarBehind.push(origin) },
   );
   for (const peer of followed) feeds.follow(peer);
   return Object.assign(feeds, { tooFarBehind });
@@ -30,13 +30,13 @@ describe('direct feeds', () => {
       await c.meet(b);
       a.publish(5);
       const feeds = feedsOf(world, c);
-      expect(feeds.reaches('a')).toBe(false);
+      expect(feeds.isCaughtUp('a')).toBe(false);
       for (const name of ['a', 'b', 'a']) feeds.follow(name);
-      await world.until(() => feeds.reaches('a') && feeds.reaches('b'));
+      await world.until(() => feeds.isCaughtUp('a') && feeds.isCaughtUp('b'));
       b.publish(3);
       await world.until(() => c.inbox.waiting === 8);
       c.absorb();
-      await world.until(() => a.source.hasTaken('c', 5) && b.source.hasTaken('c', 3));
+      await world.until(() => a.source.hasAcknowledged('c', 5) && b.source.hasAcknowledged('c', 3));
       await feeds.stop();
       expect([...c.inbox.arrived.entries()]).toEqual([
         [a.origin, 5],
@@ -87,7 +87,7 @@ describe('direct feeds', () => {
       const ofC = feedsOf(world, c, 'a');
       await world.until(() => c.inbox.arrived.get(a.origin) === 3);
       await c.meet(a);
-      await world.until(() => ofC.reaches('a'));
+      await world.until(() => ofC.isCaughtUp('a'));
       a.publish(2);
       await world.until(() => c.inbox.arrived.get(a.origin) === 5);
       expect(c.absorb()).toHaveLength(5);
@@ -128,7 +128,7 @@ test('a frozen peer counts as silent, and its updates are fetched from others', 
     await world.pass(SILENT_AFTER_MS + 1);
     expect(c.inbox.waiting).toBe(0);
     c.members.admit('b');
-    c.members.suspectSilent();
+    c.members.detectFailures();
     await world.until(() => c.inbox.arrived.get(origin) === 1);
     await feeds.stop();
   });
@@ -150,7 +150,7 @@ test('a returning peer is subscribed to directly, even if its relay never respon
     a.publish(1);
     await world.pass(1_000);
     await c.meet(a);
-    await world.until(() => feeds.reaches('a') && c.inbox.waiting === 1);
+    await world.until(() => feeds.isCaughtUp('a') && c.inbox.waiting === 1);
     await feeds.stop();
   });
 });
@@ -225,18 +225,18 @@ test('held feeds deliver nothing, and resume from the current version vector whe
     await c.meet(a);
     const feeds = feedsOf(world, c, 'a');
     a.publish(3);
-    await world.until(() => c.inbox.waiting === 3 && feeds.reaches('a'));
+    await world.until(() => c.inbox.waiting === 3 && feeds.isCaughtUp('a'));
     const release = feeds.hold();
     const releaseToo = feeds.hold();
     a.publish(4);
-    expect(feeds.reaches('a')).toBe(false);
+    expect(feeds.isCaughtUp('a')).toBe(false);
     await world.pass(2_000);
     release();
     await world.pass(2_000);
     expect(c.inbox.waiting).toBe(3);
     c.inbox.rebase([[a.origin, 5]]);
     releaseToo();
-    await world.until(() => feeds.reaches('a'));
+    await world.until(() => feeds.isCaughtUp('a'));
     expect([c.inbox.waiting, c.inbox.arrived.get(a.origin)]).toEqual([2, 7]);
     expect([...a.invalid, ...c.invalid]).toEqual([]);
     await feeds.stop();
@@ -253,7 +253,7 @@ test('a returning peer is subscribed to immediately, regardless of the backoff',
     a.publish(1);
     await c.meet(a);
     await world.pass(100);
-    expect([feeds.reaches('a'), c.inbox.waiting]).toEqual([true, 1]);
+    expect([feeds.isCaughtUp('a'), c.inbox.waiting]).toEqual([true, 1]);
     await Promise.all([feeds.stop(), b.network.stop()]);
   });
 });

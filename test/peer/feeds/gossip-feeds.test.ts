@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { assignArcs } from '../../../peer/feeds/gossip-feeds.ts';
-import { upwards } from '../../../peer/membership/finger-table.ts';
+import { sortClockwise } from '../../../peer/membership/finger-table.ts';
 import { UPDATES_PROTOCOL } from '../../../protocols/updates/constants.ts';
-import { distance, placeOf, scopeTest } from '../../../protocols/updates/scope.ts';
+import { ringDistance, ringPosition, scopeTest } from '../../../protocols/updates/scope.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { GossipSwarm } from '../../support/gossip-swarm.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
@@ -11,7 +11,7 @@ import { SimulatedWorld } from '../../support/simulated-world.ts';
 async function swarmOf(world: SimulatedWorld, peers: number, feeds: number): Promise<GossipSwarm> {
   const swarm = new GossipSwarm(world, feeds);
   for (let index = 0; index < peers; index++) await swarm.join(`peer-${index}`);
-  await world.until(() => swarm.peers.every((peer) => peer.feeds.reaches()));
+  await world.until(() => swarm.peers.every((peer) => peer.feeds.isCaughtUp()));
   return swarm;
 }
 
@@ -19,14 +19,14 @@ test('every peer on the ring is in exactly one scope or under repair', () => {
   const names = fc.uniqueArray(fc.stringMatching(/^[a-z0-9]{1,4}$/), { minLength: 2, maxLength: 40 });
   fc.assert(
     fc.property(names, fc.nat(), fc.nat(), ([self, ...others], sources, repair) => {
-      const chosen = upwards(placeOf(self!), others.slice(0, 1 + (sources % 8)));
+      const chosen = sortClockwise(ringPosition(self!), others.slice(0, 1 + (sources % 8)));
       const left = others.filter((_, index) => repair & (1 << index));
       const scopes = [...assignArcs(chosen, left)];
       for (const name of others) {
         const holders = scopes.filter(([, scope]) => scopeTest(scope, self!)(name));
         expect(holders).toHaveLength(left.includes(name) ? 0 : 1);
         // The source lies between this peer and the origin on the ring.
-        const steps = (to: string) => distance(placeOf(self!), placeOf(to));
+        const steps = (to: string) => ringDistance(ringPosition(self!), ringPosition(to));
         for (const [source] of holders) {
           expect(steps(source) <= steps(name) || steps(name) < steps(chosen[0]!)).toBe(true);
         }

@@ -1,14 +1,14 @@
 import { beforeEach, expect, test } from 'vitest';
 import { CLAIM_MS, MAX_STARVED_MS, Repair, STARVED_MS } from '../../../peer/feeds/repair.ts';
-import { upwards } from '../../../peer/membership/finger-table.ts';
-import { placeOf } from '../../../protocols/updates/scope.ts';
+import { sortClockwise } from '../../../peer/membership/finger-table.ts';
+import { ringPosition } from '../../../protocols/updates/scope.ts';
 import { frameOf } from '../../support/frames.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 import { statusOf } from '../../support/status.ts';
 import { UpdateNode } from '../../support/update-node.ts';
 
 /** Peers in ring order, starting from this peer. */
-const [near, middle, far] = upwards(placeOf('self'), ['a', 'b', 'c']) as [string, string, string];
+const [near, middle, far] = sortClockwise(ringPosition('self'), ['a', 'b', 'c']) as [string, string, string];
 
 let world: SimulatedWorld;
 let node: UpdateNode;
@@ -26,7 +26,7 @@ beforeEach(async () => {
 });
 
 const look = (...sources: string[]) => repair.refresh(sources, (name) => starved.push(name));
-const hear = (name: string, replaced = {}) => node.members.heard(name, statusOf(name, replaced));
+const hear = (name: string, replaced = {}) => node.members.onStatus(name, statusOf(name, replaced));
 const take = (name: string, to: number) => node.inbox.acceptOwn(`${name}/0000000000000001`, to, frameOf(to));
 
 test('include live peers before the nearest source, and followed peers that are not members', () => {

@@ -70,9 +70,9 @@ test('a peer that never becomes ready is reported with its shard and address', (
   return world.run(async () => {
     const guest = await guestOf(world, 'a');
     const events: PeerEvent[] = [];
-    const meeting = bootstrapOf(world, guest, 3, { emit: (event) => events.push(event) }).meetAll(() => {});
+    const meeting = bootstrapOf(world, guest, 3, { emit: (event) => events.push(event) }).waitForPeers(() => {});
     guest.members.admit('b');
-    guest.members.heard('b', statusOf('b', { state: 'joining', shard: 2 }));
+    guest.members.onStatus('b', statusOf('b', { state: 'joining', shard: 2 }));
     await meeting;
     expect(events.filter(({ type }) => type === 'waiting')[0]).toMatchObject({ members: 2, shards: [1, 2] });
     const late = events.flatMap((event) => (event.type === 'warning' ? [event.message] : []));
@@ -85,7 +85,7 @@ test.each([4, 64])('the startup timeout grows with the number of planned peers (
   return world.run(async () => {
     const guest = await guestOf(world, 'a');
     const startMs = world.clock.nowMs();
-    expect(await bootstrapOf(world, guest, planned).meetAll(() => {})).toBe(false);
+    expect(await bootstrapOf(world, guest, planned).waitForPeers(() => {})).toBe(false);
     expect(world.clock.nowMs() - startMs).toBe(startupTimeoutMs(planned));
   });
 });
@@ -95,7 +95,7 @@ test('startup waits until all peers are ready or one is training', () => {
   return world.run(async () => {
     const guest = await guestOf(world, 'a');
     const { members } = guest;
-    const [all, some] = [3, 9].map((planned) => bootstrapOf(world, guest, planned).meetAll(() => {}));
+    const [all, some] = [3, 9].map((planned) => bootstrapOf(world, guest, planned).waitForPeers(() => {}));
     const met: string[] = [];
     void all!.then(() => met.push('all'));
     void some!.then(() => met.push('some'));
@@ -103,11 +103,11 @@ test('startup waits until all peers are ready or one is training', () => {
       members.admit(name);
       await world.pass(1);
       expect(met).toEqual([]);
-      members.heard(name, statusOf(name, { state: 'ready' }));
+      members.onStatus(name, statusOf(name, { state: 'ready' }));
     }
     await world.pass(1);
     expect(met).toEqual(['all']);
-    members.heard('b', statusOf('b', { state: 'training' }));
+    members.onStatus('b', statusOf('b', { state: 'training' }));
     await world.pass(1);
     expect(met).toEqual(['all', 'some']);
     expect(await Promise.all([all, some])).toEqual([true, true]);
@@ -120,14 +120,14 @@ test('in the gossip topology, a peer that sees training begin waits for all stat
     const guest = await guestOf(world, 'a');
     const { members } = guest;
     const [few, many] = [3, 9].map((planned) =>
-      bootstrapOf(world, guest, planned, { byGossip: true }).meetAll(() => {}),
+      bootstrapOf(world, guest, planned, { byGossip: true }).waitForPeers(() => {}),
     );
     const met: string[] = [];
     void few!.then(() => met.push('few'));
     void many!.then(() => met.push('many'));
     const hear = async (name: string, state: 'ready' | 'training') => {
       members.admit(name);
-      members.heard(name, statusOf(name, { state }));
+      members.onStatus(name, statusOf(name, { state }));
       await world.pass(1);
     };
     await hear('b', 'training');

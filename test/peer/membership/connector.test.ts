@@ -14,9 +14,9 @@ describe('the handshake on every connection', () => {
       const b = await guestOf(world, 'b');
       expect(a.connector.admits('b')).toBe(false);
       await a.network.dial('/simulated/b');
-      await Promise.all([a.connector.meet('b'), a.connector.meet('b')]);
+      await Promise.all([a.connector.handshake('b'), a.connector.handshake('b')]);
       await world.pass(1000);
-      await a.connector.meet('b');
+      await a.connector.handshake('b');
       expect([a.happened, b.happened]).toEqual([
         ['b joined', 'admitted b'],
         ['a joined', 'admitted a'],
@@ -38,7 +38,7 @@ describe('the handshake on every connection', () => {
       const a = await guestOf(world, 'a');
       const b = await guestOf(world, 'b', testManifest({ seed: 77 }));
       await a.network.dial('/simulated/b');
-      const { failure } = await failureOf(a.connector.meet('b'), 'MANIFEST_MISMATCH');
+      const { failure } = await failureOf(a.connector.handshake('b'), 'MANIFEST_MISMATCH');
       expect(failure).toMatchObject({ peer: 'b', sections: ['seed'] });
       await world.pass(1000);
       expect([a.happened, b.happened]).toEqual([['refused b: MANIFEST_MISMATCH'], ['refused a: MANIFEST_MISMATCH']]);
@@ -69,9 +69,9 @@ describe('a peer discovered through gossip', () => {
       const a = await guestOf(world, 'a');
       const b = await guestOf(world, 'b');
       const c = await guestOf(world, 'c');
-      a.connector.dialer.seek('b', ['/simulated/b']);
-      b.connector.dialer.seek('a', ['/simulated/a']);
-      c.connector.dialer.seek('a', ['/simulated/a']);
+      a.connector.dialer.dialPeer('b', ['/simulated/b']);
+      b.connector.dialer.dialPeer('a', ['/simulated/a']);
+      c.connector.dialer.dialPeer('a', ['/simulated/a']);
       await world.until(() => c.connector.admits('a') && b.connector.admits('a'));
       expect([a.dials, b.dials, c.dials]).toEqual([['/simulated/b at 0'], [], ['/simulated/a at 2000']]);
     });
@@ -83,12 +83,12 @@ describe('a peer discovered through gossip', () => {
       const a = await guestOf(world, 'a');
       await guestOf(world, 'b');
       const addresses = ['not an address', '/simulated/nobody', '/simulated/b', '/simulated/b'];
-      a.connector.dialer.seek('b', addresses);
-      a.connector.dialer.seek('b', addresses);
+      a.connector.dialer.dialPeer('b', addresses);
+      a.connector.dialer.dialPeer('b', addresses);
       await world.until(() => a.connector.admits('b'));
       const dials = () => a.dials.map((dial) => dial.split(' at ')[0]);
       expect(dials()).toEqual([`${addresses}`, ...addresses.slice(0, 3)]);
-      a.connector.dialer.seek('b', addresses);
+      a.connector.dialer.dialPeer('b', addresses);
       await world.pass(10_000);
       expect(a.dials).toHaveLength(4);
     });
@@ -98,11 +98,11 @@ describe('a peer discovered through gossip', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const a = await guestOf(world, 'a');
-      a.connector.dialer.seek('b', ['/simulated/b']);
+      a.connector.dialer.dialPeer('b', ['/simulated/b']);
       await world.pass(60_000);
       await guestOf(world, 'b');
       expect(a.connector.admits('b')).toBe(false);
-      a.connector.dialer.seek('b', ['/simulated/b']);
+      a.connector.dialer.dialPeer('b', ['/simulated/b']);
       await world.until(() => a.connector.admits('b'));
     });
   });
@@ -114,14 +114,14 @@ describe('a peer discovered through gossip', () => {
       await guestOf(world, 'z');
       for (let n = 0; n < 100; n++) {
         a.members.admit(`dead-${n}`);
-        a.members.heard(`dead-${n}`, statusOf(`dead-${n}`));
+        a.members.onStatus(`dead-${n}`, statusOf(`dead-${n}`));
         a.members.disconnected(`dead-${n}`);
       }
       const redial = async () => {
         const before = a.dials.length;
         for (let tick = 0; tick < 20; tick++) {
-          for (const { name, addresses } of a.members.lost()) a.connector.dialer.seek(name, addresses);
-          a.connector.dialer.seek('z', ['/simulated/z']);
+          for (const { name, addresses } of a.members.lost()) a.connector.dialer.dialPeer(name, addresses);
+          a.connector.dialer.dialPeer('z', ['/simulated/z']);
           await world.pass(3_000);
         }
         return new Set(a.dials.slice(before).map((dial) => dial.split(' at')[0])).size;
@@ -137,12 +137,14 @@ describe('a peer discovered through gossip', () => {
     return world.run(async () => {
       const a = await guestOf(world, 'a');
       await guestOf(world, 'b');
-      a.connector.dialer.call(['/simulated/b', '/simulated/nobody']);
-      a.connector.dialer.call(['/simulated/b']);
+      a.connector.dialer.dialAddresses(['/simulated/b', '/simulated/nobody']);
+      a.connector.dialer.dialAddresses(['/simulated/b']);
       await world.until(() => a.connector.admits('b'));
       await world.pass(20_000);
       expect(a.dials).toHaveLength(2);
-      expect(['/simulated/b', '/simulated/nobody'].filter((address) => a.connector.dialer.missed(address))).toEqual([]);
+      expect(
+        ['/simulated/b', '/simulated/nobody'].filter((address) => a.connector.dialer.lastDialFailed(address)),
+      ).toEqual([]);
     });
   });
 
@@ -151,9 +153,9 @@ describe('a peer discovered through gossip', () => {
     return world.run(async () => {
       await guestOf(world, 'a');
       const b = await guestOf(world, 'b');
-      b.connector.dialer.seek('a', ['/simulated/a']);
+      b.connector.dialer.dialPeer('a', ['/simulated/a']);
       b.connector.stop();
-      b.connector.dialer.seek('c', ['/simulated/c']);
+      b.connector.dialer.dialPeer('c', ['/simulated/c']);
       await world.pass(10_000);
       expect(b.dials).toEqual([]);
     });

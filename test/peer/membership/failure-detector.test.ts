@@ -23,15 +23,15 @@ function begin(byGossip: boolean): void {
 beforeEach(() => begin(false));
 
 /** Delivers a status message from an admitted peer. */
-function heard(name: string, status: Parameters<Members['heard']>[1]): void {
+function heard(name: string, status: Parameters<Members['onStatus']>[1]): void {
   if (members.get(name) === undefined) members.admit(name);
-  members.heard(name, status);
+  members.onStatus(name, status);
 }
 
 const pass = (ms: number) => clock.run(sleep(clock, ms));
 /** Advances the clock while running failure detection periodically. */
 const watched = async (ms: number) => {
-  for (const endMs = clock.nowMs() + ms; clock.nowMs() < endMs; members.suspectSilent()) {
+  for (const endMs = clock.nowMs() + ms; clock.nowMs() < endMs; members.detectFailures()) {
     await pass(Math.min(MAX_CHECK_GAP_MS, endMs - clock.nowMs()));
   }
 };
@@ -42,11 +42,11 @@ test('a peer is suspected after SILENT_AFTER_MS of silence, and recovers with it
   await pass(SILENT_AFTER_MS / 2);
   heard('b', statusOf('b'));
   await pass(SILENT_AFTER_MS / 2);
-  members.suspectSilent();
+  members.detectFailures();
   expect(changes).toEqual(['a joined', 'b joined']);
   await pass(1);
-  members.suspectSilent();
-  members.suspectSilent();
+  members.detectFailures();
+  members.detectFailures();
   expect(changes.slice(2)).toEqual(['a silent']);
   expect(members.isLive('a')).toBe(false);
   heard('a', statusOf('a'));
@@ -58,7 +58,7 @@ test('time during which this peer was suspended does not count as silence', asyn
   heard('a', statusOf('a'));
   await watched(MAX_CHECK_GAP_MS);
   await pass(2 * SILENT_AFTER_MS);
-  members.suspectSilent();
+  members.detectFailures();
   expect(members.isLive('a')).toBe(true);
   await watched(SILENT_AFTER_MS - 2 * MAX_CHECK_GAP_MS);
   expect(members.isLive('a')).toBe(true);
@@ -80,7 +80,7 @@ test('rounds wait for a recently active peer that is ready or training', async (
   expect([members.isAwaited('a'), members.isLive('a')]).toEqual([false, true]);
   let rings = 0;
   members.changes.onNext(() => rings++);
-  members.suspectSilent();
+  members.detectFailures();
   expect(rings).toBe(1);
   // A long recent pause extends the timeout.
   members.seen('a');
@@ -95,7 +95,7 @@ test('listeners are notified when rounds stop waiting for a finishing peer', asy
   heard('a', statusOf('a', { state: 'finishing' }));
   let rings = 0;
   members.changes.onNext(() => rings++);
-  members.suspectSilent();
+  members.detectFailures();
   expect([members.isAwaited('a'), rings]).toEqual([true, 0]);
   await watched(STALLED_AFTER_MS);
   expect([members.isAwaited('a'), rings]).toEqual([false, 1]);
@@ -104,25 +104,25 @@ test('listeners are notified when rounds stop waiting for a finishing peer', asy
 test('in a large swarm, the longer status interval delays both timeouts', async () => {
   begin(true);
   const peers = STATUS_INTERVAL_CAP_MS / STATUS_INTERVAL_MS_PER_PEER;
-  for (let n = 1; n < peers; n++) members.heard(`p${n}`, statusOf(`p${n}`));
+  for (let n = 1; n < peers; n++) members.onStatus(`p${n}`, statusOf(`p${n}`));
   await pass(STATUS_INTERVAL_CAP_MS);
-  expect(members.quiet()).toEqual([]);
+  expect(members.overdue()).toEqual([]);
   await pass(2 * STATUS_INTERVAL_CAP_MS);
-  members.suspectSilent();
+  members.detectFailures();
   expect(members.live()).toHaveLength(peers - 1);
-  expect(members.quiet()).toHaveLength(peers - 1);
+  expect(members.overdue()).toHaveLength(peers - 1);
   await pass(1);
-  members.suspectSilent();
+  members.detectFailures();
   expect(members.live()).toEqual([]);
 });
 
 test('a habitually late peer is overdue only after 1.5 times its longest pause', async () => {
   begin(true);
-  members.heard('a', statusOf('a'));
-  members.heard('b', statusOf('b'));
-  const quiet = () => members.quiet().map(({ name }) => name);
+  members.onStatus('a', statusOf('a'));
+  members.onStatus('b', statusOf('b'));
+  const quiet = () => members.overdue().map(({ name }) => name);
   await watched(STATUS_MAX_INTERVAL_MS);
-  members.heard('a', statusOf('a'));
+  members.onStatus('a', statusOf('a'));
   await watched(2_000);
   expect(quiet()).toEqual([]);
   await watched(STATUS_MAX_INTERVAL_MS - 2_000);

@@ -1,8 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { FingerTable, geometricBuckets, turnMs, upwards } from '../../../peer/membership/finger-table.ts';
+import {
+  FingerTable,
+  geometricBuckets,
+  rotationIntervalMs,
+  sortClockwise,
+} from '../../../peer/membership/finger-table.ts';
 import { Members } from '../../../peer/membership/members.ts';
-import { distance, placeOf } from '../../../protocols/updates/scope.ts';
+import { ringDistance, ringPosition } from '../../../protocols/updates/scope.ts';
 import { sleep } from '../../../src/support/clock.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';
 import { MAX_FEEDS } from '../../../src/swarm-config.ts';
@@ -27,7 +32,7 @@ function everyones(clock: VirtualClock, count: number, peers: number): Map<strin
   return new Map(
     names.map((self) => {
       const members = new Members(clock, () => {}, true);
-      for (const name of names) if (name !== self) members.heard(name, statusOf(name));
+      for (const name of names) if (name !== self) members.onStatus(name, statusOf(name));
       return [self, new FingerTable({ clock, members }, { self, count, planned: peers })];
     }),
   );
@@ -44,13 +49,13 @@ describe('fingers', () => {
     const sources = new Map(
       [...fingerTable].map(([self, own]) => [
         self,
-        upwards(
-          placeOf(self),
-          own.classes().map(([first]) => first!),
+        sortClockwise(
+          ringPosition(self),
+          own.buckets().map(([first]) => first!),
         ),
       ]),
     );
-    const steps = (from: string, to: string) => distance(placeOf(from), placeOf(to));
+    const steps = (from: string, to: string) => ringDistance(ringPosition(from), ringPosition(to));
     let longest = 0;
     for (const from of names) {
       for (const to of names) {
@@ -69,9 +74,9 @@ describe('fingers', () => {
   test.each([0, 3, 11])('pick each of 64 peers once per bucket, after %i rotations', async (turns) => {
     const clock = new VirtualClock();
     const fingerTable = everyones(clock, 6, 64);
-    await clock.run(sleep(clock, turns * turnMs(64)));
+    await clock.run(sleep(clock, turns * rotationIntervalMs(64)));
     for (let index = 0; index < 6; index++) {
-      const taken = [...fingerTable.values()].map((own) => own.classes()[index]![0]);
+      const taken = [...fingerTable.values()].map((own) => own.buckets()[index]![0]);
       expect(new Set(taken).size).toBe(64);
     }
   });
@@ -84,8 +89,8 @@ describe('fingers', () => {
       .run(
         (async () => {
           for (let turn = 0; turn < 8; turn++) {
-            turns.push(fingerTable.classes().map(([first]) => first!));
-            await sleep(clock, turnMs(64));
+            turns.push(fingerTable.buckets().map(([first]) => first!));
+            await sleep(clock, rotationIntervalMs(64));
           }
         })(),
       )

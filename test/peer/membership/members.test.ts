@@ -17,15 +17,15 @@ beforeEach(() => {
 });
 
 /** Delivers a status message from an admitted peer. */
-function heard(name: string, status: Parameters<Members['heard']>[1]): void {
+function heard(name: string, status: Parameters<Members['onStatus']>[1]): void {
   if (members.get(name) === undefined) members.admit(name);
-  members.heard(name, status);
+  members.onStatus(name, status);
 }
 
 test('a peer joins once, through the handshake', () => {
   members.admit('a');
   members.admit('a');
-  members.heard('a', statusOf('a'));
+  members.onStatus('a', statusOf('a'));
   expect(changes).toEqual(['a joined']);
   expect(members.live().map(({ name }) => name)).toEqual(['a']);
   expect([members.isLive('a'), members.isLive('nobody')]).toEqual([true, false]);
@@ -34,9 +34,9 @@ test('a peer joins once, through the handshake', () => {
 
 test('status messages are held until the handshake, for at most MAX_PEERS peers', () => {
   for (let n = 0; n < MAX_PEERS + 5; n++) {
-    members.heard(`made-up-${n}`, statusOf(`made-up-${n}`, { state: 'ready' }));
+    members.onStatus(`made-up-${n}`, statusOf(`made-up-${n}`, { state: 'ready' }));
     // A peer that keeps sending is not evicted.
-    if (n === 100) members.heard('made-up-0', statusOf('made-up-0', { state: 'ready' }));
+    if (n === 100) members.onStatus('made-up-0', statusOf('made-up-0', { state: 'ready' }));
   }
   expect([...members.all()]).toEqual([]);
   expect(members.contributing()).toBe(1);
@@ -57,10 +57,10 @@ test('the table holds at most MAX_MEMBERS peers', () => {
 });
 
 test('a held status message loses its version vector', () => {
-  members.heard('a', statusOf('a', { state: 'finishing', vector: [['b/0000000000000001', 4]] }));
+  members.onStatus('a', statusOf('a', { state: 'finishing', vector: [['b/0000000000000001', 4]] }));
   members.admit('a');
   expect(members.get('a')!.status).toMatchObject({ state: 'finishing', vector: null });
-  members.heard('a', statusOf('a', { state: 'finishing', vector: [['b/0000000000000001', 4]] }));
+  members.onStatus('a', statusOf('a', { state: 'finishing', vector: [['b/0000000000000001', 4]] }));
   expect(members.get('a')!.status!.vector).toEqual([['b/0000000000000001', 4]]);
 });
 
@@ -91,7 +91,7 @@ test('a departed peer is revived by a new incarnation, but not by an old status 
   heard('a', statusOf('a'));
   heard('a', statusOf('a', { state: 'left' }));
   expect(members.isLive('a')).toBe(false);
-  members.suspectSilent();
+  members.detectFailures();
   members.disconnected('a');
   heard('a', statusOf('a', { origin: 'a/0000000000000002' }));
   expect(changes).toEqual(['a joined', 'a left', 'a back']);
@@ -194,12 +194,12 @@ describe('in the gossip topology', () => {
   });
 
   test('a status message makes a peer a member, live until it falls silent', () => {
-    members.heard('a', statusOf('a'));
+    members.onStatus('a', statusOf('a'));
     expect([members.isLive('a'), members.contributing()]).toEqual([true, 2]);
     members.disconnected('a');
     expect(members.isLive('a')).toBe(true);
     const { generation } = members;
-    clock.after(SILENT_AFTER_MS + 1, () => members.suspectSilent());
+    clock.after(SILENT_AFTER_MS + 1, () => members.detectFailures());
     return clock.run(sleep(clock, SILENT_AFTER_MS + 2)).then(() => {
       expect(members.isLive('a')).toBe(false);
       expect(members.generation).toBeGreaterThan(generation);
@@ -208,9 +208,9 @@ describe('in the gossip topology', () => {
   });
 
   test('departed peers are not added, and MAX_MEMBERS applies', () => {
-    members.heard('gone', statusOf('gone', { state: 'left' }));
+    members.onStatus('gone', statusOf('gone', { state: 'left' }));
     expect(members.get('gone')).toBe(undefined);
-    for (let n = 0; n <= MAX_MEMBERS; n++) members.heard(`p${n}`, statusOf(`p${n}`));
+    for (let n = 0; n <= MAX_MEMBERS; n++) members.onStatus(`p${n}`, statusOf(`p${n}`));
     expect([...members.all()]).toHaveLength(MAX_MEMBERS);
   });
 });

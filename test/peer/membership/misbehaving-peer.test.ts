@@ -15,13 +15,13 @@ describe('a peer that misbehaves', () => {
       const b = await guestOf(world, 'b');
       await a.network.dial('/simulated/b');
       await world.until(() => a.connector.admits('b'));
-      for (let n = 0; n < 50; n++) a.connector.offended('b');
+      for (let n = 0; n < 50; n++) a.connector.recordViolation('b');
       expect([a.connector.admits('b'), a.network.connected.has('b')]).toEqual([false, false]);
       expect(a.happened.slice(2)).toEqual(['b silent', 'banned b']);
       await world.pass(100);
       expect(b.network.connected.has('a')).toBe(false);
       // Its messages are ignored, it is not dialed, and its connections are closed before the handshake.
-      a.connector.heard('b', statusOf('b', { samples: 7 }));
+      a.connector.onStatus('b', statusOf('b', { samples: 7 }));
       await world.pass(10_000);
       expect([a.dials.length, a.members.get('b')!.samples, a.members.isLive('b')]).toEqual([1, 0, false]);
       await failureOf(b.network.dial('/simulated/a'), 'JOIN_FAILED');
@@ -40,15 +40,15 @@ describe('a peer that misbehaves', () => {
       await guestOf(world, 'b');
       await a.network.dial('/simulated/b');
       await world.until(() => a.connector.admits('b'));
-      a.members.heard('b', statusOf('b'));
-      for (let n = 0; n < 50; n++) a.connector.offended('b');
+      a.members.onStatus('b', statusOf('b'));
+      for (let n = 0; n < 50; n++) a.connector.recordViolation('b');
       await world.pass(100);
       const [{ name, addresses }] = a.members.lost() as [{ name: string; addresses: string[] }];
-      a.connector.dialer.seek(name, addresses);
+      a.connector.dialer.dialPeer(name, addresses);
       await world.pass(10_000);
       expect(a.dials).toHaveLength(1);
       await world.pass(BAN_MS);
-      a.connector.dialer.seek(name, addresses);
+      a.connector.dialer.dialPeer(name, addresses);
       await world.until(() => a.connector.admits('b'));
     });
   });
@@ -99,18 +99,18 @@ describe('a peer that misbehaves', () => {
       await guestOf(world, 'b');
       const vectorOf = (batch: number) =>
         Array.from({ length: 50 }, (_, n) => [`ghost-${batch}-${n}/0000000000000001`, 2] as const);
-      a.connector.heard('b', statusOf('b', { vector: vectorOf(0) }));
+      a.connector.onStatus('b', statusOf('b', { vector: vectorOf(0) }));
       await a.network.dial('/simulated/b');
       await world.until(() => a.connector.admits('b'));
       const mentions = () => a.happened.filter((each) => each.startsWith('mentioned'));
       expect(mentions()).toEqual([]);
       // Origins with no missing updates do not count toward the limit.
       const gone = Array.from({ length: 100 }, (_, n) => [`gone-${n}/0000000000000001`, 1] as const);
-      a.connector.heard('b', statusOf('b', { vector: gone }));
+      a.connector.onStatus('b', statusOf('b', { vector: gone }));
       expect(mentions()).toEqual([]);
-      for (let batch = 0; batch < 10; batch++) a.connector.heard('b', statusOf('b', { vector: vectorOf(batch) }));
+      for (let batch = 0; batch < 10; batch++) a.connector.onStatus('b', statusOf('b', { vector: vectorOf(batch) }));
       expect(new Set(mentions()).size).toBe(MAX_MENTIONED);
-      a.connector.heard(
+      a.connector.onStatus(
         'b',
         statusOf('b', {
           vector: [
@@ -121,7 +121,7 @@ describe('a peer that misbehaves', () => {
       );
       expect(mentions().filter((each) => !each.includes('ghost'))).toEqual(['mentioned b']);
       // A peer also follows its own earlier origin if only other peers have those updates.
-      a.connector.heard('b', statusOf('b', { vector: [[formerOf('a'), 3]] }));
+      a.connector.onStatus('b', statusOf('b', { vector: [[formerOf('a'), 3]] }));
       expect(mentions().filter((each) => !each.includes('ghost'))).toEqual(['mentioned b', 'mentioned a']);
     });
   });

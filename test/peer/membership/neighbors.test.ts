@@ -16,13 +16,13 @@ test('in the direct topology, a peer discovered through gossip is dialed', () =>
     a.network.disconnect('b');
     await world.until(() => !a.connector.admits('b') && !b.connector.admits('a'));
     // A relayed status message revives the peer before any dial, so it is not listed as lost.
-    a.members.heard('b', statusOf('b', { samples: 1 }));
+    a.members.onStatus('b', statusOf('b', { samples: 1 }));
     expect(a.members.lost()).toEqual([]);
     const { network, members, connector } = a;
     const exchange = { fingerTable: null, isInUse: () => true };
     const { dialer } = connector;
     const neighbors = new Neighbors({ network, clock: world.clock, members, dialer, exchange }, 2);
-    neighbors.tend([]);
+    neighbors.maintain([]);
     await world.until(() => a.connector.admits('b'));
     expect(a.happened.slice(-2)).toEqual(['b back', 'admitted b']);
   });
@@ -39,13 +39,13 @@ async function settling(world: SimulatedWorld) {
     4,
   );
   const tend = async () => {
-    neighbors.tend([]);
+    neighbors.maintain([]);
     await world.pass(STABLE_MS / 2);
   };
   const names = Array.from({ length: 7 }, (_, n) => `peer-${n}`);
   for (const name of names) await guestOf(world, name);
   for (const name of names) {
-    members.heard(name, statusOf(name, { addresses: [`/simulated/${name}`] }));
+    members.onStatus(name, statusOf(name, { addresses: [`/simulated/${name}`] }));
     await tend();
   }
   expect(dials).toHaveLength(3);
@@ -57,7 +57,7 @@ test('a peer with enough neighbors dials preferred ones once membership is stabl
   return world.run(async () => {
     const { network, fingerTable, tend } = await settling(world);
     for (let n = 0; n < 6; n++) await tend();
-    const wanted = fingerTable.classes().map(([first]) => first!);
+    const wanted = fingerTable.buckets().map(([first]) => first!);
     expect(wanted.filter((name) => network.connected.has(name))).toEqual(wanted);
   });
 });
@@ -69,8 +69,8 @@ test('under constant churn, preferred neighbors are still dialed occasionally', 
     const startMs = world.clock.nowMs();
     for (let n = 0; dials.length === 3 && n < 100; n++) {
       for (const { name } of members.live()) members.seen(name);
-      members.heard(`passer-${n}`, statusOf(`passer-${n}`));
-      members.heard(`passer-${n}`, statusOf(`passer-${n}`, { state: 'left' }));
+      members.onStatus(`passer-${n}`, statusOf(`passer-${n}`));
+      members.onStatus(`passer-${n}`, statusOf(`passer-${n}`, { state: 'left' }));
       await tend();
     }
     const tookMs = world.clock.nowMs() - startMs;
@@ -86,13 +86,13 @@ test('the replacement of a lost peer is found by address, which is then no longe
     await guestOf(world, 'heir');
     const { network, members, connector, dials } = a;
     members.admit('b');
-    members.heard('b', statusOf('b', { addresses: ['/simulated/heir/p2p/b'] }));
+    members.onStatus('b', statusOf('b', { addresses: ['/simulated/heir/p2p/b'] }));
     members.disconnected('b');
     const exchange = { fingerTable: null, isInUse: () => true };
     const { dialer } = connector;
     const neighbors = new Neighbors({ network, clock: world.clock, members, dialer, exchange }, 3);
     for (let second = 0; second < 60; second++) {
-      neighbors.tend(['/simulated/a', '/simulated/nobody']);
+      neighbors.maintain(['/simulated/a', '/simulated/nobody']);
       await world.pass(1_000);
     }
     expect(connector.admits('heir')).toBe(true);

@@ -17,11 +17,11 @@ function peerAmong(world: SimulatedWorld, planned: number) {
   const hear = (name: string, said: Partial<Status>) => {
     members.admit(name);
     // Increase the sample count, so that each status message is newer.
-    members.heard(name, statusOf(name, { samples: world.clock.nowMs(), ...said }));
-    conflicts.heard(name);
+    members.onStatus(name, statusOf(name, { samples: world.clock.nowMs(), ...said }));
+    conflicts.checkData(name);
   };
   const look = () => {
-    conflicts.findRivals(world.clock.nowMs());
+    conflicts.checkShards(world.clock.nowMs());
     return warnings.splice(0);
   };
   return { conflicts, hear, look };

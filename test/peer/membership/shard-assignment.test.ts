@@ -13,7 +13,7 @@ function roomOf(world: SimulatedWorld) {
   const hear = (name: string, shard: number | null, state: PeerState = 'joining') => {
     members.admit(name);
     // Increase the sample count, so that each status message is newer.
-    members.heard(name, statusOf(name, { shard, state, samples: world.clock.nowMs() }));
+    members.onStatus(name, statusOf(name, { shard, state, samples: world.clock.nowMs() }));
   };
   const agree = (self: string, planned: number) =>
     agreeOnShard({ clock: world.clock, members }, { self, planned, signal: never });

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { Counters } from '../../../peer/progress/counters.ts';
-import type { RoundOutput } from '../../../peer/replica/replica-host.ts';
+import type { RoundOutput } from '../../../peer/replica/hosts/replica-host.ts';
 import { encodeFrame } from '../../../protocols/updates/frame.ts';
 
 const output = (fields: Partial<RoundOutput> = {}): RoundOutput => ({

@@ -2,7 +2,8 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { isSynchronous } from '../../../peer/exchange/strategy.ts';
 import { Members } from '../../../peer/membership/members.ts';
 import { EvaluationPlan } from '../../../peer/progress/evaluation-plan.ts';
-import type { EvaluationScope, ReplicaScores } from '../../../peer/replica/replica-host.ts';
+import type { ReplicaScores } from '../../../peer/replica/hosts/replica-host.ts';
+import type { EvaluationScope } from '../../../peer/replica/learner.ts';
 import { strategyOf } from '../../../peer/strategies.ts';
 import { swarmConfigOf } from '../../../peer/trainer/swarm-config-of.ts';
 import type { PeerState } from '../../../protocols/status/messages.ts';
@@ -31,13 +32,13 @@ const planOf = (shard = 0, peers = 4, exchange: NonNullable<Parameters<typeof te
 };
 
 /** The scores of one evaluation: the accuracy on the subset and on the whole test set. */
-const scoring = (standIn: number, whole: number, replicaBytes: number | null = null) => {
+const scoring = (subset: number, whole: number, replicaBytes: number | null = null) => {
   const asked: boolean[] = [];
   const score = async (scope: EvaluationScope): Promise<ReplicaScores> => {
-    const all = scope !== 'stand-in';
+    const all = scope !== 'subset';
     asked.push(all);
     return {
-      accuracy: all ? whole : standIn,
+      accuracy: all ? whole : subset,
       loss: 1,
       replicaBytes,
       latentAccuracy: 0,
@@ -51,7 +52,7 @@ const scoring = (standIn: number, whole: number, replicaBytes: number | null = n
 
 function confirm(name: string, confirmedAtSamples: number | null, state: PeerState = 'training'): void {
   if (members.get(name) === undefined) members.admit(name);
-  members.heard(name, statusOf(name, { confirmedAtSamples, state }));
+  members.onStatus(name, statusOf(name, { confirmedAtSamples, state }));
 }
 
 test('a confirmation dated far in the future is ignored', () => {
@@ -147,9 +148,9 @@ describe('the whole test set', () => {
     ['is asked where chance may hide the target', TARGET - 1.9 * DEVIATION, TARGET, [false, true], 300],
     ['confirms', TARGET, TARGET, [false, true], 300],
     ['may say otherwise', TARGET, 0.5, [false, true], null],
-  ])('%s', async (_what, standIn, whole, asked, confirmed) => {
+  ])('%s', async (_what, subset, whole, asked, confirmed) => {
     const plan = planOf();
-    const scores = scoring(standIn, whole);
+    const scores = scoring(subset, whole);
     const found = await plan.evaluate(300, scores.score);
     expect([scores.asked, plan.confirmedAtSamples]).toEqual([asked, confirmed]);
     expect(found.map(({ whole }) => whole)).toEqual(asked);
@@ -256,7 +257,7 @@ describe('the vote on the final model', () => {
   /** A peer that has voted on the same updates as this one. */
   function judged(name: string, holds: boolean, applied = SUM): void {
     members.admit(name);
-    members.heard(name, statusOf(name, { state: 'left', applied, confirmedAtSamples: holds ? 300 : null }));
+    members.onStatus(name, statusOf(name, { state: 'left', applied, confirmedAtSamples: holds ? 300 : null }));
   }
 
   async function planThat(holds: boolean): Promise<EvaluationPlan> {
@@ -319,7 +320,7 @@ describe('the vote on the final model', () => {
     confirm('a', 200, 'finishing');
     expect(plan.verdict(members, SUM.digest, 300)).toBeNull();
     const origin = 'a/0000000000000002';
-    members.heard('a', statusOf('a', { origin, state: 'ready', applied: SUM, confirmedAtSamples: null }));
+    members.onStatus('a', statusOf('a', { origin, state: 'ready', applied: SUM, confirmedAtSamples: null }));
     expect(plan.verdict(members, SUM.digest, 300)).toBe(false);
   });
 });
@@ -327,9 +328,9 @@ describe('the vote on the final model', () => {
 describe('a target loss', () => {
   const target = { metric: 'loss', value: 1.88 } as const;
   const evaluation = { everySamples: 1000, samples: 400 };
-  const score = (standIn: number, whole: number) => async (scope: EvaluationScope) => ({
+  const score = (subset: number, whole: number) => async (scope: EvaluationScope) => ({
     ...(await scoring(0, 0).score(scope)),
-    loss: scope === 'stand-in' ? standIn : whole,
+    loss: scope === 'subset' ? subset : whole,
   });
 
   test.each([
@@ -337,9 +338,9 @@ describe('a target loss', () => {
     [2.1, 1.8, 1, null],
     [2.06, 1.89, 2, null],
     [2.06, 1.88, 2, 300],
-  ])('with %d on the subset and %d on the whole test set', async (standIn, whole, evaluations, confirmed) => {
+  ])('with %d on the subset and %d on the whole test set', async (subset, whole, evaluations, confirmed) => {
     const plan = planFor(testManifest({ evaluation, target }));
-    expect(await plan.evaluate(300, score(standIn, whole))).toHaveLength(evaluations);
+    expect(await plan.evaluate(300, score(subset, whole))).toHaveLength(evaluations);
     expect(plan.confirmedAtSamples).toBe(confirmed);
   });
 });

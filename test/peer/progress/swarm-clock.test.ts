@@ -11,9 +11,9 @@ test('the swarm count is the sum over all peers, including those that have left'
   swarm.trained(10);
   swarm.trained(5);
   members.admit('a');
-  members.heard('a', statusOf('a', { samples: 100 }));
+  members.onStatus('a', statusOf('a', { samples: 100 }));
   members.admit('b');
-  members.heard('b', statusOf('b', { samples: 1000 }));
+  members.onStatus('b', statusOf('b', { samples: 1000 }));
   expect([swarm.own, swarm.samples()]).toEqual([15, 1115]);
   members.disconnected('b');
   swarm.recordPeer('a', 101);
@@ -25,7 +25,7 @@ test('without an exchange, the other peers are assumed to match this peer', () =
   const swarm = new SwarmClock(members, 4, 1_000_000);
   swarm.trained(25);
   members.admit('a');
-  members.heard('a', statusOf('a', { samples: 7 }));
+  members.onStatus('a', statusOf('a', { samples: 7 }));
   expect(swarm.samples()).toBe(100);
 });
 
@@ -38,7 +38,7 @@ test('a false sample count is capped at a multiple of the second-highest count',
     ['liar', 2 ** 48],
   ] as const) {
     members.admit(name);
-    members.heard(name, statusOf(name, { samples }));
+    members.onStatus(name, statusOf(name, { samples }));
   }
   swarm.trained(80);
   expect(swarm.samples()).toBe(80 + 100 + 90 + 16 * 100);

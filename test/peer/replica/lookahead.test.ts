@@ -4,7 +4,7 @@ import {
   type Lookahead,
   type LookaheadConditions,
   residualFactor,
-  weightsAhead,
+  writeLocalWeights,
 } from '../../../peer/replica/lookahead.ts';
 import { Replica } from '../../../peer/replica/replica.ts';
 import { Sgd } from '../../../src/optimizers/sgd.ts';
@@ -23,15 +23,15 @@ function replicaOf(...shared: number[]): Replica {
 
 function weightsOf(lookahead: Lookahead, replica: Replica): number[] {
   const weights = new Float32Array(replica.size);
-  weightsAhead(replica, lookahead, weights, null);
+  writeLocalWeights(replica, lookahead, weights, null);
   return [...weights];
 }
 
 /** Takes one local step without momentum, which subtracts the gradient from the residual. */
 function step(replica: Replica, lookahead: Lookahead, ...gradient: number[]): void {
   const optimizer = new Sgd(vectorLayout(replica.size), { momentum: 0 });
-  replica.learn(optimizer, stepInput(Float32Array.from(gradient), 1));
-  lookahead.learned(optimizer.latest);
+  replica.applyStep(optimizer, stepInput(Float32Array.from(gradient), 1));
+  lookahead.onStep(optimizer.latest);
 }
 
 function publish(replica: Replica, lookahead: Lookahead, positions: number[], values: number[]): void {

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Replica } from '../../../peer/replica/replica.ts';
-import type { UpdateCode } from '../../../src/codecs/update-code.ts';
-import { updateCodes } from '../../../src/codecs/update-codes.ts';
+import type { UpdateCodec } from '../../../src/codecs/update-codec.ts';
+import { updateCodecs } from '../../../src/codecs/update-codecs.ts';
 import { Sgd } from '../../../src/optimizers/sgd.ts';
 import { partitionRange } from '../../../src/sum/delta.ts';
 import { ReplicatedSum } from '../../../src/sum/replicated-sum.ts';
@@ -41,7 +41,7 @@ function replicaAt({ seed, scale }: Moment): { replica: Replica; start: Int32Arr
   return { replica, start };
 }
 
-function encode(code: UpdateCode, replica: Replica, { seed, partitions, density }: Moment) {
+function encode(code: UpdateCodec, replica: Replica, { seed, partitions, density }: Moment) {
   const random = seededRandom(seed).fork('selection');
   const range = partitionRange(random.below(partitions), partitions, layout.size);
   const all = Array.from({ length: range.high - range.low }, (_, i) => range.low + i);
@@ -50,7 +50,7 @@ function encode(code: UpdateCode, replica: Replica, { seed, partitions, density 
   return { context, ...code.encode(replica.residual, positions, context) };
 }
 
-describe.each(updateCodes)('publishing with $name', (code) => {
+describe.each(updateCodecs)('publishing with $name', (code) => {
   test('conserves sum * unit + residual up to float rounding', () => {
     fc.assert(
       fc.property(moments, (moment) => {
@@ -80,7 +80,7 @@ describe.each(updateCodes)('publishing with $name', (code) => {
         expect(receiver.values).toEqual(replica.sum.values);
         expect(receiver.fingerprint()).toEqual(replica.sum.fingerprint());
         expect(receiver.vector.equals(replica.sum.vector)).toBe(true);
-        expect(receiver.holds() && replica.sum.holds()).toBe(true);
+        expect(receiver.isConsistent() && replica.sum.isConsistent()).toBe(true);
       }),
     );
   });
@@ -89,9 +89,9 @@ describe.each(updateCodes)('publishing with $name', (code) => {
 test('an optimizer step changes only the residual', () => {
   const replica = new Replica(new Int32Array(2), { unit, origin, hashSeed: 0 });
   const optimizer = new Sgd(vectorLayout(2), { momentum: 0.5 });
-  replica.learn(optimizer, stepInput(Float32Array.of(1, -2), 0.5));
+  replica.applyStep(optimizer, stepInput(Float32Array.of(1, -2), 0.5));
   expect([...replica.residual]).toEqual([-0.5, 1]);
-  replica.learn(optimizer, stepInput(Float32Array.of(1, 0), 0.5), [Uint32Array.of(0)]);
+  replica.applyStep(optimizer, stepInput(Float32Array.of(1, 0), 0.5), [Uint32Array.of(0)]);
   expect([...replica.residual]).toEqual([-1.25, 1]);
   expect([...replica.sum.values]).toEqual([0, 0]);
 });
@@ -100,6 +100,6 @@ test('the shared weights are the shared sum times the unit', () => {
   const replica = new Replica(Int32Array.of(2 ** 24, -(2 ** 23), 1), { unit, origin, hashSeed: 0 });
   replica.residual.fill(5);
   const weights = new Float32Array(3);
-  replica.shared(weights);
+  replica.readShared(weights);
   expect([...weights]).toEqual([1, -0.5, unit]);
 });

@@ -71,7 +71,7 @@ describe('a replica', () => {
     replica.publish(dense(2, 1));
     const before = held(replica);
     replica.adopt(empty);
-    replica.giveUp(0, [dense(5, 1), dense(2, 1)], present!);
+    replica.abandonOrigin(0, [dense(5, 1), dense(2, 1)], present!);
     expect(held(replica)).toEqual(before);
     expect(replica.origin).toBe(present);
     expect(replica.publish(dense(1, 0))).toBe(1);
@@ -93,7 +93,7 @@ describe('a replica', () => {
     expect(replica.adopt(other.sum.snapshot())).toBe(true);
     expect([...replica.residual]).toEqual([0, 0]);
     expect([...replica.sum.values]).toEqual([18, 18]);
-    expect(replica.sum.holds()).toBe(true);
+    expect(replica.sum.isConsistent()).toBe(true);
   });
 
   describe('corrects the residual only once for an update that comes back again after an adoption', () => {
@@ -105,7 +105,7 @@ describe('a replica', () => {
       replica.residual[0] = 8 * unit;
       replica.publish(back.delta);
       replica.adopt(empty());
-      replica.giveUp(0, [back.delta], present!);
+      replica.abandonOrigin(0, [back.delta], present!);
       for (let times = 0; times < 3; times++) {
         replica.apply(back);
         expect([replica.sum.values[0], replica.residual[0]]).toEqual([8, 0]);

@@ -2,9 +2,9 @@ import { describe, expect, test } from 'vitest';
 import { EventReporter } from '../../../peer/events/event-reporter.ts';
 import { DirectFeeds } from '../../../peer/feeds/direct-feeds.ts';
 import { SwarmClock } from '../../../peer/progress/swarm-clock.ts';
-import type { ReplicaHost } from '../../../peer/replica/replica-host.ts';
+import type { ReplicaHost } from '../../../peer/replica/hosts/replica-host.ts';
 import { CATCH_UP_TIMEOUT_MS, CatchUp, SNAPSHOT_DELAY_MS } from '../../../peer/sync/catch-up.ts';
-import { REPLICA_PROTOCOL } from '../../../protocols/snapshot/constants.ts';
+import { SNAPSHOT_PROTOCOL } from '../../../protocols/snapshot/constants.ts';
 import type { UpdateFeed } from '../../../protocols/updates/update-feed.ts';
 import type { OriginKey, PeerName } from '../../../src/sum/origin.ts';
 import type { Clock } from '../../../src/support/clock.ts';
@@ -21,7 +21,7 @@ function catchUpOf(world: SimulatedWorld, node: UpdateNode, clock: Clock = world
   const { network, members, inbox, log, identity, onInvalid } = node;
   const feeds = new DirectFeeds(
     { network, clock, members, inbox },
-    { layout: frameLayout, tellEvery: 1, onInvalid, onTooFarBehind: () => {} },
+    { layout: frameLayout, ackEvery: 1, onInvalid, onTooFarBehind: () => {} },
   );
   const swarm = new SwarmClock(members, null, 1_000_000);
   const reporter = new EventReporter(clock, { self: network.self, emit: () => {} });
@@ -61,7 +61,7 @@ describe('a peer that is too far behind', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const hanging = await UpdateNode.start(world, 'a', (_node, network) =>
-        network.handle(REPLICA_PROTOCOL, { maxMessageBytes: 1_000 }, () => {}),
+        network.handle(SNAPSHOT_PROTOCOL, { maxMessageBytes: 1_000 }, () => {}),
       );
       const node = await UpdateNode.start(world, 'c');
       const source = await serving(world, 'b');

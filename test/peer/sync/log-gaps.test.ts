@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { whileLive } from '../../../peer/membership/failure-detector.ts';
 import { Members } from '../../../peer/membership/members.ts';
-import { LogGaps, STALE_PATIENCE_MS } from '../../../peer/sync/log-gaps.ts';
+import { LogGaps, STALE_TIMEOUT_MS } from '../../../peer/sync/log-gaps.ts';
 import { SHARE_SNAPSHOT_MS } from '../../../protocols/snapshot/constants.ts';
 import { MAX_FEED_ORIGINS } from '../../../protocols/updates/constants.ts';
 import { VersionVector } from '../../../src/sum/version-vector.ts';
@@ -15,7 +15,7 @@ function logGapsOf() {
   const clock = new VirtualClock();
   const members = new Members(clock, () => {});
   members.admit('a');
-  members.heard('a', statusOf('a', { origin, state: 'training', samples: 1 }));
+  members.onStatus('a', statusOf('a', { origin, state: 'training', samples: 1 }));
   return { clock, members, logGaps: new LogGaps(clock) };
 }
 
@@ -31,7 +31,7 @@ describe('a gap', () => {
     logGaps.settle('b', false);
     members.disconnected('a');
     expect(logGaps.areGrowing(members)).toBe(false);
-    members.heard('a', statusOf('a', { origin, state: 'finishing', samples: 1 }));
+    members.onStatus('a', statusOf('a', { origin, state: 'finishing', samples: 1 }));
     expect(members.isLive('a')).toBe(true);
     expect(logGaps.areGrowing(members)).toBe(false);
   });
@@ -40,14 +40,14 @@ describe('a gap', () => {
     const { clock, members, logGaps } = logGapsOf();
     const pass = (ms: number) => clock.run(new Promise<void>((resolve) => clock.after(ms, resolve)));
     logGaps.add('b', origin, 5);
-    await pass(STALE_PATIENCE_MS / 2);
+    await pass(STALE_TIMEOUT_MS / 2);
     logGaps.delete('b');
-    await pass(STALE_PATIENCE_MS);
+    await pass(STALE_TIMEOUT_MS);
     expect(logGaps.add('b', origin, 5)).toBe(false);
     expect(logGaps.areGrowing(members)).toBe(true);
     logGaps.drop(new VersionVector([[origin, 5]]), () => true);
     logGaps.add('b', origin, 9);
-    await pass(STALE_PATIENCE_MS / 2);
+    await pass(STALE_TIMEOUT_MS / 2);
     expect(logGaps.areGrowing(members)).toBe(false);
     // The source can still be asked for a snapshot.
     expect([...logGaps.own()]).toEqual([origin]);

@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest';
 import { tensorflowFolder } from '../../../peer/machine/tensorflow-home.ts';
-import type { ExchangeSetting } from '../../../peer/replica/publisher.ts';
+import type { ExchangeSetting } from '../../../peer/replica/publishing/publisher.ts';
 import type { RoundRunner } from '../../../peer/replica/round-runner.ts';
 import { decodeRunnerState } from '../../../peer/replica/runner-state.ts';
 import { createTrainerRunner } from '../../../peer/trainer/trainer.ts';
 import { type BackendName, isGpu } from '../../../src/compute/compute.ts';
 import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
 import type { Dataset, Split } from '../../../src/data/dataset.ts';
-import { evaluationSamples } from '../../../src/data/evaluation-samples.ts';
+import { evaluationSamples } from '../../../src/data/sampling/evaluation-samples.ts';
 import type { Manifest } from '../../../src/manifest.ts';
 import { modelSpecOf } from '../../../src/models/model-spec.ts';
 import { type Network, network as networkOf } from '../../../src/models/network.ts';

@@ -23,7 +23,7 @@ function evaluatorOf(metric: MetricName = 'accuracy') {
     const missed = wrong.filter((loss) => loss === 3).length;
     return { loss: 1, accuracy: (count - missed) / count, error: missed / count };
   };
-  const samples = { whole: samplesOf(COUNT), standIn: samplesOf(50) };
+  const samples = { whole: samplesOf(COUNT), subset: samplesOf(50) };
   return { asked, evaluator: new Evaluator({ evaluate }, samples, { ...target, metric }) };
 }
 

@@ -2,8 +2,8 @@ import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
 import { createTrainerRunner } from '../../../peer/trainer/trainer.ts';
 import type { Dataset } from '../../../src/data/dataset.ts';
-import { evaluationSamples } from '../../../src/data/evaluation-samples.ts';
-import { picturePreparation } from '../../../src/data/input-scaling.ts';
+import { imagePreparation } from '../../../src/data/images/normalization.ts';
+import { evaluationSamples } from '../../../src/data/sampling/evaluation-samples.ts';
 import { parametersOf } from '../../../src/formats/mur/container.ts';
 import { readContainer } from '../../../src/formats/mur/read-container.ts';
 import type { Usage } from '../../../src/formats/mur/usage.ts';
@@ -26,7 +26,7 @@ test('pruned weights do not train, and the evaluated model is the exported one a
   expect(changed.length).toBeGreaterThan(0.02 * start.length);
   expect(changed.length).toBeLessThan(0.15 * start.length);
   const { accuracy, replicaBytes } = await trainer.evaluate('whole', late);
-  const file = await trainer.ship();
+  const file = await trainer.saveModel();
   expect(replicaBytes).toBe(file.length);
   expect(file.length).toBeLessThan(start.length / 5);
   const container = await readContainer('file', Readable.from([file]));
@@ -39,7 +39,7 @@ async function shippedWith(compression: Partial<Manifest['compression']>, target
   const trainer = trainerOf(0, {}, testManifest({ compression, target }));
   await train(trainer, 0, 30);
   const { accuracy } = await trainer.evaluate('final', 0);
-  const file = await trainer.ship();
+  const file = await trainer.saveModel();
   const { whole } = evaluationSamples(dataset, 1, seededRandom(1));
   const parameters = parametersOf(await readContainer('file', Readable.from([file])));
   expect((await compute.evaluate(parameters, whole)).accuracy).toBeCloseTo(accuracy!, 6);
@@ -70,7 +70,7 @@ test('a student replaces the compressed model if it is smaller, within the allow
 test('a stopped peer exports first and then reports the score of the exported model', async () => {
   const trainer = trainerOf(0, {}, testManifest({ compression: { enabled: true, goal: '20 points' } }));
   await train(trainer, 0, 30);
-  const parameters = parametersOf(await readContainer('file', Readable.from([await trainer.ship()])));
+  const parameters = parametersOf(await readContainer('file', Readable.from([await trainer.saveModel()])));
   const { loss } = await compute.evaluate(parameters, evaluationSamples(dataset, 1, seededRandom(1)).whole);
   expect((await trainer.evaluate('final', 0)).loss).toBeCloseTo(loss!, 5);
 });
@@ -87,12 +87,12 @@ test('distillation trains a student to match the full model and leaves the full 
 
 test('the model file includes the preprocessing if the input shape does not imply it', async () => {
   const names = Array.from({ length: 10 }, (_, digit) => `digit ${digit}`);
-  const usage: Usage = { task: 'classification', preparation: picturePreparation([28, 28], names) };
+  const usage: Usage = { task: 'classification', preparation: imagePreparation([28, 28], names) };
   const manifest = testManifest();
   const samples = evaluationSamples(dataset, manifest.evaluation.samples, seededRandom(1));
   const named = { ...dataset, preparation: usage.preparation };
   const init = { manifest, shard: 0, checkpoint: null, origin: originOf(0) };
-  const shipped = (from: Dataset) => createTrainerRunner({ compute, dataset: from, samples, clock }, init).ship();
+  const shipped = (from: Dataset) => createTrainerRunner({ compute, dataset: from, samples, clock }, init).saveModel();
   expect(await readContainer('file', Readable.from([shipped(named)]))).toMatchObject({ usage });
   expect(await readContainer('file', Readable.from([shipped(dataset)]))).not.toHaveProperty('usage');
 });

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { createTrainerRunner } from '../../../peer/trainer/trainer.ts';
 import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
-import { classesOf, type Dataset, type Split } from '../../../src/data/dataset.ts';
-import { evaluationSamples } from '../../../src/data/evaluation-samples.ts';
+import { classificationFields, type Dataset, type Split } from '../../../src/data/dataset.ts';
+import { evaluationSamples } from '../../../src/data/sampling/evaluation-samples.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';
 import { testManifest } from '../../support/manifest.ts';
@@ -25,7 +25,7 @@ const split: Split = {
 const dataset: Dataset = {
   name: 'noise',
   sampleShape: [SIDE, SIDE],
-  ...classesOf(10),
+  ...classificationFields(10),
   digest: null,
   train: split,
   test: split,
@@ -44,7 +44,7 @@ test('no part of a sample appears in what a peer sends or exports', async () => 
     const input = { arrived: [], members: 1, swarmSamples: 0, ownSamples: 0, delayRounds: 1, setting };
     sent.push((await trainer.round(input)).frame!.bytes);
   }
-  sent.push(trainer.snapshot().bytes, await trainer.ship());
+  sent.push(trainer.snapshot().bytes, await trainer.saveModel());
   const inputs = new Float32Array(COUNT * SIDE ** 2);
   for (let index = 0; index < COUNT; index++) split.read(index, inputs, index * SIDE ** 2);
   const runs = new Set<string>();

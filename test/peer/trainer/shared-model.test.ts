@@ -1,17 +1,17 @@
 import { Readable } from 'node:stream';
 import { describe, expect, test } from 'vitest';
-import type { ArrivedFrame, RoundInput } from '../../../peer/replica/replica-host.ts';
+import type { ArrivedFrame, RoundInput } from '../../../peer/replica/hosts/replica-host.ts';
 import type { RoundRunner } from '../../../peer/replica/round-runner.ts';
 import { createTrainerRunner } from '../../../peer/trainer/trainer.ts';
 import type { Compute } from '../../../src/compute/compute.ts';
 import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
 import { digitsDataset } from '../../../src/data/builtin/digits.ts';
-import { evaluationSamples } from '../../../src/data/evaluation-samples.ts';
+import { evaluationSamples } from '../../../src/data/sampling/evaluation-samples.ts';
 import { parametersOf } from '../../../src/formats/mur/container.ts';
 import { readContainer } from '../../../src/formats/mur/read-container.ts';
 import type { Manifest } from '../../../src/manifest.ts';
 import { initialParameters } from '../../../src/models/initial-parameters.ts';
-import { learningPart, learns } from '../../../src/models/layout.ts';
+import { isTrainable, trainableLayout } from '../../../src/models/layout.ts';
 import { type LayerCalls, type NetworkNode, network } from '../../../src/models/network.ts';
 import { topologyOf } from '../../../src/models/zoo.ts';
 import { fixedPointUnit } from '../../../src/sum/fixed-point.ts';
@@ -66,7 +66,7 @@ async function train(trainer: RoundRunner, rounds: number, fields: Partial<Round
 }
 
 async function shippedBy(trainer: RoundRunner) {
-  return readContainer('a file', Readable.from([await trainer.ship()]));
+  return readContainer('a file', Readable.from([await trainer.saveModel()]));
 }
 
 /** Returns all tensors of a model with a trainer's shared weights. Statistics keep their initial values. */
@@ -74,7 +74,7 @@ function parametersIn(trainer: RoundRunner, { layout }: Compute): Float32Array {
   const learned = Float32Array.from(trainer.sumState().values, (value) => value * fixedPointUnit(24));
   const parameters = new Float32Array(layout.size);
   let from = 0;
-  for (const slot of layout.tensors.filter(learns)) {
+  for (const slot of layout.tensors.filter(isTrainable)) {
     parameters.set(learned.subarray(from, from + slot.size), slot.offset);
     from += slot.size;
   }
@@ -85,7 +85,7 @@ describe('a model with batch norm', () => {
   test('is exported identically by all peers with the same shared sum', async () => {
     const [one, other] = (await trainersOf(normed)).trainers;
     other.absorb(await train(one, 60));
-    expect(await one.ship()).toEqual(await other.ship());
+    expect(await one.saveModel()).toEqual(await other.saveModel());
     expect((await one.evaluate('whole', 0)).loss).toBe((await other.evaluate('whole', 0)).loss);
   });
 
@@ -116,7 +116,7 @@ describe('a model with batch norm', () => {
 describe('a model with LoRA adapters', () => {
   test('sends updates proportional to the adapter size and leaves all other weights unchanged', async () => {
     const { compute, trainers, manifest } = await trainersOf(adapted, { exchange: { strategy: 'dense' } });
-    const { size } = learningPart(compute.layout);
+    const { size } = trainableLayout(compute.layout);
     expect(size).toBe(2 * (784 + 60 + 60 + 10));
     const [one, other] = trainers;
     const frames = await train(one, 20);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { ArrivedFrame } from '../../../peer/replica/replica-host.ts';
+import type { ArrivedFrame } from '../../../peer/replica/hosts/replica-host.ts';
 import { decodeRunnerState } from '../../../peer/replica/runner-state.ts';
 import { decodeFrame, encodeFrame } from '../../../protocols/updates/frame.ts';
 import { failureOf } from '../../support/failures.ts';
@@ -145,11 +145,11 @@ test('an evaluation changes nothing', async () => {
   const trainer = trainerOf(0);
   await train(trainer, 0, 2);
   const before = trainer.checkpoint();
-  const standIn = await trainer.evaluate('stand-in', 0);
+  const subset = await trainer.evaluate('subset', 0);
   const whole = await trainer.evaluate('final', 0);
-  expect([standIn.whole, whole.whole]).toEqual([false, true]);
-  expect([standIn.latentAccuracy === null, whole.latentAccuracy === null]).toEqual([true, false]);
-  expect(await trainer.evaluate('stand-in', 0)).toEqual(standIn);
+  expect([subset.whole, whole.whole]).toEqual([false, true]);
+  expect([subset.latentAccuracy === null, whole.latentAccuracy === null]).toEqual([true, false]);
+  expect(await trainer.evaluate('subset', 0)).toEqual(subset);
   expect(trainer.checkpoint()).toEqual(before);
 });
 

@@ -1,9 +1,9 @@
-import type { ArrivedFrame, RoundInput } from '../../../peer/replica/replica-host.ts';
+import type { ArrivedFrame, RoundInput } from '../../../peer/replica/hosts/replica-host.ts';
 import type { RoundRunner } from '../../../peer/replica/round-runner.ts';
 import { createTrainerRunner } from '../../../peer/trainer/trainer.ts';
 import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
 import { digitsDataset } from '../../../src/data/builtin/digits.ts';
-import { evaluationSamples } from '../../../src/data/evaluation-samples.ts';
+import { evaluationSamples } from '../../../src/data/sampling/evaluation-samples.ts';
 import type { Manifest } from '../../../src/manifest.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';

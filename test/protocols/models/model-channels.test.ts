@@ -38,15 +38,15 @@ test('a model and its response arrive, and a departed peer causes an error', asy
     };
     const { asking, answering } = await meet(world, { receive });
     for (const _ of [1, 2]) {
-      const answer = await asking.channels.ask('answering', whole);
+      const answer = await asking.channels.request('answering', whole);
       expect(answer).toEqual({ ...whole, values: whole.values.map((value) => -value) });
     }
     // Entries 2 and 5 of seven.
-    await asking.channels.tell('answering', part([8, 9], 2, 3));
+    await asking.channels.send('answering', part([8, 9], 2, 3));
     await world.pass(100);
     expect(heard).toEqual([whole, whole, part([8, 9], 2, 3)]);
     await answering.network.stop();
-    await expect(asking.channels.ask('answering', whole)).rejects.toMatchObject({ code: 'STREAM_CLOSED' });
+    await expect(asking.channels.request('answering', whole)).rejects.toMatchObject({ code: 'STREAM_CLOSED' });
   });
 });
 

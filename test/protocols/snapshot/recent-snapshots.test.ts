@@ -35,9 +35,9 @@ test('a request after invalidation gets a fresh snapshot, even while an older on
   return world.run(async () => {
     const { snapshots } = counted(world);
     await snapshots.current();
-    snapshots.outdate();
+    snapshots.invalidate();
     const during = snapshots.current();
-    snapshots.outdate();
+    snapshots.invalidate();
     const after = snapshots.current();
     expect([await during, await after].map(({ bytes }) => bytes[0])).toEqual([2, 3]);
     expect((await snapshots.current()).bytes[0]).toBe(3);

@@ -9,7 +9,7 @@ import {
   MAX_TRIES,
   maxSnapshotBytes,
   PIECE_BYTES,
-  REPLICA_PROTOCOL,
+  SNAPSHOT_PROTOCOL,
   STALL_TIMEOUT_MS,
 } from '../../../protocols/snapshot/constants.ts';
 import {
@@ -31,7 +31,7 @@ describe('a receiver', () => {
     return world.run(async () => {
       let asked = 0;
       const source = await world.start('s', (network) => {
-        network.handle(REPLICA_PROTOCOL, { maxMessageBytes: MAX_REQUEST_BYTES }, (channel) => {
+        network.handle(SNAPSHOT_PROTOCOL, { maxMessageBytes: MAX_REQUEST_BYTES }, (channel) => {
           asked++;
           void serve(channel, world).catch(() => {});
         });
@@ -145,7 +145,7 @@ describe('a source', () => {
     const open = async (name: string): Promise<{ channel: Channel; network: Network }> => {
       const network = await world.start(name);
       await network.dial(source.addresses[0]!);
-      return { channel: await network.open('s', REPLICA_PROTOCOL, { maxMessageBytes: MAX_HEAD_BYTES }), network };
+      return { channel: await network.open('s', SNAPSHOT_PROTOCOL, { maxMessageBytes: MAX_HEAD_BYTES }), network };
     };
     return { ...served, network: source, open, made: () => made };
   }

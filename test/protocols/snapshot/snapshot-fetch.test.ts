@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest';
 import type { Channel } from '../../../protocols/network.ts';
 import { PIECE_BYTES } from '../../../protocols/snapshot/constants.ts';
 import { decodeSnapshot, encodeSnapshot } from '../../../protocols/snapshot/snapshot.ts';
-import type { ReplicaHead } from '../../../protocols/snapshot/snapshot-fetch.ts';
-import type { ReplicaSourceInit } from '../../../protocols/snapshot/snapshot-source.ts';
+import type { SnapshotHeader } from '../../../protocols/snapshot/snapshot-fetch.ts';
+import type { SnapshotSourceInit } from '../../../protocols/snapshot/snapshot-source.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { failureOf } from '../../support/failures.ts';
 import { cutAfter, largeSnapshot, largeSnapshotHash, meetReplica } from '../../support/replica-meeting.ts';
@@ -26,7 +26,7 @@ describe('a snapshot', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const { fetch, invalid, network } = await meetReplica(world);
-      const heads: ReplicaHead[] = [];
+      const heads: SnapshotHeader[] = [];
       const progress: number[] = [];
       const replica = await fetch({
         wants: (head) => heads.push(head) > 0,
@@ -138,7 +138,7 @@ describe('a snapshot', () => {
     });
   });
 
-  test.each<[string, Partial<ReplicaSourceInit>]>([
+  test.each<[string, Partial<SnapshotSourceInit>]>([
     ['between pieces', {}],
     ['while the source thinks', { snapshot: () => new Promise(() => {}) }],
     ['between tries', { admits: () => false }],

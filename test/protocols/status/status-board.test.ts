@@ -40,7 +40,7 @@ async function post(
         topic: 'statuses',
         compose,
         peers: () => peers,
-        knows: () => knows,
+        isAdmitted: () => knows,
         receive: (from, status) => received.push({ from, status, atMs: world.clock.nowMs() }),
         onInvalid: (from, problem) => invalid.push(`${from}: ${problem}`),
       },

@@ -29,15 +29,18 @@ describe('a feed', () => {
       expect(rings).toBeGreaterThan(0);
       expect(server.source.backlog(200, () => true, world.clock.nowMs())).toBe(200);
       expect(server.source.backlog(200, (peer) => peer === 'fast', world.clock.nowMs())).toBe(0);
-      expect([server.source.hasTaken('fast', 200), server.source.hasTaken('slow', 1)]).toEqual([true, false]);
-      for (let n = 0; n < 5; n++) slow.feed.taken(100);
+      expect([server.source.hasAcknowledged('fast', 200), server.source.hasAcknowledged('slow', 1)]).toEqual([
+        true,
+        false,
+      ]);
+      for (let n = 0; n < 5; n++) slow.feed.consumed(100);
       await world.pass(100);
       expect(server.source.backlog(200, () => true, world.clock.nowMs())).toBe(195);
       slow.end.abort();
       await slow.running;
       await world.pass(100);
       expect(server.source.backlog(200, () => true, world.clock.nowMs())).toBe(0);
-      expect(server.source.hasTaken('nobody', 0)).toBe(false);
+      expect(server.source.hasAcknowledged('nobody', 0)).toBe(false);
     });
   });
 
@@ -58,8 +61,8 @@ describe('a feed', () => {
       expect(backlog()).toBe(50);
       await world.pass(1);
       expect(backlog()).toBe(0);
-      stalled.feed.taken(100);
-      stalled.feed.tell();
+      stalled.feed.consumed(100);
+      stalled.feed.acknowledge();
       await world.pass(100);
       expect(backlog()).toBe(49);
       stalled.end.abort();
@@ -75,7 +78,7 @@ describe('a feed', () => {
       const reader = new UpdateReader(world, await world.connected('r', server.network), 's', { scope: ['a'] });
       await world.until(() => reader.levels === 1);
       expect(server.source.backlog(5, () => true, world.clock.nowMs())).toBe(0);
-      expect(server.source.hasTaken('r', 0)).toBe(false);
+      expect(server.source.hasAcknowledged('r', 0)).toBe(false);
     });
   });
 
@@ -90,7 +93,7 @@ describe('a feed', () => {
       await world.until(() => reader.received.length === 5);
       expect(backlog()).toBe(0);
       while (reader.levels === 0) {
-        reader.feed.taken(100);
+        reader.feed.consumed(100);
         await world.pass(30);
       }
       server.publish(originOf('s'), 210);
@@ -104,12 +107,12 @@ describe('a feed', () => {
     return world.run(async () => {
       const server = await UpdateServer.start(world, 's');
       const client = await world.connected('r', server.network);
-      const reader = new UpdateReader(world, client, 's', { windowBytes: 500, tellEvery: 1000 });
+      const reader = new UpdateReader(world, client, 's', { windowBytes: 500, ackEvery: 1000 });
       await world.until(() => reader.levels > 0);
       server.publish(originOf('s'), 200);
       await world.until(() => reader.received.length === 200);
       expect(server.source.backlog(200, () => true, world.clock.nowMs())).toBeGreaterThan(0);
-      reader.feed.tell();
+      reader.feed.acknowledge();
       await world.pass(100);
       expect(server.source.backlog(200, () => true, world.clock.nowMs())).toBe(0);
     });

@@ -9,8 +9,8 @@ import {
   SIGNATURE_BYTES,
 } from '../../../protocols/updates/constants.ts';
 import { decodeFrame, decodeUpdate, encodeFrame, type Frame } from '../../../protocols/updates/frame.ts';
-import { signMagnitudeCode } from '../../../src/codecs/sign-magnitude.ts';
-import { updateCode, updateCodes } from '../../../src/codecs/update-codes.ts';
+import { signMagnitudeCodec } from '../../../src/codecs/sign-magnitude.ts';
+import { updateCodecById, updateCodecs } from '../../../src/codecs/update-codecs.ts';
 import { partitionRange } from '../../../src/sum/delta.ts';
 import { MAX_MAGNITUDE } from '../../../src/sum/fixed-point.ts';
 import { isFailure } from '../../../src/support/errors.ts';
@@ -118,7 +118,7 @@ describe('a frame', () => {
   test('with all parameters fits the size limit', () => {
     const residual = new Float32Array(layout.size).fill(1);
     const signature = new Uint8Array(SIGNATURE_BYTES);
-    for (const code of updateCodes) {
+    for (const code of updateCodecs) {
       const { encoded } = code.encode(residual, null, { layout, range: { low: 0, high: layout.size }, unit });
       const frame: Frame = { ...typical, ...encoded, partition: 0, partitions: 1, code: code.id, signature };
       const bytes = encodeFrame({
@@ -137,7 +137,7 @@ describe('a frame', () => {
     const range = partitionRange(2, 4, layout.size);
     const residual = new Float32Array(layout.size).map((_, i) => Math.sin(i));
     const positions = Uint32Array.of(range.low, range.low + 7, range.high - 1);
-    const { encoded, delta } = signMagnitudeCode.encode(residual, positions, { layout, range, unit });
+    const { encoded, delta } = signMagnitudeCodec.encode(residual, positions, { layout, range, unit });
     const bytes = encodeFrame({ ...typical, ...encoded });
     expect(decodeUpdate(decodeFrame(bytes, context), layout, unit)).toEqual(delta);
   });
@@ -212,7 +212,7 @@ describe('a frame is rejected', () => {
 
 test('100,000 random and mutated frames yield only valid deltas or MESSAGE_INVALID', () => {
   const random = seededRandom('hostile frames');
-  const seeds = updateCodes.flatMap(({ id }) => [0, 0.01, 0.3, 1].map((density) => soundFrame(id, density)));
+  const seeds = updateCodecs.flatMap(({ id }) => [0, 0.01, 0.3, 1].map((density) => soundFrame(id, density)));
   let sound = 0;
   for (let n = 0; n < 100_000; n++) {
     const bytes = n % 4 === 0 ? randomBytes() : mutated(seeds[random.below(seeds.length)]!);
@@ -237,7 +237,7 @@ test('100,000 random and mutated frames yield only valid deltas or MESSAGE_INVAL
     const residual = new Float32Array(layout.size).map(() => random.normal());
     const all = Array.from({ length: range.high - range.low }, (_, i) => range.low + i);
     const positions = Uint32Array.from(all.filter(() => random.uniform() < density));
-    const { encoded } = updateCode(code).encode(residual, positions, { layout, range, unit });
+    const { encoded } = updateCodecById(code).encode(residual, positions, { layout, range, unit });
     return encodeFrame({ ...typical, ...encoded, code, partition: 1, partitions: 3, fingerprint: [1, 2] });
   }
 

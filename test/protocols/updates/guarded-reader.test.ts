@@ -3,7 +3,7 @@ import { SimulatedSigner } from '../../../protocols/transports/simulated/simulat
 import { encodeFrame, type Frame } from '../../../protocols/updates/frame.ts';
 import { GuardedReader, signedFrame } from '../../../protocols/updates/guarded-reader.ts';
 import { FrameReader } from '../../../protocols/updates/update-reader.ts';
-import { signMagnitudeCode } from '../../../src/codecs/sign-magnitude.ts';
+import { signMagnitudeCodec } from '../../../src/codecs/sign-magnitude.ts';
 import { failureOf } from '../../support/failures.ts';
 import { vectorLayout } from '../../support/layouts.ts';
 
@@ -18,9 +18,9 @@ const reader = new GuardedReader(new FrameReader(layout, unit), { ...signing, lo
 function frame(magnitude: number, fields: Partial<Frame> = {}): Uint8Array {
   const residual = new Float32Array(16).fill(magnitude * unit, 0, 4);
   const range = { low: 0, high: 16 };
-  const { encoded } = signMagnitudeCode.encode(residual, Uint32Array.of(0, 1, 2, 3), { layout, range, unit });
+  const { encoded } = signMagnitudeCodec.encode(residual, Uint32Array.of(0, 1, 2, 3), { layout, range, unit });
   const mark = { from: 4, to: 5, samples: 1, publishedAtMs: nowMs, residualMs: 0, partition: 0, partitions: 1 };
-  const rest = { code: signMagnitudeCode.id, fingerprint: null, signature: null, ...fields };
+  const rest = { code: signMagnitudeCodec.id, fingerprint: null, signature: null, ...fields };
   return encodeFrame({ ...mark, ...encoded, ...rest });
 }
 

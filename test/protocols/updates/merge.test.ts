@@ -2,10 +2,10 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { MAX_MERGED, MERGE_ABOVE, maxFrameBytes } from '../../../protocols/updates/constants.ts';
 import { decodeFrame, decodeUpdate, encodeFrame, type Frame } from '../../../protocols/updates/frame.ts';
-import { merged } from '../../../protocols/updates/merge.ts';
-import { denseFp32Code } from '../../../src/codecs/dense-fp32.ts';
-import { fixedPointValuesCode, writeValues } from '../../../src/codecs/fixed-point-values.ts';
-import { signMagnitudeCode } from '../../../src/codecs/sign-magnitude.ts';
+import { mergeUpdates } from '../../../protocols/updates/merge.ts';
+import { denseFp32Codec } from '../../../src/codecs/dense.ts';
+import { fixedPointValuesCodec, writeValues } from '../../../src/codecs/fixed-point-values.ts';
+import { signMagnitudeCodec } from '../../../src/codecs/sign-magnitude.ts';
 import { partitionRange } from '../../../src/sum/delta.ts';
 import { MAX_MAGNITUDE } from '../../../src/sum/fixed-point.ts';
 import { ReplicatedSum } from '../../../src/sum/replicated-sum.ts';
@@ -34,10 +34,10 @@ function entryOf(
   const residual = new Float32Array(layout.size).map(() => 0.01 * random.normal());
   const inside = Array.from({ length: range.high - range.low }, (_, i) => range.low + i);
   const chosen = Uint32Array.from(inside.filter(() => random.uniform() < density));
-  const { encoded } = signMagnitudeCode.encode(residual, chosen, { layout, range, unit });
+  const { encoded } = signMagnitudeCodec.encode(residual, chosen, { layout, range, unit });
   const frame: Frame = {
     ...{ from: to - 1, to, samples: 100 * to, publishedAtMs: 100 * to, residualMs: 50, partition, partitions },
-    ...{ code: signMagnitudeCode.id, fingerprint: [to, 7], signature: null, ...encoded, ...replaced },
+    ...{ code: signMagnitudeCodec.id, fingerprint: [to, 7], signature: null, ...encoded, ...replaced },
   };
   return { origin, from: frame.from, to: frame.to, bytes: encodeFrame(frame) };
 }
@@ -58,7 +58,7 @@ describe('a merged update', () => {
         const random = seededRandom(seed);
         const entries = Array.from({ length: count }, (_, n) => entryOf(random, n + 1));
         const rest = entries.slice(first);
-        const whole = merged(rest, context);
+        const whole = mergeUpdates(rest, context);
         if (whole === null) return;
         expect([whole.from, whole.to]).toEqual([first, count]);
         const alone = applied(entries);
@@ -68,11 +68,11 @@ describe('a merged update', () => {
         expect([...joint.vector.entries()]).toEqual([...alone.vector.entries()]);
         const parts = rest.reduce((total, { bytes }) => total + bytes.length, 0);
         expect(whole.bytes.length).toBeLessThan(parts);
-        const half = merged(entries.slice(0, count >> 1), context);
+        const half = mergeUpdates(entries.slice(0, count >> 1), context);
         if (half === null) return;
         // If most updates are already merged, merging again may save nothing.
         const second = entries.slice(count >> 1);
-        const again = merged([half, ...second], context);
+        const again = mergeUpdates([half, ...second], context);
         expect(applied(again === null ? [half, ...second] : [again]).values).toEqual(alone.values);
       }),
       { numRuns: 30 },
@@ -82,7 +82,7 @@ describe('a merged update', () => {
   test('has the metadata of the last update and the mean age of all', () => {
     const random = seededRandom(1);
     const frame = decodeFrame(
-      merged(
+      mergeUpdates(
         [1, 2, 3].map((to) => entryOf(random, to)),
         context,
       )!.bytes,
@@ -101,23 +101,26 @@ describe('a merged update', () => {
   test('is not created from dense, signed or invalid frames, without savings, or if a sum is too large', () => {
     const random = seededRandom(2);
     const entries = [1, 2, 3].map((to) => entryOf(random, to));
-    expect(merged(entries, context)).not.toBe(null);
+    expect(mergeUpdates(entries, context)).not.toBe(null);
     const range = partitionRange(0, 1, layout.size);
-    const { encoded } = denseFp32Code.encode(new Float32Array(layout.size), null, { layout, range, unit });
-    const dense = { code: denseFp32Code.id, partition: 0, partitions: 1, ...encoded };
+    const { encoded } = denseFp32Codec.encode(new Float32Array(layout.size), null, { layout, range, unit });
+    const dense = { code: denseFp32Codec.id, partition: 0, partitions: 1, ...encoded };
     const large = (value: number): Partial<Frame> => {
       const payload = writeValues(Uint32Array.of(5), Int32Array.of(value), range);
-      return { code: fixedPointValuesCode.id, partition: 0, partitions: 1, magnitudes: [], payload };
+      return { code: fixedPointValuesCodec.id, partition: 0, partitions: 1, magnitudes: [], payload };
     };
-    const first = (replaced: Partial<Frame>) => merged([entryOf(random, 1, replaced), ...entries.slice(1)], context);
+    const first = (replaced: Partial<Frame>) =>
+      mergeUpdates([entryOf(random, 1, replaced), ...entries.slice(1)], context);
     expect(first(dense)).toBe(null);
     expect(first({ signature: new Uint8Array(64) })).toBe(null);
-    expect(merged([{ ...entries[0]!, bytes: Uint8Array.of(9) }, ...entries.slice(1)], context)).toBe(null);
-    expect(merged(entries.slice(0, 1), context)).toBe(null);
-    expect(merged([entryOf(random, 1, large(MAX_MAGNITUDE)), entryOf(random, 2, large(MAX_MAGNITUDE))], context)).toBe(
+    expect(mergeUpdates([{ ...entries[0]!, bytes: Uint8Array.of(9) }, ...entries.slice(1)], context)).toBe(null);
+    expect(mergeUpdates(entries.slice(0, 1), context)).toBe(null);
+    expect(
+      mergeUpdates([entryOf(random, 1, large(MAX_MAGNITUDE)), entryOf(random, 2, large(MAX_MAGNITUDE))], context),
+    ).toBe(null);
+    expect(mergeUpdates([entryOf(random, 1, large(MAX_MAGNITUDE)), entryOf(random, 2, large(-5))], context)).not.toBe(
       null,
     );
-    expect(merged([entryOf(random, 1, large(MAX_MAGNITUDE)), entryOf(random, 2, large(-5))], context)).not.toBe(null);
     expect(maxFrameBytes(layout)).toBeGreaterThan(entries[0]!.bytes.length);
   });
 });
@@ -136,8 +139,8 @@ test('a lagging peer receives and relays merged updates, and a peer inside one g
     expect(b.absorb()).toHaveLength(1);
     const ofC = c.feedOf(world, 'b', ['a']);
     await world.until(() => c.inbox.arrived.get(a.origin) === MERGE_ABOVE + 5);
-    expect(b.log.beyond(a.origin, 3, 1)).toEqual({ floor: MERGE_ABOVE + 5, entries: [] });
-    expect(b.log.beyond(a.origin, 0, 1).entries).toHaveLength(1);
+    expect(b.log.entriesAfter(a.origin, 3, 1)).toEqual({ floor: MERGE_ABOVE + 5, entries: [] });
+    expect(b.log.entriesAfter(a.origin, 0, 1).entries).toHaveLength(1);
     const d = await UpdateNode.start(world, 'd');
     d.inbox.rebase([[a.origin, 3]]);
     await d.meet(b);

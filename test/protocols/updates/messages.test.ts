@@ -8,8 +8,8 @@ import {
   MAX_FEED_ORIGINS,
   MAX_HEADER_BYTES,
   MAX_MAGNITUDE_BYTES,
-  MAX_NAMES_ASKED,
-  MAX_NAMES_TOLD,
+  MAX_NAMES_ANNOUNCED,
+  MAX_NAMES_REQUESTED,
   MAX_ORIGIN_NUMBERS,
   MAX_SCOPE_PEERS,
   MAX_SUBSCRIPTION_BYTES,
@@ -26,8 +26,8 @@ import {
   type ReceiverMessage,
   type SourceMessage,
 } from '../../../protocols/updates/messages.ts';
-import { RING } from '../../../protocols/updates/scope.ts';
-import { denseFp32Code } from '../../../src/codecs/dense-fp32.ts';
+import { RING_SIZE } from '../../../protocols/updates/scope.ts';
+import { denseFp32Codec } from '../../../src/codecs/dense.ts';
 import { MAX_MAGNITUDE } from '../../../src/sum/fixed-point.ts';
 import { MAX_PARTITIONS } from '../../../src/swarm-config.ts';
 import { counts, originKeys, peerNames, shortVectors } from '../../support/arbitrary-origins.ts';
@@ -45,7 +45,7 @@ const receiverMessages: fc.Arbitrary<ReceiverMessage> = fc.oneof(
     scope: fc.oneof(
       fc.array(peerNames, { minLength: 1, maxLength: 20 }),
       fc.record({
-        arc: fc.record({ from: fc.nat({ max: RING - 1 }), to: fc.nat({ max: RING - 1 }) }),
+        arc: fc.record({ from: fc.nat({ max: RING_SIZE - 1 }), to: fc.nat({ max: RING_SIZE - 1 }) }),
         but: fc.array(peerNames, { maxLength: 20 }),
       }),
     ),
@@ -126,7 +126,7 @@ describe('bounds', () => {
     expect(failure).toMatchObject({ message: 'subscription' });
     await refused({ ...widest, vector: [], scope: [] });
     await refused({ ...widest, vector: [], scope: { arc: { from: 0, to: 1 }, but: [...widest.scope, 'a'] } });
-    await refused({ ...widest, vector: [], scope: { arc: { from: 0, to: RING }, but: [] } });
+    await refused({ ...widest, vector: [], scope: { arc: { from: 0, to: RING_SIZE }, but: [] } });
   });
 
   test('MAX_BATCH_UPDATES', async () => {
@@ -150,7 +150,7 @@ describe('bounds', () => {
   });
 
   test('MAX_NAMES_REQUESTED', async () => {
-    const origins = Array.from({ length: MAX_NAMES_ASKED }, () => longestOrigin);
+    const origins = Array.from({ length: MAX_NAMES_REQUESTED }, () => longestOrigin);
     expect(decode({ kind: 'names', origins })).toEqual({ kind: 'names', origins });
     await refused({ kind: 'names', origins: [...origins, longestOrigin] });
     const ask = (numbers: number[]) =>
@@ -164,7 +164,7 @@ describe('bounds', () => {
   test('MAX_NAMES_ANNOUNCED', async () => {
     const tell = (origins: string[]) =>
       decodeSourceMessage(sourceMessageBytes({ kind: 'origins', origins }), MAX_BATCH_BYTES);
-    const origins = Array.from({ length: MAX_NAMES_TOLD }, () => longestOrigin);
+    const origins = Array.from({ length: MAX_NAMES_ANNOUNCED }, () => longestOrigin);
     expect(tell(origins)).toEqual({ kind: 'origins', origins });
     await failureOf(() => tell([...origins, longestOrigin]), 'MESSAGE_INVALID');
   });
@@ -187,7 +187,7 @@ describe('bounds', () => {
 
   test('MAX_BATCH_BYTES fits every source message except a single long update', () => {
     const longest: SourceMessage[] = [
-      { kind: 'origins', origins: Array.from({ length: MAX_NAMES_TOLD }, () => longestOrigin) },
+      { kind: 'origins', origins: Array.from({ length: MAX_NAMES_ANNOUNCED }, () => longestOrigin) },
       { kind: 'level' },
       { kind: 'too-far-behind', origin: longestOrigin, floor: MAX_COUNT },
     ];
@@ -212,7 +212,7 @@ describe('bounds', () => {
     const layout = layoutOf(Array.from({ length: 40 }, (_, i) => ({ name: `t${i}`, shape: [1000] })));
     const range = { low: 0, high: layout.size };
     const residual = new Float32Array(layout.size).fill(1);
-    const { encoded } = denseFp32Code.encode(residual, null, { layout, range, unit: 2 ** -24 });
+    const { encoded } = denseFp32Codec.encode(residual, null, { layout, range, unit: 2 ** -24 });
     expect(encoded.payload.length).toBe(MAX_ENTRY_BYTES * layout.size);
     const frame = {
       from: 0,

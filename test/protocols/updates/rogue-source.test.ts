@@ -41,7 +41,7 @@ async function runFeed(
       source: 's',
       scope: ['s'],
       windowBytes: 1000,
-      tellEvery: 1,
+      ackEvery: 1,
       maxMessageBytes: 1000,
       arrived,
       receive: (from) => seen.push(`update of ${from}`),
@@ -156,7 +156,7 @@ test('an update that the inbox rejects ends the feed the same way', async () => 
       source: 's',
       scope: ['s'],
       windowBytes: 1000,
-      tellEvery: 1,
+      ackEvery: 1,
       maxMessageBytes: 1000,
       arrived: new VersionVector(),
       receive: () => {
@@ -169,7 +169,7 @@ test('an update that the inbox rejects ends the feed the same way', async () => 
     expect(received).toBe(1);
     expect(feed.source).toBe('s');
     // A closed feed sends no acknowledgments.
-    feed.taken(1);
+    feed.consumed(1);
   });
 });
 
@@ -198,7 +198,7 @@ test('a source that does not read gets one acknowledgment, and a combined one on
     };
     const { feed } = new UpdateReader(world, receiver, 's');
     await world.pass(100);
-    for (let n = 0; n < 10; n++) feed.taken(1);
+    for (let n = 0; n < 10; n++) feed.consumed(1);
     expect(told).toEqual([1]);
     read();
     await world.pass(1);

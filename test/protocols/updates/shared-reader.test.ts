@@ -3,7 +3,7 @@ import { swarmConfigOf } from '../../../peer/trainer/swarm-config-of.ts';
 import { encodeFrame } from '../../../protocols/updates/frame.ts';
 import { SharedReader, sharedReader as sharedReaderFor } from '../../../protocols/updates/shared-reader.ts';
 import { FrameReader } from '../../../protocols/updates/update-reader.ts';
-import { denseFp32Code } from '../../../src/codecs/dense-fp32.ts';
+import { denseFp32Codec } from '../../../src/codecs/dense.ts';
 import { bytesOfEntries } from '../../../src/support/bytes.ts';
 import { frameFields, frameLayout, frameOf, frameUnit } from '../../support/frames.ts';
 import { testManifest } from '../../support/manifest.ts';
@@ -68,7 +68,7 @@ test('the cache holds a full round even if all peers send whole models', () => {
   );
   const payload = bytesOfEntries(new Float32Array(784 * 16 + 16 + 160 + 10).fill(0.5));
   const frames = Array.from({ length: peers }, (_, peer) =>
-    encodeFrame({ ...frameFields(peer + 1), code: denseFp32Code.id, magnitudes: [], payload }),
+    encodeFrame({ ...frameFields(peer + 1), code: denseFp32Codec.id, magnitudes: [], payload }),
   );
   const read = () => frames.map((frame, peer) => reader.read(`${peer}/1`, frame, 0));
   const first = read();

@@ -7,7 +7,7 @@ import {
   BATCH_INTERVAL_MS,
   MAX_BATCH_BYTES,
   MAX_BATCH_INTERVAL_MS,
-  MAX_NAMES_TOLD,
+  MAX_NAMES_ANNOUNCED,
 } from '../../../protocols/updates/constants.ts';
 import { decodeSourceMessage, encodeReceiverMessage } from '../../../protocols/updates/messages.ts';
 import type { Scope } from '../../../protocols/updates/scope.ts';
@@ -118,7 +118,7 @@ test('the batch interval of a relay grows with the number of origins in the log,
 
 test('origins are announced in batches', async () => {
   const log = new UpdateLog(2 ** 24);
-  const origins = MAX_NAMES_TOLD + 1;
+  const origins = MAX_NAMES_ANNOUNCED + 1;
   for (let n = 0; n < origins; n++)
     log.append({ origin: `o-${n}/0000000000000001`, from: 0, to: 1, bytes: new Uint8Array(10) });
   const { sent } = await subscriptionTo(log, everybody);

@@ -150,7 +150,7 @@ describe('a feed', () => {
         await world.pass(60_000);
         expect(reader.received).toEqual(labels(originOf('s'), 0, updates));
         expect(reader.levels).toBe(0);
-        reader.feed.taken(100);
+        reader.feed.consumed(100);
         await world.pass(60_000);
         expect(reader.received).toHaveLength(updates + 1);
         reader.end.abort();
@@ -188,9 +188,9 @@ describe('a feed', () => {
       const arrived = new VersionVector();
       const receive = (origin: OriginKey, frame: Uint8Array, feed: UpdateFeed) => {
         const sequence = Number(labelOf(origin, frame).split('#')[1]);
-        expect(arrived.standing(origin, sequence - 1, sequence)).toBe('next');
+        expect(arrived.classify(origin, sequence - 1, sequence)).toBe('next');
         arrived.advance(origin, sequence);
-        feed.taken(frame.length);
+        feed.consumed(frame.length);
       };
       for (let hand = 0; arrived.get(originOf('s')) < 50; hand++) {
         if (hand === 40) expect.fail('the feeds bring nothing');

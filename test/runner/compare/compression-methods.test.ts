@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { scenarioOf } from '../../../bin/scenario-flags.ts';
 import { requireSuited, suitedMethods, withMethod } from '../../../runner/compare/compression-methods.ts';
+import { scenarioOf } from '../../../runner/scenario-of.ts';
 
 const lenet = (...set: string[]) => scenarioOf('pruned-lenet-300-100', { set: ['data.kind=digits', ...set] });
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { ExchangeSetting } from '../../../peer/replica/publisher.ts';
-import { exchangeTrials, fastest, MOST_TRIALS } from '../../../runner/compare/exchange-trials.ts';
+import type { ExchangeSetting } from '../../../peer/replica/publishing/publisher.ts';
+import { exchangeTrials, fastest, MAX_TRIALS } from '../../../runner/compare/exchange-trials.ts';
 import { system } from './runs.ts';
 
 const given = { localSteps: 4, partitions: 4, density: 0.01 };
@@ -22,7 +22,7 @@ test('the search tries each setting once, and finds the best of 144 with a third
 
 test('the search stops when all settings were tried or a run is interrupted', async () => {
   const run = runOf(1);
-  const all = await exchangeTrials(given, { ...search, trials: MOST_TRIALS }, async () => run);
+  const all = await exchangeTrials(given, { ...search, trials: MAX_TRIALS }, async () => run);
   expect(all).toHaveLength(6 * 4 * 6);
   expect(fastest(all!, 'accuracy').setting).toEqual(given);
   let runs = 0;

@@ -42,7 +42,7 @@ async function upload(script: string): Promise<RemoteFolder> {
 
 async function outputOf(folder: RemoteFolder, command: string): Promise<string[]> {
   const lines: string[] = [];
-  expect(await folder.startPeer(0, command, (line) => lines.push(line)).ended).toEqual({ status: 0, said: '' });
+  expect(await folder.startPeer(0, command, (line) => lines.push(line)).ended).toEqual({ status: 0, message: '' });
   return lines;
 }
 
@@ -96,7 +96,7 @@ test('a damaged upload is refused and removed', async () => {
 test("a failed peer's own message is reported, and its model is fetched", async () => {
   const folder = await upload(`${LOGIN}; echo Goodbye >&2`);
   const peer = folder.startPeer(0, `${SAVE}; sh -c 'echo diverged >&2; exit 1'`, () => {});
-  expect(await peer.ended).toEqual({ status: 1, said: 'diverged' });
+  expect(await peer.ended).toEqual({ status: 1, message: 'diverged' });
   expect(await folder.fetch(0, target, 0)).toEqual({ isFetched: true, problem: null });
 });
 
@@ -104,7 +104,7 @@ test('a peer that outlives its connection is stopped once, and its model is awai
   const folder = await upload(LOGIN);
   const script = `trap 'trap - TERM; sleep 2; ${SAVE}; exit' TERM; echo up; while sleep 0.1; do :; done`;
   const peer = folder.startPeer(0, `sh -c ${quoted(script)}`, () => peer.abandon('dropped'));
-  expect(await peer.ended).toEqual({ status: null, said: 'dropped' });
+  expect(await peer.ended).toEqual({ status: null, message: 'dropped' });
   expect(await folder.fetch(0, target, 100)).toEqual({ isFetched: true, problem: null });
   expect(model.equals(await readFile(target))).toBe(true);
 });

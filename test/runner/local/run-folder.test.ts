@@ -9,14 +9,14 @@ test('a disk that the log has filled takes the summary; what is missing is named
     const folder = await RunFolder.create(disk.path, 'run');
     await disk.fill(20_000);
     const troubles: string[] = [];
-    folder.onTrouble = ({ message }) => troubles.push(message);
+    folder.onWriteError = ({ message }) => troubles.push(message);
     for (let event = 0; event < 1000; event++) folder.log({ event, text: 'x'.repeat(100) });
     await folder.close();
     expect(troubles).toHaveLength(1);
     expect(troubles[0]).toMatch(/cannot write \S+events.jsonl \(ENOSPC\); make room in \S+run,/);
     expect(folder.missing?.message).toMatch(/events.jsonl is not whole/);
-    await folder.keep('summary.json', '{}');
-    await folder.keep('report.html', new Uint8Array(4 << 20));
+    await folder.tryWrite('summary.json', '{}');
+    await folder.tryWrite('report.html', new Uint8Array(4 << 20));
     expect((await readdir(folder.path)).sort()).toEqual(['events.jsonl', 'summary.json']);
     const lines = (await readFile(join(folder.path, 'events.jsonl'), 'utf8')).trimEnd().split('\n');
     expect(lines.map((line) => JSON.parse(line).event)).toEqual(lines.map((_, event) => event));

@@ -93,7 +93,7 @@ describe('the report', () => {
 
   test('says so if nothing was measured', async () => {
     const run = await sampleRun();
-    for (const peer of run.metrics.peers) peer.evaluations.points.length = peer.course.points.length = 0;
+    for (const peer of run.metrics.peers) peer.evaluations.points.length = peer.history.points.length = 0;
     const peers = run.summary.peers.map((peer) => ({ ...peer, sentByKind: null }));
     const summary = { ...run.summary, peers, converged: false, timeToTargetSeconds: null };
     const html = renderReport({ ...run, summary });
@@ -111,8 +111,12 @@ describe('the report', () => {
 
   test('renders the other plots if peers reported no footprint', async () => {
     const run = await sampleRun();
-    for (const { course } of run.metrics.peers) {
-      course.points.splice(0, course.points.length, ...course.points.map((point) => ({ ...point, footprint: null })));
+    for (const { history } of run.metrics.peers) {
+      history.points.splice(
+        0,
+        history.points.length,
+        ...history.points.map((point) => ({ ...point, footprint: null })),
+      );
     }
     const peers = run.summary.peers.map((peer) => ({ ...peer, sentByKind: null }));
     const html = renderReport({ ...run, summary: { ...run.summary, peers } });

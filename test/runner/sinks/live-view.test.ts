@@ -130,7 +130,7 @@ describe('live progress', () => {
     const view = new LiveView({ isTTY: true, write: (text) => written.push(text) }, clock, run);
     view.start();
     await clock.run(sleep(clock, 300));
-    view.say('so it is');
+    view.print('so it is');
     expect(written.at(-1)).toBe('\x1b[6A\x1b[2Kso it is\n');
     view.end();
     expect(written.at(-1)).not.toContain('\x1b[6A');

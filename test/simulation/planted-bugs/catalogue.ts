@@ -93,7 +93,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     foundBy: 'fingerprints',
     changes: [
       {
-        path: 'peer/replica/update-frames.ts',
+        path: 'peer/replica/publishing/update-frames.ts',
         sound: 'sequence % FINGERPRINT_EVERY === 0',
         broken: 'sequence % FINGERPRINT_EVERY === FINGERPRINT_EVERY',
       },

@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import { STALE_PATIENCE_MS } from '../../../peer/sync/log-gaps.ts';
+import { STALE_TIMEOUT_MS } from '../../../peer/sync/log-gaps.ts';
 import type { Channel } from '../../../protocols/network.ts';
-import { PIECE_BYTES, REPLICA_PROTOCOL } from '../../../protocols/snapshot/constants.ts';
+import { PIECE_BYTES, SNAPSHOT_PROTOCOL } from '../../../protocols/snapshot/constants.ts';
 import {
   encodeSourceMessage as encodeReplicaSourceMessage,
-  type ReplicaHead,
   type SourceMessage as ReplicaSourceMessage,
+  type SnapshotHeader,
 } from '../../../protocols/snapshot/messages.ts';
 import { encodeSnapshot } from '../../../protocols/snapshot/snapshot.ts';
 import type { SourceMessage } from '../../../protocols/updates/messages.ts';
@@ -30,14 +30,14 @@ describe('a peer that says it holds what nobody else has, as one that trains', (
   const training = { origin: rogueOrigin(), state: 'training', samples: 100 } as const;
 
   /** Answers each transfer with this head, and a snapshot of the start of the run. */
-  const offering = (rogue: Rogue, head: () => Pick<ReplicaHead, 'vector' | 'samples'>) => {
+  const offering = (rogue: Rogue, head: () => Pick<SnapshotHeader, 'vector' | 'samples'>) => {
     const unit = fixedPointUnit(manifest.exchange.latticeBits);
     const start = toFixedPoint(initialParameters(layout, seededRandom(manifest.seed).fork('start')), unit);
     const snapshot = encodeSnapshot(new ReplicatedSum(start.slice(), manifest.seed).snapshot(), start);
     const snapshotHash = createHash('sha256').update(snapshot).digest('hex');
     const say = (channel: Channel, message: ReplicaSourceMessage) =>
       channel.send(...encodeReplicaSourceMessage(message));
-    rogue.network.handle(REPLICA_PROTOCOL, { maxMessageBytes: 2 ** 24 }, async (channel) => {
+    rogue.network.handle(SNAPSHOT_PROTOCOL, { maxMessageBytes: 2 ** 24 }, async (channel) => {
       const requests = channel.messages()[Symbol.asyncIterator]();
       await requests.next();
       await say(channel, { kind: 'head', head: { ...head(), snapshotBytes: snapshot.length, snapshotHash } });
@@ -52,8 +52,8 @@ describe('a peer that says it holds what nobody else has, as one that trains', (
   test('and hands nothing over is waited for so long and no longer', async () => {
     const { reports } = await expectUnharmed({ serve, act: (rogue) => rogue.keepSaying(training) });
     for (const { blockedSeconds } of reports) {
-      expect(blockedSeconds).toBeGreaterThan(STALE_PATIENCE_MS / 2_000);
-      expect(blockedSeconds).toBeLessThan(STALE_PATIENCE_MS / 500);
+      expect(blockedSeconds).toBeGreaterThan(STALE_TIMEOUT_MS / 2_000);
+      expect(blockedSeconds).toBeLessThan(STALE_TIMEOUT_MS / 500);
     }
   });
 
@@ -62,7 +62,7 @@ describe('a peer that says it holds what nobody else has, as one that trains', (
       serve,
       act: async (rogue) => rogue.say({ ...training, state: 'finishing' }),
     });
-    for (const { blockedSeconds } of reports) expect(blockedSeconds).toBeLessThan(STALE_PATIENCE_MS / 4_000);
+    for (const { blockedSeconds } of reports) expect(blockedSeconds).toBeLessThan(STALE_TIMEOUT_MS / 4_000);
   });
 
   test('and hands over a snapshot that stands behind its head harms nobody', async () => {

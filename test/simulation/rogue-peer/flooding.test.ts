@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { HELLO_PROTOCOL } from '../../../protocols/hello/constants.ts';
 import type { Channel } from '../../../protocols/network.ts';
-import { denseFp32Code } from '../../../src/codecs/dense-fp32.ts';
+import { denseFp32Codec } from '../../../src/codecs/dense.ts';
 import { sleep } from '../../../src/support/clock.ts';
 import { type Rogue, sendSourceMessages } from '../../support/rogue.ts';
 import { named, rogueFrame, update } from './messages.ts';
@@ -74,7 +74,7 @@ describe('a peer that floods', () => {
 
   test('with updates beyond its window is cut off, and what it sent before is in the sum of all', async () => {
     const payload = new Uint8Array(4 * layout.size);
-    const dense = { code: denseFp32Code.id, magnitudes: [], payload };
+    const dense = { code: denseFp32Codec.id, magnitudes: [], payload };
     const flood = Array.from({ length: 200 }, (_, n) => update(rogueFrame(n + 1, dense)));
     const serve = async (channel: Channel) => {
       await sendSourceMessages(channel, named);

@@ -1,4 +1,4 @@
-import type { TrainerSwarmInit } from '../../../runner/simulator/trainer-swarm.ts';
+import type { TrainerSwarmInit } from '../../../runner/simulator/trainer/trainer-swarm.ts';
 import type { Manifest } from '../../../src/manifest.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
 import { sleep } from '../../../src/support/clock.ts';

@@ -1,6 +1,6 @@
 import { encodeFrame, type Frame } from '../../../protocols/updates/frame.ts';
 import type { SourceMessage } from '../../../protocols/updates/messages.ts';
-import { signMagnitudeCode } from '../../../src/codecs/sign-magnitude.ts';
+import { signMagnitudeCodec } from '../../../src/codecs/sign-magnitude.ts';
 import { originKey } from '../../../src/sum/origin.ts';
 import { sendSourceMessages } from '../../support/rogue.ts';
 import type { Behavior } from './intruder.ts';
@@ -12,7 +12,7 @@ export const rogueOrigin = (incarnation = 1) => originKey({ peer: 'rogue', incar
 export function rogueFrame(to: number, replaced: Partial<Frame> = {}): Uint8Array {
   const range = { low: 0, high: layout.size };
   const residual = new Float32Array(layout.size).fill(2 ** -24);
-  const { encoded } = signMagnitudeCode.encode(residual, Uint32Array.of(7), { layout, range, unit: 2 ** -24 });
+  const { encoded } = signMagnitudeCodec.encode(residual, Uint32Array.of(7), { layout, range, unit: 2 ** -24 });
   return encodeFrame({
     from: to - 1,
     to,
@@ -21,7 +21,7 @@ export function rogueFrame(to: number, replaced: Partial<Frame> = {}): Uint8Arra
     residualMs: 0,
     partition: 0,
     partitions: 1,
-    code: signMagnitudeCode.id,
+    code: signMagnitudeCodec.id,
     ...encoded,
     fingerprint: null,
     signature: null,

@@ -1,5 +1,5 @@
 import { afterAll, expect } from 'vitest';
-import { runVirtualSwarm } from '../../../runner/simulator/trainer-swarm.ts';
+import { runVirtualSwarm } from '../../../runner/simulator/trainer/trainer-swarm.ts';
 import type { VirtualSwarmResult } from '../../../runner/simulator/virtual-swarm.ts';
 import { modelSpecOf } from '../../../src/models/model-spec.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';

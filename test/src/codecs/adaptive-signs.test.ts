@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { adaptiveSignsCode } from '../../../src/codecs/adaptive-signs.ts';
-import { signMagnitudeCode } from '../../../src/codecs/sign-magnitude.ts';
+import { adaptiveSignsCodec } from '../../../src/codecs/adaptive-signs.ts';
+import { signMagnitudeCodec } from '../../../src/codecs/sign-magnitude.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { layoutOf } from '../../support/layouts.ts';
 
@@ -31,8 +31,8 @@ function step() {
 
 test('decodes to the same delta as sign-magnitude, in fewer bytes', () => {
   const { residual, positions } = step();
-  const plain = signMagnitudeCode.encode(residual, positions, context);
-  const adaptive = adaptiveSignsCode.encode(residual, positions, context);
+  const plain = signMagnitudeCodec.encode(residual, positions, context);
+  const adaptive = adaptiveSignsCodec.encode(residual, positions, context);
   expect(adaptive.delta).toEqual(plain.delta);
   expect(adaptive.encoded.magnitudes).toEqual(plain.encoded.magnitudes);
   expect(adaptive.encoded.payload.length).toBeLessThan(0.9 * plain.encoded.payload.length);
@@ -44,15 +44,15 @@ test('stays close to the entropy on random input', () => {
   const positions = Uint32Array.from([...residual.keys()].filter(() => random.uniform() < 0.05));
   const density = positions.length / layout.size;
   const entropy = -(density * Math.log2(density) + (1 - density) * Math.log2(1 - density)) / density + 1;
-  const { payload } = adaptiveSignsCode.encode(residual, positions, context).encoded;
+  const { payload } = adaptiveSignsCodec.encode(residual, positions, context).encoded;
   expect((8 * payload.length) / positions.length).toBeLessThan(1.03 * entropy);
 });
 
 test('pads a payload to one byte per four entries, and rejects a shorter one', () => {
   const residual = new Float32Array(layout.size).fill(1);
-  const { encoded, delta } = adaptiveSignsCode.encode(residual, null, context);
+  const { encoded, delta } = adaptiveSignsCodec.encode(residual, null, context);
   expect(encoded.payload.length).toBe(layout.size / 4);
-  expect(adaptiveSignsCode.decode(encoded, context)).toEqual(delta);
+  expect(adaptiveSignsCodec.decode(encoded, context)).toEqual(delta);
   const short = { ...encoded, payload: encoded.payload.subarray(0, -1) };
-  expect(() => adaptiveSignsCode.decode(short, context)).toThrow(/is truncated/);
+  expect(() => adaptiveSignsCodec.decode(short, context)).toThrow(/is truncated/);
 });

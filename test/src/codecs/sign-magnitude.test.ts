@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { signMagnitudeCode } from '../../../src/codecs/sign-magnitude.ts';
+import { signMagnitudeCodec } from '../../../src/codecs/sign-magnitude.ts';
 import { MAX_MAGNITUDE } from '../../../src/sum/fixed-point.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { layoutOf } from '../../support/layouts.ts';
@@ -21,43 +21,43 @@ function residualOf(...head: number[]): Float32Array {
 
 test('each tensor in an update has one magnitude: the mean of its selected entries', () => {
   const residual = residualOf(4, -2, 9, 9, 9, 9, -7, 1);
-  const { encoded, delta } = signMagnitudeCode.encode(residual, Uint32Array.of(0, 1, 6, 7), context(0, 20));
+  const { encoded, delta } = signMagnitudeCodec.encode(residual, Uint32Array.of(0, 1, 6, 7), context(0, 20));
   // In units of 0.5: (4 + 2) / 2, then 7, then 1.
   expect(encoded.magnitudes).toEqual([6, 14, 2]);
   expect([...delta.values]).toEqual([6, -6, -14, 2]);
 });
 
 test('a magnitude is one unit at least, and bounded', () => {
-  const small = signMagnitudeCode.encode(residualOf(0.01), Uint32Array.of(0), context(0, 4));
+  const small = signMagnitudeCodec.encode(residualOf(0.01), Uint32Array.of(0), context(0, 4));
   expect(small.encoded.magnitudes).toEqual([1]);
-  const large = signMagnitudeCode.encode(residualOf(-1e30), Uint32Array.of(0), context(0, 4));
+  const large = signMagnitudeCodec.encode(residualOf(-1e30), Uint32Array.of(0), context(0, 4));
   expect([...large.delta.values]).toEqual([-MAX_MAGNITUDE]);
 });
 
 test('an empty update contains only the count', () => {
-  const { encoded, delta } = signMagnitudeCode.encode(residualOf(), new Uint32Array(0), context(0, 60_000));
+  const { encoded, delta } = signMagnitudeCodec.encode(residualOf(), new Uint32Array(0), context(0, 60_000));
   expect(encoded).toEqual({ magnitudes: [], payload: new Uint8Array(2) });
   expect(delta.values.length).toBe(0);
 });
 
 test('requires one in-bounds magnitude for each tensor in the update', () => {
-  const { encoded } = signMagnitudeCode.encode(residualOf(1, 1, 1, 1, 1), Uint32Array.of(0, 4), context(0, 7));
+  const { encoded } = signMagnitudeCodec.encode(residualOf(1, 1, 1, 1, 1), Uint32Array.of(0, 4), context(0, 7));
   for (const magnitudes of [[2], [2, 2, 2], [2, 0], [2, 1.5], [2, MAX_MAGNITUDE + 1], [2, -2], []]) {
-    expect(() => signMagnitudeCode.decode({ ...encoded, magnitudes }, context(0, 7))).toThrow(invalid);
+    expect(() => signMagnitudeCodec.decode({ ...encoded, magnitudes }, context(0, 7))).toThrow(invalid);
   }
   const bounds = { ...encoded, magnitudes: [1, MAX_MAGNITUDE] };
-  expect([...signMagnitudeCode.decode(bounds, context(0, 7)).values]).toEqual([1, MAX_MAGNITUDE]);
+  expect([...signMagnitudeCodec.decode(bounds, context(0, 7)).values]).toEqual([1, MAX_MAGNITUDE]);
 });
 
 test('a count beyond the bytes received is rejected before anything is allocated', () => {
   // 16 bits for the count of a range of 65,535.
   const payload = Uint8Array.of(0xff, 0xff, 0, 0, 0);
-  expect(() => signMagnitudeCode.decode({ magnitudes: [1], payload }, context(0, 65_535))).toThrow(/is truncated/);
+  expect(() => signMagnitudeCodec.decode({ magnitudes: [1], payload }, context(0, 65_535))).toThrow(/is truncated/);
 });
 
 test('a count beyond the range is rejected', () => {
   const payload = Uint8Array.of(0xff, 0xff, 0xff);
-  expect(() => signMagnitudeCode.decode({ magnitudes: [1], payload }, context(0, 4))).toThrow(/more entries/);
+  expect(() => signMagnitudeCodec.decode({ magnitudes: [1], payload }, context(0, 4))).toThrow(/more entries/);
 });
 
 test('positions and signs at 1 % density come within 3 % of their entropy', () => {
@@ -70,6 +70,6 @@ test('positions and signs at 1 % density come within 3 % of their entropy', () =
   const entropy = -(density * Math.log2(density) + (1 - density) * Math.log2(1 - density)) / density + 1;
 
   const wide = { layout: layoutOf([{ name: 't', shape: [size] }]), range: { low: 0, high: size }, unit: 2 ** -24 };
-  const { encoded } = signMagnitudeCode.encode(residual, positions, wide);
+  const { encoded } = signMagnitudeCodec.encode(residual, positions, wide);
   expect((8 * encoded.payload.length) / positions.length).toBeLessThan(1.03 * entropy);
 });

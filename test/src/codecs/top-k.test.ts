@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { nthLargest, Selector } from '../../../src/codecs/top-k.ts';
+import { nthLargest, TopKSelector } from '../../../src/codecs/top-k.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 
 const random = seededRandom('selection');
@@ -37,7 +37,7 @@ describe('a top-k selection', () => {
         const mask = masked ? new Uint8Array(size).map((_, i) => (i % 3 === 0 ? 1 : 0)) : null;
         const range = { low: Math.floor(from * size), high: size };
         const wanted = Math.round(density * (range.high - range.low));
-        const selected = new Selector(size).select(residual, range, wanted, random.fork(seed), mask);
+        const selected = new TopKSelector(size).select(residual, range, wanted, random.fork(seed), mask);
 
         const competing = competitors(residual, range.low, range.high, mask);
         const allowed = new Set(competing);
@@ -63,7 +63,7 @@ test('a sampled threshold keeps at least the energy of an exact top-0.8k', () =>
   const size = 266_610;
   const residual = heavyTailed(size, 0.2, 5);
   const squares = residual.map((x) => x * x).sort();
-  const selector = new Selector(size);
+  const selector = new TopKSelector(size);
   for (const density of [0.001, 0.01, 0.04, 0.25]) {
     const wanted = Math.round(density * size);
     for (let round = 0; round < 20; round++) {
@@ -83,7 +83,7 @@ test('values that a strided sample misses are found nevertheless', () => {
   const residual = new Float32Array(size);
   // A block that few samples fall into.
   for (let i = 40_000; i < 40_012; i++) residual[i] = -1;
-  const selected = new Selector(size).select(residual, { low: 0, high: size }, 500, random, null);
+  const selected = new TopKSelector(size).select(residual, { low: 0, high: size }, 500, random, null);
   expect([...selected]).toEqual(Array.from({ length: 12 }, (_, i) => 40_000 + i));
 });
 
@@ -93,7 +93,7 @@ test('selects all eligible entries if there are only k, regardless of the sample
   const residual = new Float32Array(size);
   for (let i = 0; i < 1000; i++) residual[draw.below(size)] = draw.normal();
   const competing = competitors(residual, 0, size, null);
-  const selector = new Selector(size);
+  const selector = new TopKSelector(size);
   for (let round = 0; round < 100; round++) {
     const selected = selector.select(residual, { low: 0, high: size }, competing.length, draw, null);
     expect([...selected]).toEqual(competing);
@@ -102,7 +102,7 @@ test('selects all eligible entries if there are only k, regardless of the sample
 
 test('zeros, NaN and masked entries are never selected', () => {
   const residual = Float32Array.of(0, -0, Number.NaN, 3, -2, 1);
-  const selector = new Selector(6);
+  const selector = new TopKSelector(6);
   const all = { low: 0, high: 6 };
   expect([...selector.select(residual, all, 6, random, null)]).toEqual([3, 4, 5]);
   expect([...selector.select(residual, all, 2, random, null)]).toEqual([3, 4]);
@@ -113,18 +113,22 @@ test('zeros, NaN and masked entries are never selected', () => {
 test('ties at the threshold are capped', () => {
   const size = 20_000;
   const residual = new Float32Array(size).fill(0.5);
-  const selected = new Selector(size).select(residual, { low: 0, high: size }, 200, random, null);
+  const selected = new TopKSelector(size).select(residual, { low: 0, high: size }, 200, random, null);
   expect(selected.length).toBe(200);
 });
 
 test('the same seed gives the same selection', () => {
   const residual = heavyTailed(60_000, 0, 9);
-  const select = () => [...new Selector(60_000).select(residual, { low: 5, high: 60_000 }, 600, seededRandom(1), null)];
+  const select = () => [
+    ...new TopKSelector(60_000).select(residual, { low: 5, high: 60_000 }, 600, seededRandom(1), null),
+  ];
   expect(select()).toEqual(select());
 });
 
 test('a range longer than the buffer throws', () => {
-  expect(() => new Selector(3).select(new Float32Array(4), { low: 0, high: 4 }, 1, random, null)).toThrow(RangeError);
+  expect(() => new TopKSelector(3).select(new Float32Array(4), { low: 0, high: 4 }, 1, random, null)).toThrow(
+    RangeError,
+  );
 });
 
 test('quickselect agrees with sorting', () => {

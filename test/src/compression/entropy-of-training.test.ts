@@ -1,16 +1,16 @@
 import { existsSync } from 'node:fs';
 import { beforeAll, describe, expect, it, vi } from 'vitest';
-import { adaptiveSignsCode } from '../../../src/codecs/adaptive-signs.ts';
-import { signMagnitudeCode } from '../../../src/codecs/sign-magnitude.ts';
-import { Selector } from '../../../src/codecs/top-k.ts';
-import type { UpdateCode } from '../../../src/codecs/update-code.ts';
+import { adaptiveSignsCodec } from '../../../src/codecs/adaptive-signs.ts';
+import { signMagnitudeCodec } from '../../../src/codecs/sign-magnitude.ts';
+import { TopKSelector } from '../../../src/codecs/top-k.ts';
+import type { UpdateCodec } from '../../../src/codecs/update-codec.ts';
 import type { CodedTensor } from '../../../src/compression/model/coded-tensor.ts';
 import { CompressedModel } from '../../../src/compression/model/compressed-model.ts';
 import { contextCoder } from '../../../src/compression/tensor-coders/context.ts';
 import { huffmanCoder } from '../../../src/compression/tensor-coders/huffman.ts';
 import { riceCoder } from '../../../src/compression/tensor-coders/rice.ts';
 import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
-import { Minibatches } from '../../../src/data/minibatches.ts';
+import { Minibatches } from '../../../src/data/sampling/minibatches.ts';
 import { PROBABILITY_SCALE, RangeEncoder } from '../../../src/entropy-coding/range-coder.ts';
 import { initialParameters } from '../../../src/models/initial-parameters.ts';
 import { topologyOf } from '../../../src/models/zoo.ts';
@@ -44,7 +44,7 @@ async function trained() {
   const gradient = latent.slice();
   const residual = new Float32Array(latent.length);
   for (let step = 0; step < STEPS; step++) {
-    if (step === PRUNED_AT) replica.renew(latent, 1);
+    if (step === PRUNED_AT) replica.refresh(latent, 1);
     replica.compress(latent, weights);
     await compute.gradient(weights, batches.next(), gradient);
     for (const kept of replica.kept() ?? [latent.keys()]) for (const i of kept) latent[i]! -= 0.1 * gradient[i]!;
@@ -100,13 +100,13 @@ describe.skipIf(!existsSync(mnist))('trained on MNIST (skipped unless MURMUR_DAT
   it('each codec compresses updates to nearly the entropy of its model', () => {
     const { layout, residual } = work;
     const range = { low: 0, high: layout.size };
-    const positions = new Selector(layout.size).select(residual, range, 0.01 * layout.size, seededRandom(0), null);
-    const bytesOf = (code: UpdateCode) =>
+    const positions = new TopKSelector(layout.size).select(residual, range, 0.01 * layout.size, seededRandom(0), null);
+    const bytesOf = (code: UpdateCodec) =>
       code.encode(residual, positions, { layout, range, unit: 2 ** -24 }).encoded.payload.length;
-    const adaptive = () => bytesOf(adaptiveSignsCode);
+    const adaptive = () => bytesOf(adaptiveSignsCodec);
     expect(adaptive()).toBeLessThan(1.001 * foretold(adaptive) + 1);
     const chosen = new Uint8Array(layout.size);
     for (const position of positions) chosen[position] = 1;
-    expect(bytesOf(signMagnitudeCode)).toBeLessThan(1.02 * (entropyBytes(chosen) + positions.length / 8));
+    expect(bytesOf(signMagnitudeCodec)).toBeLessThan(1.02 * (entropyBytes(chosen) + positions.length / 8));
   });
 });

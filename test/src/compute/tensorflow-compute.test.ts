@@ -1,7 +1,7 @@
 import { getBackend, memory } from '@tensorflow/tfjs-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { BackendName, Compute } from '../../../src/compute/compute.ts';
-import { createCompute, EVALUATION_PIECE } from '../../../src/compute/tensorflow-compute.ts';
+import { createCompute, EVALUATION_BATCH_SIZE } from '../../../src/compute/tensorflow-compute.ts';
 import type { Minibatch } from '../../../src/data/dataset.ts';
 import { initialParameters } from '../../../src/models/initial-parameters.ts';
 import { topologyOf } from '../../../src/models/zoo.ts';
@@ -39,7 +39,7 @@ describe.each(presentBackends)('compute on %s', (backend) => {
   afterAll(() => compute.dispose());
 
   it('returns the inputs of a layer', async () => {
-    const samples = randomBatch(EVALUATION_PIECE + 7, 4, 3);
+    const samples = randomBatch(EVALUATION_BATCH_SIZE + 7, 4, 3);
     const parameters = randomParameters(compute);
     const first = await createCompute({ topology: chain([4], dense(5, 'tanh')), backend });
     const wanted = await first.outputs(parameters.slice(0, first.layout.size), samples);
@@ -52,7 +52,7 @@ describe.each(presentBackends)('compute on %s', (backend) => {
   });
 
   it('evaluates correctly in chunks', async () => {
-    const count = EVALUATION_PIECE + 7;
+    const count = EVALUATION_BATCH_SIZE + 7;
     const samples = randomBatch(count, 4, 3);
     const parameters = randomParameters(compute);
     const whole = await compute.evaluate(parameters, samples);

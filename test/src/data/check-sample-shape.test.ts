@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import { digitsDataset } from '../../../src/data/builtin/digits.ts';
-import { modelAtFault, requireFit } from '../../../src/data/check-sample-shape.ts';
+import { modelAtFault, requireMatchingShapes } from '../../../src/data/check-sample-shape.ts';
 import { topologyOf } from '../../../src/models/zoo.ts';
 
 const digits = digitsDataset({ seed: 1, train: 10, test: 10 });
 
 test('a model with the wrong input shape is refused with the field to fix', () => {
-  expect(() => requireFit(topologyOf('mlp-100').topology, digits, modelAtFault)).not.toThrow();
-  expect(() => requireFit(topologyOf('cifar10-cnn').topology, digits, modelAtFault)).toThrow(
+  expect(() => requireMatchingShapes(topologyOf('mlp-100').topology, digits, modelAtFault)).not.toThrow();
+  expect(() => requireMatchingShapes(topologyOf('cifar10-cnn').topology, digits, modelAtFault)).toThrow(
     /^model: the digits data needs 784 inputs and 10 outputs, but the model has 3072 inputs and 10 outputs; /,
   );
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { classesOf, type Dataset, type Split } from '../../../src/data/dataset.ts';
+import { classificationFields, type Dataset, type Split } from '../../../src/data/dataset.ts';
 import { taskForData } from '../../../src/data/task-for-data.ts';
 
 const split = (labels: number[]): Split => ({
@@ -9,7 +9,7 @@ const split = (labels: number[]): Split => ({
 });
 /** A data set with three classes, one of which has no training samples. */
 const dataset: Dataset = {
-  ...{ name: 'beads', sampleShape: [1], digest: null, ...classesOf(3) },
+  ...{ name: 'beads', sampleShape: [1], digest: null, ...classificationFields(3) },
   ...{ train: split([0, 0, 0, 1]), test: split([2]) },
 };
 const logits = Float32Array.of(0, 0, 0);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { plainKernels } from '../../../src/formats/interchange/plain-kernels.ts';
+import { withPlainWeights } from '../../../src/formats/interchange/plain-weights.ts';
 import { modelSpecOf } from '../../../src/models/model-spec.ts';
 import { restructured } from '../../../src/models/structures.ts';
 import { topologyOf } from '../../../src/models/zoo.ts';
@@ -52,7 +52,7 @@ describe('structures', () => {
     const { topology } = topologyOf('lenet-5');
     const { layout } = modelSpecOf(restructured(topology, 'crelu'));
     const parameters = Float32Array.from({ length: layout.size }, (_, i) => i);
-    const plain = plainKernels(restructured(topology, 'crelu'), parameters);
+    const plain = withPlainWeights(restructured(topology, 'crelu'), parameters);
     expect(modelSpecOf(plain.topology)).toEqual(modelSpecOf(topology));
     expect(plain.parameters.subarray(0, 40)).toEqual(
       Float32Array.from({ length: 40 }, (_, i) => (i % 20 < 10 ? 1 : -1) * (10 * Math.floor(i / 20) + (i % 10))),

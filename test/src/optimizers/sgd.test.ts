@@ -18,7 +18,7 @@ test('pruned entries receive neither gradient nor momentum', () => {
   const sgd = new Sgd(vectorLayout(4), { momentum: 0.5 });
   const into = new Float32Array(4);
   sgd.step(stepInput(Float32Array.of(1, 1, 1, 1), 1), into, null);
-  sgd.rest(Uint8Array.of(1, 0, 1, 0));
+  sgd.clearPruned(Uint8Array.of(1, 0, 1, 0));
   sgd.step(stepInput(Float32Array.of(1, 1, 1, 1), 1), into, [Uint32Array.of(0), Uint32Array.of(2)]);
   expect([...into]).toEqual([-2.5, -1, -2.5, -1]);
   expect([...sgd.latest]).toEqual([1.5, 0, 1.5, 0]);

@@ -103,13 +103,13 @@ test('the fingerprint is consistent at every step and detects a single flipped b
   fc.assert(
     fc.property(start, history, fc.nat(SIZE - 1), fc.nat(31), (s, updates, index, bit) => {
       const sum = new ReplicatedSum(s.slice(), HASH_SEED);
-      expect(sum.holds()).toBe(true);
+      expect(sum.isConsistent()).toBe(true);
       for (const update of updates.flat()) {
         sum.apply(update);
-        expect(sum.holds()).toBe(true);
+        expect(sum.isConsistent()).toBe(true);
       }
       sum.values[index]! ^= 1 << bit;
-      expect(sum.holds()).toBe(false);
+      expect(sum.isConsistent()).toBe(false);
     }),
   );
 });

@@ -5,11 +5,11 @@ import { MAX_TOTAL, sequencesByPeer, VersionVector } from '../../../src/sum/vers
 
 test('classifies updates as next, covered, gap or straddling', () => {
   const vector = new VersionVector([['o', 5]]);
-  expect(vector.standing('o', 5, 6)).toBe('next');
-  expect(vector.standing('o', 3, 5)).toBe('covered');
-  expect(vector.standing('o', 6, 7)).toBe('gap');
-  expect(vector.standing('o', 4, 6)).toBe('straddles');
-  expect(vector.standing('other', 0, 1)).toBe('next');
+  expect(vector.classify('o', 5, 6)).toBe('next');
+  expect(vector.classify('o', 3, 5)).toBe('covered');
+  expect(vector.classify('o', 6, 7)).toBe('gap');
+  expect(vector.classify('o', 4, 6)).toBe('straddles');
+  expect(vector.classify('other', 0, 1)).toBe('next');
 });
 
 test('covering is a partial order, and equality is covering both ways', () => {

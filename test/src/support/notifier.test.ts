@@ -80,9 +80,9 @@ test('a removed listener is not called', () => {
 test('a timeout notifies after its delay and then stays elapsed', async () => {
   const clock = new VirtualClock();
   const timeout = new Timeout(clock, 100);
-  expect(timeout.isOver).toBe(false);
+  expect(timeout.hasElapsed).toBe(false);
   await clock.run(timeout.wait());
-  expect([timeout.isOver, clock.nowMs()]).toEqual([true, 100]);
+  expect([timeout.hasElapsed, clock.nowMs()]).toEqual([true, 100]);
 });
 
 test('a canceled timeout never notifies', async () => {
@@ -92,5 +92,5 @@ test('a canceled timeout never notifies', async () => {
   timeout.onNext(() => times++);
   timeout.cancel();
   await clock.run(sleep(clock, 200));
-  expect([timeout.isOver, times]).toEqual([false, 0]);
+  expect([timeout.hasElapsed, times]).toEqual([false, 0]);
 });

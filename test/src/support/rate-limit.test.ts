@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { MAX_REMEMBERED, RateLimit } from '../../../src/support/rate-limit.ts';
+import { MAX_RATE_BUCKETS, RateLimit } from '../../../src/support/rate-limit.ts';
 
 test('allows at most the burst plus the sustained rate, and every request below that rate', () => {
   const rates = fc.record({ perSecond: fc.integer({ min: 1, max: 100 }), burst: fc.integer({ min: 1, max: 50 }) });
@@ -38,7 +38,7 @@ test('evicts the least recently used bucket at the limit', () => {
   limit.allows('first', 0);
   limit.allows('second', 0);
   expect(limit.allows('first', 0)).toBe(false);
-  for (let n = 0; n < MAX_REMEMBERED - 1; n++) limit.allows(`other ${n}`, 0);
+  for (let n = 0; n < MAX_RATE_BUCKETS - 1; n++) limit.allows(`other ${n}`, 0);
   expect(limit.allows('first', 0)).toBe(false);
   expect(limit.allows('second', 0)).toBe(true);
 });

@@ -1,5 +1,5 @@
 import jpegJs from 'jpeg-js';
-import { type Picture, requirePixels } from '../image.ts';
+import { type Image, requirePixels } from '../image.ts';
 import { DAMAGED_JPEG, type NormalizedJpeg, normalizeJpeg } from './jpeg-segments.ts';
 import { type JpegTurbo, loadJpegTurbo } from './jpeg-turbo.ts';
 import { orientationOf, upright } from './orientation.ts';
@@ -13,20 +13,20 @@ const MAX_PIXELS_PER_BYTE = 512;
 const FILLER_BYTES = 64;
 
 /** Returns a JPEG decoder. The WebAssembly module is compiled only once. */
-export async function jpegDecoder(): Promise<(content: Uint8Array) => Picture> {
+export async function jpegDecoder(): Promise<(content: Uint8Array) => Image> {
   const turbo = await loadJpegTurbo();
   return (content) => decodeJpeg(turbo, content);
 }
 
 /** Throws an `Error` if the file is damaged or unsupported. */
-function decodeJpeg(turbo: JpegTurbo, content: Uint8Array): Picture {
+function decodeJpeg(turbo: JpegTurbo, content: Uint8Array): Image {
   const jpeg = normalizeJpeg(content);
   requirePixels(jpeg.width, jpeg.height);
   const isSupported = jpeg.components !== 4 && turbo.supports(jpeg.content);
   return upright(isSupported ? decodeWithTurbo(turbo, jpeg) : decodeWithFallback(jpeg), orientationOf(jpeg.exif));
 }
 
-function decodeWithTurbo(turbo: JpegTurbo, jpeg: NormalizedJpeg): Picture {
+function decodeWithTurbo(turbo: JpegTurbo, jpeg: NormalizedJpeg): Image {
   const pixels = turbo.decode(jpeg.content) ?? recover(turbo, jpeg);
   if (pixels === null) throw new Error(DAMAGED_JPEG);
   return { width: jpeg.width, height: jpeg.height, channels: jpeg.components === 1 ? 1 : 3, pixels };
@@ -44,7 +44,7 @@ function recover(turbo: JpegTurbo, jpeg: NormalizedJpeg): Uint8Array | null {
 }
 
 /** Decodes with jpeg-js. This build of libjpeg-turbo rejects CMYK, YCCK and unusual chroma subsampling. */
-function decodeWithFallback(jpeg: NormalizedJpeg): Picture {
+function decodeWithFallback(jpeg: NormalizedJpeg): Image {
   if (!hasPlausibleLength(jpeg)) throw new Error(DAMAGED_JPEG);
   try {
     const { width, height, data } = jpegJs.decode(jpeg.content, {

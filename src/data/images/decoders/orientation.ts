@@ -1,4 +1,4 @@
-import type { Picture } from '../image.ts';
+import type { Image } from '../image.ts';
 
 /** The ID of the "Orientation" tag (EXIF 2.32). */
 const ORIENTATION = 0x0112;
@@ -23,7 +23,7 @@ export function orientationOf(exif: Uint8Array): number {
 }
 
 /** Rotates and mirrors an image according to its EXIF orientation. */
-export function upright<T extends Picture>(image: T, orientation: number): T {
+export function upright<T extends Image>(image: T, orientation: number): T {
   if (orientation === UPRIGHT) return image;
   const { width, height, channels, pixels: from } = image;
   // Orientations 5 to 8 transpose the image. Each group of four covers every combination of horizontal and vertical

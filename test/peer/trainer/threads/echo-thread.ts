@@ -1,5 +1,5 @@
 import { parentPort } from 'node:worker_threads';
-import { MovedAnswer, serve } from '../../../../peer/trainer/threads/thread-calls.ts';
+import { serve, TransferResult } from '../../../../peer/trainer/threads/thread-calls.ts';
 import { MurmurError } from '../../../../src/support/errors.ts';
 
 // The body of the worker thread in thread-calls.test.ts.
@@ -13,7 +13,7 @@ serve(parentPort!, {
     await new Promise((resolve) => setTimeout(resolve, call === 1 ? 50 : 0));
     return [call, calls];
   },
-  move: async () => new MovedAnswer({ values }, [values.buffer]),
+  move: async () => new TransferResult({ values }, [values.buffer]),
   kept: async () => values.length,
   refuse: async () => {
     throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path: 'nowhere', hint: 'look elsewhere' });

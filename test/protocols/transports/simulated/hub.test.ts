@@ -161,13 +161,13 @@ describe('simulated hub', () => {
         await c.start();
         await c.dial('/simulated/b');
         const sent = here.send(new Uint8Array(10));
-        hub.part('a', 'stranger');
+        hub.partition('a', 'stranger');
         await sent;
         expect(await codeOf(there.messages()[Symbol.asyncIterator]().next())).toBe('STREAM_CLOSED');
         expect([...a.connected, '|', ...b.connected]).toEqual(['|', 'c']);
         expect(await codeOf(a.dial('/simulated/b'))).toBe('JOIN_FAILED');
         expect(await codeOf(b.dial('/simulated/a'))).toBe('JOIN_FAILED');
-        hub.part();
+        hub.partition();
         await b.dial('/simulated/a');
         expect([...a.connected, '|', ...b.connected]).toEqual(['b', '|', 'c', 'a']);
       })(),

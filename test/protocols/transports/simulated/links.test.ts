@@ -30,7 +30,7 @@ async function arrivals(clock: VirtualClock, channels: readonly Channel[], count
 describe('the links of the simulated network', () => {
   test('have a latency per pair and direction, and a bandwidth per peer', async () => {
     const links: Links = {
-      lineOf: (peer) => ({ bytesPerSecond: peer === 'a' ? 1_000 : 100_000 }),
+      bandwidthOf: (peer) => ({ bytesPerSecond: peer === 'a' ? 1_000 : 100_000 }),
       pathOf: (from) => ({ latencyMs: from === 'a' ? 10 : 30 }),
     };
     const { clock, hub } = world(links);

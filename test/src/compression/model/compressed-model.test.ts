@@ -37,7 +37,7 @@ describe('a compressed model', () => {
     expect(keptShare(replica)).toBe(1);
     const shares = [0.3, 0.4, 0.5, 0.6, 0.9].map((progress) => {
       expect(replica.isDue(progress)).toBe(true);
-      replica.renew(shared, progress);
+      replica.refresh(shared, progress);
       expect(replica.isDue(progress)).toBe(false);
       return keptShare(replica);
     });
@@ -50,7 +50,7 @@ describe('a compressed model', () => {
   test('keeps as many weights as the size goal allows', () => {
     const sizes = [700, 1200, 2400].map((bytes) => {
       const replica = new CompressedModel(layout, { bytes, density: 1, levels: 8 });
-      for (let progress = 0.25; progress < 1; progress += 1 / 150) replica.renew(shared, progress);
+      for (let progress = 0.25; progress < 1; progress += 1 / 150) replica.refresh(shared, progress);
       return fileBytes(replica.tensors(shared), layout);
     });
     expect(sizes[0]).toBeGreaterThan(630);
@@ -63,11 +63,11 @@ describe('a compressed model', () => {
 
   test('trims a file that grows near the end of the run', () => {
     const replica = new CompressedModel(layout, { bytes: 1200, density: 1, levels: 8, pruner: 'global' });
-    for (let progress = 0.25; progress < 0.97; progress += 1 / 150) replica.renew(shared, progress);
+    for (let progress = 0.25; progress < 0.97; progress += 1 / 150) replica.refresh(shared, progress);
     // Some weights regrow, while hysteresis keeps the weights that they overtake.
     const mask = maskOf(replica);
     const grown = shared.map((value, i) => (mask[i] === 0 && i % 15 === 0 ? 2 * Math.sign(value) + value : value));
-    replica.renew(grown, 0.99);
+    replica.refresh(grown, 0.99);
     expect(fileBytes(replica.tensors(grown), layout)).toBeLessThanOrEqual(1200);
   });
 
@@ -75,7 +75,7 @@ describe('a compressed model', () => {
     const large = layoutOf([{ name: 'large/kernel', shape: [80, 60] }]);
     const values = shared.subarray(0, large.size);
     const replica = new CompressedModel(large, { density: 1, levels: 5, quantizer: 'learned-steps' });
-    replica.renew(values, QUANTIZE_FROM);
+    replica.refresh(values, QUANTIZE_FROM);
     const weights = new Float32Array(large.size);
     const spread = () => {
       replica.compress(values, weights);
@@ -89,18 +89,18 @@ describe('a compressed model', () => {
         weights.map((weight) => -weight),
       );
     expect(spread()).toBeGreaterThan(1.1 * before);
-    replica.renew(values, 0.9);
+    replica.refresh(values, 0.9);
     expect(spread()).toBeGreaterThan(1.1 * before);
   });
 
   test('restores a pruned weight that has grown, but not one that only fluctuates', () => {
     const replica = new CompressedModel(layout, { density: 0.1, levels: null });
-    replica.renew(shared, 0.7);
+    replica.refresh(shared, 0.7);
     const before = maskOf(replica).slice();
     const trembling = shared.map((value) => value * (1 + 0.04 * Math.sign(random.normal())));
     const grown = before.indexOf(0);
     trembling[grown] = 10;
-    replica.renew(trembling, 0.8);
+    replica.refresh(trembling, 0.8);
     const returned = [...maskOf(replica).keys()].filter((index) => maskOf(replica)[index]! > before[index]!);
     expect(returned).toEqual([grown]);
   });
@@ -109,10 +109,10 @@ describe('a compressed model', () => {
     const replica = new CompressedModel(layout, { density: 0.2, levels: 4 });
     const trained = new Float32Array(layout.size);
     const shipped = new Float32Array(layout.size);
-    replica.renew(shared, 0.65);
+    replica.refresh(shared, 0.65);
     replica.compress(shared, trained);
     expect(new Set(trained.subarray(0, 4_000)).size).toBeGreaterThan(100);
-    replica.renew(shared, QUANTIZE_FROM);
+    replica.refresh(shared, QUANTIZE_FROM);
     replica.compress(shared, trained);
     expect(new Set(trained.subarray(0, 4_000)).size).toBe(5);
     restoreTensors(replica.tensors(shared), layout, shipped);
@@ -128,7 +128,7 @@ describe('a compressed model', () => {
 
   test('does not quantize if the budget has no levels', () => {
     const replica = new CompressedModel(layout, { density: 0.2, levels: null });
-    replica.renew(shared, 0.9);
+    replica.refresh(shared, 0.9);
     const [wide] = replica.tensors(shared) as readonly Float32Array[];
     expect(wide).toEqual(
       Float32Array.from(shared.subarray(0, 4_000), (value, i) => (maskOf(replica)[i] === 0 ? 0 : value)),
@@ -138,10 +138,10 @@ describe('a compressed model', () => {
   test('trains only unpruned weights at low density, and all weights at high density', () => {
     for (const density of [0.1, 0.3]) {
       const replica = new CompressedModel(layout, { density, levels: null });
-      expect([replica.learning(), replica.learningMask()]).toEqual([null, null]);
-      replica.renew(shared, 0.9);
-      expect(replica.learning()).toBe(density > 0.2 ? null : replica.kept());
-      expect(replica.learningMask()).toEqual(density > 0.2 ? null : maskOf(replica));
+      expect([replica.trainable(), replica.trainableMask()]).toEqual([null, null]);
+      replica.refresh(shared, 0.9);
+      expect(replica.trainable()).toBe(density > 0.2 ? null : replica.kept());
+      expect(replica.trainableMask()).toEqual(density > 0.2 ? null : maskOf(replica));
     }
   });
 
@@ -153,7 +153,7 @@ describe('a compressed model', () => {
     const values = Float32Array.from({ length: picture.size }, () => random.normal());
     const keptAt = (density: number) => {
       const replica = new CompressedModel(picture, { density, levels: null });
-      replica.renew(values, 0.9);
+      replica.refresh(values, 0.9);
       return replica.kept()!.map(({ length }) => length);
     };
     const [convolution, dense] = keptAt(0.2);
@@ -174,7 +174,7 @@ describe('a compressed model', () => {
     const values = Float32Array.from({ length: layout.size }, () => random.normal());
     // The 1x1 convolution is more than a third of the kept weights, so it is pruned along with the dense layer.
     const replica = new CompressedModel(layout, { density: 0.03, levels: 4 });
-    replica.renew(values, 0.9);
+    replica.refresh(values, 0.9);
     const kept = replica.kept()!;
     const tensors = replica.tensors(values) as readonly CodedTensor[];
     for (const [index, { name, size }] of layout.tensors.entries()) {
@@ -206,7 +206,7 @@ describe('a compressed model', () => {
     const values = Float32Array.from({ length: picture.size }, () => random.normal());
     const valuesAt = (density: number) => {
       const replica = new CompressedModel(picture, { density, levels: 8 });
-      replica.renew(values, 0.9);
+      replica.refresh(values, 0.9);
       return (replica.tensors(values) as readonly CodedTensor[]).map(({ codebook }) => codebook.length);
     };
     expect(valuesAt(1)).toEqual([16, 8]);

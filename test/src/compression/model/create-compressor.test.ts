@@ -13,7 +13,7 @@ test('without a budget every parameter stays as it is', () => {
   const into = new Float32Array(6);
   compressor.compress(parameters, into);
   expect(into).toEqual(parameters);
-  expect(compressor.learningMask()).toBeNull();
+  expect(compressor.trainableMask()).toBeNull();
   expect(compressor.isDue(1)).toBe(false);
   expect(compressor.tensors(parameters)).toEqual([Float32Array.of(1, -2, 0, 3), Float32Array.of(4, 5)]);
 });

@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
-import { restoreTensors, type ShippedTensor } from '../../../../src/compression/model/coded-tensor.ts';
+import { restoreTensors, type StoredTensor } from '../../../../src/compression/model/coded-tensor.ts';
 import { CompressedModel } from '../../../../src/compression/model/compressed-model.ts';
 import { foldNorms, type StoredModel } from '../../../../src/compression/model/fold-norms.ts';
 import { createCompute } from '../../../../src/compute/tensorflow-compute.ts';
@@ -8,7 +8,7 @@ import { encodeContainer } from '../../../../src/formats/mur/encode-container.ts
 import { readContainer } from '../../../../src/formats/mur/read-container.ts';
 import { modelSpecOf } from '../../../../src/models/model-spec.ts';
 import { type LayerCalls, type NetworkNode, network } from '../../../../src/models/network.ts';
-import { residualNetwork } from '../../../../src/models/residual-network.ts';
+import { residualNetwork } from '../../../../src/models/resnet.ts';
 import { topologyOf } from '../../../../src/models/zoo.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 
@@ -78,7 +78,7 @@ function stored(shape: readonly number[], build: Build, tensorsOf = wholeTensors
 function wholeTensors(
   parameters: Float32Array,
   { tensors }: ReturnType<typeof modelSpecOf>['layout'],
-): readonly ShippedTensor[] {
+): readonly StoredTensor[] {
   return tensors.map(({ offset, size }) => parameters.slice(offset, offset + size));
 }
 
@@ -86,7 +86,7 @@ function wholeTensors(
 function codedTensors(
   parameters: Float32Array,
   layout: ReturnType<typeof modelSpecOf>['layout'],
-): readonly ShippedTensor[] {
+): readonly StoredTensor[] {
   const coded = new CompressedModel(layout, { density: 1, levels: 4 }).tensors(parameters);
   return wholeTensors(parameters, layout).map((whole, i) =>
     layout.tensors[i]!.role === 'statistic' ? whole : coded[i]!,

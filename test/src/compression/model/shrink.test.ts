@@ -1,5 +1,5 @@
 import { beforeAll, expect, test } from 'vitest';
-import { restoreTensors, type ShippedTensor } from '../../../../src/compression/model/coded-tensor.ts';
+import { restoreTensors, type StoredTensor } from '../../../../src/compression/model/coded-tensor.ts';
 import type { CurvatureSource } from '../../../../src/compression/model/curvature.ts';
 import { shrink } from '../../../../src/compression/model/shrink.ts';
 import { createCompute } from '../../../../src/compute/tensorflow-compute.ts';
@@ -29,11 +29,11 @@ beforeAll(async () => {
   curvature = {
     model: compute,
     samples,
-    passing: (kernel) => compute.layerInputs(layout.tensors.indexOf(kernel), trained, samples),
+    layerInputs: (kernel) => compute.layerInputs(layout.tensors.indexOf(kernel), trained, samples),
   };
 });
 
-function accuracyOfTensors(tensors: readonly ShippedTensor[]): Promise<number> {
+function accuracyOfTensors(tensors: readonly StoredTensor[]): Promise<number> {
   const parameters = new Float32Array(layout.size);
   restoreTensors(tensors, layout, parameters);
   return accuracyOf(parameters);

@@ -103,7 +103,7 @@ describe('pruning by the scales of batch norms', () => {
   });
 
   test('requires batch norms', () => {
-    const lacking = (name: string) => pruner.lacking!(modelSpecOf(topologyOf(name).topology).layout);
+    const lacking = (name: string) => pruner.unmetRequirement!(modelSpecOf(topologyOf(name).topology).layout);
     expect(lacking('resnet-20')).toBeNull();
     expect(lacking('lenet-300-100')).toMatch(/^a batch norm after \S*kernel$/);
   });

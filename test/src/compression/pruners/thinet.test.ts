@@ -46,7 +46,8 @@ describe('ThiNet', () => {
   });
 
   test('requires each layer to consume the output of the previous one', () => {
-    const lacking = (name: string) => pruners.get('thinet')!.lacking!(modelSpecOf(topologyOf(name).topology).layout);
+    const lacking = (name: string) =>
+      pruners.get('thinet')!.unmetRequirement!(modelSpecOf(topologyOf(name).topology).layout);
     expect([lacking('lenet-5'), lacking('cifar10-cnn')]).toEqual([null, null]);
     expect(lacking('resnet-20')).toMatch(
       /^a dense or convolution layer that consumes the output of conv2d_\d+\/kernel$/,

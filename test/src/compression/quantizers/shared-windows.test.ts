@@ -48,7 +48,7 @@ test('cluster means track the weights between refreshes', () => {
 
 test('a file stores each distinct window once', () => {
   const replica = new CompressedModel(layout, { density: 0.1, levels: 4, quantizer: 'clustered-kernels' });
-  for (const progress of [0.6, 0.9]) replica.renew(kernel, progress);
+  for (const progress of [0.6, 0.9]) replica.refresh(kernel, progress);
   const [tensor] = replica.tensors(kernel);
   if (tensor === undefined || tensor instanceof Float32Array) throw new Error('has all values');
   // Clustered kernels are not pruned.

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { nearestSigns, signsOf } from '../../../../src/codecs/trellis.ts';
 import { onBackend } from '../../../../src/compute/backends.ts';
 import { readSigns, signsOnDevice } from '../../../../src/compute/webgpu/nearest-signs.ts';
-import { readSelection, select } from '../../../../src/compute/webgpu/selection.ts';
+import { readSelection, selectTopK } from '../../../../src/compute/webgpu/top-k.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { presentBackends } from '../../../support/backends.ts';
 
@@ -27,7 +27,7 @@ describe.runIf(presentBackends.includes('webgpu'))('programs for GPUs', () => {
       { low: middle, high: range.high },
     ];
     const { words, means } = await onBackend('webgpu', () =>
-      tidy(() => ({ ...select(tensor1d(values), range, wanted, slots) }) as Record<'words' | 'means', Tensor>),
+      tidy(() => ({ ...selectTopK(tensor1d(values), range, wanted, slots) }) as Record<'words' | 'means', Tensor>),
     );
     const found: [position: number, isNegative: boolean][] = [];
     readSelection(await words.data<'int32'>(), range, wanted, (...each) => found.push(each));
@@ -55,13 +55,13 @@ describe.runIf(presentBackends.includes('webgpu'))('programs for GPUs', () => {
   ])('find signs nearly as near as the process does: %i groups of %i', async (groups, perBit) => {
     const values = noise(groups * perBit);
     const words = await onBackend('webgpu', () => tidy(() => signsOnDevice(tensor1d(values), perBit)));
-    const { bits, likeness } = readSigns(await words.data<'int32'>(), groups);
-    const likenessOf = (bits: Uint8Array) => {
+    const { bits, dotProduct } = readSigns(await words.data<'int32'>(), groups);
+    const dotProductOf = (bits: Uint8Array) => {
       const signs = new Float32Array(values.length);
       signsOf(bits, perBit, signs);
       return signs.reduce((sum, sign, i) => sum + sign * values[i]!, 0);
     };
-    expect(likeness / likenessOf(bits)).toBeCloseTo(1, 5);
-    expect(likeness).toBeGreaterThan(0.99 * likenessOf(nearestSigns(values, perBit)));
+    expect(dotProduct / dotProductOf(bits)).toBeCloseTo(1, 5);
+    expect(dotProduct).toBeGreaterThan(0.99 * dotProductOf(nearestSigns(values, perBit)));
   });
 });

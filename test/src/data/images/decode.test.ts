@@ -1,11 +1,11 @@
 import { readFile } from 'node:fs/promises';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { pictureDecoder } from '../../../../src/data/images/decode.ts';
+import { imageDecoder } from '../../../../src/data/images/decode.ts';
 import { MAX_PIXELS } from '../../../../src/data/images/image.ts';
 import { pngBytes } from './png-bytes.ts';
 
-const decode = await pictureDecoder();
+const decode = await imageDecoder();
 const fixture = (name: string) => readFile(new URL(name, import.meta.url));
 
 /** Returns an EXIF block that holds only the orientation. */

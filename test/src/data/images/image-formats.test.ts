@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { pictureDecoder } from '../../../../src/data/images/decode.ts';
+import { imageDecoder } from '../../../../src/data/images/decode.ts';
 import { BMP, LOSSLESS_WEBP, LOSSY_WEBP } from './image-files.ts';
 
-const decode = await pictureDecoder();
+const decode = await imageDecoder();
 const fixture = (name: string) => readFileSync(new URL(name, import.meta.url));
 const spliced = (file: Buffer, at: number, removed: number, ...added: number[]) =>
   Buffer.concat([file.subarray(0, at), Buffer.from(added), file.subarray(at + removed)]);

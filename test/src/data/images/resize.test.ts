@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import type { Picture } from '../../../../src/data/images/image.ts';
+import type { Image } from '../../../../src/data/images/image.ts';
 import { resized } from '../../../../src/data/images/resize.ts';
 
-const gray = (width: number, ...pixels: number[]): Picture => ({
+const gray = (width: number, ...pixels: number[]): Image => ({
   width,
   height: pixels.length / width,
   channels: 1,

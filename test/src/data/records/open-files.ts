@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import type { PlacedData } from '../../../../src/data/data-source.ts';
+import type { DataSpec } from '../../../../src/data/data-source.ts';
 import type { Dataset } from '../../../../src/data/dataset.ts';
 import { kindsAt, loadDataset } from '../../../../src/data/load.ts';
 import { openFile } from '../../../../src/data/tables/open-rows.ts';
@@ -34,7 +34,7 @@ export function treeDisk(files: Files): Disk {
 }
 
 /** Opens the files as `murmur data` does: the kind is detected unless it is given. */
-export async function openFiles(files: Files, fields: Partial<PlacedData> = {}): Promise<Dataset> {
+export async function openFiles(files: Files, fields: Partial<DataSpec> = {}): Promise<Dataset> {
   const disk = treeDisk(files);
   const path = fields.path ?? '/data';
   const kind = fields.kind ?? (await kindsAt(path, disk, 'path'))[0]!;

@@ -4,7 +4,7 @@ import { onBackend } from '../../../../src/compute/backends.ts';
 import { createCompute } from '../../../../src/compute/tensorflow-compute.ts';
 import { layersModelJson } from '../../../../src/formats/interchange/write-layers-model.ts';
 import { initialParameters } from '../../../../src/models/initial-parameters.ts';
-import { entriesOf } from '../../../../src/models/layers/layer.ts';
+import { elementCount } from '../../../../src/models/layers/layer.ts';
 import { modelSpecOf } from '../../../../src/models/model-spec.ts';
 import { network } from '../../../../src/models/network.ts';
 import { topologyOf, zooNames } from '../../../../src/models/zoo.ts';
@@ -26,7 +26,7 @@ test.each([...readable, ['a network with adapters', adapted.toJSON()]] as [strin
     const parameters = initialParameters(compute.layout, random).map((entry) => entry + 0.01 * random.uniform());
     const { inputShape } = modelSpecOf(topology);
     const count = 3;
-    const inputs = Float32Array.from({ length: count * entriesOf(inputShape) }, () => random.uniform());
+    const inputs = Float32Array.from({ length: count * elementCount(inputShape) }, () => random.uniform());
     const expected = await compute.outputs(parameters, { count, inputs });
     await onBackend('wasm', async () => {
       const model = await layersModel(topology, parameters, { classes: ['a', 'b'] });

@@ -1,6 +1,6 @@
 import { deflateRawSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
-import { picturePreparation } from '../../../../src/data/input-scaling.ts';
+import { imagePreparation } from '../../../../src/data/images/normalization.ts';
 import { encodeContainer } from '../../../../src/formats/mur/encode-container.ts';
 import { readContainer } from '../../../../src/formats/mur/read-container.ts';
 import { packUsage, type Usage, unpackUsage } from '../../../../src/formats/mur/usage.ts';
@@ -19,7 +19,7 @@ const tables = Array.from({ length: 20_000 }, (_, at) => ({
 }));
 
 const usages: Record<string, Usage> = {
-  pictures: { task: 'classification', preparation: picturePreparation([28, 28], ['0', 'seven', 'drei']) },
+  pictures: { task: 'classification', preparation: imagePreparation([28, 28], ['0', 'seven', 'drei']) },
   'a vocabulary of 50,000 tokens': {
     task: 'next-token',
     preparation: {

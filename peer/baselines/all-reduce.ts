@@ -1,1 +1,0 @@
-export { allReduce } from './synchronous.ts';

@@ -1,0 +1,171 @@
+import { addInUnits, type Delta, deltaNorm } from '../../../src/sum/delta.ts';
+import { diverged, MAX_FIXED_POINT_VALUE } from '../../../src/sum/fixed-point.ts';
+import { MurmurError } from '../../../src/support/errors.ts';
+import type { BatchLosses, LossProbe } from '../learner.ts';
+import type { Replica } from '../replica.ts';
+
+/** An update is probed if its norm exceeds the recent peak norm by this factor. */
+const SPIKE_FACTOR = 5;
+/** An update is also probed if its norm exceeds this fraction of the initial weights' norm. */
+const LARGE_FRACTION = 0.1;
+/** The peak norm decays by this factor with each pass over all partitions. */
+const PEAK_DECAY = 0.9;
+/** One update can raise the peak norm by at most this factor. */
+const PEAK_GROWTH = 1.25;
+/**
+ * The limit on the log ratio by which consecutive probed updates may raise the validation loss. It allows a doubling,
+ * which noisy but healthy training sometimes causes.
+ */
+const MAX_HARM = Math.LN2;
+/** A stricter `MAX_HARM` that applies to a spike in the norm, and during probation. */
+const MAX_SUSPECT_HARM = 0.03;
+/** Added to both terms of a loss ratio, so that small changes in a near-zero loss are ignored. */
+const LOSS_MARGIN = 0.1;
+/**
+ * The training loss counts as exploded if it is `factor` times both its running mean and the validation loss. Its total
+ * over the round must also exceed `sum`, which is more than a few hard samples can cause.
+ */
+const LOSS_EXPLOSION = { factor: 10, sum: 1000 };
+const LOSS_SMOOTHING = 0.9;
+/** The number of rounds after a divergence during which every update is probed. */
+const PROBATION_ROUNDS = 16;
+/** A peer stops training after this many divergences without completing a probation in between. */
+const MAX_DIVERGENCES = 8;
+/** A peer's own update may not push a weight beyond this. The headroom is for concurrent updates from other peers. */
+const MAX_OWN_WEIGHT = (15 / 16) * MAX_FIXED_POINT_VALUE;
+
+/** Rejects an update whose harm is within the noise of healthy training. It does not count as a divergence. */
+class MildRejection extends MurmurError {}
+
+interface LossChange {
+  readonly before: number;
+  readonly after: number;
+}
+
+/**
+ * Keeps a diverging peer from corrupting the shared sum. A published update cannot be withdrawn, so the sender checks
+ * it first. Checking a typical update costs one norm. An unusually large update is probed with a few forward passes.
+ */
+export class UpdateGuard {
+  readonly #replica: Replica;
+  readonly #lossProbe: LossProbe | null;
+  readonly #largeNorm: number;
+  #peakNorm: number | null = null;
+  #meanLoss = 0;
+  /** The log ratio by which the latest consecutive probed updates raised the validation loss. */
+  #harm = 0;
+  #probationLeft = 0;
+  #divergences = 0;
+
+  /** Without a probe, only non-finite numbers and overflow are caught. */
+  constructor(replica: Replica, lossProbe: LossProbe | null) {
+    this.#replica = replica;
+    this.#lossProbe = lossProbe;
+    this.#largeNorm = LARGE_FRACTION * deltaNorm(replica.sum);
+  }
+
+  /** Throws TRAINING_DIVERGED if a round's mean training loss shows that its steps must be discarded. */
+  async checkLoss(loss: number, samples: number): Promise<void> {
+    if (!Number.isFinite(loss)) throw diverged(`the loss is ${loss}`);
+    const mean = this.#meanLoss;
+    if (this.#lossProbe !== null && hasExploded(loss, mean) && loss * samples > LOSS_EXPLOSION.sum) {
+      const expected = typicalLoss(await this.#lossProbe.validation()(this.#sharedWeights()));
+      if (hasExploded(loss, expected)) {
+        throw diverged(`the training loss is ${rounded(loss)}, far above the validation loss of ${rounded(expected)}`);
+      }
+    }
+    this.#meanLoss = mean === 0 ? loss : LOSS_SMOOTHING * mean + (1 - LOSS_SMOOTHING) * loss;
+  }
+
+  /** Throws TRAINING_DIVERGED if the update must not be published. */
+  async check(delta: Delta, partitions: number): Promise<void> {
+    const norm = deltaNorm(delta);
+    const peak = this.#peakNorm;
+    if (overflows(this.#replica.sum.values, delta)) {
+      throw diverged('an update would push a weight out of the fixed-point range');
+    }
+    if (norm === 0) return;
+    const isSuspect = this.#probationLeft > 0 || (peak !== null && norm > SPIKE_FACTOR * peak);
+    if (isSuspect) await this.#probe(delta, MAX_SUSPECT_HARM);
+    else if (norm > this.#largeNorm) await this.#probe(delta, MAX_HARM);
+    else this.#harm = 0;
+    const decayed = PEAK_DECAY ** (1 / partitions) * (peak ?? 0);
+    this.#peakNorm = Math.max(decayed, Math.min(norm, PEAK_GROWTH * (peak ?? norm)));
+  }
+
+  /** Records a round that did not diverge. */
+  accepted(): void {
+    if (this.#probationLeft > 0 && --this.#probationLeft === 0) this.#divergences = 0;
+  }
+
+  /** Records a discarded round. Returns whether the peer may keep training. */
+  rejected(reason: MurmurError): boolean {
+    this.#harm = 0;
+    if (reason instanceof MildRejection) return true;
+    this.#probationLeft = PROBATION_ROUNDS;
+    return ++this.#divergences < MAX_DIVERGENCES;
+  }
+
+  async #probe(delta: Delta, maxHarm: number): Promise<void> {
+    const probe = this.#lossProbe;
+    if (probe === null) return;
+    const validation = await this.#lossChange(delta, probe.validation());
+    // If the validation loss is already not finite, it cannot show whether the update is harmful.
+    if (!Number.isFinite(validation.before)) return;
+    const harm = this.#harm + logRatio(validation.after, validation.before);
+    if (harm <= maxHarm) {
+      this.#harm = Math.max(0, harm);
+      return;
+    }
+    // On a non-IID shard, a healthy update can fit the shard at the expense of other classes.
+    const own = await this.#lossChange(delta, probe.shard());
+    if (own.before < validation.before && logRatio(own.after, own.before) <= MAX_SUSPECT_HARM) return;
+    const error = diverged(
+      `an update would raise the validation loss from ${rounded(validation.before)} to ${rounded(validation.after)}`,
+    );
+    throw harm <= MAX_HARM ? new MildRejection(error.failure) : error;
+  }
+
+  async #lossChange(delta: Delta, losses: BatchLosses): Promise<LossChange> {
+    const weights = this.#sharedWeights();
+    const before = typicalLoss(await losses(weights));
+    addInUnits(weights, delta, this.#replica.unit);
+    return { before, after: typicalLoss(await losses(weights)) };
+  }
+
+  #sharedWeights(): Float32Array {
+    const weights = new Float32Array(this.#replica.size);
+    this.#replica.readShared(weights);
+    return weights;
+  }
+}
+
+/** Returns the mean loss without the worst batch, so that a single outlier cannot decide the result. */
+function typicalLoss(losses: readonly number[]): number {
+  // A typed array sorts NaN last.
+  const kept = Float64Array.from(losses)
+    .sort()
+    .subarray(0, Math.max(1, losses.length - 1));
+  return kept.reduce((sum, each) => sum + each, 0) / kept.length;
+}
+
+function overflows(sum: Int32Array, { positions, offset, values }: Delta): boolean {
+  for (let k = 0; k < values.length; k++) {
+    const before = sum[positions === null ? offset + k : positions[k]!]!;
+    const after = Math.abs(before + values[k]!);
+    if (after > MAX_OWN_WEIGHT && after > Math.abs(before)) return true;
+  }
+  return false;
+}
+
+function logRatio(loss: number, reference: number): number {
+  return Math.log((loss + LOSS_MARGIN) / (reference + LOSS_MARGIN));
+}
+
+function hasExploded(loss: number, reference: number): boolean {
+  return loss > LOSS_EXPLOSION.factor * (reference + LOSS_MARGIN);
+}
+
+function rounded(loss: number): number {
+  return Number(loss.toPrecision(3));
+}

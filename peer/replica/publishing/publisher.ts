@@ -1,0 +1,82 @@
+import type { EncodedDelta } from '../../../src/codecs/update-codec.ts';
+import type { Delta } from '../../../src/sum/delta.ts';
+import type { ExchangeConfig, SwarmConfig } from '../../../src/swarm-config.ts';
+import type { UpdateGuard } from '../guards/update-guard.ts';
+import type { Replica } from '../replica.ts';
+import type { RoundTimes } from './residual-age.ts';
+import type { ResidualEntries } from './residual-entries.ts';
+
+/** The part of a strategy that runs on the replica thread. */
+export interface PublishingPolicy {
+  /** Whether updates are sent to other peers. */
+  readonly isShared: boolean;
+  /** Whether the steps of all peers are added to one model, so that they may be averaged. Defaults to `isShared`. */
+  readonly addsUp?: boolean;
+  /** Whether peers reduce their updates to one sum after every round. If so, updates carry no fingerprint. */
+  readonly isCollective?: boolean;
+  /** Overrides `exchange.lookahead`. */
+  readonly lookahead?: ExchangeConfig['lookahead'];
+  createPublisher(components: PublisherComponents): Publisher;
+}
+
+/** Returns the factor that scales each optimizer step: 1/n if the n contributing peers average their steps, else 1. */
+export function contributionOf(policy: PublishingPolicy, exchange: ExchangeConfig, members: number): number {
+  const { isShared, addsUp = isShared } = policy;
+  return addsUp && exchange.contribution === 'mean' ? 1 / members : 1;
+}
+
+/** The local steps, partitions and density of one round. */
+export interface ExchangeSetting {
+  /** The number of optimizer steps in the round (H in docs/algorithm.md). */
+  readonly localSteps: number;
+  /** The number of equal slices of the parameter vector (p). Each round publishes one slice. */
+  readonly partitions: number;
+  /** The fraction of the slice's entries that is sent (d). */
+  readonly density: number;
+}
+
+/** Chooses what a peer publishes. */
+export interface Publisher {
+  /**
+   * Selects and encodes part of the residual at the end of a round. The caller then moves that part to the shared sum.
+   * Throws TRAINING_DIVERGED.
+   */
+  publication(moment: PublicationMoment): Promise<Publication>;
+}
+
+export interface PublisherComponents {
+  readonly config: SwarmConfig;
+  readonly replica: Replica;
+  /** Reads the residual, whether it is in host or GPU memory. */
+  readonly entries: ResidualEntries;
+  /** Checks each update before it is published. */
+  readonly guard?: Pick<UpdateGuard, 'check'> | undefined;
+  /** This peer's offset in the partition schedule. */
+  readonly phase: number;
+  /** The time of the checkpoint that the residual was restored from, or null if the residual starts empty. */
+  readonly sinceMs: number | null;
+}
+
+/** The round for which a publication is made. */
+export interface PublicationMoment extends RoundTimes {
+  readonly round: number;
+  readonly setting: ExchangeSetting;
+  /** Contains 0 for each pruned entry, which is never selected. Null if nothing is pruned. */
+  readonly mask: Uint8Array | null;
+}
+
+/** The part of the residual that one round publishes, quantized and encoded. */
+export interface Publication {
+  readonly partition: number;
+  readonly partitions: number;
+  /** The ID of the codec. */
+  readonly code: number;
+  readonly encoded: EncodedDelta;
+  readonly delta: Delta;
+  /** Whether the update omits most of the partition. Momentum masking applies only to such updates. */
+  readonly sparse: boolean;
+  /** The mean time that the published values waited in the residual. */
+  readonly residualMs: number;
+  /** The fraction of the partition's residual, by L1 norm, that was not published. */
+  readonly residualShare: number;
+}

@@ -1,1 +1,0 @@
-export type { Sum } from './sums.ts';

@@ -1,0 +1,133 @@
+import '../../../src/support/polyfill.ts';
+import { workerData } from 'node:worker_threads';
+import { dataCacheFolder } from '../../../peer/machine/cache-folder.ts';
+import { tensorflowFolder } from '../../../peer/machine/tensorflow-home.ts';
+import type { Adoption, RoundInput } from '../../../peer/replica/hosts/replica-host.ts';
+import type { EvaluationScope } from '../../../peer/replica/learner.ts';
+import type { RoundRunner } from '../../../peer/replica/round-runner.ts';
+import { readStart, startValues } from '../../../peer/trainer/start-values.ts';
+import { swarmConfigOf } from '../../../peer/trainer/swarm-config-of.ts';
+import { withTransfer } from '../../../peer/trainer/threads/thread-calls.ts';
+import { createTrainerRunner, type TrainerComponents, type TrainerInit } from '../../../peer/trainer/trainer.ts';
+import { sharedReader } from '../../../protocols/updates/shared-reader.ts';
+import type { Compute } from '../../../src/compute/compute.ts';
+import { useKernelThreads } from '../../../src/compute/kernel-set.ts';
+import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
+import { modelAtFault, requireMatchingShapes } from '../../../src/data/check-sample-shape.ts';
+import { loadDataset } from '../../../src/data/load.ts';
+import { evaluationSamples } from '../../../src/data/sampling/evaluation-samples.ts';
+import { dataFieldsOf, taskForData } from '../../../src/data/task-for-data.ts';
+import type { Manifest } from '../../../src/manifest.ts';
+import { nodeDisk } from '../../../src/support/disk.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+import { systemClock } from '../../../src/support/system-clock.ts';
+import { answerCalls } from './answer-calls.ts';
+import type { CallChannel } from './call-channel.ts';
+import { measureStepMs } from './measure-step.ts';
+import { FrameUnpacker, type PackedFrames } from './packed-frames.ts';
+import { shareEvaluations } from './shared-evaluation.ts';
+
+export interface TrainersLoad {
+  readonly manifest: Manifest;
+  /** The number of threads that native kernels may use. */
+  readonly kernelThreads: number;
+}
+
+/** A call to one of this thread's trainers, identified by its number. */
+export interface TrainerCall<T> {
+  readonly trainer: number;
+  /** The virtual time. */
+  readonly atMs: number;
+  readonly argument: T;
+}
+
+export interface TrainerStart extends Omit<TrainerInit, 'manifest'> {
+  /** The trainers that are no longer used and can be freed. */
+  readonly forgotten: readonly number[];
+}
+
+export interface RoundCall {
+  readonly input: Omit<RoundInput, 'arrived'>;
+  readonly arrived: PackedFrames;
+  readonly endMs: number;
+}
+
+export interface EvaluationCall {
+  readonly scope: EvaluationScope;
+  readonly swarmSamples: number;
+}
+
+/** The default backend. Single-threaded WebAssembly gives bit-identical results on every machine. */
+const REPRODUCIBLE_BACKEND = 'wasm';
+
+/** This thread's trainers by number, each with the unpacker for its frames. */
+const hosted = new Map<number, readonly [RoundRunner, FrameUnpacker]>();
+let manifest: Manifest;
+let compute: Compute;
+let components: TrainerComponents;
+let nowMs = 0;
+
+/** Loads the components that all trainers in this thread share. They hold no per-peer state. */
+async function load({ manifest: given, kernelThreads }: TrainersLoad): Promise<void> {
+  manifest = given;
+  useKernelThreads(kernelThreads);
+  const { seed, model, evaluation } = manifest;
+  const loaded = await loadDataset(dataFieldsOf(manifest), seed, { disk: nodeDisk, cacheFolder: dataCacheFolder() });
+  // All simulated peers use the same data, so there is no need to compare digests.
+  const dataset = { ...loaded, digest: null };
+  requireMatchingShapes(model.topology, dataset, modelAtFault);
+  const task = taskForData(manifest, dataset);
+  const backend = manifest.backend ?? REPRODUCIBLE_BACKEND;
+  compute = await createCompute({
+    topology: model.topology,
+    task,
+    backend,
+    tensorflowFolder: tensorflowFolder(),
+  });
+  components = {
+    dataset,
+    compute: shareEvaluations(compute),
+    samples: evaluationSamples(dataset, evaluation.samples, seededRandom(seed).fork('evaluation')),
+    start: startValues(manifest, compute.layout, await readStart(manifest)),
+    clock: { nowMs: () => nowMs },
+    reader: sharedReader(swarmConfigOf(manifest)),
+  };
+}
+
+/** Wraps a handler so that it receives the addressed trainer, with the clock set to the time of the call. */
+function of<T>(answer: (trainer: RoundRunner, argument: T, unpacker: FrameUnpacker) => unknown) {
+  return (call: TrainerCall<T>) => {
+    const [trainer, unpacker] = hosted.get(call.trainer)!;
+    nowMs = call.atMs;
+    return answer(trainer, call.argument, unpacker);
+  };
+}
+
+await answerCalls(workerData as CallChannel, {
+  load,
+  measure: () => measureStepMs({ ...components, compute, clock: systemClock }, manifest.training.batchSize),
+  start: ({ trainer: number, atMs, argument }: TrainerCall<TrainerStart>) => {
+    for (const former of argument.forgotten) hosted.delete(former);
+    nowMs = atMs;
+    const trainer = createTrainerRunner(components, { manifest, ...argument });
+    hosted.set(number, [trainer, new FrameUnpacker()]);
+    return trainer.info();
+  },
+  round: of(async (trainer, { input, arrived, endMs }: RoundCall, unpacker) => {
+    const end = trainer.begin({ ...input, arrived: unpacker.unpack(arrived) });
+    nowMs = endMs;
+    const output = await end();
+    return output.frame === null ? output : withTransfer(output, output.frame.bytes);
+  }),
+  absorb: of((trainer, arrived: PackedFrames, unpacker) => trainer.absorb(unpacker.unpack(arrived))),
+  evaluate: of((trainer, { scope, swarmSamples }: EvaluationCall) => trainer.evaluate(scope, swarmSamples)),
+  sumState: of((trainer) => {
+    const sumState = trainer.sumState();
+    return withTransfer(sumState, sumState.values);
+  }),
+  saveModel: of((trainer) => trainer.saveModel()),
+  rollBack: of((trainer) => trainer.rollBack()),
+  snapshot: of((trainer) => trainer.snapshot()),
+  adopt: of((trainer, adoption: Adoption) => trainer.adopt(adoption)),
+  checkpoint: of((trainer) => trainer.checkpoint()),
+});

@@ -1,1 +1,0 @@
-export { JsonLines } from './peer-lines.ts';

@@ -1,1 +1,0 @@
-export { denseFp32Code } from './dense.ts';

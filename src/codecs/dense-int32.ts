@@ -1,1 +1,0 @@
-export { denseInt32Code, readIntegers } from './dense.ts';

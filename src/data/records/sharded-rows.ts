@@ -1,1 +1,0 @@
-export { openShards } from '../tables/open-rows.ts';

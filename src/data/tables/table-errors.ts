@@ -1,1 +1,0 @@
-export { unreadable } from '../read-file.ts';

@@ -1,0 +1,59 @@
+import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
+import { allowedPeers } from '../../runner/allowed-peers.ts';
+import { makeKey, readRunKey } from '../../runner/run-key.ts';
+import { failureOf } from '../support/failures.ts';
+
+let folder: string;
+const file = (name: string) => join(folder, name);
+beforeAll(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'murmur-key-'));
+});
+afterEach(() => vi.unstubAllEnvs());
+afterAll(() => rm(folder, { recursive: true }));
+
+test('a key is made once, for its owner alone, and found by flag or variable', async () => {
+  expect([await makeKey(file('swarm.key')), await makeKey(file('swarm.key'))]).toEqual([true, false]);
+  expect((await stat(file('swarm.key'))).mode & 0o777).toBe(0o600);
+  const key = await readRunKey(file('swarm.key'));
+  expect(key).toHaveLength(32);
+  expect(await readRunKey(undefined)).toBeNull();
+  vi.stubEnv('MURMUR_KEY', await readFile(file('swarm.key'), 'utf8'));
+  expect(await readRunKey(undefined)).toEqual(key);
+  await makeKey(file('other.key'));
+  expect(await readRunKey(file('other.key'))).not.toEqual(key);
+});
+
+test('a key that PowerShell has copied into UTF-16 is the same', async () => {
+  await makeKey(file('plain.key'));
+  const text = await readFile(file('plain.key'), 'utf8');
+  await writeFile(file('wide.key'), Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le'));
+  expect(await readRunKey(file('wide.key'))).toEqual(await readRunKey(file('plain.key')));
+});
+
+test('what is no key is refused without being told, and never replaced', async () => {
+  await writeFile(file('notes'), 'my secret');
+  for (const action of [readRunKey, makeKey]) {
+    const { message } = await failureOf(action(file('notes')), 'CONFIG_INVALID');
+    expect(message).toMatch(/^--key: \S+notes holds no key; give the file that murmur plan --key FILE has made/);
+    expect(message).not.toContain('secret');
+  }
+  expect((await failureOf(readRunKey(file('none')), 'CONFIG_INVALID')).message).toContain('there is no file');
+  vi.stubEnv('MURMUR_KEY', 'my secret');
+  const { message } = await failureOf(readRunKey(undefined), 'CONFIG_INVALID');
+  expect(message).toMatch(/^MURMUR_KEY: it holds no key;/);
+  expect(message).not.toContain('secret');
+});
+
+test('allowed peers are read as people write them down', async () => {
+  const [one, two] = [
+    '12D3KooWPu4DBNRcUs1yjWcSURJH5gEacajjy8jfT5aRroK6grKV',
+    '12D3KooWGNm2idA5TWhfLiFzDr9aJ6JjuCfCRj79c4Eq1m8wYuJZ',
+  ];
+  await writeFile(file('peers'), `# ours\r\n${one}\r\n\r\n /ip4/10.0.0.2/tcp/4001/p2p/${two} # node 2\r\n`);
+  expect([...(await allowedPeers(file('peers')))]).toEqual([one, two]);
+  await writeFile(file('peers'), `${one}\nnode2\n`);
+  expect((await failureOf(allowedPeers(file('peers')), 'CONFIG_INVALID')).message).toContain('line 2 of');
+});
