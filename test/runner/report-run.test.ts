@@ -164,7 +164,7 @@ describe('logs of more than one run', () => {
     const { reportFile } = await told(files(swarmLogs(abc)));
     const events = join(dirname(reportFile), 'events.jsonl');
     await expect(reportRun({ ...manifest, seed: 7 }, [events], join(folder, 'runs'))).rejects.toThrow(
-      /events\.jsonl: left out: it is of a run with another manifest/,
+      /events\.jsonl: skipped because it belongs to a run with another manifest/,
     );
   });
 
