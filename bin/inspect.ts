@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import { openContainer } from '../peer/machine/container-file.ts';
 import { type Inspection, inspect } from '../src/formats/mur/inspection.ts';
-import { formatBytes, formatCount, formatShare } from '../src/support/format.ts';
+import { formatBytes, formatCount, formatPercent } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import { columns } from './output.ts';
 
@@ -20,7 +20,7 @@ function linesOf({ model, fingerprint, parameters, density, bytes, ratio, tensor
   const rows = tensors.map((tensor) => [
     tensor.name,
     tensor.shape.join(' x '),
-    formatShare(tensor.density),
+    formatPercent(tensor.density),
     tensor.values === null ? '' : String(tensor.values),
     tensor.coder,
     tensor.bitsPerEntry.toFixed(3),
@@ -29,7 +29,7 @@ function linesOf({ model, fingerprint, parameters, density, bytes, ratio, tensor
   ]);
   const head = ['tensor', 'shape', 'density', 'values', 'coder', 'bits/entry', 'bytes', 'entropy bytes'];
   const size = `${formatCount(bytes)} bytes for ${formatCount(parameters)} parameters`;
-  const total = `${size} at ${formatShare(density)} density`;
+  const total = `${size} at ${formatPercent(density)} density`;
   return [
     `${model}, fingerprint ${fingerprint}`,
     '',

@@ -1,9 +1,9 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { comparisonJson } from '../../runner/compare/systems.ts';
-import { formatRate } from '../../runner/compare/tune.ts';
+import { formatRate } from '../../runner/compare/tune-learning-rate.ts';
 import type { Summary } from '../../runner/summary/summary.ts';
-import { formatBytes, formatCount, formatSeconds, formatShare } from '../../src/support/format.ts';
+import { formatBytes, formatCount, formatPercent, formatSeconds } from '../../src/support/format.ts';
 import { type Benchmark, TABLES_PAGE } from './benchmark.ts';
 import { markdownTable } from './blocks.ts';
 import { compressionBenchmarks } from './compression.ts';
@@ -113,10 +113,10 @@ function formatTraffic(summary: Summary, control: Summary): string {
   const alone = control.finalScore!;
   return `${plotImage(summary, PLOT)}
 
-They reach ${formatShare(target.value)} after ${formatCount(samplesToTarget)} samples and finish at ${formatShare(finalScore!.median)}. They send ${formatBytes(bytes.wireSent)} in total.
+They reach ${formatPercent(target.value)} after ${formatCount(samplesToTarget)} samples and finish at ${formatPercent(finalScore!.median)}. They send ${formatBytes(bytes.wireSent)} in total.
 Sending every float32 gradient to every peer would take ${formatBytes(bytes.denseEquivalent)}, or ${trafficRatio(summary)} times as much.
 
-Without any exchange, the median peer reaches ${formatShare(alone.median)} on the same number of samples, and the best peer ${formatShare(alone.max)}.`;
+Without any exchange, the median peer reaches ${formatPercent(alone.median)} on the same number of samples, and the best peer ${formatPercent(alone.max)}.`;
 }
 
 /** Formats the README's plot and caption. */

@@ -1,6 +1,6 @@
 import type { CompressionComparison } from '../../runner/compare/compression.ts';
 import { compressionTable } from '../../runner/compare/compression-table.ts';
-import { formatBytes, formatShare } from '../../src/support/format.ts';
+import { formatBytes, formatPercent } from '../../src/support/format.ts';
 import { type Benchmark, TABLES_PAGE } from './benchmark.ts';
 import { markdownTable } from './blocks.ts';
 
@@ -60,7 +60,9 @@ function formatSizes(results: readonly CompressionComparison[]): string {
     `\`${network}\``,
     ...SIZE_GOAL_METHODS.map((name) => {
       const made = methods.find((method) => method.name === name);
-      return made ? `${formatBytes(made.bytes)}, ${formatShare(made.accuracy)}, ${made.loss?.toFixed(3)}` : 'diverged';
+      return made
+        ? `${formatBytes(made.bytes)}, ${formatPercent(made.accuracy)}, ${made.loss?.toFixed(3)}`
+        : 'diverged';
     }),
   ]);
   return markdownTable([['size, accuracy, loss', ...SIZE_GOAL_METHODS.map((name) => `\`${name}\``)], ...rows]);

@@ -25,8 +25,8 @@ class Meeting {
       };
       const give = (to: string, told: ModelPart) => this.#mixers.get(to)!.received(told, self);
       const channels = {
-        ask: async (to: string, told: ModelPart) => (await give(to, told))!,
-        tell: async (to: string, told: ModelPart) => void (await give(to, told)),
+        request: async (to: string, told: ModelPart) => (await give(to, told))!,
+        send: async (to: string, told: ModelPart) => void (await give(to, told)),
       };
       const others = () => Object.keys(values).filter((name) => name !== self);
       this.#mixers.set(self, create({ model, channels, self, others, random: seededRandom(self) }));
