@@ -13,8 +13,8 @@ test('a disk that the log has filled takes the summary; what is missing is named
     for (let event = 0; event < 1000; event++) folder.log({ event, text: 'x'.repeat(100) });
     await folder.close();
     expect(troubles).toHaveLength(1);
-    expect(troubles[0]).toMatch(/cannot write \S+events.jsonl \(ENOSPC\); make room in \S+run,/);
-    expect(folder.missing?.message).toMatch(/events.jsonl is not whole/);
+    expect(troubles[0]).toMatch(/cannot write \S+events.jsonl \(ENOSPC\); free up disk space in \S+run,/);
+    expect(folder.missing?.message).toMatch(/events.jsonl is incomplete/);
     await folder.tryWrite('summary.json', '{}');
     await folder.tryWrite('report.html', new Uint8Array(4 << 20));
     expect((await readdir(folder.path)).sort()).toEqual(['events.jsonl', 'summary.json']);

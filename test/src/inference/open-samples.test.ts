@@ -6,6 +6,7 @@ import { digitsDataset } from '../../../src/data/builtin/digits.ts';
 import { type Dataset, readTargets, sampleSize } from '../../../src/data/dataset.ts';
 import { loadDataset } from '../../../src/data/load.ts';
 import type { Usage } from '../../../src/formats/mur/usage.ts';
+import { memorySamples } from '../../../src/inference/memory-samples.ts';
 import { openSamples } from '../../../src/inference/open-samples.ts';
 import type { InputSamples } from '../../../src/inference/samples.ts';
 import { usageOf } from '../../../src/inference/usage-of.ts';
@@ -160,6 +161,15 @@ describe('arrays of numbers', () => {
     expect(allOf(await ask(usage, 'x.npy', files['x_test.npy']), 3)).toEqual(wanted);
     const one = await ask(usage, 'one.npy', npyBytes('<f4', [3], x.subarray(3, 6)));
     expect(allOf(one, 3)).toEqual([wanted[1]]);
+  });
+
+  test('in memory are scaled like those in a file, and must have the right size', async () => {
+    const dataset = await learn('arrays', files);
+    const wanted = testSamplesOf(dataset).map(({ row }) => ({ row, right: null }));
+    const open = (samples: unknown[]) => memorySamples(usageIn(dataset), samples, memoryDisk({}));
+    expect(allOf(await open([x.subarray(0, 3), [...x.subarray(3, 6)]]), 3)).toEqual(wanted.slice(0, 2));
+    await failureOf(open([[1, 2]]), 'DATA_CORRUPT');
+    await failureOf(open([{ x: 1 }]), 'DATA_CORRUPT');
   });
 
   test('of the wrong shape are rejected with the expected shape', async () => {
