@@ -24,7 +24,7 @@ const renamedValues = [
 type Direction = 'former' | 'current';
 type Section = Readonly<Record<string, unknown>>;
 
-/** A field's path under its current name. */
+/** Converts a field path to its current name. */
 export function currentPath(path: readonly string[]): readonly string[] {
   const known = renamedFields.find(
     ({ section, former }) => path.length === 2 && path[0] === section && path[1] === former,
@@ -32,17 +32,17 @@ export function currentPath(path: readonly string[]): readonly string[] {
   return known === undefined ? path : [known.section, known.current];
 }
 
-/** A scenario or manifest under the current names. Throws CONFIG_INVALID if it gives a field under both. */
+/** Converts a scenario or manifest to the current names. Throws CONFIG_INVALID if a field is set under both names. */
 export function withCurrentNames<T>(settings: T): T {
   return renameValues(renameFields(settings, 'former', 'current'), 'former', 'current');
 }
 
-/** A manifest as it is stored and hashed. */
+/** Converts a manifest to the former names, under which it is stored and hashed. */
 export function withStoredNames<T>(manifest: T): T {
   return renameFields(renameValues(manifest, 'current', 'former'), 'current', 'former');
 }
 
-/** The name of a kind of data in JSON output, which programs compare. */
+/** Returns the former name of a data kind. JSON output keeps using it, because programs depend on it. */
 export function storedDataKind(kind: string): string {
   return withStoredNames({ data: { kind } }).data.kind;
 }

@@ -2,7 +2,7 @@ import type { Delta, Range } from '../sum/delta.ts';
 import type { TensorLayout } from '../sum/tensor-layout.ts';
 import { MurmurError } from '../support/errors.ts';
 
-/** What the encoder and decoder both have in advance: the tensor layout, the partition and the fixed-point unit. */
+/** The context that the encoder and decoder share: the tensor layout, the partition and the fixed-point unit. */
 export interface CodecContext {
   readonly layout: TensorLayout;
   readonly range: Range;

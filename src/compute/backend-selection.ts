@@ -2,7 +2,7 @@ import type { Topology } from '../models/model-spec.ts';
 import { MurmurError } from '../support/errors.ts';
 import type { BackendName } from './compute.ts';
 
-/** The result of testing a backend. `absent` means that it is not installed or has no device, which is not reported. */
+/** The result of testing a backend. An `absent` backend is not installed or has no device, and is skipped silently. */
 export type Trial =
   | { readonly outcome: 'passed' | 'absent' }
   | { readonly outcome: 'failed'; readonly problem: string };

@@ -32,7 +32,7 @@ export interface DeviceLearnerInit {
 
 export interface DeviceStepSettings {
   readonly rate: number;
-  /** See `LocalStepsInit`. */
+  /** The L1 penalty. See `LocalStepsInit`. */
   readonly l1: number;
   readonly clipNorm: number | null;
   /** Scale of the lookahead. */
@@ -44,7 +44,7 @@ type Tensors = Record<string, Tensor>;
 /** Uploads a copy, because TensorFlow.js reads an array lazily and the host keeps modifying the original. */
 const upload = (values: Float32Array) => core.tensor1d(values.slice());
 
-/** Lower bound on a divisor. */
+/** Divisors are clamped to this minimum to avoid division by zero. */
 const MIN_DIVISOR = 1e-30;
 
 /**

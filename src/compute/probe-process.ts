@@ -3,7 +3,10 @@ import '../support/polyfill.ts';
 import { failedTrial, type ProbeRequest, type Trial } from './backend-selection.ts';
 import { NoAdapter, openGpu, WEBGPU } from './webgpu/adapter.ts';
 
-/** Relative to the largest entry. Loose enough for TF32, the NVIDIA default, which keeps about three digits. */
+/**
+ * The allowed gradient error, relative to the largest entry. It is loose enough for TF32, the NVIDIA default, which
+ * keeps about three digits.
+ */
 const MAX_GRADIENT_ERROR = 0.1;
 
 async function tryBackend({ backend, topology, tensorflowFolder }: ProbeRequest): Promise<Trial> {

@@ -147,7 +147,10 @@ export class Recording {
     for (const number of ends) this.#backend.disposeData(tensors[number]!.dataId);
   }
 
-  /** Assigns a number to a new tensor. If it aliases an earlier one with the same shape, lookups return the earlier. */
+  /**
+   * Assigns a number to a new tensor. If it aliases an earlier tensor of the same shape, lookups still return the
+   * earlier tensor's number.
+   */
   #register({ dataId, shape }: TensorInfo): number {
     const shapes = this.#numbers.get(dataId) ?? new Map<string, number>();
     this.#numbers.set(dataId, shapes);

@@ -2,7 +2,7 @@ import { elementCount } from '../models/layers/layer.ts';
 import type { ModelSpec } from '../models/model-spec.ts';
 import type { Compute } from './compute.ts';
 
-/** A prime, so that the pattern of weights does not line up with the rows of a matrix. */
+/** The period of the weight pattern. It is prime, so that the pattern does not line up with the rows of a matrix. */
 const PERIOD = 251;
 
 /**

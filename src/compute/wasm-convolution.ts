@@ -171,9 +171,15 @@ function sides(of: Sides): number[] {
 
 /** Height and width of a Winograd output tile. */
 const WINOGRAD_TILE = 4;
-/** Minimum of `in * out / (in + out)` channels at which the Winograd transforms pay off. */
+/**
+ * Winograd convolution pays off only if `in * out / (in + out)` is at least this value, where `in` and `out` are the
+ * channel counts.
+ */
 const MIN_PRODUCTS = 10;
-/** Maximum of `in * out` channels, which bounds the memory of the transformed filters. */
+/**
+ * The largest product of input and output channels for Winograd convolution. It limits the memory of the transformed
+ * filters.
+ */
 const MAX_PRODUCTS = 2 ** 16;
 /** Winograd convolution is used only if it reduces the multiplications by more than this factor. */
 const MIN_WINOGRAD_GAIN = 1.5;

@@ -14,7 +14,10 @@ import {
 import { kernels } from './kernel-set.ts';
 import { addressOf, registeredKernel, scratchOf, type WasmBackend } from './wasm-backend.ts';
 
-/** Scratch size for packing a matrix product's operands: 256 x 1,024 of one, and up to 16 rows of the other. */
+/**
+ * Scratch size for packing the operands of a matrix product: a 256 x 1,024 block of one operand, and up to 16 rows of
+ * the other.
+ */
 export const PACKED_ENTRIES = 256 * (1024 + 16);
 
 /** Batched matrix multiplication. Operands with different batch shapes fall back to `stock`. */

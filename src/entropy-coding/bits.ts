@@ -5,7 +5,10 @@ export function invalidCode(problem: string): MurmurError {
   return new MurmurError({ code: 'MESSAGE_INVALID', message: 'code', field: 'payload', problem });
 }
 
-/** The most bits per read or write. Together with up to 7 buffered bits they fit in 31 bits, a small integer in V8. */
+/**
+ * The maximum number of bits per read or write. With up to 7 buffered bits, the total fits in 31 bits, which V8 stores
+ * as a small integer.
+ */
 export const MAX_BITS_PER_CALL = 24;
 
 /** Writes bits to a growable buffer, most significant bit first. */

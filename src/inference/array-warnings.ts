@@ -4,7 +4,7 @@ import type { NumbersPreparation } from '../data/arrays/numbers-preparation.ts';
 const MAX_DEVIATIONS = 10;
 const MAX_WARNINGS = 10;
 
-/** One warning for each column of an array that has non-finite values or values far from the training data. */
+/** Returns a warning for each array column that has non-finite values or values far from the training data. */
 export function arrayWarnings(file: string, values: ArrayLike<number>, input: NumbersPreparation): string[] {
   const { mean, deviation, shape } = input;
   const columns = shape.length === 1 ? shape[0]! : 1;

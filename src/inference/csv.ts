@@ -6,14 +6,14 @@ import { modelSpecOf } from '../models/model-spec.ts';
 import { labelProbability, type PredictedRow, topClass } from './prediction.ts';
 import { usageOf } from './usage-of.ts';
 
-/** Text that a spreadsheet would run as a formula. A negative number is only a number. */
+/** Matches text that a spreadsheet would run as a formula. Negative numbers do not match. */
 const FORMULA = /^(?!-(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$)([\t\r]|\s*[=+\-@＝＋－＠])/i;
 /** Spreadsheets in some locales split cells at these characters too. */
 const OTHER_SEPARATORS = /[;\t]/;
-/** The precision of float32. */
+/** The number of significant digits to print, which matches the precision of float32. */
 const DIGITS = 7;
 
-/** The cells of a CSV file of predictions. */
+/** Converts predictions to the cells of a CSV file. */
 export interface CsvLayout {
   header(idName: string): string[];
   /** A sample without a prediction has its ID and empty cells. */
@@ -30,7 +30,10 @@ export function csvLayout(container: Container): CsvLayout {
   };
 }
 
-/** One CSV record. Text that would be a formula gets a leading apostrophe, so that it stays text in a spreadsheet. */
+/**
+ * Formats one CSV record. Text that looks like a formula gets a leading apostrophe, so that a spreadsheet treats it as
+ * text.
+ */
 export function csvRecord(cells: readonly string[]): string {
   return Papa.unparse([cells], { escapeFormulae: FORMULA, quotes: (cell) => OTHER_SEPARATORS.test(cell) });
 }

@@ -33,7 +33,7 @@ export interface EvaluateInit {
   /** The seed from which the digits data set is generated. */
   readonly seed: number;
   readonly openCompute: OpenCompute;
-  /** Called with notes and warnings about the data, also if the evaluation then fails. */
+  /** Called with notes and warnings about the data, even if the evaluation then fails. */
   readonly onRemarks: (remarks: { notes: readonly string[]; warnings: readonly string[] }) => void;
 }
 
@@ -85,7 +85,7 @@ async function evaluateRows(
   const { scored, notes, warnings, loss, backend, ...scores } = await predict(container, path, openCompute, () => {});
   onRemarks({ notes, warnings });
   if (loss === undefined) {
-    const problem = 'no sample has a target that the model knows';
+    const problem = 'no sample has a valid target for this model';
     throw new MurmurError({ code: 'DATA_CORRUPT', file: path, field: 'targets', problem, hint: targetHint(input) });
   }
   const data = input.kind === 'numbers' ? 'arrays' : input.kind;

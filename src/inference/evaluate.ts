@@ -18,7 +18,7 @@ export interface EvaluationComponents {
   readonly openCompute: OpenCompute;
 }
 
-/** The most activations of one layer that are recorded, summed over all samples. */
+/** The maximum number of activations recorded for one layer, summed over all samples. */
 const MAX_ACTIVATIONS = 2 ** 25;
 
 /** A model's metrics on a whole test set. */
@@ -48,7 +48,7 @@ export interface Shrunk {
 /**
  * Compresses a model with `shrink`. Half of the test set guides the compression, and the other half measures its cost.
  *
- * @param loss the allowed drop in accuracy, as a fraction; for other tasks, the allowed worsening of their metric
+ * @param loss the allowed drop in accuracy, as a fraction; for other tasks, the allowed increase in loss or error
  */
 export function shrinkContainer(
   container: Container,

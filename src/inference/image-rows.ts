@@ -7,7 +7,7 @@ import { isIdName } from '../data/tables/row-index.ts';
 import type { Disk } from '../support/disk.ts';
 import type { ImageList, ImageLocation } from './image-samples.ts';
 
-/** Encoded images stay in memory, as they do in training. */
+/** The memory limit for embedded images, which stay in memory as they do in training. */
 const MAX_EMBEDDED_BYTES = 2 ** 32;
 
 /** Lists the images in a table with an image column, in row order. Returns null if the table has no such column. */

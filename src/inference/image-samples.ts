@@ -12,7 +12,7 @@ import type { Disk } from '../support/disk.ts';
 import { type PicturesInput, pixelWriter, whiteLevel } from './pixel-writer.ts';
 import type { InputSamples, SampleIds } from './samples.ts';
 
-/** The same limit as for a training data set. */
+/** The maximum number of image files, which is the same as for a training data set. */
 const MAX_FILES = 4_000_000;
 /** The number of images that are inspected to decide whether pixels range up to 1 or up to 255. */
 const INSPECTED_IMAGES = 16;
@@ -58,9 +58,9 @@ export async function imageSamples(
     name: (index) => files[index]!.path,
     ids,
     read(index, into, offset) {
-      const picture = open(files[index]!, skipped);
-      if (picture === null) return false;
-      write(resized(withChannels(picture, channels === 1 ? 1 : 3), width, height).pixels, 0, into, offset);
+      const image = open(files[index]!, skipped);
+      if (image === null) return false;
+      write(resized(withChannels(image, channels === 1 ? 1 : 3), width, height).pixels, 0, into, offset);
       return true;
     },
     right(index) {

@@ -9,12 +9,12 @@ import { type ImageLocation, imageSamples } from './image-samples.ts';
 import type { InputSamples } from './samples.ts';
 import { rowSamples } from './table-samples.ts';
 
-/** Samples passed by a program instead of a file. They are unvalidated. */
+/** Samples that a program passes in memory instead of in a file. They have not been validated yet. */
 export type MemorySamples = readonly unknown[];
 
 type NumbersInput = Usage['preparation']['input'] & { readonly kind: 'numbers' };
 
-/** Stands in for the file name in errors and warnings. */
+/** Used in place of a file name in errors and warnings. */
 const SOURCE = 'input';
 /** The number of rows in `TableRows.head`. */
 const HEAD_ROWS = 100;

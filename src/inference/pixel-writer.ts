@@ -20,9 +20,9 @@ export function pixelWriter(input: PicturesInput, white: number, isPlanar = fals
 }
 
 /** Returns the pixel value of white: 1 if the brightest pixel is in (0, 1], and 255 otherwise. */
-export function whiteLevel(pictures: Iterable<ArrayLike<number>>): number {
+export function whiteLevel(images: Iterable<ArrayLike<number>>): number {
   let brightest = 0;
-  for (const pixels of pictures) {
+  for (const pixels of images) {
     for (let at = 0; at < pixels.length; at++) {
       if (pixels[at]! > 1) return 255;
       brightest = Math.max(brightest, pixels[at]!);

@@ -9,7 +9,7 @@ import { type PredictedRow, type PredictionScore, topClass } from './prediction.
 
 /** Only the end of a long file is scored: 4,096 windows of 64 characters are enough to estimate the loss. */
 const MAX_BYTES = 2 ** 18;
-/** The most logits per batch (64 MiB). */
+/** The maximum number of logits per batch (64 MiB). */
 const BATCH_LOGITS = 2 ** 24;
 
 /** Loss and accuracy, summed over tokens. */

@@ -1,7 +1,7 @@
 import type { Usage } from '../formats/mur/usage.ts';
 import type { Scores } from '../tasks/metrics.ts';
 
-/** The model's answer for one sample. `right` is the true target, if the data include it. */
+/** The model's prediction for one sample. `right` is the true target, if the data includes it. */
 export type Answer =
   | { readonly class: string; readonly certainty: number; readonly right?: string }
   /** The labels with a probability above 0.5, and their probabilities. */

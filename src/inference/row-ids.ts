@@ -2,7 +2,7 @@ import { isIdName } from '../data/tables/row-index.ts';
 import type { TableRows } from '../data/tables/table-rows.ts';
 import type { SampleIds } from './samples.ts';
 
-/** Every cell of a candidate is kept in memory. */
+/** The maximum number of candidate ID columns. It is small because all of their cells are kept in memory. */
 const MAX_CANDIDATES = 4;
 
 export interface RowsWithIds {

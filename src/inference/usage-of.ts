@@ -7,7 +7,8 @@ import { modelSpecOf } from '../models/model-spec.ts';
 const FLAT_COLOR = 3072;
 
 /**
- * Returns a model's task and preprocessing. A file that stores none gets those of MNIST, CIFAR-10 and generated digits.
+ * Returns a model's task and preprocessing. If the file stores none, returns the defaults used for MNIST, CIFAR-10 and
+ * generated digits.
  */
 export function usageOf({ usage, model }: Pick<Container, 'usage' | 'model'>): Usage {
   if (usage !== undefined) return usage;

@@ -37,7 +37,8 @@ export function wideResidualNetwork(inputShape: readonly number[], classes: numb
       x = ReLU(BatchNormalization(halved, { epsilon: 1e-5 }));
       x = Add([x, convNorm(layers, x, settings, true)]);
     }
-    // The features are sums of non-negative values, so small weights are needed to keep the initial logits close.
+    // The features are sums of non-negative values, so small weights are needed to keep the initial logits close to
+    // each other.
     return Dense(GlobalMaxPooling2D(x), { units: classes, activation: 'linear', deviation: 0.01 });
   });
 }

@@ -9,7 +9,7 @@ type Replace = (node: ModelNode, inputs: number) => Omit<GraphLayer, 'inputs'>[]
 
 /** A replacement has this fraction of the original weight matrix's parameters. */
 const SIZE_FRACTION = 1 / 4;
-/** Factorizations of lower rank lose too much accuracy. */
+/** The minimum rank of a factorization. Lower ranks lose too much accuracy. */
 const MIN_RANK = 8;
 
 /**

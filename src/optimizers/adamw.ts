@@ -3,7 +3,7 @@ import { adamStep, type Indices } from '../compute/vectors.ts';
 import type { Layout, TensorSlot } from '../models/layout.ts';
 import { decays, type Optimizer, type OptimizerSettings, type StepInput } from './optimizer.ts';
 
-/** Lower than the usual 0.999, which averages over too long a window for runs of a few thousand steps. */
+/** The default beta2. The usual 0.999 averages over too long a window for runs of a few thousand steps. */
 export const DEFAULT_BETA2 = 0.99;
 export const EPSILON = 1e-8;
 

@@ -38,7 +38,10 @@ export class Identity {
     return origin !== this.#origin && isOf(origin, this.peer);
   }
 
-  /** Returns whether `origin` has this peer's name but comes from an earlier process or one with a copy of its key. */
+  /**
+   * Returns whether `origin` has this peer's name but belongs to another process: either an earlier one, or one that
+   * has a copy of this peer's key.
+   */
   isOfAnotherProcess(origin: OriginKey): boolean {
     return isOf(origin, this.peer) && !this.#used.has(origin);
   }

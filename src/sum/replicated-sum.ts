@@ -44,15 +44,15 @@ export class ReplicatedSum {
 
   /** Applies the update if it is the next one from its origin, and ignores it otherwise. Returns which case applied. */
   apply(update: Update): UpdateOrder {
-    const standing = this.vector.classify(update.origin, update.from, update.to);
-    if (standing !== 'next') return standing;
+    const order = this.vector.classify(update.origin, update.from, update.to);
+    if (order !== 'next') return order;
     addDelta(this.values, update.delta);
     this.#origins.set(
       update.origin,
       addFingerprints(this.originFingerprint(update.origin), this.#hash.ofDelta(update.delta)),
     );
     this.vector.advance(update.origin, update.to);
-    return standing;
+    return order;
   }
 
   /** Replaces this sum with another peer's snapshot. Both must have the same initial weights. */

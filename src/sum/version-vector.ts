@@ -13,8 +13,8 @@ export type UpdateOrder =
   | 'straddles';
 
 /**
- * Cap on the reported number of updates, in case a hostile origin uses huge sequence numbers. It lasts 8,900 years at
- * 1,000 updates per second, and sums of such counts are still exact in a double.
+ * Cap on the reported number of updates, in case a hostile origin uses huge sequence numbers. Reaching it takes 8,900
+ * years at 1,000 updates per second, and sums of such counts are still exact in a double.
  */
 export const MAX_TOTAL = 2 ** 48;
 

@@ -53,8 +53,8 @@ export function maxAllowedLoss({ compression: { enabled, goal = [] } }: Pick<Man
 }
 
 /**
- * Returns the methods that were most accurate at equal file size (docs/compression.md). For color images these are the
- * defaults.
+ * Returns the pruner and quantizer that were most accurate at equal file size (docs/compression.md). For color images
+ * the defaults were best, so the result is empty.
  */
 function bestMethod({ topology }: Manifest['model']): Pick<CompressionBudget, 'pruner' | 'quantizer'> {
   const [, , channels] = modelSpecOf(topology).inputShape;
@@ -62,7 +62,8 @@ function bestMethod({ topology }: Manifest['model']): Pick<CompressionBudget, 'p
 }
 
 /**
- * Returns the default distillation steps. It is 0 if any peer has a size goal, as that peer would finish much earlier.
+ * Returns the default number of distillation steps. It is 0 for a large model, and also if any peer has a size goal,
+ * because that peer would finish much earlier than the others.
  */
 function defaultSteps({ compression, model }: Compressed): number {
   const areAlike = [compression.goal ?? []].flat().every((goal) => 'loss' in fileGoal(goal));

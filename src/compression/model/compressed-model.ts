@@ -21,7 +21,8 @@ export const QUANTIZE_FROM = 0.7;
 /** The number of mask and codebook refreshes over a whole run. Each costs about as much as a training step. */
 const REFRESHES = 150;
 /**
- * Hysteresis for the mask: a weight is pruned below the first multiple of the threshold and restored above the second.
+ * Hysteresis for the mask: a weight is pruned below `PRUNE_BELOW` times the threshold, and restored above
+ * `RESTORE_ABOVE` times the threshold.
  */
 const PRUNE_BELOW = 0.9;
 const RESTORE_ABOVE = 1.1;

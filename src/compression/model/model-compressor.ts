@@ -6,7 +6,7 @@ import type { StoredTensor } from './coded-tensor.ts';
 export interface CompressionBudget {
   /** The target file size. If set, the density is adjusted during training to meet it. */
   readonly bytes?: number | undefined;
-  /** The score that post-training compression may give up. If omitted, the weights are saved as trained. */
+  /** The allowed drop in score from post-training compression. If omitted, the weights are saved as trained. */
   readonly loss?: number | undefined;
   /**
    * A student to distill from this model and save in its place. If `loss` is set, the student's size is searched for.

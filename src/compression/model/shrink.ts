@@ -25,8 +25,8 @@ const MIN_DROP = 1e-5;
 const INITIAL_BOUND_FACTOR = 8;
 
 /**
- * If one evaluation takes at most this many multiply-adds, all of the hundreds of candidates are evaluated. Otherwise
- * each tensor gets a single trial.
+ * If evaluating the model takes at most this many multiply-adds, every candidate is evaluated (there are hundreds).
+ * Otherwise each tensor gets a single trial.
  */
 const MAX_EXHAUSTIVE_COST = 2 ** 34;
 /** The multiply-add budget of an open-ended search, and the bounds on its number of trials. */

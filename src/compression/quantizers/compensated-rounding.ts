@@ -10,7 +10,10 @@ export type Round = (value: number, place: number) => number;
 interface RoundingPlan {
   /** The row or column indices. They are rounded from last to first. */
   readonly order: Uint32Array;
-  /** For each position in `order`, the fraction of its error passed to each earlier position. Null if none is. */
+  /**
+   * For each position in `order`, the fraction of its error passed to each earlier position. Null if errors are not
+   * propagated.
+   */
   readonly shares: Float64Array | null;
 }
 
@@ -23,7 +26,7 @@ export class CompensatedRounding {
   readonly #rows: RoundingPlan;
   readonly #columns: RoundingPlan;
 
-  /** Each argument is the second moments of that dimension, or just its size if they are unavailable. */
+  /** Each argument holds the second moments of one dimension, or only the dimension's size if they are unavailable. */
   constructor(inputs: SecondMoments | number, outputs: SecondMoments | number) {
     this.#rows = planRounding(inputs);
     this.#columns = planRounding(outputs);

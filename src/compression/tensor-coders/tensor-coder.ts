@@ -1,4 +1,4 @@
-/** What the encoder and decoder both have in advance. */
+/** The tensor metadata that the encoder and decoder share. */
 export interface TensorContext {
   /** The shape of the row-major tensor. The last dimension is the layer's outputs. */
   readonly shape: readonly number[];

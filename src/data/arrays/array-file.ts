@@ -9,11 +9,11 @@ import { corrupt, elementBytes, isText, type NpyArray, type NpyHeader } from './
 /** The maximum number of arrays read from one file. Real data sets have far fewer. */
 const MAX_ARRAYS = 256;
 
-/** Deflate cannot compress more than this, whatever a zip file's directory claims. */
+/** Deflate's maximum compression ratio. A zip directory that declares a higher one is wrong. */
 const MAX_DEFLATE_RATIO = 1032;
 /**
- * An array may have `always` samples, or `perByte` samples per byte of its file if that is more. Only nearly constant
- * data compresses better. `MAX_ELEMENTS` works in the same way.
+ * Limits that guard against decompression bombs. An array may have `always` samples (or elements), or `perByte` for
+ * each byte of its file if that is more. Only nearly constant data compresses well enough to exceed them.
  */
 const MAX_SAMPLES = { always: 2 ** 19, perByte: 4 };
 const MAX_ELEMENTS = { always: 2 ** 23, perByte: 128 };

@@ -1,6 +1,6 @@
 import { corrupt, joined, type NpyArray, NpyElements, type NpyHeader, RECORDS } from './npy-array.ts';
 
-/** A generous limit. The headers that NumPy writes take about a hundred bytes. */
+/** The maximum header size. The headers that NumPy writes take only about a hundred bytes. */
 const MAX_HEADER_BYTES = 2 ** 16;
 
 /**

@@ -18,7 +18,7 @@ const BACKGROUNDS = new Map([
 /** The number of images examined first. More are examined only if one of them is 16-bit or has transparency. */
 const FIRST_SAMPLE = 16;
 const FULL_SAMPLE = 256;
-/** Limits the time that the full sample takes when images are large. */
+/** The maximum total pixels examined, which limits the time spent on large images. */
 const MAX_SAMPLED_PIXELS = 2 ** 26;
 /** A prime larger than `MAX_FILES`, so that its multiples visit every index in a scattered order. */
 const STRIDE = 4_000_037;

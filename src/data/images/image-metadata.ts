@@ -8,7 +8,7 @@ import { SPLITS, type Splits } from '../tables/table-files.ts';
 
 const METADATA_NAMES = ['metadata.jsonl', 'metadata.parquet', 'metadata.csv'];
 const SPLIT_FOLDER = new RegExp(`^(${SPLITS})$`, 'i');
-/** Folders with more entries than this hold images rather than splits. */
+/** A folder with more entries than this is assumed to hold images rather than split subfolders. */
 const MAX_ENTRIES = 1000;
 
 /** Finds the metadata files of a Hugging Face ImageFolder, which has one for the whole folder or one per split. */

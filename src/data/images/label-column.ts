@@ -28,7 +28,7 @@ export function noLabelColumn(file: RecordFile, target: string | undefined): Mur
   const columns = scalarColumns(file);
   const problem =
     target === undefined
-      ? `cannot tell which column of ${file.path} holds the labels`
+      ? `cannot determine which column of ${file.path} holds the labels`
       : `${file.path} has no column ${target} with one class per image`;
   const hint = columns.length > 0 ? `set it to one of: ${namesOf(columns)}` : 'add a column with one class per image';
   return new MurmurError({ code: 'CONFIG_INVALID', field: 'data.target', problem, hint });

@@ -66,7 +66,7 @@ function columnsOf(metadata: FileMetaData): RecordColumn[] {
       name,
       type: typeOf(column, features[name]),
       classNames: classNamesOf(features[name]),
-      // Tools that rewrite a file keep the column and drop the metadata.
+      // Also match by name, because tools that rewrite a file keep the index column but drop the pandas metadata.
       isIndex: (Array.isArray(index) && index.includes(name)) || /^__index_level_\d+__$/.test(name),
     };
   });

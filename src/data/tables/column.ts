@@ -5,7 +5,9 @@ export const MAX_DISTINCT = 4096;
 /** The placeholder for all values beyond `MAX_DISTINCT`. */
 const OTHERS = '\0';
 
-/** The same limit for wide tables. It is lower because a `DistinctValue` takes ten times the memory of a number. */
+/**
+ * Replaces `MAX_DISTINCT` in wide tables. It is lower because a `DistinctValue` takes ten times the memory of a number.
+ */
 const MAX_DISTINCT_IF_WIDE = 32;
 
 const NO_NUMBERS = new Float64Array(0);

@@ -78,6 +78,6 @@ function requireSameColumns(path: string, names: readonly string[], first: strin
   // JSON omits the keys of missing values.
   const absent = JSON_NAME.test(path) ? undefined : expected.find((name) => !present.has(name));
   if (extra === undefined && absent === undefined) return;
-  const problem = `the column ${extra ?? absent} is in only one of this file and ${first}`;
+  const problem = `this file and ${first} have different columns: only one has ${extra ?? absent}`;
   throw unreadable(path, 'columns', problem, 'give all shards the same columns, or use a single file');
 }

@@ -10,9 +10,14 @@ import { spreadOf } from './spread.ts';
 import { MAX_CATEGORIES, MAX_TEXT_LENGTH, type PreparedColumn, widthOf } from './table-preparation.ts';
 import { examples, quoted, statistics, truncated } from './wording.ts';
 
-/** A category appears in at least this many rows on average. Names and comments do not. */
+/**
+ * A column is categorical only if it averages at least this many rows per value, which rules out names and comments.
+ */
 const ROWS_PER_CATEGORY = 2;
-/** A column is free text if most of its distinct texts, and at least this many, are phrases that appear only once. */
+/**
+ * A column is free text if most of its distinct values are phrases that appear only once, and there are at least this
+ * many such phrases.
+ */
 const MIN_UNIQUE_PHRASES = 10;
 const PHRASE = /\S\s+\S+\s+\S/;
 const POSTAL_CODE_NAME = /(^|[^a-z])(zip|zip[ _.-]?code|post(al)?[ _.-]?code|plz|fips)$/i;

@@ -2,7 +2,7 @@ import { isMissing, parseCell } from './cells.ts';
 import { type Column, MAX_DISTINCT } from './column.ts';
 import { MAX_CATEGORIES } from './table-preparation.ts';
 
-/** The names that pandas, Dask, R and readr give to a row index that had none. */
+/** The column names that pandas, Dask, R and readr give to an unnamed row index. */
 const INDEX_NAME =
   /^(unnamed: ?0(\.\d+)*(_level_\d+|_[xy])?|__index_level_\d+__|__null_dask_index__|\.\.\.1|row[._]?names?)$/i;
 const ID_NAMES = [

@@ -1,7 +1,7 @@
 import type { DistinctValue } from './column.ts';
 import { examples, quoted } from './wording.ts';
 
-/** A column with this many single letters in both cases is an alphabet, in which case is significant. */
+/** A column is treated as a case-sensitive alphabet if this many single letters occur in both upper and lower case. */
 const MIN_LETTER_PAIRS = 5;
 const PLAIN_ASCII = /^[!-~]*$/;
 

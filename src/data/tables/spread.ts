@@ -1,4 +1,4 @@
-/** Standardized values are never clipped to less than this many standard deviations. */
+/** The smallest limit, in standard deviations, at which standardized values are clipped. */
 export const MIN_CLIP_DEVIATIONS = 10;
 /** A single value closer to the mean than this many standard deviations is never reported. */
 export const MIN_OUTLIER_DEVIATIONS = 6;
@@ -9,7 +9,8 @@ const OUTLIER_GAP = 8;
 /** Outliers make up at most this share of a column, or two cells. A larger group is part of the distribution. */
 const MAX_OUTLIER_SHARE = 0.02;
 /**
- * Each outlier requires this many other values that differ from the median, because a mostly zero column has no scale.
+ * For each outlier, a column needs this many other values that differ from the median. Otherwise the column, such as
+ * one that is mostly zero, has no scale to compare outliers with.
  */
 const MIN_INLIERS_PER_OUTLIER = 10;
 

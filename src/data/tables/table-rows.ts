@@ -22,7 +22,7 @@ export interface TableRows {
   readonly separator: string | null;
   /** The positions in `names` of a row index that pandas or R saved. These columns are not used as inputs. */
   readonly indexColumns?: readonly number[];
-  /** The names of each Hugging Face `ClassLabel` column, in the order of their indices. Its cells hold the names. */
+  /** The class names of each Hugging Face `ClassLabel` column, in index order. The cells hold names, not indices. */
   readonly classNames?: ReadonlyMap<string, readonly string[]>;
   /** Columns that hold images. They are not among `names`. */
   readonly imageColumns?: readonly string[];

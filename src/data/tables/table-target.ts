@@ -20,7 +20,9 @@ const FEW_NUMBERS = 20;
 const CLASS_NAMES = /^(labels?|class(es)?|category)$/i;
 const USUAL_NAMES = /^(label|target|class|y)$/i;
 const MAX_CLASSES = 1024;
-/** A class appears in at least this many rows on average. Names and IDs do not. */
+/**
+ * A target is treated as classes only if it averages at least this many rows per value, which rules out names and IDs.
+ */
 const ROWS_PER_CLASS = 2;
 /** The longest class name that a model file stores. */
 const MAX_CLASS_LENGTH = 200;

@@ -112,7 +112,7 @@ function targetSummary(name: string, { classes }: Target, numeric: NumberColumn 
   };
 }
 
-/** The rows that are used of each file. Rows held out of the training file are checked together with it. */
+/** Returns the rows to check, with one entry per file. Held-out rows are checked as part of the training file. */
 function distinctFiles(train: LabeledRows, test: LabeledRows): LabeledRows[] {
   if (train.table !== test.table) return [train, test];
   return [{ ...train, rows: new Uint32Array(train.column.count).map((_, row) => row) }];

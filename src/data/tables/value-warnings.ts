@@ -16,11 +16,17 @@ import { categoryReader } from './table-samples.ts';
 import { examples, quoted, statistics, truncated } from './wording.ts';
 
 const MAX_WARNINGS = 20;
-/** By Chebyshev's inequality, at most a ninth of any distribution lies beyond three standard deviations. */
+/**
+ * A column has shifted if at least `MIN_SHIFTED_SHARE` of its values lie beyond this many standard deviations. By
+ * Chebyshev's inequality, at most a ninth of the reference data does.
+ */
 const SHIFT_DEVIATIONS = 3;
 const MIN_SHIFTED_SHARE = 0.25;
 const MIN_SHIFTED_VALUES = 3;
-/** A change of unit multiplies mean and standard deviation alike. Smaller factors also occur between sites. */
+/**
+ * The smallest factor between two columns' scales that is reported as a change of unit. Such a change multiplies both
+ * the mean and the standard deviation. Smaller factors occur naturally between data sources.
+ */
 const MIN_UNIT_FACTOR = 1.8;
 const MIN_RESCALED_VALUES = 20;
 
@@ -149,7 +155,7 @@ function rangeProblem(
   if (prepared.unit === 'date' && unit !== 'date') {
     return describe(values.length, 'not written as a date', 'write dates as YYYY-MM-DD, not as serial numbers');
   }
-  // A preparation without maxDeviations does not record units.
+  // Skip this check if `maxDeviations` is missing, because such preprocessing settings do not record the unit either.
   if (unit === 'date' && prepared.unit !== 'date' && maxDeviations !== undefined) {
     return describe(values.length, 'written as a date', 'write numbers in this column');
   }

@@ -24,7 +24,7 @@ export function statistics({
 }): string {
   const rounded = (value: number) => Number(value.toPrecision(4));
   if (unit === 'percent') return `mean ${rounded(100 * mean)}%, standard deviation ${rounded(100 * deviation)}%`;
-  // toJSON returns null for a date that is out of range, which a stored preparation could hold.
+  // `toJSON` returns null for an out-of-range date, which the statistics in a model file could contain.
   const date: string | null = unit === 'date' ? new Date(mean * 86_400_000).toJSON() : null;
   if (date !== null) return `mean ${date.slice(0, 10)}, standard deviation ${rounded(deviation)} days`;
   return `mean ${rounded(mean)}, standard deviation ${rounded(deviation)}`;

@@ -49,7 +49,7 @@ export async function findText(disk: Disk, place: string, field: string, textFie
     const records = await openRecords(single);
     if (records !== null) {
       const alone = { train: [place], validation: [], test: [], notes: [] };
-      // Only `data.path` pulls in the other splits next to a file. For evaluation or a prompt, use just the file.
+      // Look for other splits next to a file only for `data.path`. For evaluation or a prompt, use just the file.
       const splits = field === 'data.path' ? await findRecordSplits(disk, place, field) : null;
       return recordText(
         disk,

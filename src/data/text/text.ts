@@ -17,9 +17,9 @@ import { windowsOf } from './windows.ts';
 const DEFAULT_CONTEXT = 64;
 /** The number of distinct characters in Tiny Shakespeare. */
 const SHAKESPEARE_CHARACTERS = 65;
-/** The largest text that is read into memory. This takes about a second, and twice this much memory. */
+/** The largest text that is read into memory. Loading it takes about a second, and twice its size in memory. */
 const MAX_IN_MEMORY_BYTES = 2 ** 26;
-/** The same limit for a tokenizer.json, which tokenizes a hundred times more slowly. */
+/** The in-memory limit for text that is tokenized with a tokenizer.json, which is a hundred times slower. */
 const MAX_TOKENIZED_BYTES = 2 ** 22;
 /** The size of each piece that is sampled from a long text to build its character vocabulary (4 MB in total). */
 const PIECE_BYTES = 2 ** 14;

@@ -16,7 +16,8 @@ export function jsonTokenizer(json: string): Tokenizer {
       const known = Array.from(tokens).filter((token) => tokenizer.id_to_token(token) !== undefined);
       return known.length === 0 ? '' : tokenizer.decode(known, { clean_up_tokenization_spaces: false });
     },
-    // Nearly all tokenizers fall back to bytes, and the rest have an unknown token that is visible in the output.
+    // Every character counts as encodable: nearly all tokenizers fall back to bytes, and the rest have an unknown token
+    // that is visible in the output.
     knows: () => true,
     joinsCharacters: true,
   };

@@ -10,7 +10,10 @@ export const VERSION_WITH_USAGE = 3;
 export const FINGERPRINT_BYTES = 8;
 /** A model name has at most 64 characters of up to three bytes each. */
 export const MAX_NAME_BYTES = 192;
-/** The file ends in a big-endian CRC-32. It detects every burst error of up to 32 bits, and misses 1 in 2^32 others. */
+/**
+ * The file ends in a big-endian CRC-32. It detects every burst error of up to 32 bits, and misses other errors with
+ * probability 2^-32.
+ */
 export const CHECKSUM_BYTES = 4;
 /** Reserved coder ID that marks a float32 tensor. */
 export const FLOAT32_ID = 0xff;

@@ -3,7 +3,7 @@ import { MAX_LAYERS } from '../../models/layer-graph.ts';
 import { type ModelNode, type ModelSpec, modelSpecOf, specifyGraph, type Topology } from '../../models/model-spec.ts';
 import { invalidContainer } from './format.ts';
 
-/** Allows twice the longest layer config for each of the maximum number of layers. */
+/** The size limit of a packed topology: twice the longest layer config, times the maximum number of layers. */
 export const MAX_TOPOLOGY_BYTES = 128 * MAX_LAYERS;
 
 const FIRST_FRAGMENT = 0x80;

@@ -10,7 +10,7 @@ export interface Usage {
   readonly preparation: Preparation;
 }
 
-/** Twice the size limit of a `tokenizer.json`, because escaping doubles each of its quotes. */
+/** The size limit of the usage section. It is twice that of a `tokenizer.json`, because escaping doubles each quote. */
 export const MAX_USAGE_BYTES = 2 ** 26;
 /**
  * Limits on JSON characters outside strings, to guard against decompression bombs. Parsing can expand such characters

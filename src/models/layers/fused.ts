@@ -1,7 +1,10 @@
 import type { Tensor } from '@tensorflow/tfjs-core';
 import type { LayerCall } from './layer.ts';
 
-/** Operations that a backend may provide as one kernel. Unfused, each takes about a dozen operations per direction. */
+/**
+ * Operations that a backend may provide as one kernel. Unfused, each takes about a dozen operations in the forward
+ * pass, and as many in the backward pass.
+ */
 export type FusedOperation = 'Attend' | 'Gate' | 'Rectify' | 'NormaliseRows' | 'NormaliseColumns';
 
 export function gradientKernelOf(operation: FusedOperation): string {
