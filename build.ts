@@ -87,7 +87,7 @@ function requiring(text: string): string {
     .replaceAll(new RegExp(`\\bimport\\(${file}\\)`, 'g'), 'Promise.resolve().then(() => require("$1.cjs"))');
 }
 
-/** An entry stays an ES module. */
+/** Entry points remain ES modules. */
 function entryCode(text: string): string {
   return `import { createRequire as requireAt } from 'node:module';\nconst require = requireAt(import.meta.url);\n${requiring(text)}`;
 }

@@ -2,7 +2,7 @@ import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { plantedBugsPlugin } from './test/simulation/planted-bugs/plugin.ts';
 
-/** Tests of several processes that measure time or wait for each other: another test beside them would slow them down. */
+/** Tests that depend on wall-clock timing. They run one at a time, because parallel tests would slow them down. */
 const onRealTime = [
   'test/end-to-end/*.test.ts',
   'test/contract/network/*.test.ts',
@@ -11,7 +11,10 @@ const onRealTime = [
   'test/peer/{main,peer,rogue-node}.test.ts',
 ];
 
-/** Tests that leave nothing behind in the modules that they use, as GPUs do: loading those anew for each file would take longer than the tests. */
+/**
+ * Tests that leave no global state behind (GPU tests do). They share loaded modules, because reloading the modules for
+ * each file would take longer than the tests.
+ */
 const sharing = [
   'test/{protocols,scenarios,runner,studies,benchmarks}/**/*.test.ts',
   'test/peer/!(replica|trainer)/**/*.test.ts',
@@ -21,7 +24,7 @@ const sharing = [
 
 const common = {
   setupFiles: ['src/support/polyfill.ts'],
-  // Training steps run in some tests, on machines of two cores.
+  // Some tests train a model, which is slow on a two-core machine.
   testTimeout: 120_000,
   hookTimeout: 120_000,
 };

@@ -75,7 +75,10 @@ export async function shutDownGracefully(
   const { clock, members, inbox, source } = components;
   const mostMs = drainTimeoutMs(init.planned);
   const timeout = new Timeout(clock, init.alone ? Math.min(DRAIN_TIMEOUT_ALONE_MS, mostMs) : mostMs);
-  /** The digests announced during this drain. A peer that has resumed training had matched one of them. */
+  /**
+   * The version vector digests that this peer has announced during the drain. A peer that matched one of them and then
+   * resumed training needs no further wait.
+   */
   const announced = new Set<string>();
   const covered = (member: Member) => {
     const { name, status, past } = member;
@@ -92,7 +95,8 @@ export async function shutDownGracefully(
     return members.live().some((other) => source.hasAcknowledged(other.name, init.published()));
   };
   /**
-   * Announcing before this holds is useless, and in a large swarm it would send a status message after every update.
+   * Whether this peer has all updates of the live peers. Announcing earlier is useless, and in a large swarm it would
+   * send a status message after every update.
    */
   const hasAll = forAllLive(
     members,

@@ -56,7 +56,10 @@ function numberIn(env: Environment, name: string | null): number | null {
   return /^\d{1,9}$/.test(text) ? Number(text) : null;
 }
 
-/** Launchers nest, and a process inherits the variables of all of them. The innermost one has started this process. */
+/**
+ * Returns the launcher that started this process. If launchers are nested, the process inherits the variables of all of
+ * them, so this picks the innermost.
+ */
 function innermostLauncher(env: Environment): Launcher | null {
   const isTorchrun = env['TORCHELASTIC_RUN_ID'] !== undefined;
   const usualOrder = isTorchrun ? [TORCH, OPEN_MPI, MPICH] : [OPEN_MPI, MPICH, KUBERNETES, TORCH];
@@ -74,7 +77,8 @@ function runsInsideSlurm(launcher: Launcher, env: Environment): boolean {
   const isCopy = env[launcher.rank] === env[SLURM.rank] && env[launcher.size] === env[SLURM.size];
   if (isCopy && env[launcher.localRank] === undefined) return false;
   const isStep = (env['SLURM_STEP_ID'] ?? env['SLURM_STEP_NODELIST']) !== undefined;
-  // A launcher of one process does not distinguish the tasks of a step.
+  // If Slurm runs several tasks and the inner launcher reports a world size of 1, only Slurm's rank identifies the
+  // task.
   if (isStep && numberIn(env, launcher.size) === 1 && numberIn(env, SLURM.size) !== 1) return false;
   if (launcher !== TORCH || env['TORCHELASTIC_RUN_ID'] !== undefined) return true;
   // A plain RANK is often left over from a batch script, so it counts only if it is known to be newer than Slurm's.

@@ -18,7 +18,7 @@ import { RunMetrics } from './sinks/run-metrics.ts';
 import { runSinks } from './sinks/sinks.ts';
 import { type Summary, summarize } from './summary/summary.ts';
 
-/** The most time between two peers logging that they met: by a direct handshake, or through gossip. */
+/** The maximum delay between two peers' log entries for the same meeting, by direct handshake and by gossip. */
 const HANDSHAKE_MS = 5_000;
 const GOSSIP_DELAY_MS = 60_000;
 

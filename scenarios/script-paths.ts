@@ -10,8 +10,8 @@ const SCENARIO_PATHS: PathFields = { model: zooNames, start: ['weights'] };
 const DATA_PATHS: PathFields = { path: [], testPath: [], tokens: ['characters', 'bytes'] };
 
 /**
- * Resolves the relative paths that exist beside the script but not in the working folder. All other paths stay as written, so the
- * working folder takes precedence and a missing file is reported there.
+ * Resolves a relative path against the script's folder if the file exists there and not in the working folder. All
+ * other paths stay as written, so the error for a missing file refers to the working folder.
  */
 export function withPathsBesideScript(definition: ScenarioDefinition, scriptFolder: string): ScenarioDefinition {
   const { data } = definition;

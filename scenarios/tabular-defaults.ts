@@ -17,17 +17,26 @@ const TABULAR_MODEL = 'linear-mlp-64';
  */
 const TRAINING = { learningRate: 2, momentum: 0.5, clipNorm: 0.1 };
 
-/** These only make sense together: a scenario that sets one of them gets the general defaults for the others. */
+/**
+ * The optimizer defaults only work together. A scenario that sets one of these fields gets the general defaults for the
+ * others.
+ */
 const OPTIMIZER_FIELDS = ['optimizer', 'learningRate', 'momentum', 'clipNorm'] as const;
 
-/** A step of a small model takes less time than a message, so peers would otherwise run far ahead of each other and overshoot. */
+/**
+ * A tight staleness bound. A step of a small model is faster than a message, so peers would otherwise run far ahead of
+ * each other and overshoot.
+ */
 const STALENESS = 4;
 
-/** An update of a small model is not much larger than its frame, so sending less would only delay learning. */
+/**
+ * Small models use a high density. Frame overhead is a large part of their updates, so sending less would only delay
+ * learning.
+ */
 const SMALL_MODEL_EXCHANGE = { partitions: 1, density: 0.25 };
 const MAX_SMALL_MODEL_PARAMETERS = 100_000;
 
-/** Input values from which the variance is estimated. */
+/** The maximum number of input values used to estimate the variance. */
 const MAX_VARIANCE_VALUES = 1_000_000;
 
 /**
@@ -49,7 +58,7 @@ async function withTabularDefaults(given: ScenarioDefinition, workingFolder: str
   const placed = await resolveDataPaths(general, workingFolder);
   const dataset = await openData({ ...placed, task: task.name ?? undefined }, general.seed);
   const isRegression = dataset.task === 'regression';
-  // Both kinds can also hold images.
+  // Tables and arrays can also hold images.
   if (dataset.sampleShape.length > 1 && !isRegression) return general;
 
   const rows = dataset.train.count * (data.shards === 'own' ? general.peers : 1);
@@ -60,7 +69,7 @@ async function withTabularDefaults(given: ScenarioDefinition, workingFolder: str
     return resolveScenario({
       ...definition,
       model,
-      // Naming the task saves reading the data once more to find it.
+      // Set the task explicitly, so that the data is not read again to infer it.
       task: { ...task, name: dataset.task },
       training: { ...TRAINING, weightDecay: decay, ...definedFields(definition.training) },
       exchange: { ...(general.exchange.strategy === 'partial' && exchangeDefaults), ...exchange },
@@ -70,13 +79,16 @@ async function withTabularDefaults(given: ScenarioDefinition, workingFolder: str
     const scenario = withDefaults(TABULAR_MODEL, true);
     if (await fitsStart(scenario, workingFolder)) return scenario;
   }
-  // With the general defaults any classifier trains, but the squared error often diverges.
+  // Classifiers train well with the general defaults, but regression with squared error often diverges.
   if (!isRegression) return general;
   const { layout } = modelSpecOf((await modelOf(general, workingFolder)).topology);
   return withDefaults(general.model, layout.size <= MAX_SMALL_MODEL_PARAMETERS);
 }
 
-/** Fewer rows need more regularization. Inputs that vary little, such as one-hot columns, need larger weights and so less of it. */
+/**
+ * Returns the weight decay. Fewer rows need more of it. Inputs with low variance, such as one-hot columns, need larger
+ * weights and therefore less decay.
+ */
 function weightDecay(rows: number, variance: number): number {
   return Number((Math.sqrt(variance) / rows ** 0.75).toPrecision(2));
 }

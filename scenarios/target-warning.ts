@@ -3,11 +3,11 @@ import { formatScore } from '../src/support/format.ts';
 import type { Goal, Scores } from '../src/tasks/metrics.ts';
 import type { Task } from '../src/tasks/task.ts';
 
-/** A target is too easy if it allows this fraction of the constant predictor's loss or mean absolute error. */
+/** A target is too easy if it is at least this fraction of a constant predictor's loss or mean absolute error. */
 const EASY_LOSS_FRACTION = 0.9;
-/** The same for the fraction of wrong classes, labels or tokens. */
+/** An accuracy target is too easy if it allows at least this fraction of a constant predictor's mistakes. */
 const EASY_MISTAKE_FRACTION = 0.8;
-/** Target values read from each split. */
+/** The maximum number of target values read from each split. */
 const MAX_TARGETS = 20_000;
 
 const PREDICTIONS: Readonly<Record<Task['name'], string>> = {

@@ -28,7 +28,7 @@ export function textTopologyOf(name: string, shapes: DataShapes): ReturnType<typ
   });
 }
 
-/** Throws CONFIG_INVALID if the logits of one sequence are too many for any model. */
+/** Throws CONFIG_INVALID if one sequence has more logits than any model supports. */
 export function requireLogitsFit({ outputShape }: DataShapes): void {
   const [context, vocabulary] = outputShape as [number, number];
   const longest = Math.floor(MAX_SAMPLE_ENTRIES / vocabulary);

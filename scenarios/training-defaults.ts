@@ -30,7 +30,7 @@ export function withTrainingDefaults<T>(definition: T): T {
   return { ...definition, training: { ...defaults, ...given } };
 }
 
-/** Any other value is left for the schema to reject. */
+/** Whether a value is an object. Any other value is passed on for the schema to reject. */
 function isSection(value: unknown): value is Record<string, unknown> {
   return value !== null && typeof value === 'object' && !Array.isArray(value);
 }

@@ -29,7 +29,7 @@ export type OuterStep = (sum: Int32Array) => void;
 export function reducingBy(sum: AllReduceAlgorithm, createOuterStep?: (size: number) => OuterStep): CreateCoordinator {
   return ({ config, feeds: direct, admits, onInvalid, ...components }) => {
     const { layout, peers, exchange } = config;
-    // It reads only this peer's own frames, so a caching reader would not help.
+    // This reader decodes only this peer's own frames, so caching would not help.
     const reader = new FrameReader(layout, fixedPointUnit(exchange.latticeBits));
     const outerStep = createOuterStep?.(layout.size) ?? null;
     const feeds = new Collective(

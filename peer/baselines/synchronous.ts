@@ -26,7 +26,7 @@ export const localSgd: Strategy = {
   settings:
     ({ exchange }) =>
     () => ({ localSteps: exchange.localSteps, partitions: 1, density: 1 }),
-  // Steps are scaled by 1/n for averaging. This lookahead multiplies them by n again during the local steps.
+  // Steps are scaled by 1/n for averaging. The lookahead undoes that scaling, so that local training takes full steps.
   lookahead: 'recent',
 };
 

@@ -88,7 +88,10 @@ export class Checkpointer {
     return info;
   }
 
-  /** Fails if the peer has used all its origins, because other peers would silently drop its updates. */
+  /**
+   * Throws if the peer has reached the limit on origins (one per restart), because other peers would silently drop its
+   * updates.
+   */
   #checkRestartLimit(vector: ReplicaInfo['vector'], place: string): void {
     const own = vector.filter(([origin]) => peerOf(origin) === this.#init.peer);
     if (own.length < MAX_INCARNATIONS) return;

@@ -29,7 +29,7 @@ const NOTICED_CHANGE = 0.04;
 const LEAST_UPDATE_SHARE = 0.5;
 /** The normal variation in transit time caused by the timers at both ends. Two round times are allowed on top of it. */
 const TRANSIT_SLACK_MS = 150;
-/** The cap on the correction of the predicted egress. A larger error is treated as a transient burst. */
+/** The cap on the factor that corrects the predicted egress. A larger error is treated as a transient burst. */
 const MAX_CORRECTION = 4;
 
 export interface AutoComponents {

@@ -9,7 +9,7 @@ export const LOW_DENSITY = 0.01;
 export const HIGH_DENSITY = 0.04;
 /** The maximum density if no budget is configured. */
 export const MAX_DENSITY = 2 * HIGH_DENSITY;
-/** The minimum density on the last rung. Below 0.1%, most of the benefit of exchanging updates is lost. */
+/** The minimum density at the lowest-traffic setting. Below 0.1%, most of the benefit of exchanging updates is lost. */
 export const MIN_DENSITY = 0.001;
 /**
  * If updates are older than this many local steps when they are applied, the density may fall to `LOW_DENSITY_WHEN_OLD`
@@ -21,9 +21,12 @@ const LOW_DENSITY_WHEN_OLD = 0.005;
 const LITTLE_LEFT = 0.25;
 /** Up to four local steps per round do not hurt convergence. See docs/algorithm.md. */
 const FIRST_LOCAL_STEPS = 4;
-/** With steps of 100 ms, this many make a round of about half a minute. */
+/** The maximum number of local steps. At 100 ms per step, such a round takes about half a minute. */
 export const MAX_LOCAL_STEPS = 256;
-/** With more partitions, the first pass over them takes a large part of a run. Fewer are used only with a budget. */
+/**
+ * The number of partitions on the first rung, unless a bandwidth budget is set. With more, the first pass over them
+ * takes a large part of a run.
+ */
 const FIRST_PARTITIONS = 4;
 const MIDDLE_PARTITIONS = 16;
 /** The size of a frame's header and magnitudes. */
@@ -58,7 +61,7 @@ export interface Conditions {
   readonly correction: number;
   /** The age of an update when it is applied, measured in this peer's local steps. */
   readonly ageSteps: number;
-  /** See `RoundOutput`. */
+  /** The fraction of the partition's residual, by L1 norm, that an update leaves unpublished. */
   readonly residualShare: number;
 }
 

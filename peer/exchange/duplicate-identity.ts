@@ -1,6 +1,9 @@
 import { MurmurError } from '../../src/support/errors.ts';
 
-/** The allowance for clock skew. An update published this long after startup cannot come from a dead predecessor. */
+/**
+ * The allowance for clock skew. An update published this long after startup cannot come from an earlier process of this
+ * peer.
+ */
 const MARGIN_MS = 2_000;
 /** A clash requires this many updates, `APART_MS` apart. Leftover updates from a dead process arrive all at once. */
 const UPDATES = 3;

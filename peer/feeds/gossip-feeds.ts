@@ -168,8 +168,9 @@ export class GossipFeeds implements Feeds {
   }
 
   /**
-   * Returns the neighbors to subscribe to, in ring order from this peer: the first of each distance class. If the first
-   * is not available, the current source is preferred, because the second choice often has many connections already.
+   * Returns the neighbors to subscribe to, in ring order from this peer: the preferred peer of each distance bucket. If
+   * that peer is unavailable, the bucket keeps its current source, because the second choice often has many connections
+   * already.
    */
   #sources(): PeerName[] {
     const serves = (name: PeerName) => this.#isNeighbor(name) && !this.#isAvoided(name);
@@ -189,7 +190,7 @@ export class GossipFeeds implements Feeds {
     return (this.#avoidedUntilMs.get(name) ?? 0) > this.#clock.nowMs();
   }
 
-  /** Avoids the source responsible for the peer `starved` if it has delivered nothing at all within the timeout. */
+  /** Stops using the source that relays the updates of `starved`, if it has delivered nothing within the timeout. */
   #avoidIdle(starved: PeerName): void {
     const nowMs = this.#clock.nowMs();
     for (const { source, scope, lastUpdateMs } of this.#feeds) {

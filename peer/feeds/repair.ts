@@ -8,7 +8,10 @@ import type { Members } from '../membership/members.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import type { Inbox } from './inbox.ts';
 
-/** A live peer is starved if its status lists updates that this peer lacks, and none arrives for this long. */
+/**
+ * A live peer counts as starved if its status lists updates that this peer lacks, and none of them arrives for this
+ * long.
+ */
 export const STARVED_MS = 5_000;
 /**
  * The timeout grows to this multiple of the current update delay. If all updates are late, requesting them again would
@@ -128,7 +131,8 @@ export class Repair {
 
   /**
    * Recomputes which peers need repair, and calls `onStarved` for each newly starved peer. `sources` lists the current
-   * sources, nearest first. A source is never repaired for its current updates, since it is their best provider.
+   * sources, nearest first. A source's own current updates are never fetched from another neighbor, because the source
+   * is their best provider.
    */
   refresh(sources: readonly PeerName[], onStarved: (name: PeerName) => void): void {
     const before = this.#names.size;

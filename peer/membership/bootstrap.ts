@@ -103,7 +103,8 @@ export class Bootstrap {
    * Waits until all planned peers are ready and their feeds are open, or until some peer is already training. In that
    * case, this peer is a late joiner and has to catch up first.
    *
-   * @param ready called once the feeds from all known peers have caught up (true), or the wait for them ends (false)
+   * @param ready called with true once the feeds from all known peers have caught up, or with false if the wait ends
+   * first
    * @returns false if the wait timed out
    */
   async waitForPeers(ready: (caughtUp: boolean) => void): Promise<boolean> {

@@ -14,7 +14,8 @@ const HANDSHAKE_RETRY_MS = 1_000;
 const MAX_HANDSHAKE_RETRY_MS = 60_000;
 /**
  * Maximum number of peers known only from other peers' version vectors, typically because they left before this peer
- * joined. Each costs occasional subscriptions to every other peer, and anyone can invent names.
+ * joined. The limit is needed because each one causes occasional subscriptions to every other peer, and an attacker can
+ * invent names.
  */
 export const MAX_MENTIONED = 64;
 
@@ -45,7 +46,7 @@ export class Connector {
   readonly #init: ConnectorInit;
   readonly #peerBans: PeerBans;
   /** Number of consecutive failed handshakes for each connected peer. */
-  readonly #unanswered = new Map<PeerName, number>();
+  readonly #failedHandshakes = new Map<PeerName, number>();
   readonly #mentioned = new Set<PeerName>();
   readonly #admitted = new Set<PeerName>();
   readonly #handshakes = new Map<PeerName, Promise<void>>();
@@ -117,7 +118,7 @@ export class Connector {
       throw new MurmurError({ code: 'MESSAGE_INVALID', message: 'hello', field: 'peer', problem });
     }
     this.#admitted.add(peer);
-    this.#unanswered.delete(peer);
+    this.#failedHandshakes.delete(peer);
     this.#init.onAdmitted(peer);
   }
 
@@ -160,7 +161,7 @@ export class Connector {
 
   #forget(peer: PeerName): void {
     this.#admitted.delete(peer);
-    this.#unanswered.delete(peer);
+    this.#failedHandshakes.delete(peer);
     this.#retries.get(peer)?.();
     this.#retries.delete(peer);
     this.#members.disconnected(peer);
@@ -179,11 +180,11 @@ export class Connector {
 
   /** Retries a handshake with exponential backoff. A timeout is reported only on the first attempt. */
   #retryHandshake(peer: PeerName, error: MurmurError): void {
-    const times = this.#unanswered.get(peer) ?? 0;
+    const times = this.#failedHandshakes.get(peer) ?? 0;
     if (error.code === 'TIMED_OUT' && times === 0) this.#init.onRefused(peer, error);
     // No retry is needed after a disconnect, because a new connection starts its own handshake.
     if (!this.#network.connected.has(peer)) return;
-    this.#unanswered.set(peer, times + 1);
+    this.#failedHandshakes.set(peer, times + 1);
     this.#retries.get(peer)?.();
     const waitMs = Math.min(MAX_HANDSHAKE_RETRY_MS, HANDSHAKE_RETRY_MS * 2 ** Math.min(times, 16));
     this.#retries.set(

@@ -42,10 +42,13 @@ export class Dialer {
   readonly #tasks: PeriodicTasks;
   readonly #dialing = new Set<PeerName>();
   /** Addresses that are being dialed, or were dialed within the last `REDIAL_MS`. */
-  readonly #calling = new Set<string>();
+  readonly #dialingAddresses = new Set<string>();
   /** The peer that last answered at each address dialed without a name. */
   readonly #found = new Map<string, PeerName>();
-  /** Peers whose last dial failed, oldest first, with the time after which a status message proves them alive. */
+  /**
+   * Peers whose last dial failed, oldest first. Each maps to a time: a status message after it proves that the peer is
+   * alive.
+   */
   readonly #failed = new Map<PeerName, number>();
   /** Peers that have already been reported as alive but unreachable. */
   readonly #outOfReach = new Set<PeerName>();
@@ -87,9 +90,11 @@ export class Dialer {
   /** Dials each address in the background, skipping those whose peer is still connected. */
   dialAddresses(addresses: readonly string[]): void {
     for (const address of addresses) {
-      if (this.#tasks.stopped || this.#calling.has(address) || this.#isAnswered(address)) continue;
-      this.#calling.add(address);
-      void this.#tryReach(address).then(() => this.#tasks.after(REDIAL_MS, () => this.#calling.delete(address)));
+      if (this.#tasks.stopped || this.#dialingAddresses.has(address) || this.#isAnswered(address)) continue;
+      this.#dialingAddresses.add(address);
+      void this.#tryReach(address).then(() =>
+        this.#tasks.after(REDIAL_MS, () => this.#dialingAddresses.delete(address)),
+      );
     }
   }
 

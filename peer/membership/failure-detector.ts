@@ -11,8 +11,8 @@ export const SILENT_AFTER_MS = SILENT_INTERVALS * STATUS_MAX_INTERVAL_MS;
 /** Time allowed for a status message to propagate. A peer is overdue after the maximum interval plus this much. */
 const PROPAGATION_MS = 2_000;
 /**
- * A peer is also given this multiple of its longest recent pause. On an overloaded machine every peer is late, and
- * dialing them all would add to the load.
+ * A peer is not overdue until it has been silent for this multiple of its longest recent pause. On an overloaded
+ * machine every peer is late, and dialing them all would add to the load.
  */
 const QUIET_PAUSES = 1.5;
 

@@ -3,7 +3,10 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import type { Members } from './members.ts';
 
-/** Interval at which one finger rotates to another peer. With six fingers, each lasts a minute. */
+/**
+ * Interval at which one gossip neighbor (a finger, in Chord's terms) is replaced. With six neighbors, each lasts a
+ * minute.
+ */
 const ROTATION_MS = 10_000;
 /** In a large swarm, the interval is this much per peer, because each new subscription sends a full version vector. */
 const ROTATION_MS_PER_PEER = 20;
@@ -44,7 +47,7 @@ export class FingerTable {
   readonly #members: Members;
   readonly #count: number;
   readonly #turnMs: number;
-  #made: { readonly key: string; readonly classes: PeerName[][] } = { key: '', classes: [] };
+  #cache: { readonly key: string; readonly classes: PeerName[][] } = { key: '', classes: [] };
 
   /**
    * @param init.count number of buckets, which is also the number of neighbors to subscribe to
@@ -67,8 +70,8 @@ export class FingerTable {
   buckets(): readonly (readonly PeerName[])[] {
     const turn = Math.floor(this.#clock.nowMs() / this.#turnMs);
     const key = `${turn} ${this.#members.generation}`;
-    if (this.#made.key !== key) this.#made = { key, classes: this.#make(turn) };
-    return this.#made.classes;
+    if (this.#cache.key !== key) this.#cache = { key, classes: this.#make(turn) };
+    return this.#cache.classes;
   }
 
   #make(turn: number): PeerName[][] {

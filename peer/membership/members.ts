@@ -16,8 +16,8 @@ export const MAX_MEMBERS = MAX_PEERS;
 const LOST_ROTATION = 16;
 
 /**
- * Maximum number of live members admitted without a handshake in the direct topology. Anyone can invent names, and each
- * one costs a feed. That topology is meant for about 16 peers, so more can hardly be unreachable.
+ * Maximum number of live members admitted without a handshake in the direct topology. An attacker can invent names, and
+ * each one costs a feed. The direct topology is meant for about 16 peers, so the limit rarely affects real ones.
  */
 const MAX_UNMET = 16;
 
@@ -43,7 +43,7 @@ export class Members {
   /** Incremented for every accepted status message. */
   statuses = 0;
   /** A lower bound on the last message time of every live peer. It lets most failure checks skip the full scan. */
-  #heardSinceMs = 0;
+  #oldestMessageMs = 0;
   /** Counts of live members, in total and by state. They are read on every message, so they are kept incrementally. */
   #live = 0;
   #contributing = 0;
@@ -170,7 +170,7 @@ export class Members {
         if (member.live && member.failureDetector.isSilent(nowMs, intervalMs)) this.#suspect(member);
       }
     }
-    if (nowMs - this.#heardSinceMs >= STALLED_AFTER_MS) this.changes.notify();
+    if (nowMs - this.#oldestMessageMs >= STALLED_AFTER_MS) this.changes.notify();
   }
 
   /**
@@ -232,12 +232,12 @@ export class Members {
   /** Returns whether every live peer has sent a message within the last `withinMs`. */
   #allActiveWithin(withinMs: number): boolean {
     const nowMs = this.#ageMs;
-    if (nowMs - this.#heardSinceMs < withinMs) return true;
-    this.#heardSinceMs = nowMs;
+    if (nowMs - this.#oldestMessageMs < withinMs) return true;
+    this.#oldestMessageMs = nowMs;
     for (const { live, failureDetector } of this.all()) {
-      if (live) this.#heardSinceMs = Math.min(this.#heardSinceMs, failureDetector.lastMs);
+      if (live) this.#oldestMessageMs = Math.min(this.#oldestMessageMs, failureDetector.lastMs);
     }
-    return nowMs - this.#heardSinceMs < withinMs;
+    return nowMs - this.#oldestMessageMs < withinMs;
   }
 
   /** Returns whether a member's next status message is overdue. */

@@ -24,8 +24,8 @@ export const CHURN_TIMEOUT_MS = 30_000;
 /** Number of lost peers, and of overdue peers, that are dialed at a time. */
 const MAX_REDIALS = 4;
 /**
- * Above this many connections, idle ones are closed. The number of peers that use a finger does not grow with the
- * swarm.
+ * Above this many connections, idle ones are closed. The limit is constant because the number of subscribers per peer
+ * does not grow with the swarm.
  */
 export const MAX_IDLE_NEIGHBORS = 32;
 /** A connection is idle after this long without use, which gives a new neighbor time to subscribe. */

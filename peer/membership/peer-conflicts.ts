@@ -6,7 +6,7 @@ import { freeShards, type OwnShard } from './shard-assignment.ts';
 
 /**
  * A shard conflict is reported only if the other peer is still sending this long after it was first seen with the
- * shard. Otherwise, it may be a crashed predecessor.
+ * shard. Otherwise, it may be a crashed peer that this one replaces.
  */
 const CONFIRM_MS = 2_000;
 /** Shard conflicts arise from membership changes, so the scan stops this long after the last change. */
@@ -68,9 +68,9 @@ export class PeerConflicts {
     const taken = [...this.#members.all()].map(({ status }) => status?.shard);
     const free = freeShards([shard.known, ...taken], planned);
     if (free.length === 0) return;
-    for (const rival of found) {
-      this.#reported.add(rival.name);
-      this.#reporter.shardConflict(rival, free);
+    for (const conflicting of found) {
+      this.#reported.add(conflicting.name);
+      this.#reporter.shardConflict(conflicting, free);
     }
   }
 }

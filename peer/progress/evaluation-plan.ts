@@ -35,9 +35,12 @@ const MAX_MISSES = 8;
  */
 export class EvaluationPlan {
   readonly #config: SwarmConfig;
-  /** The merit at which training stops: the target plus a margin for what the saved model may lose. */
-  readonly #enough: number;
-  readonly #isInStep: boolean;
+  /**
+   * The score at which training stops, signed so that higher is better: the target plus a margin for what the saved
+   * model may lose.
+   */
+  readonly #stopThreshold: number;
+  readonly #isLockstep: boolean;
   #nextSamples: number;
   #lastSamples = 0;
   /** The standard deviation of the subset's score when the model is at the target. */
@@ -50,11 +53,11 @@ export class EvaluationPlan {
   confirmedAtSamples: number | null = null;
   #misses = 0;
 
-  /** @param isInStep Whether peers wait for each other after every round. */
-  constructor(config: SwarmConfig, isInStep: boolean) {
-    this.#isInStep = isInStep;
+  /** @param isLockstep Whether peers wait for each other after every round. */
+  constructor(config: SwarmConfig, isLockstep: boolean) {
+    this.#isLockstep = isLockstep;
     this.#config = config;
-    this.#enough = merit(config.target.value, config.target.metric) + config.targetMargin;
+    this.#stopThreshold = merit(config.target.value, config.target.metric) + config.targetMargin;
     this.#nextSamples = config.evaluation.everySamples;
     this.#deviation = deviationOfOne(config.target) / Math.sqrt(config.evaluation.samples);
     this.#wholeOverSubset = FIRST_DEVIATIONS * this.#deviation;
@@ -63,7 +66,7 @@ export class EvaluationPlan {
   /** Staggers this peer's evaluations by its shard. Peers in lockstep evaluate together, to avoid waiting in turn. */
   begin(shard: number): void {
     const { evaluation, peers } = this.#config;
-    if (this.#isInStep) return;
+    if (this.#isLockstep) return;
     this.#nextSamples = (evaluation.everySamples * (shard + 1)) / peers;
   }
 
@@ -88,13 +91,13 @@ export class EvaluationPlan {
     this.#nextSamples += missed * evaluation.everySamples;
     const subset = await score('subset');
     const meritOf = (scores: Scores) => merit(scores[target.metric] ?? Number.NaN, target.metric);
-    const mayReach = meritOf(subset) + this.#wholeOverSubset >= this.#enough;
+    const mayReach = meritOf(subset) + this.#wholeOverSubset >= this.#stopThreshold;
     if (this.#misses >= MAX_MISSES || !mayReach) return [subset];
     const whole = await score('whole');
     // The evaluation stopped early because it had ruled out the target.
     if (!whole.whole) return [{ ...subset, tookMs: subset.tookMs + whole.tookMs }];
     this.#wholeOverSubset = meritOf(whole) - meritOf(subset) + LATER_DEVIATIONS * this.#deviation;
-    if (this.#holds(whole) && meritOf(whole) >= this.#enough) this.confirmedAtSamples = swarmSamples;
+    if (this.#holds(whole) && meritOf(whole) >= this.#stopThreshold) this.confirmedAtSamples = swarmSamples;
     return [subset, whole];
   }
 

@@ -5,8 +5,8 @@ import type { Members } from '../membership/members.ts';
 
 /**
  * Another peer's sample count is capped at this multiple of the second-highest count. Honest machines rarely differ by
- * more. Without the cap, one false count could end the run; with it, a lying peer speeds up the clock of a four-peer
- * swarm about fivefold. The cap needs at least three peers, because with two either could be lying.
+ * more. Without the cap, one false count could end the run. With it, a malicious peer can inflate the total of a
+ * four-peer swarm about fivefold. The cap needs at least three peers, because with two either count could be false.
  */
 const MAX_LEAD = 16;
 

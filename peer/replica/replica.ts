@@ -77,7 +77,7 @@ export class Replica {
   restore({ sum, residual, givenUp, returned }: ReplicaState): void {
     this.sum.adopt(sum);
     this.residual.set(residual);
-    // Updates in the checkpoint's shared sum have already been subtracted from the checkpoint's residual.
+    // The updates in the checkpoint's shared sum were already subtracted from its residual, so mark them as handled.
     const inSum = sum.vector.filter(([origin]) => this.isFormer(origin));
     this.#history = new ReturnedUpdates({ restored: true, givenUp, returned: [...returned, ...inSum] });
   }

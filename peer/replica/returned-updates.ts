@@ -22,19 +22,19 @@ export class ReturnedUpdates {
   /** Whether the residual was restored from a checkpoint. */
   readonly restored: boolean;
   /** For each abandoned origin, the sequence number after which its updates are still in the residual. */
-  readonly #givenUp: Map<OriginKey, number>;
+  readonly #abandoned: Map<OriginKey, number>;
   /** For each other former origin, the last sequence number that has been subtracted from the residual. */
   readonly #returned: Map<OriginKey, number>;
 
   constructor({ restored, givenUp, returned }: ReturnedUpdatesInit) {
     this.restored = restored;
-    this.#givenUp = new Map(givenUp);
+    this.#abandoned = new Map(givenUp);
     this.#returned = new Map();
     for (const [origin, to] of returned) if (to > this.#actedUpTo(origin)) this.#returned.set(origin, to);
   }
 
   get givenUp(): readonly (readonly [OriginKey, number])[] {
-    return [...this.#givenUp];
+    return [...this.#abandoned];
   }
 
   get returned(): readonly (readonly [OriginKey, number])[] {
@@ -43,12 +43,12 @@ export class ReturnedUpdates {
 
   /** Records that `origin` was abandoned, and that its updates after `above` were put back into the residual. */
   recordAbandoned(origin: OriginKey, above: number): void {
-    this.#givenUp.set(origin, above);
+    this.#abandoned.set(origin, above);
   }
 
   /** Whether the residual may still contain values that a former origin published at or before `sequence`. */
   mayBeInResidual(origin: OriginKey, sequence: number): boolean {
-    return (this.restored || this.#givenUp.has(origin)) && sequence > this.#actedUpTo(origin);
+    return (this.restored || this.#abandoned.has(origin)) && sequence > this.#actedUpTo(origin);
   }
 
   /**
@@ -57,8 +57,8 @@ export class ReturnedUpdates {
    */
   onReturned(origin: OriginKey, to: number, delta: Delta, residual: Float32Array, unit: number): void {
     if (!this.mayBeInResidual(origin, to)) return;
-    if (this.#givenUp.has(origin)) {
-      this.#givenUp.set(origin, to);
+    if (this.#abandoned.has(origin)) {
+      this.#abandoned.set(origin, to);
       addInUnits(residual, delta, -unit);
     } else {
       this.#returned.set(origin, to);
@@ -67,7 +67,7 @@ export class ReturnedUpdates {
   }
 
   #actedUpTo(origin: OriginKey): number {
-    return this.#givenUp.get(origin) ?? this.#returned.get(origin) ?? 0;
+    return this.#abandoned.get(origin) ?? this.#returned.get(origin) ?? 0;
   }
 }
 

@@ -18,7 +18,9 @@ export interface AdoptionPlan {
   readonly othersGivenUp: number;
   /** The number of this peer's own updates that are in neither the snapshot nor the replay. */
   readonly ownDropped: number;
-  /** The dropped own updates that the log still holds. They follow the sequence number `putBackAbove`. */
+  /**
+   * Those of this peer's dropped updates that are still in the log. They start after sequence number `putBackAbove`.
+   */
   readonly putBack: readonly LogEntry[];
   readonly putBackAbove: number;
 }
@@ -35,24 +37,24 @@ export interface LocalUpdates {
 export function planAdoption({ origin: own, arrived, log }: LocalUpdates, snapshot: Entries): AdoptionPlan {
   const after = new VersionVector(snapshot);
   const replay: LogEntry[] = [];
-  let givenUp = 0;
+  let dropped = 0;
   for (const [origin, sequence] of arrived.entries()) {
     for (const entry of entriesFrom(log, origin, after.get(origin))) {
       replay.push(entry);
       after.advance(origin, entry.to);
     }
-    givenUp += Math.max(0, sequence - after.get(origin));
+    dropped += Math.max(0, sequence - after.get(origin));
   }
-  const ownGivenUp = Math.max(0, arrived.get(own) - after.get(own));
-  const putBack = ownGivenUp > 0 ? [...entriesFrom(log, own, log.floor(own))] : [];
+  const ownDropped = Math.max(0, arrived.get(own) - after.get(own));
+  const putBack = ownDropped > 0 ? [...entriesFrom(log, own, log.floor(own))] : [];
   const putBackAbove = putBack[0]?.from ?? arrived.get(own);
-  const othersGivenUp = givenUp - ownGivenUp;
-  return { vector: [...after.entries()], replay, othersGivenUp, ownDropped: ownGivenUp, putBack, putBackAbove };
+  const othersGivenUp = dropped - ownDropped;
+  return { vector: [...after.entries()], replay, othersGivenUp, ownDropped, putBack, putBackAbove };
 }
 
 /** Returns the number of updates that the peer would drop under this plan. */
-export function droppedUpdates({ othersGivenUp, ownDropped: ownGivenUp }: AdoptionPlan): number {
-  return othersGivenUp + ownGivenUp;
+export function droppedUpdates({ othersGivenUp, ownDropped }: AdoptionPlan): number {
+  return othersGivenUp + ownDropped;
 }
 
 /** Converts a plan to instructions for the replica. `next` is the new origin, or null if no updates are dropped. */
@@ -62,8 +64,8 @@ export function adoptionOf({ bytes, vector }: FetchedSnapshot, plan: AdoptionPla
 }
 
 /** Returns the counts for the `adopted` event. */
-export function countsOf({ putBack, ownDropped: ownGivenUp, othersGivenUp }: AdoptionPlan) {
-  return { putBack: putBack.length, lost: ownGivenUp - putBack.length, othersGivenUp };
+export function countsOf({ putBack, ownDropped, othersGivenUp }: AdoptionPlan) {
+  return { putBack: putBack.length, lost: ownDropped - putBack.length, othersGivenUp };
 }
 
 /**

@@ -71,7 +71,7 @@ export class CatchUp {
   readonly #stop = new AbortController();
   /** Notified when a snapshot request or an adoption finishes, and on stop. */
   readonly changes = new Notifier();
-  /** Set while catching up before the first round. `isEmpty` is true if the peer started that with no updates. */
+  /** Set while catching up before the first round. `isEmpty` is true if the peer had no updates when catch-up began. */
   #joining: { readonly isEmpty: boolean } | null = null;
   /** Whether nothing had been published when the feeds first caught up. If so, no snapshot is needed to join. */
   #isFromStart = false;

@@ -6,9 +6,9 @@ import type { Clock } from '../../src/support/clock.ts';
 import type { Members } from '../membership/members.ts';
 
 /**
- * The maximum total time that gaps reported by one source can pause training between two adoptions. It is enough to
- * download about ten million weights over a slow link. A source that lies, or whose transfers all fail, delays the run
- * by this much only once.
+ * The maximum total time for which one source's gaps can pause training between two snapshot adoptions. It is enough to
+ * download about ten million weights over a slow link. A malicious or failing source can delay the run by this much
+ * only once.
  */
 export const STALE_TIMEOUT_MS = 60_000;
 

@@ -41,8 +41,8 @@ export class DeviceEntries implements ResidualEntries {
   }
 
   async sketch(perBit: number, context: CodecContext) {
-    const picture = await this.#device.sketch(context.range, perBit, this.#random.below(2 ** 32));
-    if (picture !== null) return encodeSketch(picture, context);
+    const sketch = await this.#device.sketch(context.range, perBit, this.#random.below(2 ** 32));
+    if (sketch !== null) return encodeSketch(sketch, context);
     await this.fetchRange(context.range);
     return this.#host.sketch(perBit, context);
   }

@@ -9,7 +9,10 @@ import { sampleRandom } from './peer-shard.ts';
 import type { SharedModel } from './shared-model.ts';
 
 const PROBE_BATCHES = 4;
-/** Large enough to detect a rise in loss. A smaller training batch size takes precedence, as memory may be tight. */
+/**
+ * The batch size for probing, large enough to detect a rise in loss. If the training batch size is smaller, it is used
+ * instead, because memory may be tight.
+ */
 const MAX_PROBE_BATCH_SIZE = 32;
 const TRIAL_BATCHES = 16;
 const TRIAL_BATCH_SIZE = 16;
@@ -23,7 +26,7 @@ interface ProbeParts {
   readonly indices: Uint32Array;
 }
 
-/** Creates the loss measurements that the poisoning detector uses. */
+/** Creates the loss measurements that the update guard and the poisoning detector use. */
 export function lossProbe(
   { model, dataset, indices }: ProbeParts,
   { seed, training }: Manifest,

@@ -99,7 +99,7 @@ async function runAll(options: PeersOptions, threads: ReplicaThreads, state: Sta
   const first: ProcessResources = { threads, reader, state, memory: memoryOfProcess };
   const runs: Promise<void>[] = [];
   let { join } = options;
-  // Many peers join one at a time, because concurrent handshakes compete for the CPU and all finish late.
+  // With many peers, join one at a time, because concurrent handshakes compete for the CPU and all finish late.
   const awaited = options.shards.length > MAX_CONCURRENT_JOINS ? 'ready' : 'listening';
   for (const shard of options.shards) {
     if (signal.aborted) break;

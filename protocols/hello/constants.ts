@@ -16,5 +16,5 @@ export const HELLO_TIMEOUT_MS = 10_000;
  * connection, and retries after a second if the response is lost.
  */
 export const HELLO_RATE: Rate = { perSecond: 1, burst: 8 };
-/** Number of bytes compared of each section's SHA-256. A difference is missed with probability 2^-64. */
+/** Each section's SHA-256 is truncated to this many bytes. A difference is missed with probability 2^-64. */
 export const HELLO_DIGEST_BYTES = 8;

@@ -4,7 +4,10 @@ export const SNAPSHOT_PROTOCOL = '/murmuration/replica/1';
 /** Version of the snapshot format, stored as the first field of the header. */
 export const SNAPSHOT_VERSION = 1;
 
-/** Maximum number of origins in a snapshot: the longest list a message allows, or 4,096 peers x 16 incarnations. */
+/**
+ * Maximum number of origins in a snapshot: 4,096 peers with 16 origins each, which is also the longest list that a
+ * message allows.
+ */
 export const MAX_SNAPSHOT_ORIGINS = 65_535;
 
 /** Maximum number of per-peer sample counts in a header: `MAX_PEERS` live peers and as many that have left. */
@@ -32,8 +35,8 @@ export const PIECE_BYTES = 2 ** 16;
 export const MAX_TRANSFERS = 4;
 
 /**
- * Requests within this time reuse the latest snapshot. Peers often join together, and the update log covers the two
- * seconds in between.
+ * Requests within this time reuse the latest snapshot. Peers often join together, and they get any newer updates from
+ * the update log.
  */
 export const SHARE_SNAPSHOT_MS = 2_000;
 

@@ -26,7 +26,10 @@ export interface SnapshotHeader {
 
 /** A message from the receiver to the source. */
 export type ReceiverMessage =
-  /** The first message. Requests the snapshot with this hash to resume it, or a new one if null or expired. */
+  /**
+   * The first message. To resume a transfer, it gives the snapshot's hash. If the hash is null or has expired, the
+   * source sends a new snapshot.
+   */
   | { readonly kind: 'ask'; readonly snapshotHash: string | null }
   /** Accepts the snapshot and requests its bytes from `offset` on. */
   | { readonly kind: 'send'; readonly offset: number };

@@ -44,7 +44,7 @@ export const UNKNOWN_PEERS_STATUS_RATE: Rate = {
 };
 /** Maximum size of a status message, enough for a version vector of 256 origins. */
 export const STATUS_MAX_BYTES = 32_768;
-/** Maximum number of origins in a status message: 16 directly connected peers with 16 incarnations each. */
+/** Maximum number of origins in a status message: 16 directly connected peers with 16 origins each. */
 export const STATUS_MAX_ORIGINS = 256;
 /** Maximum number of peers that one status message can accuse: over half of any swarm with the direct topology. */
 export const STATUS_MAX_ACCUSED = 64;

@@ -30,7 +30,10 @@ export class AliasedVector {
     return entry ?? null;
   }
 
-  /** Returns the indices of unresolved entries, lowest counts first, whose names to request from the receiver. */
+  /**
+   * Returns the indices of the unresolved entries, lowest counts first, so that their names can be requested from the
+   * receiver.
+   */
   requestNames(): number[] {
     const numbers = [...this.#unresolved.values()].slice(0, MAX_NAMES_REQUESTED).map(({ number }) => number);
     this.#awaited = numbers.length;

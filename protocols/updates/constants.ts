@@ -54,9 +54,9 @@ export const MAX_NAMES_ANNOUNCED = 256;
 export const MAX_DIFFERENCE_BYTES = 7;
 
 /**
- * Maximum number of incarnations per peer. A peer uses one for each process that publishes, and another whenever it
- * discards updates it has published. The limit is a quarter of the origins that fit in a status message. A peer that
- * needs more must rejoin under a new name.
+ * Maximum number of origins (incarnations) per peer. A peer uses one for each process that publishes, and another
+ * whenever it discards updates it has published. The limit is a quarter of the origins that fit in a status message. A
+ * peer that needs more must rejoin under a new name.
  */
 export const MAX_INCARNATIONS = 64;
 

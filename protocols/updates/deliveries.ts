@@ -6,7 +6,10 @@ import type { SourceMessage } from './messages.ts';
 /** A receiver's progress through the updates of one origin. */
 export interface Delivery {
   readonly origin: OriginKey;
-  /** The origin's index on this stream. If it is not in the receiver's vector, null until its first update is sent. */
+  /**
+   * The origin's index on this stream. For an origin missing from the receiver's vector, it is null until the first
+   * update is sent.
+   */
   number: number | null;
   /** Highest sequence number sent. */
   sent: number;

@@ -17,7 +17,10 @@ const ROUNDS = 3;
 const BYTES_PER_ENTRY = 8;
 /** Approximate object overhead of a cached update. */
 const OBJECT_BYTES = 500;
-/** A frame holds only the low 32 bits of its timestamp. Readers within this distance of it decode the same time. */
+/**
+ * A frame holds only the low 32 bits of its timestamp. All peers whose clocks are this close to it decode the same
+ * time.
+ */
 const SAME_TIME_MS = 2 ** 31 - 1;
 
 /** Number of bytes hashed at each end of a frame. */

@@ -49,7 +49,7 @@ export class Subscription {
   readonly #inFlight: InFlight[] = [];
   /** The next unassigned origin index. */
   #nextNumber = 0;
-  /** Origins that have been assigned an index that the receiver has not been sent yet. */
+  /** Origins whose newly assigned index has not been sent to the receiver yet. */
   readonly #unnamed: OriginKey[] = [];
   #delaysBatches = false;
   #hasCaughtUp = false;

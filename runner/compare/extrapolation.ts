@@ -13,13 +13,13 @@ type Place = Pick<Cell, 'scenario' | 'manifest' | 'out'>;
  */
 export class RunExtrapolator {
   /** The first measured run for each learning trajectory (see `learningOf`). */
-  readonly #made = new Map<string, { readonly out: string; readonly run: ComparedRun }>();
+  readonly #measured = new Map<string, { readonly out: string; readonly run: ComparedRun }>();
 
   /** Records a measured run, unless it hit the time limit: in a faster setting it would have trained for longer. */
   add(place: Place, run: ComparedRun): void {
     if (run.seconds === null && (run.byTime.at(-1)?.x ?? 0) >= place.manifest.limits.seconds) return;
     const learning = learningOf(place);
-    if (learning !== null && !this.#made.has(learning)) this.#made.set(learning, { out: place.out, run });
+    if (learning !== null && !this.#measured.has(learning)) this.#measured.set(learning, { out: place.out, run });
   }
 
   /**
@@ -31,7 +31,7 @@ export class RunExtrapolator {
     const { manifest } = place;
     const [wanted, paced] = [manifest.seed, pacer.seed].map((seed) => {
       const learning = learningOf({ ...place, manifest: { ...manifest, seed } });
-      return learning === null ? undefined : this.#made.get(learning);
+      return learning === null ? undefined : this.#measured.get(learning);
     });
     if (wanted === undefined || paced?.out !== wanted.out) return null;
     const there = costOf(paced.run);

@@ -26,7 +26,7 @@ const schema = z.strictObject({
 });
 
 /** The results file in a run's folder. It lets an interrupted comparison resume. */
-const KEPT_FILE = 'trained.json';
+const RESULTS_FILE = 'trained.json';
 
 export interface TrainedModel extends Omit<z.output<typeof schema>, 'setting' | 'file'> {
   readonly container: Container;
@@ -64,13 +64,13 @@ export async function trainedModel(
     denseBytes: denseBytes!,
   };
   const record = { setting, file: relative(folder, file!), ...measures };
-  await nodeDisk.replace(join(folder, KEPT_FILE), Buffer.from(JSON.stringify(record)));
+  await nodeDisk.replace(join(folder, RESULTS_FILE), Buffer.from(JSON.stringify(record)));
   return { container, ...measures };
 }
 
 async function findModel(out: string, setting: string): Promise<TrainedModel | null> {
   for (const name of await readdir(out).catch(() => [])) {
-    const text = await readFile(join(out, name, KEPT_FILE), 'utf8').catch(() => null);
+    const text = await readFile(join(out, name, RESULTS_FILE), 'utf8').catch(() => null);
     const kept = text === null ? null : parsed(text);
     if (kept?.setting !== setting) continue;
     const { setting: _, file, ...measures } = kept;

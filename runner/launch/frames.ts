@@ -16,7 +16,8 @@ export interface Frame {
 
 /**
  * Wraps an sh script, which can then call `frame KIND PAYLOAD` and `... | relay KIND`, or write frames with `$tag` to
- * descriptor 4. The tag is spelled in two halves, so that a shell that echoes the command sends no frame.
+ * descriptor 4. The tag is split in two in the script's text, so that an echo of the command is not mistaken for a
+ * frame.
  */
 export function framedScript(tag: string, script: string): string {
   return oneLine(String.raw`

@@ -13,7 +13,7 @@ const USER = /^\w[\w.@%-]*$/;
 const SSH_PORT = 22;
 const MAX_PORT = 65_535;
 const MAX_SLOTS = 9_999;
-/** In `host:N`, a number up to the first limit counts slots, and a number from the second one on is a port. */
+/** In `host:N`, N is a slot count up to `MAX_PLAIN_SLOTS`, and a port from `MIN_PLAIN_PORT` upward. */
 const MAX_PLAIN_SLOTS = 256;
 const MIN_PLAIN_PORT = 1_024;
 /** Maps the host settings that Open MPI and MPICH accept to their names here. */

@@ -152,7 +152,7 @@ export class RemoteFolder {
 
   async #fetchOnce(shard: number, target: string, waitSeconds: number): Promise<FetchResult> {
     const file = `${REPLICAS}/${shard}.mur`;
-    // Each line is written at once and is shorter than a pipe's atomic write, so other output cannot land inside it.
+    // Each line is written at once and fits in one atomic pipe write, so other output cannot be interleaved with it.
     const script = `${DIGEST}
       cd ${quoted(this.#path)} || exit;
       running() { kill -0 "$(cat ${shard}.running)"; } 2>/dev/null;

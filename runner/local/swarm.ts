@@ -24,7 +24,7 @@ export const GRACE_MS_PER_PEER = 4_000;
  * The grace period also includes this many evaluations of the whole test set by the slowest peer. Each peer evaluates
  * both its model file and its local weights, which takes three minutes for four ResNet peers on two cores.
  */
-const SCORINGS = 4;
+const GRACE_EVALUATIONS = 4;
 const LOOPBACK = '127.0.0.1';
 
 /** How a run ended. */
@@ -117,7 +117,7 @@ class Swarm {
   readonly #ended = new AbortController();
   #testSamples: number | null = null;
   /** The slowest peer's measured or estimated time to evaluate the whole test set. */
-  #scoringMs = 0;
+  #evaluationMs = 0;
   /** When the time limit of the last peer to start expires. */
   #dueMs = 0;
   /** Whether a peer finished because the swarm reached its target or sample limit. */
@@ -203,8 +203,8 @@ class Swarm {
         this.#trained.add(index);
         break;
       case 'evaluation':
-        this.#scoringMs = Math.max(
-          this.#scoringMs,
+        this.#evaluationMs = Math.max(
+          this.#evaluationMs,
           1000 * event.tookSeconds * (event.whole ? 1 : this.#testSetRatio()),
         );
         break;
@@ -247,7 +247,8 @@ class Swarm {
     const first = indices[0]!;
     this.#loss ??= error;
     const hasTrained = indices.some((index) => this.#trained.has(index));
-    // A peer that has trained had accepted the shared input, and an error in private data concerns only their owner.
+    // An error does not affect the others if this peer has already trained on the shared input, or if it is in private
+    // data.
     const isOwnData = this.#ownFolders !== null && (error.code === 'DATA_CORRUPT' || error.code === 'DATA_MISSING');
     const affectsAll = affectsAllPeers(error) && !hasTrained && !isOwnData;
     this.lostFirstPeer = first === 0 && this.#trained.size === 0 && !affectsAll;
@@ -288,7 +289,7 @@ class Swarm {
     const { peers } = this.#manifest;
     const leftMs = this.#isOver ? 0 : Math.max(0, this.#dueMs - clock.nowMs());
     this.#cancelDeadline();
-    const graceMs = GRACE_MS + GRACE_MS_PER_PEER * peers + SCORINGS * this.#scoringMs;
+    const graceMs = GRACE_MS + GRACE_MS_PER_PEER * peers + GRACE_EVALUATIONS * this.#evaluationMs;
     this.#cancelDeadline = clock.after(leftMs + graceMs, () =>
       this.#end({ kind: 'overdue', unfinished: peers - this.#finished.size }),
     );

@@ -75,7 +75,7 @@ function leadOver(
   if (ahead !== undefined && behind !== undefined) {
     return { leadMs: (ahead - behind) / 2, errorMs: Math.max(0, (ahead + behind) / 2) };
   }
-  // The logs do not show which meetings correspond, so assume the smallest offset.
+  // Two peers may have met several times, and the logs do not show which entries match. Assume the smallest offset.
   const differences = (one.meetings.get(otherName) ?? []).flatMap((here) =>
     (other.meetings.get(oneName) ?? []).map((there) => here - there),
   );

@@ -66,7 +66,9 @@ export function peerIndex(name: PeerName): number {
   return Number(name.slice('peer-'.length));
 }
 
-/** The most peers that bootstrap from one peer, so that no peer of a large swarm is dialed by all others. */
+/**
+ * The maximum number of peers that bootstrap from one peer, so that no peer of a large swarm is dialed by all others.
+ */
 const JOINERS = 16;
 
 /** A simulated machine with a disk. It runs one peer process at a time, and can crash and restart. */

@@ -110,7 +110,7 @@ export async function runVirtualPeers(
   };
 }
 
-/** Waits for all peers. One that diverges drops out, as a real one does; the run fails only if all of them do. */
+/** Waits for all peers. A peer that diverges drops out, as in a real run. The run fails only if all peers diverge. */
 async function finishersOf(peers: readonly VirtualPeer[]): Promise<{ peer: VirtualPeer; report: PeerReport }[]> {
   const divergences: unknown[] = [];
   const outcomes = peers.map(async (peer) => {

@@ -95,7 +95,7 @@ function textOf(event: PeerEvent, metric: MetricName): string {
     case 'transferring':
       return `downloading a snapshot from ${event.source}: ${formatBytes(event.bytes)}`;
     case 'adopted': {
-      const own = `${formatCount(event.putBack)} local updates reapplied, ${formatCount(event.lost)} lost`;
+      const own = `${formatCount(event.putBack)} local updates to be resent, ${formatCount(event.lost)} lost`;
       return `loaded a snapshot from ${event.source} in ${formatSeconds(event.seconds)}; ${own}`;
     }
     case 'tuned': {

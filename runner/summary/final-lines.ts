@@ -56,7 +56,7 @@ export function detailLines(summary: Summary, control: Summary | null): SummaryL
   const { denseEquivalent, wireRatio } = summary.bytes;
   if (denseEquivalent !== null && wireRatio !== null && denseEquivalent > 0) {
     const dense = `${formatBytes(denseEquivalent)} to send every gradient to every peer`;
-    lines.push(['uncompressed', `${dense} (${formatCount(wireRatio)} times as much)`]);
+    lines.push(['uncompressed', `${dense} (${formatRatio(wireRatio)} times as much)`]);
   }
   return [...lines, ...earlyExitLines(summary), ...consistencyLines(summary)];
 }
@@ -134,4 +134,9 @@ function listPeers(
 function exitText(exit: ProcessEnd | null): string {
   if (exit?.signal) return `killed by ${exit.signal}`;
   return exit?.code == null ? 'without a final report' : `exited with status ${exit.code}`;
+}
+
+/** Formats a ratio as a whole number, or with two significant digits if it is below 10. */
+function formatRatio(ratio: number): string {
+  return ratio < 10 ? ratio.toPrecision(2) : formatCount(ratio);
 }

@@ -2,7 +2,7 @@ import { defineScenario } from '../define-scenario.ts';
 
 const batchSize = 8;
 const localSteps = 4;
-/** Per peer, for any `--peers`: 200 rounds at the initial setting. */
+/** The sample limit per peer, regardless of `--peers`: 200 rounds at the initial exchange settings. */
 const samples = 200 * batchSize * localSteps;
 
 export default defineScenario({
@@ -14,7 +14,7 @@ export default defineScenario({
   training: { batchSize },
   exchange: { control: 'auto', budgetBytesPerSecond: 30_000, localSteps, partitions: 1, density: 0.02, warmup: [] },
   evaluation: { samples: 500, everySamples: samples / 5 },
-  // Unreachable, so that the run uses all its samples.
+  // This target is unreachable, so the run uses all its samples.
   target: { value: 1 },
   limits: { samples, per: 'peer' },
   // Slow machines with high latency.

@@ -9,7 +9,7 @@ export default defineScenario({
   training: { batchSize: 32, learningRate: 0.05, schedule: 'warmup-stable-decay', clipNorm: 2, l1: 1e-5 },
   exchange: { partitions: 2, density: 0.02, warmup: [0.25] },
   compression: { enabled: true, density: 0.33, levels: 4 },
-  // Unreachable, because pruning needs the whole schedule.
+  // The target is deliberately unreachable, because pruning needs the whole schedule.
   target: { value: 1 },
   limits: { samples: 640_000 },
 });

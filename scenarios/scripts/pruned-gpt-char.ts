@@ -10,7 +10,7 @@ export default defineScenario({
   exchange: { strategy: 'trellis', localSteps: 16, partitions: 1, density: 0.0125, warmup: [] },
   compression: { enabled: true, density: 1, levels: 17, quantizer: 'uniform' },
   evaluation: { samples: 256 },
-  // Unreachable, because compression needs the whole schedule.
+  // The target is deliberately unreachable, because compression needs the whole schedule.
   target: { metric: 'loss', value: 0 },
   limits: { samples: 96_000, seconds: 14_400 },
 });

@@ -9,7 +9,7 @@ export default defineScenario({
   training: { batchSize: 64, learningRate: 0.3, schedule: 'cosine', l1: 3e-5 },
   exchange: { warmup: [0.06, 0.015] },
   compression: { enabled: true, density: 0.06, levels: 8, regularizer: 'group-lasso' },
-  // Unreachable, because pruning needs the whole schedule.
+  // The target is deliberately unreachable, because pruning needs the whole schedule.
   target: { value: 1 },
   limits: { samples: 1_536_000 },
 });

@@ -16,7 +16,7 @@ export default defineScenario({
     quantizer: 'clip-q',
     regularizer: 'group-lasso',
   },
-  // Unreachable, because pruning needs the whole schedule.
+  // The target is deliberately unreachable, because pruning needs the whole schedule.
   target: { value: 1 },
   limits: { samples: 768_000 },
 });

@@ -19,13 +19,13 @@ export class AsynchronousServer implements Mixer {
   readonly #components: MixerComponents;
   readonly #weigh: WeighProgress;
   /** The model that this worker last received from the server, or null before the first exchange. */
-  #given: Int32Array | null = null;
+  #lastPulled: Int32Array | null = null;
   /** The number of worker updates that the server has applied. */
-  #taken = 0;
+  #applied = 0;
   /** The number of worker updates applied since the server's last round of training. */
-  #takenSinceTraining = 0;
-  /** For each worker, the value of `#taken` when it last received the model. */
-  readonly #takenWhenGiven = new Map<PeerName, number>();
+  #appliedSinceTraining = 0;
+  /** For each worker, the value of `#applied` when it last received the model. */
+  readonly #appliedAtLastPull = new Map<PeerName, number>();
 
   constructor(components: MixerComponents, weigh: WeighProgress) {
     this.#components = components;
@@ -33,33 +33,33 @@ export class AsynchronousServer implements Mixer {
   }
 
   get isAhead(): boolean {
-    return this.#server === null && this.#takenSinceTraining < this.#components.others().length;
+    return this.#server === null && this.#appliedSinceTraining < this.#components.others().length;
   }
 
   async trained(): Promise<void> {
     const { model, channels } = this.#components;
-    this.#takenSinceTraining = 0;
+    this.#appliedSinceTraining = 0;
     const server = this.#server;
     if (server === null) return;
     const own = await model.values();
-    const given = this.#given ?? own;
-    const progress = difference(own, given);
+    const base = this.#lastPulled ?? own;
+    const progress = difference(own, base);
     const { values, ...theirs } = await channels.request(server, model.part(progress));
     model.add(difference(values, own), theirs);
-    this.#given = values;
+    this.#lastPulled = values;
   }
 
   async received(progress: ModelPart, from: PeerName): Promise<ModelPart> {
     const { model, others } = this.#components;
     const own = await model.values();
-    const staleness = this.#taken - (this.#takenWhenGiven.get(from) ?? this.#taken);
+    const staleness = this.#applied - (this.#appliedAtLastPull.get(from) ?? this.#applied);
     const weight = this.#weigh(staleness, others().length);
     const delta = new Int32Array(own.length);
     for (let i = 0; i < delta.length; i++) delta[i] = Math.round(weight * progress.values[i]!);
-    this.#taken++;
-    this.#takenSinceTraining++;
+    this.#applied++;
+    this.#appliedSinceTraining++;
     model.add(delta, progress);
-    this.#takenWhenGiven.set(from, this.#taken);
+    this.#appliedAtLastPull.set(from, this.#applied);
     addTo(own, delta);
     return model.part(own);
   }

@@ -19,7 +19,7 @@ const mixers: Readonly<Record<MixingName, (components: MixerComponents) => Mixer
   pairs: (components) => new PairAverages(components),
   fragments: (components) => new FragmentAverages(components),
   server: (components) => new AsynchronousServer(components, () => 1),
-  // The weight is 1 at the staleness that results when workers take turns.
+  // The weight is 1 if the workers send their updates in strict rotation, and lower for staler updates.
   'server-by-age': (components) =>
     new AsynchronousServer(components, (staleness, workers) => workers / (staleness + 1)),
 };

@@ -4,8 +4,8 @@ import type { BatchLosses } from '../learner.ts';
 import type { Replica } from '../replica.ts';
 
 /**
- * The number of training samples between checks, per watched peer. Checking one peer takes forward passes over a
- * quarter as many samples.
+ * The number of training samples between checks, per monitored peer. Checking one peer costs forward passes over a
+ * quarter of that number.
  */
 const SAMPLES_PER_PEER = 1024;
 /** A loss above `factor * average + margin` triggers an early check, at least `rounds` rounds after the last one. */
@@ -121,8 +121,8 @@ export class PoisoningDetector {
       gains.set(peer, tStatistic(losses.map((loss, trial) => without[trial]! - loss)));
     }
     const usual = median([...gains.values()]);
-    // The required gain follows the median gain. Late in a run, every peer's updates may raise the loss slightly, and
-    // that must not count as evidence.
+    // The threshold is relative to the median peer's gain. Late in a run, every peer's updates may raise the loss
+    // slightly, and that must not count as evidence.
     const least = Math.max(Math.min(0, usual - 1), usual / 4 - 1);
     for (const [peer, gain] of gains) {
       const record = this.#records.get(peer)!;

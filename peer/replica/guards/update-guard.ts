@@ -4,7 +4,7 @@ import { MurmurError } from '../../../src/support/errors.ts';
 import type { BatchLosses, LossProbe } from '../learner.ts';
 import type { Replica } from '../replica.ts';
 
-/** An update is probed if its norm exceeds the recent peak norm by this factor. */
+/** An update is probed (its effect on the loss is measured) if its norm exceeds the recent peak norm by this factor. */
 const SPIKE_FACTOR = 5;
 /** An update is also probed if its norm exceeds this fraction of the initial weights' norm. */
 const LARGE_FRACTION = 0.1;
@@ -13,8 +13,8 @@ const PEAK_DECAY = 0.9;
 /** One update can raise the peak norm by at most this factor. */
 const PEAK_GROWTH = 1.25;
 /**
- * The limit on the log ratio by which consecutive probed updates may raise the validation loss. It allows a doubling,
- * which noisy but healthy training sometimes causes.
+ * The maximum increase in validation loss over consecutive probed updates, as a log ratio. It allows a doubling, which
+ * noisy but healthy training sometimes causes.
  */
 const MAX_HARM = Math.LN2;
 /** A stricter `MAX_HARM` that applies to a spike in the norm, and during probation. */

@@ -18,7 +18,7 @@ export interface ResidualEntries {
   massAfter(range: Range, delta: Delta): Promise<number>;
   /**
    * Top-k selection: returns the positions of approximately the `wanted` largest entries by magnitude, in ascending
-   * order. Afterward, `Replica.residual` holds their values or their means. See `Selector`.
+   * order. Afterward, `Replica.residual` holds their values or their means. See `TopKSelector`.
    */
   topK(range: Range, wanted: number, mask: Uint8Array | null): Promise<Uint32Array>;
   /** Makes all entries of `range` available in `Replica.residual`. */

@@ -43,7 +43,8 @@ function newWorker(): Worker {
 }
 
 /**
- * The pool of worker threads that hosts a process's replicas. TensorFlow.js blocks, so it cannot run beside sockets.
+ * The pool of worker threads that hosts a process's replicas. TensorFlow.js blocks its thread, so it cannot run on the
+ * network thread.
  */
 export class ReplicaThreads {
   readonly #threads: readonly ReplicaThread[];

@@ -21,7 +21,8 @@ export function gatherWrites(connection: ByteSink, socket: Socket, onWrite = (_b
     }
     socket.uncork();
     onWrite(sentBytes);
-    // The result of `write` is unusable here, as it counts corked data. If this is false, `drain` or `close` follows.
+    // The result of `write` is unusable here, because it counts corked data. If `canSendMore` is false, a `drain` or
+    // `close` event follows.
     const canSendMore = !socket.destroyed && socket.writableLength < socket.writableHighWaterMark;
     return { sentBytes, canSendMore };
   };

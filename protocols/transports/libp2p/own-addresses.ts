@@ -13,7 +13,10 @@ export interface OwnAddressesComponents {
   readonly transportManager: { getAddrs(): Multiaddr[] };
 }
 
-/** Address scopes, in the order they are advertised. `again` is a further address in an IPv6 network already seen. */
+/**
+ * Address scopes, in the order they are advertised. `again` marks an additional address in an IPv6 network that is
+ * already listed.
+ */
 const REACHES = ['everywhere', 'site', 'again', 'link', 'host'] as const;
 type Reach = (typeof REACHES)[number];
 

@@ -18,7 +18,10 @@ interface RemoteStreams {
 /** yamux's `Established` state. In earlier states, a window update also opens the stream and must not be delayed. */
 const ESTABLISHED = 3;
 
-/** Fraction of the window consumed before an update is sent. At 1/2, two chunks (`CHUNK_BYTES`) could not overlap. */
+/**
+ * Fraction of the window consumed before an update is sent. At 1/2, two chunks (`CHUNK_BYTES`) could not be in flight
+ * at once.
+ */
 const UPDATE_THRESHOLD = 1 / 4;
 
 /**

@@ -36,8 +36,8 @@ export class AccessLink {
 }
 
 /**
- * Minimum gap between two arrivals, so that floating-point rounding cannot reorder them. At times large enough to
- * absorb the gap, the arithmetic is exact anyway.
+ * Minimum gap between two arrivals, so that floating-point rounding cannot reorder them. At large timestamps the gap
+ * rounds to zero, but there the arithmetic is exact anyway.
  */
 const MIN_GAP_MS = 2 ** -20;
 

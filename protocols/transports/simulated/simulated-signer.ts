@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import type { Signer } from '../../network.ts';
 
-/** A fast stand-in for real signatures. They have the right length, but are not secure against forgery. */
+/** Fast fake signatures for simulations. They have the right length, but are not secure against forgery. */
 export class SimulatedSigner implements Signer {
   readonly #self: PeerName;
 

@@ -8,7 +8,10 @@ import { type FinishedRun, peerCurves, peerLegend, secondsInto, stroke, swarmCur
 import { overPeers } from '../over-peers.ts';
 import { bytes, type Quantity, runTime, samples, scoreIn } from '../quantity.ts';
 
-/** The y-axis zooms in on the target: it extends this far below an accuracy, or to this multiple of a loss or error. */
+/**
+ * The y-axis zooms in on the target. For an accuracy, it starts a fixed distance below the target. For a loss or error,
+ * it ends at a multiple of the target.
+ */
 const SHOWN_BELOW = 0.25;
 const SHOWN_TIMES = 2;
 

@@ -13,7 +13,7 @@ export interface PackedFrames {
   readonly large: readonly Uint8Array[];
 }
 
-/** The size in bytes from which a frame counts as large. */
+/** A frame of at least this many bytes counts as large. */
 const LARGE = 2 ** 16;
 
 /** Caches the shared copy of a large frame, because the same frame goes to many replicas. */
