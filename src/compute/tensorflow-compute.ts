@@ -1,5 +1,6 @@
 import * as core from '@tensorflow/tfjs-core';
 import { keep, type Tensor, tensor1d, tidy, valueAndGrads } from '@tensorflow/tfjs-core';
+import { isGpu } from './compute.ts';
 // In Node, tfjs-core has no gradients until they are registered by this import.
 import '@tensorflow/tfjs-layers';
 import type { Minibatch } from '../data/dataset.ts';
@@ -156,7 +157,20 @@ class TensorFlowCompute implements Compute {
   };
 
   async loss(parameters: Float32Array, batch: Minibatch): Promise<number> {
-    return (await this.evaluate(parameters, batch)).loss;
+    if (!isGpu(this.backend)) return (await this.evaluate(parameters, batch)).loss;
+    // Reduce on the device, so that only a scalar is read back instead of all logits.
+    this.#check(parameters, batch);
+    const size = batch.targets.length / batch.count;
+    let loss = 0;
+    await this.#inChunks(parameters, batch, (variables, from, to) => {
+      const inputs = inputsOf(this.#spec, batch, from, to);
+      const outputs = forwardPass(this.#spec, inputs, variables, { mode: 'infer', seed: NO_SEED });
+      const mean = keep(this.#task.lossOn(core, outputs, tensor1d(batch.targets.slice(from * size, to * size))));
+      return async () => {
+        loss += ((await readAndDispose(mean))[0]! * (to - from)) / batch.count;
+      };
+    });
+    return loss;
   }
 
   async evaluate(parameters: Float32Array, samples: Minibatch, losses?: Float32Array): Promise<Scores> {

@@ -9,7 +9,7 @@ import { SkippedFiles } from '../data/images/skipped-files.ts';
 import { textFinder } from '../data/tables/table-samples.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import type { Disk } from '../support/disk.ts';
-import { type PicturesInput, pixelWriter, whiteLevel } from './pixel-writer.ts';
+import { type ImageInput, pixelWriter, whiteLevel } from './pixel-writer.ts';
 import type { InputSamples, SampleIds } from './samples.ts';
 
 /** The maximum number of image files, which is the same as for a training data set. */
@@ -42,7 +42,7 @@ export async function imageFiles(path: string, disk: Disk): Promise<ImageList> {
 /** Decodes and scales images as in training. */
 export async function imageSamples(
   { preparation }: Usage,
-  input: PicturesInput,
+  input: ImageInput,
   { images: files, ids }: ImageList,
   disk: Disk,
 ): Promise<InputSamples> {
@@ -72,7 +72,7 @@ export async function imageSamples(
   };
 }
 
-function openerOf(disk: Disk, decode: DecodeImage, rendering: PicturesInput) {
+function openerOf(disk: Disk, decode: DecodeImage, rendering: ImageInput) {
   return (file: ImageLocation, skipped: SkippedFiles) =>
     openImage({ ...file, label: 0 }, { disk, decode, skipped, rendering });
 }

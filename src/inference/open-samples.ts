@@ -7,7 +7,7 @@ import { arrayFileIn, tableFilesIn } from './folder-files.ts';
 import { imageRows } from './image-rows.ts';
 import { imageFiles, imageSamples } from './image-samples.ts';
 import { pixelsInArray, pixelsInIdx, pixelsInTable } from './pixel-samples.ts';
-import type { PicturesInput } from './pixel-writer.ts';
+import type { ImageInput } from './pixel-writer.ts';
 import type { InputSamples } from './samples.ts';
 import { tableSamples } from './table-samples.ts';
 
@@ -58,7 +58,7 @@ async function openAs(usage: Usage, path: string, disk: Disk): Promise<InputSamp
 
 async function openImages(
   usage: Usage,
-  input: PicturesInput,
+  input: ImageInput,
   { path, content }: { readonly path: string; readonly content: Content },
   disk: Disk,
 ): Promise<InputSamples> {

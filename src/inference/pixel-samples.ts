@@ -8,7 +8,7 @@ import type { Usage } from '../formats/mur/usage.ts';
 import type { Disk } from '../support/disk.ts';
 import { MurmurError } from '../support/errors.ts';
 import { arrayTargets, openSampleArray } from './array-samples.ts';
-import { type PicturesInput, pixelWriter, whiteLevel } from './pixel-writer.ts';
+import { type ImageInput, pixelWriter, whiteLevel } from './pixel-writer.ts';
 import { withRowIds } from './row-ids.ts';
 import type { InputSamples } from './samples.ts';
 
@@ -27,12 +27,7 @@ interface Pixels {
 }
 
 /** Opens images in a NumPy file. */
-export async function pixelsInArray(
-  usage: Usage,
-  input: PicturesInput,
-  path: string,
-  disk: Disk,
-): Promise<InputSamples> {
+export async function pixelsInArray(usage: Usage, input: ImageInput, path: string, disk: Disk): Promise<InputSamples> {
   const { samples, targets, notes } = await openSampleArray(path, disk, input.shape);
   const { shape, values } = samples;
   const right = arrayTargets(targets, usage);
@@ -46,7 +41,7 @@ export async function pixelsInArray(
 }
 
 /** Opens images in an IDX file. */
-export async function pixelsInIdx(input: PicturesInput, path: string, disk: Disk): Promise<InputSamples> {
+export async function pixelsInIdx(input: ImageInput, path: string, disk: Disk): Promise<InputSamples> {
   const { shape, bytes } = parseIdx(path, (await disk.read(path, MAX_IDX_BYTES))!, 3);
   return samplesOf(input, { file: path, values: bytes, shape: shape.slice(1), right: () => null, notes: [] });
 }
@@ -54,7 +49,7 @@ export async function pixelsInIdx(input: PicturesInput, path: string, disk: Disk
 /** Opens images in a table with one column per pixel and an optional label column. */
 export async function pixelsInTable(
   usage: Usage,
-  input: PicturesInput,
+  input: ImageInput,
   files: readonly string[],
   disk: Disk,
 ): Promise<InputSamples> {
@@ -101,7 +96,7 @@ export async function pixelsInTable(
   return { ...samples, ids: rowIds, read: (row, into, offset) => !blank.has(row) && samples.read(row, into, offset) };
 }
 
-function samplesOf(input: PicturesInput, { file, values, shape, right, notes }: Pixels): InputSamples {
+function samplesOf(input: ImageInput, { file, values, shape, right, notes }: Pixels): InputSamples {
   const [height, width, channels] = input.shape;
   const size = height * width * channels;
   const fits = [[height, width, channels], [size], ...(channels === 1 ? [[height, width]] : [])];

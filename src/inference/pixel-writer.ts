@@ -1,12 +1,12 @@
 import type { Preparation } from '../data/preparation.ts';
 
-export type PicturesInput = Preparation['input'] & { readonly kind: 'pictures' };
+export type ImageInput = Preparation['input'] & { readonly kind: 'pictures' };
 
 /** Normalizes the image that starts at `pixels[from]` and writes it into a batch in channels-last order. */
 export type PixelWriter = (pixels: ArrayLike<number>, from: number, into: Float32Array, offset: number) => void;
 
 /** @param isPlanar whether the source is channels-first, as in PyTorch */
-export function pixelWriter(input: PicturesInput, white: number, isPlanar = false): PixelWriter {
+export function pixelWriter(input: ImageInput, white: number, isPlanar = false): PixelWriter {
   const { mean, deviation } = input;
   const [height, width, channels] = input.shape;
   const plane = height * width;

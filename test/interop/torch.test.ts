@@ -9,7 +9,7 @@ import { imagePreparation } from '../../src/data/images/normalization.ts';
 import { tokenizerOf } from '../../src/data/text/tokens.ts';
 import { encodeContainer } from '../../src/formats/mur/encode-container.ts';
 import type { Usage } from '../../src/formats/mur/usage.ts';
-import { type PicturesInput, pixelWriter } from '../../src/inference/pixel-writer.ts';
+import { type ImageInput, pixelWriter } from '../../src/inference/pixel-writer.ts';
 import { initialParameters } from '../../src/models/initial-parameters.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { type Network, network } from '../../src/models/network.ts';
@@ -60,7 +60,7 @@ const cases: Record<'pictures' | 'text', Case> = {
     raw: pixels,
     inputs() {
       const inputs = new Float32Array(pixels.length);
-      const write = pixelWriter(preparation.input as PicturesInput, 255);
+      const write = pixelWriter(preparation.input as ImageInput, 255);
       for (let at = 0; at < pixels.length; at += 192) write(pixels, at, inputs, at);
       return inputs;
     },

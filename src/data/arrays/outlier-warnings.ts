@@ -37,6 +37,7 @@ export function outlierWarnings(shared: Dataset, input: NumbersPreparation, own:
   if (shared.task === 'regression') {
     const readTarget = (index: number, into: Float32Array) => readTargets(train, index, into, 0);
     const targetReferences = referencesOf(train.count, shared.targetSize, readTarget, shared.preparation!.scale!);
+    warnings.unshift(...nonFiniteWarnings(own.targets, own.rows));
     warnings.push(...columnWarnings(own.targets, own.rows, targetReferences));
   }
   return truncated(warnings, MAX_WARNINGS, `warnings about values in ${own.samples.file}`);
@@ -79,6 +80,19 @@ function referencesOf(
       limit: rangeLimit(Math.max(max - mean, mean - min) / deviation, MIN_OUTLIER_DEVIATIONS),
     };
   });
+}
+
+/** Unlike an input, a target that is NaN or infinite cannot be replaced by the mean. It makes the loss NaN. */
+function nonFiniteWarnings({ file, shape, values }: NpyArray, rows: Uint32Array): string[] {
+  const size = values.length / shape[0]!;
+  const isFiniteRow = (row: number) =>
+    Array.from({ length: size }, (_, at) => Number(values[row * size + at])).every(Number.isFinite);
+  const invalid = rows.filter((row) => !isFiniteRow(row)).sort();
+  if (invalid.length === 0) return [];
+  return [
+    `${file}: the target is NaN or infinite in ${invalid.length} of ${rows.length} rows, first at row ${invalid[0]! + 1}; ` +
+      'remove these rows, or this peer will discard its updates and stop',
+  ];
 }
 
 function columnWarnings(array: NpyArray, rows: Uint32Array, references: readonly Reference[]): string[] {

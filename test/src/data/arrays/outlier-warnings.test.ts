@@ -53,6 +53,13 @@ describe('private arrays', () => {
     ]);
   });
 
+  test('get a warning with the first row whose target is not finite', async () => {
+    const own = npz([3], 20, (_, y) => y.fill(Number.NaN, 41, 43));
+    expect(await warningsOf(own, npz([3], 20))).toEqual([
+      expect.stringMatching(/own.npz\/y: .* in 2 of 100 rows, first at row 42;/),
+    ]);
+  });
+
   test('get a warning for an extreme regression target', async () => {
     const own = npz([3], 20, (_, y) => y.fill(-1, 0, 1));
     expect(await warningsOf(own, npz([3], 20))).toEqual([expect.stringMatching(/own.npz\/y: .* -1 at row 1 /)]);
