@@ -12,6 +12,7 @@ import { printable } from '../src/support/printable.ts';
 import type { TaskName } from '../src/tasks/task.ts';
 import { type Overview, overviewOf } from './data/overview.ts';
 import { collect } from './flags.ts';
+import { countText } from './output.ts';
 
 export const dataCommand = new Command('data')
   .description('show how your data will be read: samples, shapes, classes and columns')
@@ -99,7 +100,7 @@ function columnLines(columns: NonNullable<Overview['columns']>): string[] {
     ...rows.map(({ name, type, role, inputs, detail }) =>
       [name.padEnd(width), type.padEnd(8), role.padEnd(7), inputs.padStart(6), detail].join('  ').trimEnd(),
     ),
-    ...(hidden > 0 ? [`${formatCount(hidden)} more columns; --json lists all`] : []),
+    ...(hidden > 0 ? [`${countText(hidden, 'more column')}; --json lists all`] : []),
     'To change a column, use --set data.columns.NAME=number, category or drop, or data.columns in a scenario.',
   ];
 }

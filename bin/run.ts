@@ -8,6 +8,7 @@ import { systemClock } from '../src/support/system-clock.ts';
 import { exitStatus, printError, printSummary } from './exit-status.ts';
 import { parseProcesses } from './flags.ts';
 import { hasExplicitHeapSize, runInLargeHeap } from './large-heap.ts';
+import { countText } from './output.ts';
 import { type ScenarioFlags, takesScenario } from './scenario-flags.ts';
 import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
@@ -70,8 +71,8 @@ function conclude(outcome: ScenarioOutcome, json: boolean): number {
     return exitStatus.failed;
   }
   if (ending.kind === 'overdue') {
-    const many = `${ending.unfinished} ${ending.unfinished === 1 ? 'peer' : 'peers'}`;
-    process.stderr.write(`murmur: stopped ${many} that did not finish within the time limit and grace period\n`);
+    const peers = countText(ending.unfinished, 'peer');
+    process.stderr.write(`murmur: stopped ${peers} that did not finish within the time limit and grace period\n`);
   }
   const status = printSummary({ ...outcome, replicas: join(folder, 'replicas') }, json);
   if (outcome.missing === null) return status;

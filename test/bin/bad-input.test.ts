@@ -10,20 +10,20 @@ import { testManifest } from '../support/manifest.ts';
 const workplace = new Workplace();
 const listen = ['--listen', '/ip4/127.0.0.1/tcp/0'];
 
-/** What is given as bad input ends with status 2, one line that names field and mend, and nothing left running. */
+/** Expects exit status 2, one line that names the field and the fix, and no process left running. */
 async function expectRefusal(args: readonly string[], message: RegExp): Promise<void> {
   const murmur = workplace.start(...args);
   const { status, stderr } = await murmur.ended;
   expect(stderr).toMatch(/^murmur: [^\n]+; [^\n]+\n$/);
   expect(stderr).toMatch(message);
   expect(status).toBe(2);
-  // The process that was to be a peer ends a moment after its parent.
+  // The child process that would have run a peer exits shortly after its parent.
   await until(() => !murmur.groupRuns());
 }
 
 const deep = '['.repeat(100) + ']'.repeat(100);
 
-/** An IDX file's header for so many images of 28 by 28, with `pixels` bytes after it. */
+/** Returns an IDX header for `count` images of 28 x 28, followed by `pixels` bytes. */
 function images(count: number, pixels: number): Buffer {
   const bytes = Buffer.alloc(16 + pixels);
   for (const [at, value] of [0x803, count, 28, 28].entries()) bytes.writeUInt32BE(value, 4 * at);
@@ -61,7 +61,10 @@ beforeAll(async () => {
     'deep-model.json',
     JSON.stringify(testManifest()).replace('"layers":', `"x":${deep},"layers":`),
   );
-  await workplace.write('infinite.json', JSON.stringify(testManifest()).replace('"rate":0.1', '"rate":1e999'));
+  await workplace.write(
+    'infinite.json',
+    JSON.stringify(testManifest()).replace('"learningRate":0.1', '"learningRate":1e999'),
+  );
   await workplace.write('circle.mjs', `const a = { name: 'a', model: 'mlp-100' }; a.seed = a; export default a;`);
   await workplace.write('large.mjs', `export default { name: 'a', model: 'mlp-100', seed: 7n ** 9999n };`);
   await workplace.write('no-number.mjs', `export default { name: 'a', model: 'mlp-100', peers: NaN };`);
@@ -78,22 +81,26 @@ describe('murmur run refuses', () => {
       ['small.mjs', '--set', 'training.batchSize=0'],
       /training.batchSize: expected an integer.*got 0; set it/,
     ],
-    ['a scenario that holds itself', ['circle.mjs'], /seed: expected an integer.*got object; set it/],
-    ['a scenario with an endless integer', ['large.mjs'], /seed: expected an integer.*got bigint; set it/],
-    ['a scenario with what is no number', ['no-number.mjs'], /peers: expected an integer.*got null; set it/],
+    ['a scenario that contains itself', ['circle.mjs'], /seed: expected an integer.*got object; set it/],
+    ['a scenario with a huge integer', ['large.mjs'], /seed: expected an integer.*got bigint; set it/],
+    ['a scenario with NaN', ['no-number.mjs'], /peers: expected an integer.*got null; set it/],
     ['a folder for a scenario', ['empty'], /is neither a built-in scenario nor a file/],
     ['an unknown backend', ['small.mjs', '--backend', 'abacus'], /--backend: expected one of .*wasm.*got "abacus"/],
     [
       'a data set that is not there',
       ['mnist-skewed', '--set', 'data.path=absent'],
-      /data.path: no data set at .*absent;/,
+      /data.path: no data set found at .*absent;/,
     ],
     [
       'a folder in place of a data file',
       ['mnist-skewed', '--set', 'data.path=folder-for-file'],
-      /data.path: no data set at .*train-images/,
+      /data.path: no data set found at .*train-images/,
     ],
-    ['an empty data set', ['mnist-skewed', '--set', 'data.path=empty'], /data.path: no data set at .*train-images/],
+    [
+      'an empty data set',
+      ['mnist-skewed', '--set', 'data.path=empty'],
+      /data.path: no data set found at .*train-images/,
+    ],
   ])('%s', (_, args, message) => expectRefusal(['run', ...args], message));
 
   test.each(['cut-short', 'garbled', 'too-few-pixels', 'not-idx'])('data files that are %s', (folder) =>
@@ -103,16 +110,19 @@ describe('murmur run refuses', () => {
 
 describe('murmur peer refuses', () => {
   test.each<[string, RegExp]>([
-    ['deep.json', /--run: deep.json is nested deeper than 32 levels; give a manifest/],
-    ['deep-model.json', /--run: deep-model.json is nested deeper than 32 levels; give a manifest/],
+    ['deep.json', /--run: deep.json is nested deeper than 32 levels; pass the manifest.json/],
+    ['deep-model.json', /--run: deep-model.json is nested deeper than 32 levels; pass the manifest.json/],
     [
       'infinite.json',
       /training.learningRate: expected a number .*got null; correct training.learningRate in infinite.json/,
     ],
-    ['loop.json', /--run: cannot read loop.json \(ELOOP\); give a manifest/],
-    ['empty', /--run: cannot read empty \(EISDIR\); give a manifest/],
-    ['text.json', /--run: text.json is not JSON; give a manifest/],
-    ['version.json', /--run: version.json is of version 1, this murmur reads 2; make it anew with murmur plan/],
+    ['loop.json', /--run: cannot read loop.json \(ELOOP\); pass the manifest.json/],
+    ['empty', /--run: cannot read empty \(EISDIR\); pass the manifest.json/],
+    ['text.json', /--run: text.json is not JSON; pass the manifest.json/],
+    [
+      'version.json',
+      /--run: version.json has format version 1, but this murmur reads version 2; run murmur plan again/,
+    ],
   ])('the manifest %s', (file, message) => expectRefusal(['peer', '--run', file, ...listen], message));
 
   test('a port in use', async () => {
@@ -128,7 +138,7 @@ describe('murmur peer refuses', () => {
     }
   });
 
-  test('to join a run of another manifest, which goes on with a warning', async () => {
+  test('to join a run with a different manifest, and that run continues with a warning', async () => {
     const long = { peers: 1, target: { value: 1 }, limits: { samples: 1e9 } };
     const file = await workplace.write('theirs.json', JSON.stringify(testManifest(long)));
     const other = testManifest({ ...long, training: { learningRate: 0.2 } });
@@ -138,11 +148,11 @@ describe('murmur peer refuses', () => {
     await running.told('started');
 
     const join = ['--join', addresses[0]!];
-    // One that is gone before it could be asked leaves no word of why: about every other.
+    // In about half of the attempts, the joining peer exits before the running one can detect the mismatch.
     for (let attempt = 0; attempt < 20 && running.event('warning') === undefined; attempt++) {
       await expectRefusal(
         ['peer', '--run', otherFile, ...listen, ...join],
-        /manifest: .*different in training; start it with the same manifest/,
+        /manifest: .*differs in training; start all peers with the same manifest/,
       );
     }
     expect(running.event('warning')).toMatchObject({ code: 'MANIFEST_MISMATCH' });

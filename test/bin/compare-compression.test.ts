@@ -4,7 +4,7 @@ import { Workplace } from '../end-to-end/workplace.ts';
 
 const workplace = new Workplace();
 
-test('ways to make a network small are compared in one table', async () => {
+test('compares compression methods in one table', async () => {
   const brief = ['data.kind=digits', 'data.train=1000', 'data.test=500', 'peers=2', 'limits.samples=3000'];
   const command = ['compare-compression', 'lenet-300-100', '--methods', 'ternary,hashed,rice,huffman', '--json'];
   const compare = () => workplace.run(...command, ...brief.flatMap((field) => ['--set', field]));
@@ -18,17 +18,17 @@ test('ways to make a network small are compared in one table', async () => {
   expect(stderr).toMatch(new RegExp(`^ternary .* ${formatBytes(bytes)} .*%`, 'm'));
   expect(bytes).toBeLessThan(20_000);
   expect(bytes * ratio).toBeCloseTo(4 * 266_610, 0);
-  // 6 % of the kernels, and what is pruned last is not yet gone.
+  // The target is 6 % of the weights, but the most recently pruned ones are not zero yet.
   expect(ternary.multiplyAdds).toBeLessThan(0.1 * 266_200);
-  // All entries of the two large kernels, of a quarter as many values.
+  // The two large weight matrices keep all entries, and store a quarter as many values.
   expect(hashed).toMatchObject({ name: 'hashed', multiplyAdds: expect.any(Number) });
   expect(hashed.multiplyAdds).toBeGreaterThan(0.95 * 265_200);
   expect(hashed.bytes * hashed.ratio).toBeCloseTo(4 * 266_610, 0);
-  // Two codes of one and the same network.
+  // These are two encodings of the same model.
   expect(huffman).toEqual({ ...rice, name: 'huffman', bytes: expect.any(Number), ratio: expect.any(Number) });
   expect(huffman.bytes).not.toBe(rice.bytes);
   expect(huffman.bytes * huffman.ratio).toBeCloseTo(4 * 266_610, 0);
 
-  // The same command trains nothing again: even the times are those of before.
+  // Repeating the command trains nothing, so even the times are unchanged.
   expect((await compare()).stdout).toBe(stdout);
 });

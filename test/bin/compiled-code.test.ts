@@ -19,7 +19,7 @@ async function keptFiles(): Promise<string[]> {
   return all.filter((entry) => entry.isFile()).map(({ parentPath, name }) => join(parentPath, name));
 }
 
-test('what Node compiled is kept for the next start, and compiled again where it was damaged', async () => {
+test('compiled code is cached for the next start, and recompiled if the cache is corrupted', async () => {
   const first = await listed();
   expect(first.status).toBe(0);
   const kept = await keptFiles();

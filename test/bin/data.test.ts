@@ -26,7 +26,7 @@ const overviewOf = async (...args: string[]): Promise<Overview> => {
   return JSON.parse(stdout);
 };
 
-test('tells kind, shapes and classes, the first samples in characters, and what was left out', async () => {
+test('prints the kind, shapes, classes, a text preview of the first samples, and what was skipped', async () => {
   const { status, stdout } = await murmur(['data', 'png', '--check'], folder);
   expect(status).toBe(0);
   const lines = stdout.split('\n');
@@ -44,22 +44,23 @@ test('tells kind, shapes and classes, the first samples in characters, and what 
   expect(pictures.match(/ /g)!.length).toBeGreaterThan(pictures.length / 3);
 });
 
-test('the same samples have the same digest in whatever files they came', async () => {
+test('the same samples have the same digest in any file format', async () => {
   await rm(join(folder, 'png/train/0/broken.png'));
-  const [idx, png] = [await overviewOf('idx'), await overviewOf('png')];
+  const idx = await overviewOf('idx');
+  const png = await overviewOf('png');
   expect([idx.kind, png.kind]).toEqual(['mnist', 'pictures']);
   const { kind: _, notes: __, ...same } = png;
   expect(idx).toMatchObject(same);
 });
 
-test('text is told from pictures, and fields of a scenario say more', async () => {
+test('distinguishes text from images, and applies scenario fields', async () => {
   const text = await overviewOf('hamlet.txt', '--set', 'data.context=9');
   expect(text).toMatchObject({ kind: 'text', task: 'next-token', shape: [9], classes: null });
   expect(text.first[0]).toEqual({ target: '', lines: ['"To be, or"'] });
   expect((await overviewOf('idx', '--set', 'data.kind=idx')).kind).toBe('idx');
 });
 
-test('what is nowhere, or means nothing there, is refused', async () => {
+test('rejects a missing path and options that do not apply', async () => {
   const nowhere = await murmur(['data', 'nowhere'], folder);
   expect([nowhere.status, nowhere.stderr]).toEqual([2, expect.stringContaining('there is no such file or folder')]);
   const wrong = await murmur(['data', 'png', '--set', 'data.context=9'], folder);

@@ -18,19 +18,19 @@ interface KubernetesObject {
 }
 const objects: KubernetesObject[] = parseAllDocuments(deployed('kubernetes.yaml')).map((document) => document.toJS());
 
-/** `apps/v1`, or `v1` for what belongs to the core. */
+/** Returns `apps/v1`, or `v1` for the core API group. */
 function kubernetes(object: KubernetesObject): string {
   const version = object.apiVersion.includes('/') ? object.apiVersion : `core/${object.apiVersion}`;
   return typed(object, object.kind, `kubernetes-types/${version}.d.ts`);
 }
 
-/** A module that declares the value to be of a package's type. The compiler refuses fields that the type has not. */
+/** Returns a module that assigns the value to a type from a package, so that the compiler rejects unknown fields. */
 function typed(value: unknown, type: string, file: string): string {
   const from = JSON.stringify(join(packages, file));
   return `import type { ${type} } from ${from};\nexport const value: ${type} = ${JSON.stringify(value, null, 2)};\n`;
 }
 
-/** What the compiler says of these modules, a line for each mistake. */
+/** Returns the compiler errors in these modules, one per line. */
 async function mistakesIn(modules: readonly string[]): Promise<string[]> {
   const folder = workplace.path('typed');
   await mkdir(folder, { recursive: true });
@@ -46,7 +46,7 @@ async function mistakesIn(modules: readonly string[]): Promise<string[]> {
   });
 }
 
-/** Of Prometheus' settings, what ours have. */
+/** The subset of the Prometheus settings that our configuration uses. */
 const prometheus = `
 interface Settings {
   scrape_configs: {
@@ -58,7 +58,7 @@ interface Settings {
 export const value: Settings = ${JSON.stringify(parse(deployed('prometheus.yaml')))};
 `;
 
-test('Kubernetes, Grafana and Prometheus know every field of the files for them', async () => {
+test('the Kubernetes, Grafana and Prometheus files contain only known fields', async () => {
   expect(objects.map(({ kind }) => kind)).toContain('Job');
   const dashboard = typed(
     JSON.parse(deployed('grafana-dashboard.json')),
@@ -68,7 +68,7 @@ test('Kubernetes, Grafana and Prometheus know every field of the files for them'
   expect(await mistakesIn([...objects.map(kubernetes), dashboard, prometheus])).toEqual([]);
 });
 
-test('a field that Kubernetes does not know is found', async () => {
+test('an unknown Kubernetes field is detected', async () => {
   const job = objects.find(({ kind }) => kind === 'Job')!;
   const mistaken = { ...job, spec: { ...job.spec, backofLimit: 1 } };
   expect(await mistakesIn([kubernetes(mistaken)])).toEqual([

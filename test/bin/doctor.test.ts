@@ -14,7 +14,7 @@ interface Findings {
   readonly findings: readonly Finding[];
 }
 
-test('peers are told apart: one that is reached, one that runs something else, one that is not there', async () => {
+test('distinguishes a reachable peer, a peer of another run and an unreachable peer', async () => {
   const run = testManifest({ peers: 2, target: { value: 1 }, limits: { samples: 1e9, seconds: 100 } });
   const manifest = await workplace.write('manifest.json', JSON.stringify(run));
   await workplace.run('plan', 'small.mjs', '--out', 'other.json', '--key', 'swarm.key');

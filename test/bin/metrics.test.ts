@@ -22,7 +22,7 @@ async function startPeer() {
 
 const textAt = async (url: string) => (await fetch(url)).text();
 
-test('a peer serves its metrics, all that the dashboard shows among them', async () => {
+test('a peer serves every metric that the dashboard shows', async () => {
   const { peer, port } = await startPeer();
   const text = await textAt(`http://127.0.0.1:${port}/metrics`);
   const [, samples] = /^murmuration_samples_total\{shard="0"\} (\d+)$/m.exec(text)!;
@@ -32,7 +32,7 @@ test('a peer serves its metrics, all that the dashboard shows among them', async
   expect([...shown].filter((name) => !text.includes(`\n# TYPE ${name} `))).toEqual([]);
 });
 
-test('a real Prometheus reads them, set up as deploy/prometheus.yaml says', async ({ skip }) => {
+test('a real Prometheus configured with deploy/prometheus.yaml scrapes the metrics', async ({ skip }) => {
   skip(spawnSync('prometheus', ['--version']).status !== 0, 'prometheus is not installed');
   const { port } = await startPeer();
   const settings = deployed('prometheus.yaml').replace(/targets: .*/, `targets: ['127.0.0.1:${port}']`);

@@ -34,54 +34,63 @@ beforeAll(async () => {
 });
 afterAll(() => rm(folder, { recursive: true }));
 
-/** In this process: the error that the command line would tell, as its one line and exit status. */
+/** Runs the command in this process, and returns the error line and exit status that it would report. */
 async function refusal(args: readonly string[]) {
   try {
     await (await programFor(args)).parseAsync(args, { from: 'user' });
   } catch (error) {
     return explain(error);
   }
-  throw new Error(`murmur ${args.join(' ')} was taken`);
+  throw new Error(`murmur ${args.join(' ')} was accepted`);
 }
 
-describe('bad input is refused with status 2 and one line that names field and mend:', () => {
+describe('bad input is rejected with status 2 and one line that names the field and the fix:', () => {
   test.each<[string[], RegExp]>([
     [[], /no command given/],
     [['run'], /missing required argument 'name\|file'/],
     [['run', 'quickstart', '--sed', '1'], /unknown option '--sed' \(Did you mean .*--seed/],
-    [['run', 'quickstart', '--seed', '1.5'], /^--seed: expected a whole number .*got "1.5"/],
-    [['run', 'quickstart', '--peers', '0'], /^--peers: expected a whole number from 1/],
+    [['run', 'quickstart', '--seed', '1.5'], /^--seed: expected an integer .*got "1.5"/],
+    [['run', 'quickstart', '--peers', '0'], /^--peers: expected an integer from 1/],
     [['run', 'quickstart', '--backend', 'abacus'], /^--backend: expected one of .*got "abacus"/],
     [['run', 'quickstart', '--mode', 'dreamt'], /^mode: expected one of "real", "simulated", got "dreamt"/],
-    [['run', 'quickstart', '--mode', 'simulated', '--processes', '2'], /^--processes: a simulated run is one process/],
+    [
+      ['run', 'quickstart', '--mode', 'simulated', '--processes', '2'],
+      /^--processes: a simulated run always uses one process/,
+    ],
     [['run', 'quickstart', '--set', 'exchange.localSteps=0'], /^exchange.localSteps: expected an integer/],
     [['run', 'quickstart', '--set', 'exchange.localstep=1'], /did you mean exchange.localSteps\?/],
-    [['run', 'quickstart', '--set', 'data.path=empty'], /^data.path: digits are generated/],
-    [['run', 'mnist-skewed', '--set', 'data.path=absent'], /^data.path: no data set at .*absent/],
+    [['run', 'quickstart', '--set', 'data.path=empty'], /^data.path: the digits data set is generated/],
+    [['run', 'mnist-skewed', '--set', 'data.path=absent'], /^data.path: no data set found at .*absent/],
     [['run', 'quickstar'], /neither a built-in scenario nor a file; did you mean quickstart\?/],
     [['run', 'FOLDER/scenario.txt'], /is not a script; give a .ts/],
-    [['run', 'quickstart', '--out', 'FOLDER/text.json'], /^--out: cannot make a folder/],
+    [['run', 'quickstart', '--out', 'FOLDER/text.json'], /^--out: cannot create a folder/],
     [['inspect'], /missing required argument 'file.mur'/],
-    [['inspect', 'FOLDER/absent.mur'], /absent.mur: file: cannot be read \(ENOENT\); name a .mur file/],
+    [
+      ['inspect', 'FOLDER/absent.mur'],
+      /absent.mur: file: cannot be read \(ENOENT\); pass the path of a readable .mur file/,
+    ],
     [['inspect', 'FOLDER/empty'], /empty: file: cannot be read \(EISDIR\)/],
-    [['inspect', 'FOLDER/broken.mur'], /broken.mur: version: is 109, and 2 and 3 are known/],
+    [['inspect', 'FOLDER/broken.mur'], /broken.mur: version: is 109, but only 2 and 3 are supported/],
     [['evaluate', 'FOLDER/broken.mur', '--data', 'digits'], /broken.mur: version/],
     [['evaluate', 'FOLDER/broken.mur'], /required option '--data <folder>' not specified/],
     [['export', 'FOLDER/broken.mur', '--to', 'tfjs', '--out', 'FOLDER/new'], /broken.mur: version/],
     [['export', 'FOLDER/broken.mur', '--to', 'onnx', '--out', 'FOLDER/new'], /Allowed choices are safetensors, tfjs/],
     [['plan', 'quickstart', '--out', 'FOLDER/text.json/a'], /^--out: cannot write/],
-    [['report', 'FOLDER/absent', '--run', 'FOLDER/manifest.json'], /absent: cannot be read \(ENOENT\); give what/],
-    [['report', 'FOLDER/text.json', '--run', 'FOLDER/manifest.json'], /text.json: has no events of a peer/],
+    [
+      ['report', 'FOLDER/absent', '--run', 'FOLDER/manifest.json'],
+      /absent: cannot be read \(ENOENT\); pass the output of murmur peer/,
+    ],
+    [['report', 'FOLDER/text.json', '--run', 'FOLDER/manifest.json'], /text.json: contains no peer events/],
     [['setup'], /missing required argument 'what'/],
     [['setup', 'torch'], /'torch' is invalid .* Allowed choices are tensorflow/],
     [['peer', ...listen], /required option '--run <manifest.json>' not specified/],
-    [['peer', '--run', 'FOLDER/manifest.json'], /^--listen: is left out, and no launcher has told/],
+    [['peer', '--run', 'FOLDER/manifest.json'], /^--listen: no address was given and no launcher was detected/],
     [['peer', '--run', 'FOLDER/manifest.json', '--listen', 'here'], /^--listen: expected a multiaddress, got "here"/],
     [['peer', '--run', 'FOLDER/manifest.json', ...listen, '--join', '7'], /^--join: expected a multiaddress/],
     [['peer', '--run', 'FOLDER/manifest.json', ...listen, '--shard', '2'], /^--shard: the run has shards 0 to 1/],
     [
       ['peer', '--run', 'FOLDER/manifest.json', ...listen, '--data', '.'],
-      /^--data: .* generated digits, .*; leave it out/,
+      /^--data: the digits data set is generated .*; remove this option/,
     ],
     [['peer', '--run', 'FOLDER/absent.json', ...listen], /^--run: cannot read .*absent.json \(ENOENT\)/],
     [['peer', '--run', 'FOLDER/empty', ...listen], /^--run: cannot read .*empty \(EISDIR\)/],
@@ -100,15 +109,15 @@ describe('bad input is refused with status 2 and one line that names field and m
   });
 });
 
-describe('a process ends with status 2 and one line:', () => {
+describe('the process exits with status 2 and one line:', () => {
   test.each<[string[], RegExp]>([
     [['fly'], /^murmur: unknown command 'fly'; see murmur --help\n$/],
     [
       ['run', 'throws.mjs'],
-      /^murmur: scenario throws.mjs: does not load: out of luck \(throws.mjs:1:7\); correct the script\n$/,
+      /^murmur: scenario throws.mjs: failed to load: out of luck \(throws.mjs:1:7\); fix the script\n$/,
     ],
-    [['run', 'nothing.mjs'], /nothing.mjs: exports no scenario; end it with: .*\n$/],
-    [['run', 'invalid.mjs'], /^murmur: name: expected a name of lower-case letters.*\n$/],
+    [['run', 'nothing.mjs'], /nothing.mjs: has no default export; add: .*\n$/],
+    [['run', 'invalid.mjs'], /^murmur: name: expected a name of at most 64 lowercase letters.*\n$/],
     [['peer', '--run', 'text.json', ...listen], /^murmur: --run: text.json is not JSON; .*\n$/],
   ])('murmur %j', async (args, message) => {
     const { status, stdout, stderr } = await murmur(args, folder);
@@ -123,7 +132,7 @@ test('MURMUR_DEBUG=1 adds the stack', async () => {
   expect(stderr).toMatch(/\n\s+at /);
 });
 
-test('--version, --help and list answer on standard output', async () => {
+test('--version, --help and list print to standard output', async () => {
   const { version } = JSON.parse(await readFile(new URL('../../package.json', import.meta.url), 'utf8'));
   expect(await murmur(['--version'])).toEqual({ status: 0, stdout: `${version}\n`, stderr: '' });
   const help = await murmur(['run', '--help']);
@@ -136,7 +145,7 @@ test('--version, --help and list answer on standard output', async () => {
   }
 });
 
-test('what happens is status 1, what was given is status 2, and a bug is one line', () => {
+test('a runtime failure has status 1, bad input has status 2, and a bug prints one line', () => {
   const died = new MurmurError({ code: 'PEER_FAILED', peer: '1', problem: 'died', hint: 'look' });
   expect(explain(died)).toEqual({ line: 'peer 1: died; look', status: 1 });
   const taken = new MurmurError({

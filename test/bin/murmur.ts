@@ -7,7 +7,7 @@ export interface Ended {
   readonly stderr: string;
 }
 
-/** Runs the built command in `folder` and gives what it said and how it ended. */
+/** Runs the built command in `folder`, and returns its output and exit status. */
 export function murmur(args: readonly string[], folder?: string, env: Record<string, string> = {}): Promise<Ended> {
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, [builtModule, ...args], {

@@ -27,7 +27,7 @@ beforeAll(async () => {
 
 afterAll(() => rm(folder, { recursive: true }));
 
-test('what the lock file names runs on this version of Node, and comes from whatever registry npm is set to', async () => {
+test('the locked packages support this version of Node and are not tied to one registry', async () => {
   const clone = join(folder, 'clone');
   await mkdir(clone);
   for (const name of ['package.json', 'package-lock.json']) await cp(join(checkout, name), join(clone, name));
@@ -35,7 +35,7 @@ test('what the lock file names runs on this version of Node, and comes from what
   expect(Object.values(lock.packages).filter(({ resolved }) => resolved !== undefined)).toEqual([]);
 });
 
-test('a container gets from the packed package the versions that are tested here, and runs it', {
+test('a container installs the tested dependency versions from the packed package, and runs it', {
   timeout: TIMEOUT_MS,
 }, async () => {
   await run('npm', ['pack', '--silent', '--ignore-scripts', '--pack-destination', folder], { cwd: checkout });

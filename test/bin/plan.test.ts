@@ -29,7 +29,7 @@ async function startOf(manifest: string): Promise<number | undefined> {
   return (await readStart(await readManifest(join(folder, manifest))))?.[0];
 }
 
-test('each manifest of a folder keeps its own start', async () => {
+test('each manifest in a folder keeps its own start file', async () => {
   expect(await plan(0.25, '--out', 'a.json')).toMatchObject({ status: 0, stderr: '' });
   const other = await plan(0.5, '--out', 'b.json');
   expect(other.stdout).toMatch(/^small for 4 peers is in b.json\nthey start from start-[0-9a-f]{12}.mur: .*\n$/);
@@ -40,7 +40,7 @@ test('each manifest of a folder keeps its own start', async () => {
   ]);
 });
 
-test('a manifest that is planned anew is kept under another name, and still opens', async () => {
+test('planning again backs up the previous manifest, which still loads', async () => {
   await plan(0.25);
   expect((await plan(0.25)).stdout).not.toContain('is now');
   const [, kept] = /manifest.json that was there is now (manifest-\w+.json)\n/.exec((await plan(0.5)).stdout) ?? [];

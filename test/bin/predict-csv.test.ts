@@ -131,7 +131,7 @@ describe('predict --csv', () => {
       'gone.png,',
       'black.png,dark',
     ]);
-    expect(stderr).toContain('100.00 % of 1 ');
+    expect(stderr).toContain('accuracy 100.00 % on 1 sample\n');
     const evaluation = await workplace.run('evaluate', 'pixels.mur', '--data', 'metadata.jsonl', '--json');
     expect(JSON.parse(evaluation.stdout)).toMatchObject({ accuracy: 1, samples: 1 });
   });
@@ -218,7 +218,7 @@ describe('evaluate', () => {
     await workplace.write('unlabeled.csv', 'age,plan\n12,Pro\n');
     expect(await evaluate('price.mur', 'unlabeled.csv')).toMatchObject({
       status: 2,
-      stderr: expect.stringContaining('give a table with values in the column price'),
+      stderr: expect.stringContaining('pass a table with values in the column price'),
     });
   });
 });

@@ -17,7 +17,7 @@ import { murmur } from './murmur.ts';
 let folder: string;
 const write = (name: string, content: string | Uint8Array) => writeFile(join(folder, name), content);
 
-/** A network with the given weights. */
+/** Creates a model with the given weights. */
 function fileOf(given: unknown, usage: Usage, values?: readonly number[]): Uint8Array {
   const { topology, layout } = modelSpecOf(given);
   const all = values ? Float32Array.from(values) : initialParameters(layout, seededRandom(1));
@@ -53,13 +53,14 @@ beforeAll(async () => {
 });
 afterAll(() => rm(folder, { recursive: true }));
 
-test('names each picture of a folder, and scores what the folders say', async () => {
+test('classifies each image in a folder, and scores against the folder names', async () => {
   const { status, stdout, stderr } = await murmur(['predict', 'digits.mur', 'png/test'], folder);
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
   const lines = stdout.trimEnd().split('\n');
   expect(lines).toHaveLength(62);
-  for (const line of lines.slice(0, 60)) expect(line).toMatch(/^\d\/\d{5}\.png {2}\d {2}\d+\.\d\d %( {2}is \d)?$/);
-  expect(lines[61]).toMatch(/^[5-9]\d\.\d\d % of 60 are recognized$/);
+  for (const line of lines.slice(0, 60))
+    expect(line).toMatch(/^\d\/\d{5}\.png {2}\d {2}\d+\.\d\d %( {2}expected \d)?$/);
+  expect(lines[61]).toMatch(/^accuracy [5-9]\d\.\d\d % on 60 samples$/);
   const json = JSON.parse((await murmur(['predict', 'digits.mur', 'png/test', '--json'], folder)).stdout);
   expect(json).toMatchObject({ scored: 60, notes: [] });
   const right = json.predictions.filter((each: { class: string; right: string }) => each.class === each.right);
@@ -71,29 +72,31 @@ test('names each picture of a folder, and scores what the folders say', async ()
   ]);
 });
 
-test('says numbers of new rows in their own units', async () => {
+test('predicts numbers for new rows in their original units', async () => {
   await write('new.csv', 'age;rooms;price\n8;12;800\n10;10;500\n');
   const { stdout, stderr, status } = await murmur(['predict', 'price.mur', 'new.csv'], folder);
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
-  expect(stdout).toBe('1  price 750  is 800\n2  price 550  is 500\n\nloss 0.250, error 50.0 on 2 samples\n');
+  expect(stdout).toBe(
+    '1  price 750  expected 800\n2  price 550  expected 500\n\nloss 0.250, error 50.0 on 2 samples\n',
+  );
 });
 
-test('says what follows a text, and how well it knows it', async () => {
+test('predicts the next token of a text, and scores the text', async () => {
   await write('new.txt', 'a bad cab, decided\n');
   const { stdout, stderr, status } = await murmur(['predict', 'text.mur', 'new.txt'], folder);
   expect({ status, stderr }).toEqual({
     status: 0,
-    stderr: 'murmur: left out, since the network has never seen it: ","\n',
+    stderr: 'murmur: skipped characters that are not in the model\'s vocabulary: ","\n',
   });
   expect(stdout).toMatch(
-    /^new.txt {2}then ".+" {2}[\d.]+ % {2}loss 2\.\d\d\n\naccuracy [\d.]+ %, loss 2\.\d\d on 17 tokens\n$/,
+    /^new.txt {2}next ".+" {2}[\d.]+ % {2}loss 2\.\d\d\n\naccuracy [\d.]+ %, loss 2\.\d\d on 17 tokens\n$/,
   );
 });
 
-test('refuses data of another kind in one line, with what to give', async () => {
+test('rejects data of another kind with one line that names the expected kind', async () => {
   const { status, stderr } = await murmur(['predict', 'price.mur', 'png'], folder);
   expect(stderr).toBe(
-    'murmur: png: content: is a folder; give a table (CSV, TSV, JSON Lines, Excel or Parquet) with the columns rooms, age\n',
+    'murmur: png: content: this model cannot read a folder; pass a table (CSV, TSV, JSON Lines, Excel or Parquet) with the columns rooms, age\n',
   );
   expect(status).toBe(2);
 });

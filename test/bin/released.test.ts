@@ -5,19 +5,19 @@ import { describe, expect, test } from 'vitest';
 import type { Summary } from '../../runner/summary/summary.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 
-/** Written by that commit's own commands: a scenario, a run of it, what a peer keeps, and a manifest for it. */
+/** Files written by that commit's own commands: a scenario, a run, a peer's state folder and its manifest. */
 const released = fileURLToPath(new URL('../released/7f0b7f7', import.meta.url));
 const sample = (name: string) => join(released, name);
 const workplace = new Workplace();
 
-describe('what the release 7f0b7f7 wrote', () => {
-  test('a replica scores what it did', async () => {
+describe('files written by release 7f0b7f7', () => {
+  test('a model file has the same score as before', async () => {
     const { stdout, status } = await workplace.run('evaluate', sample('0.mur'), '--data', 'digits', '--json');
     expect(status).toBe(0);
     expect(JSON.parse(stdout)).toMatchObject({ accuracy: 0.3555, samples: 4000 });
   });
 
-  test('the events of a run give its figures', async () => {
+  test('the events of a run produce the same report', async () => {
     const run = ['--run', sample('manifest.json'), '--json'];
     const { stdout, status } = await workplace.run('report', sample('events.jsonl'), ...run);
     expect(status).toBe(0);
@@ -26,7 +26,7 @@ describe('what the release 7f0b7f7 wrote', () => {
     expect(summary.finalAccuracy).toEqual({ median: 0.355, min: 0.355, max: 0.355 });
   });
 
-  test('a peer goes on from its checkpoint, under its name', async () => {
+  test('a peer resumes from its checkpoint with the same ID', async () => {
     await cp(sample('state'), workplace.path('state'), { recursive: true });
     const args = ['--run', sample('alone.json'), '--listen', '/ip4/127.0.0.1/tcp/0', '--state', 'state', '--json'];
     const peer = workplace.start('peer', ...args);
@@ -37,13 +37,13 @@ describe('what the release 7f0b7f7 wrote', () => {
     });
   });
 
-  test('a scenario runs as it is', async () => {
+  test('a scenario runs unchanged', async () => {
     const args = ['--mode', 'simulated', '--out', 'released', '--json'];
     expect(await workplace.run('run', sample('tiny.mjs'), ...args)).toMatchObject({ status: 0 });
   });
 });
 
-test('a replica of version 3 says how new rows are read', async () => {
+test('a model file of version 3 describes how to read new rows', async () => {
   const [file, rows] = ['table.mur', 'new.csv'].map((name) =>
     fileURLToPath(new URL(`../released/mur-version-3/${name}`, import.meta.url)),
   );
@@ -63,7 +63,7 @@ test.each([
   ['in fixed point of 16 bits', 'mur-16-bit', 0.335],
   ['of convolutions with few windows', 'mur-windows', 0.2115],
   ['coded by the scales of rows and columns', 'mur-scales', 0.932],
-])('a replica %s scores what it did', async (_form, folder, accuracy) => {
+])('a model file %s has the same score as before', async (_form, folder, accuracy) => {
   const file = fileURLToPath(new URL(`../released/${folder}/0.mur`, import.meta.url));
   const { stdout } = await workplace.run('evaluate', file, '--data', 'digits', '--json');
   expect(JSON.parse(stdout)).toMatchObject({ accuracy, samples: 4000 });

@@ -24,10 +24,10 @@ beforeAll(async () => {
 });
 afterAll(() => rm(folder, { recursive: true }));
 
-test('inspect tells of every tensor what it takes, to people and to programs', async () => {
+test('inspect reports the size of every tensor, as text and as JSON', async () => {
   const { status, stdout, stderr } = await murmur(['inspect', 'small.mur'], folder);
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
-  expect(stdout).toMatch(/^trained, made of the sum 0123456789abcdef$/m);
+  expect(stdout).toMatch(/^trained, fingerprint 0123456789abcdef$/m);
   expect(stdout).toMatch(/^dense_1\/kernel +784 x 100 +\d+\.\d\d % +31 +\S+ +[\d.]+ +[\d,]+ +[\d,]+$/m);
   expect(stdout).toMatch(/^dense_2\/bias +10 +\d+\.\d\d % +float32 +32\.800 +41/m);
   expect(stdout).toMatch(/: [\d.]+ times smaller than float32 \(318 kB\)$/m);
@@ -36,7 +36,7 @@ test('inspect tells of every tensor what it takes, to people and to programs', a
   expect(json.bytes).toBe((await readFile(join(folder, 'small.mur'))).length);
 });
 
-test('evaluate scores it on a folder of files, and on digits of the seed', async () => {
+test('evaluate scores a model on a folder of files and on generated digits', async () => {
   const files = await murmur(['evaluate', 'small.mur', '--data', 'idx', '--json'], folder);
   expect(files).toMatchObject({ status: 0, stderr: '' });
   const score = JSON.parse(files.stdout);
@@ -44,10 +44,10 @@ test('evaluate scores it on a folder of files, and on digits of the seed', async
   expect(score.accuracy).toBeGreaterThan(0.6);
   const digits = await murmur(['evaluate', 'small.mur', '--data', 'digits', '--seed', '2'], folder);
   expect(digits).toMatchObject({ status: 0, stderr: '' });
-  expect(digits.stdout).toMatch(/^[6-9]\d\.\d\d % of 4,000 samples of digits are recognized \(\S+\)\n$/);
+  expect(digits.stdout).toMatch(/^accuracy [6-9]\d\.\d\d % on 4,000 samples of digits \(\S+\)\n$/);
 });
 
-test('shrink writes a smaller file, judged by samples that did not choose it', async () => {
+test('shrink writes a smaller file and scores it on held-out samples', async () => {
   const args = ['shrink', 'small.mur', '--data', 'idx', '--loss', '2', '--out', 'smaller.mur', '--json'];
   const { status, stdout, stderr } = await murmur(args, folder);
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
@@ -57,25 +57,25 @@ test('shrink writes a smaller file, judged by samples that did not choose it', a
   expect(report.accuracy).toBeGreaterThan(report.accuracyBefore - 0.1);
   const longer = await murmur([...args, '--search', 'genetic'], folder);
   expect(JSON.parse(longer.stdout).bytes).toBeLessThanOrEqual(report.bytes);
-  for (const [flag, value, told] of [
+  for (const [flag, value, problem] of [
     ['--loss', 'none', 'expected percentage points'],
     ['--search', 'random', 'expected one of "error-bound", "genetic", "controller"'],
   ] as const) {
     const refused = await murmur([...args, flag, value], folder);
-    expect(refused.stderr).toMatch(new RegExp(`^murmur: ${flag}: ${told}[^\\n]+\\n$`));
+    expect(refused.stderr).toMatch(new RegExp(`^murmur: ${flag}: ${problem}[^\\n]+\\n$`));
     expect(refused.status).toBe(2);
   }
 });
 
 test('evaluate refuses a folder without a data set', async () => {
   const { status, stderr } = await murmur(['evaluate', 'small.mur', '--data', 'empty'], folder);
-  expect(stderr).toMatch(/^murmur: --data: no data set at empty; name the folder with [^\n]+\n$/);
+  expect(stderr).toMatch(/^murmur: --data: no data set found at empty; give the path of a folder with [^\n]+\n$/);
   expect(status).toBe(2);
 });
 
 test('export writes what TensorFlow.js loads: model.json and the weights beside it', async () => {
   const args = ['export', 'small.mur', '--to', 'tfjs', '--out', 'web/model'];
-  expect(await murmur(args, folder)).toEqual({ status: 0, stdout: 'trained is in web/model\n', stderr: '' });
+  expect(await murmur(args, folder)).toEqual({ status: 0, stdout: 'exported trained to web/model\n', stderr: '' });
   expect(await readdir(join(folder, 'web/model'))).toEqual(['model.json', 'weights.bin']);
   const { weightsManifest, userDefinedMetadata } = JSON.parse(
     await readFile(join(folder, 'web/model/model.json'), 'utf8'),
@@ -86,7 +86,7 @@ test('export writes what TensorFlow.js loads: model.json and the weights beside 
   expect(new Float32Array(weights.buffer)).toEqual(parameters);
 });
 
-test('export writes safetensors, with what to feed the model in their header', async () => {
+test('export writes safetensors with the input format in the header', async () => {
   const args = ['export', 'small.mur', '--to', 'safetensors', '--out', 'small.safetensors'];
   expect(await murmur(args, folder)).toMatchObject({ status: 0, stderr: '' });
   const bytes = await readFile(join(folder, 'small.safetensors'));
@@ -97,6 +97,6 @@ test('export writes safetensors, with what to feed the model in their header', a
 test('export refuses a place that it cannot write to', async () => {
   const args = ['export', 'small.mur', '--to', 'safetensors', '--out', 'small.mur/model'];
   const { status, stderr } = await murmur(args, folder);
-  expect(stderr).toMatch(/^murmur: --out: cannot write small.mur\/model; make small.mur writable[^\n]+\n$/);
+  expect(stderr).toMatch(/^murmur: --out: cannot write small.mur\/model; make sure small.mur is writable[^\n]+\n$/);
   expect(status).toBe(2);
 });

@@ -39,7 +39,7 @@ test('any other change is refused with the field and both values', async () => {
   expect(stderr).toContain('exchange.density is 0.5, but the checkpoint was written with 0.05');
 });
 
-test('a checkpoint, or its state folder, is a start with the weights that the peer saved', async () => {
+test('a checkpoint or its state folder starts a run from the saved weights', async () => {
   await plan('small.mjs');
   await train('source');
   const saved = await weightsIn(workplace.path('source-models/0.mur'));
@@ -49,7 +49,7 @@ test('a checkpoint, or its state folder, is a start with the weights that the pe
   }
 });
 
-test('a checkpoint of version 2 is a start, and takes higher limits once it is upgraded', async () => {
+test('a checkpoint of version 2 can start a run, and accepts higher limits once it is upgraded', async () => {
   const scenario = released('7f0b7f7/tiny.mjs');
   expect(await plan(scenario, `start=${released('7f0b7f7/state/checkpoint')}`)).toMatchObject({ status: 0 });
 

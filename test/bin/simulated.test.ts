@@ -7,7 +7,7 @@ import { Workplace } from '../end-to-end/workplace.ts';
 
 const workplace = new Workplace();
 
-/** Jitter, steps of uneven length, a crash, a return from a checkpoint, and somebody who comes late. */
+/** A scenario with jitter, uneven step times, a crash, a restart from a checkpoint and a late joiner. */
 const troubled = `
 import small from './small.mjs';
 
@@ -29,7 +29,7 @@ export default {
 };
 `;
 
-/** Runs a scenario to its end; gives the summary that it printed, and every file that it left. */
+/** Runs a scenario to completion, and returns the printed summary and every file that it wrote. */
 async function run(scenario: string, out: string, ...more: string[]) {
   const ended = await workplace.run('run', scenario, '--json', '--out', out, ...more);
   expect(ended.status, ended.stderr).toBe(0);
@@ -43,7 +43,7 @@ async function run(scenario: string, out: string, ...more: string[]) {
   return { shown: ended.stderr, summary: JSON.parse(ended.stdout) as Summary, files, text };
 }
 
-test('a simulated run replays from its seed: equal folders to the byte; another seed differs', async () => {
+test('a simulated run writes identical files for the same seed, and different ones for another seed', async () => {
   await workplace.write('troubled.mjs', troubled);
   const first = await run('troubled.mjs', 'first');
   const { summary, files, text } = first;
@@ -86,7 +86,7 @@ test('a simulated run replays from its seed: equal folders to the byte; another 
   for (const file of ['summary.json', 'events.jsonl', replicas[0]!]) expect(other.files[file]).not.toBe(files[file]);
 });
 
-test('a step time that is measured is in the record, and gives the same run once it is fixed', async () => {
+test('a measured step time is recorded, and reproduces the run when set explicitly', async () => {
   const simulated = ['--mode', 'simulated'];
   const { shown, summary, files, text } = await run(
     'small.mjs',
@@ -97,13 +97,13 @@ test('a step time that is measured is in the record, and gives the same run once
   );
   const { step } = JSON.parse(text('simulation.json'));
   expect(step.ms).toBeGreaterThan(0);
-  expect(shown).toContain(`simulation.step.ms=${step.ms} repeats this run`);
+  expect(shown).toContain(`simulation.step.ms=${step.ms} to reproduce this run`);
   const fixed = await run('small.mjs', 'fixed', ...simulated, '--set', `simulation.step.ms=${step.ms}`);
   expect(fixed.summary).toEqual(summary);
   expect(fixed.files).toEqual(files);
 });
 
-test('what cannot befall a swarm is refused with the place in the scenario', async () => {
+test('an impossible event is rejected with its position in the scenario', async () => {
   const faults = `[{ kind: 'start', peer: 1, atMs: 5 }]`;
   await workplace.write(
     'impossible.mjs',
@@ -111,5 +111,7 @@ test('what cannot befall a swarm is refused with the place in the scenario', asy
   );
   const { status, stderr } = await workplace.run('run', 'impossible.mjs');
   expect(status).toBe(2);
-  expect(stderr).toMatch(/simulation\.faults\.0: peer 1 cannot start at 5 ms: it runs; correct/);
+  expect(stderr).toMatch(
+    /simulation\.faults\.0: peer 1 cannot start at 5 ms because it is already running; check the fault/,
+  );
 });

@@ -13,12 +13,12 @@ const cluster = fileURLToPath(new URL('one-node-slurm.sh', import.meta.url));
 const script = fileURLToPath(new URL('../../deploy/slurm.sh', import.meta.url));
 const hasSlurm = ['slurmctld', 'slurmd', 'munged'].every((name) => spawnSync(name, ['-V']).error === undefined);
 const hasNamespaces = spawnSync('unshare', ['--pid', '--fork', '--mount-proc', '--net', '--uts', 'true']).status === 0;
-/** Slurm looks at time limits twice a minute, and the shortest is one minute. */
+/** Slurm checks time limits twice a minute, and the shortest limit is one minute. */
 const TIMEOUT_MS = 600_000;
 
 /**
- * Two jobs beside each other, on ports of their own: one meets its time limit, the other one is cancelled while it trains. A third
- * reaches its target meanwhile.
+ * Two jobs run side by side on separate ports: one hits its time limit, and the other is canceled during training.
+ * Meanwhile a third job reaches its target.
  */
 const jobs = `
   sbatch --time 1 --ntasks 2 --output limited.out "$1" manifest.json limited
@@ -30,7 +30,7 @@ const jobs = `
   scontrol show jobs
 `;
 
-test('a job ends at its target, or when its time is up or it is cancelled, and leaves replicas and report', {
+test('a job stops at its target, at its time limit or when canceled, and writes model files and a report', {
   timeout: TIMEOUT_MS,
 }, async ({ skip }) => {
   skip(!hasSlurm, 'slurmctld, slurmd and munge are not installed');

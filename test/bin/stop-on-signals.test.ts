@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 
 const module = new URL('../../bin/stop-on-signals.ts', import.meta.url);
 
-/** A process that never gets to its end, and tells when it begins it, and that it is still there. */
+/** A process that never finishes shutting down. It reports when shutdown starts and that it is still alive. */
 async function dawdler() {
   const script = `
     import { stopOnSignals } from ${JSON.stringify(module.href)};
@@ -20,7 +20,7 @@ async function dawdler() {
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
   const says = async () => (await lines.next()).value;
   expect(await says()).toBe('at work');
-  /** Twice: it may read its input before signals that came at the same time. */
+  /** Checks twice, because the process may read its input before it handles signals that arrived at the same time. */
   const staysAlive = async () => {
     for (const question of ['?', '!']) {
       child.stdin.write(question);
@@ -30,7 +30,7 @@ async function dawdler() {
   return { child, says, staysAlive };
 }
 
-test('only who asks again after a second ends the process at once', async () => {
+test('a repeated signal stops the process immediately only if it comes at least a second later', async () => {
   const { child, says, staysAlive } = await dawdler();
   child.kill('SIGTERM');
   child.kill('SIGINT');
@@ -43,7 +43,7 @@ test('only who asks again after a second ends the process at once', async () => 
   clearInterval(again);
 });
 
-test('a terminal that is closed never hurries what has begun to end', async () => {
+test('closing the terminal never cuts short a shutdown in progress', async () => {
   const { child, says, staysAlive } = await dawdler();
   child.kill('SIGHUP');
   expect(await says()).toBe('ending');

@@ -11,15 +11,15 @@ const settings = new Map([...unit.matchAll(/^(\w+)=(.*)$/gm)].map(([, key, value
 
 test('systemd understands every line of the unit', async ({ skip }) => {
   skip(spawnSync('systemd-analyze', ['--version']).status !== 0, 'systemd-analyze is not installed');
-  // It looks whether the command is there.
+  // systemd checks that the command exists.
   const file = await workplace.write(name, unit.replace(/^ExecStart=murmur /m, `ExecStart=${process.execPath} `));
   const { status, stderr } = spawnSync('systemd-analyze', ['verify', file], { encoding: 'utf8' });
-  // Units of this machine that ours names may have faults of their own.
+  // Host units that our unit refers to may have errors of their own.
   expect(stderr.split('\n').filter((line) => line.includes('murmur'))).toEqual([]);
   expect(status, stderr).toBe(0);
 });
 
-test("the unit's command starts a peer, and its statuses are those that a peer ends with", async () => {
+test("the unit's command starts a peer, and its exit statuses match those of a peer", async () => {
   const endless = ['--set', 'target.value=1', '--set', 'limits.samples=1000000000'];
   const planned = await workplace.run('plan', 'small.mjs', '--peers', '1', '--key', 'swarm.key', ...endless);
   expect(planned.status, planned.stderr).toBe(0);

@@ -3,7 +3,7 @@ import { Workplace } from '../end-to-end/workplace.ts';
 
 const workplace = new Workplace();
 
-test('settings of the exchange are tried one after the other, and the fastest told as it is to be written', async () => {
+test('tries exchange settings one at a time, and prints the flags of the fastest', async () => {
   // Sending half of all entries after every step is a poor setting behind a slow link.
   const poor = [
     'simulation.links.uplinkMbits=2',
@@ -22,7 +22,7 @@ test('settings of the exchange are tried one after the other, and the fastest to
   const advice = stderr.trimEnd().split('\n').at(-1)!.split(' ');
   const rerun = await workplace.run('run', 'small.mjs', '--mode', 'simulated', ...sets(poor), ...advice, '--json');
   expect(JSON.parse(rerun.stdout).timeToTargetSeconds).toBe(best.timeToTargetSeconds);
-  // The same command goes on where it stood.
+  // Repeating the command resumes the search.
   const longer = await tune('3');
   expect(longer.stderr.match(/from before/g)).toHaveLength(3);
   expect((await tune('144')).stderr).toMatch(/^murmur: --trials: expected a whole number from 1 to 143/);

@@ -14,7 +14,7 @@ async function pageOf(watch: BuiltMurmur): Promise<string> {
   return /http:\S+(?=;)/.exec(watch.stdout)![0];
 }
 
-/** What a browser has of a page after some seconds of its own time. */
+/** Returns a page as a browser renders it after a few seconds of virtual time. */
 async function seenAt(url: string): Promise<string> {
   const flags = ['--headless=new', '--no-sandbox', '--disable-gpu', '--virtual-time-budget=6000', '--dump-dom'];
   const profile = `--user-data-dir=${workplace.path('chromium')}`;
@@ -24,7 +24,7 @@ async function seenAt(url: string): Promise<string> {
 
 const cellsOf = (page: string) => [...page.matchAll(/<td>([^<]*)<\/td>/g)].map(([, text]) => text);
 
-test('a browser sees a peer train, and what it was when it is gone', async ({ skip }) => {
+test('a browser shows a peer while it trains, and its last state after it exits', async ({ skip }) => {
   skip(!hasChromium, 'chromium is not installed');
   const endless = testManifest({ peers: 1, target: { value: 1 }, limits: { samples: 1e9, seconds: 100 } });
   const manifest = await workplace.write('manifest.json', JSON.stringify(endless));
@@ -45,7 +45,7 @@ test('a browser sees a peer train, and what it was when it is gone', async ({ sk
   expect(await watch.ended).toMatchObject({ status: 0, stderr: '' });
 });
 
-test('the newest run is shown, with who has heard whom', async ({ skip }) => {
+test('shows the newest run, including which peers received updates from which', async ({ skip }) => {
   skip(!hasChromium, 'chromium is not installed');
   await workplace.run('run', 'small.mjs', '--mode', 'simulated');
   const watch = workplace.start('watch', '--port', '0');
@@ -55,7 +55,7 @@ test('the newest run is shown, with who has heard whom', async ({ skip }) => {
   expect(heard.filter((text) => /^(9\d|100)\.\d\d %$/.test(text!))).toHaveLength(6);
 });
 
-test('where there is nothing to watch, that is said', async () => {
+test('reports when there is nothing to watch', async () => {
   const port = `127.0.0.1:${await freePort()}`;
   const refused = await workplace.run('watch', port);
   expect(refused).toMatchObject({ status: 2, stderr: expect.stringContaining(`no peer tells its events at ${port}`) });

@@ -12,7 +12,7 @@ import { activationNames } from '../../src/models/layers/activation.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { presentBackends } from '../support/backends.ts';
 
-/** A network of two dense layers and a minibatch for it. */
+/** A model with two dense layers, and a batch for it. */
 const problems = fc.record({
   inputs: fc.integer({ min: 1, max: 40 }),
   units: fc.integer({ min: 1, max: 40 }),
@@ -57,13 +57,13 @@ async function ask(compute: Compute, parameters: Float32Array, batch: Minibatch)
   return { losses: [loss, await compute.loss(parameters, batch), evaluation.loss, mean], ...evaluation, gradient };
 }
 
-// What holds for one backend alone is in test/src/compute/tensorflow-compute.test.ts, for the same ones.
+// Backend-specific behavior is tested in test/src/compute/tensorflow-compute.test.ts.
 describe.each(presentBackends)('compute on %s', (backend) => {
-  it('has the gradient of the oracle', async () => {
+  it('computes the same gradient as the reference', async () => {
     expect(await gradientError(backend)).toBeLessThan(GRADIENT_TOLERANCE);
   });
 
-  it('answers as the oracle does, both at work on networks of their own', async () => {
+  it('matches the reference while both run separate models', async () => {
     await fc.assert(
       fc.asyncProperty(problems, async (problem) => {
         const topology = topologyOf(problem);
@@ -77,7 +77,7 @@ describe.each(presentBackends)('compute on %s', (backend) => {
           Answers,
         ];
         ours.losses.forEach((loss, i) => expect(loss).toBeCloseTo(oracle.losses[i]!, 4));
-        // Two outputs that are nearly equal may change places.
+        // Two nearly equal outputs may swap ranks.
         expect(Math.abs(ours.accuracy! - oracle.accuracy!) * batch.count).toBeLessThanOrEqual(1);
         const peak = Math.max(1e-3, ...oracle.gradient.map(Math.abs));
         oracle.gradient.forEach((entry, i) => {
@@ -105,7 +105,7 @@ interface Result {
   readonly gradient: Float32Array;
 }
 
-/** The thread starts in plain JavaScript, and there turns TypeScript on. */
+/** The thread starts in plain JavaScript and then enables TypeScript loading. */
 function startWorker(backend: BackendName): Worker {
   const body = new URL('./gradient-worker.ts', import.meta.url).href;
   const workerData = { backend, tensorflowFolder: tensorflowFolder() };

@@ -23,11 +23,11 @@ const TEST = 20;
 
 const digits = digitsDataset({ seed: 1, train: TRAIN, test: TEST });
 
-/** Puts at least so many samples into a folder, in the form that a source reads. */
+/** Functions that write at least TRAIN and TEST samples to a folder, keyed by the data source that reads them. */
 const writers: Readonly<Record<string, (folder: string) => Promise<void>>> = {
   mnist: (folder) => writeDigits(folder, digits),
   idx: (folder) => writeDigits(folder, digits),
-  pictures: (folder) => writePictures(folder, digits),
+  images: (folder) => writePictures(folder, digits),
   async cifar10(folder) {
     const names = [1, 2, 3, 4, 5].map((number) => `data_batch_${number}`);
     for (const name of names) await writeFile(join(folder, `${name}.bin`), cifarRecords(TRAIN / 5, 1));
@@ -59,7 +59,7 @@ const writers: Readonly<Record<string, (folder: string) => Promise<void>>> = {
   },
 };
 
-/** Noise in color, with so many labels each. */
+/** Returns `count` records of color noise, each with `labels` label bytes. */
 function cifarRecords(count: number, labels: number): Uint8Array {
   const random = seededRandom(1);
   const record = labels + IMAGE_BYTES;
@@ -88,7 +88,7 @@ describe.each([...dataSources.values(), stripes])('the data source $name', (sour
     return targets;
   };
 
-  test('has as many samples as asked for, each with what is right of it', async () => {
+  test('has the requested number of samples, each with valid targets', async () => {
     const dataset = await open({ train: 30, test: 10 });
     expect(dataset.name).toBe(source.name);
     const outputs = dataset.outputShape.reduce((product, side) => product * side, 1);
@@ -98,12 +98,12 @@ describe.each([...dataSources.values(), stripes])('the data source $name', (sour
     }
   });
 
-  test('has its own number of samples where none is asked for', async () => {
+  test('has a default number of samples', async () => {
     const { train, test } = await open({ train: null, test: null });
     expect(Math.min(train.count, test.count)).toBeGreaterThan(0);
   });
 
-  test('writes one sample where it is told to, and nothing beside it', async () => {
+  test('writes one sample at the given offset and nothing else', async () => {
     const dataset = await open({ train: 5, test: 5 });
     const size = sampleSize(dataset);
     for (const split of [dataset.train, dataset.test]) {
@@ -114,10 +114,11 @@ describe.each([...dataSources.values(), stripes])('the data source $name', (sour
     }
   });
 
-  test('gives a sample the same bits whenever it is opened, in whatever order samples are read', async () => {
-    // The numbers of a table are scaled by the rows to train on.
+  test('returns the same bits for a sample on every load and in any read order', async () => {
+    // A table's numbers are scaled with statistics of the training rows.
     const fewer = source.name === 'table' ? { train: 30, test: 5 } : { train: 20, test: 10 };
-    const [one, other] = [await open({ train: 30, test: 10 }), await open(fewer)];
+    const one = await open({ train: 30, test: 10 });
+    const other = await open(fewer);
     const read = (dataset: Dataset, order: readonly number[]) => {
       const into = new Float32Array(20 * sampleSize(dataset));
       for (const index of order) dataset.train.read(index, into, index * sampleSize(dataset));
@@ -129,7 +130,7 @@ describe.each([...dataSources.values(), stripes])('the data source $name', (sour
   });
 });
 
-test('an unknown kind is refused by the name of its field, with the known ones', async () => {
+test('an unknown kind is rejected with the field name and the known kinds', async () => {
   const kind = 'photos';
   const scenario = { name: 'a', model: 'mlp-100', data: { kind }, target: { value: 0.9 }, limits: { samples: 1000 } };
   const surroundings = { disk: nodeDisk, cacheFolder: '' };

@@ -50,7 +50,7 @@ const report: PeerReport = {
   invalidMessages: 0,
 };
 
-/** One of each kind, in the order of a peer's life. */
+/** One event of each type, in the order that a peer emits them. */
 const ofPeers: Bodies<PeerEvent> = {
   listening: { manifest: null, shard: 0, addresses: ['/ip4/127.0.0.1/tcp/4000'] },
   member: { member: 'other', state: 'joined', shard: 1, address: null },
@@ -118,7 +118,7 @@ async function inRunFolder(action: (folder: RunFolder) => Promise<void>): Promis
 }
 
 describe.each(Object.entries(sinks))('%s', (_name, create) => {
-  test('take every event of peers and runner, leave it as it is, and end', () =>
+  test('accept every peer and runner event without modifying it, and close', () =>
     inRunFolder(async (folder) => {
       const sink = create(folder);
       const before = structuredClone(events);
@@ -127,10 +127,10 @@ describe.each(Object.entries(sinks))('%s', (_name, create) => {
       expect(events).toEqual(before);
     }));
 
-  test('end where nothing has come', () => inRunFolder(async (folder) => create(folder).end()));
+  test('close without having received an event', () => inRunFolder(async (folder) => create(folder).end()));
 });
 
-test('all sinks of a run hear its events, and its folder has them when they have ended', () =>
+test('all sinks of a run receive its events, which are in the run folder after closing', () =>
   inRunFolder(async (folder) => {
     const metrics = new RunMetrics(manifest);
     const all = runSinks({ folder, metrics, view: null });

@@ -20,10 +20,13 @@ import { scale } from '../support/toy-layer.ts';
 
 layers.set('Scale', scale);
 
-/** Layers that TensorFlow.js has not, or not in this form; it writes the activation `gelu_new` and cannot read it. */
+/**
+ * Layers that TensorFlow.js lacks or implements differently. It also writes the activation `gelu_new` but cannot read
+ * it.
+ */
 const ours = ['GroupNormalization', 'PositionEmbedding', 'MultiHeadAttention', 'TiedLogits', 'Scale', 'Softmax'];
 
-/** Dense random samples, so that every kernel entry has a gradient; whole numbers for an embedding. */
+/** Returns dense random samples, so that every weight has a gradient. An embedding gets integers. */
 function randomBatch(topology: unknown, count: number, seed = 1): Minibatch {
   const random = seededRandom(seed);
   const { inputShape, outputShape, nodes } = modelSpecOf(topology);
@@ -38,13 +41,13 @@ function randomBatch(topology: unknown, count: number, seed = 1): Minibatch {
   };
 }
 
-/** As a run starts, but for biases, which are not zero either. */
+/** Returns the initial parameters of a run, but with nonzero biases. */
 function randomParameters(topology: unknown, seed = 1): Float32Array {
   const random = seededRandom(seed);
   return initialParameters(modelSpecOf(topology).layout, random).map((entry) => entry + 0.1 * random.normal());
 }
 
-/** Entries of each tensor that are tried: the first, and some more. */
+/** Selects the entries to check in each tensor: the first and a few others. */
 const TRIED = 8;
 
 function triedEntries({ layout }: Compute): number[] {
@@ -60,7 +63,9 @@ interface NumericGradient {
 
 const numericGradients = new Map<unknown, Promise<NumericGradient>>();
 
-/** Of one topology with its one start and batch, once for all backends: the many losses take long on some. */
+/**
+ * Finite differences are cached per topology and shared by all backends, because some compute the many losses slowly.
+ */
 function numericGradient(topology: unknown, parameters: Float32Array, batch: Minibatch): Promise<NumericGradient> {
   const known = numericGradients.get(topology);
   if (known !== undefined) return known;
@@ -69,14 +74,15 @@ function numericGradient(topology: unknown, parameters: Float32Array, batch: Min
   return made;
 }
 
-/** d(loss)/d(parameter) in training, of the entries that are tried. */
+/** Returns d(loss)/d(parameter) in training mode for the checked entries. */
 async function centralDifferences(
   topology: unknown,
   parameters: Float32Array,
   batch: Minibatch,
 ): Promise<NumericGradient> {
   const compute = await createCompute({ topology, backend: 'cpu' });
-  const [step, unused] = [2 ** -8, new Float32Array(parameters.length)];
+  const step = 2 ** -8;
+  const unused = new Float32Array(parameters.length);
   const entries: (readonly [number, number])[] = [];
   for (const i of triedEntries(compute)) {
     const above = parameters.slice();
@@ -92,14 +98,14 @@ async function centralDifferences(
   return { loss, entries };
 }
 
-test('every registered layer is tried', () => {
+test('every registered layer is tested', () => {
   expect([...Object.keys(examples), ...Object.keys(graphs)].sort()).toEqual([...layers.keys()].sort());
 });
 
 const alone = Object.entries(examples).flatMap(([className, list]) =>
   list.map(([shape, config]) => {
     const subject = layer(className, config);
-    /** Of the same shape, and with something to learn. */
+    /** A layer that preserves the shape and has trainable weights. */
     const before = layer('Dense', { units: shape.at(-1)!, activation: 'tanh' });
     const first = chain(shape, subject, ...behind);
     const takesTokens = className === 'Embedding';
@@ -117,19 +123,23 @@ describe.each([...alone, ...together] as [string, string, unknown[]][])(
   (className, config, topologies) => {
     const last = topologies.at(-1)!;
 
-    test.skipIf(ours.includes(className) || config.includes('gelu_new'))('gives what TensorFlow.js gives', async () => {
-      const compute = await createCompute({ topology: last, backend: 'cpu' });
-      const [parameters, batch] = [randomParameters(last), randomBatch(last, 3)];
-      const outputs = await compute.outputs(parameters, batch);
-      await onBackend('cpu', async () => {
-        const model = await layersModel(last, parameters);
-        const expected = model.predict(tensor(batch.inputs, [3, ...modelSpecOf(last).inputShape])) as Tensor;
-        const apart = expected.dataSync<'float32'>().map((value, i) => Math.abs(value - outputs[i]!));
-        expect(Math.max(...apart)).toBeLessThan(1e-5);
-      });
-    });
+    test.skipIf(ours.includes(className) || config.includes('gelu_new'))(
+      'matches the output of TensorFlow.js',
+      async () => {
+        const compute = await createCompute({ topology: last, backend: 'cpu' });
+        const parameters = randomParameters(last);
+        const batch = randomBatch(last, 3);
+        const outputs = await compute.outputs(parameters, batch);
+        await onBackend('cpu', async () => {
+          const model = await layersModel(last, parameters);
+          const expected = model.predict(tensor(batch.inputs, [3, ...modelSpecOf(last).inputShape])) as Tensor;
+          const apart = expected.dataSync<'float32'>().map((value, i) => Math.abs(value - outputs[i]!));
+          expect(Math.max(...apart)).toBeLessThan(1e-5);
+        });
+      },
+    );
 
-    test('goes through JSON and a .mur file', async () => {
+    test('round-trips through JSON and a .mur file', async () => {
       const { topology, layout } = modelSpecOf(last);
       expect(modelSpecOf(JSON.parse(JSON.stringify(topology)))).toEqual(modelSpecOf(last));
       const parameters = randomParameters(topology);
@@ -146,7 +156,8 @@ describe.each([...alone, ...together] as [string, string, unknown[]][])(
         for (const topology of topologies) {
           const compute = await createCompute({ topology, backend });
           const steps = [3, 3, 2, 3].map((count, step) => {
-            const [parameters, batch] = [randomParameters(topology, step), randomBatch(topology, count, step)];
+            const parameters = randomParameters(topology, step);
+            const batch = randomBatch(topology, count, step);
             return { parameters, batch: { ...batch, seed: step }, gradient: new Float32Array(parameters.length) };
           });
           for (const { parameters, batch, gradient } of steps) await compute.gradient(parameters, batch, gradient);
@@ -162,7 +173,8 @@ describe.each([...alone, ...together] as [string, string, unknown[]][])(
       },
     );
 
-    // A GPU compiles each program anew, which takes long on a driver that imitates one: a layer is tried there in one form.
+    // A GPU compiles every program separately, which is slow on a software driver, so only one variant of each layer is
+    // tested there.
     const isFirst = JSON.stringify(examples[className]?.[0]?.[1] ?? {}) === config || config === 'in a graph';
     const backends = presentBackends.filter((name) => !isGpu(name) || isFirst || className === 'Activation');
     test.each(backends)('has the gradient of finite differences on %s', async (backend) => {
@@ -173,7 +185,7 @@ describe.each([...alone, ...together] as [string, string, unknown[]][])(
         const gradient = new Float32Array(parameters.length);
         const loss = await compute.gradient(parameters, batch, gradient);
         const expected = await numericGradient(topology, parameters, batch);
-        // What chance has a part in is another network in training.
+        // A stochastic layer computes a different function in training.
         if (className !== 'Dropout') expect(loss).toBeCloseTo(expected.loss, 5);
         const worst = Math.max(...expected.entries.map(([i, entry]) => Math.abs(entry - gradient[i]!)));
         expect(worst).toBeLessThan(1e-3);
@@ -184,14 +196,15 @@ describe.each([...alone, ...together] as [string, string, unknown[]][])(
   },
 );
 
-test('a toy layer is one file and one line: a model with it learns', async () => {
+test('a custom layer needs one file and one line, and a model that uses it learns', async () => {
   const topology = chain(row, layer('Scale'), layer('Dense', { units: 3 }));
   const compute = await createCompute({ topology, backend: null });
   const parameters = randomParameters(topology);
   const batch = randomBatch(topology, 8);
   const gradient = new Float32Array(parameters.length);
   const { offset, size } = compute.layout.tensors[0]!;
-  const [before, factors] = [await compute.loss(parameters, batch), parameters.slice(offset, offset + size)];
+  const before = await compute.loss(parameters, batch);
+  const factors = parameters.slice(offset, offset + size);
   for (let step = 0; step < 20; step++) {
     await compute.gradient(parameters, batch, gradient);
     gradient.forEach((entry, i) => {

@@ -17,19 +17,19 @@ const SIZE = layout.size;
 const RATE = 0.05;
 const settings = { momentum: 0.9 };
 
-// Muon's products of matrices run on it.
+// Muon runs its matrix products on this backend.
 beforeAll(() => chooseBackend('cpu'));
 
 optimizers.set('toy', { create: (layout) => new ToyOptimizer(layout), defaults: { learningRate: 0.02 } });
 afterAll(() => optimizers.delete('toy'));
 
-/** Gradients of noise, the same ones each time. */
+/** Yields a reproducible sequence of random gradients. */
 function* gradients(seed = 1): Generator<Float32Array, never> {
   const random = seededRandom(seed);
   while (true) yield Float32Array.from({ length: SIZE }, () => random.normal());
 }
 
-/** So many steps on gradients of noise; what they add up to. */
+/** Takes steps on random gradients, and returns their sum. */
 function walk(optimizer: Optimizer, steps: number, seed?: number): Float32Array {
   const into = new Float32Array(SIZE);
   const noise = gradients(seed);
@@ -48,8 +48,11 @@ describe.each([...optimizers])('optimizer contract: %s', (_name, { create, onDev
 
   test.runIf(onDevice)('takes the same steps on a device, clipped and with decay', () => {
     const decaying = { ...settings, decay: 0.1 };
-    const [host, device] = [create(layout, decaying), onDevice!(layout, decaying)];
-    const [noise, weights, clip] = [gradients(), gradients(5).next().value, 0.7];
+    const host = create(layout, decaying);
+    const device = onDevice!(layout, decaying);
+    const noise = gradients();
+    const weights = gradients(5).next().value;
+    const clip = 0.7;
     let state: core.Tensor[] = host.state.map((vector) => core.tensor1d(vector.slice()));
     for (let step = 0; step < 4; step++) {
       const gradient = noise.next().value;
@@ -78,7 +81,7 @@ describe.each([...optimizers])('optimizer contract: %s', (_name, { create, onDev
     expect(every(weights, Number.isFinite)).toBe(true);
   });
 
-  test('one gradient after the other gives the same steps each time', () => {
+  test('the same gradients always produce the same steps', () => {
     expect(walk(fresh(), 20)).toEqual(walk(fresh(), 20));
   });
 
@@ -92,8 +95,9 @@ describe.each([...optimizers])('optimizer contract: %s', (_name, { create, onDev
     }
   });
 
-  test('its state survives a checkpoint, and is all that it has', () => {
-    const [former, latter] = [fresh(), fresh()];
+  test('a checkpoint restores its complete state', () => {
+    const former = fresh();
+    const latter = fresh();
     walk(former, 10);
     expect(joinVectors(former.state).length).toBeLessThanOrEqual(MAX_STATE_PER_PARAMETER * SIZE);
     splitInto(latter.state, joinVectors(former.state));
@@ -101,7 +105,7 @@ describe.each([...optimizers])('optimizer contract: %s', (_name, { create, onDev
     expect(walk(latter, 10, 2)).toEqual(walk(former, 10, 2));
   });
 
-  test('what rests stays where it is', () => {
+  test('pruned entries do not move', () => {
     const optimizer = fresh();
     walk(optimizer, 10);
     const learns = (i: number) => i % 3 === 0;
@@ -117,8 +121,9 @@ describe.each([...optimizers])('optimizer contract: %s', (_name, { create, onDev
     }
   });
 
-  test('after a rest it learns as one that had nothing to learn until now', () => {
-    const [rested, idle] = [fresh(), fresh()];
+  test('after its state is cleared, it behaves like one that has had only zero gradients', () => {
+    const rested = fresh();
+    const idle = fresh();
     walk(rested, 10);
     for (let step = 0; step < 10; step++)
       idle.step(stepInput(new Float32Array(SIZE), RATE), new Float32Array(SIZE), null);
@@ -126,20 +131,22 @@ describe.each([...optimizers])('optimizer contract: %s', (_name, { create, onDev
     expect(walk(rested, 3)).toEqual(walk(idle, 3));
   });
 
-  test('what was sent goes on as before or rests, and nothing else changes', () => {
-    const [optimizer, other] = [fresh(), fresh()];
+  test('sent entries either keep or clear their state, and other entries are unaffected', () => {
+    const optimizer = fresh();
+    const other = fresh();
     for (const each of [optimizer, other]) walk(each, 10);
     const positions = Uint32Array.of(1, 5, 30);
     optimizer.published({ positions, offset: 0, values: Int32Array.of(1, -1, 1) });
     optimizer.published({ positions: null, offset: 10, values: Int32Array.of(1, 1) });
     const sent = new Set([...positions, 10, 11]);
-    const [into, unmasked] = [new Float32Array(SIZE), new Float32Array(SIZE)];
+    const into = new Float32Array(SIZE);
+    const unmasked = new Float32Array(SIZE);
     optimizer.step(stepInput(new Float32Array(SIZE), RATE), into, null);
     other.step(stepInput(new Float32Array(SIZE), RATE), unmasked, null);
     expect(every(into, (value, i) => value === unmasked[i] || (sent.has(i) && value === 0))).toBe(true);
   });
 
-  test('weight decay pulls kernels toward zero, if anything, and nothing else', () => {
+  test('weight decay affects only weight matrices, and only pulls them toward zero', () => {
     const optimizer = create(layout, { ...settings, weightDecay: 0.1 });
     const weights = gradients(5).next().value;
     const into = new Float32Array(SIZE);
@@ -149,10 +156,12 @@ describe.each([...optimizers])('optimizer contract: %s', (_name, { create, onDev
     expect(every(bias!, (value) => value === 0)).toBe(true);
   });
 
-  test('a gradient that is clipped counts as a shorter one', () => {
+  test('a clipped gradient acts like a scaled-down one', () => {
     const gradient = gradients().next().value;
-    const [clipped, shorter] = [new Float32Array(SIZE), new Float32Array(SIZE)];
-    const [former, latter] = [fresh(), fresh()];
+    const clipped = new Float32Array(SIZE);
+    const shorter = new Float32Array(SIZE);
+    const former = fresh();
+    const latter = fresh();
     for (const clip of [1, 0.25]) {
       former.step({ ...stepInput(gradient, RATE), clip }, clipped, null);
       const short = gradient.map((value) => clip * value);
@@ -161,7 +170,7 @@ describe.each([...optimizers])('optimizer contract: %s', (_name, { create, onDev
     clipped.forEach((value, i) => expect(value).toBeCloseTo(shorter[i]!, 6));
   });
 
-  test('a reset leaves nothing', () => {
+  test('a reset clears all state', () => {
     const optimizer = fresh();
     walk(optimizer, 10);
     optimizer.reset();

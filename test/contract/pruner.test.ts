@@ -11,13 +11,13 @@ const kernels = fc.record({ scales, seed: fc.nat() }).map(({ scales, seed }) =>
   }),
 );
 
-/** What a threshold keeps of a kernel. */
+/** Measures how much of a weight matrix a threshold keeps. */
 function keptOf(values: Float32Array, threshold: number): number {
   return values.filter((value) => Math.abs(value) >= threshold).length;
 }
 
 describe.each([...pruners])('pruner %s', (_name, pruner) => {
-  test('keeps about the share that it is told, and something of every kernel', () => {
+  test('keeps about the requested fraction, and part of every weight matrix', () => {
     fc.assert(
       fc.property(kernels, fc.double({ min: 0.01, max: 1, noNaN: true }), (tensors, density) => {
         const thresholds = pruner.thresholds(tensors, density);
@@ -25,13 +25,13 @@ describe.each([...pruners])('pruner %s', (_name, pruner) => {
         const wanted = density * tensors.reduce((sum, { length }) => sum + length, 0);
         expect(Math.min(...kept)).toBeGreaterThan(0);
         const sum = kept.reduce((total, count) => total + count, 0);
-        // A bin of alike entries goes or stays together, and the largest of each kernel stays.
+        // Similar entries in one bin are kept or pruned together, and the largest entry of each matrix is always kept.
         expect(Math.abs(sum - wanted)).toBeLessThanOrEqual(0.05 * wanted + 12 * tensors.length);
       }),
     );
   });
 
-  test('keeps all of everything where nothing is to go, and no less at a higher density', () => {
+  test('keeps everything at density 1, and never keeps less at a higher density', () => {
     fc.assert(
       fc.property(kernels, fc.double({ min: 0.05, max: 0.9, noNaN: true }), (tensors, density) => {
         const [lower, higher, all] = [density, density + 0.1, 1].map((each) => pruner.thresholds(tensors, each));
@@ -43,7 +43,7 @@ describe.each([...pruners])('pruner %s', (_name, pruner) => {
     );
   });
 
-  test('is not led astray by a kernel of zeros', () => {
+  test('handles an all-zero weight matrix', () => {
     const [, threshold] = pruner.thresholds([new Float32Array(10), Float32Array.of(3, -2, 1, 0.5)], 1 / 7);
     expect(keptOf(Float32Array.of(3, -2, 1, 0.5), threshold!)).toBeGreaterThanOrEqual(1);
   });

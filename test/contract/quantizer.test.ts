@@ -11,7 +11,7 @@ function errorOf(all: Float32Array, codebook: Float32Array): number {
 }
 
 describe.each([...quantizers])('quantizer %s', (_name, quantizer) => {
-  test('gives different values, ascending, no more than it may', () => {
+  test('returns distinct ascending values, no more than requested', () => {
     fc.assert(
       fc.property(values, fc.integer({ min: 1, max: 255 }), (all, levels) => {
         const codebook = quantizer.codebook(all, levels);
@@ -22,18 +22,18 @@ describe.each([...quantizers])('quantizer %s', (_name, quantizer) => {
     );
   });
 
-  test('gives different values also for numbers so small that float32 has few of them', () => {
+  test('returns distinct values even for numbers near the smallest float32', () => {
     const codebook = quantizer.codebook(Float32Array.of(2 ** -149), 11);
     expect([...codebook]).toEqual([...new Set(codebook)].sort((one, other) => one - other));
   });
 
-  test('leaves its argument as it is', () => {
+  test('does not modify its argument', () => {
     const all = Float32Array.of(3, 1, 2);
     quantizer.codebook(all, 2);
     expect([...all]).toEqual([3, 1, 2]);
   });
 
-  test('errs no more with more values', () => {
+  test('has no larger error with more values', () => {
     const random = seededRandom(5);
     const all = Float32Array.from({ length: 2_000 }, () => random.normal());
     const errors = [3, 9, 65].map((levels) => errorOf(all, quantizer.codebook(all, levels)));
@@ -42,7 +42,7 @@ describe.each([...quantizers])('quantizer %s', (_name, quantizer) => {
   });
 });
 
-describe('few values by a formula', () => {
+describe('closed-form levels', () => {
   const codebookOf = (name: string, values: readonly number[]) => [
     ...quantizers.get(name)!.codebook(Float32Array.from(values), 8),
   ];
@@ -56,12 +56,12 @@ describe('few values by a formula', () => {
     expect(codebookOf('ternary', [1, -1.5, 2.5, 5])).toEqual([-3.75, 0, 3.75]);
   });
 
-  test('are shifts, for powers of two', () => {
+  test('are exact powers of two, for power-of-two weights', () => {
     expect(codebookOf('powers-of-two', [0.9, -0.3])).toEqual([-1, -0.5, -0.25, -0.125, 0.125, 0.25, 0.5, 1]);
   });
 });
 
-test('the value nearest to another', () => {
+test('finds the nearest level', () => {
   fc.assert(
     fc.property(values, fc.float({ min: -120, max: 120, noNaN: true }), (all, value) => {
       const codebook = Float32Array.from(new Set(all.map((each) => each + 0))).sort();

@@ -14,14 +14,14 @@ describe.each([...regularizers.values()])('regularizer $name', (regularizer) => 
     return [...gradient];
   };
 
-  test('pulls a small weight of a kernel to zero, and neither biases nor what is zero', () => {
+  test('pulls a small weight toward zero, and leaves biases and zeros unchanged', () => {
     const [small, , , zero, bias] = pulls([0.01, -0.02, 2, 0, 3]);
     expect(small).toBeGreaterThan(0);
     expect([zero, bias]).toEqual([0, 0]);
     expect(pulls([-0.01, 0.02, -2, 0, 3])[0]).toBeCloseTo(-small!, 6);
   });
 
-  test('does nothing to a network of zeros, nor without a factor', () => {
+  test('does nothing to an all-zero model or with a factor of zero', () => {
     expect(pulls([0, 0, 0, 0, 0])).toEqual([0, 0, 0, 0, 0]);
     expect(pulls([1, 2, 3, 4, 5], 0)).toEqual([0, 0, 0, 0, 0]);
   });
@@ -35,7 +35,7 @@ describe('the pull of', () => {
     return [...gradient.subarray(0, 4)];
   };
 
-  test('L1 is alike for all', () => {
+  test('L1 is the same for all weights', () => {
     expect(pullOf('l1', [2, -2, 0, 5])).toEqual([0.5, -0.5, 0, 0.5]);
   });
 
@@ -46,7 +46,7 @@ describe('the pull of', () => {
     expect(small).toBeCloseTo(0.5 * 0.6, 6);
   });
 
-  test('a group is shared out by size, and as strong as for single weights where all are alike', () => {
+  test('a group is proportional to magnitude, and equals that of single weights if all are equal', () => {
     // Columns: 3 and 4, whose norm is 5; 2 and 2.
     const [three, two, four] = pullOf('group-lasso', [3, 2, 4, 2]);
     expect(three).toBeCloseTo((0.5 * Math.SQRT2 * 3) / 5, 6);

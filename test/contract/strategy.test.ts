@@ -29,7 +29,7 @@ interface Peer {
   readonly publisher: Publisher;
   readonly replica: Replica;
   readonly optimizer: Optimizer;
-  /** Takes a step of noise, and publishes as the round ends. */
+  /** Takes a random step and publishes at the end of the round. */
   round(round: number, swarmSamples?: number, mask?: Uint8Array): Promise<Publication>;
 }
 
@@ -73,7 +73,7 @@ const exchanges = fc.record({
 });
 
 describe.each([...strategies])('strategy contract: %s', (name, strategy) => {
-  test('a publication stays inside its partition, and applies exactly as its bytes are read', async () => {
+  test('an update stays inside its partition, and equals what its bytes decode to', async () => {
     await fc.assert(
       fc.asyncProperty(exchanges, fc.nat({ max: 5 }), fc.nat(), async (exchange, phase, seed) => {
         const { replica, round } = peerOf({ ...exchange, strategy: name }, phase, seed);
@@ -96,7 +96,7 @@ describe.each([...strategies])('strategy contract: %s', (name, strategy) => {
     );
   });
 
-  test('choosing and coding moves nothing: the caller does', async () => {
+  test('selecting and encoding do not modify the weights', async () => {
     const { replica, publisher, round } = peerOf({ strategy: name });
     await round(0);
     const before = replica.residual.slice();
@@ -111,14 +111,14 @@ describe.each([...strategies])('strategy contract: %s', (name, strategy) => {
     expect(replica.sum.vector.isEmpty()).toBe(true);
   });
 
-  test('steps are weighed by the peers that take them where they are shared', () => {
+  test('shared steps are weighted by the number of peers', () => {
     const weights = (['mean', 'sum'] as const).map((contribution) =>
       contributionOf(strategy, testManifest({ exchange: { strategy: name, contribution } }).exchange, 4),
     );
     expect(weights).toEqual((strategy.addsUp ?? strategy.isShared) ? [0.25, 1] : [1, 1]);
   });
 
-  test('what it fixes makes a valid manifest, whose rounds are as it says', () => {
+  test('its fixed settings make a valid manifest with the declared rounds', () => {
     const manifest = testManifest({ exchange: { strategy: name, ...strategy.fixed } });
     const { localSteps, partitions, density } = strategy.settings(swarmConfigOf(manifest))(1e6);
     expect(localSteps).toBe(manifest.exchange.localSteps);
@@ -141,7 +141,7 @@ describe('partial', () => {
     for (const { size } of seen) expect(size).toBe(partitions);
   });
 
-  test.each([0.01, 0.1, 0.5])('publishes a share of %f of its partition, the largest entries', async (density) => {
+  test.each([0.01, 0.1, 0.5])('publishes the largest entries of its partition at density %f', async (density) => {
     const { replica, round } = peerOf({ strategy: 'partial', partitions: 2, density });
     const { partition, delta } = await round(0);
     const { low, high } = partitionRange(partition, 2, layout.size);
@@ -153,8 +153,8 @@ describe('partial', () => {
     }
   });
 
-  test('warms up with the samples of the swarm', async () => {
-    // All turns together take 2 steps of 16 samples for each of 4 partitions at each of 2 peers.
+  test('warm-up follows the sample count of the swarm', async () => {
+    // A full cycle takes 2 steps of 16 samples for each of 4 partitions on each of 2 peers.
     const turns = 2 * 16 * 4 * 2;
     const { round } = peerOf({ strategy: 'partial', density: 0.05, warmup: [0.5, 0.2] });
     const entriesAt = async (samples: number) => (await round(0, samples)).delta.values.length;
@@ -162,21 +162,21 @@ describe('partial', () => {
     expect([await entriesAt(turns), await entriesAt(2 * turns)]).toEqual([40, 10]);
   });
 
-  test('what is pruned does not compete', async () => {
+  test('pruned entries are not selected', async () => {
     const mask = new Uint8Array(layout.size).map((_, at) => at % 3);
     const { positions } = (await peerOf({ strategy: 'partial', density: 1 }).round(0, 1e6, mask)).delta;
     expect(positions!.length).toBeGreaterThan(100);
     expect(positions!.every((at) => at % 3 !== 0)).toBe(true);
   });
 
-  test('publishes one entry where the density rounds to none, and none where nothing is residual', async () => {
+  test('publishes one entry if the density rounds to zero, and none if the residual is zero', async () => {
     const { round } = peerOf({ strategy: 'partial', density: 0.0001 });
     expect((await round(0)).delta.values).toHaveLength(1);
     const pruned = new Uint8Array(layout.size);
     expect((await round(1, 1e6, pruned)).delta.values).toHaveLength(0);
   });
 
-  test('everything that was learned leaves in the end', async () => {
+  test('the whole residual is eventually published', async () => {
     const { replica, publisher, round } = peerOf({ strategy: 'partial', density: 0.25 });
     const publish = ({ delta }: Publication) => replica.publish(delta);
     publish(await round(0));
@@ -198,7 +198,7 @@ describe('partial', () => {
 });
 
 describe('trellis', () => {
-  test('tells of all entries in about as many bytes as the largest would take', async () => {
+  test('encodes all entries in about as many bytes as top-k would use', async () => {
     const bytesOf = async (strategy: string) =>
       (await peerOf({ strategy, partitions: 1, density: 0.05 }).round(0)).encoded.payload.length;
     const { delta, sparse } = await peerOf({ strategy: 'trellis', partitions: 1, density: 0.05 }).round(0);
@@ -207,7 +207,7 @@ describe('trellis', () => {
     expect(Math.abs((await bytesOf('trellis')) - (await bytesOf('partial')))).toBeLessThan(15);
   });
 
-  test('leaves pruned entries alone, and sends exact ones where it may send many or very few', async () => {
+  test('skips pruned entries, and sends exact values at very high or very low density', async () => {
     const mask = new Uint8Array(layout.size).map((_, at) => at % 3);
     const pruned = (await peerOf({ strategy: 'trellis', density: 0.05 }).round(0, 1e6, mask)).delta;
     expect(pruned.positions!.every((at) => at % 3 !== 0)).toBe(true);
@@ -217,7 +217,7 @@ describe('trellis', () => {
   });
 });
 
-test.each(['dense', 'none'] as const)('%s empties residual to half a fixed-point unit or less', async (name) => {
+test.each(['dense', 'none'] as const)('%s reduces the residual to half a fixed-point unit or less', async (name) => {
   const { replica, round } = peerOf({ strategy: name });
   for (let n = 0; n < 5; n++) {
     const { delta, sparse, partitions } = await round(n);

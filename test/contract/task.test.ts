@@ -1,5 +1,5 @@
 import * as core from '@tensorflow/tfjs-core';
-// TensorFlow.js' core has no gradients in Node until this is loaded.
+// The TensorFlow.js core has no gradients in Node until this module is loaded.
 import '@tensorflow/tfjs-layers';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -12,15 +12,15 @@ import { withSoftTargets } from '../../src/tasks/soft-targets.ts';
 import type { TaskName, TaskSettings } from '../../src/tasks/task.ts';
 import { taskOf, tasks } from '../../src/tasks/tasks.ts';
 
-/** Targets to try a task with. */
+/** Test targets for a task. */
 interface Tried {
-  /** One for a model that has so many outputs for each. */
+  /** Generates a valid target, given the number of outputs per target. */
   readonly draw: (random: Random, outputs: number) => number;
-  /** Some for which it has none. */
+  /** Returns invalid targets. */
   readonly stray: (outputs: number) => readonly number[];
-  /** Whether there may be other than one output for a target. */
+  /** Whether a target can have more than one output. */
   readonly hasClasses: boolean;
-  /** Settings beside none. */
+  /** Settings to test in addition to the defaults. */
   readonly settings?: (outputs: number) => TaskSettings;
 }
 
@@ -46,7 +46,7 @@ const tried: Readonly<Record<TaskName, Tried>> = {
     settings: () => ({ scale: [3] }),
   },
 };
-/** Between which a metric may be. */
+/** The valid range of each metric. */
 const ranges: Readonly<Record<MetricName, readonly [least: number, most: number]>> = {
   accuracy: [0, 1],
   loss: [0, Number.POSITIVE_INFINITY],
@@ -74,13 +74,13 @@ describe.each([...tasks])('the task %s', (name, kind) => {
     };
   });
 
-  /** With the task's own loss, or with that of a student. */
+  /** Uses either the task's own loss or the distillation loss. */
   const losses = fc.tuple(problems, fc.boolean()).map(([{ task, outputs, targets }, isTaught]) => {
     const taught = outputs.map((output) => Math.sin(7 * output) + output);
     return { task: isTaught ? withSoftTargets(task, { taught, targets }) : task, outputs, targets };
   });
 
-  test('is registered under its name, and has metrics of which the loss is one', () => {
+  test('is registered under its name, and its metrics include the loss', () => {
     const task = kind.create({});
     expect(task.name).toBe(name);
     expect(task.metrics).toContain('loss');
@@ -93,7 +93,8 @@ describe.each([...tasks])('the task %s', (name, kind) => {
         const gradient = new Float32Array(outputs.length).fill(NaN);
         expect(task.loss(outputs, targets, gradient)).toBe(task.loss(outputs, targets));
         for (let i = 0; i < outputs.length; i++) {
-          const [above, below] = [outputs.slice(), outputs.slice()];
+          const above = outputs.slice();
+          const below = outputs.slice();
           above[i]! += 2 ** -8;
           below[i]! -= 2 ** -8;
           const slope = (task.loss(above, targets) - task.loss(below, targets)) / (above[i]! - below[i]!);
@@ -104,7 +105,7 @@ describe.each([...tasks])('the task %s', (name, kind) => {
     );
   });
 
-  test('has the same loss and gradient in operations of TensorFlow.js', async () => {
+  test('has the same loss and gradient when built from TensorFlow.js operations', async () => {
     await chooseBackend('cpu');
     fc.assert(
       fc.property(losses, ({ task, outputs, targets }) => {
@@ -121,7 +122,7 @@ describe.each([...tasks])('the task %s', (name, kind) => {
     );
   });
 
-  test('has scores within their ranges, the same in pieces', () => {
+  test('has scores within their ranges that add up across batches', () => {
     fc.assert(
       fc.property(problems, ({ task, count, each, outputs, targets }) => {
         const whole = task.scores(outputs, targets);
@@ -143,7 +144,8 @@ describe.each([...tasks])('the task %s', (name, kind) => {
   test('scores better after training', () => {
     fc.assert(
       fc.property(problems, ({ task, count, outputs, targets }) => {
-        const [before, trained] = [task.scores(outputs, targets), outputs.slice()];
+        const before = task.scores(outputs, targets);
+        const trained = outputs.slice();
         const gradient = new Float32Array(outputs.length);
         for (let step = 0; step < 400; step++) {
           task.loss(trained, targets, gradient);
@@ -151,7 +153,7 @@ describe.each([...tasks])('the task %s', (name, kind) => {
         }
         const after = task.scores(trained, targets);
         for (const metric of task.metrics) {
-          // A smoothed loss leads away from a certainty that was right.
+          // Label smoothing moves a confident, correct prediction away from certainty.
           if (metric === 'loss' && hasClasses) continue;
           const gain = after[metric]! - before[metric]!;
           expect(metrics[metric] === 'higher' ? gain : -gain).toBeGreaterThanOrEqual(-1e-6);
@@ -161,16 +163,19 @@ describe.each([...tasks])('the task %s', (name, kind) => {
     );
   });
 
-  test('takes targets that a model can be trained for, and says which it cannot', () => {
+  test('accepts valid targets and names an invalid one', () => {
     fc.assert(
       fc.property(problems, ({ task, each, outputs, targets }) => {
         expect(task.checkTargets(targets, outputs.length)).toBeNull();
         for (const target of stray(each)) {
           const withStray = Float32Array.of(...targets, target);
           const misfit = task.checkTargets(withStray, withStray.length * each);
-          expect(misfit?.problem).toContain(` ${target} `);
+          expect(misfit?.problem.split(' ')).toContain(`${target}`);
         }
-        if (!hasClasses) expect(task.checkTargets(targets, 2 * targets.length)?.problem).toMatch(/^2 outputs for each/);
+        if (!hasClasses)
+          expect(task.checkTargets(targets, 2 * targets.length)?.problem).toMatch(
+            /^the model has 2 outputs per (label|target)$/,
+          );
       }),
     );
   });
@@ -180,25 +185,25 @@ function sumOf(pieces: readonly Scores[], metric: MetricName): number {
   return pieces.reduce((sum, scores) => sum + scores[metric]!, 0);
 }
 
-test('compute refuses targets that its task has no use for', async () => {
+test('compute rejects targets that are invalid for its task', async () => {
   const compute = await createCompute({ topology: topologyOf('mlp-100').topology, backend: null });
   const batch = { count: 1, inputs: new Float32Array(784), targets: Float32Array.of(10) };
   await expect(compute.evaluate(new Float32Array(compute.layout.size), batch)).rejects.toMatchObject({
     code: 'CONFIG_INVALID',
-    failure: { field: 'batch.targets', problem: 'class 10 where the model has 10 outputs' },
+    failure: { field: 'batch.targets', problem: 'class 10 is out of range for a model with 10 outputs' },
   });
   compute.dispose();
 });
 
-test('a task that is not registered is refused with the names of those that are', () => {
+test('an unknown task is rejected with the names of the registered tasks', () => {
   const known = '"classification", "labels", "next-token", "regression"';
   expect(() => taskOf({ name: 'fortune telling' })).toThrow(
     `task.name: expected one of ${known}, got "fortune telling"`,
   );
 });
 
-test('a setting that a task does not know is refused with those that do', () => {
+test('an unsupported setting is rejected with the tasks that support it', () => {
   expect(() => taskOf({ name: 'regression', labelSmoothing: 0.1 })).toThrow(
-    /task.labelSmoothing: does not go with regression.*classification or next-token/,
+    /task.labelSmoothing: is not supported by the regression task.*classification or next-token/,
   );
 });

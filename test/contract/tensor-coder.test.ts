@@ -7,7 +7,9 @@ import { isFailure } from '../../src/support/errors.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { type CodedCase, independentTensor, pictureKernel, sizeOf } from '../support/coded-tensors.ts';
 
-/** Biases, dense kernels with and without a picture before them, kernels of convolutions, and what is degenerate. */
+/**
+ * Shapes of biases, dense weight matrices with and without an image input, convolution kernels and degenerate tensors.
+ */
 const shapes = fc.oneof(
   fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 2 }),
   fc.tuple(fc.constantFrom(16, 49, 50, 64), fc.integer({ min: 1, max: 30 })),
@@ -29,7 +31,7 @@ const cases: fc.Arbitrary<CodedCase> = fc
   })
   .map(({ shape, levels, density, seed }) => independentTensor(seededRandom(seed), shape, levels, density));
 
-/** Decodes; null where the coder refuses as it should. Any other error is a failure of the test. */
+/** Returns the decoded tensor, or null if the coder rejects the bytes. Any other error fails the test. */
 function decodeOrRefuse(coder: TensorCoder, bytes: Uint8Array, context: TensorContext): Uint8Array | null {
   try {
     return coder.decode(bytes, context);
@@ -45,7 +47,7 @@ function expectSound(codes: Uint8Array, { shape, levels }: TensorContext): void 
 }
 
 describe.each(tensorCoders.map((coder) => [coder.name, coder] as const))('the tensor coder %s', (_name, coder) => {
-  test('gives back every code', () => {
+  test('round-trips every code', () => {
     fc.assert(
       fc.property(cases, ({ codes, context }) => {
         const given = codes.slice();
@@ -57,19 +59,19 @@ describe.each(tensorCoders.map((coder) => [coder.name, coder] as const))('the te
     );
   });
 
-  test('gives back a kernel of realistic size', () => {
+  test('round-trips a weight matrix of realistic size', () => {
     const { codes, context } = pictureKernel(seededRandom('kernel'), 28, 100, 8, 0.03);
     expect(coder.decode(coder.encode(codes, context), context)).toEqual(codes);
   });
 
-  test('takes a few bytes where all is pruned, and only the values where nothing is', () => {
+  test('uses a few bytes if everything is pruned, and only the values if nothing is', () => {
     const context = { shape: [784, 100], levels: 8 };
     expect(coder.encode(new Uint8Array(78_400), context).length).toBeLessThanOrEqual(4);
     const biases = independentTensor(seededRandom('biases'), [400], 16, 1);
     expect(coder.encode(biases.codes, biases.context).length).toBeLessThan(1.1 * 200);
   });
 
-  test('is read wherever the bytes lie in their buffer', () => {
+  test('decodes at any buffer offset', () => {
     const { codes, context } = independentTensor(seededRandom('offset'), [30, 20], 5, 0.3);
     const bytes = coder.encode(codes, context);
     const shifted = new Uint8Array(bytes.length + 6);
@@ -77,7 +79,7 @@ describe.each(tensorCoders.map((coder) => [coder.name, coder] as const))('the te
     expect(coder.decode(shifted.subarray(3, 3 + bytes.length), context)).toEqual(codes);
   });
 
-  test('mutated bytes give sound codes or MESSAGE_INVALID', () => {
+  test('mutated bytes decode to valid codes or throw MESSAGE_INVALID', () => {
     const mutation = fc.record({
       at: fc.nat(),
       xor: fc.integer({ min: 1, max: 255 }),
@@ -100,11 +102,11 @@ describe.each(tensorCoders.map((coder) => [coder.name, coder] as const))('the te
     );
   });
 
-  test('bytes behind the end are refused', () => {
+  test('trailing bytes are rejected', () => {
     fc.assert(
       fc.property(cases, fc.integer({ min: 0, max: 255 }), ({ codes, context }, last) => {
         const bytes = coder.encode(codes, context);
-        // Arithmetic codes leave hardly any bytes unused: one that is not zero may make another tensor of them.
+        // Arithmetic coding has almost no invalid inputs, so a nonzero trailing byte may decode to another tensor.
         const surplus = last === 0 ? 1 : 16 + 4 * codes.length;
         const longer = new Uint8Array(bytes.length + surplus).fill(last);
         longer.set(bytes);
@@ -113,13 +115,13 @@ describe.each(tensorCoders.map((coder) => [coder.name, coder] as const))('the te
     );
   });
 
-  test('survivors of a codebook without values are refused', () => {
+  test('unpruned entries with an empty codebook are rejected', () => {
     const { codes, context } = independentTensor(seededRandom('levels'), [30, 20], 5, 0.3);
     expect(decodeOrRefuse(coder, coder.encode(codes, context), { ...context, levels: 0 })).toBeNull();
   });
 });
 
-test('every coder has a number of its own, and an unknown number is refused', () => {
+test('every coder has a unique number, and an unknown number is rejected', () => {
   expect(new Set(tensorCoders.map((coder) => coder.id)).size).toBe(tensorCoders.length);
   for (const coder of tensorCoders) expect(tensorCoder(coder.id)).toBe(coder);
   expect(() => tensorCoder(0)).toThrow(expect.objectContaining({ code: 'MESSAGE_INVALID' }));

@@ -10,8 +10,8 @@ import { layoutOf } from '../support/layouts.ts';
 
 const unit = 2 ** -24;
 
-/** Moves all entries of its range, whatever it is given. */
-const pictures = updateCodecById(5);
+/** The codec that updates every entry in its range, regardless of the given positions. */
+const trellis = updateCodecById(5);
 
 interface Case {
   readonly residual: Float32Array;
@@ -19,7 +19,7 @@ interface Case {
   readonly context: CodecContext;
 }
 
-/** Ranges that cross the borders of small tensors, empty ones included, at densities from 0 to 1. */
+/** Ranges that cross the boundaries of small tensors, including empty ranges, at densities from 0 to 1. */
 const cases: fc.Arbitrary<Case> = fc
   .record({
     sizes: fc.array(fc.oneof(fc.integer({ min: 1, max: 8 }), fc.integer({ min: 9, max: 400 })), {
@@ -42,7 +42,7 @@ const cases: fc.Arbitrary<Case> = fc
     return { residual, positions, context: { layout, range, unit } };
   });
 
-/** Decodes; null where the code refuses as it should. Any other error is a failure of the test. */
+/** Returns the decoded delta, or null if the codec rejects the bytes. Any other error fails the test. */
 function decodeOrRefuse(code: UpdateCodec, magnitudes: number[], payload: Uint8Array, context: CodecContext) {
   try {
     return code.decode({ magnitudes, payload }, context);
@@ -66,8 +66,8 @@ function expectSound({ positions, offset, values }: Delta, { range }: CodecConte
   expect(values.every((value) => Math.abs(value) <= MAX_MAGNITUDE)).toBe(true);
 }
 
-describe.each(updateCodecs.map((code) => [code.name, code] as const))('the update code %s', (_name, code) => {
-  test('decodes to the very delta that its sender subtracts', () => {
+describe.each(updateCodecs.map((code) => [code.name, code] as const))('the update codec %s', (_name, code) => {
+  test('decodes to exactly the delta that the sender subtracts', () => {
     fc.assert(
       fc.property(cases, ({ residual, positions, context }) => {
         const { encoded, delta } = code.encode(residual, positions, context);
@@ -81,7 +81,7 @@ describe.each(updateCodecs.map((code) => [code.name, code] as const))('the updat
     );
   });
 
-  test.skipIf(code === pictures)('changes nothing but the positions it was given', () => {
+  test.skipIf(code === trellis)('changes nothing but the positions it was given', () => {
     fc.assert(
       fc.property(cases, ({ residual, positions, context }) => {
         const { delta } = code.encode(residual, positions, context);
@@ -95,7 +95,7 @@ describe.each(updateCodecs.map((code) => [code.name, code] as const))('the updat
     );
   });
 
-  test('does not keep the positions it was given, which are scratch', () => {
+  test('does not retain the positions array, which the caller reuses', () => {
     const context = { layout: layoutOf([{ name: 't', shape: [4] }]), range: { low: 0, high: 4 }, unit };
     const positions = Uint32Array.of(1, 3);
     const { delta, encoded } = code.encode(Float32Array.of(1, 2, 3, 4), positions, context);
@@ -103,7 +103,7 @@ describe.each(updateCodecs.map((code) => [code.name, code] as const))('the updat
     expect(code.decode(encoded, context)).toEqual(delta);
   });
 
-  test('is read wherever the payload lies in its buffer', () => {
+  test('decodes at any buffer offset', () => {
     const context = { layout: layoutOf([{ name: 't', shape: [4] }]), range: { low: 0, high: 4 }, unit };
     const { delta, encoded } = code.encode(Float32Array.of(1, 2, 3, -4), null, context);
     const shifted = new Uint8Array(encoded.payload.length + 6);
@@ -112,7 +112,7 @@ describe.each(updateCodecs.map((code) => [code.name, code] as const))('the updat
     expect(code.decode({ ...encoded, payload }, context)).toEqual(delta);
   });
 
-  test('a number that is not finite tells that training has diverged', () => {
+  test('a non-finite number is reported as divergence', () => {
     const context = { layout: layoutOf([{ name: 't', shape: [2] }]), range: { low: 0, high: 2 }, unit };
     for (const bad of [Number.NaN, Number.POSITIVE_INFINITY]) {
       const diverged = { code: 'TRAINING_DIVERGED', field: 'training.learningRate' };
@@ -121,7 +121,7 @@ describe.each(updateCodecs.map((code) => [code.name, code] as const))('the updat
     }
   });
 
-  test('mutated bytes give a sound delta or MESSAGE_INVALID', () => {
+  test('mutated bytes decode to a valid delta or throw MESSAGE_INVALID', () => {
     const mutation = fc.record({
       at: fc.nat(),
       xor: fc.integer({ min: 1, max: 255 }),
@@ -151,7 +151,7 @@ describe.each(updateCodecs.map((code) => [code.name, code] as const))('the updat
     );
   });
 
-  test('a payload with bytes behind its end is refused', () => {
+  test('a payload with trailing bytes is rejected', () => {
     fc.assert(
       fc.property(cases, ({ residual, positions, context }) => {
         const { magnitudes, payload } = code.encode(residual, positions, context).encoded;
@@ -163,7 +163,7 @@ describe.each(updateCodecs.map((code) => [code.name, code] as const))('the updat
   });
 });
 
-test('every code has a number of its own, and an unknown number is refused', () => {
+test('every codec has a unique number, and an unknown number is rejected', () => {
   expect(new Set(updateCodecs.map((code) => code.id)).size).toBe(updateCodecs.length);
   for (const code of updateCodecs) expect(updateCodecById(code.id)).toBe(code);
   expect(() => updateCodecById(0)).toThrow(/code/);

@@ -90,7 +90,7 @@ describe('a start file is rejected', () => {
     expect(missing.message).toMatch(/elsewhere.mur: start: cannot be read \(ENOENT\); copy the start file/);
     await writeFile(path, 'broken');
     const broken = await failureOf(readStart({ ...manifest, start: { ...manifest.start!, path } }), 'FILE_INVALID');
-    expect(broken.message).toMatch(/elsewhere.mur: start: is not that of a .mur file; copy the start file/);
+    expect(broken.message).toMatch(/elsewhere.mur: start: this is not a .mur file; copy the start file/);
     const start = { ...manifest.start!, sha256: 'ab'.repeat(32) };
     const other = await failureOf(readStart({ ...manifest, start }), 'FILE_INVALID');
     expect(other.message).toMatch(/start.mur: start: does not match the checksum in the manifest; copy the start file/);
