@@ -1,0 +1,39 @@
+import { cp, readdir, readFile } from 'node:fs/promises';
+import { fileURLToPath } from 'node:url';
+import { expect, test } from 'vitest';
+import { Workplace } from '../end-to-end/workplace.ts';
+
+/** Written by the release's own commands, from a scenario that uses the former field names. */
+const sample = (name: string) => fileURLToPath(new URL(`../released/9e3e83f/${name}`, import.meta.url));
+const workplace = new Workplace();
+const json = async (path: string) => JSON.parse(await readFile(path, 'utf8'));
+
+test('the scenario gives the same manifest and the same model file', async () => {
+  const { stdout } = await workplace.run('run', sample('tiny.mjs'), '--mode', 'simulated', '--out', 'again', '--json');
+  const [folder] = await readdir(workplace.path('again'));
+  const written = (name: string) => workplace.path(`again/${folder}/${name}`);
+  expect(await json(written('manifest.json'))).toEqual(await json(sample('manifest.json')));
+  expect(await readFile(written(JSON.parse(stdout).peers[0].file))).toEqual(await readFile(sample('0.mur')));
+});
+
+test('the event log is reported under the digest that it records', async () => {
+  const { stdout, status } = await workplace.run(
+    'report',
+    sample('events.jsonl'),
+    '--run',
+    sample('manifest.json'),
+    '--json',
+  );
+  const [started] = (await readFile(sample('events.jsonl'), 'utf8')).split('\n');
+  expect(status).toBe(3);
+  expect(JSON.parse(stdout)).toMatchObject({ manifest: JSON.parse(started!).manifest, fingerprintsEqual: true });
+});
+
+test('a peer resumes from the AdamW checkpoint, with the former name of --models', async () => {
+  await cp(sample('state'), workplace.path('state'), { recursive: true });
+  const files = ['--run', sample('alone.json'), '--state', 'state', '--replicas', 'out'];
+  const peer = workplace.start('peer', ...files, '--listen', '/ip4/127.0.0.1/tcp/0', '--json');
+  expect((await peer.ended).status).toBe(3);
+  expect(peer.event('restored')).toMatchObject({ samples: 3008 });
+  expect(await readdir(workplace.path('out'))).toEqual(['0.mur']);
+});
