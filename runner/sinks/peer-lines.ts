@@ -1,6 +1,13 @@
 import { describePeer } from '../../peer/events/event-reporter.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
-import { formatBytes, formatCount, formatPercent, formatScore, formatSeconds } from '../../src/support/format.ts';
+import {
+  formatBytes,
+  formatCount,
+  formatPercent,
+  formatQuantity,
+  formatScore,
+  formatSeconds,
+} from '../../src/support/format.ts';
 import { printable } from '../../src/support/printable.ts';
 import type { MetricName } from '../../src/tasks/metrics.ts';
 import { type EventSink, isRunnerEvent, type RunEvent } from './event-sink.ts';
@@ -58,20 +65,21 @@ function textOf(event: PeerEvent, metric: MetricName): string {
     case 'listening':
       return `${event.peer} listening on ${event.addresses.join(', ')}`;
     case 'ready': {
-      const model = `${formatCount(event.parameters)} parameters on ${event.backend}`;
-      return `ready with shard ${event.shard}: ${model}, ${formatCount(event.shardSamples)} samples`;
+      const model = `${formatQuantity(event.parameters, 'parameter')} on ${event.backend}`;
+      return `ready with shard ${event.shard}: ${model}, ${formatQuantity(event.shardSamples, 'sample')}`;
     }
     case 'member':
       return `${describePeer(event)} ${memberChange[event.state]}`;
     case 'waiting': {
       const { members, planned, shards, waitedSeconds, patienceSeconds, problem } = event;
-      const missing = shards.length === 0 ? '' : `, missing shard ${shards.join(', ')}`;
+      const missing =
+        shards.length === 0 ? '' : `, missing ${shards.length === 1 ? 'shard' : 'shards'} ${shards.join(', ')}`;
       const waited = `waited ${formatSeconds(waitedSeconds)} of ${formatSeconds(patienceSeconds)}`;
       const cause = problem === undefined ? '' : `; ${problem}`;
       return `waiting for peers: ${members} of ${planned} joined${missing} (${waited})${cause}`;
     }
     case 'started':
-      return `training started with ${event.members} members`;
+      return `training started with ${formatQuantity(event.members, 'member')}`;
     case 'progress': {
       const { round, samplesPerSecond, loss, score, bytesSent, updateAgeSeconds } = event.progress;
       return [
@@ -85,27 +93,28 @@ function textOf(event: PeerEvent, metric: MetricName): string {
     }
     case 'evaluation': {
       const set = event.whole ? 'the whole test set' : 'the evaluation subset';
-      const samples = formatCount(event.swarmSamples);
-      return `${scoreText(event[metric])} on ${set} after the swarm trained on ${samples} samples`;
+      const samples = formatQuantity(event.swarmSamples, 'sample');
+      return `${scoreText(event[metric])} on ${set} after the swarm trained on ${samples}`;
     }
     case 'restored':
-      return `resumed from round ${formatCount(event.rounds)}, after ${formatCount(event.samples)} local samples`;
+      return `resumed from round ${formatCount(event.rounds)}, after ${formatQuantity(event.samples, 'local sample')}`;
     case 'checkpointed':
       return `saved a checkpoint at round ${formatCount(event.rounds)}: ${formatBytes(event.bytes)}`;
     case 'transferring':
       return `downloading a snapshot from ${event.source}: ${formatBytes(event.bytes)}`;
     case 'adopted': {
-      const own = `${formatCount(event.putBack)} local updates to be resent, ${formatCount(event.lost)} lost`;
+      const own = `${formatQuantity(event.putBack, 'local update')} to be resent, ${formatCount(event.lost)} lost`;
       return `loaded a snapshot from ${event.source} in ${formatSeconds(event.seconds)}; ${own}`;
     }
     case 'tuned': {
       const { localSteps, partitions, density, allowedBytesPerSecond } = event;
-      const setting = `${localSteps} local steps, ${partitions} partitions, density ${formatPercent(density)}`;
+      const steps = formatQuantity(localSteps, 'local step');
+      const setting = `${steps}, ${formatQuantity(partitions, 'partition')}, density ${formatPercent(density)}`;
       const cause = event.reason === 'queue' ? ' while the send queue drains' : '';
       return `${setting}: sending up to ${formatBytes(allowedBytesPerSecond)}/s${cause}`;
     }
     case 'converged':
-      return `the swarm reached its target after ${formatCount(event.swarmSamples)} samples`;
+      return `the swarm reached its target after ${formatQuantity(event.swarmSamples, 'sample')}`;
     case 'finishing':
       return `finishing: ${stopReasons[event.reason]}`;
     case 'warning':

@@ -1,5 +1,5 @@
 import type { Manifest } from '../../src/manifest.ts';
-import { formatBytes, formatCount, formatScore, formatSeconds } from '../../src/support/format.ts';
+import { formatBytes, formatCount, formatQuantity, formatScore, formatSeconds } from '../../src/support/format.ts';
 import type { MetricName } from '../../src/tasks/metrics.ts';
 import { spread } from '../summary/summary.ts';
 import { type PeerMetrics, type RunMetrics, trainingLoss } from './run-metrics.ts';
@@ -22,7 +22,8 @@ export function progressTable(
 function peerRow(peer: PeerMetrics, figures: readonly PeerFigure[]): string[] {
   const state = peerState(peer);
   const members = peer.progress?.members;
-  const stateText = state === TRAINING && members !== undefined ? `${state}, ${formatCount(members)} members` : state;
+  const stateText =
+    state === TRAINING && members !== undefined ? `${state}, ${formatQuantity(members, 'member')}` : state;
   return [String(peer.index + 1), ...figures.map(({ of, format }) => format(of(peer))), stateText];
 }
 

@@ -8,6 +8,11 @@ export function formatCount(count: number | null): string {
   return count === null ? UNKNOWN : Math.round(count).toLocaleString('en-US');
 }
 
+/** Formats a count with a noun that has a regular plural, such as "1 member" or "1,234 members". */
+export function formatQuantity(count: number, noun: string): string {
+  return `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`;
+}
+
 /** Formats a size with three significant digits in decimal units, such as "1.23 MB". */
 export function formatBytes(bytes: number | null): string {
   if (bytes === null) return UNKNOWN;

@@ -17,7 +17,7 @@ test('a member is identified by its shard and address, or else by its name', () 
 test('a waiting peer reports the missing shards and the time waited', () => {
   const waiting = { ...head, type: 'waiting', members: 2, planned: 4, shards: [1, 3] } as const;
   expect(eventLine({ ...waiting, waitedSeconds: 10, patienceSeconds: 136 }, 'accuracy')).toBe(
-    '12:00:00  waiting for peers: 2 of 4 joined, missing shard 1, 3 (waited 10.0 s of 2 min 16 s)',
+    '12:00:00  waiting for peers: 2 of 4 joined, missing shards 1, 3 (waited 10.0 s of 2 min 16 s)',
   );
 });
 
