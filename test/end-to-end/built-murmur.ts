@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import type { PeerEvent } from '../../peer/events/events.ts';
 
 export const builtModule = fileURLToPath(new URL('../../dist/bin/murmur.js', import.meta.url));
-/** Between two looks at something that another process does. */
+/** Interval for polling the state of another process. */
 const POLL_MS = 50;
 const LAST_LINES = 8;
 const LINE_LENGTH = 400;
@@ -16,15 +16,15 @@ export interface Ended {
   readonly stderr: string;
 }
 
-/** The built command as a process of its own, leading a process group that all its children belong to. */
+/** Runs the built command as the leader of a new process group, which includes all its children. */
 export class BuiltMurmur {
   readonly #child: ChildProcess;
   readonly #events: PeerEvent[] = [];
-  /** Characters of the standard output that are among the events. */
+  /** Number of characters of standard output already parsed into events. */
   #parsed = 0;
   stdout = '';
   stderr = '';
-  /** Resolves when it has ended and all its output is read. */
+  /** Resolves when the process has exited and all its output has been read. */
   readonly ended: Promise<Ended>;
 
   constructor(args: readonly string[], folder: string) {
@@ -33,7 +33,7 @@ export class BuiltMurmur {
       cwd: folder,
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe'],
-      // Asks for colors, as far as there are any: none may come through a pipe.
+      // Request colors, to check that none are written to a pipe.
       env: { ...process.env, CI: 'true' },
     });
     this.#child.stdout!.on('data', (chunk) => (this.stdout += chunk));
@@ -46,7 +46,7 @@ export class BuiltMurmur {
     });
   }
 
-  /** What a peer started with `--json` has told so far. */
+  /** Returns the events that a peer started with `--json` has printed so far. */
   events(): readonly PeerEvent[] {
     const end = this.stdout.lastIndexOf('\n') + 1;
     for (const line of wholeLines(this.stdout.slice(this.#parsed, end))) this.#events.push(JSON.parse(line));
@@ -58,7 +58,7 @@ export class BuiltMurmur {
     return this.events().find((event) => event.type === type) as Extract<PeerEvent, { type: T }> | undefined;
   }
 
-  /** The first event of that type, once it has come. */
+  /** Waits for the first event of the given type. */
   async told<T extends PeerEvent['type']>(type: T): Promise<Extract<PeerEvent, { type: T }>> {
     await until(() => this.event(type) !== undefined || this.#child.exitCode !== null);
     const event = this.event(type);
@@ -70,35 +70,35 @@ export class BuiltMurmur {
     this.#child.kill(signal);
   }
 
-  /** As a terminal does on Ctrl-C. */
+  /** Sends SIGINT to the process group, as a terminal does on Ctrl-C. */
   interruptGroup(): void {
     process.kill(-this.#child.pid!, 'SIGINT');
   }
 
-  /** Whether it, or any process that it started, still runs. */
+  /** Whether the process or any of its descendants is still running. */
   groupRuns(): boolean {
     return groupRuns(this.#child.pid!);
   }
 
-  /** The last lines of what it wrote: where a test failed, the best there is to tell why. */
+  /** Returns the last lines of output, for diagnosing a failed test. */
   lastLines(): string {
     const lines = [...wholeLines(this.stdout), this.stderr].slice(-LAST_LINES);
     return lines.map((line) => line.slice(0, LINE_LENGTH)).join('\n');
   }
 
-  /** Leaves nothing behind, whatever a failed test left running. */
+  /** Kills every process that a failed test may have left running. */
   async destroy(): Promise<void> {
     if (this.groupRuns()) process.kill(-this.#child.pid!, 'SIGKILL');
     await this.ended;
   }
 }
 
-/** Waits for a condition that another process brings about. A test that waits in vain meets its timeout. */
+/** Polls until the condition holds. Only the test's timeout limits the wait. */
 export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
   while (!(await condition())) await new Promise((resolve) => setTimeout(resolve, POLL_MS));
 }
 
-/** The lines that are complete; the rest is still being written. */
+/** Returns the complete lines, without a last line that is still being written. */
 export function wholeLines(text: string): string[] {
   return text.split('\n').slice(0, -1);
 }
@@ -109,7 +109,7 @@ function groupRuns(group: number): boolean {
   } catch {
     return false;
   }
-  // Where nobody collects orphans, as in some containers, the dead stay in the process table.
+  // If nothing reaps orphans, as in some containers, dead processes stay in the process table.
   return !existsSync('/proc/self/stat') || readdirSync('/proc').some((pid) => livesIn(group, pid));
 }
 

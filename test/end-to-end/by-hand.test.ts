@@ -5,9 +5,9 @@ import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();
 
-test('peers that are started by hand are planned, and measured by what they print', async () => {
+test('murmur report summarizes the logs of peers that were started by hand', async () => {
   const planned = await workplace.run('plan', 'small.mjs', '--peers', '2', '--out', 'manifest.json');
-  expect(planned).toMatchObject({ status: 0, stdout: 'small for 2 peers is in manifest.json\n', stderr: '' });
+  expect(planned).toMatchObject({ status: 0, stdout: 'wrote manifest.json: small for 2 peers\n', stderr: '' });
 
   const peer = ['peer', '--json', '--run', 'manifest.json', '--listen', '/ip4/127.0.0.1/tcp/0'];
   const first = workplace.start(...peer, '--shard', '0');
@@ -21,7 +21,7 @@ test('peers that are started by hand are planned, and measured by what they prin
   const reported = await workplace.run('report', '0.jsonl', '1.jsonl', '--run', 'manifest.json', '--json');
   expect(reported).toMatchObject({
     status: 0,
-    stderr: expect.stringMatching(/^murmur: \S*1\.jsonl: 1 line is no event of a peer\n$/),
+    stderr: expect.stringMatching(/^murmur: \S*1\.jsonl: skipped 1 line that is not a peer event\n$/),
   });
   const summary = JSON.parse(reported.stdout) as Summary;
   expect(summary).toMatchObject({ scenario: 'small', converged: true, vectorsEqual: true, fingerprintsEqual: true });

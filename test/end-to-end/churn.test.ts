@@ -10,15 +10,15 @@ import { freePort, SeverableWire } from './severable-wire.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();
-/** Room for some 800 updates: of four peers in a few seconds, so that an image two seconds old can be gone on from. */
+/** Holds about 800 updates, or a few seconds of four peers, which is enough to catch up from a 2 s old snapshot. */
 const TINY_LOG = ['--log-bytes', '600000'];
-/** Room for every update of a test, however long a process takes to come back. */
+/** Holds every update of a test, however long a process takes to restart. */
 const AMPLE_LOG = ['--log-bytes', '1000000000'];
 
-// These tests wait for events and assert what holds at any speed. How long peers pause, and how accurate they are at a given
-// moment, is asserted on virtual time in test/simulation/churn.test.ts.
+// These tests wait for events and assert only what holds at any speed. Pause lengths and accuracy at a given moment are
+// tested on virtual time in test/simulation/churn.test.ts.
 
-/** A run that goes on until it is stopped. */
+/** A run that continues until it is stopped. */
 const endlessRun = (learningRate: number) =>
   testManifest({
     peers: 4,
@@ -30,7 +30,7 @@ const endlessRun = (learningRate: number) =>
     limits: { samples: 1e9, seconds: 3_600 },
   });
 const endless = endlessRun(0.05);
-/** So gently that the shared model does not wander by itself, even where peers wait for the processor. */
+/** The learning rate is low enough that the shared weights stay stable even if peers compete for the CPU. */
 const calm = endlessRun(0.003);
 
 interface PeerStart {
@@ -42,7 +42,7 @@ interface PeerStart {
   readonly options?: readonly string[];
 }
 
-/** One process with several peers of one run. */
+/** Starts one process that hosts several peers of a run. */
 async function startPeers(
   run: Manifest,
   shards: readonly number[],
@@ -72,14 +72,14 @@ const nameOf = (peer: BuiltMurmur) => peer.event('listening')!.peer;
 const ofType = <T extends PeerEvent['type']>(peer: BuiltMurmur, type: T) =>
   peer.events().filter((event): event is Extract<PeerEvent, { type: T }> => event.type === type);
 const roundOf = (peer: BuiltMurmur) => ofType(peer, 'progress').at(-1)?.progress.round ?? 0;
-/** Other peers of whose updates it has applied some. */
+/** Counts the other peers from which `peer` has applied updates. */
 const acquaintancesOf = (peer: BuiltMurmur) =>
   Object.values(ofType(peer, 'progress').at(-1)?.progress.applied ?? {}).filter((count) => count > 0).length;
 const reaches = (peer: BuiltMurmur, round: number) => until(() => roundOf(peer) >= round);
 const gains = (peers: readonly BuiltMurmur[], rounds: number) =>
   Promise.all(peers.map((peer) => reaches(peer, roundOf(peer) + rounds)));
 
-/** Four peers in training, each with a state folder of its own. */
+/** Starts four peers, each with its own state folder, and waits until they are training. */
 async function startFour(name: string, run: Manifest, options: readonly string[] = []): Promise<BuiltMurmur[]> {
   const first = await startPeer({ run, shard: 0, state: `${name}-0`, options });
   const join = [await addressOf(first)];
@@ -89,7 +89,7 @@ async function startFour(name: string, run: Manifest, options: readonly string[]
   return peers;
 }
 
-/** Asks all to stop, and compares what they end with. */
+/** Stops all peers and checks that they finish with equal weights. */
 async function endEqual(peers: readonly BuiltMurmur[]): Promise<PeerReport[]> {
   for (const peer of peers) peer.kill('SIGTERM');
   return expectEqualEnds(peers);
@@ -114,19 +114,20 @@ async function expectEqualEnds(peers: readonly BuiltMurmur[]): Promise<PeerRepor
 const positionOf = (peer: BuiltMurmur, type: PeerEvent['type']) =>
   peer.events().findIndex((event) => event.type === type);
 
-test('when one of four is killed for good the others train on, and end equal', async () => {
+test('when one of four peers is killed permanently, the others keep training and finish with equal weights', async () => {
   const peers = await startFour('lost', endless);
   const survivors = peers.slice(0, 3);
   peers[3]!.kill('SIGKILL');
   await peers[3]!.ended;
-  // More rounds than the staleness bound allows while a peer is still waited for.
+  // More rounds than the staleness bound would allow if they were still waiting for the killed peer.
   await gains(survivors, 10 * endless.exchange.staleness!);
   await endEqual(survivors);
 });
 
-test('when one of four is killed it comes back from its checkpoint, and all end equal', async () => {
+test('a killed peer resumes from its checkpoint, and all four finish with equal weights', async () => {
   const peers = await startFour('killed', endless, AMPLE_LOG);
-  const [victim, survivors] = [peers[3]!, peers.slice(0, 3)];
+  const victim = peers[3]!;
+  const survivors = peers.slice(0, 3);
   await until(() => ofType(victim, 'checkpointed').length > 1);
   victim.kill('SIGKILL');
   await victim.ended;
@@ -139,9 +140,10 @@ test('when one of four is killed it comes back from its checkpoint, and all end 
   expect(ofType(back, 'adopted')).toEqual([]);
 });
 
-test('who returns with a checkpoint 350 rounds old, or joins late, takes a replica first', async () => {
+test('a peer that joins late or resumes from a checkpoint 350 rounds old loads a snapshot first', async () => {
   const peers = await startFour('old', calm, TINY_LOG);
-  const [victim, survivors] = [peers[3]!, peers.slice(0, 3)];
+  const victim = peers[3]!;
+  const survivors = peers.slice(0, 3);
   await until(() => ofType(victim, 'checkpointed').length > 1);
   const state = (name: string) => joinPath(workplace.path('old-3'), name);
   await copyFile(state('checkpoint'), state('kept'));
@@ -169,26 +171,27 @@ test('who returns with a checkpoint 350 rounds old, or joins late, takes a repli
   await endEqual([...survivors, back, late]);
 });
 
-test('two pairs that were parted for longer than the logs reach meet in one model', async () => {
+test('two pairs converge to one model after a network split that outlasts their update logs', async () => {
   const wires: SeverableWire[] = [];
   onTestFinished(async () => {
     for (const wire of wires) await wire.close();
   });
   const peers: BuiltMurmur[] = [];
-  const [homes, gates]: [string[], string[]] = [[], []];
+  const homes: string[] = [];
+  const gates: string[] = [];
   for (let shard = 0; shard < 4; shard++) {
     const port = await freePort();
     const wire = await SeverableWire.to(port);
     wires.push(wire);
     homes.push(`/ip4/127.0.0.1/tcp/${port}`);
     gates.push(`/ip4/127.0.0.1/tcp/${wire.port}`);
-    // Each pair is joined by no wire that is cut; between the pairs there are no others.
+    // Peers connect directly within a pair, and only through severable wires between the pairs.
     const join = [[], [homes[0]!], [gates[0]!], [homes[2]!]][shard]!;
     const options = [...TINY_LOG, '--announce', gates[shard]!];
     peers.push(await startPeer({ shard, listen: homes[shard]!, join, options }));
     await peers[shard]!.told('listening');
   }
-  // Wires that are cut before the pairs have met would part two swarms that never were one.
+  // Wait until the pairs have met. Cutting earlier would leave two swarms that were never connected.
   await until(() => peers.every((peer) => acquaintancesOf(peer) === peers.length - 1));
   await gains(peers, 30);
   for (const wire of wires) wire.cut();
@@ -197,24 +200,24 @@ test('two pairs that were parted for longer than the logs reach meet in one mode
   await until(() => peers.some((peer) => ofType(peer, 'adopted').length > 0));
   await gains(peers, 30);
   const [report] = await endEqual(peers);
-  // Of one pair at least one peer publishes under a second origin: it has put updates back.
+  // At least one peer resends its updates, and so publishes under a second origin.
   const adopted = peers.flatMap((peer) => ofType(peer, 'adopted'));
   expect(adopted.some(({ putBack }) => putBack > 0)).toBe(true);
   expect(Object.keys(report!.vector).length).toBeGreaterThan(4);
 });
 
-test('a state folder that cannot be used ends the start with one line that tells why', async () => {
+test('an unusable state folder fails at startup with a one-line explanation', async () => {
   const alone = testManifest({ peers: 1, target: { value: 1 }, limits: { samples: 3_000 } });
   const peer = async (name: string, run = alone) => {
     const file = await workplace.write(`${name}.json`, JSON.stringify(run));
     return workplace.run('peer', '--run', file, '--listen', '/ip4/127.0.0.1/tcp/0', '--state', workplace.path('kept'));
   };
   const refusal = (line: RegExp) => ({ status: 2, stderr: expect.stringMatching(line) });
-  // It has not reached its target; started again, it has nothing left to do.
+  // The peer misses its target. After a restart, it is already at its sample limit.
   expect(await peer('alone')).toMatchObject({ status: 3, stderr: '' });
   const again = await peer('alone');
   expect(again).toMatchObject({ status: 3, stderr: '' });
-  expect(again.stdout).toMatch(/goes on from round 9\d, after 3,\d+ samples/);
+  expect(again.stdout).toMatch(/resumed from round 9\d, after 3,\d+ local samples/);
 
   expect(await peer('other', { ...alone, seed: 6 })).toMatchObject(
     refusal(/^murmur: \S*kept\/checkpoint: seed is 6, but the checkpoint was written with 5; [^\n]+\n$/),
@@ -229,7 +232,7 @@ test('a state folder that cannot be used ends the start with one line that tells
   const boot = await readFile('/proc/sys/kernel/random/boot_id', 'utf8').catch(() => '-');
   await writeFile(workplace.path('kept/lock'), `${process.pid} ${boot.trim()} ${hostname()}\n`);
   expect(await peer('alone')).toMatchObject(
-    refusal(/^murmur: \S*kept\/lock: process \d+ on \S+ holds [^\n]+; [^\n]+\n$/),
+    refusal(/^murmur: \S*kept\/lock: the folder is in use by process \d+ on \S+; [^\n]+\n$/),
   );
 });
 

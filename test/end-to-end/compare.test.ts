@@ -1,17 +1,19 @@
 import { spawnSync } from 'node:child_process';
 import { access, readFile, writeFile } from 'node:fs/promises';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { describeOnHosts } from '../support/hosts.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();
+/** A dozen simulated runs give the same results at any speed, but take minutes on a busy machine. */
+const MANY_RUNS_TIMEOUT_MS = 600_000;
 
-/** Lines that tell of a run. */
+/** Returns the progress lines that report a finished run. */
 function runLines(progress: string): string[] {
   return progress.split('\n').filter((line) => / \(\d+ of \d+/.test(line));
 }
 
-test('two strategies on the same seeds behind a slow line: the same command goes on where it stood', async () => {
+test('compares two strategies on the same seeds over a slow link, and reuses earlier runs', async () => {
   const compare = (seeds: number) =>
     workplace.run(
       ...[
@@ -35,7 +37,7 @@ test('two strategies on the same seeds behind a slow line: the same command goes
 
   const second = await compare(2);
   const lines = runLines(second.stderr);
-  expect(lines.filter((line) => line.includes('from before')).map((line) => line.slice(0, 15))).toEqual([
+  expect(lines.filter((line) => line.includes('reused from an earlier run')).map((line) => line.slice(0, 15))).toEqual([
     'partial, seed 1',
     'dense, seed 1: ',
   ]);
@@ -46,7 +48,7 @@ test('two strategies on the same seeds behind a slow line: the same command goes
   expect(result).toMatchObject({ scenario: 'small', mode: 'simulated', link: '10mbit', seeds: 2 });
   const [partial, dense] = result.systems;
   expect([partial.name, partial.runs, dense.name, dense.missed]).toEqual(['partial', 2, 'dense', 0]);
-  // Whole gradients take the line a tenth of a second each.
+  // Each dense gradient takes 0.1 s to send over this link.
   expect(dense.timeToTargetSeconds.mean).toBeGreaterThan(3 * partial.timeToTargetSeconds.mean);
   expect(dense.bytesToTarget.mean).toBeGreaterThan(20 * partial.bytesToTarget.mean);
 
@@ -55,7 +57,7 @@ test('two strategies on the same seeds behind a slow line: the same command goes
   await access(`${folder}/compare.html`);
 });
 
-test('after two misses of many seeds a system has no more runs', async () => {
+test('a system that misses the target twice skips its remaining seeds', async () => {
   const flags = ['--set', 'limits.samples=400', '--strategies', 'none', '--seeds', '5', '--json'];
   const { stdout, stderr, status } = await workplace.run('compare', 'small.mjs', '--out', 'missed', ...flags);
   expect([status, runLines(stderr)]).toEqual([
@@ -65,38 +67,42 @@ test('after two misses of many seeds a system has no more runs', async () => {
   expect(JSON.parse(stdout)).toMatchObject({ seeds: 2, systems: [{ runs: 2, missed: 2, timeToTargetSeconds: null }] });
 });
 
-test('systems that add up all updates learn the same behind every line: one run there tells the times of the others', async () => {
-  const compare = async (folder: string, strategies: string, links: string) => {
-    const goal = ['--set', 'target.value=0.8', '--set', 'evaluation.everySamples=1000'];
-    const flags = [...goal, '--strategies', strategies, '--links', links, '--seeds', '3', '--out', folder, '--json'];
-    const { stdout, stderr } = await workplace.run('compare', 'small.mjs', ...flags);
-    return { result: JSON.parse(stdout), lines: runLines(stderr).filter((line) => line.includes('follows')) };
-  };
-  const { result, lines } = await compare('several', 'all-reduce,parameter-server', '10mbit,40mbit');
-  expect(lines.map((line) => line.split(':')[0])).toEqual([
-    'parameter-server, seed 2',
-    'parameter-server, seed 3',
-    'all-reduce, seed 2',
-    'parameter-server, seed 2',
-    'all-reduce, seed 3',
-    'parameter-server, seed 3',
-  ]);
-  for (const [strategy, link] of [
-    ['all-reduce', '40mbit'],
-    ['parameter-server', '10mbit'],
-  ] as const) {
-    const made = (await compare('one', strategy, link)).result.systems[0];
-    const followed = result
-      .find((comparison: { link: string }) => comparison.link === link)
-      .systems.find(({ name }: { name: string }) => name === strategy);
-    expect([made.followed, followed.followed]).toEqual([undefined, 2]);
-    expect(followed.samplesToTarget).toEqual(made.samplesToTarget);
-    expect(followed.finalScore.mean).toBeCloseTo(made.finalScore.mean, 1);
-    // Of so few rounds one evaluation more is a part.
-    expect(Math.abs(followed.timeToTargetSeconds.mean / made.timeToTargetSeconds.mean - 1)).toBeLessThan(0.03);
-    expect(followed.bytesToTarget.mean / made.bytesToTarget.mean).toBeCloseTo(1, 2);
-  }
-});
+test(
+  'results of synchronous strategies are extrapolated from one link speed to the others',
+  async () => {
+    const compare = async (folder: string, strategies: string, links: string) => {
+      const goal = ['--set', 'target.value=0.8', '--set', 'evaluation.everySamples=1000'];
+      const flags = [...goal, '--strategies', strategies, '--links', links, '--seeds', '3', '--out', folder, '--json'];
+      const { stdout, stderr } = await workplace.run('compare', 'small.mjs', ...flags);
+      return { result: JSON.parse(stdout), lines: runLines(stderr).filter((line) => line.includes('extrapolated')) };
+    };
+    const { result, lines } = await compare('several', 'all-reduce,parameter-server', '10mbit,40mbit');
+    expect(lines.map((line) => line.split(':')[0])).toEqual([
+      'parameter-server, seed 2',
+      'parameter-server, seed 3',
+      'all-reduce, seed 2',
+      'parameter-server, seed 2',
+      'all-reduce, seed 3',
+      'parameter-server, seed 3',
+    ]);
+    for (const [strategy, link] of [
+      ['all-reduce', '40mbit'],
+      ['parameter-server', '10mbit'],
+    ] as const) {
+      const made = (await compare('one', strategy, link)).result.systems[0];
+      const followed = result
+        .find((comparison: { link: string }) => comparison.link === link)
+        .systems.find(({ name }: { name: string }) => name === strategy);
+      expect([made.followed, followed.followed]).toEqual([undefined, 2]);
+      expect(followed.samplesToTarget).toEqual(made.samplesToTarget);
+      expect(followed.finalScore.mean).toBeCloseTo(made.finalScore.mean, 1);
+      // With so few rounds, one extra evaluation changes the time noticeably.
+      expect(Math.abs(followed.timeToTargetSeconds.mean / made.timeToTargetSeconds.mean - 1)).toBeLessThan(0.03);
+      expect(followed.bytesToTarget.mean / made.bytesToTarget.mean).toBeCloseTo(1, 2);
+    }
+  },
+  MANY_RUNS_TIMEOUT_MS,
+);
 
 test.each(['simulated', 'real'])(
   '%s peers that diverge miss the target, and the others are still compared',
@@ -121,45 +127,45 @@ test.each(['simulated', 'real'])(
   },
 );
 
-test('lines are for peers that have hosts of their own, or none', async () => {
+test('--links is rejected for local processes', async () => {
   const { status, stderr } = await workplace.run('compare', 'small.mjs', '--mode', 'real', '--links', '1mbit');
   expect([status, stderr]).toEqual([2, expect.stringMatching(/^murmur: --links: [^\n]+--mode hosts[^\n]+\n$/)]);
 });
 
-test('machines have a speed of choice on virtual time alone', async () => {
+test('--steps is rejected outside a simulation', async () => {
   const { status, stderr } = await workplace.run('compare', 'small.mjs', '--mode', 'real', '--steps', '5ms');
   expect([status, stderr]).toEqual([2, expect.stringMatching(/^murmur: --steps: [^\n]+--mode simulated[^\n]*\n$/)]);
 });
 
-test('systems in Python need a Python that has them, and time that is real', async () => {
-  // One with the standard library and nothing else.
+test('Python baselines require their packages and cannot be simulated', async () => {
+  // A Python with only the standard library.
   await writeFile(workplace.path('bare-python'), '#!/bin/sh\nexec python3 -I -S "$@"\n', { mode: 0o755 });
   vi.stubEnv('MURMUR_PYTHON', workplace.path('bare-python'));
+  onTestFinished(() => void vi.unstubAllEnvs());
   const refusals = {
-    '--mode real --external ddp': /bare-python cannot load torch .*No module named 'torch'.* -m pip install torch/,
+    '--mode real --external ddp': /bare-python cannot import torch .*No module named 'torch'.* -m pip install torch/,
     '--mode simulated --external ddp': /--external: .*--mode real/,
     '--mode real --external horovod': /--external: expected one of .*ddp/,
   };
-  for (const [flags, told] of Object.entries(refusals)) {
+  for (const [flags, message] of Object.entries(refusals)) {
     const { status, stderr } = await workplace.run('compare', 'small.mjs', ...flags.split(' '));
-    expect([status, stderr]).toEqual([2, expect.stringMatching(told)]);
+    expect([status, stderr]).toEqual([2, expect.stringMatching(message)]);
   }
-  vi.unstubAllEnvs();
 });
 
-describeOnHosts('peers on hosts of their own', () => {
+describeOnHosts('peers on separate hosts', () => {
   const python = process.env['MURMUR_PYTHON'] ?? 'python3';
   const hasTorch = spawnSync(python, ['-c', 'import torch']).status === 0;
 
-  test.skipIf(!hasTorch)('beside PyTorch behind the same lines, with the bytes that go through them', async () => {
+  test.skipIf(!hasTorch)('are compared with PyTorch over the same links, including bytes sent', async () => {
     const systems = ['--strategies', 'partial', '--external', 'ddp', '--seeds', '1'];
     const lines = ['--mode', 'hosts', '--links', '100mbit'];
     const { status, stdout, stderr } = await workplace.run('compare', 'small.mjs', ...systems, ...lines, '--json');
-    expect([status, stderr]).toEqual([0, expect.stringContaining('small, lines of 100mbit, hosts')]);
+    expect([status, stderr]).toEqual([0, expect.stringContaining('small, 100mbit links, hosts')]);
     const { mode, systems: results } = JSON.parse(stdout);
     const [partial, ddp] = results;
     expect([mode, partial.name, partial.missed, ddp.name, ddp.missed]).toEqual(['hosts', 'partial', 0, 'ddp', 0]);
-    // Whole gradients of 19,090 entries, added up on a ring of three.
+    // Dense gradients of 19,090 entries, summed by a ring all-reduce over three peers.
     const steps = ddp.samplesToTarget.mean / 96;
     expect(ddp.bytesToTarget.mean / steps).toBeGreaterThan(3 * (4 / 3) * 4 * 19_090);
     expect(ddp.bytesToTarget.mean).toBeGreaterThan(5 * partial.bytesToTarget.mean);

@@ -19,7 +19,7 @@ const peer = (replicas: string) => [
   ...['--replicas', replicas],
 ];
 
-/** A peer in training, and how it ended after `end`. */
+/** Starts a peer, calls `end` once the peer is training, and returns how it exited. */
 async function endOf(replicas: string, end: (peer: BuiltMurmur) => void) {
   const started = workplace.start(...peer(replicas));
   await started.told('progress');
@@ -28,7 +28,7 @@ async function endOf(replicas: string, end: (peer: BuiltMurmur) => void) {
   return { status, stderr, reason: started.event('finishing')?.reason, finished: started.event('finished') };
 }
 
-/** Runs a line of bash in which `murmur` is the built command. Whatever it starts ends by itself once its reader is gone. */
+/** Runs a bash line in which `murmur` is the built command. Its processes exit once their output pipe closes. */
 async function shell(line: string): Promise<void> {
   const command = `murmur() { "${process.execPath}" "${builtModule}" "$@"; }\n${line}`;
   await once(spawn('bash', ['-c', command], { cwd: workplace.folder, stdio: 'ignore' }), 'exit');
@@ -39,8 +39,8 @@ async function holdsReplica(folder: string): Promise<boolean> {
   return status === 0;
 }
 
-describe('a peer in training ends in order, its replica written,', () => {
-  test('where a supervisor repeats its SIGTERM within milliseconds', async () => {
+describe('a training peer stops gracefully and saves its model', () => {
+  test('when a supervisor sends SIGTERM twice within milliseconds', async () => {
     const end = await endOf('repeated', (each) => {
       each.kill('SIGTERM');
       setTimeout(() => each.kill('SIGTERM'), 11);
@@ -49,27 +49,27 @@ describe('a peer in training ends in order, its replica written,', () => {
     expect(await holdsReplica('repeated')).toBe(true);
   });
 
-  test('at SIGHUP', async () => {
+  test('on SIGHUP', async () => {
     const end = await endOf('hung-up', (each) => each.kill('SIGHUP'));
     expect(end).toMatchObject({ status: 3, stderr: '', reason: 'asked', finished: { type: 'finished' } });
     expect(await holdsReplica('hung-up')).toBe(true);
   });
 
-  test('when whoever reads its events is gone', async () => {
+  test('when its output pipe closes', async () => {
     await shell(`{ murmur ${peer('unread').join(' ')} 2> unread.err; echo $? > unread.status; } | head -n 4`);
     await until(() => existsSync(workplace.path('unread.status')));
     expect(readFileSync(workplace.path('unread.err'), 'utf8')).toBe(
-      'murmur: standard output takes no more (EPIPE): ending in order\n',
+      'murmur: cannot write to standard output (EPIPE); stopping gracefully\n',
     );
     expect(readFileSync(workplace.path('unread.status'), 'utf8')).toBe('3\n');
     expect(await holdsReplica('unread')).toBe(true);
   });
 
-  // Of util-linux: it gives a command a terminal of its own.
+  // The `script` command from util-linux runs a command in a new terminal.
   const hasTerminals = spawnSync('script', ['--version']).stdout?.includes('util-linux') ?? false;
   test.skipIf(!hasTerminals)('when its terminal is closed', async () => {
     const command = `"${process.execPath}" "${builtModule}" ${peer('closed').join(' ')}; echo $? > closed.status`;
-    // The shell gets the signal, too, and would not tell the status.
+    // The shell also receives SIGHUP, and without the trap it would exit before writing the status.
     await workplace.write('closed.sh', `trap : HUP\n${command}`);
     const terminal = spawn('script', ['--quiet', '--flush', '--command', 'sh closed.sh', 'closed.jsonl'], {
       cwd: workplace.folder,
@@ -84,13 +84,13 @@ describe('a peer in training ends in order, its replica written,', () => {
   });
 });
 
-test('a run that nobody reads any more leaves its summary, its report and its replicas', async () => {
+test('a run whose output pipe closes still writes its summary and report', async () => {
   const set = ['target.value=1', 'limits.samples=100000000', 'limits.seconds=300'].map((to) => `--set ${to}`);
   await shell(`{ murmur run small.mjs --out left ${set.join(' ')} 2> run.err; echo $? > run.status; } | head -n 4`);
   await until(() => existsSync(workplace.path('run.status')));
   expect(readFileSync(workplace.path('run.status'), 'utf8')).toBe('1\n');
   expect(readFileSync(workplace.path('run.err'), 'utf8')).toMatch(
-    /\(EPIPE\): ending in order\nmurmur: interrupted; .*\n$/,
+    /\(EPIPE\); stopping gracefully\nmurmur: interrupted; .*\n$/,
   );
   const [folder] = readdirSync(workplace.path('left'));
   expect(readdirSync(workplace.path(`left/${folder}`))).toEqual(

@@ -9,7 +9,7 @@ import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();
 
-/** A run once all its peers are in their rounds; with samples for minutes where nobody says how many. */
+/** Starts a run and waits until all of its peers are training. The default sample limit lasts for minutes. */
 async function runInTraining(
   out: string,
   mode = 'real',
@@ -32,21 +32,21 @@ async function runInTraining(
   return { runner, folder: folder() };
 }
 
-describe('a run in training', () => {
-  test.each(['real', 'simulated'])('that is interrupted by Ctrl-C ends, with what was measured: %s', async (mode) => {
+describe('a run that is training', () => {
+  test.each(['real', 'simulated'])('stops on Ctrl-C and writes partial results: %s', async (mode) => {
     const { runner, folder } = await runInTraining(`interrupted-${mode}`, mode);
     runner.interruptGroup();
     const { status, stderr } = await runner.ended;
     expect(runner.groupRuns()).toBe(false);
     expect(status).toBe(1);
-    expect(stderr).toContain('murmur: interrupted; what was measured until then is in ');
+    expect(stderr).toContain('murmur: interrupted; partial results are in ');
     const summary = JSON.parse(readFileSync(join(folder, 'summary.json'), 'utf8'));
     expect(summary).toMatchObject({ scenario: 'small', converged: false });
     expect(summary.peers).toHaveLength(3);
     expect(existsSync(join(folder, 'report.html'))).toBe(true);
   });
 
-  test('goes on when one of its peers is killed, and names it', async () => {
+  test('continues when one of its peers is killed, and reports that peer as lost', async () => {
     const { runner, folder } = await runInTraining('bereaved', 'real', 150_000);
     const events = wholeLines(readFileSync(join(folder, 'events.jsonl'), 'utf8')).map((line) => JSON.parse(line));
     process.kill(events.find(({ type, index }) => type === 'peer-started' && index === 0).pid, 'SIGKILL');
@@ -59,14 +59,14 @@ describe('a run in training', () => {
     expect(readdirSync(join(folder, 'replicas')).sort()).toEqual(['1.mur', '2.mur']);
   });
 
-  test.each(['real', 'simulated'])('whose runner is killed leaves nothing behind: %s', async (mode) => {
+  test.each(['real', 'simulated'])('leaves no process behind when its runner is killed: %s', async (mode) => {
     const { runner } = await runInTraining(`killed-${mode}`, mode);
     runner.kill('SIGKILL');
     await until(() => !runner.groupRuns());
   });
 });
 
-test('a simulated run has a heap that may fill the machine, and tells where the system ends it', async () => {
+test('a simulated run gets a larger heap, and reports being killed by the system', async () => {
   const script = `
     import { getHeapStatistics } from 'node:v8';
     console.error('heap', getHeapStatistics().heap_size_limit);
@@ -76,12 +76,12 @@ test('a simulated run has a heap that may fill the machine, and tells where the 
   await workplace.write('killed.mjs', script);
   const { status, stderr } = await workplace.run('run', 'killed.mjs', '--mode', 'simulated');
   expect(status).toBe(1);
-  expect(stderr).toMatch(/\nmurmur: the simulation was ended by SIGKILL; .*--peers\n$/);
+  expect(stderr).toMatch(/\nmurmur: the simulation was killed by SIGKILL; .*--peers\n$/);
   const [usual, large] = [...stderr.matchAll(/^heap (\d+)$/gm)].map(([, bytes]) => Number(bytes));
   expect(large).toBeGreaterThan(usual!);
 });
 
-test('a peer whose runner is gone before it has begun leaves, too', async () => {
+test('a peer exits if its runner disconnects before training starts', async () => {
   const manifest = testManifest({ peers: 1, target: { value: 1 }, limits: { samples: 1e9 } });
   const file = await workplace.write('endless.json', JSON.stringify(manifest));
   const args = ['peer', '--json', '--run', file, '--listen', '/ip4/127.0.0.1/tcp/0'];
@@ -110,7 +110,8 @@ test('when one of three peers is killed, the others reach their limit with equal
   const first = peer(0);
   const { addresses } = await first.told('listening');
   const join = ['--join', addresses[0]!];
-  const [second, third] = [peer(1, ...join), peer(2, ...join)];
+  const second = peer(1, ...join);
+  const third = peer(2, ...join);
   const victim = (await third.told('started')).peer;
   const applies = (peer: BuiltMurmur) =>
     peer.events().some((event) => event.type === 'progress' && (event.progress.applied?.[victim] ?? 0) > 0);
@@ -129,7 +130,7 @@ test('when one of three peers is killed, the others reach their limit with equal
   expect([one!.fingerprintHolds, other!.fingerprintHolds]).toEqual([true, true]);
 });
 
-test('a process that was started ahead ends where nobody is left to tell it what to do', async () => {
+test('a prestarted process exits if it has no parent to send it arguments', async () => {
   const ended = await workplace.run('--arguments-to-come');
   expect(ended).toMatchObject({ status: 0, stdout: '', stderr: '' });
 });

@@ -15,7 +15,7 @@ const yaml = readFileSync(new URL('../../deploy/kubernetes.yaml', import.meta.ur
 const [, indented] = /- sh\n +- -c\n +- \|\n((?: {14}.*\n)+)/.exec(yaml)!;
 const command = indented!.replaceAll(/^ {14}/gm, '');
 
-/** Process 1 of a namespace gets no signal that it does not handle, as in a container. Killed together with `unshare`. */
+/** As in a container, process 1 receives only the signals that it handles. It is killed together with `unshare`. */
 const container = ['--pid', '--fork', '--kill-child', '--mount-proc'];
 if (process.getuid?.() !== 0) container.unshift('--user', '--map-root-user');
 const hasContainers = spawnSync('unshare', [...container, 'true']).status === 0;
@@ -29,12 +29,12 @@ beforeAll(async () => {
 });
 beforeEach(({ skip }) => skip(!hasContainers, 'unshare(1) gives no process namespaces here'));
 
-/** Pods have an address each, and the same port. */
+/** Each pod has its own address, and all use the same port. */
 function addressOf(index: number): string {
   return `127.0.0.${2 + index}`;
 }
 
-/** Of a pod's events, where a test failed: enough to tell what it waited for. */
+/** Number of a pod's events to print if a test fails, to show what the pod was waiting for. */
 const LAST_EVENTS = 8;
 const SUMMARY_LENGTH = 300;
 
@@ -76,13 +76,13 @@ class Pod {
     return this.events().filter((event) => event.type === type).length;
   }
 
-  /** Waits until it has said this so many times, which one that has ended never will. */
+  /** Waits until the pod has logged `times` events of this type. Fails if the pod exits first. */
   async told(type: PeerEvent['type'], times = 1): Promise<void> {
     await until(() => this.count(type) >= times || this.#shell.exitCode !== null);
     expect(this.count(type), `${type} in ${this.#log}`).toBe(times);
   }
 
-  /** Tells process 1 to stop, and it alone, as Kubernetes does. */
+  /** Sends SIGTERM to process 1 only, as Kubernetes does. */
   stop(): void {
     const first = readdirSync('/proc').filter((pid) => /^\d+$/.test(pid) && parentOf(pid) === this.#shell.pid);
     expect(first).toHaveLength(1);
@@ -102,7 +102,7 @@ function parentOf(pid: string): number | null {
 
 let volumes = 0;
 
-/** A new one with a manifest in it. Gives its name. */
+/** Creates a volume that contains the manifest, and returns its name. */
 async function volume(manifest: object): Promise<string> {
   const name = `volume-${volumes++}`;
   await mkdir(workplace.path(name));
@@ -110,12 +110,12 @@ async function volume(manifest: object): Promise<string> {
   return name;
 }
 
-/** Two peers meet twice in it, on a busy machine, too. */
+/** Long enough for two peers to connect twice, even on a busy machine. */
 const TIMEOUT_MS = 150_000;
 
-test('a pod that is told to stop leaves its replica, is not complete, and comes back', {
+test('a stopped pod saves its model, exits as incomplete, and resumes when restarted', {
   timeout: TIMEOUT_MS,
-  // It has stood still once, for an unknown cause; what the pods said last is told.
+  // This test has hung once for an unknown reason. On failure, the pods' last events are printed.
   retry: 1,
 }, async () => {
   const drained = await volume(
@@ -137,7 +137,7 @@ test('a pod that is told to stop leaves its replica, is not complete, and comes 
   expect(existsSync(workplace.path(`${drained}/0.mur`))).toBe(true);
 });
 
-test('a pod is complete where a limit has ended the run, and fails on bad input', { timeout: TIMEOUT_MS }, async () => {
+test('a pod completes when the run reaches a limit, and fails on bad input', { timeout: TIMEOUT_MS }, async () => {
   const limited = await volume(testManifest({ peers: 2, target: { value: 1 }, limits: { samples: 4000 } }));
   const pods = [0, 1].map((index) => new Pod(limited, index));
   expect(await Promise.all(pods.map((pod) => pod.ended))).toEqual([0, 0]);

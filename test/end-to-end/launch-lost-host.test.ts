@@ -13,8 +13,8 @@ import { Workplace } from './workplace.ts';
 const SSHD = '/usr/sbin/sshd';
 const hasSsh = existsSync(SSHD) && spawnSync('ssh', ['-V']).status === 0;
 const ADDRESSES = { launcher: ['10.0.0.1'], healthy: ['10.0.0.2'], lost: ['10.0.0.3'] };
-/** The stages run side by side, since they mostly wait for timeouts. */
-const PATIENCE_MS = 600_000;
+/** The stages run concurrently, since they mostly wait for timeouts. */
+const TIMEOUT_MS = 600_000;
 
 const MURMUR = `${process.execPath} ${builtModule}`;
 const LOGIN = 'sh -c "$SSH_ORIGINAL_COMMAND"';
@@ -37,7 +37,7 @@ const stages = [
 
 const workplace = new Workplace();
 
-/** Starts an sshd whose logins greet without a final newline, and keep a copy of every model that the host holds. */
+/** Starts an sshd whose logins print a banner without a final newline, and back up every model on the host. */
 async function startSshd(hosts: Hosts, host: string, folder: string, login: string): Promise<void> {
   const home = join(folder, host);
   await mkdir(join(home, 'originals'), { recursive: true });
@@ -88,7 +88,7 @@ describeOnHosts('murmur launch over OpenSSH with a greeting', () => {
 
   test.runIf(hasSsh).concurrent.for(stages.map((stage, index) => ({ ...stage, index })))(
     'keeps every model when a host is cut off $stage',
-    { timeout: PATIENCE_MS },
+    { timeout: TIMEOUT_MS },
     async ({ index, login, isCutAtStart, started, trained, saved }, { expect, onTestFinished }) => {
       const folder = workplace.path(`stage-${index}`);
       const hosts = await Hosts.start(ADDRESSES);
@@ -129,7 +129,7 @@ describeOnHosts('murmur launch over OpenSSH with a greeting', () => {
     .runIf(hasSsh)
     .concurrent(
       'ends when a peer hangs, on hosts that have only IPv6 addresses',
-      { timeout: PATIENCE_MS },
+      { timeout: TIMEOUT_MS },
       async ({ expect, onTestFinished }) => {
         const folder = workplace.path('hung');
         const hosts = await Hosts.start({ launcher: ['fd00::1'], healthy: ['fd00::2'], hung: ['fd00::3'] });

@@ -10,7 +10,7 @@ import { builtModule, until, wholeLines } from './built-murmur.ts';
 import { freePort } from './severable-wire.ts';
 import { Workplace } from './workplace.ts';
 
-/** It has to be called by its whole path. */
+/** sshd must be started by its absolute path. */
 const SSHD = '/usr/sbin/sshd';
 const hasSsh = existsSync(SSHD) && spawnSync('ssh', ['-V']).status === 0;
 
@@ -18,7 +18,7 @@ const workplace = new Workplace();
 let sshd: ReturnType<typeof spawn>;
 let ssh: string;
 
-/** A server of this test's own on loopback, which lets in its own key alone. */
+/** Starts a private sshd on loopback that accepts only this test's key. */
 beforeAll(async () => {
   if (!hasSsh) return;
   const port = await freePort();
@@ -32,9 +32,9 @@ beforeAll(async () => {
   await workplace.write('ssh', textOf({ Port: port, IdentityFile: path('client'), StrictHostKeyChecking: 'no' }));
   if (process.getuid?.() === 0) await mkdir('/run/sshd', { recursive: true });
   sshd = spawn(SSHD, ['-D', '-e', '-f', path('sshd')], { stdio: ['ignore', 'ignore', 'pipe'] });
-  let said = '';
-  sshd.stderr!.on('data', (chunk) => (said += chunk));
-  await until(() => said.includes('listening'));
+  let log = '';
+  sshd.stderr!.on('data', (chunk) => (log += chunk));
+  await until(() => log.includes('listening'));
   ssh = `ssh -F ${path('ssh')} -o UserKnownHostsFile=/dev/null -o LogLevel=ERROR`;
 });
 afterAll(async () => {
@@ -71,7 +71,7 @@ async function launched(hosts: string, murmur: string, ...more: readonly string[
 const here = `${userInfo().username}@127.0.0.1 slots=3\n`;
 const builtMurmur = `${process.execPath} ${builtModule}`;
 
-test('peers that are started by ssh reach their target, and what they learned comes back', async () => {
+test('peers started over ssh reach their target, and their models are fetched', async () => {
   await workplace.run('plan', 'small.mjs', '--out', 'manifest.json');
   const launch = await launched(here, builtMurmur);
   const { status, stdout, stderr } = await launch.ended;
@@ -87,18 +87,20 @@ test('peers that are started by ssh reach their target, and what they learned co
   expect(await readFile(workplace.path(`runs/${folder}/manifest.json`), 'utf8')).not.toContain('swarm');
 });
 
-test('a host without murmur is named with what it said, and nothing is left running', async () => {
+test('a host without murmur is reported with its error output', async () => {
   const { status, stderr } = await (await launched('localhost\n127.0.0.1\n', 'no-such-murmur')).ended;
-  expect(stderr.trim().split('\n').at(-1)).toMatch(/^murmur: peer on localhost: .*no-such-murmur: not found; see what/);
+  expect(stderr.trim().split('\n').at(-1)).toMatch(
+    /^murmur: peer on localhost: .*no-such-murmur: not found; check that `ssh localhost murmur --version` works/,
+  );
   expect(status).toBe(1);
 });
 
-test('a swarm that was stopped goes on from its checkpoints when it is launched again', async () => {
+test('a stopped swarm resumes from its checkpoints when it is launched again', async () => {
   const endless = ['--set', 'target.value=1', '--set', 'limits.samples=1e9'];
   await workplace.run('plan', 'small.mjs', ...endless, '--out', 'manifest.json');
   const stoppedBeyond = async (samples: number) => {
     const launch = await launched(here, builtMurmur, '--state', workplace.path('kept'));
-    await until(() => toldSamples(launch.stderr) > samples);
+    await until(() => reportedSamples(launch.stderr) > samples);
     launch.kill('SIGTERM');
     const { status, stdout, stderr } = await launch.ended;
     expect(status, stderr).toBe(1);
@@ -116,8 +118,8 @@ test('a swarm that was stopped goes on from its checkpoints when it is launched 
   expect(after.map(({ peer }) => peer)).toEqual(before.map(({ peer }) => peer));
 });
 
-/** The whole swarm's, by the latest lines that a launch wrote. */
-function toldSamples(progress: string): number {
+/** Returns the swarm's sample count from the latest progress line. */
+function reportedSamples(progress: string): number {
   const [, samples = '0'] = [...progress.matchAll(/ ([\d,]+) of [\d,]+ samples/g)].at(-1) ?? [];
   return Number(samples.replaceAll(',', ''));
 }

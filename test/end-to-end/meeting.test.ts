@@ -10,7 +10,7 @@ const workplace = new Workplace();
 const endless = (peers: number) =>
   testManifest({ peers, target: { value: 1 }, limits: { samples: 1e9, seconds: 200 } });
 
-/** Starts a peer with such options beside `--run` and `--listen`. */
+/** Starts a peer with `--run`, `--listen` and the given options. */
 async function start(peers: number, port: number, ...options: readonly string[]): Promise<BuiltMurmur> {
   const file = await workplace.write(`manifest-${peers}.json`, JSON.stringify(endless(peers)));
   return workplace.start('peer', '--json', '--run', file, '--listen', `/ip4/127.0.0.1/tcp/${port}`, ...options);
@@ -24,14 +24,14 @@ const progressOf = (peer: BuiltMurmur) =>
 const appliesOthers = (peer: BuiltMurmur, others: number) =>
   Object.values(progressOf(peer)?.progress.applied ?? {}).filter((updates) => updates > 0).length >= others;
 
-/** Asks all to stop, and tells what their replicas are. */
+/** Stops all peers and returns their distinct fingerprints. */
 async function fingerprints(peers: readonly BuiltMurmur[]): Promise<Set<string>> {
   for (const peer of peers) peer.kill('SIGTERM');
   for (const peer of peers) await peer.ended;
   return new Set(peers.map((peer) => peer.event('finished')!.report.fingerprint));
 }
 
-test('one command line serves all peers, which agree on their shards', async () => {
+test('peers started with the same options agree on their shards', async () => {
   const ports = [await freePort(), await freePort(), await freePort()];
   const peers = await Promise.all(ports.map((port) => start(3, port, ...join(...ports))));
   await until(() => peers.every((peer) => appliesOthers(peer, 2)));
@@ -40,7 +40,7 @@ test('one command line serves all peers, which agree on their shards', async () 
   expect((await fingerprints(peers)).size).toBe(1);
 });
 
-test('a first peer that is started anew with nothing is found by the others, and joins their run', async () => {
+test('the first peer rejoins the run after restarting without state or --join', async () => {
   const ports = [await freePort(), await freePort(), await freePort()];
   const first = await start(3, ports[0]!, '--shard', '0');
   await first.told('listening');
@@ -52,13 +52,14 @@ test('a first peer that is started anew with nothing is found by the others, and
   await first.ended;
   const anew = await start(3, ports[0]!, '--shard', '0');
   await until(() => [anew, ...others].every((peer) => appliesOthers(peer, 2)));
-  // It starts as soon as it knows one that trains.
+  // It starts as soon as it finds a peer that is training.
   expect(anew.event('started')!.members).toBeGreaterThan(1);
   expect((await fingerprints([anew, ...others])).size).toBe(1);
 });
 
-test('two peers that were given one shard are named to each other, with the shard that nobody has', async () => {
-  const [one, other] = [await freePort(), await freePort()];
+test('two peers with the same shard warn about each other and name the unassigned shard', async () => {
+  const one = await freePort();
+  const other = await freePort();
   const peers = [await start(2, one, '--shard', '0'), await start(2, other, '--shard', '0', ...join(one))];
   await until(() => peers.every((peer) => warnings(peer, 'SHARD_TAKEN').length > 0));
   expect(warnings(peers[0]!, 'SHARD_TAKEN')).toEqual([
@@ -66,7 +67,7 @@ test('two peers that were given one shard are named to each other, with the shar
   ]);
 });
 
-test('a process with a copy of a state folder ends with one line that tells so, and the others go on', async () => {
+test('a process with a copied state folder exits with a one-line error, and the others keep training', async () => {
   const ports = [await freePort(), await freePort(), await freePort()];
   const state = (name: string) => ['--state', workplace.path(name), '--checkpoint-seconds', '1'];
   const peers = [

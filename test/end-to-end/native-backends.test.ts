@@ -8,28 +8,28 @@ const workplace = new Workplace();
 const serve = httpServers();
 afterEach(() => vi.unstubAllEnvs());
 
-test('a native backend that is not there is asked for in vain, and the answer tells how to get it', async () => {
+test('requesting a native backend that is not installed fails with the command to install it', async () => {
   vi.stubEnv('MURMUR_TENSORFLOW', workplace.path('nothing'));
   const ended = await workplace.run('run', 'small.mjs', '--backend', 'tensorflow-gpu');
   expect(ended.status).toBe(2);
   expect(ended.stderr).toMatch(/^murmur: backend tensorflow-gpu: .*; run: murmur setup tensorflow --gpu$/m);
 });
 
-test('a native backend is looked for where the package index is', async () => {
+test('murmur setup uses the configured package index', async () => {
   const index = await serve((_, response) => response.end('<html></html>'));
   vi.stubEnv('MURMUR_TENSORFLOW', workplace.path('nothing'));
   vi.stubEnv('PIP_INDEX_URL', index);
   vi.stubEnv('NO_PROXY', '127.0.0.1');
-  // A compiler is asked for first.
+  // Setup checks for a compiler first.
   vi.stubEnv('CXX', 'true');
   const ended = await workplace.run('setup', 'tensorflow');
   expect(ended.status).toBe(2);
-  expect(ended.stderr).toContain(`${index}tensorflow-cpu/: no file tensorflow_cpu-`);
+  expect(ended.stderr).toContain(`${index}tensorflow-cpu/: the index does not list tensorflow_cpu-`);
 });
 
 const tensorflow = presentBackends.find((name) => name.startsWith('tensorflow'));
 test.skipIf(tensorflow === undefined)(
-  'peers train on TensorFlow, and end with the same bits (skipped where nobody ran murmur setup tensorflow)',
+  'peers train on TensorFlow and finish with identical weights (requires murmur setup tensorflow)',
   async () => {
     const ended = await workplace.run('run', 'small.mjs', '--json', '--backend', tensorflow!, '--set', 'control=null');
     expect(ended.status, ended.stderr).toBe(0);
@@ -38,7 +38,7 @@ test.skipIf(tensorflow === undefined)(
   },
 );
 
-test('peers take the best backend that is there', async () => {
+test('peers select the best available backend', async () => {
   const ended = await workplace.run('run', 'small.mjs', '--json', '--set', 'control=null');
   expect(ended.status, ended.stderr).toBe(0);
   expect(JSON.parse(ended.stdout)).toMatchObject({ backend: bestBackend, converged: true });

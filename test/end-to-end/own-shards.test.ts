@@ -8,7 +8,7 @@ const workplace = new Workplace();
 beforeAll(() => writeOwnShards(workplace.folder, 1));
 
 test('peers with two labels each learn all of them', async () => {
-  // Out of reach for whoever knows two labels of eight.
+  // A model trained on two of the eight labels cannot reach this target.
   const sets = setFlags({ ...ownShards, 'target.value': 0.6 });
   const ended = await workplace.run('run', 'small.mjs', '--json', '--out', 'runs', ...sets);
   expect(ended.status, ended.stderr).toBe(0);

@@ -7,8 +7,8 @@ import { describeOnHosts } from '../support/hosts.ts';
 import { builtModule, until } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';
 
-/** Seven processes start here in three turns: minutes, where others have the processors. */
-const PATIENCE_MS = 600_000;
+/** Seven processes start in three waves, which can take minutes on a busy machine. */
+const TIMEOUT_MS = 600_000;
 
 const workplace = new Workplace();
 
@@ -27,7 +27,7 @@ describeOnHosts('peers on hosts with public addresses', () => {
 
   afterEach(() => hosts.close());
 
-  /** A peer on a host, and what it tells. */
+  /** Starts a peer on a host and collects its events. */
   function start(host: string, shard: number, join: readonly string[] = []) {
     const flags = ['--shard', String(shard), ...join.flatMap((address) => ['--join', address])];
     const peer = ['peer', '--json', '--run', 'manifest.json', '--listen', '/ip4/0.0.0.0/tcp/4001', ...flags];
@@ -47,15 +47,16 @@ describeOnHosts('peers on hosts with public addresses', () => {
   }
 
   it(
-    'meet although the first of them is killed while they wait, and end with one model',
+    'connect even if the first peer is killed while they wait, and finish with equal weights',
     async () => {
       await workplace.run('plan', 'small.mjs', '--peers', '4', '--out', 'manifest.json');
       const first = start('a', 0);
-      const [b, c] = [start('b', 1, ['/ip4/11.0.0.1/tcp/4001']), start('c', 2, ['/ip4/11.0.0.1/tcp/4001'])];
+      const b = start('b', 1, ['/ip4/11.0.0.1/tcp/4001']);
+      const c = start('c', 2, ['/ip4/11.0.0.1/tcp/4001']);
       await until(() => [first, b, c].every(({ knows }) => knows() === 2));
       first.child.kill('SIGKILL');
       await first.ended;
-      // One joins the one, one the other: there is one run only where these two have each other.
+      // d joins b and e joins c, so they form one swarm only if b and c are connected to each other.
       const peers = [b, c, start('d', 3, ['/ip4/12.0.0.1/tcp/4001']), start('e', 0, ['/ip4/13.0.0.1/tcp/4001'])];
       expect(await Promise.all(peers.map(({ ended }) => ended))).toEqual([0, 0, 0, 0]);
 
@@ -66,6 +67,6 @@ describeOnHosts('peers on hosts with public addresses', () => {
       expect(summary).toMatchObject({ vectorsEqual: true, fingerprintsEqual: true });
       expect(summary.peers).toHaveLength(4);
     },
-    PATIENCE_MS,
+    TIMEOUT_MS,
   );
 });

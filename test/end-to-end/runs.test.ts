@@ -41,7 +41,7 @@ const peerKeys = [
 ];
 const SMALL_PARAMETERS = 784 * 24 + 24 + 24 * 10 + 10;
 
-/** Runs a scenario with `--json`, and gives its end, its summary and its folder. */
+/** Runs a scenario with `--json`. Returns the process result, the summary and the run folder. */
 async function run(scenario: string, out: string, ...more: string[]) {
   const ended = await workplace.run('run', scenario, '--json', '--out', out, ...more);
   expect(ended.stdout, ended.stderr).not.toBe('');
@@ -54,7 +54,7 @@ function summaryOf({ stdout }: Ended): Summary {
 }
 
 describe('three real peers', () => {
-  test('reach an easy target and leave the whole record', async () => {
+  test('reach an easy target and write a complete run folder', async () => {
     const { ended, summary, folder } = await run('small.mjs', 'partial', '--backend', 'wasm');
     expect(ended.status, ended.stderr).toBe(0);
     expect(ended.stderr).toMatch(/^small: 3 peers, partial/);
@@ -92,7 +92,7 @@ describe('three real peers', () => {
     expect(new Set(summary.peers.map(({ accuracy }) => accuracy)).size).toBe(1);
 
     const { wireSent, sentToTarget, denseEquivalent, wireRatio, atInterfaces } = summary.bytes;
-    // Each packet has a head, and most carry more than that.
+    // Every packet has a header, but most packets carry a larger payload.
     expect(atInterfaces! / wireSent).toBeGreaterThan(1.03);
     expect(atInterfaces! / wireSent).toBeLessThan(2);
     expect(wireSent).toBe(summary.peers.reduce((sum, { bytesSent }) => sum + bytesSent, 0));
@@ -119,19 +119,19 @@ describe('three real peers', () => {
     expect(report).not.toMatch(/(src|href|url|@import)\s*[=("' ]+(https?:)?\/\//i);
   });
 
-  test.each(['dense', 'all-reduce'])('exchange by strategy %s as well', async (strategy) => {
+  test.each(['dense', 'all-reduce'])('also train with the %s strategy', async (strategy) => {
     const { ended, summary } = await run('small.mjs', strategy, '--set', `exchange.strategy=${strategy}`);
     expect(ended.status, ended.stderr).toBe(0);
     expect(summary).toMatchObject({ strategy, converged: true, vectorsEqual: true, fingerprintsEqual: true });
     if (strategy === 'dense') {
       expect(summary.peers.map(({ appliedShare }) => appliedShare)).toEqual([1, 1, 1]);
-      // Framing, encryption and statuses cost something, little beside whole vectors.
+      // Framing, encryption and status messages add little to dense updates.
       expect(summary.bytes.wireRatio).toBeGreaterThan(0.8);
       expect(summary.bytes.wireRatio).toBeLessThanOrEqual(1);
     }
   });
 
-  test('that do not reach their target end with status 3', async () => {
+  test('exit with status 3 if they miss their target', async () => {
     const limits = ['--set', 'target.value=1', '--set', 'limits.samples=3000'];
     const { ended, summary } = await run('small.mjs', 'missed', ...limits);
     expect(ended.status, ended.stderr).toBe(3);
@@ -140,7 +140,7 @@ describe('three real peers', () => {
   });
 });
 
-test('four peers in two processes end alike, and tell the memory of their process once', async () => {
+test('four peers in two processes finish with equal weights, and report memory once per process', async () => {
   const { ended, summary, folder } = await run('small.mjs', 'hosted', '--peers', '4', '--processes', '2');
   expect(ended.status, ended.stderr).toBe(0);
   expect(summary).toMatchObject({ converged: true, vectorsEqual: true, fingerprintsEqual: true });
@@ -156,21 +156,21 @@ test('four peers in two processes end alike, and tell the memory of their proces
   expect(shards.sort()).toEqual([0, 1, 2, 3].map((index) => [index, 375]));
 });
 
-test('eight peers in two processes reach their target by gossip, with no more feeds than they may have', async () => {
+test('eight peers in two processes reach their target by gossip, within their feed limit', async () => {
   const gossip = ['--set', 'exchange.topology=gossip', '--set', 'exchange.feeds=3', '--set', 'training.batchSize=16'];
   const { ended, summary } = await run('small.mjs', 'gossip', '--peers', '8', '--processes', '2', ...gossip);
   expect(ended.status, ended.stderr).toBe(0);
   expect(summary).toMatchObject({ converged: true, vectorsEqual: true, fingerprintsEqual: true });
   expect(summary.peers.map(({ appliedShare }) => appliedShare)).toEqual(Array(8).fill(1));
   for (const { feeds, connections } of summary.peers) {
-    // One more, for those whom no chain of neighbors reaches.
+    // One extra feed covers peers that no chain of neighbors reaches.
     expect(feeds).toBeLessThanOrEqual(3 + 1);
     expect(feeds).toBeGreaterThan(0);
     expect(connections).toBeGreaterThan(0);
   }
 });
 
-test('two peers train on the cpu backend where it is asked for', async () => {
+test('two peers train on the cpu backend when it is requested', async () => {
   const limits = ['--set', 'target.value=0.2', '--set', 'limits.samples=6000'];
   const { ended, summary } = await run('small.mjs', 'cpu', '--backend', 'cpu', '--peers', '2', ...limits);
   expect(ended.status, ended.stderr).toBe(0);
@@ -178,19 +178,20 @@ test('two peers train on the cpu backend where it is asked for', async () => {
   expect(summary.peers).toHaveLength(2);
 });
 
-test('quickstart tells people what came of it, beside what each peer reaches alone', async () => {
+test('quickstart prints a summary that includes the accuracy of each peer training alone', async () => {
   const limits = ['--set', 'target.value=0.5', '--set', 'data.train=2000', '--set', 'data.test=500'];
   const { status, stdout, stderr } = await workplace.run('run', 'quickstart', '--peers', '2', ...limits);
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
   expect(stdout).not.toContain('\x1b');
   for (const line of [
-    /^time to convergence +[\d.]+ s to 50.00 % accuracy$/m,
-    /^final accuracy +[\d.]+ % \(median; /m,
+    /^time to target +[\d.]+ s to 50.00 % accuracy$/m,
+    /^final accuracy +[\d.]+ %$/m,
     /^samples to target +[\d,]+$/m,
-    /^each peer alone +[\d.]+ % .* without exchange$/m,
-    /^bytes sent +.*; every gradient whole to every peer: .* times as much$/m,
-    /^version vectors +equal on all peers$/m,
-    /^fingerprints +equal on all peers$/m,
+    /^each peer alone +[\d.]+ %( \(median; .*\))?, trained on its own shard without exchange$/m,
+    /^bytes sent +[\d.]+ \w?B by all peers \([\d.]+ \w?B to reach the target\)$/m,
+    /^uncompressed +[\d.]+ \w?B to send every gradient to every peer \([\d.,]+ times as much\)$/m,
+    /^applied updates +equal on all peers$/m,
+    /^shared weights +equal on all peers$/m,
     /^report +runs\/quickstart-.*report.html$/m,
   ]) {
     expect(stdout).toMatch(line);
@@ -201,7 +202,7 @@ test('a peer started by hand finishes by itself', async () => {
   const manifest = testManifest({ peers: 1, target: { value: 0.2 }, limits: { samples: 5000 } });
   const file = await workplace.write('alone.json', JSON.stringify(manifest));
   const { status, stdout } = await workplace.run('peer', '--run', file, '--listen', '/ip4/127.0.0.1/tcp/0');
-  expect(stdout).toMatch(/ listens on \/ip4\/127\.0\.0\.1\/tcp\/\d+\/p2p\//);
+  expect(stdout).toMatch(/ listening on \/ip4\/127\.0\.0\.1\/tcp\/\d+\/p2p\//);
   expect(stdout).toMatch(/finished: accuracy [\d.]+ %/);
   expect(status).toBe(0);
 });

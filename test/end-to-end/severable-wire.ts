@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 
-/** A TCP port of this machine that is free at the moment. */
+/** Returns a local TCP port that is currently free. */
 export async function freePort(): Promise<number> {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -11,7 +11,7 @@ export async function freePort(): Promise<number> {
   return port;
 }
 
-/** A way to a port, through a port of its own, that a test can cut and mend. */
+/** A TCP proxy that a test can cut and restore. */
 export class SeverableWire {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
@@ -33,7 +33,7 @@ export class SeverableWire {
     return (this.#server.address() as AddressInfo).port;
   }
 
-  /** Ends all that passes; whoever calls is turned away. */
+  /** Closes all connections and rejects new ones. */
   cut(): void {
     this.#cut = true;
     for (const socket of this.#sockets) socket.destroy();

@@ -5,7 +5,7 @@ import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();
 
-/** Real peers of unlike budgets; the whole test set of generated digits, as `murmur evaluate` takes it. */
+/** Real peers with different compression budgets. They use the full digits test set, as `murmur evaluate` does. */
 const budgets = `
 import small from './small.mjs';
 
@@ -19,7 +19,7 @@ export default {
 };
 `;
 
-test('every peer leaves a file within its own budget that is as good as it says', async () => {
+test('every peer saves a model within its budget that has the reported accuracy', async () => {
   await workplace.write('budgets.mjs', budgets);
   const { status, stdout, stderr } = await workplace.run(
     'run',
@@ -38,7 +38,7 @@ test('every peer leaves a file within its own budget that is as good as it says'
     if (shard % 2 === 0) expect(denseBytes! / replicaBytes!).toBeGreaterThan(20);
     else expect(replicaBytes).toBeGreaterThan(denseBytes!);
     expect(accuracy).toBeGreaterThan(0.5);
-    const told = await workplace.run('evaluate', file!, '--data', 'digits', '--seed', '1', '--json');
-    expect(JSON.parse(told.stdout).accuracy).toBeCloseTo(accuracy!, 3);
+    const evaluated = await workplace.run('evaluate', file!, '--data', 'digits', '--seed', '1', '--json');
+    expect(JSON.parse(evaluated.stdout).accuracy).toBeCloseTo(accuracy!, 3);
   }
 });

@@ -5,16 +5,16 @@ import { type BuiltMurmur, until } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();
-/** Of the key's protocol: a number that each side draws for a connection. */
+/** Size of the nonce that each side sends in the pre-shared key handshake. */
 const NONCE_BYTES = 24;
 const AT_LEAST = 500;
-/** Of each peer while strangers connect: thousands of samples, and updates that it could not make without the other's. */
+/** Rounds that each peer must complete during the flood. It cannot get this far without the other peer's updates. */
 const ROUNDS = 200;
 
 const roundOf = (peer: BuiltMurmur) =>
   peer.events().reduce((latest, event) => (event.type === 'progress' ? event.progress.round : latest), 0);
 
-test('strangers without the key who flood and stall learn nothing, and peers train on', async () => {
+test('clients without the key that flood and stall receive only a nonce, and the peers keep training', async () => {
   const run = testManifest({ peers: 2, target: { value: 1 }, limits: { samples: 1e9, seconds: 100 } });
   const manifest = await workplace.write('manifest.json', JSON.stringify(run));
   await workplace.run('plan', 'small.mjs', '--out', 'other.json', '--key', 'swarm.key');

@@ -42,7 +42,7 @@ test('murmur run prints a warning about a private table once, and logs it', asyn
   );
 });
 
-test('murmur peer prints a warning about its private table, and trains on', async () => {
+test('murmur peer prints a warning about its private table, and keeps training', async () => {
   await writePrivateRun();
   expect((await workplace.run('plan', 'private.mjs')).stderr).toMatch(WARNING);
   const flags = ['--run', 'manifest.json', '--data', 'own/a', '--listen', '/ip4/127.0.0.1/tcp/0'];

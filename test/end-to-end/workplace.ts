@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll } from 'vitest';
 import { BuiltMurmur, type Ended } from './built-murmur.ts';
 
-/** Three peers, a network of 784-24-10, digits by the hundred: at its easy target in a second of training. */
+/** Three peers train a 784-24-10 model on a small digits data set, and reach an easy target in about a second. */
 const scenario = `
 import { defineScenario, tf } from 'murmuration';
 
@@ -26,7 +26,9 @@ export default defineScenario({
 });
 `;
 
-/** A folder for the tests of one file, with the scenario `small.mjs` in it, and the processes that they start. */
+/**
+ * A temporary folder for one test file. It contains the scenario `small.mjs` and tracks the processes started in it.
+ */
 export class Workplace {
   folder!: string;
   readonly #started: BuiltMurmur[] = [];
@@ -49,7 +51,7 @@ export class Workplace {
     return started;
   }
 
-  /** Runs to the end. */
+  /** Runs the command and waits for it to exit. */
   run(...args: readonly string[]): Promise<Ended> {
     return this.start(...args).ended;
   }

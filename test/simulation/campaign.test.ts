@@ -8,7 +8,7 @@ import { syntheticWorkload } from '../campaign/synthetic-workload.ts';
 const SYNTHETIC_SEEDS = 40;
 const REAL_SEEDS = 2;
 
-test('whatever befalls a swarm, what must hold does: synthetic gradients', async () => {
+test('the invariants hold under random faults with synthetic gradients', async () => {
   const failures: Failure[] = [];
   const seeds = { first: 1, count: SYNTHETIC_SEEDS, step: 1 };
   const onFailure = (failure: Failure) => failures.push(failure);
@@ -17,7 +17,7 @@ test('whatever befalls a swarm, what must hold does: synthetic gradients', async
   expect(passed).toBe(SYNTHETIC_SEEDS);
 });
 
-test('and with real mathematics', async () => {
+test('the invariants hold under random faults with real training', async () => {
   const failures: Failure[] = [];
   const seeds = { first: 1, count: REAL_SEEDS, step: 1 };
   const onFailure = (failure: Failure) => failures.push(failure);
@@ -27,14 +27,16 @@ test('and with real mathematics', async () => {
   expect(failures).toEqual([]);
 });
 
-test('one seed draws one swarm, and leaves the same trace to the byte; swarms of many kinds are drawn', async () => {
+test('the same seed gives a byte-identical trace, and different seeds give varied swarms', async () => {
   const traceOf = async (first: number) => {
     const lines: string[] = [];
     const seeds = { first, count: 1, step: 1 };
     await runCampaign(syntheticWorkload, { seeds, onFailure: () => {}, trace: (line) => lines.push(line) });
     return lines.join('\n');
   };
-  const [first, again, other] = [await traceOf(7), await traceOf(7), await traceOf(8)];
+  const first = await traceOf(7);
+  const again = await traceOf(7);
+  const other = await traceOf(8);
   expect(again).toBe(first);
   expect(other).not.toBe(first);
   expect(first).toMatch(/^ +\d+\.\d{6} s {2}fault {5}\{"kind":"/m);

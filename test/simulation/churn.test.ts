@@ -18,7 +18,7 @@ afterAll(() => compute.dispose());
 
 /** A round takes 80 ms. */
 const surroundings = { link: { latencyMs: 5, jitterMs: 20 }, model: { stepMs: 40, evaluationMs: 5 } };
-/** Room for the updates of all origins in some three seconds. */
+/** Holds about three seconds of updates from all origins. */
 const TINY_LOG_BYTES = 105_000;
 
 const swarm = (faults: readonly Fault[], init: Partial<TrainerSwarmInit> = {}): Promise<Outcome> =>
@@ -30,12 +30,12 @@ const ofType = <T extends PeerEvent['type']>(events: readonly PeerEvent[], type:
 const originsOf = ({ reports }: Outcome, name: string) =>
   Object.keys(reports[0]!.vector).filter((origin) => origin.startsWith(`${name}/`));
 
-/** No peer has waited for the exchange at one stretch for longer than three rounds take. */
+/** Checks that no peer was blocked on the exchange for more than three rounds at a time. */
 function expectNoPause(reports: Outcome['reports']): void {
   for (const { longestBlockSeconds } of reports) expect(longestBlockSeconds).toBeLessThan(3 * 0.08);
 }
 
-test('when one of four crashes for good the others reach the target without a pause', async () => {
+test('when one of four peers crashes permanently, the others reach the target without pausing', async () => {
   const reachable = {
     ...manifest,
     target: { ...manifest.target, value: 0.7 },
@@ -49,9 +49,9 @@ test('when one of four crashes for good the others reach the target without a pa
   expectNoPause(outcome.reports);
 });
 
-describe('a peer that crashed and comes back', () => {
-  test('with old weights sets nobody back, and a newcomer starts as accurate as the others', async () => {
-    // At this rate the shared model does not get worse by itself.
+describe('a peer that restarts after a crash', () => {
+  test('does not set the others back with its old weights, and a new peer starts as accurate as the others', async () => {
+    // At this learning rate, the shared weights do not get worse on their own.
     const calm = {
       ...manifest,
       training: { ...manifest.training, learningRate: 0.01 },
@@ -77,7 +77,7 @@ describe('a peer that crashed and comes back', () => {
     expect(first.accuracy).toBeGreaterThan(meanAccuracy(first.atMs - 2_000) - 0.01);
   });
 
-  test('goes on from its checkpoint with what the logs of the others bring, its own later updates included', async () => {
+  test('resumes from its checkpoint and catches up from the update logs, including its own later updates', async () => {
     const outcome = await swarm([
       { kind: 'crash', peer: 3, atMs: 4_700 },
       { kind: 'start', peer: 3, atMs: 6_000 },
@@ -88,12 +88,12 @@ describe('a peer that crashed and comes back', () => {
     expect(restored!.rounds).toBeGreaterThan(20);
     expect(ofType(outcome.events, 'adopted')).toEqual([]);
     const [former, latter] = originsOf(outcome, 'peer-3');
-    // What was published between the checkpoint and the crash is in, under the former origin.
+    // Updates published between the checkpoint and the crash are included, under the previous origin.
     expect(outcome.reports[0]!.vector[former!]).toBeGreaterThan(restored!.rounds);
     expect(outcome.reports[0]!.vector[latter!]).toBeGreaterThan(20);
   });
 
-  test('takes a replica where the logs do not reach, before its first round', async () => {
+  test('loads a snapshot before its first round if the update logs do not go back far enough', async () => {
     const outcome = await swarm(
       [
         { kind: 'freeze-disk', peer: 3, atMs: 2_500 },
@@ -109,7 +109,7 @@ describe('a peer that crashed and comes back', () => {
     expect(adopted[0]!.atMs).toBeLessThanOrEqual(started[1]!.atMs);
   });
 
-  test('is back even where all others crashed with it', async () => {
+  test('resumes even if all other peers crashed too', async () => {
     const all = [0, 1, 2, 3];
     const outcome = await swarm([
       ...all.map((peer): Fault => ({ kind: 'crash', peer, atMs: 4_500 + 7 * peer })),
@@ -120,7 +120,7 @@ describe('a peer that crashed and comes back', () => {
   });
 });
 
-test('a peer that joins late has at once what those have that are there, of those that have left, too', async () => {
+test('a peer that joins late immediately gets all updates, including those of peers that have left', async () => {
   const outcome = await swarm(
     [
       { kind: 'crash', peer: 1, atMs: 3_000 },
@@ -128,7 +128,7 @@ test('a peer that joins late has at once what those have that are there, of thos
     ],
     { logBytes: TINY_LOG_BYTES },
   );
-  // The newcomer has the shard of another, and that of the one that is gone is nobody's.
+  // The new peer duplicates another peer's shard, and the departed peer's shard is unassigned.
   expectOneModel(outcome, 4, ['TOO_FAR_BEHIND', 'SHARD_TAKEN']);
   expect(originsOf(outcome, 'peer-1')).toHaveLength(1);
   const [evaluation] = ofType(outcome.events, 'evaluation').filter(({ peer }) => peer === 'peer-4');
@@ -139,7 +139,7 @@ test('a peer that joins late has at once what those have that are there, of thos
   expect(ofType(outcome.events, 'adopted').filter(({ peer }) => peer === 'peer-4')).toHaveLength(1);
 });
 
-test('a peer that joins as the run ends judges the model of the others, not its start', async () => {
+test('a peer that joins as the run stops evaluates the shared weights, not its initial weights', async () => {
   const outcome = await swarm([{ kind: 'start', peer: 4, atMs: 16_330 }]);
   expectOneModel(outcome, 5);
   expect(outcome.reports[4]!.rounds).toBe(0);
@@ -147,9 +147,9 @@ test('a peer that joins as the run ends judges the model of the others, not its 
     if (peer === 'peer-4') expect(accuracy).toBeGreaterThan(outcome.reports[0]!.accuracy! - 0.05);
 });
 
-test('replicas are pruned alike by who was there all the time, who came back and who came late', async () => {
+test('peers prune their replicas identically whether they stayed, restarted or joined late', async () => {
   const small = { ...manifest, compression: { enabled: true, density: 0.1, levels: 8 } };
-  // The masks are final from 9.6 s on, codebooks are there from 11.2 s on.
+  // The masks are final after 9.6 s, and codebooks exist after 11.2 s.
   const outcome = await swarm(
     [
       { kind: 'crash', peer: 3, atMs: 8_000 },
@@ -167,8 +167,8 @@ test('replicas are pruned alike by who was there all the time, who came back and
   }
 });
 
-describe('two pairs that were parted', () => {
-  test('meet in one model with nothing lost where the logs reach', async () => {
+describe('two pairs after a network split', () => {
+  test('converge to one model without losing updates if the update logs cover the split', async () => {
     const outcome = await swarm([
       { kind: 'part', peers: [0, 1], atMs: 3_000 },
       { kind: 'part', peers: [], atMs: 6_000 },
@@ -178,7 +178,7 @@ describe('two pairs that were parted', () => {
     expect(Object.values(outcome.reports[0]!.vector).reduce((sum, to) => sum + to, 0)).toBe(outcome.published.count);
   });
 
-  test('meet in one model where they do not; the side that stands lower puts its updates back', async () => {
+  test('converge to one model if the logs do not cover it, and the side that is behind resends its updates', async () => {
     const outcome = await swarm(
       [
         { kind: 'part', peers: [0, 1], atMs: 2_000 },
@@ -190,7 +190,8 @@ describe('two pairs that were parted', () => {
     const adopted = ofType(outcome.events, 'adopted');
     const giving = new Set(adopted.filter(({ putBack }) => putBack > 0).map(({ peer }) => peer));
     expect([...giving].sort()).toEqual(giving.has('peer-0') ? ['peer-0', 'peer-1'] : ['peer-2', 'peer-3']);
-    // Who crashes now must not come back with those updates in S, which it is about to publish once more.
+    // A peer that crashes now must not restart with those updates in its shared sum, because it will publish them
+    // again.
     for (const { peer, atMs } of adopted.filter(({ putBack }) => putBack > 0)) {
       const made = ofType(outcome.events, 'checkpointed').filter((event) => event.peer === peer);
       expect(made.some((event) => event.atMs === atMs)).toBe(true);
@@ -198,7 +199,7 @@ describe('two pairs that were parted', () => {
   });
 });
 
-test('a replica in which a bit has fallen over is told loudly, and healed by that of another peer', async () => {
+test('a bit flip in a replica is reported, and repaired with a snapshot from another peer', async () => {
   const { apply } = ReplicatedSum.prototype;
   let applied = 0;
   const spy = vi.spyOn(ReplicatedSum.prototype, 'apply').mockImplementation(function (this: ReplicatedSum, update) {

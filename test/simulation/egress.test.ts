@@ -12,10 +12,10 @@ import { seededRandom } from '../../src/support/random.ts';
 
 const dataset = digitsDataset({ seed: 1, train: 300, test: 20 });
 const samples = evaluationSamples(dataset, 20, seededRandom(1));
-/** From then on the egress is looked at: a decision comes about once a second. */
+/** Egress is measured from this time on. The tuner makes about one decision per second. */
 const SETTLED_SECONDS = 6;
 
-/** When a link changes; the peers have met by then. */
+/** The time at which a link changes. The peers have connected by then. */
 const CHANGE_MS = 10_000;
 
 beforeAll(() => chooseBackend('wasm'));
@@ -47,7 +47,7 @@ async function swarm(
   }
 }
 
-/** What each peer sent a second, between two moments, in seconds from the start. */
+/** Returns the bytes per second that each peer sent between two times, given in seconds from the start. */
 function egressOf(events: readonly PeerEvent[], from: number, to: number): number[] {
   const startMs = events.find(({ type }) => type === 'started')!.atMs;
   const points = new Map<string, { atMs: number; bytesSent: number }[]>();
@@ -59,7 +59,8 @@ function egressOf(events: readonly PeerEvent[], from: number, to: number): numbe
     points.set(event.peer, [...(points.get(event.peer) ?? []), point]);
   }
   return [...points.values()].map((course) => {
-    const [first, last] = [course[0]!, course.at(-1)!];
+    const first = course[0]!;
+    const last = course.at(-1)!;
     return (1000 * (last.bytesSent - first.bytesSent)) / (last.atMs - first.atMs);
   });
 }
@@ -70,7 +71,7 @@ describe('exchange auto', () => {
   test.each([
     [3, 2_000, 0.8],
     [9, 6_000, 0.8],
-    // By gossip: what leaves a peer are mostly updates of others, and not all relay quite alike.
+    // With gossip, a peer mostly sends relayed updates, and some peers relay more than others.
     [18, 6_000, 0.75],
   ])('%i peers with a budget of %i bytes a second each send %f to 1.05 of it', async (peers, budget, least) => {
     const exchange = { control: 'auto' as const, budgetBytesPerSecond: budget };
@@ -87,22 +88,22 @@ describe('exchange auto', () => {
   test.each([
     ['falls to a tenth', 20_000, 2_000],
     ['grows tenfold', 2_000, 20_000],
-  ])('what is sent has followed within 30 s where the link %s', async (_, before, after) => {
+  ])('the send rate adapts within 30 s when the link %s', async (_, before, after) => {
     const linkOf = (bytesPerSecond: number) => ({ latencyMs: 20, jitterMs: 5, bytesPerSecond });
     const faults = [{ kind: 'relink' as const, atMs: CHANGE_MS, link: linkOf(after) }];
     const events = await swarm({ peers: 3, exchange: 'auto', seconds: 85 }, { link: linkOf(before), faults });
-    // All that is worth saying here takes some 3 kB/s.
+    // Sending all useful updates takes about 3 kB/s here.
     const worth = 3_000;
     const sent = egressOf(events, CHANGE_MS / 1000 + 30, 85);
     for (const bytesPerSecond of sent) {
       expect(bytesPerSecond).toBeLessThan(1.1 * after);
-      // One that has met a queue comes back slowly: a sawtooth of half a minute, in its turn.
+      // After congestion, a peer raises its rate slowly, in a sawtooth with a period of half a minute.
       expect(bytesPerSecond).toBeGreaterThan(0.3 * Math.min(after, worth));
     }
     expect(mean(sent)).toBeGreaterThan(0.6 * Math.min(after, worth));
   });
 
-  test('every decision is told', async () => {
+  test('every tuning decision is reported', async () => {
     const events = await swarm({ peers: 3, exchange: 'auto', seconds: 6 });
     const tuned = events.flatMap((event) => (event.type === 'tuned' ? [event] : []));
     expect(new Set(tuned.map(({ peer }) => peer)).size).toBe(3);

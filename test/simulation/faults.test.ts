@@ -32,7 +32,7 @@ function swarm(link: TrainerSwarmInit['link'], faults: readonly Fault[] = [], st
   return witness({ compute, dataset, samples }, { manifest, link, model, faults });
 }
 
-test('connections that are lost again and again, and channels that overtake each other, change nothing of the model', async () => {
+test('repeated disconnections and reordering between channels do not change the model', async () => {
   const outcome = await swarm({ latencyMs: 5, jitterMs: 20, overtakingMs: 50, connectionMs: 5_000 }, [
     { kind: 'disconnect', peer: 0, other: 1, atMs: 3_000 },
     { kind: 'relink', link: { latencyMs: 5 }, atMs: 25_000 },
@@ -42,7 +42,7 @@ test('connections that are lost again and again, and channels that overtake each
   expect(losses.length).toBeGreaterThan(10);
 });
 
-test('a network that is open one way only does not part the swarm for good', async () => {
+test('a one-way network failure does not split the swarm permanently', async () => {
   const outcome = await swarm({ latencyMs: 5, jitterMs: 20 }, [
     { kind: 'block', from: [0], to: [2, 3], atMs: 3_000 },
     { kind: 'block', from: [], to: [], atMs: 20_000 },
@@ -50,7 +50,7 @@ test('a network that is open one way only does not part the swarm for good', asy
   expectOneModel(outcome, 4, ['PEER_LATE']);
 });
 
-test('one way for so long that connections are lost, the others bring what it keeps back', async () => {
+test('if a one-way failure lasts until connections drop, other peers relay the missing updates', async () => {
   const faults: Fault[] = [
     { kind: 'block', from: [0], to: [3], atMs: 3_000 },
     { kind: 'block', from: [], to: [], atMs: 80_000 },
@@ -60,19 +60,19 @@ test('one way for so long that connections are lost, the others bring what it ke
   expect(outcome.events.some((event) => event.type === 'member' && event.state === 'back')).toBe(true);
 });
 
-test('bytes that arrive wrong are told with their code, and every peer comes to its end', async () => {
-  // From when they have met: a wrong byte in a first hello reads as another manifest, which ends a peer.
+test('corrupted bytes are reported with an error code, and every peer finishes', async () => {
+  // Corruption starts after the handshake. A corrupted first hello looks like a different manifest, which stops a peer.
   const link = { latencyMs: 5, corruption: 0.01 };
   const { events, reports } = await swarm({ latencyMs: 5 }, [{ kind: 'relink', link, atMs: 2_000 }]);
   expect(reports).toHaveLength(4);
   const codes = new Set(events.flatMap((event) => (event.type === 'warning' ? [event.code] : [])));
   expect([...codes]).toContain('MESSAGE_INVALID');
   expect(reports.reduce((sum, { invalidMessages }) => sum + invalidMessages, 0)).toBeGreaterThan(5);
-  // What was decoded all the same is accounted for: each S is what was applied to it.
+  // Corrupted updates that still decode are accounted for: each shared sum equals the updates applied to it.
   expect(reports.every(({ fingerprintHolds }) => fingerprintHolds)).toBe(true);
 });
 
-test('a slow peer takes fewer steps and holds nobody up', async () => {
+test('a slow peer takes fewer steps and does not delay the others', async () => {
   const { reports } = await swarm({ latencyMs: 5 }, [{ kind: 'slow', peer: 3, slowness: 5, atMs: 0 }]);
   const [fast, , , slow] = reports.map(({ rounds }) => rounds);
   expect(fast! / slow!).toBeGreaterThan(4);
@@ -80,12 +80,12 @@ test('a slow peer takes fewer steps and holds nobody up', async () => {
   expect(reports[0]!.blockedSeconds).toBe(0);
 });
 
-test('two peers that reach only a third one exchange through it while they train, and name each other', async () => {
+test('two peers that cannot reach each other exchange updates through a third, and both warn', async () => {
   const outcome = await swarm({ latencyMs: 5 }, [{ kind: 'block', from: [1], to: [2], atMs: 0 }]);
   const { events, reports } = outcome;
   expectLaw(outcome);
   expect(new Set(reports.map(({ fingerprint }) => fingerprint)).size).toBe(1);
-  // As fresh as what comes directly.
+  // Relayed updates are as fresh as direct ones.
   for (const { updateAgeSeconds } of reports) expect(updateAgeSeconds!.p99).toBeLessThan(5);
   const unreachable = events.flatMap((event) =>
     event.type === 'warning' && event.code === 'PEER_UNREACHABLE' ? [[event.peer, event.message]] : [],
@@ -96,11 +96,12 @@ test('two peers that reach only a third one exchange through it while they train
   ]);
 });
 
-test('a peer that takes updates too slowly for the others is named, once by each of them', async () => {
+test('every other peer warns once about a peer that applies updates too slowly', async () => {
   const { events, reports } = await swarm({ latencyMs: 5 }, [{ kind: 'slow', peer: 3, slowness: 200, atMs: 2_000 }]);
   const late = events.flatMap((event) => (event.type === 'warning' && event.code === 'PEER_LATE' ? [event] : []));
   expect(new Set(late.map(({ peer }) => peer)).size).toBe(3);
   expect(late).toHaveLength(3);
-  for (const { message } of late) expect(message).toMatch(/^shard 3 at \S+ has \d+ updates of this peer still to take/);
+  for (const { message } of late)
+    expect(message).toMatch(/^shard 3 at \S+ has not yet applied \d+ updates from this peer/);
   expect(reports).toHaveLength(4);
 });

@@ -44,18 +44,18 @@ afterAll(() => compute.dispose());
 const swarm = (faults: readonly Fault[] = []) =>
   witness({ compute, dataset, samples }, { manifest, ...surroundings, faults, checkpointSeconds: 1 });
 
-test('a gossiping swarm ends with one model, with a peer that comes back, one that stays away and one that comes late', async () => {
+test('a gossiping swarm finishes with equal weights when one peer restarts, one leaves and one joins late', async () => {
   const outcome = await swarm([
     { kind: 'crash', peer: 3, atMs: 8_000 },
     { kind: 'crash', peer: 5, atMs: 9_000 },
     { kind: 'start', peer: 3, atMs: 10_500 },
     { kind: 'start', peer: PEERS, atMs: 12_000 },
   ]);
-  // The newcomer has the shard of another, and that of the one that stays away is nobody's.
+  // The new peer duplicates another peer's shard, and the departed peer's shard is unassigned.
   expectOneModel(outcome, PEERS, ['TOO_FAR_BEHIND', 'SHARD_TAKEN']);
 });
 
-test('a gossiping swarm that falls into halves ends with one model, once they are joined', async () => {
+test('a gossiping swarm that splits in half finishes with equal weights after reconnecting', async () => {
   const outcome = await swarm([
     { kind: 'part', peers: [0, 1, 2, 3, 4, 5], atMs: 8_000 },
     { kind: 'part', peers: [], atMs: 12_000 },
@@ -63,7 +63,7 @@ test('a gossiping swarm that falls into halves ends with one model, once they ar
   expectOneModel(outcome, PEERS);
 });
 
-test('a gossiping swarm starts together: no peer of it fetches a replica', async () => {
+test('a gossiping swarm starts together, so no peer downloads a snapshot', async () => {
   const { events } = await swarm();
   const started = events.filter(({ type }) => type === 'started').map(({ atMs }) => atMs);
   expect(started).toHaveLength(PEERS);

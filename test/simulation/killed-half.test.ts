@@ -5,16 +5,17 @@ import { seededRandom } from '../../src/support/random.ts';
 import { expectOneModel, witness } from './law.ts';
 import { digits, fourPeers, prepared } from './small-swarm.ts';
 
-const [PEERS, BATCH] = [8, 16];
+const PEERS = 8;
+const BATCH = 16;
 const MINUTE_MS = 60_000;
-/** Of a process that is started again: the time that it takes to load. */
+/** The time that a restarted process takes to load. */
 const AWAY_MS = 5_000;
 const STEP_MS = 400;
 const MINUTES = [1, 2, 3];
-/** Reached as the rate falls, after the last of them. */
+/** Reached as the learning rate decays, after the last kill. */
 const TARGET = 0.81;
 
-test('half of eight peers are killed every minute: the others compute on, and all reach the target with one model', async () => {
+test('with four of eight peers killed every minute, the others keep training and all reach the target', async () => {
   const { dataset, samples } = digits({ train: 2_000, test: 500 }, 500);
   const { manifest, compute } = await prepared({
     ...fourPeers,
@@ -43,7 +44,7 @@ test('half of eight peers are killed every minute: the others compute on, and al
   );
   compute.dispose();
 
-  // Once more, where the last updates took it away again.
+  // The target is reached again if the last updates pushed the accuracy below it.
   expectOneModel(outcome, PEERS, ['TOO_FAR_BEHIND', 'TARGET_LOST']);
   const { events, reports } = outcome;
   const finishing = events.flatMap((event) => (event.type === 'finishing' ? [event] : []));
@@ -51,18 +52,19 @@ test('half of eight peers are killed every minute: the others compute on, and al
   expect(finishing.at(-1)!.atMs - START_MS).toBeGreaterThan(MINUTES.length * MINUTE_MS);
   for (const { accuracy } of reports) expect(accuracy).toBeGreaterThanOrEqual(TARGET);
 
-  // What survivors of each minute's kill have trained on until the next, as time of their steps.
+  // Measure the share of time that the survivors of each kill spent on training steps until the next kill.
   for (const [turn, minute] of MINUTES.entries()) {
     for (let peer = 0; peer < PEERS; peer++) {
       if (victims[turn]!.includes(peer)) continue;
-      const told = events.flatMap((event) => {
+      const reports = events.flatMap((event) => {
         const atMs = event.atMs - START_MS;
         const isWithin = atMs >= minute * MINUTE_MS && atMs < (minute + 1) * MINUTE_MS;
         return event.type === 'progress' && event.peer === `peer-${peer}` && isWithin
           ? [{ atMs, ...event.progress }]
           : [];
       });
-      const [first, last] = [told[0]!, told.at(-1)!];
+      const first = reports[0]!;
+      const last = reports.at(-1)!;
       const computedMs = ((last.samples - first.samples) / BATCH) * STEP_MS;
       expect(computedMs / (last.atMs - first.atMs)).toBeGreaterThan(0.95);
     }

@@ -12,7 +12,7 @@ import { fingerprints, law, ledger, once } from '../campaign/checkers.ts';
 import { Instrumentation } from '../campaign/instrumentation.ts';
 import { PublishedUpdates } from '../campaign/published-updates.ts';
 
-/** What came of a simulated swarm, and what its peers hold at the end. */
+/** The result of a simulated swarm, and the final state of its peers. */
 export interface Outcome extends VirtualSwarmResult, SwarmState {}
 
 export async function witness(components: VirtualSwarmComponents, init: TrainerSwarmInit): Promise<Outcome> {
@@ -31,7 +31,7 @@ export async function witness(components: VirtualSwarmComponents, init: TrainerS
   return { ...result, published, peers: all.flatMap((peer) => watch.sightOf(peer)) };
 }
 
-/** Each S is start plus every update that its vector covers, exactly once: added up anew from what was published. */
+/** Checks that each shared sum is the initial weights plus every update in its version vector, exactly once. */
 export function expectLaw(outcome: Outcome): void {
   const { reports, replicas, peers } = outcome;
   for (const { checkRunning } of [law, fingerprints, ledger, once]) expect([...checkRunning!(outcome)]).toEqual([]);
@@ -43,7 +43,7 @@ export function expectLaw(outcome: Outcome): void {
   }
 }
 
-/** The law, and that all peers ended with the same updates, warned of nothing but `expected`. */
+/** Checks the shared sums, and that all peers finished with the same updates and only the `expected` warnings. */
 export function expectOneModel(outcome: Outcome, peers: number, expected = ['TOO_FAR_BEHIND']): void {
   expectLaw(outcome);
   const { reports, events } = outcome;

@@ -12,7 +12,7 @@ import { writeDigits } from '../support/digits-folder.ts';
 import { openData } from '../support/open-data.ts';
 import { fourPeers, prepared, samplesOf } from './small-swarm.ts';
 
-test('a peer whose folder has other files is named to the others, and they to it', async () => {
+test('a peer with different data files and the other peers warn about each other', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'murmur-other-data-'));
   const { manifest, compute } = await prepared({
     ...fourPeers,
@@ -37,11 +37,11 @@ test('a peer whose folder has other files is named to the others, and they to it
       { config: swarmConfigOf(manifest), link: { latencyMs: 10 }, model: { stepMs: 5, evaluationMs: 5 } },
     );
     const shardOf = new Map(events.flatMap((event) => (event.type === 'ready' ? [[event.peer, event.shard]] : [])));
-    const told = events.flatMap((event) => {
+    const warnings = events.flatMap((event) => {
       if (event.type !== 'warning' || event.code !== 'DATA_DIFFERS') return [];
       return `${shardOf.get(event.peer)}: ${event.message.replace(/ at .*$/, '')}`;
     });
-    expect(told.sort()).toEqual(['0: shard 2', '1: shard 2', '2: shard 0', '2: shard 1']);
+    expect(warnings.sort()).toEqual(['0: shard 2', '1: shard 2', '2: shard 0', '2: shard 1']);
   } finally {
     compute.dispose();
     await rm(folder, { recursive: true });

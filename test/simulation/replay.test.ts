@@ -8,7 +8,7 @@ import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';
 const { dataset, samples } = digits({ train: 1_000, test: 200 }, 100);
 const definition: ScenarioDefinition = { ...fourPeers, name: 'replay', limits: { samples: samplesOf(60) } };
 
-/** Latencies that differ from message to message, so that a crash catches some updates half-way. */
+/** Latency varies per message, so that a crash happens while some updates are in flight. */
 const surroundings = { link: { latencyMs: 5, jitterMs: 30 }, model: { stepMs: 10, evaluationMs: 5 } };
 
 async function swarm(
@@ -23,8 +23,10 @@ async function swarm(
   }
 }
 
-test('four peers replay from one seed: equal event logs and replicas to the byte; another seed differs', async () => {
-  const [first, second, other] = [await swarm({ seed: 7 }), await swarm({ seed: 7 }), await swarm({ seed: 8 })];
+test('the same seed gives byte-identical event logs and replicas, and another seed does not', async () => {
+  const first = await swarm({ seed: 7 });
+  const second = await swarm({ seed: 7 });
+  const other = await swarm({ seed: 8 });
   expect(JSON.stringify(second.events)).toBe(JSON.stringify(first.events));
   expect(second.replicas.map((replica) => Buffer.from(replica.buffer).toString('base64'))).toEqual(
     first.replicas.map((replica) => Buffer.from(replica.buffer).toString('base64')),
@@ -33,14 +35,14 @@ test('four peers replay from one seed: equal event logs and replicas to the byte
   expect(other.replicas[0]).not.toEqual(first.replicas[0]);
 });
 
-test.each([...strategies.keys()])('%s trains, and what is shared ends equal on all peers', async (strategy) => {
+test.each([...strategies.keys()])('%s trains, and all peers finish with equal shared weights', async (strategy) => {
   const { fixed, isShared } = strategyOf({ strategy });
   const { reports, replicas, events } = await swarm({
     exchange: { ...fourPeers.exchange, ...fixed, strategy: strategy as StrategyName },
   });
   for (const report of reports) {
     expect(report.fingerprintHolds).toBe(true);
-    // The partitions of Ako take turns, after one step each: it has not come far.
+    // Ako sends one partition per step, so it has made little progress by now.
     expect(report.accuracy).toBeGreaterThan(strategy === 'ako' ? 0.2 : 0.4);
     expect(report.invalidMessages).toBe(0);
   }
@@ -53,7 +55,7 @@ test.each([...strategies.keys()])('%s trains, and what is shared ends equal on a
   }
 });
 
-test('what a crashed peer had told only some of the others reaches all of them from their logs', async () => {
+test('updates that a crashed peer sent to only some peers reach all of them through the update logs', async () => {
   const { reports, replicas, events } = await swarm({ seed: 3 }, [{ kind: 'crash', peer: 3, atMs: 700 }]);
   expect(reports).toHaveLength(3);
   const crashed = Object.keys(reports[0]!.vector).find((origin) => origin.startsWith('peer-3/'))!;

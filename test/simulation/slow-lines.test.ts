@@ -13,8 +13,8 @@ const { manifest, compute } = await prepared({
 });
 afterAll(() => compute.dispose());
 
-test('peers in step are in step from the first round on, though an update takes as long as many steps', async () => {
-  // Whole updates of 38 kB: each takes the line 2 s on its way to all others.
+test('synchronous peers stay in lockstep from the first round, even if sending an update takes many steps', async () => {
+  // Dense updates are 38 kB, and sending one to all other peers takes 2 s.
   const published = new Map<string, number>();
   let mostAhead = 0;
   await runVirtualSwarm(

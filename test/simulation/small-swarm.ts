@@ -9,30 +9,30 @@ import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts
 import type { Manifest } from '../../src/manifest.ts';
 import { seededRandom } from '../../src/support/random.ts';
 
-/** A network of 784-`units`-10. */
+/** A 784-`units`-10 model. */
 export const perceptron = (units: number) =>
   sequential({ layers: [layers.dense({ inputShape: [784], units, activation: 'relu' }), layers.dense({ units: 10 })] });
 
-/** What most of the simulated swarms are; each adds its name, and at how many samples it ends. */
+/** The base scenario of most simulated swarms. Each adds its own name and sample limit. */
 export const fourPeers = {
   peers: 4,
   model: () => perceptron(12),
   training: { batchSize: 16 },
   exchange: { localSteps: 2, partitions: 2, density: 0.05 },
-  // Never reached: they train to the end.
+  // Never reached, so the peers train until the sample limit.
   target: { value: 1 },
 } satisfies Partial<ScenarioDefinition>;
 
-/** The samples of so many rounds of four such peers. */
+/** The number of samples that four such peers train on in the given number of rounds. */
 export const samplesOf = (rounds: number): number => 16 * 2 * 4 * rounds;
 
-/** Digits, and which of the test set evaluations look at. */
+/** The digits data set and its evaluation subset. */
 export function digits(sizes: { readonly train: number; readonly test: number }, evaluated: number) {
   const dataset = digitsDataset({ seed: 1, ...sizes });
   return { dataset, samples: evaluationSamples(dataset, evaluated, seededRandom(1)) };
 }
 
-/** The manifest of a scenario, and what computes its model; dispose of it. */
+/** The manifest of a scenario and the compute engine for its model. The caller must dispose of the engine. */
 export async function prepared(definition: ScenarioDefinition): Promise<{ manifest: Manifest; compute: Compute }> {
   await chooseBackend('wasm');
   const manifest = await manifestOf(resolveScenario(definition), process.cwd());

@@ -21,7 +21,7 @@ const swarm = (faults: readonly Fault[], changed = manifest) =>
     { manifest: changed, link: { latencyMs: 5 }, model: { stepMs: 20, evaluationMs: 5 }, faults, checkpointSeconds: 1 },
   );
 
-test.each(['all-reduce', 'parameter-server'] as const)('by %s peers train in step', async (strategy) => {
+test.each(['all-reduce', 'parameter-server'] as const)('peers train in lockstep with %s', async (strategy) => {
   const exchange = { ...manifest.exchange, strategy };
   const outcome = await swarm([], { ...manifest, exchange });
   expectOneModel(outcome, 4);
@@ -29,20 +29,23 @@ test.each(['all-reduce', 'parameter-server'] as const)('by %s peers train in ste
   expect(Math.max(...rounds) - Math.min(...rounds)).toBeLessThanOrEqual(1);
 });
 
-test.each([0.6, 0.65, 0.7])('they reach a target of %d in the same round, and none trains on alone', async (value) => {
-  // The first one stops before the others have looked.
-  const slower = [1, 2, 3].map((peer) => ({ kind: 'slow', peer, slowness: 3, atMs: 0 }) as const);
-  const outcome = await swarm(slower, {
-    ...manifest,
-    target: { ...manifest.target, value },
-    evaluation: { everySamples: samplesOf(2), samples: 100 },
-    limits: { ...manifest.limits, samples: samplesOf(200) },
-  });
-  expectOneModel(outcome, 4);
-  const endings = outcome.events.flatMap((event) => (event.type === 'finishing' ? [event.reason] : []));
-  expect(endings).toEqual(Array(4).fill('target'));
-  expect(new Set(outcome.reports.map(({ rounds }) => rounds)).size).toBe(1);
-});
+test.each([0.6, 0.65, 0.7])(
+  'peers reach a target of %d in the same round, and none keeps training alone',
+  async (value) => {
+    // The first peer stops before the others have evaluated.
+    const slower = [1, 2, 3].map((peer) => ({ kind: 'slow', peer, slowness: 3, atMs: 0 }) as const);
+    const outcome = await swarm(slower, {
+      ...manifest,
+      target: { ...manifest.target, value },
+      evaluation: { everySamples: samplesOf(2), samples: 100 },
+      limits: { ...manifest.limits, samples: samplesOf(200) },
+    });
+    expectOneModel(outcome, 4);
+    const endings = outcome.events.flatMap((event) => (event.type === 'finishing' ? [event.reason] : []));
+    expect(endings).toEqual(Array(4).fill('target'));
+    expect(new Set(outcome.reports.map(({ rounds }) => rounds)).size).toBe(1);
+  },
+);
 
 test.each<[string, Fault[], number]>([
   ['one of them crashes', [{ kind: 'crash', peer: 2, atMs: 1_000 }], 3],
@@ -55,7 +58,7 @@ test.each<[string, Fault[], number]>([
     4,
   ],
   ['one more comes late', [{ kind: 'start', peer: 4, atMs: 2_000 }], 5],
-])('where %s, all train on, and end with one model', async (_, faults, peers) => {
+])('if %s, all peers keep training and finish with equal weights', async (_, faults, peers) => {
   const outcome = await swarm(faults);
   expectOneModel(outcome, peers, ['TOO_FAR_BEHIND', 'SHARD_TAKEN']);
   for (const { rounds } of outcome.reports) expect(rounds).toBeGreaterThan(20);
@@ -64,7 +67,7 @@ test.each<[string, Fault[], number]>([
 test.each<[string, (sum: AllReduceResult) => AllReduceResult]>([
   ['has a number that no updates add up to', ({ total, shares }) => ({ total: total.fill(2 ** 30, 3, 4), shares })],
   ['names a peer twice', ({ total, shares }) => ({ total, shares: [...shares.slice(0, 3), shares[1]!] })],
-])('a sum that %s is not taken, and all end with one model', async (_, change) => {
+])('a sum that %s is rejected, and all peers finish with equal weights', async (_, change) => {
   const { ring } = allReduceAlgorithms;
   let made = 0;
   const spy = vi.spyOn(allReduceAlgorithms, 'ring').mockImplementation(async (addends) => {

@@ -2,8 +2,8 @@ import type { VirtualSwarmComponents } from '../../runner/simulator/trainer/trai
 import { syntheticWorkload } from '../campaign/synthetic-workload.ts';
 
 /**
- * A model whose accuracy is another one after every update, anything from 0 to 1: whatever target it has reached, the next
- * update may take away.
+ * A model whose accuracy jumps to an arbitrary value from 0 to 1 after every update, so any update can undo a reached
+ * target.
  */
 export const swingingModel: VirtualSwarmComponents = {
   ...syntheticWorkload.components,
@@ -13,7 +13,7 @@ export const swingingModel: VirtualSwarmComponents = {
   },
 };
 
-/** A number that follows from the parameters' bits: FNV-1a, from 0 to 1. */
+/** Hashes the parameters' bits with FNV-1a to a number from 0 to 1. */
 function fractionOf({ buffer, byteOffset, byteLength }: Float32Array): number {
   let hash = 0x811c9dc5;
   for (const byte of new Uint8Array(buffer, byteOffset, byteLength)) hash = Math.imul(hash ^ byte, 0x01000193);

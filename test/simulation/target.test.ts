@@ -8,7 +8,7 @@ import { swingingModel } from './swinging-model.ts';
 const TARGET = 0.5;
 const SEEDS = 40;
 
-/** The swarm of a seed, which nothing befalls but that its accuracy swings. */
+/** Runs the swarm for a seed, with a swinging accuracy and no faults. */
 function swarm(seed: number, replaced: Partial<Manifest> = {}): Promise<Outcome> {
   const drawn = drawSwarm(seed, syntheticWorkload.subject);
   const { peers, training, exchange, target } = drawn.manifest;
@@ -26,8 +26,9 @@ const reached = ({ events }: Outcome) => events.filter(({ type }) => type === 'c
 const wentOn = ({ events }: Outcome) =>
   events.some((event) => event.type === 'warning' && event.code === 'TARGET_LOST');
 
-test('whatever the last updates do, no swarm says that it has reached its target and ships less', async () => {
-  let [after, missed] = [0, 0];
+test('a swarm that reports reaching its target never saves a model below it', async () => {
+  let after = 0;
+  let missed = 0;
   for (let seed = 1; seed <= SEEDS; seed++) {
     const outcome = await swarm(seed);
     const { reports } = outcome;
@@ -38,12 +39,12 @@ test('whatever the last updates do, no swarm says that it has reached its target
     if (!holds) missed++;
     else if (wentOn(outcome)) after++;
   }
-  // One end in two takes the target away; those swarms train on, and nearly all reach it later.
+  // In half of the runs, the last updates undo the target. Those swarms keep training, and nearly all reach it later.
   expect(after).toBeGreaterThan(SEEDS / 4);
   expect(missed).toBeLessThan(SEEDS / 10);
 });
 
-test('where each peer ships a file of its own, the median one holds the target', async () => {
+test('if each peer saves its own model, the median model meets the target', async () => {
   const compression = { enabled: true, density: [0.3, 0.5, 0.8, 1], levels: null };
   for (let seed = 1; seed <= SEEDS / 3; seed++) {
     const outcome = await swarm(seed, { compression });
@@ -54,7 +55,7 @@ test('where each peer ships a file of its own, the median one holds the target',
   }
 });
 
-test('peers that exchange nothing judge each its own model, and wait for the median one', async () => {
+test('peers that exchange nothing evaluate their own models, and wait for the median to reach the target', async () => {
   const { exchange } = drawSwarm(1, syntheticWorkload.subject).manifest;
   let told = 0;
   for (let seed = 1; seed <= SEEDS; seed++) {

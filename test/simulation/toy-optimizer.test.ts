@@ -36,7 +36,7 @@ test('a toy optimizer is one file and one line', async () => {
   expectOneModel(outcome, 4);
   const accuracies = outcome.events.flatMap((event) => (event.type === 'evaluation' ? [event.accuracy] : []));
   expect(accuracies.at(-1)).toBeGreaterThan(0.4);
-  // The fifth one goes on where a checkpoint of the fourth stood, and counts its steps.
+  // The fifth step resumes from a checkpoint of the fourth, including its step count.
   expect(made).toHaveLength(5);
   const [restored] = outcome.events.filter(({ type }) => type === 'restored') as { rounds: number }[];
   expect(restored!.rounds).toBeGreaterThan(20);

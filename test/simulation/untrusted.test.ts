@@ -14,9 +14,9 @@ const swarm: PoisonedSwarm = {
   backend: 'wasm',
 };
 
-test('two of seven peers that poison are voted out, also where updates come through others', async () => {
+test('two poisoning peers out of seven are voted out, even if updates are relayed', async () => {
   const outcome = await runPoisoned(swarm, '');
   expect(outcome).toMatchObject({ expelled: ['peer-5', 'peer-6'], areEqual: true });
-  // Without them it is 0.88; where nobody is expelled the run diverges.
+  // Without the poisoning peers, the accuracy is 0.88. If they are not expelled, the run diverges.
   expect(outcome.accuracy).toBeGreaterThan(0.85);
 });

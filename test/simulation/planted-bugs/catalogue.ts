@@ -1,20 +1,20 @@
-/** A mistake that somebody might make: some places of the source, and what stands there instead. */
+/** A plausible bug, described as text replacements in the source. */
 export interface PlantedBug {
   readonly name: string;
-  /** The checker that is there for it; others may find it, too. */
+  /** The checker that must catch this bug. Others may catch it too. */
   readonly foundBy: string;
   readonly changes: readonly Change[];
 }
 
 export interface Change {
-  /** From the root of the repository. */
+  /** Relative to the repository root. */
   readonly path: string;
-  /** Found there once. */
+  /** The correct code, which must occur exactly once in the file. */
   readonly sound: string;
   readonly broken: string;
 }
 
-/** Each of them must be found by the checkers. */
+/** The checkers must catch every one of these bugs. */
 export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a version check that is skipped where a replica is adopted',
@@ -33,8 +33,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     changes: [
       {
         path: 'protocols/updates/update-feed.ts',
-        sound: 'this.#untoldUpdates++;',
-        broken: 'if (this.#untoldBytes > 0) this.#untoldUpdates++;',
+        sound: 'this.#unackedUpdates++;',
+        broken: 'if (this.#unackedBytes > 0) this.#unackedUpdates++;',
       },
     ],
   },
@@ -59,7 +59,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     foundBy: 'failure',
     changes: [
       {
-        path: 'peer/trainer/trainer.ts',
+        path: 'peer/replica/round-runner.ts',
         sound: 'return this.absorb(replay);',
         broken: 'return this.absorb(replay.slice(1));',
       },
@@ -82,9 +82,9 @@ export const plantedBugs: readonly PlantedBug[] = [
     changes: [
       {
         path: 'protocols/updates/update-feed.ts',
-        sound: 'for await (const message of channel.messages()) this.#take(message, signal);',
+        sound: 'for await (const message of channel.messages()) this.#onMessage(message, signal);',
         broken:
-          'for await (const message of channel.messages()) if (signal.aborted) return; else this.#take(message, signal);',
+          'for await (const message of channel.messages()) if (signal.aborted) return; else this.#onMessage(message, signal);',
       },
     ],
   },

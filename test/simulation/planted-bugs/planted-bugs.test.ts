@@ -2,11 +2,11 @@ import { fileURLToPath } from 'node:url';
 import { afterEach, expect, test, vi } from 'vitest';
 import { plantedBugs } from './catalogue.ts';
 
-/** A bug that so many seeds do not show is one that a campaign may miss. */
+/** A campaign could miss a bug that does not show up within this many seeds. */
 const SEEDS = 200;
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 
-/** What breaks in the first seed in which anything does; null where nothing ever does. */
+/** Returns the checkers that fail on the first failing seed, or null if no seed fails. */
 async function firstFailure(): Promise<string | null> {
   const { runCampaign } = await import('../../campaign/campaign.ts');
   const { syntheticWorkload } = await import('../../campaign/synthetic-workload.ts');

@@ -1,6 +1,6 @@
 import { type PlantedBug, plantedBugs } from './catalogue.ts';
 
-/** Modules asked for as `<path>?planted=<number of the bug>` come with that bug in them. */
+/** Injects a bug into modules that are imported as `<path>?planted=<index of the bug>`. */
 export const plantedBugsPlugin = {
   name: 'planted-bugs',
   enforce: 'pre' as const,

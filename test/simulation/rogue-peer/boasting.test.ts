@@ -20,7 +20,7 @@ import type { Behavior } from './intruder.ts';
 import { rogueOrigin } from './messages.ts';
 import { expectUnharmed, layout, manifest, PEERS, tellers } from './swarm.ts';
 
-describe('a peer that says it holds what nobody else has, as one that trains', () => {
+describe('a peer that claims to be training and to hold updates that no other peer has', () => {
   const lacking: SourceMessage[] = [{ kind: 'too-far-behind', origin: rogueOrigin(), floor: 5 }, { kind: 'level' }];
   const serve = async (channel: Channel) => {
     await sendSourceMessages(channel, ...lacking);
@@ -29,7 +29,7 @@ describe('a peer that says it holds what nobody else has, as one that trains', (
   };
   const training = { origin: rogueOrigin(), state: 'training', samples: 100 } as const;
 
-  /** Answers each transfer with this head, and a snapshot of the start of the run. */
+  /** Answers each transfer with the given header and a snapshot of the initial weights. */
   const offering = (rogue: Rogue, head: () => Pick<SnapshotHeader, 'vector' | 'samples'>) => {
     const unit = fixedPointUnit(manifest.exchange.latticeBits);
     const start = toFixedPoint(initialParameters(layout, seededRandom(manifest.seed).fork('start')), unit);
@@ -49,7 +49,7 @@ describe('a peer that says it holds what nobody else has, as one that trains', (
     });
   };
 
-  test('and hands nothing over is waited for so long and no longer', async () => {
+  test('and sends nothing is waited for only until a timeout', async () => {
     const { reports } = await expectUnharmed({ serve, act: (rogue) => rogue.keepSaying(training) });
     for (const { blockedSeconds } of reports) {
       expect(blockedSeconds).toBeGreaterThan(STALE_TIMEOUT_MS / 2_000);
@@ -65,7 +65,7 @@ describe('a peer that says it holds what nobody else has, as one that trains', (
     for (const { blockedSeconds } of reports) expect(blockedSeconds).toBeLessThan(STALE_TIMEOUT_MS / 4_000);
   });
 
-  test('and hands over a snapshot that stands behind its head harms nobody', async () => {
+  test('and sends a snapshot older than its header claims does no harm', async () => {
     const act: Behavior['act'] = async (rogue, published) => {
       const behind = [...published].map(([name, to]): [OriginKey, number] => [name, Math.max(0, to - 6)]);
       offering(rogue, () => ({ vector: [[rogueOrigin(), 10], ...behind], samples: [] }));
@@ -76,7 +76,7 @@ describe('a peer that says it holds what nobody else has, as one that trains', (
     expect(result.events.filter(({ type }) => type === 'adopted')).toEqual([]);
   });
 
-  test('and tells of peers that have trained without measure, and are in no replica, does not end the run', async () => {
+  test('and reports huge sample counts for peers that are in no replica does not stop the run', async () => {
     const act = async (rogue: Rogue) => {
       const samples = ['ghost-1', 'ghost-2'].map((name): [string, number] => [name, 2 ** 40]);
       offering(rogue, () => ({ vector: [[rogueOrigin(), 10]], samples }));

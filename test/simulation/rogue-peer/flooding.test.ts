@@ -8,7 +8,7 @@ import { named, rogueFrame, update } from './messages.ts';
 import { expectUnharmed, layout, PEERS, ROUNDS, tellers } from './swarm.ts';
 
 describe('a peer that floods', () => {
-  test('with statuses, thousands a second, is read at a bounded rate', async () => {
+  test('with thousands of status messages per second is read at a bounded rate', async () => {
     const act = async (rogue: Rogue) => {
       for (let samples = 0; ; samples += 20) {
         for (let n = 0; n < 20; n++) rogue.say({ samples: samples + n });
@@ -18,7 +18,7 @@ describe('a peer that floods', () => {
     await expectUnharmed({ act });
   });
 
-  test('with statuses that break their format is sent away', async () => {
+  test('with malformed status messages is banned', async () => {
     const act = async (rogue: Rogue) => {
       for (;;) {
         rogue.shout(Uint8Array.of(1, 2, 3));
@@ -31,7 +31,7 @@ describe('a peer that floods', () => {
     expect(result.events.some((event) => event.type === 'member' && event.state === 'left')).toBe(true);
   });
 
-  test('with subscriptions that it never reads gets so many and no more', async () => {
+  test('with subscriptions that it never reads gets only a limited number', async () => {
     const act = async (rogue: Rogue) => {
       for (let n = 0; n < 1000; n++) for (const peer of rogue.peers) void rogue.subscribe(peer).catch(() => {});
     };
@@ -39,7 +39,7 @@ describe('a peer that floods', () => {
     expect(tellers(result, 'PEER_SHUNNED')).toBe(PEERS);
   });
 
-  test('with hellos is answered a few', async () => {
+  test('with hellos gets only a few answers', async () => {
     let answers = 0;
     const ask = async (channel: Channel) => {
       for await (const _ of channel.messages()) answers++;
@@ -58,7 +58,7 @@ describe('a peer that floods', () => {
     expect(answers).toBeGreaterThan(0);
   });
 
-  test('with messages longer than any may be is cut off', async () => {
+  test('with oversized messages is disconnected', async () => {
     const act = async (rogue: Rogue) => {
       for (;;) {
         for (const peer of rogue.peers) {
@@ -72,20 +72,20 @@ describe('a peer that floods', () => {
     expect(tellers(result, 'PEER_SHUNNED')).toBe(PEERS);
   });
 
-  test('with updates beyond its window is cut off, and what it sent before is in the sum of all', async () => {
+  test('with updates beyond its window is disconnected, and all peers keep its earlier updates', async () => {
     const payload = new Uint8Array(4 * layout.size);
     const dense = { code: denseFp32Codec.id, magnitudes: [], payload };
     const flood = Array.from({ length: 200 }, (_, n) => update(rogueFrame(n + 1, dense)));
     const serve = async (channel: Channel) => {
       await sendSourceMessages(channel, named);
-      // Not waited for, one after the other: the channel takes no more long before the last.
+      // Send concurrently, because the channel stops accepting messages long before the last one.
       await Promise.all(flood.map((message) => sendSourceMessages(channel, message)));
     };
     const result = await expectUnharmed({ serve }, { leastRounds: ROUNDS / 2 });
     expect(tellers(result, 'MESSAGE_INVALID')).toBe(PEERS);
   });
 
-  test('with connections, made and broken all the time, is sent away', async () => {
+  test('with connections that it keeps opening and closing is banned', async () => {
     const act = async ({ network, clock }: Rogue) => {
       for (;;) {
         for (let peer = 0; peer < PEERS; peer++) {

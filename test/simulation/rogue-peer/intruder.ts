@@ -7,11 +7,11 @@ import { Rogue, type RogueInit } from '../../support/rogue.ts';
 const ROGUE_STARTS_MS = 300;
 
 export interface Behavior extends Pick<RogueInit, 'serve' | 'mute'> {
-  /** What it does once it is connected to all; `published` counts what the honest peers have published by then. */
+  /** Runs once the rogue is connected to all peers. `published` counts the honest peers' updates so far. */
   readonly act?: (rogue: Rogue, published: ReadonlyMap<OriginKey, number>) => Promise<void>;
 }
 
-/** Has one that behaves as told join the peers of a run, from a moment after their start on. */
+/** Adds a rogue peer with the given behavior to a run, shortly after the start. */
 export function intruder(
   manifest: Manifest,
   { act, ...behavior }: Behavior,
@@ -24,7 +24,7 @@ export function intruder(
       await network.start();
       for (let peer = 0; peer < manifest.peers; peer++) await network.dial(`/simulated/peer-${peer}`);
       await sleep(clock, 50);
-      // What it does fails once it is cut off, or the run is over.
+      // The rogue's actions fail once it is disconnected or the run is over.
       void rogue.keepSaying().catch(() => {});
       await act?.(rogue, published).catch(() => {});
     });

@@ -8,7 +8,7 @@ import { layout } from './swarm.ts';
 
 export const rogueOrigin = (incarnation = 1) => originKey({ peer: 'rogue', incarnation: BigInt(incarnation) });
 
-/** A sound frame that changes one weight by one unit, with some fields replaced. */
+/** A valid frame that changes one weight by one unit, with some fields replaced. */
 export function rogueFrame(to: number, replaced: Partial<Frame> = {}): Uint8Array {
   const range = { low: 0, high: layout.size };
   const residual = new Float32Array(layout.size).fill(2 ** -24);
@@ -35,7 +35,7 @@ export const update = (frame: Uint8Array, number = 0): SourceMessage => ({
   updates: [{ origin: number, frame }],
 });
 
-/** Serves so many sound updates, and then something else. */
+/** Serves the given number of valid updates, followed by `messages`. */
 export const serving =
   (sound: number, ...messages: SourceMessage[]): NonNullable<Behavior['serve']> =>
   async (channel) => {

@@ -11,8 +11,8 @@ const drawn = drawSwarm(1, subject).manifest;
 const LAST = 5;
 
 /**
- * Six peers, and one that answers no subscription, whom the others ask for what a silent peer has published. Tells how many
- * different vectors they end with.
+ * Runs six peers and a rogue that ignores subscriptions, from which the others request a silent peer's updates. Returns
+ * the number of distinct final version vectors.
  */
 async function besideMute(topology: 'direct' | 'gossip', faults: readonly Fault[]): Promise<number> {
   const manifest: Manifest = {
@@ -33,7 +33,7 @@ async function besideMute(topology: 'direct' | 'gossip', faults: readonly Fault[
   return new Set(outcome.reports.map(({ vector }) => JSON.stringify(Object.entries(vector).sort()))).size;
 }
 
-test('a peer that comes back is heard again by all, though a mute one was asked for its updates meanwhile', async () => {
+test('all peers get the updates of a returning peer, even after requesting them from an unresponsive one', async () => {
   const faults: Fault[] = [
     { kind: 'crash', peer: LAST, atMs: 6_000 },
     { kind: 'start', peer: LAST, atMs: 13_000 },
@@ -41,7 +41,7 @@ test('a peer that comes back is heard again by all, though a mute one was asked 
   expect(await besideMute('direct', faults)).toBe(1);
 });
 
-test('in a gossip the last updates of one that is gone come to all, though a mute one is asked for them', async () => {
+test('with gossip, the last updates of a departed peer reach all peers despite an unresponsive relay', async () => {
   const faults: Fault[] = [
     { kind: 'block', from: [LAST], to: [1, 2, 3, 4], atMs: 6_000 },
     { kind: 'crash', peer: LAST, atMs: 8_000 },

@@ -8,9 +8,9 @@ import { type Behavior, intruder } from './intruder.ts';
 
 export const PEERS = fourPeers.peers;
 export const ROUNDS = 40;
-/** What a swarm's peers may tell of one rogue before they have nothing more to do with it: each kind of thing a few times. */
+/** Maximum number of warnings about one rogue before it is banned: a few of each kind. */
 const MAX_WARNINGS = 12;
-/** A rogue's bytes are bounded by windows and rates; the swarm itself and TensorFlow.js' own take the most of this. */
+/** Windows and rate limits bound the memory that a rogue can use. The swarm and TensorFlow.js use most of this. */
 const MAX_GROWTH_BYTES = 2 ** 28;
 
 const { dataset, samples } = digits({ train: 400, test: 100 }, 50);
@@ -25,7 +25,7 @@ afterAll(() => compute.dispose());
 export { manifest };
 export const { layout } = modelSpecOf(manifest.model.topology);
 
-/** Four honest peers, and one that behaves as told. */
+/** Runs four honest peers and one rogue with the given behavior. */
 function swarmWith(behavior: Behavior): Promise<VirtualSwarmResult> {
   const published = new Map<OriginKey, number>();
   return runVirtualSwarm(
@@ -40,7 +40,7 @@ function swarmWith(behavior: Behavior): Promise<VirtualSwarmResult> {
   );
 }
 
-/** The honest peers train to the end, agree to the bit on what they published, and tell little of the rogue. */
+/** Checks that the honest peers finish training, agree bit for bit, and print few warnings about the rogue. */
 export async function expectUnharmed(behavior: Behavior, { leastRounds = 0.75 * ROUNDS } = {}) {
   const before = process.memoryUsage();
   const result = await swarmWith(behavior);
@@ -65,6 +65,6 @@ export async function expectUnharmed(behavior: Behavior, { leastRounds = 0.75 * 
   return result;
 }
 
-/** How many of the honest peers have told this of somebody. */
+/** Counts the honest peers that issued a warning with this code. */
 export const tellers = ({ events }: VirtualSwarmResult, code: string) =>
   new Set(events.flatMap((event) => (event.type === 'warning' && event.code === code ? event.peer : []))).size;
