@@ -31,17 +31,17 @@ test('prints the kind, shapes, classes, a text preview of the first samples, and
   expect(status).toBe(0);
   const lines = stdout.split('\n');
   expect(lines[0]).toBe('png is read as data.kind=images');
-  expect(lines).toContain('samples  41 to train on, 20 to test on');
+  expect(lines).toContain('samples  41 for training, 20 for testing');
   expect(lines).toContain('shape    28 x 28');
   expect(stdout).toMatch(/^classes {2}10: 0 \(5\), 1 \(4\), .*, 9 \(4\)$/m);
-  expect(stdout).toMatch(/^note {5}left out: other files \(README.txt\)$/m);
+  expect(stdout).toMatch(/^note {5}skipped non-image files \(README.txt\)$/m);
   expect(stdout).toMatch(
-    /^note {5}left out: broken pictures \(.*broken.png is no picture in PNG, JPEG, WebP or BMP format\)$/m,
+    /^note {5}skipped unreadable images \(.*broken.png is not a PNG, JPEG, WebP or BMP image\)$/m,
   );
   // Digits are light on dark.
-  const pictures = lines.slice(-13).join('');
-  expect(pictures).toMatch(/[#%@]/);
-  expect(pictures.match(/ /g)!.length).toBeGreaterThan(pictures.length / 3);
+  const preview = lines.slice(-13).join('');
+  expect(preview).toMatch(/[#%@]/);
+  expect(preview.match(/ /g)!.length).toBeGreaterThan(preview.length / 3);
 });
 
 test('the same samples have the same digest in any file format', async () => {
@@ -62,7 +62,7 @@ test('distinguishes text from images, and applies scenario fields', async () => 
 
 test('rejects a missing path and options that do not apply', async () => {
   const nowhere = await murmur(['data', 'nowhere'], folder);
-  expect([nowhere.status, nowhere.stderr]).toEqual([2, expect.stringContaining('there is no such file or folder')]);
+  expect([nowhere.status, nowhere.stderr]).toEqual([2, expect.stringContaining('the file or folder does not exist')]);
   const wrong = await murmur(['data', 'png', '--set', 'data.context=9'], folder);
-  expect([wrong.status, wrong.stderr]).toEqual([2, expect.stringContaining('data.context: means nothing')]);
+  expect([wrong.status, wrong.stderr]).toEqual([2, expect.stringContaining('data.context: this option is not supported')]);
 });

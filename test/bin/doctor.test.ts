@@ -32,9 +32,9 @@ test('distinguishes a reachable peer, a peer of another run and an unreachable p
   expect(of(`peer ${address}`)).toMatchObject({ state: 'good', found: expect.stringContaining('same manifest') });
   expect(of(`peer ${dead}`)).toMatchObject({ state: 'bad', hint: expect.stringContaining('firewalls') });
   expect(of('clock beside a peer')).toMatchObject({ state: 'good' });
-  expect(of('port')).toMatchObject({ state: 'bad', found: `${port} is not to be had (EADDRINUSE)` });
+  expect(of('port')).toMatchObject({ state: 'bad', found: `${port} is unavailable (EADDRINUSE)` });
   expect(of('node')).toMatchObject({ state: 'good', found: expect.stringContaining(process.version) });
-  expect(of('backend wasm')!.found).toMatch(/^[\d,]+ samples\/s of lenet-300-100; usual: /);
+  expect(of('backend wasm')!.found).toMatch(/^[\d,]+ samples\/s of lenet-300-100 \(typical: at least /);
 
   const other = { manifest: await readManifest(workplace.path('other.json')), addresses: [address!] };
   const [finding] = await peerFindings(systemClock, { ...other, key: await readRunKey(workplace.path('swarm.key')) });

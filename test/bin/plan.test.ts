@@ -32,7 +32,7 @@ async function startOf(manifest: string): Promise<number | undefined> {
 test('each manifest in a folder keeps its own start file', async () => {
   expect(await plan(0.25, '--out', 'a.json')).toMatchObject({ status: 0, stderr: '' });
   const other = await plan(0.5, '--out', 'b.json');
-  expect(other.stdout).toMatch(/^small for 4 peers is in b.json\nthey start from start-[0-9a-f]{12}.mur: .*\n$/);
+  expect(other.stdout).toMatch(/^wrote b.json: small for 4 peers\nwrote start-[0-9a-f]{12}.mur: .*\n$/);
   expect([await startOf('a.json'), await startOf('b.json')]).toEqual([0.25, 0.5]);
   expect((await readdir(folder)).filter((name) => name.endsWith('.mur'))).toEqual([
     expect.stringMatching(/^start-/),
@@ -42,8 +42,8 @@ test('each manifest in a folder keeps its own start file', async () => {
 
 test('planning again backs up the previous manifest, which still loads', async () => {
   await plan(0.25);
-  expect((await plan(0.25)).stdout).not.toContain('is now');
-  const [, kept] = /manifest.json that was there is now (manifest-\w+.json)\n/.exec((await plan(0.5)).stdout) ?? [];
+  expect((await plan(0.25)).stdout).not.toContain('backed up');
+  const [, kept] = /backed up the previous manifest.json as (manifest-\w+.json)\n/.exec((await plan(0.5)).stdout) ?? [];
   expect([await startOf('manifest.json'), await startOf(kept!)]).toEqual([0.5, 0.25]);
 });
 

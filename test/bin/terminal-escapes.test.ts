@@ -35,6 +35,6 @@ test('no command prints the control characters of column, class and file names',
   expect(lines.filter((line) => /^\d+ {2}/.test(line))).toHaveLength(rows.length);
   expect(lines[1]).toContain('two\\nFORGED');
   expect(JSON.parse(await safeOutput('predict', model, FILE, '--json')).predictions[0].right).toBe(CLASSES[0]);
-  expect(await safeOutput('evaluate', model, '--data', FILE)).toContain('of 200 samples');
+  expect(await safeOutput('evaluate', model, '--data', FILE)).toContain('on 200 samples');
   expect(await safeOutput('inspect', `missing${FILE}\nFORGED`)).toContain('missingt\\u001b');
 });

@@ -25,5 +25,5 @@ test('tries exchange settings one at a time, and prints the flags of the fastest
   // Repeating the command resumes the search.
   const longer = await tune('3');
   expect(longer.stderr.match(/from before/g)).toHaveLength(3);
-  expect((await tune('144')).stderr).toMatch(/^murmur: --trials: expected a whole number from 1 to 143/);
+  expect((await tune('144')).stderr).toMatch(/^murmur: --trials: expected an integer from 1 to 143/);
 });

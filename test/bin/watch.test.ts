@@ -35,9 +35,9 @@ test('a browser shows a peer while it trains, and its last state after it exits'
   const watch = workplace.start('watch', `127.0.0.1:${port}`, '--port', '0');
   const url = await pageOf(watch);
   const live = await seenAt(url);
-  expect(live).toContain('is under way');
-  expect(cellsOf(live)).toContain('training, 1 members');
-  expect(live).toMatch(/<svg [^>]*aria-label="Accuracy of the shared replica, by time"/);
+  expect(live).toContain('is running');
+  expect(cellsOf(live)).toContain('training, 1 member');
+  expect(live).toMatch(/<svg [^>]*aria-label="Accuracy vs\. time"/);
   peer.kill('SIGTERM');
   await peer.ended;
   await until(async () => (await (await fetch(`${url}/content`)).text()).includes('finished'));
@@ -51,14 +51,14 @@ test('shows the newest run, including which peers received updates from which', 
   const watch = workplace.start('watch', '--port', '0');
   const page = await seenAt(await pageOf(watch));
   expect(page).toContain('has reached its target');
-  const heard = cellsOf(page.slice(page.indexOf('Who hears whom')));
+  const heard = cellsOf(page.slice(page.indexOf('Update delivery')));
   expect(heard.filter((text) => /^(9\d|100)\.\d\d %$/.test(text!))).toHaveLength(6);
 });
 
 test('reports when there is nothing to watch', async () => {
   const port = `127.0.0.1:${await freePort()}`;
   const refused = await workplace.run('watch', port);
-  expect(refused).toMatchObject({ status: 2, stderr: expect.stringContaining(`no peer tells its events at ${port}`) });
+  expect(refused).toMatchObject({ status: 2, stderr: expect.stringContaining(`cannot read events from ${port}`) });
   const nothing = await workplace.run('watch', 'no-such-folder');
   expect(nothing).toMatchObject({ status: 2, stderr: expect.stringContaining('no-such-folder') });
 });

@@ -28,7 +28,7 @@ import train, torch
 folder = Path(sys.argv[2])
 job = json.loads((folder / "job.json").read_text())
 inputs, labels = train.split(folder, "train", job["train"], job["sampleShape"])
-order = train.whole(folder / "order-1.i32", job["steps"] * job["batch"]).long().view(-1, job["batch"])
+order = train.integers(folder / "order-1.i32", job["steps"] * job["batch"]).long().view(-1, job["batch"])
 model = train.Chain(folder, job)
 print(json.dumps([train.F.cross_entropy(model(inputs[batch]), labels[batch]).item() for batch in order[:15]]))
 `;

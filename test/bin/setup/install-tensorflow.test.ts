@@ -45,11 +45,11 @@ describe('murmur setup tensorflow', () => {
     expect(await readdir(root)).toEqual([]);
   });
 
-  it('tells what a compiler that fails says', async () => {
-    expect(await problemOf({ compiler: 'false' })).toMatch(/^backend tensorflow: false failed: .*; mend that/);
+  it('reports the output of a failing compiler', async () => {
+    expect(await problemOf({ compiler: 'false' })).toMatch(/^backend tensorflow: false failed: .*; fix this error/);
   });
 
-  it('clears away what a setup that was killed has left, and not what another one has at work', async () => {
+  it('removes the draft of a killed setup, but not that of a running one', async () => {
     for (const [name, age] of [
       ['.draft-old', 2 * 86_400],
       ['.draft-new', 60],
@@ -63,25 +63,25 @@ describe('murmur setup tensorflow', () => {
     expect((await readdir(root)).sort()).toEqual(['.draft-new', 'cpu']);
   });
 
-  it('names the file that an index lacks, and the way to another index', async () => {
+  it('names the file that an index lacks, and how to use another index', async () => {
     const index = await serve((_, response) => response.end('<html></html>'));
-    expect(await problemOf({ index })).toMatch(/no file tensorflow_cpu-.*whl; .*PIP_INDEX_URL/);
+    expect(await problemOf({ index })).toMatch(/does not list tensorflow_cpu-.*whl; .*PIP_INDEX_URL/);
   });
 
-  it('keeps what a broken download has brought', async () => {
+  it('keeps the partial file of an interrupted download', async () => {
     const [wheel] = wheelsOf('tensorflow', 'linux-x64');
     const index = await serve((request, response) => {
       if (request.url!.endsWith('/')) return response.end(`<a href="${wheel!.name}">x</a>`);
       response.writeHead(200, { 'content-length': wheel!.bytes });
       response.write(Buffer.alloc(1000), () => response.destroy());
     });
-    expect(await problemOf({ index })).toMatch(/broke off.*; try again: it goes on where it stopped$/);
+    expect(await problemOf({ index })).toMatch(/was interrupted.*; run the command again to resume$/);
     expect(await readdir(join(root, 'downloads'))).toEqual([wheel!.name]);
   });
 });
 
 describe('wheels', () => {
-  it('are named with their sizes and sums, each once', () => {
+  it('are named with their sizes and unique checksums', () => {
     const wheels = [
       ...wheelsOf('tensorflow', 'linux-x64'),
       ...wheelsOf('tensorflow', 'linux-arm64'),
