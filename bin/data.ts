@@ -7,12 +7,11 @@ import { type Dataset, sampleSize } from '../src/data/dataset.ts';
 import { firstReadable, kindsAt, loadDataset } from '../src/data/load.ts';
 import { storedDataKind } from '../src/former-names.ts';
 import { nodeDisk } from '../src/support/disk.ts';
-import { formatCount, formatList } from '../src/support/format.ts';
+import { formatCount, formatList, formatQuantity } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import type { TaskName } from '../src/tasks/task.ts';
 import { type Overview, overviewOf } from './data/overview.ts';
 import { collect } from './flags.ts';
-import { countText } from './output.ts';
 
 export const dataCommand = new Command('data')
   .description('show how your data will be read: samples, shapes, classes and columns')
@@ -100,7 +99,7 @@ function columnLines(columns: NonNullable<Overview['columns']>): string[] {
     ...rows.map(({ name, type, role, inputs, detail }) =>
       [name.padEnd(width), type.padEnd(8), role.padEnd(7), inputs.padStart(6), detail].join('  ').trimEnd(),
     ),
-    ...(hidden > 0 ? [`${countText(hidden, 'more column')}; --json lists all`] : []),
+    ...(hidden > 0 ? [`${formatQuantity(hidden, 'more column')}; --json lists all`] : []),
     'To change a column, use --set data.columns.NAME=number, category or drop, or data.columns in a scenario.',
   ];
 }

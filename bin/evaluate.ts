@@ -2,10 +2,10 @@ import { Command } from 'commander';
 import { openModel } from '../api/open-model.ts';
 import type { Usage } from '../src/formats/mur/usage.ts';
 import type { TaskEvaluation } from '../src/inference/evaluate-path.ts';
-import { formatList, formatPercent } from '../src/support/format.ts';
+import { formatList, formatPercent, formatQuantity } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import { type TestSetFlags, takesTestSet } from './flags.ts';
-import { countText, metricsText, printNotice, printRemarks } from './output.ts';
+import { metricsText, printNotice, printRemarks } from './output.ts';
 
 export const evaluateCommand = takesTestSet(new Command('evaluate'))
   .description('evaluate a trained model on a test set')
@@ -21,7 +21,7 @@ export const evaluateCommand = takesTestSet(new Command('evaluate'))
 
 function linesOf(evaluation: TaskEvaluation, usage: Usage | undefined): string[] {
   const { task, accuracy, samples, data, backend } = evaluation;
-  const testSet = `${countText(samples, 'sample')} of ${data === 'pictures' ? 'images' : data} (${backend})`;
+  const testSet = `${formatQuantity(samples, 'sample')} of ${data === 'pictures' ? 'images' : data} (${backend})`;
   if (task === 'classification' && accuracy !== undefined) return [`accuracy ${formatPercent(accuracy)} on ${testSet}`];
   const line = `${metricsText(evaluation)} on ${testSet}`;
   if (task !== 'regression') return [line];

@@ -1,5 +1,5 @@
 import type { PredictionScore } from '../src/inference/prediction.ts';
-import { formatCount, formatScore } from '../src/support/format.ts';
+import { formatScore } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import { metricNames, type Scores } from '../src/tasks/metrics.ts';
 
@@ -12,11 +12,6 @@ export function printNotice(line: string): void {
 export function printRemarks({ notes, warnings }: Pick<PredictionScore, 'notes' | 'warnings'>): void {
   for (const note of notes) printNotice(note);
   for (const warning of warnings) printNotice(`warning: ${warning}`);
-}
-
-/** Formats a count with its noun, such as `1 sample` or `4,000 samples`. The noun must have a regular plural. */
-export function countText(count: number, noun: string): string {
-  return `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`;
 }
 
 /** Formats all available metrics, such as `loss 0.250, error 50.0`. */

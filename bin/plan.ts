@@ -2,8 +2,9 @@ import { basename, resolve } from 'node:path';
 import { Command } from 'commander';
 import { scenarioOf } from '../runner/scenario-of.ts';
 import { writePlan } from '../runner/write-plan.ts';
+import { formatQuantity } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
-import { countText, printNotice } from './output.ts';
+import { printNotice } from './output.ts';
 import { type ScenarioFlags, takesScenario } from './scenario-flags.ts';
 
 export const planCommand = takesScenario(
@@ -15,7 +16,7 @@ export const planCommand = takesScenario(
     const plan = await writePlan(await scenarioOf(nameOrFile, flags), { out, key }, printNotice);
     for (const note of plan.notes) process.stderr.write(`data: ${printable(note)}\n`);
     const print = (line: string) => process.stdout.write(`${printable(line)}\n`);
-    print(`wrote ${out}: ${plan.name} for ${countText(plan.peers, 'peer')}`);
+    print(`wrote ${out}: ${plan.name} for ${formatQuantity(plan.peers, 'peer')}`);
     if (plan.startFile !== null) print(`wrote ${plan.startFile}: the initial weights; copy them with the manifest`);
     if (key !== undefined) {
       const action = plan.isNewKey ? 'wrote a new key to' : 'kept the existing key in';

@@ -2,9 +2,9 @@ import { Command, Option } from 'commander';
 import { openModel } from '../api/open-model.ts';
 import type { Container } from '../src/formats/mur/container.ts';
 import type { PredictedRow, Prediction, PredictionScore } from '../src/inference/prediction.ts';
-import { formatPercent, formatScore } from '../src/support/format.ts';
+import { formatPercent, formatQuantity, formatScore } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
-import { countText, metricsText, printNotice, printRemarks } from './output.ts';
+import { metricsText, printNotice, printRemarks } from './output.ts';
 
 export const predictCommand = new Command('predict')
   .description('run inference on new data with a trained model')
@@ -114,7 +114,7 @@ function formatNumber(value: number): string {
 function scoreLine(score: PredictionScore, task = 'classification'): string {
   const { accuracy, scored } = score;
   if (task === 'classification' && accuracy !== undefined) {
-    return `accuracy ${formatPercent(accuracy)} on ${countText(scored, 'sample')}`;
+    return `accuracy ${formatPercent(accuracy)} on ${formatQuantity(scored, 'sample')}`;
   }
-  return `${metricsText(score)} on ${countText(scored, task === 'next-token' ? 'token' : 'sample')}`;
+  return `${metricsText(score)} on ${formatQuantity(scored, task === 'next-token' ? 'token' : 'sample')}`;
 }

@@ -4,11 +4,11 @@ import { ownPeerCommand } from '../runner/local/peer-process.ts';
 import { type PeerCommand, preparePeerProcess } from '../runner/local/prepared-process.ts';
 import type { ScenarioComponents, ScenarioOutcome } from '../runner/run-scenario.ts';
 import { scenarioOf } from '../runner/scenario-of.ts';
+import { formatQuantity } from '../src/support/format.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { exitStatus, printError, printSummary } from './exit-status.ts';
 import { parseProcesses } from './flags.ts';
 import { hasExplicitHeapSize, runInLargeHeap } from './large-heap.ts';
-import { countText } from './output.ts';
 import { type ScenarioFlags, takesScenario } from './scenario-flags.ts';
 import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
@@ -71,7 +71,7 @@ function conclude(outcome: ScenarioOutcome, json: boolean): number {
     return exitStatus.failed;
   }
   if (ending.kind === 'overdue') {
-    const peers = countText(ending.unfinished, 'peer');
+    const peers = formatQuantity(ending.unfinished, 'peer');
     process.stderr.write(`murmur: stopped ${peers} that did not finish within the time limit and grace period\n`);
   }
   const status = printSummary({ ...outcome, replicas: join(folder, 'replicas') }, json);

@@ -6,10 +6,10 @@ import { budgetSearches, budgetSearchOf } from '../src/compression/budgets/budge
 import { loadTestSet } from '../src/data/load.ts';
 import { encodeContainer } from '../src/formats/mur/encode-container.ts';
 import { nodeDisk } from '../src/support/disk.ts';
-import { formatBytes, formatScore } from '../src/support/format.ts';
+import { formatBytes, formatQuantity, formatScore } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import { parseLoss, type TestSetFlags, takesTestSet } from './flags.ts';
-import { countText, printNotice } from './output.ts';
+import { printNotice } from './output.ts';
 
 interface ShrinkFlags extends TestSetFlags {
   loss: number;
@@ -54,7 +54,7 @@ export const shrinkCommand = takesTestSet(new Command('shrink'))
     const report = { samples, ...scores, bytesBefore: container.bytes, bytes };
     const words = [
       `saved ${out}: ${formatBytes(bytes)}, ${(container.bytes / bytes).toFixed(2)} times smaller than ${file}`,
-      `${metric} ${formatScore(score, metric)} on ${countText(samples, 'held-out sample')} ` +
+      `${metric} ${formatScore(score, metric)} on ${formatQuantity(samples, 'held-out sample')} ` +
         `(${formatScore(scoreBefore, metric)} before)`,
     ];
     process.stdout.write(`${json ? JSON.stringify(report) : words.map(printable).join('\n')}\n`);

@@ -35,9 +35,7 @@ test('prints the kind, shapes, classes, a text preview of the first samples, and
   expect(lines).toContain('shape    28 x 28');
   expect(stdout).toMatch(/^classes {2}10: 0 \(5\), 1 \(4\), .*, 9 \(4\)$/m);
   expect(stdout).toMatch(/^note {5}skipped non-image files \(README.txt\)$/m);
-  expect(stdout).toMatch(
-    /^note {5}skipped unreadable images \(.*broken.png is not a PNG, JPEG, WebP or BMP image\)$/m,
-  );
+  expect(stdout).toMatch(/^note {5}skipped unreadable images \(.*broken.png is not a PNG, JPEG, WebP or BMP image\)$/m);
   // Digits are light on dark.
   const preview = lines.slice(-13).join('');
   expect(preview).toMatch(/[#%@]/);
@@ -64,5 +62,8 @@ test('rejects a missing path and options that do not apply', async () => {
   const nowhere = await murmur(['data', 'nowhere'], folder);
   expect([nowhere.status, nowhere.stderr]).toEqual([2, expect.stringContaining('the file or folder does not exist')]);
   const wrong = await murmur(['data', 'png', '--set', 'data.context=9'], folder);
-  expect([wrong.status, wrong.stderr]).toEqual([2, expect.stringContaining('data.context: this option is not supported')]);
+  expect([wrong.status, wrong.stderr]).toEqual([
+    2,
+    expect.stringContaining('data.context: this option is not supported'),
+  ]);
 });

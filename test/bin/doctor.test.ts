@@ -30,7 +30,7 @@ test('distinguishes a reachable peer, a peer of another run and an unreachable p
   expect([ok, status]).toEqual([false, 1]);
   const of = (check: string) => findings.find((finding) => finding.check === check);
   expect(of(`peer ${address}`)).toMatchObject({ state: 'good', found: expect.stringContaining('same manifest') });
-  expect(of(`peer ${dead}`)).toMatchObject({ state: 'bad', hint: expect.stringContaining('firewalls') });
+  expect(of(`peer ${dead}`)).toMatchObject({ state: 'bad', hint: expect.stringContaining('no firewall blocks it') });
   expect(of('clock beside a peer')).toMatchObject({ state: 'good' });
   expect(of('port')).toMatchObject({ state: 'bad', found: `${port} is unavailable (EADDRINUSE)` });
   expect(of('node')).toMatchObject({ state: 'good', found: expect.stringContaining(process.version) });

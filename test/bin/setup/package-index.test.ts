@@ -51,10 +51,10 @@ describe('a wheel on an index', () => {
   });
 
   it.each<[string, RequestListener]>([
-    ['no file', page(`x-${wheel.name}`, `file:///${wheel.name}`, 'http://[')],
+    ['the index does not list', page(`x-${wheel.name}`, `file:///${wheel.name}`, 'http://[')],
     ['HTTP status 404', (_, response) => response.writeHead(404).end()],
-    ['a page of more than', (_, response) => response.end(Buffer.alloc(MAX_PAGE_BYTES + 1, ' '))],
-  ])('is missing with a word on how to name another index: %s', async (problem, listener) => {
+    ['the page has more than', (_, response) => response.end(Buffer.alloc(MAX_PAGE_BYTES + 1, ' '))],
+  ])('is reported missing, with a hint about using another index: %s', async (problem, listener) => {
     const { failure } = await failureOf(
       locate(fetch, new URL(await serve(listener)), wheel, signal),
       'BACKEND_UNAVAILABLE',

@@ -20,7 +20,7 @@ const MESSAGES = 20;
 const LOG_BYTES = 4096;
 const origins: readonly OriginKey[] = ['a/0000000000000001', 'a/0000000000000002', 'b/0000000000000001'];
 const identity = new Identity('b', () => 2n);
-const feed = { taken: () => {}, tell: () => {}, source: 'b' } as unknown as UpdateFeed;
+const feed = { consumed: () => {}, acknowledge: () => {}, source: 'b' } as unknown as UpdateFeed;
 
 /** The next update of its origin, or one that is not: repeated, merged, ahead, of the far future, or malformed. */
 function someFrame(random: Random, arrived: number): Uint8Array {

@@ -16,7 +16,7 @@ const b: OriginKey = 'b/0000000000000001';
 let log: UpdateLog;
 let identity: Identity;
 let taken: number[];
-let tellings: number;
+let acknowledgments: number;
 let feed: UpdateFeed;
 let arrivals: string[];
 
@@ -25,10 +25,13 @@ beforeEach(() => {
   let drawn = 0n;
   identity = new Identity('self', () => ++drawn);
   taken = [];
-  tellings = 0;
+  acknowledgments = 0;
   arrivals = [];
   // The only parts of a feed that the inbox uses.
-  feed = { taken: (bytes: number) => taken.push(bytes), tell: () => tellings++ } as unknown as UpdateFeed;
+  feed = {
+    consumed: (bytes: number) => taken.push(bytes),
+    acknowledge: () => acknowledgments++,
+  } as unknown as UpdateFeed;
 });
 
 const inboxOf = () =>
@@ -67,10 +70,10 @@ describe('an inbox', () => {
     expect([taken, inbox.taken.get(a)]).toEqual([[], 0]);
     inbox.take(() => {});
     expect([taken, inbox.taken.get(a)]).toEqual([frames.map(({ length }) => length), 4]);
-    expect(tellings).toBe(0);
+    expect(acknowledgments).toBe(0);
     inbox.acknowledge();
     inbox.acknowledge();
-    expect(tellings).toBe(1);
+    expect(acknowledgments).toBe(1);
   });
 
   test('drops a duplicate frame and acknowledges it immediately', () => {

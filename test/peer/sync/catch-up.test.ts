@@ -87,7 +87,7 @@ describe('a peer that is too far behind', () => {
     return world.run(async () => {
       const node = await UpdateNode.start(world, 'c');
       const { catchUp } = catchUpOf(world, node);
-      const feed = { taken: () => {} } as unknown as UpdateFeed;
+      const feed = { consumed: () => {} } as unknown as UpdateFeed;
       let published = 0;
       const arrive = async () => {
         node.inbox.accept(known[0], frameOf(++published), feed);
