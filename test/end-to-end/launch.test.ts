@@ -88,6 +88,7 @@ test('peers started over ssh reach their target, and their models are fetched', 
 });
 
 test('a host without murmur is reported with its error output', async () => {
+  await workplace.run('plan', 'small.mjs', '--out', 'manifest.json');
   const { status, stderr } = await (await launched('localhost\n127.0.0.1\n', 'no-such-murmur')).ended;
   expect(stderr.trim().split('\n').at(-1)).toMatch(
     /^murmur: peer on localhost: .*no-such-murmur: not found; check that `ssh localhost murmur --version` works/,
