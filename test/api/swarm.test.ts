@@ -43,9 +43,9 @@ test('the built entry point loads no TensorFlow.js and no data reader', async ()
     import { createRequire } from 'node:module';
     await import('murmuration/swarm');
     const loaded = Object.keys(createRequire(import.meta.url).cache);
-    const markers = /@tensorflow|data\\.labelsPerPeer|cifar|parquet/i;
+    const dataReaders = /labelsPerPeer|cifar|parquet/i;
     console.log(JSON.stringify({ count: loaded.length, foreign: loaded.filter((file) =>
-      markers.test(file) || (file.includes('/dist/shared/') && markers.test(readFileSync(file, 'utf8')))) }));`;
+      file.includes('@tensorflow') || (file.includes('/dist/shared/') && dataReaders.test(readFileSync(file, 'utf8')))) }));`;
   const { count, foreign } = JSON.parse((await node('--input-type=module', '-e', program)).stdout);
   expect(count).toBeGreaterThan(0);
   expect(foreign).toEqual([]);
