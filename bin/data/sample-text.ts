@@ -2,7 +2,7 @@ import { type Image, withChannels } from '../../src/data/images/image.ts';
 import { scalingOf } from '../../src/data/images/normalization.ts';
 import { resized } from '../../src/data/images/resize.ts';
 import type { Preparation } from '../../src/data/preparation.ts';
-import { type PreparedColumn, widthOf } from '../../src/data/tables/table-preparation.ts';
+import { type NumberColumn, type PreparedColumn, widthOf } from '../../src/data/tables/table-preparation.ts';
 import { tokenizerOf } from '../../src/data/text/tokens.ts';
 import { formatList } from '../../src/support/format.ts';
 
@@ -45,9 +45,17 @@ function cellsOf(sample: Float32Array, columns: readonly PreparedColumn[]): stri
     const from = at;
     at += widthOf(column);
     if (column.missing && sample[at - 1] === 1) return [];
-    if (column.kind === 'number') return `${column.name} ${unscaled(sample[from]!, column.mean, column.deviation)}`;
+    if (column.kind === 'number') return `${column.name} ${numberText(sample[from]!, column)}`;
     return `${column.name} ${column.values[sample.subarray(from).indexOf(1)]}`;
   });
+}
+
+function numberText(value: number, { mean, deviation, unit }: NumberColumn): string {
+  if (unit === 'percent') return `${unscaled(value, 100 * mean, 100 * deviation)}%`;
+  if (unit !== 'date') return unscaled(value, mean, deviation);
+  // Round to the hour, because a date at midnight can come back from float32 as the end of the previous day.
+  const hours = Math.round(24 * (value * deviation + mean));
+  return new Date(hours * 3_600_000).toISOString().slice(0, 10);
 }
 
 function pictureOf(sample: Float32Array, shape: readonly number[]): Image {

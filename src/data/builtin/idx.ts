@@ -52,9 +52,10 @@ export function parseIdx(file: string, content: Uint8Array, dimensions: 1 | 3): 
   if (element === undefined) throw corrupt(file, 'type', `${type} is not a valid IDX element type`);
   const isColored = dimensions === 3 && rank === 4;
   if (rank !== dimensions && !isColored) {
-    const expected = dimensions === 1 ? 'labels have 1' : 'images have 3 (count, height, width)';
+    const expected = dimensions === 1 ? 'a label file must have 1' : 'an image file must have 3 (count, height, width)';
     const hint = 'check that the image and label files are not swapped';
-    throw corrupt(file, 'dimensions', `the array has ${rank}, but ${expected}`, hint);
+    const found = `${rank} ${rank === 1 ? 'dimension' : 'dimensions'}`;
+    throw corrupt(file, 'dimensions', `the array has ${found}, but ${expected}`, hint);
   }
   if (bytes.length < headerBytes) {
     throw corrupt(file, 'header', `the file has ${bytes.length} bytes, but the header needs ${headerBytes}`);

@@ -7,13 +7,14 @@ import { openExisting } from '../read-file.ts';
 import { openRecords, RECORDS_NAME } from '../records/open-records.ts';
 import { joinShards } from '../records/shards.ts';
 import { kindOfRecords } from '../records/text-field.ts';
-import { CARD_NAME, type Splits, splitsOf, tableFiles, tableName } from '../tables/table-files.ts';
-import { type FileSet, type FileSets, fileSets, type SetFile } from './file-sets.ts';
+import { CARD_NAME, hasSplitName, type Splits, splitsOf, tableFiles, tableName } from '../tables/table-files.ts';
+import { type FileSet, type FileSets, fileSets, type NamedPart, type SetFile } from './file-sets.ts';
 import { type FolderTree, type FoundFile, folderTree } from './folder-tree.ts';
 import { unsupportedFormatHint } from './unsupported-formats.ts';
 
 /** The maximum number of data sets that a message lists. */
 const MAX_LISTED = 8;
+const IMAGE_NAME = /\.(png|jpe?g|webp|bmp)$/i;
 const SAMPLE_NAME = /\.(png|jpe?g|webp|bmp|txt)$/i;
 /** With fewer image or text files than this, the files probably illustrate a README and are not the data. */
 const MIN_SAMPLE_FILES = 4;
@@ -186,12 +187,11 @@ async function setOfFile(
   if (sources.length === 0 && whole === null) return alone ?? { lacking: [file] };
   // A training file next to a shared test file is private, so it must not determine the columns for all peers.
   if (alone && search.field === 'data.testPath' && tableFiles.partOf(name)!.part !== 'train') return alone;
-  const format = formatFamily(name);
+  if (alone && isUnsplitCopy(name, beside?.files ?? [])) return alone;
   for (const tree of [beside, await folderTree(disk, dirname(folder), 1)]) {
-    const files = (tree?.files ?? []).filter(
-      (each) => isWanted(each) && (!alone || formatFamily(each.name) === format),
-    );
-    // Match by data set instead of by path. If a file exists in two formats, the preferred format is always read.
+    const wanted = (tree?.files ?? []).filter(isWanted);
+    const files = alone ? tablesToReadWith(name, wanted) : wanted;
+    // Match by data set instead of by path, because an IDX file may exist both gzipped and unpacked.
     const found = setsIn(files, sources).find(
       ({ sources, set, files }) =>
         sources[0]!.files.partOf(name)!.set === set && [...files.values()].some((path) => dirname(path) === folder),
@@ -202,6 +202,36 @@ async function setOfFile(
     sources.some(({ files }) => files.partOf(each.name)?.set === files.partOf(name)!.set),
   );
   return whole ?? alone ?? testSplitAlone(siblings, { ...search, sources }) ?? { lacking: beside?.files ?? [file] };
+}
+
+/** Whether a table such as `wine.csv` lies next to a training split that was taken from it, such as `wine_train.csv`. */
+function isUnsplitCopy(name: string, siblings: readonly FoundFile[]): boolean {
+  const named = tableFiles.partOf(name);
+  if (named === null || hasSplitName(name)) return false;
+  return siblings.some((each) => hasSplitName(each.name) && isSamePart(tableFiles.partOf(each.name), named));
+}
+
+/**
+ * Returns the files that may be read together with the table that the user named. No other file can replace that table,
+ * and a split that exists in several formats is read in the table's format.
+ */
+function tablesToReadWith(name: string, files: readonly FoundFile[]): FoundFile[] {
+  const named = tableFiles.partOf(name);
+  const extension = tableName(name)?.extension;
+  if (named === null) return [];
+  const related = files.filter(
+    (each) => formatFamily(each.name) === formatFamily(name) && tableFiles.partOf(each.name)?.set === named.set,
+  );
+  const sameFormat = related.filter((each) => tableName(each.name)?.extension === extension);
+  return related.filter((each) => {
+    const part = tableFiles.partOf(each.name);
+    if (isSamePart(part, named)) return each.name === name;
+    return sameFormat.includes(each) || !sameFormat.some((other) => isSamePart(tableFiles.partOf(other.name), part));
+  });
+}
+
+function isSamePart(a: NamedPart | null, b: NamedPart | null): boolean {
+  return a !== null && b !== null && a.set === b.set && a.part === b.part;
 }
 
 /**
@@ -320,6 +350,10 @@ function missing(files: FolderTree['files'], place: string, { sources, others, f
       `found ${other.files.description}, so set data.kind=${other.name}`,
       'holds another kind of data',
     );
+  if (IMAGE_NAME.test(place) && files.some(({ folder, name }) => join(folder.path, name) === join(place))) {
+    const fix = 'give a folder with one subfolder of images per class, or use murmur predict to classify this image';
+    return failure(place, fix, 'is a single image without a label');
+  }
   const otherForm = unsupportedFormatHint(files);
   if (otherForm !== null) return failure(place, otherForm, 'is in an unsupported format');
   if (files.some(({ folder, name }) => join(folder.path, name) === join(place))) {

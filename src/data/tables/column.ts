@@ -10,6 +10,12 @@ const OTHERS = '\0';
  */
 const MAX_DISTINCT_IF_WIDE = 32;
 
+/** In a wide table, a column is stored as numbers at once if it starts with this many different measurements. */
+const LEADING_MEASUREMENTS = 3;
+/** A number with this many decimals is neither a code nor a category, and its decimal separator is unambiguous. */
+const MEASUREMENT = /^-?\d+\.\d{4,}$/;
+const MIN_CAPACITY = 32;
+
 const NO_NUMBERS = new Float64Array(0);
 
 /** A cell's text and its location in the file, such as "line 12". */
@@ -129,7 +135,7 @@ export class Column {
     if (this.texts.length > MAX_DISTINCT) return this.texts[MAX_DISTINCT]!;
     const isFull = this.texts.length === MAX_DISTINCT;
     if (isFull) this.format = this.#finalReading();
-    else if (this.#isCompact && this.texts.length === MAX_DISTINCT_IF_WIDE) {
+    else if (this.#isCompact && (this.texts.length === MAX_DISTINCT_IF_WIDE || this.#startsWithMeasurements())) {
       this.format = this.#context.unambiguousFormat(this);
     }
     if (this.format !== null) {
@@ -145,6 +151,11 @@ export class Column {
     return text;
   }
 
+  #startsWithMeasurements(): boolean {
+    const { count, texts } = this;
+    return count === LEADING_MEASUREMENTS && texts.length === count && texts.some(({ text }) => MEASUREMENT.test(text));
+  }
+
   #finalReading(): CellFormat | null {
     try {
       return this.#context.inferFormat(this);
@@ -157,7 +168,8 @@ export class Column {
   #becomeNumbers(format: CellFormat): void {
     this.stray = this.texts.find(({ text }) => !isMissingNumber(text) && Number.isNaN(parseCell(text, format))) ?? null;
     const numbers = this.codes(({ text }) => parseCell(text, format));
-    this.#numbers = Float64Array.from({ length: 2 * this.count }, (_, row) => (row < this.count ? numbers(row) : 0));
+    this.#numbers = new Float64Array(Math.max(MIN_CAPACITY, 2 * this.count));
+    for (let row = 0; row < this.count; row++) this.#numbers[row] = numbers(row);
     this.#codes = new Uint8Array(0);
     this.#known.clear();
   }

@@ -52,10 +52,14 @@ export function prepareColumns(
   const columns: PreparedColumn[] = [];
   const summaries: ColumnSummary[] = [];
   const notes: string[] = [];
+  // Each time pandas or R reads a table and saves it again, the table gains another leading index.
+  let leadingIndexes = 0;
   for (const [position, column] of table.columns.entries()) {
     if (column === target) continue;
     const { name } = column;
-    const decision = decide(table, column, rows, types.get(position));
+    const mayBeIndex = position === leadingIndexes && table.columns.length - position > 2;
+    const decision = decide(table, column, rows, types.get(position), mayBeIndex);
+    if (mayBeIndex && 'dropped' in decision && decision.type === 'index') leadingIndexes++;
     if ('dropped' in decision) {
       summaries.push({ name, type: decision.type, role: 'dropped', inputs: 0, detail: decision.dropped });
       notes.push(`dropped column ${quoted(name)} because it ${decision.dropped}`);
@@ -85,11 +89,17 @@ export function hasLeadingZeros({ texts }: Column): boolean {
   return texts.some(isCode) && !texts.some(({ text }) => /^[-+]\d|\d[.,]\d/.test(text));
 }
 
-function decide(table: FileColumns, column: Column, rows: Uint32Array, type: ColumnType | undefined): Decision {
+function decide(
+  table: FileColumns,
+  column: Column,
+  rows: Uint32Array,
+  type: ColumnType | undefined,
+  mayBeIndex: boolean,
+): Decision {
   if (type === 'drop') return { type: 'unparsed', dropped: 'is set to "drop" in data.columns' };
   if (type === 'number') return numbersOf(table, column, requireNumbers(column, table), rows);
   if (type !== undefined) return categoriesOf(column, rows, type);
-  const indexReason = rowIndexReason(column, column === table.columns[0] && table.columns.length > 2);
+  const indexReason = rowIndexReason(column, mayBeIndex);
   if (indexReason !== null) return { type: 'index', dropped: indexReason };
   if (hasLeadingZeros(column) || POSTAL_CODE_NAME.test(column.name)) return codesOf(column, rows);
   const format = inferFormat(column, table);

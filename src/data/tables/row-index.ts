@@ -14,6 +14,8 @@ const ID_NAMES = [
 ];
 /** Measurements can have these names too ("heat index"), so such a column is an ID only if no value repeats. */
 const AMBIGUOUS_NAME = /(^|[^a-z])(idx|index|nr|key)$/i;
+/** The names that R gives to an unnamed index when it reads a CSV file. Measurements can have these names too. */
+const R_INDEX_NAME = /^X(\.\d+)?$/;
 /** In a column with a time-related name, consecutive values are data and not row numbers. */
 const TIME_NAME = /(^|[^a-z])(year|yr|month|week|day|date|hour|minute|second|time|age)s?($|[^a-z])/i;
 /** An ID column with at most this many distinct values identifies groups, such as stores, and is kept. */
@@ -64,7 +66,7 @@ export function countsRows(column: Column): boolean {
  * Returns why a column identifies rows instead of describing them, or null if it does not. An index leaks the target
  * whenever the table was once sorted by it.
  *
- * @param mayBeSubset whether the column is the first of several inputs, where an index with gaps is likely
+ * @param mayBeSubset whether only indexes precede the column and other inputs follow it, so that an index with gaps is likely
  */
 export function rowIndexReason(column: Column, mayBeSubset: boolean): string | null {
   if (countsRows(column)) return 'holds row numbers';
@@ -74,6 +76,9 @@ export function rowIndexReason(column: Column, mayBeSubset: boolean): string | n
   const integers = distinctIntegers(column);
   if (integers === null) return isNamed ? 'is an ID' : null;
   if (isNamed || AMBIGUOUS_NAME.test(column.name)) return 'is an ID that is unique to each row';
+  if (R_INDEX_NAME.test(column.name) && integers.length >= MIN_SUBSET_ROWS && integers[0]! >= 0) {
+    return 'holds row numbers';
+  }
   const isDense = integers.at(-1)! - integers[0]! < 2 * integers.length;
   return isDense && integers.length >= MIN_SUBSET_ROWS && !TIME_NAME.test(column.name) ? 'holds row numbers' : null;
 }

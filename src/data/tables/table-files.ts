@@ -21,7 +21,9 @@ export const tableFiles: FileConvention = {
     if (table === null) return null;
     const [, set = '', split] = SPLIT_NAME.exec(table.stem) ?? ['', table.stem];
     const part = split === undefined || /^train/i.test(split) ? 'train' : /^test/i.test(split) ? 'test' : 'validation';
-    const rank = 2 * ENDINGS.indexOf(table.extension) + (table.isGzipped ? 1 : 0);
+    const formatRank = 2 * ENDINGS.indexOf(table.extension) + (table.isGzipped ? 1 : 0);
+    // Prefer wine_train.csv to wine.csv, which probably also contains the rows of wine_test.csv.
+    const rank = formatRank + (split === undefined ? 2 * ENDINGS.length : 0);
     return {
       set: set.toLowerCase(),
       part,
@@ -38,6 +40,11 @@ export function tableName(name: string): { stem: string; extension: string; isGz
   const [, stem, extension, gzip] = TABLE_NAME.exec(name) ?? [];
   if (stem === undefined || METADATA_NAME.test(name)) return null;
   return { stem, extension: extension!.toLowerCase(), isGzipped: gzip !== undefined };
+}
+
+/** Whether a table's file name includes a split, as `wine_train.csv` does. */
+export function hasSplitName(name: string): boolean {
+  return SPLIT_NAME.test(tableName(name)?.stem ?? '');
 }
 
 /** The shards of each split, in order. A split that does not exist has none. */

@@ -90,8 +90,8 @@ function categoryProblems(column: Column, prepared: CategoryColumn, rows: Uint32
   }
   const problems: string[] = [];
   if (unseenCount > 0) {
-    const found = `${share(unseenCount, rows)} in no known category and ignored: ${examples([...unseen])}`;
-    problems.push(`${found}; the known categories are ${examples(prepared.values)}`);
+    const found = `${share(unseenCount, rows)} not among the known categories (${examples([...unseen])})`;
+    problems.push(`${found}; the model ignores any value other than ${examples(prepared.values)}`);
   }
   if (missingCount > 0)
     problems.push(`${share(missingCount, rows)} missing, but the reference data has no missing values`);

@@ -22,6 +22,44 @@ async function textOf(files: Files, field?: string): Promise<(string | undefined
   return [train, heldOut].map((split) => split?.map((file) => file.read(0, file.size)).join(''));
 }
 
+describe('a table that exists in several files', () => {
+  const tsv = (from: number, to: number) => csv(from, to).replaceAll(',', '\t');
+  const counts = async (files: Files, path: string) => {
+    const { train, test } = await openFiles(files, { path });
+    return [train.count, test.count];
+  };
+
+  test('the named file is read, with the test split of the same format', async () => {
+    const files = {
+      'train.csv': csv(0, 20),
+      'test.csv': csv(20, 26),
+      'train.tsv': tsv(0, 30),
+      'test.tsv': tsv(30, 38),
+    };
+    expect(await counts(files, '/data/train.tsv')).toEqual([30, 8]);
+    expect(await counts(files, '/data/train.csv')).toEqual([20, 6]);
+    expect(await counts({ 'a.csv': csv(0, 20), 'a.csv.gz': gzipSync(csv(0, 50)) }, '/data/a.csv.gz')).toEqual([40, 10]);
+  });
+
+  test('the whole table is never combined with a test split that was taken from it', async () => {
+    const files = { 'wine.csv': csv(0, 50), 'wine_train.csv': csv(0, 35), 'wine_test.csv': csv(35, 50) };
+    expect(await counts(files, '/data')).toEqual([35, 15]);
+    expect(await counts(files, '/data/wine_train.csv')).toEqual([35, 15]);
+    expect(await counts(files, '/data/wine_test.csv')).toEqual([35, 15]);
+    expect(await counts(files, '/data/wine.csv')).toEqual([40, 10]);
+  });
+});
+
+test.each(['a\nb.csv', 'a\nb_train.csv'])('the table %j is found', async (name) => {
+  for (const path of ['/data', `/data/${name}`]) {
+    expect((await openFiles({ [name]: csv(0, 50) }, { path })).train.count).toBe(40);
+  }
+});
+
+test.each(['x.bmp', 'x.png'])('the single image %s is not reported as an unsupported format', async (name) => {
+  await expect(openFiles({ [name]: '' }, { path: `/data/${name}` })).rejects.toThrow(/single image.*murmur predict/);
+});
+
 describe('shards', () => {
   test.each([
     ['data/train-00000-of-00002.jsonl', 'data/train-00001-of-00002.jsonl', 'data/test-00000-of-00001.jsonl'],

@@ -51,6 +51,15 @@ describe('row indexes', () => {
     expect(dataset.columns![0]).toMatchObject({ type: 'index', role: 'dropped' });
   });
 
+  test.each([1.25, 9])(
+    'the index of a subset that R has read and saved again is not an input (step %d)',
+    async (step) => {
+      const original: Cells = (row) => 1 + Math.floor(step * shuffled(row));
+      const table = csv([['', shuffled], ['X.1', original], ['X', original], ...base]);
+      expect((await openTable(table)).digest).toBe(clean.digest);
+    },
+  );
+
   test('R row names and a MultiIndex are not inputs', async () => {
     const rowNames = csv([['', withRepeats], ...base]).slice(1);
     const multiIndex = csv([['', (row) => Number(shuffled(row) < ROWS / 2)], ['', withRepeats], ...base]);
@@ -82,6 +91,14 @@ describe('row indexes', () => {
 });
 
 describe('inferred types', () => {
+  test('a wide table gives the same numbers as a narrow one', async () => {
+    const withGaps: Cells = (row) => (row % 9 === 5 ? 'NA' : base[0]![1](row));
+    const filler = Array.from({ length: 300 }, (_, at): [string, Cells] => [`constant${at}`, () => 1]);
+    const narrow = await openTable(csv([['gaps', withGaps], ...base]));
+    const wide = await openTable(csv([['gaps', withGaps], ...filler, ...base]));
+    expect(samplesOf(wide, wide.train)).toEqual(samplesOf(narrow, narrow.train));
+  });
+
   test('codes with leading zeros are categories', async () => {
     const dataset = await openTable(csv([['area', (row) => ['02139', '60601', '10001'][row % 3]!], ...base]));
     expect(dataset.preparation!.input).toMatchObject({

@@ -93,7 +93,7 @@ describe.each<[string, (text: string) => Promise<readonly string[] | undefined>]
     [
       'Y and N',
       ({ smoker }) => ({ smoker: smoker === 'yes' ? 'Y' : 'N' }),
-      /"smoker": 100 of 100 .*no known category.*"Y"/,
+      /"smoker": 100 of 100 .*not among the known categories.*"Y"/,
     ],
     [
       'an unparsable number',
