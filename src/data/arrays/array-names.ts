@@ -54,7 +54,7 @@ export function arrayRole(name: string): ArrayRole {
 export const arrayFiles: FileConvention = {
   description: 'NumPy arrays (.npz or .npy)',
   partOf(name) {
-    const [, stem, ending] = /^(.+)\.(npz|npy)$/i.exec(name) ?? [];
+    const [, stem, ending] = /^(.+)\.(npz|npy)$/is.exec(name) ?? [];
     if (stem === undefined) return null;
     const { holds, part, set } = arrayRole(stem);
     const isPacked = ending!.toLowerCase() === 'npz';

@@ -10,7 +10,7 @@ import { type IdxArray, MAX_IDX_BYTES, parseIdx } from './idx.ts';
  * EMNIST's.
  */
 const IDX_NAME =
-  /^(?:(.+)[-_ ])?(train|t10k|test)[-_ ](images|labels)([-_. ])idx\d(?:[-_. ](?:u?byte|short|int|float|double))?(\.gz)?$/i;
+  /^(?:(.+)[-_ ])?(train|t10k|test)[-_ ](images|labels)([-_. ])idx\d(?:[-_. ](?:u?byte|short|int|float|double))?(\.gz)?$/is;
 
 /** The file naming of MNIST and of the many data sets that use its format. */
 export const idxFiles: FileConvention = {

@@ -1,6 +1,7 @@
 import { basename, dirname, extname, join } from 'node:path';
 import type { Disk } from '../../support/disk.ts';
 import { isFailure, MurmurError } from '../../support/errors.ts';
+import { arrayFiles } from '../arrays/array-names.ts';
 import type { DataSource, FileConvention } from '../data-source.ts';
 import { findImageColumn, findMetadata, openImageTable } from '../images/image-metadata.ts';
 import { openExisting } from '../read-file.ts';
@@ -190,7 +191,7 @@ async function setOfFile(
   if (alone && isUnsplitCopy(name, beside?.files ?? [])) return alone;
   for (const tree of [beside, await folderTree(disk, dirname(folder), 1)]) {
     const wanted = (tree?.files ?? []).filter(isWanted);
-    const files = alone ? tablesToReadWith(name, wanted) : wanted;
+    const files = alone ? tablesToReadWith(name, wanted) : arraysToReadWith(name, wanted);
     // Match by data set instead of by path, because an IDX file may exist both gzipped and unpacked.
     const found = setsIn(files, sources).find(
       ({ sources, set, files }) =>
@@ -228,6 +229,13 @@ function tablesToReadWith(name: string, files: readonly FoundFile[]): FoundFile[
     if (isSamePart(part, named)) return each.name === name;
     return sameFormat.includes(each) || !sameFormat.some((other) => isSamePart(tableFiles.partOf(other.name), part));
   });
+}
+
+/** If the user named an .npz file, omits the other files that would fill the same split. */
+function arraysToReadWith(name: string, files: readonly FoundFile[]): readonly FoundFile[] {
+  if (!/\.npz$/i.test(name)) return files;
+  const named = arrayFiles.partOf(name);
+  return files.filter((each) => each.name === name || !isSamePart(arrayFiles.partOf(each.name), named));
 }
 
 function isSamePart(a: NamedPart | null, b: NamedPart | null): boolean {
@@ -355,7 +363,10 @@ function missing(files: FolderTree['files'], place: string, { sources, others, f
     return failure(place, fix, 'is a single image without a label');
   }
   const otherForm = unsupportedFormatHint(files);
-  if (otherForm !== null) return failure(place, otherForm, 'is in an unsupported format');
+  if (otherForm !== null) {
+    const hasOnlyImages = files.every(({ name }) => IMAGE_NAME.test(name));
+    return failure(place, otherForm, hasOnlyImages ? 'has no class folders' : 'is in an unsupported format');
+  }
   if (files.some(({ folder, name }) => join(folder.path, name) === join(place))) {
     const kinds = 'set data.kind=table if it holds rows, or data.kind=text if it holds plain text';
     const problem =

@@ -43,7 +43,7 @@ const unsupportedFormats: readonly UnsupportedFormat[] = [
   {
     names: /\.(png|jpe?g|bmp|gif|webp|tiff?|pgm|ppm)$/i,
     description: 'image files',
-    hint: 'put PNG or JPEG files in one folder per class and set data.kind=images',
+    hint: 'put PNG, JPEG, WebP or BMP files in one folder per class and set data.kind=images',
   },
   { names: /\.(arrow|feather)$/i, description: 'Arrow files', hint: 'save them as Parquet, and set data.kind=table' },
   { names: /\.(pt|pth|pkl|pickle)$/i, description: 'Python pickle files', hint: asArrays },

@@ -21,7 +21,7 @@ const MAX_DEPTH = 4;
 /** Annotation files often accompany every image, and are skipped without being opened. */
 const SIDECAR = /\.(txt|xml|jsonl?|csv|md|ya?ml|xmp|npy|mat)$/i;
 
-const named = (words: string) => new RegExp(`^(.*[^a-z])?(${words})([^a-z].*)?$`, 'i');
+const named = (words: string) => new RegExp(`^(.*[^a-z])?(${words})([^a-z].*)?$`, 'is');
 const TRAINING = named('train|training');
 /** Name patterns for the test folder, in order of preference. The first folder that has class subfolders is used. */
 const HELD_OUT = [named('test|testing'), named('val|valid|validation|dev|eval|evaluation|holdout')];

@@ -4,18 +4,18 @@ import type { Folder, FoundFile } from '../discovery/folder-tree.ts';
 import { SPLITS, tableName } from '../tables/table-files.ts';
 
 /** Matches "train-00000-of-00002", with the hash that older Hugging Face uploads append. */
-const COUNTED = /^(.*?)[-_.]?(\d+)[-_]of[-_](\d+)(?:-[0-9a-f]+)?$/i;
+const COUNTED = /^(.*?)[-_.]?(\d+)[-_]of[-_](\d+)(?:-[0-9a-f]+)?$/is;
 /** Each pattern captures the name that the shards of one table share. */
 const NUMBERED = [
   COUNTED,
   // Spark, Dask and Arrow: "part-00000-UUID.snappy", "part.0". Also "train_shard_3".
-  /^(|.*?(?=[-_.]))[-_.]?(?:part|shard|chunk)[-_.]?\d+(?:[-_.].*)?$/i,
+  /^(|.*?(?=[-_.]))[-_.]?(?:part|shard|chunk)[-_.]?\d+(?:[-_.].*)?$/is,
   // "train-1", "wiki.test.02".
-  new RegExp(`^((?:.*[-_. ])?(?:${SPLITS}))[-_.]?\\d+$`, 'i'),
+  new RegExp(`^((?:.*[-_. ])?(?:${SPLITS}))[-_.]?\\d+$`, 'is'),
   // "0000", "000_00001", "data_0".
   /^()(?:0[\d_]*|\d{1,3}|data_\d{1,3})$/,
   // "wiki_00", but not "sales_2024".
-  /^(.*?)[-_.](?:0\d+|\d{5,})$/,
+  /^(.*?)[-_.](?:0\d+|\d{5,})$/s,
 ];
 const SPLIT_FOLDER = new RegExp(`^(?:partial-|split=)?(${SPLITS})(?:\\.[a-z]+)?$`, 'i');
 const SPLIT_SUFFIX = new RegExp(`(?:^|[-_. ])(?:${SPLITS})(?:[-_. ](?:set|data))?$`, 'i');

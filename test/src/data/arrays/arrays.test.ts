@@ -1,13 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { arrayRole } from '../../../../src/data/arrays/array-names.ts';
-import type { DataFields } from '../../../../src/data/data-source.ts';
+import type { DataSpec } from '../../../../src/data/data-source.ts';
 import { loadDataset } from '../../../../src/data/load.ts';
 import { failureOf } from '../../../support/failures.ts';
 import { memoryDisk } from '../../../support/memory-disk.ts';
 import { samplesOf } from '../tables/open-table.ts';
 import { npyBytes } from './npy-bytes.ts';
+import { npzBytes } from './npz-bytes.ts';
 
-const open = (files: Record<string, Uint8Array>, fields: Partial<DataFields> = {}) =>
+const open = (files: Record<string, Uint8Array>, fields: Partial<DataSpec> = {}) =>
   loadDataset({ kind: 'arrays', path: '/data', train: null, test: null, ...fields }, 1, {
     disk: memoryDisk(files),
     cacheFolder: '',
@@ -15,6 +16,20 @@ const open = (files: Record<string, Uint8Array>, fields: Partial<DataFields> = {
 const COUNT = 10;
 const labels = Uint8Array.from({ length: COUNT }, (_, at) => at % 3);
 const y = npyBytes('|u1', [COUNT], labels);
+
+it.each(['samples.npz', 'a\nb.npz'])('the named file %j is read, not another one next to it', async (name) => {
+  const archive = (width: number) =>
+    npzBytes({
+      x: npyBytes(
+        '<f4',
+        [COUNT, width],
+        Float32Array.from({ length: COUNT * width }, (_, at) => Math.sin(at)),
+      ),
+      y,
+    });
+  const dataset = await open({ 'data.npz': archive(2), [name]: archive(3) }, { path: `/data/${name}` });
+  expect(dataset.sampleShape).toEqual([3]);
+});
 
 describe('arrays of images', () => {
   const pixels = Uint8Array.from({ length: COUNT * 2 * 3 }, (_, at) => (at * 41) % 256);

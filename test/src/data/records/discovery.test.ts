@@ -56,6 +56,11 @@ test.each(['a\nb.csv', 'a\nb_train.csv'])('the table %j is found', async (name) 
   }
 });
 
+test('shards with a newline in their names are one table', async () => {
+  const dataset = await openFiles({ 'a\nb-0-of-2.csv': csv(0, 20), 'a\nb-1-of-2.csv': csv(20, 50) });
+  expect(dataset.train.count).toBe(40);
+});
+
 test.each(['x.bmp', 'x.png'])('the single image %s is not reported as an unsupported format', async (name) => {
   await expect(openFiles({ [name]: '' }, { path: `/data/${name}` })).rejects.toThrow(/single image.*murmur predict/);
 });
@@ -99,7 +104,7 @@ describe('shards', () => {
 
   test('shards with different columns are refused', async () => {
     const files = { 'part-0.csv': csv(0, 10), 'part-1.csv': csv(10, 20).replace('x', 'z') };
-    await expect(openFiles(files)).rejects.toThrow(/part-1.csv: columns: the column z is in only one/);
+    await expect(openFiles(files)).rejects.toThrow(/part-1.csv: columns: .*only one has z/);
   });
 
   test('two configurations are two data sets, and so are two years', async () => {
