@@ -10,7 +10,7 @@ const workplace = new Workplace();
 const hasChromium = spawnSync('chromium', ['--version']).status === 0;
 
 async function pageOf(watch: BuiltMurmur): Promise<string> {
-  await until(() => watch.stdout.includes('; Ctrl-C ends it'));
+  await until(() => watch.stdout.includes('; press Ctrl-C to stop'));
   return /http:\S+(?=;)/.exec(watch.stdout)![0];
 }
 
