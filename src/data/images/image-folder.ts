@@ -20,6 +20,8 @@ export const MAX_FILES = 4_000_000;
 const MAX_DEPTH = 4;
 /** Annotation files often accompany every image, and are skipped without being opened. */
 const SIDECAR = /\.(txt|xml|jsonl?|csv|md|ya?ml|xmp|npy|mat)$/i;
+/** Photo galleries keep small copies of a folder's images in a subfolder with such a name. */
+const THUMBNAILS = /^_*thumb(nail)?s?$/i;
 
 const named = (words: string) => new RegExp(`^(.*[^a-z])?(${words})([^a-z].*)?$`, 'is');
 const TRAINING = named('train|training');
@@ -182,8 +184,13 @@ class Lister {
   /** Adds the images in a folder and its subfolders to `into`. Returns the number of other files. */
   async #collect(folder: string, into: Omit<ImageFile, 'label'>[], depth: number): Promise<number> {
     let others = 0;
-    for (const { name, kind } of await this.#list(folder)) {
-      if (kind === 'folder' && depth < MAX_DEPTH) others += await this.#collect(join(folder, name), into, depth + 1);
+    const entries = await this.#list(folder);
+    const hasOriginals = entries.some(({ name }) => isSupportedImageName(name));
+    for (const { name, kind } of entries) {
+      if (kind === 'folder' && hasOriginals && THUMBNAILS.test(name)) {
+        this.#skipped.add('thumbnail folders', join(folder, name));
+      } else if (kind === 'folder' && depth < MAX_DEPTH)
+        others += await this.#collect(join(folder, name), into, depth + 1);
       else if (kind === 'file' && (isSupportedImageName(name) || (await this.#sniff(folder, name)))) {
         into.push({ folder, name });
       } else {

@@ -20,7 +20,11 @@ const ROWS_PER_CATEGORY = 2;
  */
 const MIN_UNIQUE_PHRASES = 10;
 const PHRASE = /\S\s+\S+\s+\S/;
-const POSTAL_CODE_NAME = /(^|[^a-z])(zip|zip[ _.-]?code|post(al)?[ _.-]?code|plz|fips)$/i;
+const POSTAL_CODE_NAMES = [
+  /(^|[^a-z])(zip|postal|plz|fips)[ _.-]?\d?$/i,
+  /(zip|post(al)?)[ _.-]?(code|cd)[ _.-]?\d?$/i,
+  /[a-z](Zip|ZIP|Postal)\d?$/,
+];
 const MAX_NOTES = 50;
 
 export interface PreparedColumns {
@@ -101,7 +105,8 @@ function decide(
   if (type !== undefined) return categoriesOf(column, rows, type);
   const indexReason = rowIndexReason(column, mayBeIndex);
   if (indexReason !== null) return { type: 'index', dropped: indexReason };
-  if (hasLeadingZeros(column) || POSTAL_CODE_NAME.test(column.name)) return codesOf(column, rows);
+  const isPostalCode = POSTAL_CODE_NAMES.some((pattern) => pattern.test(column.name));
+  if (isPostalCode || hasLeadingZeros(column)) return codesOf(column, rows);
   const format = inferFormat(column, table);
   return format === null ? categoriesOf(column, rows) : numbersOf(table, column, format, rows);
 }

@@ -25,6 +25,8 @@ const MIN_ROWS_PER_GROUP = 10;
 /** With fewer rows, an ordinary column could hold distinct, nearly consecutive integers by chance. */
 const MIN_SHUFFLED_ROWS = 20;
 const MIN_SUBSET_ROWS = 50;
+/** If this many equal pairs are expected, measurements have none in fewer than 1 of 1,000 tables. */
+const MIN_EXPECTED_TIES = 7;
 
 const POINT = { kind: 'number', decimal: '.' } as const;
 
@@ -79,8 +81,23 @@ export function rowIndexReason(column: Column, mayBeSubset: boolean): string | n
   if (R_INDEX_NAME.test(column.name) && integers.length >= MIN_SUBSET_ROWS && integers[0]! >= 0) {
     return 'holds row numbers';
   }
+  // Without a header, columns are named by position, so only the values can show that the first one is an index.
+  if (column.name === '1' && isRandomSubset(integers)) return 'holds row numbers';
   const isDense = integers.at(-1)! - integers[0]! < 2 * integers.length;
   return isDense && integers.length >= MIN_SUBSET_ROWS && !TIME_NAME.test(column.name) ? 'holds row numbers' : null;
+}
+
+/**
+ * Whether sorted, distinct integers look like row numbers that were drawn without replacement. They start near zero,
+ * are unevenly spaced, and are so close together that some measurements would have been equal.
+ */
+function isRandomSubset(integers: Float64Array): boolean {
+  const first = integers[0]!;
+  const range = integers.at(-1)! - first;
+  if (integers.length < MIN_SUBSET_ROWS || first < 0 || first > range / 4) return false;
+  const step = integers[1]! - first;
+  const isGrid = integers.every((value, at) => value === first + at * step);
+  return !isGrid && integers.length ** 2 / (2 * range) >= MIN_EXPECTED_TIES;
 }
 
 /** The sorted values of a column that has a different integer in every row, or null. */

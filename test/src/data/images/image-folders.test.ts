@@ -101,6 +101,21 @@ test.each(['@eaDir', '.thumbnails', '@__thumb', '#recycle', '$RECYCLE.BIN'])(
   },
 );
 
+test.each(['thumbnails', 'Thumbs', '_thumb'])('%s next to images is skipped, but can name a class', async (name) => {
+  const folder = await folderWith({
+    [`train/${name}/1.png`]: gray(100),
+    [`train/${name}/${name}/1.png`]: gray(1),
+    'train/z/1.png': gray(200),
+    [`test/${name}/2.png`]: gray(100),
+  });
+  const dataset = await openImages(folder);
+  expect(samplesOf(dataset).sort()).toEqual([
+    [name, 100],
+    ['z', 200],
+  ]);
+  expect(dataset.notes).toContainEqual(expect.stringContaining('skipped thumbnail folders'));
+});
+
 test('class names match across Unicode forms', async () => {
   const name = 'Café';
   const folder = await folderWith({

@@ -60,6 +60,13 @@ describe('row indexes', () => {
     },
   );
 
+  test('the index of a random subset is not an input in a file without a header, but an even grid is', async () => {
+    const shapeWith = async (first: Cells) =>
+      (await openTable(csv([['', first], ...base]).replace(/^.*\n/, ''))).sampleShape;
+    expect(await shapeWith((row) => 5 * shuffled(row) + (row % 3))).toEqual([2]);
+    expect(await shapeWith((row) => 5 * shuffled(row))).toEqual([3]);
+  });
+
   test('R row names and a MultiIndex are not inputs', async () => {
     const rowNames = csv([['', withRepeats], ...base]).slice(1);
     const multiIndex = csv([['', (row) => Number(shuffled(row) < ROWS / 2)], ['', withRepeats], ...base]);
@@ -104,6 +111,11 @@ describe('inferred types', () => {
     expect(dataset.preparation!.input).toMatchObject({
       columns: [{ kind: 'category', values: ['02139', '10001', '60601'] }, {}, {}],
     });
+  });
+
+  test.each(['postal', 'zip5', 'billingZip', 'shipPostalCode', 'ZIP_CD'])('%s holds postal codes', async (name) => {
+    const dataset = await openTable(csv([[name, (row) => [94110, 60601, 10001][row % 3]!], ...base]));
+    expect(summaryOf(dataset, name)).toMatchObject({ type: 'category', inputs: 3 });
   });
 
   test('labels with leading zeros are classes and keep their names', async () => {
