@@ -48,8 +48,13 @@ const zoo: ReadonlyMap<string, ZooModel> = new Map([
         network(sampleShape, ({ Flatten, Dense, Add }, sample) => {
           const row = sampleShape.length > 1 ? Flatten(sample) : sample;
           const output = { units: outputShape.at(-1)!, deviation: 0.01 };
-          const hidden = Dense(row, { units: 64, activation: 'relu', deviation: 0.1 });
-          return Add([Dense(hidden, output), Dense(row, { ...output, useBias: false })]);
+          // With few inputs, small initial weights leave the hidden layer on a long plateau.
+          const deviation = Math.max(0.1, 1.4 / sampleShape.reduce((size, side) => size * side, 1));
+          const hidden = Dense(row, { units: 64, activation: 'relu', deviation });
+          const remainder = Dense(hidden, output);
+          const linear = Dense(row, { ...output, useBias: false });
+          // Adding the linear term twice halves its weights, so weight decay penalizes it a quarter as much.
+          return Add([remainder, linear, linear]);
         }),
     },
   ],

@@ -21,6 +21,16 @@ beforeAll(async () => {
   await write('classes.csv', ['x', 'target'], (index) => [random.normal(), index < 300 ? 'common' : 'rare']);
   const pixels = Array.from({ length: 64 }, (_, index) => `pixel${index}`);
   await write('images.csv', [...pixels, 'label'], (index) => [...pixels.map(() => random.below(256)), index % 2]);
+  const writePlane = (name: string, target: (x: number, y: number) => unknown) =>
+    write(name, ['x', 'y', 'target'], () => {
+      const x = random.normal();
+      const y = random.normal();
+      return [x, y, target(x, y)];
+    });
+  await writePlane('circle.csv', (x, y) => (x * x + y * y < 1.4 ? 'inside' : 'outside'));
+  await writePlane('wave.csv', (x) => Math.sin(6 * x));
+  await writePlane('plane.csv', (x, y) => x - y + 0.01 * random.normal());
+  await writePlane('bands.csv', (x, y) => ['low', 'middle', 'high'][Number(x + y > -0.6) + Number(x + y > 0.6)]);
 });
 afterAll(() => rm(folder, { recursive: true }));
 
@@ -39,10 +49,20 @@ describe('the defaults for tables', () => {
     const scenario = await resolved('numbers.csv');
     expect(scenario).toMatchObject({
       model: 'linear-mlp-64',
-      training: { learningRate: 2, momentum: 0.5, clipNorm: 0.1, weightDecay: 0.016 },
+      training: { learningRate: 2, momentum: 0.5, clipNorm: 0.1, weightDecay: 0.0094 },
       exchange: { partitions: 1, density: 0.25, staleness: 4 },
     });
     expect((await resolved('numbers.csv', { limits: { samples: 1e7 } })).training).toEqual(scenario.training);
+  });
+
+  test.each(['circle.csv', 'wave.csv'])('use less weight decay for the nonlinear table %s', async (path) => {
+    const { training } = await resolved(path);
+    expect(training.weightDecay).toBeLessThan(0.001);
+    expect(training.momentum).toBe(0.8);
+  });
+
+  test.each(['plane.csv', 'bands.csv'])('keep a high weight decay for the linear table %s', async (path) => {
+    expect((await resolved(path)).training.weightDecay).toBeGreaterThan(0.004);
   });
 
   test('yield to the fields that a scenario sets', async () => {

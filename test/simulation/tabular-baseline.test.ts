@@ -23,14 +23,16 @@ interface Workload {
   readonly noise: number;
   readonly categories?: number;
   readonly link?: (score: number) => number | string;
+  /** Replaces the linear score with a function of the inputs. */
+  readonly score?: (inputs: readonly number[]) => number;
   readonly seed: number;
   readonly peers?: number;
   readonly samples?: number;
   readonly latencyMs?: number;
 }
 
-/** Eight correlated columns of different scales and one categorical column; the target is `link` of a noisy linear score. */
-function generateTable({ rows, noise, categories = 3, link = (score) => score }: Workload): string {
+/** Eight correlated columns of different scales and one categorical column; the target is `link` of a noisy score. */
+function generateTable({ rows, noise, categories = 3, link = (value) => value, score }: Workload): string {
   const random = seededRandom(rows);
   const weights = Array.from({ length: 8 }, () => random.normal() / 3);
   const effects = Array.from({ length: categories }, () => random.normal() / 2);
@@ -38,8 +40,8 @@ function generateTable({ rows, noise, categories = 3, link = (score) => score }:
     const common = random.normal();
     const inputs = weights.map(() => 0.6 * common + 0.8 * random.normal());
     const category = random.below(categories);
-    const score = dot(inputs, weights) + effects[category]! + noise * random.normal();
-    return [...inputs.map((input, column) => (input * 3 ** column).toFixed(4)), `k${category}`, link(score)].join();
+    const value = (score?.(inputs) ?? dot(inputs, weights) + effects[category]!) + noise * random.normal();
+    return [...inputs.map((input, column) => (input * 3 ** column).toFixed(4)), `k${category}`, link(value)].join();
   });
   return ['a,b,c,d,e,f,g,h,kind,target', ...lines].join('\n');
 }
@@ -124,6 +126,7 @@ test.each<[string, Workload]>([
   ['little noise and two peers', { rows: 500, noise: 0.1, seed: 3, peers: 2 }],
   ['a short run over slow links', { rows: 1000, noise: 0.5, seed: 4, samples: 15_000, latencyMs: 200 }],
   ['a heavy-tailed target', { rows: 1000, noise: 0.5, link: Math.exp, seed: 5 }],
+  ['38 categories in 500 rows', { rows: 500, noise: 0.5, categories: 38, seed: 7 }],
   ['50 categories', { rows: 3000, noise: 0.5, categories: 50, seed: 6 }],
 ])('the RMSE of a regression is within 5 percent of least squares: %s', async (_name, workload) => {
   const { report, dataset } = await train(workload, 0);
@@ -138,4 +141,15 @@ test.each<[string, Workload]>([
 ])('the accuracy of a classifier is within 3 points of logistic regression: %s', async (_name, workload) => {
   const { report, dataset } = await train(workload, 1);
   expect(report.accuracy).toBeGreaterThan(linearBaseline(dataset) - 0.03);
+});
+
+test('a classifier separates the inside of a circle from the outside', async () => {
+  const score = ([a, b]: readonly number[]) => a! ** 2 + b! ** 2 - 1.4;
+  const { report } = await train({ rows: 2000, noise: 0, score, link, seed: 1, samples: 40_000 }, 1);
+  expect(report.accuracy).toBeGreaterThan(0.96);
+});
+
+test('a regression learns the product of two columns', async () => {
+  const { report } = await train({ rows: 1000, noise: 0.1, score: ([a, b]) => a! * b!, seed: 2 }, 0);
+  expect(Math.sqrt(report.loss!)).toBeLessThan(0.3);
 });
