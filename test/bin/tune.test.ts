@@ -24,6 +24,6 @@ test('tries exchange settings one at a time, and prints the flags of the fastest
   expect(JSON.parse(rerun.stdout).timeToTargetSeconds).toBe(best.timeToTargetSeconds);
   // Repeating the command resumes the search.
   const longer = await tune('3');
-  expect(longer.stderr.match(/from before/g)).toHaveLength(3);
+  expect(longer.stderr.match(/reused from an earlier run/g)).toHaveLength(3);
   expect((await tune('144')).stderr).toMatch(/^murmur: --trials: expected an integer from 1 to 143/);
 });

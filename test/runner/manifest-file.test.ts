@@ -37,5 +37,5 @@ test.each([
 });
 
 test('a manifest in a code page is refused, rather than misread', async () => {
-  await expect(saved(Buffer.from(text, 'latin1'))).rejects.toThrow(/manifest\.json is no text in UTF-8 or UTF-16/);
+  await expect(saved(Buffer.from(text, 'latin1'))).rejects.toThrow(/manifest\.json is not UTF-8 or UTF-16 text/);
 });

@@ -37,7 +37,7 @@ test('what is no key is refused without being told, and never replaced', async (
   await writeFile(file('notes'), 'my secret');
   for (const action of [readRunKey, makeKey]) {
     const { message } = await failureOf(action(file('notes')), 'CONFIG_INVALID');
-    expect(message).toMatch(/^--key: \S+notes holds no key; give the file that murmur plan --key FILE has made/);
+    expect(message).toMatch(/^--key: \S+notes does not contain a valid key; create a key with murmur plan --key FILE/);
     expect(message).not.toContain('secret');
   }
   expect((await failureOf(readRunKey(file('none')), 'CONFIG_INVALID')).message).toContain('there is no file');

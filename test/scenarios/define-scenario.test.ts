@@ -84,7 +84,7 @@ describe('a scenario', () => {
     const former = defineScenario({ ...least, simulation: { happenings: [...crash] } });
     expect(resolveScenario(former).simulation.faults).toEqual(crash);
     expect(() => defineScenario({ ...least, simulation: { happenings: [], faults: [] } })).toThrow(
-      /^simulation.happenings: is the former name of simulation.faults, which is given too; keep simulation.faults/,
+      /^simulation.happenings: is the former name of simulation.faults, which is given too; keep only simulation.faults/,
     );
   });
 
@@ -124,13 +124,13 @@ describe('a scenario', () => {
       'a strategy for peers that trust each other',
       { exchange: { strategy: 'dense', untrusted: true } },
       'exchange.untrusted',
-      /does not go with dense; set exchange.strategy to partial or trellis/,
+      /is not supported by the dense strategy; set exchange.strategy to partial or trellis/,
     ],
     [
       'more untrusted peers than one can watch',
       { exchange: { untrusted: true }, peers: 65 },
       'exchange.untrusted',
-      /is for 64 peers at the most/,
+      /supports at most 64 peers/,
     ],
     ['a wrong mode', { mode: 'imagined' }, 'mode', /one of "real", "simulated", got "imagined"/],
     [
@@ -168,7 +168,7 @@ describe('a scenario', () => {
     [{ exchange: { localStep: 4 } }, 'exchange.localStep: unknown in the scenario; did you mean localSteps?'],
     [{ exchnage: {} }, 'exchnage: unknown in the scenario; did you mean exchange?'],
     [{ limits: { sample: 5 } }, 'limits.sample: unknown in the scenario; did you mean samples?'],
-    [{ training: { zzzzzz: 5 } }, 'zzzzzz: unknown in the scenario; use one of batch, rate, momentum, schedule'],
+    [{ training: { zzzzzz: 5 } }, 'zzzzzz: unknown in the scenario; use one of batchSize, learningRate, momentum, schedule'],
   ])('with an unknown key names the nearest: %o', (fault, message) => {
     expect(() => defineScenario({ ...least, ...fault } as never)).toThrow(message);
   });

@@ -62,7 +62,7 @@ describe('what the peers of a scenario begin with', () => {
 
   test('is weights in safetensors, and told is what these do not say', async () => {
     expect(parametersOf((await startOf('small.safetensors'))!)).toEqual(parameters);
-    expect(remarks).toEqual([expect.stringMatching(/^start: small.safetensors .*activations/)]);
+    expect(remarks).toEqual([expect.stringMatching(/^start: small.safetensors .*activation functions/)]);
   });
 
   test("is what the script's own model has learned", async () => {

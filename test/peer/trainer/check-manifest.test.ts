@@ -23,7 +23,7 @@ test('rejects a pruner that needs batch norm for a model without it, if compress
   const model = { name: lenet.name, topology: { ...lenet.topology } };
   const pruned = { ...compression, pruner: ['even', 'batch-norm-scales'] };
   expect(() => requirePrunable({ peers: 2, model, compression: pruned })).toThrow(
-    /batch-norm-scales needs a batch norm behind/,
+    /batch-norm-scales needs a batch norm after/,
   );
   expect(() => requirePrunable({ peers: 2, model, compression: { ...pruned, enabled: false } })).not.toThrow();
 });
@@ -32,7 +32,7 @@ test('rejects kernel clustering for a model without convolutions', () => {
   const model = topologyOf('lenet-300-100');
   const clustered = { ...compression, quantizer: 'clustered-kernels' };
   expect(() => requirePrunable({ peers: 2, model, compression: clustered })).toThrow(
-    /^compression.quantizer: clustered-kernels needs a convolution of 256 windows or more, which lenet-300-100 does not have; choose another quantizer/,
+    /^compression.quantizer: clustered-kernels needs a convolution with at least 256 channel-filter pairs, which lenet-300-100 does not have; choose another quantizer/,
   );
 });
 

@@ -26,7 +26,7 @@ test.each([
   ['globl', /expected one of .*"global".*got "globl"/],
   ['global+even', /more than one pruner/],
   ['batch-norm-scales', /needs a batch norm/],
-  ['separable', /would change no layer/],
+  ['separable', /does not apply to any layer/],
 ])('%s is refused before anything is trained', async (name, message) => {
   await expect(requireSuited(await lenet(), name, '.')).rejects.toThrow(message);
 });
