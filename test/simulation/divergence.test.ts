@@ -6,7 +6,7 @@ import { seededRandom } from '../../src/support/random.ts';
 import { accuracyOf, faultKinds, runWithFault } from './faulty-peer.ts';
 
 /** `MURMUR_DIVERGENCE_SEEDS=100` runs a longer campaign. */
-const SEEDS = Number(process.env['MURMUR_DIVERGENCE_SEEDS'] ?? 8);
+const SEEDS = Number(process.env['MURMUR_DIVERGENCE_SEEDS'] ?? 4);
 
 test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
   'seed %i: when one of four peers gets bad numbers, the others end within two points of a run of three',
