@@ -53,7 +53,7 @@ async function install(backend: InstalledBackend): Promise<boolean> {
   const { signal, release } = stopOnSignals();
   try {
     const platform = `${process.platform}-${process.arch}`;
-    const around = { clock: systemClock, platform, say, signal };
+    const around = { clock: systemClock, platform, print, signal };
     if (backend === 'webgpu') await installWebGpu(around, tensorflowFolder());
     else {
       const indexUrl = () => pipIndexUrl(process.env, homedir());
@@ -92,15 +92,15 @@ async function check(backend: InstalledBackend | 'native'): Promise<void> {
   const error = await gradientError(backend, folder).catch((problem) => {
     if (!(problem instanceof NoGpu)) throw problem;
     // A cluster's login node often has no GPU, but the build can still be tested on the CPU.
-    say(`warning: ${problem.message}`);
+    print(`warning: ${problem.message}`);
     where = ' on the CPU';
     return gradientError('tensorflow', folder);
   });
   if (!(error <= GRADIENT_TOLERANCE)) throw unusable(backend, `its gradients are off by ${error.toExponential(1)}`);
-  say(`${backend} works${where}: its gradients match the cpu backend to within ${error.toExponential(0)}`);
+  print(`${backend} works${where}: its gradients match the cpu backend to within ${error.toExponential(0)}`);
 }
 
-function say(line: string): void {
+function print(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 

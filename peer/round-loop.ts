@@ -122,8 +122,8 @@ export class RoundLoop {
     const { identity } = this.#init;
     const next = identity.drawOrigin();
     const { bytes: snapshot, vector } = await replica.snapshot();
-    const givenUp = { above: inbox.taken.get(identity.origin), updates: [], next };
-    await replica.adopt({ snapshot, vector, replay: [], givenUp });
+    const abandoned = { above: inbox.taken.get(identity.origin), updates: [], next };
+    await replica.adopt({ snapshot, vector, replay: [], abandoned });
     identity.become(next);
   }
 

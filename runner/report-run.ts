@@ -44,11 +44,11 @@ export async function reportRun(
   const logs = read.filter((log) => !isOfAnotherRun(manifest, log));
   const others = read.filter((log) => !logs.includes(log));
   const processLogs = peerProcessLogs(logs);
-  const { kept, leftOut } = peersOfOneRun(manifest, processLogs);
+  const { kept, excluded } = peersOfOneRun(manifest, processLogs);
   const remarks = [
     ...fileRemarks(logs, processLogs),
     ...others.map(({ file }) => ({ files: file, text: 'skipped because it belongs to a run with another manifest' })),
-    ...exclusionRemarks(leftOut),
+    ...exclusionRemarks(excluded),
   ];
   if (kept.length === 0) {
     const [first, ...more] = remarks;

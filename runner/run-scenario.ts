@@ -160,7 +160,7 @@ async function runInto(folder: RunFolder, components: ScenarioComponents, state:
             ownFolders: await privateDataFolders(manifest),
           },
         )
-      : simulate({ ...components, emit, folder, time, say: (line) => view.print(line) }, state));
+      : simulate({ ...components, emit, folder, time, print: (line) => view.print(line) }, state));
   } finally {
     await sinks.end();
   }

@@ -61,11 +61,12 @@ function classCounts(dataset: Dataset): Overview['classes'] {
     for (const label of labels!) counts[label]!++;
     return counts;
   };
-  const [ofTrain, ofTest] = [count(train), count(test)];
-  return Array.from(ofTrain, (count, label) => ({
+  const trainCounts = count(train);
+  const testCounts = count(test);
+  return Array.from(trainCounts, (count, label) => ({
     name: className(dataset, label),
     train: count,
-    test: ofTest[label]!,
+    test: testCounts[label]!,
   }));
 }
 

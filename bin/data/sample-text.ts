@@ -30,7 +30,7 @@ export function sampleText(
       ),
     ];
   }
-  return pictureLines(pictureOf(sample, shape));
+  return imageLines(imageOf(sample, shape));
 }
 
 /** Undoes standardization and formats the value. */
@@ -58,7 +58,7 @@ function numberText(value: number, { mean, deviation, unit }: NumberColumn): str
   return new Date(hours * 3_600_000).toISOString().slice(0, 10);
 }
 
-function pictureOf(sample: Float32Array, shape: readonly number[]): Image {
+function imageOf(sample: Float32Array, shape: readonly number[]): Image {
   const [height = 1, width = 1, channels = 1] = shape;
   const { mean, deviation } = scalingOf(channels);
   const pixels = Uint8Array.from(sample, (value, at) => {
@@ -68,8 +68,8 @@ function pictureOf(sample: Float32Array, shape: readonly number[]): Image {
   return { width, height, channels: channels === 1 ? 1 : 3, pixels };
 }
 
-function pictureLines(picture: Image): string[] {
-  const { pixels } = resized(withChannels(picture, 1), COLUMNS, ROWS);
+function imageLines(image: Image): string[] {
+  const { pixels } = resized(withChannels(image, 1), COLUMNS, ROWS);
   return Array.from({ length: ROWS }, (_, row) =>
     Array.from(pixels.subarray(row * COLUMNS, (row + 1) * COLUMNS), (level) =>
       SHADES.charAt(Math.floor((level * SHADES.length) / 256)),

@@ -23,7 +23,7 @@ export interface InstallComponents extends FetchComponents {
   /** Returns the package index. Called only if a download is needed. */
   readonly indexUrl: () => Promise<URL>;
   readonly onProgress: (file: string, bytes: number, total: number) => void;
-  readonly say: (line: string) => void;
+  readonly print: (line: string) => void;
   readonly signal: AbortSignal;
 }
 
@@ -38,7 +38,7 @@ export async function installTensorFlow(
   backend: NativeBackend,
   root: string,
 ): Promise<void> {
-  const { say, signal } = components;
+  const { print, signal } = components;
   const { packageName, folder } = nativeBuilds[backend];
   const wheels = wheelsOf(backend, components.platform);
   const packages = { [packageName]: PACKAGE_VERSION, [NAPI_HEADERS]: NAPI_HEADERS_VERSION };
@@ -49,13 +49,13 @@ export async function installTensorFlow(
     await runTool(tool, ['--version'], root, signal);
     const downloads = join(root, 'downloads');
     for (const wheel of wheels) await download(components, wheel, join(downloads, wheel.name));
-    say(`installing ${packageName} ${PACKAGE_VERSION}`);
+    print(`installing ${packageName} ${PACKAGE_VERSION}`);
     await installPackages(packages, draft, signal);
     const packageFolder = join(draft, 'node_modules', packageName);
-    say('unpacking');
+    print('unpacking');
     const files: string[] = [];
     for (const { name } of wheels) files.push(...(await unpack(join(downloads, name), join(packageFolder, 'deps'))));
-    say('compiling');
+    print('compiling');
     const headers = join(draft, 'node_modules', NAPI_HEADERS, 'include');
     const binding = await buildBinding(packageFolder, headers, tool, signal);
     for (const { name } of wheels) await rm(join(downloads, name), { force: true });

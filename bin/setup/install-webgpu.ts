@@ -9,12 +9,12 @@ import { install, installPackages } from './installation.ts';
  * CONFIG_INVALID.
  */
 export async function installWebGpu(
-  components: Pick<InstallComponents, 'clock' | 'platform' | 'say' | 'signal'>,
+  components: Pick<InstallComponents, 'clock' | 'platform' | 'print' | 'signal'>,
   root: string,
 ): Promise<void> {
   const parts = Object.entries(webGpuPackages).map((pair) => pair.join('@'));
   await install(components, { root, folder: WEBGPU_FOLDER, parts }, async (draft) => {
-    components.say(`installing ${parts.join(' and ')}`);
+    components.print(`installing ${parts.join(' and ')}`);
     await installPackages(webGpuPackages, draft, components.signal);
     const binaries = join('node_modules', 'webgpu', 'dist');
     // The package contains binaries for all platforms, so delete the others.

@@ -25,7 +25,7 @@ export interface Installation {
  * checksum. The folder is moved into place at the end, so an existing installation keeps working meanwhile.
  */
 export async function install(
-  { clock, say }: { readonly clock: Pick<Clock, 'nowMs'>; readonly say: (line: string) => void },
+  { clock, print }: { readonly clock: Pick<Clock, 'nowMs'>; readonly print: (line: string) => void },
   { root, folder, parts }: Installation,
   fill: (draft: string) => Promise<readonly string[]>,
 ): Promise<void> {
@@ -42,7 +42,7 @@ export async function install(
       await rm(draft, { recursive: true, force: true });
     }
   }
-  say(`installed in ${place}`);
+  print(`installed in ${place}`);
 }
 
 /** Installs npm packages without running their scripts, one of which downloads from a host that may be unreachable. */

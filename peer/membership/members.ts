@@ -204,7 +204,7 @@ export class Members {
   admitUnmet(name: PeerName): boolean {
     const held = this.#unmetPeers.get(name);
     if (held === undefined || held.status.state === 'left') return false;
-    if (this.#ageMs - held.heardMs > this.#intervalMs || this.#unmetMembers() >= MAX_UNMET) return false;
+    if (this.#ageMs - held.receivedAtMs > this.#intervalMs || this.#unmetMembers() >= MAX_UNMET) return false;
     this.#add(name);
     this.onStatus(name, this.#unmetPeers.take(name)!);
     return true;

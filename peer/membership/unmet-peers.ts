@@ -5,7 +5,7 @@ import { MAX_PEERS } from '../../src/swarm-config.ts';
 /** The latest status message from a peer that has not completed the handshake. */
 export interface HeldStatus {
   readonly status: Status;
-  readonly heardMs: number;
+  readonly receivedAtMs: number;
 }
 
 /**
@@ -17,9 +17,9 @@ export class UnmetPeers {
   readonly #statuses = new Map<PeerName, HeldStatus>();
 
   /** Stores a status message without its large version vector, and evicts the oldest if the map is full. */
-  note(name: PeerName, status: Status, heardMs: number): void {
+  note(name: PeerName, status: Status, receivedAtMs: number): void {
     this.#statuses.delete(name);
-    this.#statuses.set(name, { status: { ...status, vector: null }, heardMs });
+    this.#statuses.set(name, { status: { ...status, vector: null }, receivedAtMs });
     if (this.#statuses.size > MAX_PEERS) this.#statuses.delete(this.#statuses.keys().next().value!);
   }
 

@@ -12,7 +12,7 @@ export interface ReplicaState {
   readonly sum: SumSnapshot;
   readonly residual: Float32Array;
   /** Tracks which of this peer's earlier updates may still be in the residual. See `ReturnedUpdates`. */
-  readonly givenUp: readonly (readonly [OriginKey, number])[];
+  readonly abandoned: readonly (readonly [OriginKey, number])[];
   readonly returned: readonly (readonly [OriginKey, number])[];
 }
 
@@ -35,7 +35,7 @@ export interface StepSource<Input> {
   readonly latest: Float32Array;
 }
 
-const NO_HISTORY = { restored: false, givenUp: [], returned: [] };
+const NO_HISTORY = { restored: false, abandoned: [], returned: [] };
 
 /**
  * One peer's copy of the model, with error feedback.
@@ -74,19 +74,19 @@ export class Replica {
   }
 
   /** Restores the state that an earlier process of this peer saved. The replica keeps its own, new origin. */
-  restore({ sum, residual, givenUp, returned }: ReplicaState): void {
+  restore({ sum, residual, abandoned, returned }: ReplicaState): void {
     this.sum.adopt(sum);
     this.residual.set(residual);
     // The updates in the checkpoint's shared sum were already subtracted from its residual, so mark them as handled.
     const inSum = sum.vector.filter(([origin]) => this.isFormer(origin));
-    this.#history = new ReturnedUpdates({ restored: true, givenUp, returned: [...returned, ...inSum] });
+    this.#history = new ReturnedUpdates({ restored: true, abandoned, returned: [...returned, ...inSum] });
   }
 
   /** Returns the state to checkpoint. The arrays are not copied. */
   state(): ReplicaState {
     const { sum, residual } = this;
-    const { givenUp, returned } = this.#history;
-    return { sum: sum.snapshot(), residual, givenUp, returned };
+    const { abandoned, returned } = this.#history;
+    return { sum: sum.snapshot(), residual, abandoned, returned };
   }
 
   /**

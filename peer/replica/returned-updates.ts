@@ -5,7 +5,7 @@ type Entries = Iterable<readonly [OriginKey, number]>;
 
 export interface ReturnedUpdatesInit {
   readonly restored: boolean;
-  readonly givenUp: Entries;
+  readonly abandoned: Entries;
   readonly returned: Entries;
 }
 
@@ -26,14 +26,14 @@ export class ReturnedUpdates {
   /** For each other former origin, the last sequence number that has been subtracted from the residual. */
   readonly #returned: Map<OriginKey, number>;
 
-  constructor({ restored, givenUp, returned }: ReturnedUpdatesInit) {
+  constructor({ restored, abandoned, returned }: ReturnedUpdatesInit) {
     this.restored = restored;
-    this.#abandoned = new Map(givenUp);
+    this.#abandoned = new Map(abandoned);
     this.#returned = new Map();
     for (const [origin, to] of returned) if (to > this.#actedUpTo(origin)) this.#returned.set(origin, to);
   }
 
-  get givenUp(): readonly (readonly [OriginKey, number])[] {
+  get abandoned(): readonly (readonly [OriginKey, number])[] {
     return [...this.#abandoned];
   }
 

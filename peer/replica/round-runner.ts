@@ -163,16 +163,16 @@ export class RoundRunner {
   }
 
   /** Replaces the shared sum with another peer's snapshot, then replays the updates that the snapshot lacks. */
-  adopt({ snapshot, vector, replay, givenUp }: Adoption): readonly Drift[] {
+  adopt({ snapshot, vector, replay, abandoned }: Adoption): readonly Drift[] {
     const { start, config } = this.#components;
     this.#learner.deviceResidual?.assertSynced();
     const isResidualDiscarded = this.#replica.adopt(
       decodeAnnouncedSnapshot(snapshot, vector, { start, hashSeed: config.seed }),
     );
     if (isResidualDiscarded) this.#learner.resetOptimizer?.();
-    if (givenUp !== null) {
-      const deltas = givenUp.updates.map((frame) => this.#read(frame).delta);
-      this.#replica.abandonOrigin(givenUp.above, deltas, givenUp.next);
+    if (abandoned !== null) {
+      const deltas = abandoned.updates.map((frame) => this.#read(frame).delta);
+      this.#replica.abandonOrigin(abandoned.above, deltas, abandoned.next);
     }
     this.#poisoningDetector?.rebase();
     return this.absorb(replay);

@@ -67,14 +67,14 @@ export function encodeRunnerState(
 ): Uint8Array {
   const { sum, residual } = replica;
   const snapshot = encodeSnapshot(sum, start);
-  const givenUp = replica.givenUp.slice(-MAX_FORMER);
+  const abandoned = replica.abandoned.slice(-MAX_FORMER);
   const returned = replica.returned.slice(-MAX_FORMER);
   return packTuple([
     STATE_VERSION,
     round,
     drawn,
     atMs,
-    givenUp,
+    abandoned,
     returned,
     bytesOfEntries(residual),
     bytesOfEntries(optimizer),
@@ -86,12 +86,12 @@ export function encodeRunnerState(
 export function decodeRunnerState(bytes: Uint8Array, context: RunnerContext): RunnerState {
   const parameters = context.start.length;
   const fields = decodeTuple('checkpoint', bytes, schema, maxStateBytes(parameters));
-  const [, round, drawn, atMs, givenUp, returned, residual, optimizer, snapshot] = fields;
+  const [, round, drawn, atMs, abandoned, returned, residual, optimizer, snapshot] = fields;
   return {
     replica: {
       sum: decodeSnapshot(snapshot, context),
       residual: floatsOf('residual', residual, parameters),
-      givenUp,
+      abandoned,
       returned,
     },
     optimizer: floatsOf('optimizer', optimizer, context.optimizerSize),

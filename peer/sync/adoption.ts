@@ -60,7 +60,7 @@ export function droppedUpdates({ othersGivenUp, ownDropped }: AdoptionPlan): num
 /** Converts a plan to instructions for the replica. `next` is the new origin, or null if no updates are dropped. */
 export function adoptionOf({ bytes, vector }: FetchedSnapshot, plan: AdoptionPlan, next: OriginKey | null): Adoption {
   const { replay, putBack, putBackAbove } = plan;
-  return { snapshot: bytes, vector, replay, givenUp: next && { above: putBackAbove, updates: putBack, next } };
+  return { snapshot: bytes, vector, replay, abandoned: next && { above: putBackAbove, updates: putBack, next } };
 }
 
 /** Returns the counts for the `adopted` event. */

@@ -19,11 +19,11 @@ export interface ExcludedLog {
 export function peersOfOneRun(
   manifest: Manifest,
   logs: readonly PeerProcessLog[],
-): { readonly kept: PeerProcessLog[]; readonly leftOut: ExcludedLog[] } {
-  const leftOut: ExcludedLog[] = [];
+): { readonly kept: PeerProcessLog[]; readonly excluded: ExcludedLog[] } {
+  const excluded: ExcludedLog[] = [];
   const possible = logs.filter((log) => {
     const reason = manifestMismatch(manifest, log);
-    if (reason !== null) leftOut.push({ log, reason });
+    if (reason !== null) excluded.push({ log, reason });
     return reason === null;
   });
   const [run = [], ...others] = connectedGroups(possible).sort(
@@ -33,9 +33,9 @@ export function peersOfOneRun(
   for (const group of others) {
     const reason = exclusionReason(kept, group);
     if (reason === null) kept.push(...group);
-    else leftOut.push(...group.map((log) => ({ log, reason })));
+    else excluded.push(...group.map((log) => ({ log, reason })));
   }
-  return { kept, leftOut };
+  return { kept, excluded };
 }
 
 /** Explains why a peer cannot have used this manifest, or returns null if it may have. */

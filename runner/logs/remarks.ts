@@ -34,9 +34,9 @@ export function fileRemarks(logs: readonly Log[], processes: readonly PeerProces
 }
 
 /** Notes about peers from other runs: one note per file and reason. */
-export function exclusionRemarks(leftOut: readonly ExcludedLog[]): Remark[] {
+export function exclusionRemarks(excluded: readonly ExcludedLog[]): Remark[] {
   const counts = new Map<string, { readonly files: string; readonly reason: string; readonly peers: Set<PeerName> }>();
-  for (const { log, reason } of leftOut) {
+  for (const { log, reason } of excluded) {
     const files = [...log.files].join(', ');
     const key = JSON.stringify([files, reason]);
     const count = counts.get(key) ?? { files, reason, peers: new Set() };

@@ -6,14 +6,14 @@ export type Effect = 'taken out whole' | 'shrinks' | 'none';
 
 /** Tracks which of a peer's earlier updates may still be in its residual. Checkpoints carry it across restarts. */
 export class ReturnedLedger {
-  readonly #givenUp: Set<OriginKey>;
+  readonly #abandoned: Set<OriginKey>;
   readonly #putBack: Set<string>;
   readonly #returned: Set<string>;
   /** The version vector of the restored checkpoint. Null after a fresh start, or once the residual was discarded. */
   #restoredAt: VersionVector | null;
 
   constructor(former: ReturnedLedger | null = null, restoredAt: VersionVector | null = null) {
-    this.#givenUp = new Set(former === null ? [] : former.#givenUp);
+    this.#abandoned = new Set(former === null ? [] : former.#abandoned);
     this.#putBack = new Set(former === null ? [] : former.#putBack);
     this.#returned = new Set(former === null ? [] : former.#returned);
     this.#restoredAt = restoredAt;
@@ -21,7 +21,7 @@ export class ReturnedLedger {
 
   /** Records that `origin` was abandoned, and that its `count` updates after `above` went back into the residual. */
   gaveUp(origin: OriginKey, above: number, count: number): void {
-    this.#givenUp.add(origin);
+    this.#abandoned.add(origin);
     for (let sequence = above + 1; sequence <= above + count; sequence++) this.#putBack.add(`${origin} ${sequence}`);
   }
 
@@ -30,14 +30,14 @@ export class ReturnedLedger {
     const key = `${origin} ${sequence}`;
     if (this.#putBack.delete(key)) return 'taken out whole';
     if (this.#restoredAt === null || sequence <= this.#restoredAt.get(origin)) return 'none';
-    if (this.#givenUp.has(origin) || this.#returned.has(key)) return 'none';
+    if (this.#abandoned.has(origin) || this.#returned.has(key)) return 'none';
     this.#returned.add(key);
     return 'shrinks';
   }
 
   /** Records that the residual holds no earlier updates anymore. */
   clear(): void {
-    this.#givenUp.clear();
+    this.#abandoned.clear();
     this.#putBack.clear();
     this.#returned.clear();
     this.#restoredAt = null;

@@ -248,8 +248,9 @@ test('a killed process of several gossiping peers leaves the others with one mod
   await reaches(killed, 4);
   killed.kill('SIGKILL');
   const dead = new Set(ofType(killed, 'listening').map(({ peer }) => peer));
-  const givenUp = () => ofType(staying, 'member').filter(({ member, state }) => dead.has(member) && state === 'silent');
-  await until(() => new Set(givenUp().map(({ member }) => member)).size === dead.size);
+  const abandoned = () =>
+    ofType(staying, 'member').filter(({ member, state }) => dead.has(member) && state === 'silent');
+  await until(() => new Set(abandoned().map(({ member }) => member)).size === dead.size);
   await gains([staying], 50);
   staying.kill('SIGTERM');
   await staying.ended;

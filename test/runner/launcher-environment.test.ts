@@ -60,7 +60,11 @@ test.each([
 
 test.each([
   ['nobody has told anything', {}, /^--listen: no address was given and no launcher/],
-  ['the first host is not known', { RANK: '1', WORLD_SIZE: '2' }, /^MASTER_ADDR: the variable is not set, and RANK alone/],
+  [
+    'the first host is not known',
+    { RANK: '1', WORLD_SIZE: '2' },
+    /^MASTER_ADDR: the variable is not set, and RANK alone/,
+  ],
   ['a rank is no number', { RANK: 'one', MASTER_ADDR: 'n1' }, /^--listen: no address was given/],
 ])('where %s, that is said', async (_, env, message) => {
   expect((await failureOf(() => launchedPlace(env), 'CONFIG_INVALID')).message).toMatch(message);

@@ -168,7 +168,10 @@ describe('a scenario', () => {
     [{ exchange: { localStep: 4 } }, 'exchange.localStep: unknown in the scenario; did you mean localSteps?'],
     [{ exchnage: {} }, 'exchnage: unknown in the scenario; did you mean exchange?'],
     [{ limits: { sample: 5 } }, 'limits.sample: unknown in the scenario; did you mean samples?'],
-    [{ training: { zzzzzz: 5 } }, 'zzzzzz: unknown in the scenario; use one of batchSize, learningRate, momentum, schedule'],
+    [
+      { training: { zzzzzz: 5 } },
+      'zzzzzz: unknown in the scenario; use one of batchSize, learningRate, momentum, schedule',
+    ],
   ])('with an unknown key names the nearest: %o', (fault, message) => {
     expect(() => defineScenario({ ...least, ...fault } as never)).toThrow(message);
   });

@@ -80,7 +80,7 @@ export interface Adoption {
   /** Updates in this peer's log that the snapshot lacks, in the order in which to apply them. */
   readonly replay: readonly ArrivedFrame[];
   /** Null unless adopting the snapshot drops some of this peer's own updates. */
-  readonly givenUp: {
+  readonly abandoned: {
     /** This peer's updates after this sequence number go back into the residual. */
     readonly above: number;
     readonly updates: readonly ArrivedFrame[];

@@ -22,7 +22,7 @@ export interface SimulatedSwarmComponents {
   readonly folder: RunFolder;
   readonly interrupt: AbortSignal;
   /** Prints a line for the user. */
-  say(line: string): void;
+  print(line: string): void;
 }
 
 /** Runs all peers of a manifest in this process, on virtual time. They emit the same events as real peers. */
@@ -45,7 +45,7 @@ export async function simulateSwarm(
 }
 
 async function simulate(
-  { time, folder, interrupt, say, emit }: SimulatedSwarmComponents,
+  { time, folder, interrupt, print, emit }: SimulatedSwarmComponents,
   manifest: Manifest,
   simulation: Simulation,
 ): Promise<void> {
@@ -57,7 +57,7 @@ async function simulate(
     const { ms, spread, slowness } = simulation.step;
     const stepMs = ms === 'measured' ? await trainers.measureStepMs() : ms;
     if (ms === 'measured') {
-      say(`measured ${stepMs} ms per gradient step; set simulation.step.ms=${stepMs} to reproduce this run`);
+      print(`measured ${stepMs} ms per gradient step; set simulation.step.ms=${stepMs} to reproduce this run`);
     }
     // `simulation.json` stores the faults under the key `happenings`, as `events.jsonl` does.
     const { faults: happenings, ...rest } = simulation;

@@ -25,7 +25,7 @@ async function problemOf(given: { backend?: NativeBackend; platform?: string; co
     platform,
     indexUrl: async () => new URL(index),
     onProgress: () => {},
-    say: () => {},
+    print: () => {},
     signal: new AbortController().signal,
   };
   return (await failureOf(installTensorFlow(components, backend, root), 'BACKEND_UNAVAILABLE')).message;

@@ -17,7 +17,7 @@ const { start, snapshot } = randomReplica(seededRandom('checkpoint'), { size: SI
 const floats = () => new Float32Array(SIZE).fill(0.25);
 const state = encodeRunnerState(
   {
-    replica: { sum: snapshot, residual: floats(), givenUp: [], returned: [] },
+    replica: { sum: snapshot, residual: floats(), abandoned: [], returned: [] },
     optimizer: floats(),
     round: 9,
     drawn: 70,

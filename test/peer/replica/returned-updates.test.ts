@@ -27,7 +27,7 @@ test('shrinking moves an entry toward zero by at most the value, and never past 
 describe('an own update that comes back', () => {
   test('shrinks the residual after a checkpoint was restored', () => {
     const residual = Float32Array.of(5 * unit, 2 * unit, -3 * unit);
-    new ReturnedUpdates({ restored: true, givenUp: [], returned: [] }).onReturned(
+    new ReturnedUpdates({ restored: true, abandoned: [], returned: [] }).onReturned(
       former!,
       7,
       dense(4, 4, 4),
@@ -38,7 +38,7 @@ describe('an own update that comes back', () => {
   });
 
   test('is subtracted in full if it was put back, and not at all if it was lost', () => {
-    const past = new ReturnedUpdates({ restored: true, givenUp: [[former!, 6]], returned: [] });
+    const past = new ReturnedUpdates({ restored: true, abandoned: [[former!, 6]], returned: [] });
     const residual = Float32Array.of(5 * unit, 2 * unit, -3 * unit);
     past.onReturned(former!, 6, dense(1, 1, 1), residual, unit);
     past.onReturned(former!, 7, dense(4, 4, 4), residual, unit);
@@ -47,7 +47,7 @@ describe('an own update that comes back', () => {
 
   test('leaves the residual unchanged if the earlier process left no checkpoint', () => {
     const residual = Float32Array.of(unit);
-    new ReturnedUpdates({ restored: false, givenUp: [], returned: [] }).onReturned(
+    new ReturnedUpdates({ restored: false, abandoned: [], returned: [] }).onReturned(
       former!,
       1,
       dense(4),
@@ -78,7 +78,7 @@ describe('a replica', () => {
     // Another peer still had the first of them.
     replica.apply({ origin: former!, from: 0, to: 1, delta: dense(5, 1) });
     expect(held(replica)).toEqual(before);
-    expect(replica.state().givenUp).toEqual([[former, 1]]);
+    expect(replica.state().abandoned).toEqual([[former, 1]]);
   });
 
   test('discards a restored residual when it adopts a snapshot with later own updates', () => {

@@ -160,7 +160,7 @@ test('a snapshot that does not match its header is rejected before any state cha
   await train(trainer, 1, 2);
   const { bytes, vector } = source.snapshot();
   const own = trainer.sumState();
-  const adoption = { snapshot: bytes, replay: [], givenUp: null };
+  const adoption = { snapshot: bytes, replay: [], abandoned: null };
   for (const told of [[], [[originOf(0), 2]], [...vector, [originOf(1), 2]]] as [string, number][][]) {
     const { failure } = await failureOf(() => trainer.adopt({ ...adoption, vector: told }), 'MESSAGE_INVALID');
     expect(failure).toMatchObject({ field: 'vector' });
@@ -183,6 +183,6 @@ test('discarding the residual also resets the momentum', async () => {
   // This update is published after the checkpoint, so its values may still be in the checkpoint's residual.
   await source.round(input());
   const { bytes, vector } = source.snapshot();
-  restored.adopt({ snapshot: bytes, vector, replay: [], givenUp: null });
+  restored.adopt({ snapshot: bytes, vector, replay: [], abandoned: null });
   expect(velocity().every((value) => value === 0)).toBe(true);
 });

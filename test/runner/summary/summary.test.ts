@@ -49,11 +49,11 @@ async function swarm(strategy: 'partial' | 'none' = 'partial', target: ScenarioD
     '/',
   );
   const metrics = new RunMetrics(manifest);
-  const say = (index: number, atMs: number, event: object) =>
+  const print = (index: number, atMs: number, event: object) =>
     metrics.add(index, { atMs, peer: 'abc'[index]!, ...event } as never);
   const finish = (index: number, more: Partial<PeerReport> = {}) =>
-    say(index, 90_000, { type: 'finished', report: { ...report, ...more } });
-  return { say, finish, metrics, summary: () => summarize(manifest, metrics, startedAtMs) };
+    print(index, 90_000, { type: 'finished', report: { ...report, ...more } });
+  return { print, finish, metrics, summary: () => summarize(manifest, metrics, startedAtMs) };
 }
 
 const progress = (swarmSamples: number, published: number, applied: object, bytesSent = 10) => ({
@@ -62,9 +62,9 @@ const progress = (swarmSamples: number, published: number, applied: object, byte
 });
 
 test("an unknown event type changes only the peer's name", async () => {
-  const { say, metrics, summary } = await swarm();
+  const { print, metrics, summary } = await swarm();
   const before = JSON.stringify(summary());
-  say(0, 60_000, { type: 'from-the-future', anything: 1 });
+  print(0, 60_000, { type: 'from-the-future', anything: 1 });
   expect(JSON.stringify(summary())).toBe(before.replace('"peer":null', '"peer":"a"'));
   expect(metrics.peers[0]!.name).toBe('a');
 });
@@ -94,28 +94,28 @@ describe('the summary', () => {
   });
 
   test('times the target by when more than half of the peers reached it', async () => {
-    const { say, finish, summary } = await swarm();
-    say(2, 60_000, { type: 'converged', swarmSamples: 500, bytesSent: 100 });
+    const { print, finish, summary } = await swarm();
+    print(2, 60_000, { type: 'converged', swarmSamples: 500, bytesSent: 100 });
     expect(summary().converged).toBe(false);
-    say(0, 61_500, { type: 'converged', swarmSamples: 520, bytesSent: 110 });
+    print(0, 61_500, { type: 'converged', swarmSamples: 520, bytesSent: 110 });
     expect(summary()).toMatchObject({ converged: true, timeToTargetSeconds: 11.5, samplesToTarget: 520 });
-    say(1, 64_000, { type: 'converged', swarmSamples: 540, bytesSent: 120 });
+    print(1, 64_000, { type: 'converged', swarmSamples: 540, bytesSent: 120 });
     for (const index of [0, 1, 2]) finish(index);
     expect(summary()).toMatchObject({ timeToTargetSeconds: 11.5, samplesToTarget: 520, bytes: { sentToTarget: 330 } });
   });
 
   test('uses the latest byte count of a peer that never reached the target', async () => {
-    const { say, summary } = await swarm();
-    say(0, 60_000, { type: 'converged', swarmSamples: 500, bytesSent: 100 });
-    say(1, 60_000, { type: 'converged', swarmSamples: 500, bytesSent: 100 });
-    say(2, 61_000, progress(500, 0, {}, 77));
+    const { print, summary } = await swarm();
+    print(0, 60_000, { type: 'converged', swarmSamples: 500, bytesSent: 100 });
+    print(1, 60_000, { type: 'converged', swarmSamples: 500, bytesSent: 100 });
+    print(2, 61_000, progress(500, 0, {}, 77));
     expect(summary().bytes).toMatchObject({ sentToTarget: 277, wireSent: 77 });
   });
 
   test('compares the bytes sent with a float32 all-to-all exchange of the same steps', async () => {
-    const { say, finish, summary } = await swarm();
+    const { print, finish, summary } = await swarm();
     for (const index of [0, 1, 2]) {
-      say(index, 51_000, {
+      print(index, 51_000, {
         type: 'ready',
         shard: null,
         backend: 'wasm',
@@ -131,12 +131,12 @@ describe('the summary', () => {
   });
 
   test('excludes loading and shutdown from the throughput', async () => {
-    const { say, finish, summary } = await swarm();
+    const { print, finish, summary } = await swarm();
     for (const index of [0, 1, 2]) {
-      say(index, 60_000 + index, { type: 'started', members: 3 });
-      say(index, 64_000 + index, progress(300, 1, {}));
-      say(index, 69_998 + index, { type: 'finishing', reason: 'samples' });
-      say(index, 75_000, progress(300, 1, {}));
+      print(index, 60_000 + index, { type: 'started', members: 3 });
+      print(index, 64_000 + index, progress(300, 1, {}));
+      print(index, 69_998 + index, { type: 'finishing', reason: 'samples' });
+      print(index, 75_000, progress(300, 1, {}));
       finish(index);
     }
     expect(summary().samplesPerSecond).toBe(30);
@@ -171,9 +171,9 @@ describe('the summary', () => {
   });
 
   test('names a lost peer and how it ended, and compares the others', async () => {
-    const { say, finish, metrics, summary } = await swarm();
-    say(1, 55_000, { type: 'listening', manifest: null, shard: 1, addresses: [] });
-    say(1, 60_000, progress(500, 1, {}));
+    const { print, finish, metrics, summary } = await swarm();
+    print(1, 55_000, { type: 'listening', manifest: null, shard: 1, addresses: [] });
+    print(1, 60_000, progress(500, 1, {}));
     metrics.exited(1, { code: null, signal: 'SIGKILL' });
     for (const index of [0, 2]) {
       finish(index);
@@ -193,18 +193,18 @@ describe('the summary', () => {
   });
 
   test('does not count a restarted peer as lost', async () => {
-    const { say, metrics, summary } = await swarm();
+    const { print, metrics, summary } = await swarm();
     metrics.exited(1, { code: 1, signal: null });
     expect(summary().peers[1]!.ending).toBe('lost');
-    say(1, 60_000, { type: 'listening', manifest: null, shard: 1, addresses: [] });
+    print(1, 60_000, { type: 'listening', manifest: null, shard: 1, addresses: [] });
     expect(summary().peers[1]!.ending).toBeNull();
   });
 
   test('lists a peer that left early without reporting a mismatch', async () => {
-    const { say, finish, summary } = await swarm();
-    say(0, 55_000, { type: 'listening', manifest: null, shard: 0, addresses: [] });
+    const { print, finish, summary } = await swarm();
+    print(0, 55_000, { type: 'listening', manifest: null, shard: 0, addresses: [] });
     finish(0, { vector: { 'a/1': 3, 'b/1': 2 }, fingerprint: 'f1', accuracy: 0.3 });
-    say(1, 80_000, { type: 'member', member: 'a', state: 'left' });
+    print(1, 80_000, { type: 'member', member: 'a', state: 'left' });
     finish(1);
     finish(2);
     expect(summary()).toMatchObject({ vectorsEqual: true, fingerprintsEqual: true, finalAccuracy: { min: 0.9 } });
@@ -219,9 +219,9 @@ describe('the summary', () => {
   });
 
   test('counts a peer that left after the others stopped training as finished', async () => {
-    const { say, finish, summary } = await swarm();
-    say(1, 80_000, { type: 'finishing', reason: 'target' });
-    say(1, 80_100, { type: 'member', member: 'a', state: 'left' });
+    const { print, finish, summary } = await swarm();
+    print(1, 80_000, { type: 'finishing', reason: 'target' });
+    print(1, 80_100, { type: 'member', member: 'a', state: 'left' });
     finish(0, { vector: { 'a/1': 3 } });
     finish(1);
     finish(2);
@@ -243,8 +243,8 @@ describe('the summary', () => {
       feeds: 2,
       memory: { rssBytes, heapUsedBytes: 2, externalBytes: 3 },
     });
-    const { say, finish, summary } = await swarm();
-    say(0, 60_000, {
+    const { print, finish, summary } = await swarm();
+    print(0, 60_000, {
       ...progress(500, 1, {}),
       progress: { ...progress(500, 1, {}).progress, footprint: footprint(90) },
     });
@@ -286,16 +286,16 @@ describe('the summary', () => {
   });
 
   test('tracks the lowest applied fraction after the first 5% of the samples', async () => {
-    const { say, summary } = await swarm();
-    say(0, 60_000, progress(10, 10, {}));
-    say(1, 60_100, progress(49, 10, {}));
+    const { print, summary } = await swarm();
+    print(0, 60_000, progress(10, 10, {}));
+    print(1, 60_100, progress(49, 10, {}));
     expect(summary().appliedShareWhileRunning).toBeNull();
-    say(2, 60_200, progress(50, 10, { a: 9, b: 10 }));
+    print(2, 60_200, progress(50, 10, { a: 9, b: 10 }));
     expect(summary().appliedShareWhileRunning).toBe(19 / 20);
     // b last reported 10 published updates, so 12 applied updates are capped at 10.
-    say(0, 60_300, progress(60, 20, { b: 12, c: 10 }));
+    print(0, 60_300, progress(60, 20, { b: 12, c: 10 }));
     expect(summary().appliedShareWhileRunning).toBe(19 / 20);
-    say(1, 60_400, progress(70, 20, { a: 14, c: 10 }));
+    print(1, 60_400, progress(70, 20, { a: 14, c: 10 }));
     expect(summary().appliedShareWhileRunning).toBe(24 / 30);
   });
 });
