@@ -2,23 +2,26 @@ import type { Strategy } from '../exchange/strategy.ts';
 import { none } from './dense.ts';
 import { mixingBy } from './mixing/mixing.ts';
 
+/** These strategies publish no updates, but mix their models through a coordinator. */
+const ownModel: Strategy = { ...none, isIsolated: false };
+
 /** Asynchronous decentralized SGD (AD-PSGD): after each round, a peer averages its model with one other peer. */
 export const adPsgd: Strategy = {
-  ...none,
+  ...ownModel,
   fixed: { localSteps: 1, topology: 'direct' },
   createCoordinator: mixingBy('pairs'),
 };
 
 /** DivShare: peers send fragments of their models to random peers, and average the fragments that they receive. */
 export const divShare: Strategy = {
-  ...none,
+  ...ownModel,
   fixed: { localSteps: 16, topology: 'direct' },
   createCoordinator: mixingBy('fragments'),
 };
 
 /** ConSGD: an asynchronous parameter server that gives all updates the same weight. */
 export const conSgd: Strategy = {
-  ...none,
+  ...ownModel,
   fixed: { localSteps: 1, topology: 'direct' },
   createCoordinator: mixingBy('server'),
   addsUp: true,

@@ -40,6 +40,7 @@ export const ako: Strategy = {
 /** No communication: each peer applies only its own updates, and so trains its own model. */
 export const none: Strategy = {
   isShared: false,
+  isIsolated: true,
   isAdjustable: false,
   fixed: {},
   settings:

@@ -98,7 +98,8 @@ export class RoundRunner {
       config,
       replica,
       entries: this.#learner.deviceResidual?.entries(hostEntries, random) ?? hostEntries,
-      guard: this.#guard,
+      // Updates that never reach another peer need no check.
+      guard: strategy.isIsolated ? undefined : this.#guard,
       phase: shard,
       sinceMs: state?.atMs ?? null,
     });

@@ -57,3 +57,22 @@ test('when every peer diverges, the run fails and each peer leaves its last good
     expect(await accuracyOf(weights)).toBeGreaterThan(0.75);
   }
 });
+
+test.each(['partial', 'local-sgd', 'none'] as const)(
+  'with %s, the large updates of skewed shards are not mistaken for divergence',
+  async (strategy) => {
+    const definition = { data: { labelsPerPeer: 3 }, exchange: { strategy }, limits: { samples: 8_000 } };
+    const { survivors, warnings } = await runWithFault(definition, null);
+    expect(warnings).toEqual([]);
+    expect(survivors).toHaveLength(4);
+  },
+);
+
+test('with ad-psgd, skewed shards may lose an early round but stop no peer', async () => {
+  const definition = {
+    data: { labelsPerPeer: 3 },
+    exchange: { strategy: 'ad-psgd' as const },
+    limits: { samples: 8_000 },
+  };
+  expect((await runWithFault(definition, null)).survivors).toHaveLength(4);
+});

@@ -1,5 +1,5 @@
 import { addInUnits, type Delta, deltaNorm } from '../../../src/sum/delta.ts';
-import { diverged, MAX_FIXED_POINT_VALUE } from '../../../src/sum/fixed-point.ts';
+import { diverged, isWithin, MAX_FIXED_POINT_VALUE, MAX_MAGNITUDE } from '../../../src/sum/fixed-point.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 import type { BatchLosses, LossProbe } from '../learner.ts';
 import type { Replica } from '../replica.ts';
@@ -119,7 +119,7 @@ export class UpdateGuard {
     }
     // On a non-IID shard, a healthy update can fit the shard at the expense of other classes.
     const own = await this.#lossChange(delta, probe.shard());
-    if (own.before < validation.before && logRatio(own.after, own.before) <= MAX_SUSPECT_HARM) return;
+    if (fitsSkewedShard(own, validation.before)) return;
     const error = diverged(
       `an update would raise the validation loss from ${rounded(validation.before)} to ${rounded(validation.after)}`,
     );
@@ -149,7 +149,16 @@ function typicalLoss(losses: readonly number[]): number {
   return kept.reduce((sum, each) => sum + each, 0) / kept.length;
 }
 
+/** Whether the shard's loss was ordinary before an update, and either does not rise or stays far below the validation loss. */
+function fitsSkewedShard(own: LossChange, validationLoss: number): boolean {
+  if (!(logRatio(own.before, validationLoss) <= MAX_HARM)) return false;
+  return logRatio(own.after, own.before) <= MAX_SUSPECT_HARM || logRatio(validationLoss, own.after) > MAX_HARM;
+}
+
 function overflows(sum: Int32Array, { positions, offset, values }: Delta): boolean {
+  // A native scan rules out overflow for nearly every dense update, because its entries are bounded.
+  const isFarFromLimit = () => isWithin(sum.subarray(offset, offset + values.length), MAX_OWN_WEIGHT - MAX_MAGNITUDE);
+  if (positions === null && isFarFromLimit()) return false;
   for (let k = 0; k < values.length; k++) {
     const before = sum[positions === null ? offset + k : positions[k]!]!;
     const after = Math.abs(before + values[k]!);

@@ -10,6 +10,8 @@ import type { ResidualEntries } from './residual-entries.ts';
 export interface PublishingPolicy {
   /** Whether updates are sent to other peers. */
   readonly isShared: boolean;
+  /** Whether each peer trains entirely on its own, so that its weights never affect another peer. */
+  readonly isIsolated?: boolean;
   /** Whether the steps of all peers are added to one model, so that they may be averaged. Defaults to `isShared`. */
   readonly addsUp?: boolean;
   /** Whether peers reduce their updates to one sum after every round. If so, updates carry no fingerprint. */
