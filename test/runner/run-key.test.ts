@@ -33,17 +33,17 @@ test('a key that PowerShell has copied into UTF-16 is the same', async () => {
   expect(await readRunKey(file('wide.key'))).toEqual(await readRunKey(file('plain.key')));
 });
 
-test('what is no key is refused without being told, and never replaced', async () => {
+test('an invalid key is refused without being printed, and is never replaced', async () => {
   await writeFile(file('notes'), 'my secret');
   for (const action of [readRunKey, makeKey]) {
     const { message } = await failureOf(action(file('notes')), 'CONFIG_INVALID');
     expect(message).toMatch(/^--key: \S+notes does not contain a valid key; create a key with murmur plan --key FILE/);
     expect(message).not.toContain('secret');
   }
-  expect((await failureOf(readRunKey(file('none')), 'CONFIG_INVALID')).message).toContain('there is no file');
+  expect((await failureOf(readRunKey(file('none')), 'CONFIG_INVALID')).message).toContain('does not exist');
   vi.stubEnv('MURMUR_KEY', 'my secret');
   const { message } = await failureOf(readRunKey(undefined), 'CONFIG_INVALID');
-  expect(message).toMatch(/^MURMUR_KEY: it holds no key;/);
+  expect(message).toMatch(/^MURMUR_KEY: the variable does not contain a valid key;/);
   expect(message).not.toContain('secret');
 });
 
