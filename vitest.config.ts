@@ -23,7 +23,7 @@ const sharing = [
 ];
 
 const common = {
-  setupFiles: ['src/support/polyfill.ts'],
+  setupFiles: ['src/support/polyfill.ts', 'test/support/property-seed.ts'],
   // Some tests train a model, which is slow on a two-core machine.
   testTimeout: 120_000,
   hookTimeout: 120_000,

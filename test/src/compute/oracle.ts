@@ -19,13 +19,13 @@ export function normalTensor(shape: number[], random: Random): Tensor {
 }
 
 /** Asserts that `work` gives the same result on `wasm` as on `cpu`. */
-export function expectSame(work: () => Tensor): void {
+export function expectSame(work: () => Tensor, tolerance = 2e-5): void {
   const ours = on('wasm', work);
   const oracle = on('cpu', work);
   expect(ours.shape).toEqual(oracle.shape);
   // The tolerance is relative to the largest entry, because the backends sum in different orders.
   const scale = oracle.data.reduce((most, entry) => Math.max(most, Math.abs(entry)), 1);
-  const apart = oracle.data.findIndex((entry, i) => !(Math.abs(ours.data[i]! - entry) / scale < 2e-5));
+  const apart = oracle.data.findIndex((entry, i) => !(Math.abs(ours.data[i]! - entry) / scale < tolerance));
   expect([apart, ours.data[apart], oracle.data[apart]]).toEqual([-1, undefined, undefined]);
 }
 
