@@ -117,12 +117,26 @@ export interface PeerReport extends ReportedScores {
   readonly footprint: Footprint | null;
 }
 
+/** The most values in a `logged` event, and the longest name of one. They bound the size of logs and metrics. */
+export const MAX_LOGGED_NAMES = 64;
+export const MAX_LOGGED_NAME_LENGTH = 128;
+
+/** A run of a user's own training loop, which has no manifest. In its events, one sample is one optimizer step. */
+export interface OwnLoopRun {
+  readonly name: string;
+  /** The number of peers that this peer expects. A late joiner may name more than the others. */
+  readonly peers: number;
+  readonly parameters: number;
+}
+
 /** An event that a peer emits. With `--json`, each event is printed as one line of JSON. */
 export type PeerEvent = { readonly atMs: number; readonly peer: PeerName } & (
   | {
       readonly type: 'listening';
-      /** The digest of the run's manifest. Null in events from older versions. */
+      /** The digest of the run's manifest or settings, equal on all peers. Null in events from older versions. */
       readonly manifest: string | null;
+      /** Present only if the peer serves a user's own training loop. */
+      readonly run?: OwnLoopRun | undefined;
       /** Null if the peer has not been assigned a shard yet. */
       readonly shard: number | null;
       readonly addresses: readonly string[];
@@ -171,6 +185,14 @@ export type PeerEvent = { readonly atMs: number; readonly peer: PeerName } & (
       readonly tookSeconds: number;
       readonly bytesSent: number;
     } & ReportedScores)
+  /** The finite values that a user's own training loop passed to `swarm.log`, after `step` local optimizer steps. */
+  | {
+      readonly type: 'logged';
+      readonly step: number;
+      readonly swarmSamples: number;
+      readonly bytesSent: number;
+      readonly values: Readonly<Record<string, number>>;
+    }
   /** The peer resumed from a checkpoint. `samples` includes all of its earlier processes. */
   | { readonly type: 'restored'; readonly rounds: number; readonly samples: number; readonly tookSeconds: number }
   /** A checkpoint was written to disk. Creating it paused training for `heldSeconds`. */
@@ -210,7 +232,7 @@ export type PeerEvent = { readonly atMs: number; readonly peer: PeerName } & (
     }
   /** A majority of the peers' final models meet the target. `atMs` is the time at which this peer stopped training. */
   | { readonly type: 'converged'; readonly swarmSamples: number; readonly bytesSent: number }
-  | { readonly type: 'finishing'; readonly reason: 'target' | 'samples' | 'seconds' | 'asked' }
+  | { readonly type: 'finishing'; readonly reason: 'target' | 'samples' | 'seconds' | 'asked' | 'done' }
   | { readonly type: 'warning'; readonly code: string; readonly message: string }
   | { readonly type: 'finished'; readonly report: PeerReport }
 );

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import type { PeerEvent } from '../../peer/events/events.ts';
+import { MAX_LOGGED_NAME_LENGTH, MAX_LOGGED_NAMES, type PeerEvent } from '../../peer/events/events.ts';
 import { trafficKinds } from '../../protocols/traffic.ts';
 import { backendNames } from '../../src/compute/compute.ts';
 import { MAX_PEERS } from '../../src/swarm-config.ts';
@@ -83,6 +83,18 @@ const report = z.object({
   footprint,
 });
 
+export const ownLoopRunSchema = z.object({ name: text, peers: z.int().min(1).max(MAX_PEERS), parameters: total });
+
+/** The frameworks that a user's own training loop reports as its backend. */
+const ownLoopBackends = ['pytorch', 'typescript'] as const;
+
+const loggedValues = z
+  .record(
+    z.string().refine((name) => [...name].length <= MAX_LOGGED_NAME_LENGTH),
+    z.number(),
+  )
+  .refine((values) => Object.keys(values).length <= MAX_LOGGED_NAMES);
+
 const event = <T extends string, S extends z.ZodRawShape>(type: T, shape: S) =>
   z.object({ type: z.literal(type), atMs: z.number(), peer: text, ...shape });
 
@@ -90,12 +102,13 @@ const event = <T extends string, S extends z.ZodRawShape>(type: T, shape: S) =>
 export const peerEventSchema: z.ZodType<PeerEvent> = z.discriminatedUnion('type', [
   event('listening', {
     manifest: text.nullable().default(null),
+    run: ownLoopRunSchema.optional(),
     shard: total.nullable(),
     addresses: z.array(text).max(256),
   }),
   event('ready', {
     shard: total.nullable().default(null),
-    backend: z.enum(backendNames),
+    backend: z.enum([...backendNames, ...ownLoopBackends]),
     parameters: total,
     shardSamples: total,
     testSamples: total.nullable().default(null),
@@ -124,6 +137,7 @@ export const peerEventSchema: z.ZodType<PeerEvent> = z.discriminatedUnion('type'
     tookSeconds: total,
     bytesSent: total,
   }),
+  event('logged', { step: total, swarmSamples: total, bytesSent: total, values: loggedValues }),
   event('restored', { rounds: total, samples: total, tookSeconds: total }),
   event('checkpointed', { rounds: total, bytes: total, heldSeconds: total }),
   event('transferring', { source: text, bytes: total }),
@@ -139,7 +153,7 @@ export const peerEventSchema: z.ZodType<PeerEvent> = z.discriminatedUnion('type'
     residueShare: share,
   }),
   event('converged', { swarmSamples: total, bytesSent: total }),
-  event('finishing', { reason: z.enum(['target', 'samples', 'seconds', 'asked']) }),
+  event('finishing', { reason: z.enum(['target', 'samples', 'seconds', 'asked', 'done']) }),
   event('warning', { code: text, message: text }),
   event('finished', { report }),
 ]);

@@ -26,6 +26,7 @@ export function withEarlierTotals(event: PeerEvent, earlier: Totals): PeerEvent 
       return { ...event, report: { ...report, rounds: report.rounds + earlier.rounds, ...sums(report, earlier) } };
     }
     case 'evaluation':
+    case 'logged':
     case 'converged':
       return { ...event, bytesSent: event.bytesSent + earlier.bytesSent };
     default:

@@ -1,5 +1,4 @@
 import type { ServerResponse } from 'node:http';
-import type { Manifest } from '../../src/manifest.ts';
 import type { EventSink, RunEvent } from './event-sink.ts';
 
 /** The first events are always kept, because they identify the peer. */
@@ -10,14 +9,15 @@ const LATEST_EVENTS = 4_096;
 /** A client with more unread data than this is disconnected, so that it cannot exhaust the peer's memory. */
 const MAX_BUFFERED_BYTES = 2 ** 25;
 
-/** Streams a peer's events to HTTP clients: first the manifest, then recent events, then each new event. */
+/** Streams a peer's events to HTTP clients: first a header that describes the run, then recent events, then each new event. */
 export class EventFeed implements EventSink {
-  readonly #manifest: Manifest;
+  readonly #header: object;
   #events: RunEvent[] = [];
   readonly #listeners = new Set<ServerResponse>();
 
-  constructor(manifest: Manifest) {
-    this.#manifest = manifest;
+  /** @param header the manifest, or the `run` and `digest` of a user's own training loop */
+  constructor(header: object) {
+    this.#header = header;
   }
 
   event(event: RunEvent): void {
@@ -37,7 +37,7 @@ export class EventFeed implements EventSink {
 
   serve(response: ServerResponse): void {
     response.setHeader('content-type', 'application/x-ndjson');
-    response.write(lineOf(this.#manifest));
+    response.write(lineOf(this.#header));
     for (const event of this.#events) response.write(lineOf(event));
     this.#listeners.add(response);
     response.on('close', () => this.#listeners.delete(response));

@@ -30,3 +30,15 @@ export interface EventSink {
   /** Called after the last event. Resolves once all output is flushed. */
   end(): void | Promise<void>;
 }
+
+/** Combines sinks. They receive each event in order and are closed in reverse order. */
+export function combineSinks(sinks: readonly EventSink[]): EventSink {
+  return {
+    event: (event) => {
+      for (const sink of sinks) sink.event(event);
+    },
+    end: async () => {
+      for (const sink of sinks.toReversed()) await sink.end();
+    },
+  };
+}

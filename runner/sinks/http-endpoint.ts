@@ -1,6 +1,5 @@
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
-import type { Manifest } from '../../src/manifest.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { EventFeed } from './event-feed.ts';
 import type { EventSink, RunEvent } from './event-sink.ts';
@@ -18,8 +17,8 @@ export class HttpEndpoint implements EventSink {
   readonly #feed: EventFeed;
   readonly #server: Server;
 
-  private constructor(manifest: Manifest) {
-    this.#feed = new EventFeed(manifest);
+  private constructor(header: object) {
+    this.#feed = new EventFeed(header);
     this.#server = createServer(async ({ url }, response) => {
       const path = url?.split('?')[0];
       if (path === '/metrics') {
@@ -30,14 +29,19 @@ export class HttpEndpoint implements EventSink {
     this.#server.maxConnections = MAX_CONNECTIONS;
   }
 
-  /** Throws CONFIG_INVALID if the port is unavailable. */
-  static async start(manifest: Manifest, port: number): Promise<HttpEndpoint> {
-    const endpoint = new HttpEndpoint(manifest);
+  /**
+   * Throws CONFIG_INVALID if the port is unavailable.
+   *
+   * @param header the first line of the event stream
+   * @param field the flag or option that chose the port
+   */
+  static async start(header: object, port: number, field = '--metrics'): Promise<HttpEndpoint> {
+    const endpoint = new HttpEndpoint(header);
     try {
       await once(endpoint.#server.listen(port), 'listening');
     } catch (error) {
       const problem = `cannot listen on port ${port} (${(error as NodeJS.ErrnoException).code})`;
-      throw new MurmurError({ code: 'CONFIG_INVALID', field: '--metrics', problem, hint: 'choose another port' });
+      throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: 'choose another port' });
     }
     return endpoint;
   }

@@ -52,6 +52,7 @@ const stopReasons = {
   samples: 'the sample limit was reached',
   seconds: 'the time limit was reached',
   asked: 'a stop was requested',
+  done: 'the training loop ended',
 } as const;
 
 /** Formats an event as a log line that starts with the time of day in UTC. */
@@ -95,6 +96,10 @@ function textOf(event: PeerEvent, metric: MetricName): string {
       const set = event.whole ? 'the whole test set' : 'the evaluation subset';
       const samples = formatQuantity(event.swarmSamples, 'sample');
       return `${scoreText(event[metric])} on ${set} after the swarm trained on ${samples}`;
+    }
+    case 'logged': {
+      const values = Object.entries(event.values).map(([name, value]) => `${name} ${value}`);
+      return [`step ${formatCount(event.step)}`, ...values].join(', ');
     }
     case 'restored':
       return `resumed from round ${formatCount(event.rounds)}, after ${formatQuantity(event.samples, 'local sample')}`;

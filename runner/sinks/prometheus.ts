@@ -1,5 +1,5 @@
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
-import type { Progress } from '../../peer/events/events.ts';
+import { MAX_LOGGED_NAMES, type Progress } from '../../peer/events/events.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { EventSink, RunEvent } from './event-sink.ts';
 
@@ -38,6 +38,13 @@ export class PrometheusMetrics implements EventSink {
   /** The latest progress of each shard, or null before its first progress event. */
   readonly #progress = new Map<string, Progress | null>();
   readonly #shards = new Map<PeerName, string>();
+  readonly #logged = new Gauge({
+    name: 'murmuration_logged',
+    help: 'Latest value that the training loop passed to swarm.log under this name.',
+    labelNames: ['shard', 'name'],
+    registers: [this.#registry],
+  });
+  readonly #loggedNames = new Set<string>();
 
   constructor() {
     const registry = this.#registry;
@@ -75,6 +82,14 @@ export class PrometheusMetrics implements EventSink {
       this.#progress.set(`${event.shard}`, null);
     }
     if (event.type === 'progress') this.#progress.set(this.#shards.get(event.peer)!, event.progress);
+    if (event.type === 'logged') this.#setLogged(this.#shards.get(event.peer) ?? '', event.values);
+  }
+
+  #setLogged(shard: string, values: Readonly<Record<string, number>>): void {
+    for (const [name, value] of Object.entries(values)) {
+      if (this.#loggedNames.size < MAX_LOGGED_NAMES) this.#loggedNames.add(name);
+      if (this.#loggedNames.has(name)) this.#logged.set({ shard, name }, value);
+    }
   }
 
   end(): void {}

@@ -1,6 +1,6 @@
 import type { Manifest } from '../../src/manifest.ts';
 import type { RunFolder } from '../local/run-folder.ts';
-import type { EventSink } from './event-sink.ts';
+import { combineSinks, type EventSink } from './event-sink.ts';
 import { EventsFile } from './events-file.ts';
 import type { LiveView } from './live-view.ts';
 import { JsonLines, PeerLines } from './peer-lines.ts';
@@ -20,7 +20,7 @@ export async function peerSinks(manifest: Manifest, { json, metricsPort }: PeerS
   if (metricsPort === null) return lines;
   // Imported on demand, because the Prometheus client is slow to load.
   const { HttpEndpoint } = await import('./http-endpoint.ts');
-  return all([lines, await HttpEndpoint.start(manifest, metricsPort)]);
+  return combineSinks([lines, await HttpEndpoint.start(manifest, metricsPort)]);
 }
 
 export interface RunSinksInit {
@@ -33,17 +33,5 @@ export interface RunSinksInit {
 /** Creates the event sinks of `murmur run` and `murmur report`. */
 export function runSinks({ folder, metrics, view }: RunSinksInit): EventSink {
   const terminal = view === null ? [] : [view, new PeerWarnings((line) => view.print(line))];
-  return all([new EventsFile(folder), metrics, ...terminal]);
-}
-
-/** Combines sinks. They receive each event in order and are closed in reverse order. */
-function all(sinks: readonly EventSink[]): EventSink {
-  return {
-    event: (event) => {
-      for (const sink of sinks) sink.event(event);
-    },
-    end: async () => {
-      for (const sink of sinks.toReversed()) await sink.end();
-    },
-  };
+  return combineSinks([new EventsFile(folder), metrics, ...terminal]);
 }
