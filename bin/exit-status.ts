@@ -1,6 +1,8 @@
 import { CommanderError } from 'commander';
 import pc from 'picocolors';
-import { finalLines } from '../runner/summary/final-lines.ts';
+import { finalLines, type SummaryLine } from '../runner/summary/final-lines.ts';
+import { ownLoopDetailLines, ownLoopResultLines } from '../runner/summary/own-loop-lines.ts';
+import type { OwnLoopSummary } from '../runner/summary/own-loop-summary.ts';
 import type { Summary } from '../runner/summary/summary.ts';
 import { type FailureCode, isFailure } from '../src/support/errors.ts';
 import { printable, writeStyled } from '../src/support/printable.ts';
@@ -59,12 +61,22 @@ export interface MeasuredRun {
 /** Prints a run's summary as text or as one line of JSON, and returns the exit status. */
 export function printSummary({ summary, control, reportFile, replicas }: MeasuredRun, json: boolean): number {
   if (json) process.stdout.write(`${JSON.stringify(summary)}\n`);
-  else {
-    const lines = finalLines(summary, control, { modelFolder: replicas, reportFile });
-    // Never send colors to a pipe or file, even if the environment forces them.
-    const bold = process.stdout.isTTY ? pc.bold : String;
-    const rows = lines.map(([label, text]) => `${bold(label!.padEnd(20))}${printable(text!)}`);
-    writeStyled(process.stdout, `\n${rows.join('\n')}\n`);
-  }
+  else printLines(finalLines(summary, control, { modelFolder: replicas, reportFile }));
   return summary.converged ? exitStatus.reached : exitStatus.notReached;
+}
+
+/** Like `printSummary`, for a user's own training loop. A run without a target counts as a success. */
+export function printOwnLoopSummary(summary: OwnLoopSummary, reportFile: string, json: boolean): number {
+  if (json) process.stdout.write(`${JSON.stringify(summary)}\n`);
+  else printLines([...ownLoopResultLines(summary), ['report', reportFile], ...ownLoopDetailLines(summary)]);
+  return summary.converged === false ? exitStatus.notReached : exitStatus.reached;
+}
+
+const LABEL_WIDTH = 20;
+
+function printLines(lines: readonly SummaryLine[]): void {
+  // Never send colors to a pipe or file, even if the environment forces them.
+  const bold = process.stdout.isTTY ? pc.bold : String;
+  const rows = lines.map(([label, text]) => `${bold(`${printable(label)} `.padEnd(LABEL_WIDTH))}${printable(text)}`);
+  writeStyled(process.stdout, `\n${rows.join('\n')}\n`);
 }

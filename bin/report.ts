@@ -1,25 +1,43 @@
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { readManifest } from '../runner/manifest-file.ts';
-import { printable } from '../src/support/printable.ts';
-import { printSummary } from './exit-status.ts';
+import { type LoggedTarget, parseLoggedTarget } from '../runner/summary/logged-target.ts';
+import { printOwnLoopSummary, printSummary } from './exit-status.ts';
+import { printNotice } from './output.ts';
 
 interface ReportFlags {
-  run: string;
+  run?: string;
+  target?: LoggedTarget;
   out: string;
   json?: boolean;
 }
 
+/** The `--target` flag of the commands that report on a user's own training loop. */
+export function targetOption(): Option {
+  const help =
+    'report the time until a value passed to swarm.log reaches this target on most peers that log it; ' +
+    'lower is better for a loss, error or perplexity, and NAME<=VALUE or NAME>=VALUE sets the direction';
+  return new Option('--target <name=value>', help).argParser(parseLoggedTarget);
+}
+
 export const reportCommand = new Command('report')
   .description("build a run's report from its peers' event logs")
-  .argument('<events.jsonl...>', 'one or more files with the output of murmur peer --json')
-  .requiredOption('--run <manifest.json>', 'manifest of the run')
+  .argument('<events.jsonl...>', 'the output of murmur peer --json, or the event logs of your own training loop')
+  .option('--run <manifest.json>', 'manifest of the run; omit it for your own training loop')
+  .addOption(targetOption().conflicts('run'))
   .option('--out <folder>', "parent folder for the run's results", 'runs')
   .option('--json', 'print the summary as JSON')
-  .action(async (files: string[], { run, out, json }: ReportFlags) => {
+  .action(async (files: string[], { run, target, out, json = false }: ReportFlags) => {
+    // The reports are imported lazily, because the charting library is slow to load.
+    if (run === undefined) {
+      const { reportOwnLoop } = await import('../runner/report-own-loop.ts');
+      const { remarks, summary, reportFile } = await reportOwnLoop(files, out, target ?? null);
+      for (const remark of remarks) printNotice(remark);
+      process.exitCode = printOwnLoopSummary(summary, reportFile, json);
+      return;
+    }
     const manifest = await readManifest(run);
-    // Imported lazily, because the charting library is slow to load.
     const { reportRun } = await import('../runner/report-run.ts');
     const { remarks, ...measured } = await reportRun(manifest, files, out);
-    for (const remark of remarks) process.stderr.write(`murmur: ${printable(remark)}\n`);
-    process.exitCode = printSummary({ ...measured, control: null }, json === true);
+    for (const remark of remarks) printNotice(remark);
+    process.exitCode = printSummary({ ...measured, control: null }, json);
   });

@@ -1,7 +1,7 @@
-import { join } from 'node:path';
 import { Command } from 'commander';
-import { MAX_MANIFEST_BYTES, parseManifest, readManifest } from '../runner/manifest-file.ts';
+import { MAX_MANIFEST_BYTES } from '../runner/manifest-file.ts';
 import type { FollowedRun } from '../runner/watch/followed-run.ts';
+import { printable } from '../src/support/printable.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { parseWatchPort } from './flags.ts';
 import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
@@ -14,7 +14,7 @@ export const watchCommand = new Command('watch')
   .description('show a live dashboard of a run: curves, peers, connections, traffic and update age')
   .argument(
     '[run|address]',
-    "a run's folder, or HOST:PORT of a peer started with --metrics PORT (default: the newest run in runs/)",
+    "a run's folder, the event log of your own training loop, or HOST:PORT of a peer started with --metrics PORT (default: the newest run in runs/)",
   )
   .option('--port <n>', 'local port of the dashboard; 0 picks a free port', parseWatchPort, DEFAULT_PORT)
   .action(async (what: string | undefined, { port }: { port: number }) => {
@@ -29,12 +29,11 @@ export const watchCommand = new Command('watch')
 
 async function watch(what: string | undefined, port: number, signal: AbortSignal): Promise<void> {
   // Imported lazily, because the charting library is slow to load.
-  const { FollowedRun } = await import('../runner/watch/followed-run.ts');
   const { servePage } = await import('../runner/watch/page-server.ts');
-  const { followFile, newestRun, peerEventStream } = await import('../runner/watch/sources.ts');
+  const { followFile, newestRun, peerEventStream, runAt, runOfHeader } = await import('../runner/watch/sources.ts');
   const show = async (run: FollowedRun) => {
     const url = await servePage(run, systemClock, port);
-    process.stdout.write(`watching ${run.manifest.name} at ${url}; press Ctrl-C to stop\n`);
+    process.stdout.write(`watching ${printable(run.name)} at ${url}; press Ctrl-C to stop\n`);
     return run;
   };
   if (what !== undefined && ADDRESS.test(what)) {
@@ -48,13 +47,13 @@ async function watch(what: string | undefined, port: number, signal: AbortSignal
       head = Buffer.concat([head, chunk]);
       const end = head.indexOf('\n');
       if (end < 0 && head.length <= MAX_MANIFEST_BYTES) continue;
-      run = await show(new FollowedRun(parseManifest(what, head.subarray(0, end).toString())));
+      run = await show(runOfHeader(what, head.subarray(0, end).toString()));
       run.push(head.subarray(end + 1));
     }
     if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve));
     return;
   }
-  const folder = what ?? (await newestRun('runs'));
-  const run = await show(new FollowedRun(await readManifest(join(folder, 'manifest.json'))));
-  for await (const chunk of followFile(join(folder, 'events.jsonl'), systemClock, signal)) run.push(chunk);
+  const { run, file } = await runAt(what ?? (await newestRun('runs')));
+  await show(run);
+  for await (const chunk of followFile(file, systemClock, signal)) run.push(chunk);
 }

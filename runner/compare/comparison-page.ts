@@ -109,7 +109,7 @@ function figures(comparison: Comparison): Figure[] {
     bars('Time to target', runTime, ({ timeToTargetSeconds }) => timeToTargetSeconds, formatSeconds),
     bars('Bytes sent to target', bytes('bytes sent by all peers'), ({ bytesToTarget }) => bytesToTarget, formatBytes),
     bars('Statistical efficiency: samples to target', samples, ({ samplesToTarget }) => samplesToTarget, formatCount),
-    bars('Hardware efficiency: samples per second', rate, (_, index) => speeds[index]!, formatCount),
+    bars('Hardware efficiency: samples per second', rate('samples'), (_, index) => speeds[index]!, formatCount),
     scores(comparison, 'time', runTime, ({ byTime }) => byTime),
     scores(comparison, 'bytes sent', bytes('bytes sent by all peers'), ({ byBytes }) => byBytes),
   ];

@@ -1,12 +1,13 @@
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { Manifest } from '../../src/manifest.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { LineFile } from './line-file.ts';
 
 /** Disk space reserved for the summary and report until the log is closed, in case the log fills the disk. */
 const SPARE_BYTES = 1 << 20;
 const SPARE_FILE = '.spare';
+/** Keeps a folder's name well within the limits of file systems. */
+const MAX_NAME_LENGTH = 64;
 
 /**
  * A run's results folder: `manifest.json`, `events.jsonl`, `summary.json`, `report.html`, TensorBoard curves, and the
@@ -120,8 +121,13 @@ export class RunFolder {
 }
 
 /** Returns the folder name for a run that started at the given time. */
-export function folderName({ name }: Manifest, startedAtMs: number): string {
+export function folderName({ name }: { readonly name: string }, startedAtMs: number): string {
   return `${name}-${new Date(startedAtMs).toISOString().slice(0, 19).replaceAll(':', '-')}`;
+}
+
+/** Like `folderName`, for a name that may contain any characters. */
+export function safeFolderName(name: string, startedAtMs: number): string {
+  return folderName({ name: name.replace(/[^\w-]+/g, '_').slice(0, MAX_NAME_LENGTH) }, startedAtMs);
 }
 
 async function freshFolder(parent: string, name: string): Promise<string> {

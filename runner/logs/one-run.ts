@@ -15,14 +15,16 @@ export interface ExcludedLog {
  * Selects the peers of one run from logs that may mix several runs. Peers are grouped by whether they met, and the
  * largest group is the run (the latest, if tied). Another group is included if it ran at the same time on different
  * shards, because the peers of one run may have failed to connect.
+ *
+ * @param mismatch explains why a peer cannot belong to the run, or returns null if it may
  */
 export function peersOfOneRun(
-  manifest: Manifest,
   logs: readonly PeerProcessLog[],
+  mismatch: (log: PeerProcessLog) => string | null,
 ): { readonly kept: PeerProcessLog[]; readonly excluded: ExcludedLog[] } {
   const excluded: ExcludedLog[] = [];
   const possible = logs.filter((log) => {
-    const reason = manifestMismatch(manifest, log);
+    const reason = mismatch(log);
     if (reason !== null) excluded.push({ log, reason });
     return reason === null;
   });
@@ -39,7 +41,7 @@ export function peersOfOneRun(
 }
 
 /** Explains why a peer cannot have used this manifest, or returns null if it may have. */
-function manifestMismatch(manifest: Manifest, { shard, events }: PeerProcessLog): string | null {
+export function manifestMismatch(manifest: Manifest, { shard, events }: PeerProcessLog): string | null {
   for (const event of events) {
     if (event.type === 'listening' && event.manifest !== null && event.manifest !== manifestDigest(manifest)) {
       return 'ran with a different manifest';

@@ -97,7 +97,8 @@ export function indexIn(line: string): number | null {
   return indexedSchema.safeParse(jsonIn(line)).data?.index ?? null;
 }
 
-function jsonIn(line: string): unknown {
+/** Parses a line of JSON, or returns null if it is invalid. */
+export function jsonIn(line: string): unknown {
   try {
     return JSON.parse(line);
   } catch {

@@ -1,5 +1,6 @@
 import type { Manifest } from '../../src/manifest.ts';
 import type { PeerMetrics, RunMetrics } from '../sinks/run-metrics.ts';
+import type { OwnLoopSummary } from '../summary/own-loop-summary.ts';
 import type { Summary } from '../summary/summary.ts';
 import { spread } from '../summary/summary.ts';
 import { peerColors, swarmColor } from './colors.ts';
@@ -7,17 +8,28 @@ import type { Curve, Point } from './curves.ts';
 import type { Dash, LegendItem } from './figure.ts';
 import { overPeers } from './over-peers.ts';
 
-/** The input of a report. */
-export interface FinishedRun {
-  readonly manifest: Manifest;
+/** The input of the plots that every kind of run has. */
+export interface PlottedRun {
   readonly metrics: RunMetrics;
+  readonly summary: Pick<Summary, 'peers' | 'timeToTargetSeconds'>;
+  /** The origin of the time axis, in milliseconds since the epoch. */
+  readonly startedAtMs: number;
+}
+
+/** The input of the report of a run with a manifest. */
+export interface FinishedRun extends PlottedRun {
+  readonly manifest: Manifest;
   readonly summary: Summary;
   readonly control: Summary | null;
-  readonly startedAtMs: number;
   /** The folder that holds the model files, if they were moved after the peers saved them. */
   readonly modelFolder?: string | undefined;
   /** Problems found in the logs that the report was built from. */
   readonly remarks?: readonly string[];
+}
+
+/** The input of the plots of a user's own training loop. */
+export interface OwnLoopPlots extends PlottedRun {
+  readonly summary: OwnLoopSummary;
 }
 
 /** The most peers that are shown individually. */
@@ -30,7 +42,7 @@ export function peerLabel(index: number): string {
 }
 
 /** Converts an event's timestamp to seconds since the start of the run. */
-export function secondsInto({ startedAtMs }: FinishedRun, atMs: number): number {
+export function secondsInto({ startedAtMs }: PlottedRun, atMs: number): number {
   return (atMs - startedAtMs) / 1000;
 }
 
@@ -39,7 +51,7 @@ export function secondsInto({ startedAtMs }: FinishedRun, atMs: number): number 
  * `label(0)` is null.
  */
 export function peerCurves(
-  { metrics }: FinishedRun,
+  { metrics }: PlottedRun,
   dash: Dash,
   points: (peer: PeerMetrics) => readonly Point[],
   label: (index: number) => string | null = peerLabel,
@@ -69,7 +81,7 @@ export function swarmCurve(label: string | null, dash: Dash, points: readonly Po
 }
 
 /** The legend for `peerCurves`, followed by any extra items. */
-export function peerLegend({ metrics }: FinishedRun, ...more: readonly LegendItem[]): LegendItem[] {
+export function peerLegend({ metrics }: PlottedRun, ...more: readonly LegendItem[]): LegendItem[] {
   const many = metrics.peers.length > MAX_SHOWN_PEERS;
   const labels = many ? ends.map((end) => `${end} across peers`) : metrics.peers.map(({ index }) => peerLabel(index));
   const colors = peerColors(labels.length);

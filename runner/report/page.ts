@@ -52,3 +52,9 @@ function legendItem({ label, color, dash }: LegendItem): string {
         }/></svg>`;
   return `<li>${sample}${escapeHtml(label)}</li>`;
 }
+
+/** Renders labeled lines of plain text. */
+export function definitionList(className: string, lines: readonly (readonly [label: string, text: string])[]): string {
+  const items = lines.map(([label, text]) => `<dt>${escapeHtml(label)}</dt><dd>${escapeHtml(text)}</dd>`);
+  return `<dl class="${className}">${items.join('')}</dl>`;
+}

@@ -58,6 +58,7 @@ export const samples: Quantity = {
     [1e6, 'millions'],
   ],
 };
+export const steps: Quantity = { ...samples, name: 'optimizer steps of all peers' };
 /** Values in [0, 1]. */
 export const sentFraction: Quantity = {
   name: 'weights sent per step',
@@ -66,4 +67,4 @@ export const sentFraction: Quantity = {
     [1e-3, 'per thousand'],
   ],
 };
-export const rate: Quantity = { name: 'throughput', units: [[1, 'samples/s']] };
+export const rate = (unit: string): Quantity => ({ name: 'throughput', units: [[1, `${unit}/s`]] });

@@ -1,14 +1,15 @@
 import type { Manifest } from '../../src/manifest.ts';
-import { formatBytes, formatCount, formatPercent, formatScore, formatSeconds } from '../../src/support/format.ts';
+import { formatCount, formatPercent, formatScore, formatSeconds } from '../../src/support/format.ts';
 import type { MetricName } from '../../src/tasks/metrics.ts';
 import { detailLines, resultLines, type SummaryLine } from '../summary/final-lines.ts';
-import { type PeerSummary, type Summary, spread } from '../summary/summary.ts';
+import type { PeerSummary, Summary } from '../summary/summary.ts';
 import type { Figure } from './figure.ts';
-import { ends, type FinishedRun, MAX_SHOWN_PEERS, peerLabel } from './finished-run.ts';
-import { escapeHtml, figureSection, page, table } from './page.ts';
+import type { FinishedRun } from './finished-run.ts';
+import { definitionList, escapeHtml, figureSection, page } from './page.ts';
+import { type Column, peerTable } from './peer-table.ts';
 import { memoryFigures } from './plots/memory.ts';
 import { scoreFigures } from './plots/score.ts';
-import { settingsFigures } from './plots/settings.ts';
+import { settingsFigure } from './plots/settings.ts';
 import { ageFigure } from './plots/staleness.ts';
 import { throughputFigure } from './plots/throughput.ts';
 import { trafficFigures } from './plots/traffic.ts';
@@ -27,15 +28,10 @@ ${definitionList('facts results', resultLines(summary, { modelFolder }))}
 ${definitionList('facts', [...detailLines(summary, control), ...notes])}
 ${runFigures(run).map(figureSection).join('\n')}
 <h2>Peers</h2>
-${peerTable(summary)}
+${peerTable(summary.peers, columnsOf(summary.target.metric))}
 <details><summary>Settings</summary><pre>${escapeHtml(settings)}</pre></details>
 <p><br>Manifest <code>${escapeHtml(summary.manifest)}</code></p>`,
   );
-}
-
-function definitionList(className: string, lines: readonly SummaryLine[]): string {
-  const items = lines.map(([label, text]) => `<dt>${escapeHtml(label)}</dt><dd>${escapeHtml(text)}</dd>`);
-  return `<dl class="${className}">${items.join('')}</dl>`;
 }
 
 /** All plots of a run, in the order in which they are shown. */
@@ -44,8 +40,8 @@ export function runFigures(run: FinishedRun): Figure[] {
     ...scoreFigures(run),
     ...trafficFigures(run),
     ageFigure(run),
-    ...settingsFigures(run),
-    throughputFigure(run),
+    ...(run.manifest.exchange.control === 'fixed' ? [] : [settingsFigure(run)]),
+    throughputFigure(run, 'samples'),
     ...memoryFigures(run),
   ];
 }
@@ -73,12 +69,6 @@ export function runDescription(
   return `${parts.join(' · ')} · backend ${backend ?? 'unknown'}${speed}`;
 }
 
-interface Column {
-  readonly title: string;
-  readonly of: (peer: PeerSummary) => number | null;
-  readonly format: (value: number | null) => string;
-}
-
 const columnsOf = (metric: MetricName): readonly Column[] => [
   { title: 'rounds', of: ({ rounds }) => rounds, format: formatCount },
   { title: 'samples', of: ({ samples }) => samples, format: formatCount },
@@ -86,42 +76,4 @@ const columnsOf = (metric: MetricName): readonly Column[] => [
   ...(metric === 'accuracy'
     ? [{ title: 'local accuracy', of: ({ latentAccuracy }: PeerSummary) => latentAccuracy, format: formatPercent }]
     : []),
-  { title: 'sent', of: ({ bytesSent }) => bytesSent, format: formatBytes },
-  { title: 'received', of: ({ bytesReceived }) => bytesReceived, format: formatBytes },
-  { title: 'compute time', of: ({ computeSeconds }) => computeSeconds, format: formatSeconds },
-  { title: 'codec time', of: ({ codecSeconds }) => codecSeconds, format: formatSeconds },
-  { title: 'blocked time', of: ({ blockedSeconds }) => blockedSeconds, format: formatSeconds },
-  { title: 'updates applied', of: ({ appliedShare }) => appliedShare, format: formatPercent },
-  { title: 'staleness p50', of: ({ updateAgeSeconds }) => updateAgeSeconds?.p50 ?? null, format: formatSeconds },
-  { title: 'staleness p99', of: ({ updateAgeSeconds }) => updateAgeSeconds?.p99 ?? null, format: formatSeconds },
-  { title: 'feeds', of: ({ feeds }) => feeds, format: formatCount },
-  { title: 'links', of: ({ connections }) => connections, format: formatCount },
-  { title: 'peak memory', of: ({ peakRssBytes }) => peakRssBytes, format: formatBytes },
 ];
-
-/** A table with one row per peer. A large swarm gets the median, minimum and maximum of each column instead. */
-function peerTable({ peers, target }: Summary): string {
-  const columns = columnsOf(target.metric);
-  const rows =
-    peers.length > MAX_SHOWN_PEERS
-      ? ends.map((end) => [
-          end,
-          ...columns.map(({ of, format }) => format(spread(peers.flatMap((peer) => of(peer) ?? []))?.[end] ?? null)),
-          '',
-        ])
-      : peers.map((peer, index) => [
-          peerLabel(index),
-          ...columns.map(({ of, format }) => format(of(peer))),
-          shortName(peer.peer),
-        ]);
-  return table(['peer', ...columns.map(({ title }) => title), 'name'], rows);
-}
-
-/** The number of characters of a peer's name shown in the table. */
-const SHORT_NAME = 6;
-
-/** Keeps the end of a peer's name, because all peer IDs share a prefix. `summary.json` has the full names. */
-function shortName(name: string | null): string {
-  if (name === null) return '–';
-  return name.length > SHORT_NAME ? `…${name.slice(-SHORT_NAME)}` : name;
-}

@@ -1,5 +1,7 @@
 import type { Manifest } from '../../src/manifest.ts';
+import { printable } from '../../src/support/printable.ts';
 import type { EvaluationPoint, RunMetrics } from '../sinks/run-metrics.ts';
+import { loggedNames, loggedPoints } from '../summary/logged-values.ts';
 import { spread } from '../summary/summary.ts';
 import { overPeers } from './over-peers.ts';
 
@@ -28,23 +30,53 @@ export function tensorBoardFile(
   startedAtMs: number,
 ): TensorBoardFile | null {
   const courses = metrics.peers.map(({ evaluations }) => evaluations.points).filter(({ length }) => length > 0);
-  const median = (of: (point: EvaluationPoint) => number) =>
+  return fileOf(
+    medianEvents(courses, [
+      [target.metric, scoreOf],
+      ['bytes_sent', bytesSentOf],
+    ]),
+    startedAtMs,
+  );
+}
+
+/**
+ * Like `tensorBoardFile`, with the median of each value that a user's own training loop logged. The step is the number
+ * of optimizer steps of all peers. Returns null if nothing was logged.
+ */
+export function loggedTensorBoardFile(metrics: RunMetrics, startedAtMs: number): TensorBoardFile | null {
+  const records = loggedNames(metrics).flatMap((name, index) => {
+    const courses = metrics.peers.map((peer) => loggedPoints(peer, name)).filter(({ length }) => length > 0);
+    const traffic: Scalar[] = index === 0 ? [['murmuration/bytes_sent', bytesSentOf]] : [];
+    return medianEvents(courses, [[printable(name), scoreOf], ...traffic]);
+  });
+  return fileOf(records, startedAtMs);
+}
+
+type Select = (point: EvaluationPoint) => number;
+type Scalar = readonly [tag: string, of: Select];
+
+const scoreOf: Select = ({ score }) => score;
+const bytesSentOf: Select = ({ swarmBytesSent }) => swarmBytesSent;
+
+/** Encodes the median of each scalar across peers, given one list of points per peer. */
+function medianEvents(courses: readonly (readonly EvaluationPoint[])[], scalars: readonly Scalar[]): Buffer[] {
+  const median = (of: Select) =>
     overPeers(
       courses.map((points) => points.map((point) => ({ x: point.atMs, y: of(point) }))),
       (values) => spread(values)!.median,
     );
-  const steps = median(({ swarmSamples }) => swarmSamples);
-  const scores = median(({ score }) => score);
-  const bytes = median(({ swarmBytesSent }) => swarmBytesSent);
-  if (steps.length === 0) return null;
-  const records = steps.map(({ x, y: step }, index) =>
+  const curves = scalars.map(([tag, of]) => ({ tag, points: median(of) }));
+  return median(({ swarmSamples }) => swarmSamples).map(({ x, y: step }, index) =>
     event(
       x / 1000,
       varint(2, Math.round(step)),
-      bytesOf(5, value(target.metric, scores[index]!.y)),
-      bytesOf(5, value('bytes_sent', bytes[index]!.y)),
+      ...curves.map(({ tag, points }) => bytesOf(5, value(tag, points[index]!.y))),
     ),
   );
+}
+
+function fileOf(records: readonly Buffer[], startedAtMs: number): TensorBoardFile | null {
+  if (records.length === 0) return null;
   const head = event(startedAtMs / 1000, bytesOf(3, Buffer.from(VERSION)));
   const name = `events.out.tfevents.${Math.floor(startedAtMs / 1000)}.murmuration`;
   return { name, content: Buffer.concat([head, ...records].map(record)) };

@@ -1,12 +1,15 @@
 import type { Manifest } from '../../src/manifest.ts';
 import { formatBytes, formatCount, formatQuantity, formatScore, formatSeconds } from '../../src/support/format.ts';
 import type { MetricName } from '../../src/tasks/metrics.ts';
+import { formatLogged, loggedNames } from '../summary/logged-values.ts';
 import { spread } from '../summary/summary.ts';
 import { type PeerMetrics, type RunMetrics, trainingLoss } from './run-metrics.ts';
 
 const TRAINING = 'training';
 /** With more peers than this, the table shows their median, minimum and maximum instead of one row each. */
 const MAX_PEER_LINES = 16;
+/** More logged values than this would not fit on the page. */
+const MAX_LOGGED_COLUMNS = 6;
 
 /** The cells of the live table: a header row, then one row per peer (or three summary rows for a large swarm). */
 export function progressTable(
@@ -15,6 +18,32 @@ export function progressTable(
   columns = Number.POSITIVE_INFINITY,
 ): readonly string[][] {
   const figures = figuresOf(metric).filter(({ minColumns = 0 }) => columns >= minColumns);
+  return tableOf(peers, figures);
+}
+
+/** Like `progressTable`, for a user's own training loop. Only peers that have been heard from get a row. */
+export function ownLoopProgressTable(metrics: RunMetrics): readonly string[][] {
+  const logged = loggedNames(metrics)
+    .slice(0, MAX_LOGGED_COLUMNS)
+    .map(
+      (name): PeerFigure => ({
+        title: name,
+        of: (peer) => peer.logged.get(name)?.last.score ?? null,
+        format: formatLogged,
+      }),
+    );
+  return tableOf(
+    metrics.peers.filter(({ name }) => name !== null),
+    [
+      { title: 'steps', of: ({ report, progress }) => (report ?? progress)?.samples ?? null, format: formatCount },
+      { title: 'steps/s', of: samplesPerSecond, format: formatLogged },
+      ...logged,
+      ...exchangeFigures,
+    ],
+  );
+}
+
+function tableOf(peers: readonly PeerMetrics[], figures: readonly PeerFigure[]): readonly string[][] {
   const rows = peers.length > MAX_PEER_LINES ? spreadRows(peers, figures) : peers.map((peer) => peerRow(peer, figures));
   return [['peer', ...figures.map(({ title }) => title), 'state'], ...rows];
 }
@@ -54,6 +83,10 @@ const figuresOf = (metric: MetricName): readonly PeerFigure[] => [
   { title: 'samples/s', of: (peer) => samplesPerSecond(peer), format: formatCount, minColumns: 90 },
   { title: 'train loss', of: (peer) => trainingLoss(peer), format: (loss) => formatScore(loss, 'loss') },
   { title: metric, of: (peer) => peer[metric], format: (score) => formatScore(score, metric) },
+  ...exchangeFigures,
+];
+
+const exchangeFigures: readonly PeerFigure[] = [
   { title: 'sent', of: ({ bytesSent }) => bytesSent, format: formatBytes },
   {
     title: 'staleness',

@@ -1,13 +1,13 @@
-import type {
-  Footprint,
-  PeerEvent,
-  PeerReport,
-  Progress,
-  Quantiles,
-  ReportedScores,
+import {
+  type Footprint,
+  MAX_LOGGED_NAMES,
+  type PeerEvent,
+  type PeerReport,
+  type Progress,
+  type Quantiles,
+  type ReportedScores,
 } from '../../peer/events/events.ts';
 import type { ExchangeSetting } from '../../peer/replica/publishing/publisher.ts';
-import type { Manifest } from '../../src/manifest.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { MetricName } from '../../src/tasks/metrics.ts';
 import { type Totals, withEarlierTotals } from './earlier-processes.ts';
@@ -16,13 +16,27 @@ import { type EventSink, isRunnerEvent, type RunEvent } from './event-sink.ts';
 /** `appliedShareWhileRunning` ignores this first fraction of `limits.samples`, while peers are still connecting. */
 const WATCHED_FROM = 0.05;
 
+/** What the metrics need to know about a run. A user's own training loop has no limit and no built-in evaluation. */
+export interface RunOutline {
+  readonly peers: number;
+  readonly limits?: { readonly samples: number };
+  readonly target?: { readonly metric: MetricName };
+}
+
 export interface EvaluationPoint {
   readonly atMs: number;
-  /** The score in the target's metric. */
+  /** The score in the target's metric, or a logged value. */
   readonly score: number;
   /** Totals for the whole swarm. Each peer's byte count can be up to a second old. */
   readonly swarmSamples: number;
   readonly swarmBytesSent: number;
+}
+
+/** The values that a peer logged under one name. */
+export interface LoggedCurve {
+  readonly series: Series<EvaluationPoint>;
+  /** The latest point, which the series may have skipped. */
+  last: EvaluationPoint;
 }
 
 /** One point of a peer's progress. Peers report about once per second, and once more when they finish. */
@@ -76,6 +90,8 @@ export interface PeerMetrics {
   trainingFromMs: number | null;
   trainingToMs: number | null;
   readonly evaluations: Series<EvaluationPoint>;
+  /** What a user's own training loop logged, by name. */
+  readonly logged: Map<string, LoggedCurve>;
   readonly history: Series<ProgressPoint>;
   /** The settings chosen by the bandwidth controller. Empty unless `exchange.control` is `auto`. */
   readonly settings: Series<ExchangeSetting & { readonly atMs: number }>;
@@ -83,7 +99,7 @@ export interface PeerMetrics {
 
 /** Accumulates the events of all peers for the live view, the summary and the report. */
 export class RunMetrics implements EventSink {
-  readonly peers: readonly PeerMetrics[];
+  readonly #peers: PeerMetrics[] = [];
   /** The moment when more than half of the peers had seen the swarm's median score reach the target. */
   converged: Convergence | null = null;
   /** When the first peer started training and when training was last observed, in milliseconds since the epoch. */
@@ -93,35 +109,22 @@ export class RunMetrics implements EventSink {
   /** The lowest fraction of other peers' updates that any peer had applied during the run. */
   appliedShareWhileRunning: number | null = null;
   readonly #watchedFromSamples: number;
-  readonly #metric: MetricName;
+  readonly #metric: MetricName | undefined;
 
   /** @param peers the maximum number of peers, including any that join a simulated run late */
-  constructor(manifest: Manifest, peers = manifest.peers) {
-    this.#watchedFromSamples = manifest.limits.samples * WATCHED_FROM;
-    this.#metric = manifest.target.metric;
-    this.peers = Array.from({ length: peers }, (_, index) => ({
-      index,
-      name: null,
-      shard: null,
-      starts: 0,
-      earlier: null,
-      backend: null,
-      parameters: null,
-      progress: null,
-      accuracy: null,
-      loss: null,
-      error: null,
-      bytesSent: 0,
-      converged: null,
-      report: null,
-      exit: null,
-      outlived: false,
-      trainingFromMs: null,
-      trainingToMs: null,
-      evaluations: new Series<EvaluationPoint>(),
-      history: new Series<ProgressPoint>(),
-      settings: new Series<ExchangeSetting & { readonly atMs: number }>(),
-    }));
+  constructor(run: RunOutline, peers = run.peers) {
+    this.#watchedFromSamples = (run.limits?.samples ?? 0) * WATCHED_FROM;
+    this.#metric = run.target?.metric;
+    this.growTo(peers);
+  }
+
+  get peers(): readonly PeerMetrics[] {
+    return this.#peers;
+  }
+
+  /** Makes room for at least `count` peers. */
+  growTo(count: number): void {
+    while (this.#peers.length < count) this.#peers.push(newPeer(this.#peers.length));
   }
 
   event(event: RunEvent): void {
@@ -159,6 +162,10 @@ export class RunMetrics implements EventSink {
       case 'evaluation':
         peer.bytesSent = event.bytesSent;
         this.#addScores(peer, event);
+        break;
+      case 'logged':
+        peer.bytesSent = event.bytesSent;
+        this.#addLogged(peer, event);
         break;
       case 'tuned': {
         const { atMs, localSteps, partitions, density } = event;
@@ -208,11 +215,25 @@ export class RunMetrics implements EventSink {
 
   #addScores(peer: PeerMetrics, event: Extract<PeerEvent, { type: 'evaluation' }>): void {
     setScores(peer, event);
-    const score = peer[this.#metric];
+    const score = this.#metric === undefined ? null : peer[this.#metric];
     if (score === null) return;
     const { atMs, swarmSamples } = event;
-    const swarmBytesSent = this.peers.reduce((sum, { bytesSent }) => sum + bytesSent, 0);
-    peer.evaluations.add({ atMs, score, swarmSamples, swarmBytesSent });
+    peer.evaluations.add({ atMs, score, swarmSamples, swarmBytesSent: this.#swarmBytesSent() });
+  }
+
+  #addLogged({ logged }: PeerMetrics, { atMs, swarmSamples, values }: Extract<PeerEvent, { type: 'logged' }>): void {
+    const swarmBytesSent = this.#swarmBytesSent();
+    for (const [name, score] of Object.entries(values)) {
+      if (!logged.has(name) && logged.size >= MAX_LOGGED_NAMES) continue;
+      const last = { atMs, score, swarmSamples, swarmBytesSent };
+      const series = logged.get(name)?.series ?? new Series<EvaluationPoint>();
+      series.add(last);
+      logged.set(name, { series, last });
+    }
+  }
+
+  #swarmBytesSent(): number {
+    return this.peers.reduce((sum, { bytesSent }) => sum + bytesSent, 0);
   }
 
   #addConvergence(peer: PeerMetrics, { atMs, swarmSamples, bytesSent }: Convergence): void {
@@ -226,6 +247,33 @@ export class RunMetrics implements EventSink {
     const reached = present.flatMap(({ converged }) => converged ?? []).sort((one, other) => one.atMs - other.atMs);
     this.converged = reached[Math.floor(present.length / 2)] ?? null;
   }
+}
+
+function newPeer(index: number): PeerMetrics {
+  return {
+    index,
+    name: null,
+    shard: null,
+    starts: 0,
+    earlier: null,
+    backend: null,
+    parameters: null,
+    progress: null,
+    accuracy: null,
+    loss: null,
+    error: null,
+    bytesSent: 0,
+    converged: null,
+    report: null,
+    exit: null,
+    outlived: false,
+    trainingFromMs: null,
+    trainingToMs: null,
+    evaluations: new Series<EvaluationPoint>(),
+    logged: new Map(),
+    history: new Series<ProgressPoint>(),
+    settings: new Series<ExchangeSetting & { readonly atMs: number }>(),
+  };
 }
 
 /** The mean loss over the minibatches of the peer's latest reported round; null before it has trained. */

@@ -53,6 +53,14 @@ export function detailLines(summary: Summary, control: Summary | null): SummaryL
     const score = scoreText(control.finalScore, summary.target.metric);
     lines.push(['each peer alone', `${score}, trained on its own shard without exchange`]);
   }
+  return [...lines, ...exchangeLines(summary)];
+}
+
+type ExchangeSummary = Pick<Summary, 'bytes' | 'peers' | 'vectorsEqual' | 'fingerprintsEqual'>;
+
+/** The savings of compression, peers that stopped early, and consistency checks. */
+export function exchangeLines(summary: ExchangeSummary): SummaryLine[] {
+  const lines: SummaryLine[] = [];
   const { denseEquivalent, wireRatio } = summary.bytes;
   if (denseEquivalent !== null && wireRatio !== null && denseEquivalent > 0) {
     const dense = `${formatBytes(denseEquivalent)} to send every gradient to every peer`;
@@ -77,7 +85,7 @@ function targetLine({ target, converged, mode, timeToTargetSeconds }: Summary): 
   return ['time to target', `${formatSeconds(timeToTargetSeconds)}${clock} to ${goal}`];
 }
 
-function bytesText({ sentToTarget, wireSent }: Summary['bytes']): string {
+export function bytesText({ sentToTarget, wireSent }: Summary['bytes']): string {
   const total = `${formatBytes(wireSent)} by all peers`;
   return sentToTarget === null ? total : `${total} (${formatBytes(sentToTarget)} to reach the target)`;
 }
@@ -91,7 +99,7 @@ function modelText(peers: readonly PeerSummary[], folder: string | undefined): s
   return peer.replicaBytes === null ? path : `${path} (${formatBytes(peer.replicaBytes)})`;
 }
 
-function earlyExitLines({ peers, vectorsEqual }: Summary): SummaryLine[] {
+function earlyExitLines({ peers, vectorsEqual }: ExchangeSummary): SummaryLine[] {
   const lines: SummaryLine[] = [];
   const lost = listPeers(peers, 'lost', ({ exit }) => exitText(exit));
   if (lost !== null) lines.push(['lost', lost]);
@@ -104,7 +112,7 @@ function earlyExitLines({ peers, vectorsEqual }: Summary): SummaryLine[] {
 }
 
 /** Whether the peers applied the same updates (version vectors) and computed the same weights (fingerprints). */
-function consistencyLines({ peers, vectorsEqual, fingerprintsEqual }: Summary): SummaryLine[] {
+function consistencyLines({ peers, vectorsEqual, fingerprintsEqual }: ExchangeSummary): SummaryLine[] {
   if (vectorsEqual === null) return [];
   const finished = peers.filter(({ ending }) => ending === 'finished').length;
   const equal = finished === peers.length ? 'equal on all peers' : `equal on the ${finished} that stayed to the end`;
@@ -131,7 +139,7 @@ function listPeers(
   return texts.length === 0 ? null : formatList(texts);
 }
 
-function exitText(exit: ProcessEnd | null): string {
+export function exitText(exit: ProcessEnd | null): string {
   if (exit?.signal) return `killed by ${exit.signal}`;
   return exit?.code == null ? 'without a final report' : `exited with status ${exit.code}`;
 }

@@ -135,14 +135,16 @@ export function summarize(
   const stayed = metrics.peers.filter((peer) => endingOf(peer) === 'finished');
   const reports = (stayed.length > 0 ? stayed : metrics.peers).flatMap(({ report }) => report ?? []);
   const { isShared } = strategyOf(manifest.exchange);
-  const backends = new Set(metrics.peers.flatMap((peer) => peer.backend ?? []));
+  // A dense exchange would not send frozen weights either.
+  const { layout } = modelSpecOf(manifest.model.topology);
+  const frozen = layout.size - trainableLayout(layout).size;
   return {
     scenario: manifest.name,
     seed: manifest.seed,
     mode,
     strategy: manifest.exchange.strategy,
     manifest: manifestDigest(manifest),
-    backend: backends.size > 0 ? [...backends].join(', ') : null,
+    backend: backendsOf(metrics),
     target: manifest.target,
     converged: converged !== null,
     timeToTargetSeconds: converged && (converged.atMs - startedAtMs) / 1000,
@@ -153,23 +155,26 @@ export function summarize(
     finalMeanAbsoluteError:
       manifest.task?.name === 'regression' ? spread(reports.flatMap((report) => report.error ?? [])) : null,
     latentAccuracy: spread(reports.flatMap((report) => report.latentAccuracy ?? [])),
-    bytes: bytes(manifest, metrics),
+    bytes: byteTotals(metrics, manifest.peers, frozen),
     ...(isShared ? agreement(metrics.peers) : { fingerprintsEqual: null, vectorsEqual: null }),
     appliedShareWhileRunning: metrics.appliedShareWhileRunning,
     peers: metrics.peers.map((peer) => peerSummary(peer, metrics)),
   };
 }
 
-function bytes(manifest: Manifest, metrics: RunMetrics): Summary['bytes'] {
+export function backendsOf({ peers }: RunMetrics): string | null {
+  const backends = new Set(peers.flatMap((peer) => peer.backend ?? []));
+  return backends.size > 0 ? [...backends].join(', ') : null;
+}
+
+/** @param frozen the number of parameters that are not trained */
+export function byteTotals(metrics: RunMetrics, plannedPeers: number, frozen: number): Summary['bytes'] {
   const { peers, converged } = metrics;
   const wireSent = sum(peers.map((peer) => peer.bytesSent));
-  // A dense exchange would not send frozen weights either.
-  const { layout } = modelSpecOf(manifest.model.topology);
-  const frozen = layout.size - trainableLayout(layout).size;
   // The step count of a restarted peer is unknown, because a process only reports it on a clean exit.
   const dense = peers.map(({ report, parameters, starts }) =>
     report && parameters !== null && starts <= 1
-      ? report.localSteps * (parameters - frozen) * 4 * (manifest.peers - 1)
+      ? report.localSteps * (parameters - frozen) * 4 * (plannedPeers - 1)
       : null,
   );
   const kinds = peers.map((peer) => sentByKind(peer));
@@ -185,7 +190,7 @@ function bytes(manifest: Manifest, metrics: RunMetrics): Summary['bytes'] {
   };
 }
 
-function peerSummary(peer: PeerMetrics, metrics: RunMetrics): PeerSummary {
+export function peerSummary(peer: PeerMetrics, metrics: RunMetrics): PeerSummary {
   const { report, progress } = peer;
   const published = metrics.peers.map(({ name, report }) => ({ name, published: report?.published ?? 0 }));
   return {
@@ -230,7 +235,7 @@ function peak({ history }: PeerMetrics, select: (footprint: Footprint) => number
   return values.length === 0 ? null : values.reduce((max, value) => Math.max(max, value));
 }
 
-function samplesPerSecond({ peers, trainingFromMs, trainingToMs }: RunMetrics): number | null {
+export function samplesPerSecond({ peers, trainingFromMs, trainingToMs }: RunMetrics): number | null {
   if (trainingFromMs === null || trainingToMs === null || trainingToMs <= trainingFromMs) return null;
   const samples = sum(peers.map(({ report, progress }) => report?.samples ?? progress?.samples ?? 0));
   return samples / ((trainingToMs - trainingFromMs) / 1000);

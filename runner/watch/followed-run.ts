@@ -1,4 +1,4 @@
-import type { PeerEvent } from '../../peer/events/events.ts';
+import type { OwnLoopRun, PeerEvent } from '../../peer/events/events.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { parseEvent } from '../local/event-schema.ts';
@@ -12,7 +12,11 @@ const MAX_BUFFERED_EVENTS = 1_000;
 
 /** The state of a run in progress, built from a peer's event stream or from `events.jsonl`. */
 export class FollowedRun {
-  readonly manifest: Manifest;
+  readonly name: string;
+  /** Null for a user's own training loop. */
+  readonly manifest: Manifest | null;
+  /** The description of a user's own training loop, once a peer has given it. */
+  ownLoop: OwnLoopRun | null = null;
   readonly metrics: RunMetrics;
   /** Null until the first event. */
   startedAtMs: number | null = null;
@@ -27,9 +31,10 @@ export class FollowedRun {
   /** Events that each peer sent before it had a shard. */
   readonly #early = new Map<PeerName, PeerEvent[]>();
 
-  constructor(manifest: Manifest) {
+  constructor(name: string, manifest: Manifest | null) {
+    this.name = name;
     this.manifest = manifest;
-    this.metrics = new RunMetrics(manifest);
+    this.metrics = new RunMetrics(manifest ?? { peers: 0 });
   }
 
   push(chunk: Buffer): void {
@@ -41,6 +46,10 @@ export class FollowedRun {
     const parsedLine = event ?? runnerLineIn(line);
     if (parsedLine === null) return;
     this.startedAtMs ??= parsedLine.atMs;
+    if (this.manifest === null && event?.type === 'listening' && event.run !== undefined) {
+      this.metrics.growTo(event.run.peers);
+      this.ownLoop = { ...event.run, peers: this.metrics.peers.length };
+    }
     if (event !== null) this.#add(event, indexIn(line) ?? this.#placeOf(event));
     else if (parsedLine.type === 'run-ended') this.isOver = true;
     else if (parsedLine.type === 'peer-exited' && parsedLine.index < this.metrics.peers.length) {

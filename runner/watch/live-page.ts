@@ -1,9 +1,12 @@
 import { formatCount, formatPercent } from '../../src/support/format.ts';
+import type { Figure } from '../report/figure.ts';
 import { MAX_SHOWN_PEERS, peerLabel } from '../report/finished-run.ts';
+import { ownLoopDescription, ownLoopFigures } from '../report/own-loop-report.ts';
 import { escapeHtml, figureSection, page, table } from '../report/page.ts';
 import { runDescription, runFigures } from '../report/report.ts';
-import { progressTable } from '../sinks/progress-table.ts';
+import { ownLoopProgressTable, progressTable } from '../sinks/progress-table.ts';
 import type { PeerMetrics } from '../sinks/run-metrics.ts';
+import { summarizeOwnLoop } from '../summary/own-loop-summary.ts';
 import { spread, summarize } from '../summary/summary.ts';
 import type { FollowedRun } from './followed-run.ts';
 
@@ -12,7 +15,7 @@ export const CONTENT_PATH = '/content';
 const POLL_INTERVAL_MS = 2_000;
 
 /** The outer page. It polls for the content, and shows a notice if the server stops responding. */
-export function livePage({ manifest }: FollowedRun): string {
+export function livePage({ name }: FollowedRun): string {
   const script = `
 const content = document.querySelector('main'), lost = document.querySelector('#lost');
 async function poll() {
@@ -25,32 +28,60 @@ async function poll() {
 }
 poll();`;
   const lost = '<p id="lost" class="bad" hidden>murmur watch has stopped. This is the last known state.</p>';
-  return page(`${manifest.name}: live`, `${lost}<main></main><script>${script}</script>`);
+  return page(`${name}: live`, `${lost}<main></main><script>${script}</script>`);
+}
+
+/** The parts of the page that depend on the kind of run. */
+interface View {
+  readonly description: string;
+  readonly progress: readonly string[][];
+  readonly figures: () => Figure[];
+}
+
+/** Returns null until enough is known about the run. */
+function viewOf({ manifest, ownLoop, metrics, startedAtMs }: FollowedRun): View | null {
+  if (startedAtMs === null) return null;
+  if (manifest !== null) {
+    const summary = summarize(manifest, metrics, startedAtMs);
+    return {
+      description: runDescription(manifest, summary),
+      progress: progressTable(manifest, metrics),
+      figures: () => runFigures({ manifest, metrics, summary, control: null, startedAtMs }),
+    };
+  }
+  if (ownLoop === null) return null;
+  const summary = summarizeOwnLoop({ run: ownLoop, digest: null, metrics, target: null, reached: null });
+  return {
+    description: ownLoopDescription(summary),
+    progress: ownLoopProgressTable(metrics),
+    figures: () => ownLoopFigures({ metrics, summary, startedAtMs: metrics.trainingFromMs ?? startedAtMs }),
+  };
 }
 
 /** Renders the current plots as HTML. This takes about half a second. */
-export function liveFigures({ manifest, metrics, startedAtMs }: FollowedRun): string {
-  if (startedAtMs === null) return '';
-  const summary = summarize(manifest, metrics, startedAtMs);
-  return runFigures({ manifest, metrics, summary, control: null, startedAtMs }).map(figureSection).join('\n');
+export function liveFigures(run: FollowedRun): string {
+  return viewOf(run)?.figures().map(figureSection).join('\n') ?? '';
 }
 
 /** Renders the page's content around the already rendered `figures`. */
 export function liveContent(run: FollowedRun, figures: string): string {
-  const { manifest, metrics, startedAtMs } = run;
-  const title = escapeHtml(manifest.name);
-  if (startedAtMs === null) return `<h1>${title}</h1><p>Waiting for the first event.</p>`;
-  const summary = summarize(manifest, metrics, startedAtMs);
-  const [heading, ...rows] = progressTable(manifest, metrics);
+  const title = escapeHtml(run.name);
+  const view = viewOf(run);
+  if (view === null) return `<h1>${title}</h1><p>Waiting for the first event.</p>`;
+  const [heading, ...rows] = view.progress;
   return `<h1>${title} ${stateOf(run)}</h1>
-<p>${escapeHtml(runDescription(manifest, summary))}</p>
+<p>${escapeHtml(view.description)}</p>
 ${table(heading!, rows)}
 ${figures}
 <h2>Update delivery</h2>
-${deliveryTable(metrics.peers)}`;
+${deliveryTable(run.metrics.peers)}`;
 }
 
-function stateOf({ metrics: { converged, peers }, isOver }: FollowedRun): string {
+function stateOf({ manifest, metrics: { converged, peers }, isOver }: FollowedRun): string {
+  if (manifest === null) {
+    const seen = peers.filter(({ name }) => name !== null);
+    return isOver || (seen.length > 0 && seen.every(({ report }) => report !== null)) ? 'has ended' : 'is running';
+  }
   if (converged !== null) return '<span class="good">has reached its target</span>';
   const hasEnded = isOver || peers.every(({ report, exit }) => report !== null || exit !== null);
   return hasEnded ? '<span class="bad">stopped before reaching its target</span>' : 'is running';

@@ -1,10 +1,16 @@
+import { existsSync } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join, resolve } from 'node:path';
+import * as z from 'zod';
 import type { Clock } from '../../src/support/clock.ts';
 import { sleep } from '../../src/support/clock.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { ownLoopRunSchema } from '../local/event-schema.ts';
+import { jsonIn, readLog } from '../logs/read-log.ts';
+import { parseManifest, readManifest } from '../manifest-file.ts';
 import { EVENTS_PATH } from '../sinks/http-endpoint.ts';
+import { FollowedRun } from './followed-run.ts';
 
 /** How often a followed file is checked for new data. */
 const POLL_INTERVAL_MS = 500;
@@ -17,14 +23,49 @@ export async function newestRun(folder: string): Promise<string> {
   const begun = await Promise.all(
     names.map(async (name) => {
       const path = join(folder, name);
-      const found = await stat(join(path, 'manifest.json')).catch(() => null);
-      return found === null ? [] : [{ path, atMs: found.mtimeMs }];
+      const manifest = await stat(join(path, 'manifest.json')).catch(() => null);
+      const events = await stat(join(path, 'events.jsonl')).catch(() => null);
+      // Some file systems do not record when a file was created.
+      const atMs = manifest?.mtimeMs ?? (events?.birthtimeMs || events?.mtimeMs);
+      return atMs === undefined ? [] : [{ path, atMs }];
     }),
   );
   const newest = begun.flat().sort((one, other) => other.atMs - one.atMs)[0];
   if (newest !== undefined) return newest.path;
   const hint = "give a run's folder, or the HOST:PORT of a peer started with --metrics PORT";
   throw new MurmurError({ code: 'CONFIG_INVALID', field: 'run', problem: `there is no run in ${folder}`, hint });
+}
+
+/**
+ * Opens a run's folder, or the event log of a user's own training loop, and returns the file to follow. Throws
+ * CONFIG_INVALID.
+ */
+export async function runAt(path: string): Promise<{ readonly run: FollowedRun; readonly file: string }> {
+  const file = (await stat(path).catch(() => null))?.isFile() ? path : join(path, 'events.jsonl');
+  const manifestFile = join(path, 'manifest.json');
+  if (!existsSync(manifestFile) && (await isOwnLoopLog(file))) {
+    return { run: new FollowedRun(basename(resolve(path)), null), file };
+  }
+  const manifest = await readManifest(manifestFile);
+  return { run: new FollowedRun(manifest.name, manifest), file };
+}
+
+/** An empty log counts, because its peers may still be starting. */
+async function isOwnLoopLog(file: string): Promise<boolean> {
+  const log = await readLog(file).catch(() => null);
+  if (log === null) return false;
+  if (log.events.length === 0) return log.foreignLines === 0;
+  return log.events.some(({ event }) => event.type === 'listening' && event.run !== undefined);
+}
+
+const ownLoopHeaderSchema = z.object({ run: ownLoopRunSchema });
+
+/** Opens the run that the first line of a peer's event stream describes. Throws CONFIG_INVALID. */
+export function runOfHeader(address: string, header: string): FollowedRun {
+  const ownLoop = ownLoopHeaderSchema.safeParse(jsonIn(header)).data;
+  if (ownLoop !== undefined) return new FollowedRun(ownLoop.run.name, null);
+  const manifest = parseManifest(address, header);
+  return new FollowedRun(manifest.name, manifest);
 }
 
 /** Yields a file's content and anything appended later, like `tail -f`, until `signal` aborts. */
@@ -40,7 +81,7 @@ export async function* followFile(file: string, clock: Clock, signal: AbortSigna
   }
 }
 
-/** Yields the event stream of the peer at `host:port`, manifest first. Throws CONFIG_INVALID if it is unreachable. */
+/** Yields the event stream of the peer at `host:port`, header first. Throws CONFIG_INVALID if it is unreachable. */
 export async function* peerEventStream(address: string, signal: AbortSignal): AsyncIterable<Buffer> {
   let answer: Response;
   try {

@@ -1,9 +1,11 @@
 import { execFile, spawnSync } from 'node:child_process';
+import { mkdir } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { type BuiltMurmur, until } from '../end-to-end/built-murmur.ts';
 import { freePort } from '../end-to-end/severable-wire.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
+import { jsonLines, losses, ownLoopEvents } from '../runner/logs/own-loop-logs.ts';
 import { testManifest } from '../support/manifest.ts';
 
 const workplace = new Workplace();
@@ -61,4 +63,14 @@ test('reports when there is nothing to watch', async () => {
   expect(refused).toMatchObject({ status: 2, stderr: expect.stringContaining(`cannot read events from ${port}`) });
   const nothing = await workplace.run('watch', 'no-such-folder');
   expect(nothing).toMatchObject({ status: 2, stderr: expect.stringContaining('no-such-folder') });
+});
+
+test("shows the newest run of a user's own training loop, which has no manifest", async () => {
+  await mkdir(workplace.path('runs/own-loop'), { recursive: true });
+  const events = ownLoopEvents([{ logged: losses(2, 1.25) }, { logged: losses(2, 1.5) }]).flat();
+  await workplace.write('runs/own-loop/events.jsonl', jsonLines(events));
+  const url = await pageOf(workplace.start('watch', '--port', '0'));
+  const content = async () => (await fetch(`${url}/content`)).text();
+  await until(async () => (await content()).includes('has ended'));
+  expect(cellsOf(await content())).toEqual(expect.arrayContaining(['1.25', '1.5', 'finished']));
 });

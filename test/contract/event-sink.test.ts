@@ -52,7 +52,6 @@ const report: PeerReport = {
 
 /** One event of each type, in the order that a peer emits them. */
 const ofPeers: Bodies<PeerEvent> = {
-  logged: { step: 1, swarmSamples: 2, bytesSent: 3, values: { loss: 0.5 } },
   listening: { manifest: null, shard: 0, addresses: ['/ip4/127.0.0.1/tcp/4000'] },
   member: { member: 'other', state: 'joined', shard: 1, address: null },
   restored: { rounds: 1, samples: 32, tookSeconds: 0.1 },
@@ -77,6 +76,7 @@ const ofPeers: Bodies<PeerEvent> = {
   checkpointed: { rounds: 2, bytes: 400, heldSeconds: 0.1 },
   warning: { code: 'PEER_LATE', message: 'shard 1 is late' },
   converged: { swarmSamples: 128, bytesSent: 1000 },
+  logged: { step: 1, swarmSamples: 2, bytesSent: 3, values: { loss: 0.5 } },
   finishing: { reason: 'target' },
   finished: { report },
 };

@@ -2,14 +2,14 @@ import type { Footprint } from '../../../peer/events/events.ts';
 import type { PeerMetrics } from '../../sinks/run-metrics.ts';
 import { curvesFigure, type Point } from '../curves.ts';
 import type { Figure } from '../figure.ts';
-import { type FinishedRun, peerCurves, peerLegend, secondsInto, stroke } from '../finished-run.ts';
+import { type PlottedRun, peerCurves, peerLegend, secondsInto, stroke } from '../finished-run.ts';
 import { bytes, runTime } from '../quantity.ts';
 
 /** Selects one value of a footprint. Returns undefined if the peer did not report it. */
 export type FootprintValue = (footprint: Footprint) => number | undefined;
 
 /** The time series of one footprint value for one peer, in seconds since the start of the run. */
-export function footprintSeries(run: FinishedRun, { history }: PeerMetrics, value: FootprintValue): Point[] {
+export function footprintSeries(run: PlottedRun, { history }: PeerMetrics, value: FootprintValue): Point[] {
   return history.points.flatMap(({ atMs, footprint }) => {
     const y = footprint === null ? undefined : value(footprint);
     return y === undefined ? [] : [{ x: secondsInto(run, atMs), y }];
@@ -17,7 +17,7 @@ export function footprintSeries(run: FinishedRun, { history }: PeerMetrics, valu
 }
 
 /** Plots each process's resident memory, and the part used by the network thread and the update log. */
-export function memoryFigures(run: FinishedRun): Figure[] {
+export function memoryFigures(run: PlottedRun): Figure[] {
   const course = (value: FootprintValue) => (peer: PeerMetrics) => footprintSeries(run, peer, value);
   const heap = course(({ memory }) => memory?.heapUsedBytes);
   const buffers = course(({ memory }) => memory?.externalBytes);

@@ -1,12 +1,11 @@
 import { curvesFigure } from '../curves.ts';
 import type { Figure } from '../figure.ts';
-import { type FinishedRun, peerCurves, peerLegend, secondsInto } from '../finished-run.ts';
+import { type PlottedRun, peerCurves, peerLegend, secondsInto } from '../finished-run.ts';
 import { runTime, sentFraction } from '../quantity.ts';
 
-/** Plots the settings chosen by each peer's bandwidth controller. Returns no figure if the settings were fixed. */
-export function settingsFigures(run: FinishedRun): Figure[] {
-  if (run.manifest.exchange.control === 'fixed') return [];
-  const figure = curvesFigure({
+/** Plots the settings chosen by each peer's bandwidth controller. */
+export function settingsFigure(run: PlottedRun): Figure {
+  return curvesFigure({
     title: 'Adaptive compression over time',
     description: 'Fraction of all weights sent per local step: density divided by local steps and partitions',
     legend: peerLegend(run),
@@ -20,5 +19,4 @@ export function settingsFigures(run: FinishedRun): Figure[] {
     ),
     yFrom: 0,
   });
-  return [figure];
 }

@@ -2,12 +2,12 @@ import type { Quantiles } from '../../../peer/events/events.ts';
 import { spread } from '../../summary/summary.ts';
 import { curvesFigure } from '../curves.ts';
 import type { Figure } from '../figure.ts';
-import { type FinishedRun, peerCurves, peerLegend, secondsInto, stroke, swarmCurve } from '../finished-run.ts';
+import { type PlottedRun, peerCurves, peerLegend, secondsInto, stroke, swarmCurve } from '../finished-run.ts';
 import { overPeers } from '../over-peers.ts';
 import { age, runTime } from '../quantity.ts';
 
 /** Plots how stale updates were when they were applied, which is the cost of training asynchronously. */
-export function ageFigure(run: FinishedRun): Figure {
+export function ageFigure(run: PlottedRun): Figure {
   const { peers } = run.metrics;
   const quantile = (which: keyof Quantiles) => (peer: (typeof peers)[number]) =>
     peer.history.points.flatMap(({ atMs, updateAgeSeconds }) =>

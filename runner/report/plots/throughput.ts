@@ -1,23 +1,23 @@
 import { curvesFigure, type Point } from '../curves.ts';
 import type { Figure } from '../figure.ts';
-import { type FinishedRun, peerCurves, peerLegend, secondsInto, stroke, swarmCurve } from '../finished-run.ts';
+import { type PlottedRun, peerCurves, peerLegend, secondsInto, stroke, swarmCurve } from '../finished-run.ts';
 import { overPeers, sum } from '../over-peers.ts';
 import { rate, runTime } from '../quantity.ts';
 
 /** The averaging window. Samples are counted once per round, so a shorter window would be noisy. */
 const SPAN_SECONDS = 5;
 
-/** Plots samples per second of wall-clock time, including time spent loading, evaluating and waiting. */
-export function throughputFigure(run: FinishedRun): Figure {
+/** Plots samples or steps per second of wall-clock time, including time spent loading, evaluating and waiting. */
+export function throughputFigure(run: PlottedRun, unit: 'samples' | 'steps'): Figure {
   const samples = run.metrics.peers.map(({ history }) =>
     history.points.map((point) => ({ x: secondsInto(run, point.atMs), y: point.samples })),
   );
   return curvesFigure({
     title: 'Throughput over time',
-    description: 'Training samples per second for each peer and for the swarm, averaged over five seconds',
+    description: `Training ${unit} per second for each peer and for the swarm, averaged over five seconds`,
     legend: peerLegend(run, stroke('solid', 'all peers')),
     x: runTime,
-    y: rate,
+    y: rate(unit),
     curves: [
       ...peerCurves(run, 'solid', ({ index }) => rates(samples[index]!)),
       swarmCurve('all', 'solid', rates(overPeers(samples, sum))),

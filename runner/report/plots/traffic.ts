@@ -1,13 +1,12 @@
 import * as Plot from '@observablehq/plot';
 import { formatBytes } from '../../../src/support/format.ts';
-import type { Summary } from '../../summary/summary.ts';
 import { addWireBytes, type WireBytes, type WireKind, wireBytes, wireKinds } from '../../summary/wire-bytes.ts';
 import { wireColors } from '../colors.ts';
 import { curvesFigure } from '../curves.ts';
 import type { Figure, LegendItem } from '../figure.ts';
 import {
-  type FinishedRun,
   MAX_SHOWN_PEERS,
+  type PlottedRun,
   peerCurves,
   peerLabel,
   peerLegend,
@@ -23,11 +22,11 @@ const none = addWireBytes([]);
 const total = (sent: WireBytes) => sum(kinds.map((kind) => sent[kind]));
 
 /** Plots the bytes sent by peer, over time and by category. */
-export function trafficFigures(run: FinishedRun): Figure[] {
+export function trafficFigures(run: PlottedRun): Figure[] {
   return [sentByPeer(run), swarmByKind(run), peersByKind(run)];
 }
 
-function sentByPeer(run: FinishedRun): Figure {
+function sentByPeer(run: PlottedRun): Figure {
   const { metrics, summary } = run;
   const sent = metrics.peers.map(({ history }) =>
     history.points.map(({ atMs, bytesSent }) => ({ x: secondsInto(run, atMs), y: bytesSent })),
@@ -54,7 +53,7 @@ interface Part {
   readonly bytes: number;
 }
 
-function swarmByKind(run: FinishedRun): Figure {
+function swarmByKind(run: PlottedRun): Figure {
   const courses = run.metrics.peers.map(({ history }) =>
     history.points.flatMap(({ atMs, footprint }) =>
       footprint === null ? [] : [{ x: secondsInto(run, atMs), sent: wireBytes(footprint) }],
@@ -81,7 +80,7 @@ function swarmByKind(run: FinishedRun): Figure {
   };
 }
 
-function peersByKind({ summary }: FinishedRun): Figure {
+function peersByKind({ summary }: PlottedRun): Figure {
   const peers = shownPeers(summary);
   const parts: Part[] = peers.flatMap(({ at, sent }) => kinds.map((kind) => ({ at, kind, bytes: sent[kind] })));
   const most = Math.max(...peers.map(({ sent }) => total(sent)));
@@ -111,7 +110,7 @@ function peersByKind({ summary }: FinishedRun): Figure {
 }
 
 /** All peers, or for a large swarm the peers with the lowest, median and highest traffic. */
-function shownPeers({ peers }: Summary): { at: string; sent: WireBytes }[] {
+function shownPeers({ peers }: PlottedRun['summary']): { at: string; sent: WireBytes }[] {
   const all = peers.map(({ sentByKind }, index) => ({ at: peerLabel(index), sent: sentByKind ?? none }));
   if (all.length <= MAX_SHOWN_PEERS) return all;
   const sorted = all.sort((a, b) => total(a.sent) - total(b.sent));

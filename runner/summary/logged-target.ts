@@ -1,0 +1,62 @@
+import { MurmurError } from '../../src/support/errors.ts';
+import type { MergedLogs } from '../logs/merge-logs.ts';
+import { type EvaluationPoint, RunMetrics } from '../sinks/run-metrics.ts';
+import { loggedNames, peersLogging } from './logged-values.ts';
+
+/** A target for a value that a user's own training loop logs. */
+export interface LoggedTarget {
+  /** The name passed to `swarm.log`. */
+  readonly metric: string;
+  readonly value: number;
+  readonly better: 'lower' | 'higher';
+}
+
+/** Abbreviations only count as whole words, because `wer` is also part of `answer` and `power`. */
+const LOWER_IS_BETTER =
+  /loss|error|perplexity|(?<![a-z])(err|ppl|r?msl?e|mae|s?mape|wer|cer|nll|bpb|bpc|fid|kld?|(cross_?)?entropy)(?![a-z])/;
+
+/** Parses `NAME=VALUE`, `NAME<=VALUE` or `NAME>=VALUE`. Throws CONFIG_INVALID. */
+export function parseLoggedTarget(text: string): LoggedTarget {
+  const [, metric, operator, number] = /^(.+?)\s*([<>]?=)\s*([^=\s]+)$/.exec(text.trim()) ?? [];
+  const value = Number(number);
+  if (metric === undefined || !Number.isFinite(value)) {
+    const problem = `expected NAME=VALUE, NAME<=VALUE or NAME>=VALUE, got ${JSON.stringify(text)}`;
+    const hint = 'for example, use --target accuracy=0.98';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--target', problem, hint });
+  }
+  const words = metric.replace(/([a-z])([A-Z])/g, '$1_$2').toLowerCase();
+  const isLower = operator === '=' ? LOWER_IS_BETTER.test(words) : operator === '<=';
+  return { metric, value, better: isLower ? 'lower' : 'higher' };
+}
+
+/** Throws CONFIG_INVALID if no peer logged the target's name. */
+export function requireLogged({ metric }: LoggedTarget, metrics: RunMetrics): void {
+  const names = loggedNames(metrics);
+  if (names.includes(metric)) return;
+  const problem = `no peer logged ${JSON.stringify(metric)}`;
+  const hint = names.length === 0 ? 'pass it to swarm.log in the training loop' : `use one of ${names.join(', ')}`;
+  throw new MurmurError({ code: 'CONFIG_INVALID', field: '--target', problem, hint });
+}
+
+/**
+ * Finds the first moment at which the latest value meets the target on more than half of `peersLogging`. If only one
+ * peer logs the name, that peer decides. The events are replayed, because the curves in `metrics` skip points.
+ */
+export function findTargetReached(
+  { metric, value, better }: LoggedTarget,
+  metrics: RunMetrics,
+  { events, rows }: MergedLogs,
+): EvaluationPoint | null {
+  const replay = new RunMetrics({ peers: rows });
+  const voters = new Set(peersLogging(metrics, metric).map(({ index }) => index));
+  const meeting = new Set<number>();
+  for (const event of events) {
+    replay.add(event.index, event);
+    const last = replay.peers[event.index]!.logged.get(metric)?.last;
+    if (last === undefined || !voters.has(event.index)) continue;
+    if (better === 'lower' ? last.score <= value : last.score >= value) meeting.add(event.index);
+    else meeting.delete(event.index);
+    if (2 * meeting.size > voters.size) return last;
+  }
+  return null;
+}
