@@ -37,6 +37,8 @@ export const parseCheckpointSeconds = whole('--checkpoint-seconds', 1, 86_400);
 /** The limit is the most memory that one process can hold. */
 export const parseLogBytes = whole('--log-bytes', 2 ** 10, 2 ** 36);
 
+export const parseBudget = whole('--budget', 1, 10 ** 12);
+
 export const parseLength = whole('--length', 1, 1_000_000);
 
 export function parseTemperature(text: string): number {

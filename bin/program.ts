@@ -13,6 +13,7 @@ const OTHERS = 'Other commands:';
 const commands: Readonly<Record<string, Readonly<Record<string, () => Promise<Command>>>>> = {
   'Train on this machine:': {
     run: async () => (await import('./run.ts')).runCommand,
+    exec: async () => (await import('./exec.ts')).execCommand,
     compare: async () => (await import('./compare.ts')).compareCommand,
     tune: async () => (await import('./tune.ts')).tuneCommand,
     'compare-compression': async () => (await import('./compare-compression.ts')).compareCompressionCommand,
@@ -55,6 +56,7 @@ export async function programFor([named]: readonly string[]): Promise<Command> {
 Examples:
   murmur run quickstart                     train a model with four peers on this machine
   murmur run quickstart --mode simulated    simulate the same run in one process
+  murmur exec --peers 4 -- python train.py  run four copies of your own training script
   murmur plan quickstart                    write manifest.json for a multi-machine run
   murmur peer --help                        show how to start a peer on each machine`,
     );

@@ -1,0 +1,28 @@
+import { expect, test } from 'vitest';
+import { parseSharedKey } from '../../../protocols/transports/libp2p/shared-key.ts';
+import { copyEnvironments } from '../../../runner/exec/copy-environments.ts';
+
+const swarm = { peers: 3, port: 4001, eventsFile: '/runs/events.jsonl', budget: 1000 };
+
+test('copies share a fresh key, join shard 0, and take turns on the visible GPUs', () => {
+  const inherited = { CUDA_VISIBLE_DEVICES: '4,6', OMP_NUM_THREADS: '7' };
+  const all = copyEnvironments(swarm, inherited);
+  const key = all[0]!['MURMUR_KEY']!;
+  expect(parseSharedKey(key)).not.toBeNull();
+  expect(copyEnvironments(swarm, inherited)[0]!['MURMUR_KEY']).not.toBe(key);
+  expect(all.map((env) => env['CUDA_VISIBLE_DEVICES'])).toEqual(['4', '6', '4']);
+  expect(all[0]!['MURMUR_LISTEN']).toBe('/ip4/127.0.0.1/tcp/4001');
+  expect(all[1]).toEqual({
+    MURMUR_PEERS: '3',
+    MURMUR_SHARD: '1',
+    MURMUR_LOCAL_RANK: '1',
+    MURMUR_LISTEN: '/ip4/127.0.0.1/tcp/0',
+    MURMUR_JOIN: '/ip4/127.0.0.1/tcp/4001',
+    MURMUR_KEY: key,
+    MURMUR_EVENTS: '/runs/events.jsonl',
+    MURMUR_BUDGET: '1000',
+    PYTHONUNBUFFERED: '1',
+    OMP_NUM_THREADS: '7',
+    CUDA_VISIBLE_DEVICES: '6',
+  });
+});
