@@ -24,6 +24,7 @@ const entries = [
   'peer/trainer/threads/replica-threads.ts',
   'peer/trainer/threads/start-thread.ts',
   'src/compute/probe-process.ts',
+  'runner/sidecar/sidecar-process.ts',
   'api/index.ts',
   'api/swarm.ts',
   'test/benchmarks/main.ts',
@@ -128,6 +129,24 @@ function urlPath(path: string): string {
   return path.split(sep).join(posix.sep);
 }
 
+/** Bundles the sidecar with all its dependencies into one file, which the Python package ships. */
+async function bundleSidecar(): Promise<void> {
+  await build({
+    entryPoints: ['runner/sidecar/sidecar-process.ts'],
+    outfile: 'python/src/murmuration/sidecar.mjs',
+    bundle: true,
+    format: 'esm',
+    platform: 'node',
+    target: 'node20',
+    external: ['msgpackr-extract'],
+    banner: { js: "import { createRequire as requireAt } from 'node:module';const require = requireAt(import.meta.url);" },
+    legalComments: 'eof',
+    minifyWhitespace: true,
+    minifySyntax: true,
+    logLevel: 'warning',
+  });
+}
+
 const { outputFiles, metafile } = await build({
   entryPoints: entries,
   outbase: '.',
@@ -164,6 +183,7 @@ for (const { path, text } of outputFiles) {
 cpSync(kernels, join(made, kernels), { recursive: true, preserveTimestamps: true });
 const external = 'runner/compare/external';
 cpSync(`${external}/train.py`, join(made, external, 'train.py'));
+await bundleSidecar();
 chmodSync(join(made, 'bin/murmur.js'), 0o755);
 if (existsSync('dist')) renameSync('dist', join(staging, 'former'));
 renameSync(made, 'dist');

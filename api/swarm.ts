@@ -1,6 +1,6 @@
 /**
- * `murmuration/swarm`: the exchange without the built-in trainer. Bring a `Learner`, and run it in the simulator or as a real peer.
- * This entry point loads neither TensorFlow.js nor a data reader.
+ * `murmuration/swarm`: the exchange without the built-in trainer. Keep your own loop with `joinSwarm`, or bring a
+ * `Learner` and run it in the simulator or as a real peer. This entry point loads neither TensorFlow.js nor a data reader.
  */
 import '../src/support/polyfill.ts';
 
@@ -18,5 +18,8 @@ export type {
 export type { LocalWeights } from '../peer/replica/local-weights.ts';
 export { MurmurError } from '../src/support/errors.ts';
 export type { PeerResult, SwarmDefinition } from './swarm/definition.ts';
+export type { LoopSummary } from '../runner/sidecar/messages.ts';
+export { type JoinOptions, joinSwarm } from './swarm/join-swarm.ts';
+export type { FitCallback, Swarm } from './swarm/swarm-handle.ts';
 export { type RunPeerOptions, runPeer } from './swarm/run-peer.ts';
 export { type SimulateOptions, simulate } from './swarm/simulate.ts';

@@ -20,6 +20,7 @@ const statusOf: Record<FailureCode, 1 | 2> = {
   BACKEND_UNAVAILABLE: exitStatus.badInput,
   ADDRESS_UNAVAILABLE: exitStatus.badInput,
   MANIFEST_MISMATCH: exitStatus.badInput,
+  TENSORS_DIFFER: exitStatus.badInput,
   JOIN_FAILED: exitStatus.failed,
   MESSAGE_INVALID: exitStatus.failed,
   STREAM_CLOSED: exitStatus.failed,

@@ -35,6 +35,9 @@ export interface Metrics {
   readonly memory: (() => MemoryUse) | null;
 }
 
+/** The scores that a peer reports. A user's own loop may have none. */
+type FinalScores = Partial<Scores & Pick<ReplicaScores, 'latentAccuracy'>>;
+
 interface StatusOptions {
   /** Whether the peer has stopped training. */
   readonly stopped: boolean;
@@ -63,12 +66,12 @@ export function progressIntervalMs(plannedPeers: number): number {
 }
 
 /** Returns the scores that events and reports include. */
-export function reportedScores({ accuracy, loss, error }: Scores): ReportedScores {
+export function reportedScores({ accuracy, loss, error }: Partial<Scores>): ReportedScores {
   return { accuracy: accuracy ?? null, loss, ...(error !== undefined && { error }) };
 }
 
 /** Builds the payload of a `progress` event. */
-export function progressOf(metrics: Metrics, scores: ReplicaScores | null): Progress {
+export function progressOf(metrics: Metrics, scores: FinalScores | null): Progress {
   const { network, members, inbox, swarm, delays, counters } = metrics;
   const { bytesSent, bytesReceived } = network.traffic();
   return {
@@ -102,8 +105,8 @@ function clockLeads(members: Members): Record<PeerName, number> {
 /** Builds the peer's final report, which becomes its row in the summary. */
 export function reportOf(
   metrics: Metrics,
-  scores: ReplicaScores,
-  sumState: SumState,
+  scores: FinalScores,
+  sumState: Omit<SumState, 'values'>,
   rest: Pick<PeerReport, 'replicaBytes' | 'denseBytes' | 'file' | 'invalidMessages'>,
 ): PeerReport {
   const { network, inbox, swarm, delays, counters } = metrics;

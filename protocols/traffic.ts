@@ -41,5 +41,6 @@ export function trafficKindOf(protocol: string, isInitiator: boolean): TrafficKi
   if (owner !== 'murmuration') return 'upkeep';
   if (name === 'updates') return isInitiator ? 'credit' : 'updates';
   if (name === 'reduce' || name === 'models') return 'updates';
+  if (name === 'tensors') return 'replica';
   return name === 'hello' || name === 'replica' ? name : 'upkeep';
 }

@@ -1,5 +1,4 @@
 import { readFileSync } from 'node:fs';
-import { isIP } from 'node:net';
 import { availableParallelism } from 'node:os';
 import { MurmurError } from '../src/support/errors.ts';
 
@@ -66,6 +65,11 @@ function innermostLauncher(env: Environment): Launcher | null {
   const present = usualOrder.filter(({ rank }) => numberIn(env, rank) !== null);
   if (numberIn(env, SLURM.rank) === null) return present[0] ?? null;
   return present.find((launcher) => runsInsideSlurm(launcher, env)) ?? SLURM;
+}
+
+/** Whether torchrun, Slurm, MPI or Kubernetes started this process. */
+export function hasLauncher(env: Environment): boolean {
+  return innermostLauncher(env) !== null;
 }
 
 /** Whether a Slurm task or batch script has started `launcher`, as opposed to `srun` passing its variables on. */
@@ -170,10 +174,4 @@ function hostOfRankZero(launcher: Launcher, env: Environment): string | null {
 function firstOf(nodes: string): string {
   const [first] = nodes.split(/,(?![^[]*\])/);
   return first!.replaceAll(/\[(\d+)[^\]]*\]/g, '$1');
-}
-
-/** Converts a host name or IP address and a port to a multiaddress. */
-export function hostAddress(host: string, port: number): string {
-  const kind = { 0: 'dns4', 4: 'ip4', 6: 'ip6' }[isIP(host) as 0 | 4 | 6];
-  return `/${kind}/${host}/tcp/${port}`;
 }

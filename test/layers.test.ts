@@ -21,6 +21,7 @@ const peerLayers = [
   'baselines',
   '.',
   'machine',
+  'sidecar',
   'trainer',
 ];
 
@@ -180,8 +181,8 @@ describe('files', () => {
       return !entries(path) && !(imported.get(path) ?? []).some((importer) => importer !== ownTest);
     });
     expect(unused.map(({ path }) => path)).toEqual([]);
-    // A thread's body answers messages rather than imports.
-    const silent = sources.filter(({ path, exports }) => !exports && !entries(path) && !path.endsWith('-thread.ts'));
+    // The body of a thread or child process answers messages rather than imports.
+    const silent = sources.filter(({ path, exports }) => !exports && !entries(path) && !/-(thread|process)\.ts$/.test(path));
     expect(silent.map(({ path }) => path)).toEqual(['src/support/polyfill.ts']);
   });
 });

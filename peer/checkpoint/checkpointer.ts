@@ -79,28 +79,13 @@ export class Checkpointer {
     const info = await withCheckpointPath(store.place, replica.start(checkpoint?.replica ?? null));
     this.#lastMs = clock.nowMs();
     if (checkpoint === null) return info;
-    this.#checkRestartLimit(info.vector, store.place);
+    checkRestartLimit(info.vector, this.#init.peer, store.place);
     counters.rounds = checkpoint.rounds;
     swarm.recordOwn(checkpoint.samples);
     for (const [name, samples] of checkpoint.samplesOfOthers) swarm.recordSecondhand(name, samples);
     const { rounds, samples } = checkpoint;
     reporter.emit({ type: 'restored', rounds, samples, tookSeconds: (clock.nowMs() - startMs) / 1000 });
     return info;
-  }
-
-  /**
-   * Throws if the peer has reached the limit on origins (one per restart), because other peers would silently drop its
-   * updates.
-   */
-  #checkRestartLimit(vector: ReplicaInfo['vector'], place: string): void {
-    const own = vector.filter(([origin]) => peerOf(origin) === this.#init.peer);
-    if (own.length < MAX_INCARNATIONS) return;
-    const hint = 'use an empty --state folder to join as a new peer';
-    throw stateError(
-      place,
-      `this peer has been started ${own.length} times, which is the limit for one identity`,
-      hint,
-    );
   }
 
   /** Creates a checkpoint if one is due and the previous one has been written. Call it between rounds. */
@@ -188,7 +173,7 @@ export class Checkpointer {
 }
 
 /** Converts a MESSAGE_INVALID error from `action` to a STATE_UNUSABLE error that names the checkpoint file. */
-async function withCheckpointPath<T>(place: string, action: Promise<T>): Promise<T> {
+export async function withCheckpointPath<T>(place: string, action: Promise<T>): Promise<T> {
   try {
     return await action;
   } catch (error) {
@@ -196,3 +181,19 @@ async function withCheckpointPath<T>(place: string, action: Promise<T>): Promise
     throw stateError(place, error.message, 'use an empty --state folder to join as a new peer');
   }
 }
+
+  /**
+   * Throws if the peer has reached the limit on origins (one per restart), because other peers would silently drop its
+   * updates.
+   */
+  export function checkRestartLimit(vector: ReplicaInfo['vector'], peer: PeerName, place: string): void {
+    const own = vector.filter(([origin]) => peerOf(origin) === peer);
+    if (own.length < MAX_INCARNATIONS) return;
+    const hint = 'use an empty --state folder to join as a new peer';
+    throw stateError(
+      place,
+      `this peer has been started ${own.length} times, which is the limit for one identity`,
+      hint,
+    );
+  }
+

@@ -76,7 +76,7 @@ function checkpointFile(disk: Disk, folder: string): CheckpointStore {
 }
 
 /** Converts a disk error from `action` to STATE_UNUSABLE, because the original error is worded for data sets. */
-async function withStateErrors<T>(path: string, action: Promise<T>): Promise<T> {
+export async function withStateErrors<T>(path: string, action: Promise<T>): Promise<T> {
   try {
     return await action;
   } catch (error) {

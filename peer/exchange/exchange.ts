@@ -27,8 +27,8 @@ import type { Members } from '../membership/members.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
 import type { ArrivedFrame, ReplicaHost, RoundOutput } from '../replica/hosts/replica-host.ts';
-import { CatchUp } from '../sync/catch-up.ts';
-import type { Coordinator, CreateCoordinator } from './coordinator.ts';
+import { CatchUp, type CatchUpComponents } from '../sync/catch-up.ts';
+import type { Coordinator, CoordinatorComponents } from './coordinator.ts';
 import { DuplicateDetector } from './duplicate-identity.ts';
 
 /**
@@ -48,7 +48,7 @@ export function defaultLogBytes({ size }: TensorLayout): number {
 export interface ExchangeComponents {
   readonly network: Network;
   readonly clock: Clock;
-  readonly replica: ReplicaHost;
+  readonly replica: CatchUpComponents['replica'] & Pick<ReplicaHost, 'snapshot'>;
   readonly identity: Identity;
   readonly members: Members;
   readonly connector: Connector;
@@ -57,11 +57,16 @@ export interface ExchangeComponents {
   readonly reporter: EventReporter;
   /** Decodes received updates. Defaults to a new reader. */
   readonly reader?: UpdateReader | undefined;
+  /** Provides the storage for a downloaded snapshot. Defaults to memory. */
+  readonly allocate?: CatchUpComponents['allocate'];
 }
 
 export interface ExchangeInit {
   readonly config: SwarmConfig;
-  readonly strategy: { readonly isShared: boolean; readonly createCoordinator?: CreateCoordinator };
+  readonly strategy: {
+ readonly isShared: boolean;
+ readonly createCoordinator?: (components: Omit<CoordinatorComponents, 'replica'>) => Coordinator;
+ };
   /** The memory limit of the update log. Defaults to `defaultLogBytes`. */
   readonly logBytes: number | undefined;
   readonly onInvalid: (peer: PeerName, problem: string) => void;

@@ -2,7 +2,7 @@ import type { Network } from '../../protocols/network.ts';
 import { statusMaxIntervalMs } from '../../protocols/status/constants.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { type Clock, sleep } from '../../src/support/clock.ts';
-import { isFailure, type MurmurError } from '../../src/support/errors.ts';
+import { type FailureCode, isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
 import { PeriodicTasks } from '../../src/support/periodic-tasks.ts';
@@ -22,6 +22,9 @@ const STARTUP_TIMEOUT_MS_PER_PEER = 4_000;
 export function startupTimeoutMs(planned: number): number {
   return STARTUP_TIMEOUT_MS + STARTUP_TIMEOUT_MS_PER_PEER * planned;
 }
+
+/** Errors that dialing again cannot fix. */
+const PERMANENT_FAILURES: readonly FailureCode[] = ['MANIFEST_MISMATCH', 'TENSORS_DIFFER', 'CONFIG_INVALID'];
 
 /** Interval between `waiting` events. */
 export const WAITING_MS = 10_000;
@@ -75,7 +78,7 @@ export class Bootstrap {
   /**
    * Dials all addresses until a peer with the same manifest is connected, whichever side dialed. Addresses that point
    * to this peer are ignored; if there are no others, this peer is the first in the swarm. Throws JOIN_FAILED on
-   * timeout. Throws MANIFEST_MISMATCH and CONFIG_INVALID immediately.
+   * timeout. Throws MANIFEST_MISMATCH, TENSORS_DIFFER and CONFIG_INVALID immediately.
    */
   async join(addresses: readonly string[]): Promise<void> {
     const { clock, members } = this.#components;
@@ -138,7 +141,7 @@ export class Bootstrap {
         return;
       } catch (error) {
         if (signal.aborted) return;
-        if (!isFailure(error) || error.code === 'MANIFEST_MISMATCH' || error.code === 'CONFIG_INVALID') throw error;
+        if (!isFailure(error) || PERMANENT_FAILURES.includes(error.code)) throw error;
         this.#failure = error;
         await sleep(clock, retryMs, signal);
       }

@@ -4,6 +4,8 @@ import type { RoundOutput } from '../replica/hosts/replica-host.ts';
 /** The window over which throughput is measured. */
 const RATE_SPAN_MS = 5_000;
 
+type CountedRound = Pick<RoundOutput, 'frame' | 'samples' | 'localSteps' | 'loss' | 'lookahead' | 'computeMs' | 'codecMs'>;
+
 /** A peer's running totals of rounds, bytes and time. */
 export class Counters {
   rounds = 0;
@@ -20,7 +22,7 @@ export class Counters {
   readonly #marks: { atMs: number; samples: number }[] = [];
   #samples = 0;
 
-  round(output: RoundOutput, nowMs: number): void {
+  round(output: CountedRound, nowMs: number): void {
     this.rounds++;
     this.localSteps += output.localSteps;
     this.computeMs += output.computeMs;
@@ -28,13 +30,15 @@ export class Counters {
     this.loss = output.loss;
     this.lookahead = output.lookahead;
     this.#samples += output.samples;
-    if (output.frame !== null) {
-      this.publishedBytes += output.frame.bytes.length;
-      this.publishedPayloadBytes += payloadBytes(output.frame.bytes);
-    }
+    if (output.frame !== null) this.published(output.frame.bytes);
     this.#marks.push({ atMs: nowMs, samples: this.#samples });
     // Always keep two marks, so that there is a rate even if a round takes longer than the window.
     while (this.#marks.length > 2 && this.#marks[0]!.atMs < nowMs - RATE_SPAN_MS) this.#marks.shift();
+  }
+
+  published(frame: Uint8Array): void {
+    this.publishedBytes += frame.length;
+    this.publishedPayloadBytes += payloadBytes(frame);
   }
 
   /** Records time during which training was paused to wait for the exchange. */

@@ -76,7 +76,8 @@ export class Replica {
   /** Restores the state that an earlier process of this peer saved. The replica keeps its own, new origin. */
   restore({ sum, residual, abandoned, returned }: ReplicaState): void {
     this.sum.adopt(sum);
-    this.residual.set(residual);
+    // A large residual is read in place.
+    if (residual !== this.residual) this.residual.set(residual);
     // The updates in the checkpoint's shared sum were already subtracted from its residual, so mark them as handled.
     const inSum = sum.vector.filter(([origin]) => this.isFormer(origin));
     this.#history = new ReturnedUpdates({ restored: true, abandoned, returned: [...returned, ...inSum] });
@@ -131,7 +132,7 @@ export class Replica {
    * @param above The sequence number just before the first of `deltas`.
    * @param deltas The updates to put back.
    */
-  abandonOrigin(above: number, deltas: readonly Delta[], next: OriginKey): void {
+  abandonOrigin(above: number, deltas: Iterable<Delta>, next: OriginKey): void {
     for (const delta of deltas) addInUnits(this.residual, delta, this.unit);
     this.#history.recordAbandoned(this.#origin, above);
     this.#origin = next;

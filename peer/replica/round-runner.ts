@@ -168,7 +168,7 @@ export class RoundRunner {
     const { start, config } = this.#components;
     this.#learner.deviceResidual?.assertSynced();
     const isResidualDiscarded = this.#replica.adopt(
-      decodeAnnouncedSnapshot(snapshot, vector, { start, hashSeed: config.seed }),
+      decodeAnnouncedSnapshot(snapshot.subarray(0, snapshot.length), vector, { start, hashSeed: config.seed }),
     );
     if (isResidualDiscarded) this.#learner.resetOptimizer?.();
     if (abandoned !== null) {

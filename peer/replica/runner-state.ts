@@ -37,7 +37,7 @@ const STATE_VERSION = 2;
  * The maximum number of former origins in each of the two lists. A peer gains one with each restart, and with each
  * network partition that outlasts the update logs.
  */
-const MAX_FORMER = 4096;
+export const MAX_FORMER = 4096;
 /**
  * Space for everything but the snapshot and the float32 vectors: counters, former origins (160 bytes each), headers.
  */

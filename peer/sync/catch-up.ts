@@ -1,6 +1,6 @@
 import type { Network } from '../../protocols/network.ts';
 import { maxSnapshotBytes } from '../../protocols/snapshot/constants.ts';
-import { type FetchedSnapshot, fetchSnapshot, type SnapshotHeader } from '../../protocols/snapshot/snapshot-fetch.ts';
+import { type FetchedSnapshot, fetchSnapshot, type SnapshotFetchInit, type SnapshotHeader } from '../../protocols/snapshot/snapshot-fetch.ts';
 import type { Identity } from '../../src/sum/identity.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { UpdateLog } from '../../src/sum/update-log.ts';
@@ -23,7 +23,10 @@ import { LogGaps } from './log-gaps.ts';
  * that has just come back may catch up.
  */
 export const SNAPSHOT_DELAY_MS = 2_000;
-/** The timeout for catching up before the first round. After it, the peer trains with the updates that it has. */
+/**
+ * The timeout for catching up before the first round. It restarts with every piece of a snapshot that arrives. After
+ * it, the peer trains with the updates that it has.
+ */
 export const CATCH_UP_TIMEOUT_MS = 120_000;
 /** The delay before retrying after a snapshot request that made no progress. */
 export const SNAPSHOT_RETRY_MS = 3_000;
@@ -33,7 +36,9 @@ const SHUTDOWN_SPEEDUP = 4;
 export interface CatchUpComponents {
   readonly network: Network;
   readonly clock: Clock;
-  readonly replica: ReplicaHost;
+  readonly replica: Pick<ReplicaHost, 'adopt'>;
+  /** Provides the storage for a downloaded snapshot. Defaults to memory. */
+  readonly allocate?: SnapshotFetchInit['allocate'];
   readonly identity: Identity;
   readonly members: Members;
   readonly inbox: Inbox;
@@ -78,6 +83,7 @@ export class CatchUp {
   /** The version vector to reach before the first round, taken from a peer that was already training. */
   #goal: { readonly vector: VersionVector; readonly source: PeerName } | null = null;
   #fetched: Fetched | null = null;
+  #onDownloadProgress = () => {};
   #damaged = false;
   /** The divisor applied to delays. */
   #speedup = 1;
@@ -146,6 +152,7 @@ export class CatchUp {
   async reachSwarm(absorb: () => Promise<void>, signal: AbortSignal): Promise<boolean> {
     const { clock, inbox, members } = this.#components;
     const timeout = new Timeout(clock, CATCH_UP_TIMEOUT_MS);
+    this.#onDownloadProgress = () => timeout.restart();
     this.#joining = { isEmpty: inbox.taken.isEmpty() };
     this.#wake.notify();
     try {
@@ -155,6 +162,7 @@ export class CatchUp {
       }
     } finally {
       timeout.cancel();
+      this.#onDownloadProgress = () => {};
       this.#joining = null;
     }
     return !timeout.hasElapsed;
@@ -262,13 +270,14 @@ export class CatchUp {
 
   /** Requests a snapshot from `source`. Returns true if one was downloaded or the source no longer has a gap. */
   async #request(source: PeerName): Promise<boolean> {
-    const { network, clock, members } = this.#components;
+    const { network, clock, members, allocate } = this.#components;
     const startMs = clock.nowMs();
     const end = whileLive(members, source, this.#stop.signal);
     const wants = (head: SnapshotHeader) => this.#wants(head, source);
     const limits = { maxSnapshotBytes: maxSnapshotBytes(this.#init.parameters), signal: end.signal };
+    const onProgress = () => this.#onDownloadProgress();
     try {
-      const replica = await fetchSnapshot({ network, clock }, { source, wants, ...limits });
+      const replica = await fetchSnapshot({ network, clock }, { source, wants, allocate, onProgress, ...limits });
       if (replica !== null) {
         this.#fetched = { replica, source, startMs };
         this.#components.inbox.arrivals.notify();

@@ -15,6 +15,7 @@ import { systemClock } from '../../src/support/system-clock.ts';
 import { StateFolder } from '../checkpoint/state-folder.ts';
 import type { MemoryUse, PeerEvent } from '../events/events.ts';
 import { dataCacheFolder } from '../machine/cache-folder.ts';
+import { memoryOfProcess } from '../machine/process-memory.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../machine/tensorflow-home.ts';
 import { OwnShard } from '../membership/shard-assignment.ts';
 import { Peer } from '../peer.ts';
@@ -183,8 +184,3 @@ async function createNetwork(
   return createLibp2pNetwork({ ...init, privateKey: await state.key(identityKey) });
 }
 
-/** Returns the process's memory use. Worker heaps count only toward `rssBytes`, as older Node cannot report them. */
-function memoryOfProcess(): MemoryUse {
-  const { rss, heapUsed, external } = process.memoryUsage();
-  return { rssBytes: rss, heapUsedBytes: heapUsed, externalBytes: external };
-}

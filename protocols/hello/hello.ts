@@ -12,15 +12,20 @@ export interface HelloComponents {
   readonly clock: Clock;
 }
 
+/** Returns a more specific error than MANIFEST_MISMATCH for a peer that failed the handshake, or null if there is none. */
+export type ExplainMismatch = (peer: PeerName) => Promise<MurmurError | null>;
+
 /** The handshake protocol: serves this peer's manifest digests, and checks those of other peers against them. */
 export class Hello {
   readonly #components: HelloComponents;
   readonly #digests: Readonly<Record<ManifestSection, string>>;
+  readonly #explain: ExplainMismatch | undefined;
 
   /** Registers the protocol handler, so it must be called before the network starts. */
-  constructor(components: HelloComponents, digests: Readonly<Record<ManifestSection, string>>) {
+  constructor(components: HelloComponents, digests: Readonly<Record<ManifestSection, string>>, explain?: ExplainMismatch) {
     this.#components = components;
     this.#digests = digests;
+    this.#explain = explain;
     const requests = new RateLimit(HELLO_RATE);
     components.network.handle(HELLO_PROTOCOL, { maxMessageBytes: HELLO_MAX_BYTES }, async (channel) => {
       if (!requests.allows(channel.remote, components.clock.nowMs())) return channel.abort();
@@ -53,7 +58,7 @@ export class Hello {
         const hint = sections.includes('murmuration')
           ? 'install the same version of murmuration on every machine'
           : 'start all peers with the same manifest file';
-        throw new MurmurError({ code: 'MANIFEST_MISMATCH', peer, sections, hint });
+        throw (await this.#explain?.(peer)) ?? new MurmurError({ code: 'MANIFEST_MISMATCH', peer, sections, hint });
       }
       throw new MurmurError({
         code: 'STREAM_CLOSED',

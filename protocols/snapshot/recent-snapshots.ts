@@ -1,16 +1,18 @@
 import { createHash } from 'node:crypto';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
+import type { ByteStore } from '../../src/support/spool.ts';
 import { KEEP_SNAPSHOT_MS, KEPT_SNAPSHOTS, SHARE_SNAPSHOT_MS } from './constants.ts';
 
 /** An encoded snapshot and its version vector, captured at the same instant. */
 export interface EncodedSnapshot {
-  readonly bytes: Uint8Array;
+  readonly bytes: ByteStore;
+  /** SHA-256 in hexadecimal. A large snapshot is hashed while it is written, so that hashing does not block the thread. */
+  readonly hash?: string;
   readonly vector: readonly (readonly [OriginKey, number])[];
 }
 
 export interface CachedSnapshot extends EncodedSnapshot {
-  /** SHA-256 in hexadecimal. */
   readonly hash: string;
 }
 
@@ -69,7 +71,7 @@ export class RecentSnapshots {
 
   async #createAndCache(generation: number): Promise<CachedSnapshot> {
     const made = await this.#make();
-    const hash = createHash('sha256').update(made.bytes).digest('hex');
+    const hash = made.hash ?? createHash('sha256').update(made.bytes.subarray(0, made.bytes.length)).digest('hex');
     const snapshot = { ...made, hash };
     if (this.#closed) return snapshot;
     // The hash is already cached if no update was applied since the last snapshot.

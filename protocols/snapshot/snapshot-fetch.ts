@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { type Clock, sleep } from '../../src/support/clock.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import type { ByteStore } from '../../src/support/spool.ts';
 import { type Channel, type Network, streamClosed } from '../network.ts';
 import { MAX_HEAD_BYTES, MAX_TRIES, PIECE_BYTES, RETRY_DELAY_MS, SNAPSHOT_PROTOCOL } from './constants.ts';
 import { decodeSourceMessage, encodeReceiverMessage, type ReceiverMessage, type SnapshotHeader } from './messages.ts';
@@ -15,13 +16,15 @@ export interface SnapshotFetchInit {
   readonly maxSnapshotBytes: number;
   /** Decides from the header whether to download the snapshot. Called again if a retry finds a different one. */
   readonly wants: (head: SnapshotHeader) => boolean;
+  /** Provides the storage for a snapshot of this size. Defaults to memory. */
+  readonly allocate?: ((bytes: number) => ByteStore) | undefined;
   readonly onProgress?: (receivedBytes: number, totalBytes: number) => void;
   readonly signal: AbortSignal;
 }
 
 export interface FetchedSnapshot extends SnapshotHeader {
   /** The input for `decodeSnapshot`. Its hash has been verified, but its content has not been validated. */
-  readonly bytes: Uint8Array;
+  readonly bytes: ByteStore;
 }
 
 interface Components {
@@ -54,7 +57,8 @@ class SnapshotFetch {
   readonly #clock: Clock;
   readonly #init: SnapshotFetchInit;
   #head: SnapshotHeader | null = null;
-  #snapshot = new Uint8Array(0);
+  #snapshot: ByteStore = new Uint8Array(0);
+  #hash = createHash('sha256');
   #received = 0;
 
   constructor({ network, clock }: Components, init: SnapshotFetchInit) {
@@ -100,14 +104,13 @@ class SnapshotFetch {
     if (!this.#continues(head) && !this.#begins(head)) return null;
     this.#head = head;
     await this.#send(channel, { kind: 'send', offset: this.#received });
-    while (this.#received < head.snapshotBytes) await this.#readPiece(channel, messages);
-    const hash = createHash('sha256').update(this.#snapshot).digest('hex');
-    if (hash !== head.snapshotHash) throw violation('hash', 'does not match the received snapshot');
+    while (this.#received < head.snapshotBytes) await this.#readPiece(channel, messages, head.snapshotBytes);
+    if (this.#hash.digest('hex') !== head.snapshotHash) throw violation('hash', 'does not match the received snapshot');
     return { ...head, bytes: this.#snapshot };
   }
 
   #continues({ snapshotHash, snapshotBytes }: SnapshotHeader): boolean {
-    return snapshotHash === this.#head?.snapshotHash && snapshotBytes === this.#snapshot.length;
+    return snapshotHash === this.#head?.snapshotHash && snapshotBytes === this.#head.snapshotBytes;
   }
 
   #begins(head: SnapshotHeader): boolean {
@@ -115,7 +118,8 @@ class SnapshotFetch {
       throw violation('length', 'exceeds the maximum snapshot size for this model');
     }
     if (!this.#init.wants(head)) return false;
-    this.#snapshot = new Uint8Array(head.snapshotBytes);
+    this.#snapshot = this.#init.allocate?.(head.snapshotBytes) ?? new Uint8Array(head.snapshotBytes);
+    this.#hash = createHash('sha256');
     this.#received = 0;
     return true;
   }
@@ -128,14 +132,15 @@ class SnapshotFetch {
   }
 
   /** Requires full-size pieces, so that a source cannot drag out a transfer by sending a few bytes at a time. */
-  async #readPiece(channel: Channel, messages: AsyncIterator<Uint8Array>): Promise<void> {
+  async #readPiece(channel: Channel, messages: AsyncIterator<Uint8Array>, totalBytes: number): Promise<void> {
     const message = decodeSourceMessage(await this.#next(channel, messages));
     if (message.kind !== 'piece') throw violation('kind', 'expected a piece of the snapshot');
-    const expected = Math.min(PIECE_BYTES, this.#snapshot.length - this.#received);
+    const expected = Math.min(PIECE_BYTES, totalBytes - this.#received);
     if (message.bytes.length !== expected) throw violation('piece', 'has the wrong length');
     this.#snapshot.set(message.bytes, this.#received);
+    this.#hash.update(message.bytes);
     this.#received += expected;
-    this.#init.onProgress?.(this.#received, this.#snapshot.length);
+    this.#init.onProgress?.(this.#received, totalBytes);
   }
 
   #send(channel: Channel, message: ReceiverMessage): Promise<void> {

@@ -1,13 +1,11 @@
 import { createHash } from 'node:crypto';
-import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import * as z from 'zod';
 import { addFingerprints, LinearHash, sameFingerprint, zeroFingerprint } from '../../src/sum/fingerprint.ts';
-import { MAX_FIXED_POINT_VALUE } from '../../src/sum/fixed-point.ts';
 import type { SumSnapshot } from '../../src/sum/replicated-sum.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
-import { MurmurError } from '../../src/support/errors.ts';
 import { packTuple } from '../flat-tuple.ts';
 import { countField, decodeTuple, listField, originField } from '../tuples.ts';
+import { compress, decompress, invalidSnapshot } from './byte-planes.ts';
 import {
   MAX_HEAD_BYTES,
   MAX_HEAD_TOKENS,
@@ -20,9 +18,8 @@ import {
 const CHECKSUM_BYTES = 8;
 const HEAD_LENGTH_BYTES = 4;
 const HEAD_AT = CHECKSUM_BYTES + HEAD_LENGTH_BYTES;
-const BYTES_PER_ENTRY = 4;
 
-const laneField = z
+export const laneField = z
   .number()
   .int()
   .min(0)
@@ -73,18 +70,18 @@ export function decodeSnapshot(
     MAX_HEAD_TOKENS,
   );
   if (parameters !== start.length) {
-    throw invalid('parameters', `the snapshot has ${parameters}, but the model has ${start.length}`);
+    throw invalidSnapshot('parameters', `the snapshot has ${parameters}, but the model has ${start.length}`);
   }
   if (!sameFingerprint(startHash.ofVector(start), startLanes)) {
-    throw invalid('start', 'the initial weights differ from those of this run');
+    throw invalidSnapshot('start', 'the initial weights differ from those of this run');
   }
-  if (new Set(origins.map(([origin]) => origin)).size < origins.length) throw invalid('origins', 'contain a duplicate');
+  if (new Set(origins.map(([origin]) => origin)).size < origins.length) throw invalidSnapshot('origins', 'contain a duplicate');
 
   const values = decompress(body, start);
   const hash = new LinearHash(hashSeed);
   let expected = hash.ofVector(start);
   for (const [, , first, second] of origins) expected = addFingerprints(expected, [first, second]);
-  if (!sameFingerprint(hash.ofVector(values), expected)) throw invalid('fingerprint', 'does not match the weights');
+  if (!sameFingerprint(hash.ofVector(values), expected)) throw invalidSnapshot('fingerprint', 'does not match the weights');
   return {
     values,
     vector: origins.map(([origin, sequence]) => [origin, sequence]),
@@ -103,18 +100,18 @@ export function decodeAnnouncedSnapshot(
 ): SumSnapshot {
   const snapshot = decodeSnapshot(bytes, context);
   if (new VersionVector(snapshot.vector).equals(new VersionVector(vector))) return snapshot;
-  throw invalid('vector', 'differs from the version vector announced before the transfer');
+  throw invalidSnapshot('vector', 'differs from the version vector announced before the transfer');
 }
 
 /** Verifies a snapshot's length and checksum, and splits it into header and body. */
 function unwrap(bytes: Uint8Array, parameters: number): { head: Uint8Array; body: Uint8Array } {
   if (bytes.length > maxSnapshotBytes(parameters)) {
-    throw invalid('length', 'exceeds the maximum snapshot size for this model');
+    throw invalidSnapshot('length', 'exceeds the maximum snapshot size for this model');
   }
-  if (bytes.length < HEAD_AT) throw invalid('length', 'is too short for a snapshot');
-  if (!checksum(bytes).every((byte, at) => byte === bytes[at])) throw invalid('checksum', 'does not match the data');
+  if (bytes.length < HEAD_AT) throw invalidSnapshot('length', 'is too short for a snapshot');
+  if (!checksum(bytes).every((byte, at) => byte === bytes[at])) throw invalidSnapshot('checksum', 'does not match the data');
   const bodyAt = HEAD_AT + new DataView(bytes.buffer, bytes.byteOffset).getUint32(CHECKSUM_BYTES);
-  if (bodyAt > bytes.length) throw invalid('head', 'is truncated');
+  if (bodyAt > bytes.length) throw invalidSnapshot('head', 'is truncated');
   return { head: bytes.subarray(HEAD_AT, bodyAt), body: bytes.subarray(bodyAt) };
 }
 
@@ -122,65 +119,3 @@ function checksum(bytes: Uint8Array): Uint8Array {
   return createHash('sha256').update(bytes.subarray(CHECKSUM_BYTES)).digest().subarray(0, CHECKSUM_BYTES);
 }
 
-/**
- * Compresses `values - start`. The differences are zigzag-encoded and split into four byte planes, so the high bytes of
- * weights that barely changed form runs of zeros. Brotli at quality 1 shrinks the planes to between a quarter and a
- * half of their size, at a few hundred MB/s. See README.md for measurements.
- */
-function compress(values: Int32Array, start: Int32Array): Uint8Array {
-  const size = values.length;
-  const planes = new Uint8Array(BYTES_PER_ENTRY * size);
-  for (let i = 0; i < size; i++) {
-    const difference = (values[i]! - start[i]!) | 0;
-    const zigzag = (difference << 1) ^ (difference >> 31);
-    planes[i] = zigzag;
-    planes[size + i] = zigzag >>> 8;
-    planes[2 * size + i] = zigzag >>> 16;
-    planes[3 * size + i] = zigzag >>> 24;
-  }
-  // Limit the window to the input size: allocating the default window takes longer than compressing a small snapshot.
-  const windowBits = Math.min(
-    constants.BROTLI_DEFAULT_WINDOW,
-    Math.max(constants.BROTLI_MIN_WINDOW_BITS, Math.ceil(Math.log2(planes.length)) + 1),
-  );
-  const params = {
-    [constants.BROTLI_PARAM_QUALITY]: 1,
-    [constants.BROTLI_PARAM_SIZE_HINT]: planes.length,
-    [constants.BROTLI_PARAM_LGWIN]: windowBits,
-  };
-  return brotliCompressSync(planes, { params });
-}
-
-function decompress(body: Uint8Array, start: Int32Array): Int32Array {
-  const size = start.length;
-  const planes = inflate(body, BYTES_PER_ENTRY * size);
-  const values = new Int32Array(size);
-  for (let i = 0; i < size; i++) {
-    const low = planes[i]! | (planes[size + i]! << 8);
-    const zigzag = low | (planes[2 * size + i]! << 16) | (planes[3 * size + i]! << 24);
-    const value = (start[i]! + ((zigzag >>> 1) ^ -(zigzag & 1))) | 0;
-    if (value > MAX_FIXED_POINT_VALUE || value < -MAX_FIXED_POINT_VALUE) {
-      throw invalid('values', 'a weight is out of range');
-    }
-    values[i] = value;
-  }
-  return values;
-}
-
-/** Decompresses all of `body` into exactly `length` bytes. Never allocates more, even for hostile input. */
-function inflate(body: Uint8Array, length: number): Uint8Array {
-  try {
-    // Node's type definitions do not reflect that `info: true` changes the return type.
-    const options = { maxOutputLength: length, info: true };
-    const result = brotliDecompressSync(body, options) as unknown;
-    const { buffer, engine } = result as { buffer: Uint8Array; engine: { bytesWritten: number } };
-    if (buffer.length === length && engine.bytesWritten === body.length) return buffer;
-  } catch {
-    // The body is not valid Brotli, is truncated, or expands beyond `length`.
-  }
-  throw invalid('values', `do not decompress to ${length} bytes`);
-}
-
-function invalid(field: string, problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'snapshot', field, problem });
-}

@@ -18,9 +18,13 @@ export const MAX_MAGNITUDE_BYTES = 5;
 /** Bytes per parameter for the largest codec, dense fp32. */
 export const MAX_ENTRY_BYTES = 4;
 
+/** Maximum number of parameters that one frame may cover uncompressed. Larger models are sent in several partitions. */
+const MAX_FRAME_PARAMETERS = 2 ** 25;
+
 /** Returns the maximum frame size for a model: that of a frame with every parameter uncompressed. */
 export function maxFrameBytes(layout: TensorLayout): number {
-  return MAX_HEADER_BYTES + MAX_MAGNITUDE_BYTES * layout.tensors.length + MAX_ENTRY_BYTES * layout.size;
+  const parameters = Math.min(layout.size, MAX_FRAME_PARAMETERS);
+  return MAX_HEADER_BYTES + MAX_MAGNITUDE_BYTES * layout.tensors.length + MAX_ENTRY_BYTES * parameters;
 }
 
 /** The update feed protocol (see README.md). A receiver opens one stream per scope. */
@@ -111,6 +115,9 @@ export const MERGE_ABOVE = 32;
 
 /** Maximum number of updates per merged frame: enough for most of the savings, yet decoded in milliseconds. */
 export const MAX_MERGED = 64;
+
+/** Larger backlogs are not merged, because decoding them would block the thread and take several times their size. */
+export const MAX_MERGED_BYTES = 2 ** 18;
 
 /** Returns the maximum size of a source message. A frame larger than `MAX_BATCH_BYTES` is sent on its own. */
 export function maxSourceMessageBytes(layout: TensorLayout): number {

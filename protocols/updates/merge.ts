@@ -4,7 +4,7 @@ import { MAX_MAGNITUDE } from '../../src/sum/fixed-point.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { LogEntry } from '../../src/sum/update-log.ts';
 import { isFailure } from '../../src/support/errors.ts';
-import { maxFrameBytes } from './constants.ts';
+import { MAX_MERGED_BYTES, maxFrameBytes } from './constants.ts';
 import { decodeFrame, decodeUpdate, encodeFrame, type Frame } from './frame.ts';
 
 /** The source's state needed to merge frames. */
@@ -18,24 +18,26 @@ export interface MergeContext {
  * Merges consecutive updates of one origin into a single update with the same total effect (see docs/algorithm.md). The
  * merged frame carries the last frame's fingerprint, if any.
  *
- * Returns null if merging saves no bytes, if an update is dense or signed, or if a sum exceeds `MAX_MAGNITUDE`.
+ * Returns null if merging saves no bytes, if the updates exceed `MAX_MERGED_BYTES`, if one is dense or signed, or if a
+ * sum exceeds `MAX_MAGNITUDE`.
  */
 export function mergeUpdates(entries: readonly LogEntry[], context: MergeContext): LogEntry | null {
   const { layout, unit } = context;
-  const sums = new Float64Array(layout.size);
+  const parts = entries.reduce((total, entry) => total + entry.bytes.length, 0);
+  if (parts > MAX_MERGED_BYTES) return null;
   const frames: Frame[] = [];
+  const deltas: Delta[] = [];
   for (const { bytes } of entries) {
     const frame = readFrame(bytes, context);
     if (frame === null || frame.signature !== null) return null;
-    const { positions, values } = decodeUpdate(frame, layout, unit);
-    if (positions === null) return null;
-    for (let i = 0; i < values.length; i++) sums[positions[i]!]! += values[i]!;
+    const delta = decodeUpdate(frame, layout, unit);
+    if (delta.positions === null) return null;
     frames.push(frame);
+    deltas.push(delta);
   }
-  const sum = sparse(sums);
+  const sum = sumOf(deltas);
   if (sum === null) return null;
   const bytes = encodeFrame(mergedFrame(frames, sum, layout.size));
-  const parts = entries.reduce((total, entry) => total + entry.bytes.length, 0);
   if (bytes.length >= parts || bytes.length > maxFrameBytes(layout)) return null;
   const first = entries[0]!;
   const last = entries.at(-1)!;
@@ -52,19 +54,18 @@ function readFrame(bytes: Uint8Array, context: MergeContext): Frame | null {
   }
 }
 
-/** Converts dense sums to a sparse delta. Returns null if an entry exceeds `MAX_MAGNITUDE`. */
-function sparse(sums: Float64Array): Delta | null {
-  const count = sums.reduce((total, value) => total + (value === 0 ? 0 : 1), 0);
-  const positions = new Uint32Array(count);
-  const values = new Int32Array(count);
-  for (let position = 0, i = 0; position < sums.length; position++) {
-    const value = sums[position]!;
-    if (value === 0) continue;
-    if (Math.abs(value) > MAX_MAGNITUDE) return null;
-    positions[i] = position;
-    values[i++] = value;
+/** Adds sparse deltas, in memory proportional to their entries. Returns null if a sum exceeds `MAX_MAGNITUDE`. */
+function sumOf(deltas: readonly Delta[]): Delta | null {
+  const sums = new Map<number, number>();
+  for (const { positions, values } of deltas) {
+    for (let i = 0; i < values.length; i++) sums.set(positions![i]!, (sums.get(positions![i]!) ?? 0) + values[i]!);
   }
-  return { positions, offset: 0, values };
+  for (const [position, sum] of sums) {
+    if (Math.abs(sum) > MAX_MAGNITUDE) return null;
+    if (sum === 0) sums.delete(position);
+  }
+  const positions = Uint32Array.from(sums.keys()).sort();
+  return { positions, offset: 0, values: Int32Array.from(positions, (position) => sums.get(position)!) };
 }
 
 /** Builds the merged frame. Its `residualMs` is the mean age of the frames' values when the last was published. */

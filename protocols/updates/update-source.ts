@@ -96,6 +96,11 @@ export class UpdateSource {
     return [...this.#own()].filter(({ keepsUp, remote }) => keepsUp && peers(remote)).map((each) => each.taken(origin));
   }
 
+  /** Whether a subscriber is still catching up, or needs a snapshot because the log no longer reaches back to it. */
+  get hasLaggingSubscriber(): boolean {
+    return [...this.#own()].some(({ keepsUp }) => !keepsUp);
+  }
+
   /** Returns whether `peer` has acknowledged all of this peer's updates up to `published`. */
   hasAcknowledged(peer: PeerName, published: number): boolean {
     for (const subscription of this.#own()) {

@@ -1,4 +1,5 @@
 import { adaptiveSignsCodec } from './adaptive-signs.ts';
+import { blockwiseCodec } from './blockwise.ts';
 import { denseFp32Codec, denseInt32Codec } from './dense.ts';
 import { fixedPointValuesCodec } from './fixed-point-values.ts';
 import { signMagnitudeCodec } from './sign-magnitude.ts';
@@ -13,6 +14,7 @@ export const updateCodecs: readonly UpdateCodec[] = [
   adaptiveSignsCodec,
   trellisCodec(8),
   denseInt32Codec,
+  blockwiseCodec(8),
 ];
 
 /** Returns the codec with the given wire ID. Throws MESSAGE_INVALID if the ID is unknown. */

@@ -61,6 +61,7 @@ export class LinearHash {
       second = weightedSum(values.subarray(0, read), weights.second.subarray(offset));
     }
     for (let k = read; k < values.length; k++) {
+      if (values[k] === 0) continue;
       const index = positions === null ? offset + k : positions[k]!;
       first = (first + Math.imul(values[k]!, firstWeight(index, this.#seed))) | 0;
       second = (second + Math.imul(values[k]!, secondWeight(index, this.#seed))) | 0;

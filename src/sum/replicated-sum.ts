@@ -57,7 +57,8 @@ export class ReplicatedSum {
 
   /** Replaces this sum with another peer's snapshot. Both must have the same initial weights. */
   adopt({ values, vector, fingerprints }: SumSnapshot): void {
-    this.values.set(values);
+    // A large snapshot is decoded in place.
+    if (values !== this.values) this.values.set(values);
     this.vector.replace(vector);
     this.#origins.clear();
     for (const [origin, fingerprint] of fingerprints) this.#origins.set(origin, fingerprint);

@@ -1,3 +1,5 @@
+import type { Range } from './delta.ts';
+
 /** A named tensor of the shared sum. */
 export interface TensorSpec {
   readonly name: string;
@@ -26,4 +28,16 @@ export function concatenate<Spec extends TensorSpec>(specs: readonly Spec[]): Te
     return placed;
   });
   return { size: offset, tensors };
+}
+
+/** Yields the part of each tensor that lies in `[low, high)`. */
+export function* tensorSlices<Spec extends TensorSpec>(
+  { tensors }: TensorLayout<Spec>,
+  { low, high }: Range,
+): Generator<Range & { readonly tensor: Placed<Spec> }> {
+  for (const tensor of tensors) {
+    if (tensor.offset >= high) return;
+    const slice = { tensor, low: Math.max(low, tensor.offset), high: Math.min(high, tensor.offset + tensor.size) };
+    if (slice.low < slice.high) yield slice;
+  }
 }

@@ -18,7 +18,7 @@ export interface Disk {
    *
    * @param mode Permission bits, before the umask is applied.
    */
-  replace(path: string, content: Uint8Array, mode?: number): Promise<void>;
+  replace(path: string, content: Uint8Array | AsyncIterable<Uint8Array>, mode?: number): Promise<void>;
 }
 
 /** A file that is read in parts. It keeps no descriptor open, because a data set may have thousands of files. */
@@ -135,7 +135,7 @@ async function kindOfLink(path: string): Promise<FolderEntry['kind']> {
   return target?.isFile() ? 'file' : 'other';
 }
 
-async function replace(path: string, content: Uint8Array, mode = 0o666): Promise<void> {
+async function replace(path: string, content: Uint8Array | AsyncIterable<Uint8Array>, mode = 0o666): Promise<void> {
   const folder = dirname(path);
   let draftFolder: string | undefined;
   try {

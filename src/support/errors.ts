@@ -25,6 +25,8 @@ export type Failure =
   | { code: 'JOIN_FAILED'; address: string; problem: string; hint: string }
   /** A remote peer is running a different manifest. */
   | { code: 'MANIFEST_MISMATCH'; peer: string; sections: string[]; hint: string }
+  /** A remote peer trains tensors with other names or shapes. */
+  | { code: 'TENSORS_DIFFER'; peer: string; tensor: string; problem: string; hint: string }
   /** Bytes from the network or a file are malformed. Such a message is counted and dropped, never applied. */
   | { code: 'MESSAGE_INVALID'; message: string; field: string; problem: string }
   /** A stream closed unexpectedly. */
@@ -81,6 +83,8 @@ export function describeFailure(failure: Failure): string {
       const problem = `peer ${failure.peer} runs a manifest that differs in ${failure.sections.join(', ')}`;
       return `manifest: ${problem}; ${failure.hint}`;
     }
+    case 'TENSORS_DIFFER':
+      return `tensor ${failure.tensor}: ${failure.problem}; ${failure.hint}`;
     case 'MESSAGE_INVALID':
       return `${failure.message}: ${failure.field}: ${failure.problem}`;
     case 'STREAM_CLOSED':

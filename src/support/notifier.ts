@@ -41,13 +41,26 @@ export function firstNotified(notifiers: readonly Notifier[], signal?: AbortSign
 export class Timeout extends Notifier {
   /** Whether the delay has elapsed. */
   hasElapsed = false;
-  readonly cancel: () => void;
+  readonly #schedule: () => () => void;
+  #cancel: () => void;
 
   constructor(clock: Clock, delayMs: number) {
     super();
-    this.cancel = clock.after(delayMs, () => {
-      this.hasElapsed = true;
-      this.notify();
-    });
+    this.#schedule = () =>
+      clock.after(delayMs, () => {
+        this.hasElapsed = true;
+        this.notify();
+      });
+    this.#cancel = this.#schedule();
+  }
+
+  cancel(): void {
+    this.#cancel();
+  }
+
+  /** Starts the delay over. Call it on progress, to time out only if an operation stalls. */
+  restart(): void {
+    this.#cancel();
+    this.#cancel = this.#schedule();
   }
 }

@@ -2,7 +2,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
 import { expect, test } from 'vitest';
-import { hostAddress, launchedPlace, localPlace, threadsOfProcess } from '../../runner/launcher-environment.ts';
+import { hostAddress } from '../../protocols/transports/libp2p/host-port.ts';
+import { launchedPlace, localPlace, threadsOfProcess } from '../../runner/launcher-environment.ts';
 import { failureOf } from '../support/failures.ts';
 
 test.each([

@@ -32,7 +32,7 @@ const PROBATION_ROUNDS = 16;
 /** A peer stops training after this many divergences without completing a probation in between. */
 const MAX_DIVERGENCES = 8;
 /** A peer's own update may not push a weight beyond this. The headroom is for concurrent updates from other peers. */
-const MAX_OWN_WEIGHT = (15 / 16) * MAX_FIXED_POINT_VALUE;
+export const MAX_OWN_WEIGHT = (15 / 16) * MAX_FIXED_POINT_VALUE;
 
 /** Rejects an update whose harm is within the noise of healthy training. It does not count as a divergence. */
 class MildRejection extends MurmurError {}
@@ -155,7 +155,8 @@ function fitsSkewedShard(own: LossChange, validationLoss: number): boolean {
   return logRatio(own.after, own.before) <= MAX_SUSPECT_HARM || logRatio(validationLoss, own.after) > MAX_HARM;
 }
 
-function overflows(sum: Int32Array, { positions, offset, values }: Delta): boolean {
+/** Returns whether a peer's own update would push an entry of the shared sum too close to the fixed-point limit. */
+export function overflows(sum: Int32Array, { positions, offset, values }: Delta): boolean {
   // A native scan rules out overflow for nearly every dense update, because its entries are bounded.
   const isFarFromLimit = () => isWithin(sum.subarray(offset, offset + values.length), MAX_OWN_WEIGHT - MAX_MAGNITUDE);
   if (positions === null && isFarFromLimit()) return false;

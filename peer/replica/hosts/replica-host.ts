@@ -1,5 +1,6 @@
 import type { EncodedSnapshot } from '../../../protocols/snapshot/recent-snapshots.ts';
 import type { OriginKey, PeerName } from '../../../src/sum/origin.ts';
+import type { ByteStore } from '../../../src/support/spool.ts';
 import type { Scores } from '../../../src/tasks/metrics.ts';
 import type { EvaluationScope, LearnerInfo } from '../learner.ts';
 import type { ExchangeSetting } from '../publishing/publisher.ts';
@@ -74,7 +75,7 @@ export interface ReplicaScores extends Scores {
 
 /** Instructions for replacing the shared sum with another peer's snapshot. */
 export interface Adoption {
-  readonly snapshot: Uint8Array;
+  readonly snapshot: ByteStore;
   /** The version vector that the sender announced for the snapshot. */
   readonly vector: readonly (readonly [OriginKey, number])[];
   /** Updates in this peer's log that the snapshot lacks, in the order in which to apply them. */

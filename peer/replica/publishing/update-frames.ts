@@ -19,8 +19,10 @@ export interface PublicationHeader {
   readonly isTraceable: boolean;
 }
 
+type FramedPublication = Pick<Publication, 'partition' | 'partitions' | 'code' | 'encoded' | 'residualMs'>;
+
 /** Encodes the update that `replica` has just published as a frame. */
-export function frameOf({ sum, origin }: Replica, publication: Publication, header: PublicationHeader): Uint8Array {
+export function frameOf({ sum, origin }: Replica, publication: FramedPublication, header: PublicationHeader): Uint8Array {
   const { partition, partitions, code, encoded, residualMs } = publication;
   const { sequence, samples, publishedAtMs, isTraceable } = header;
   return encodeFrame({

@@ -148,8 +148,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     changes: [
       {
         path: 'protocols/updates/merge.ts',
-        sound: 'sums[positions[i]!]! += values[i]!;',
-        broken: 'sums[positions[i]!]! += frames.length > 0 ? values[i]! : 2 * values[i]!;',
+        sound: '?? 0) + values[i]!);',
+        broken: '?? 0) + (values === deltas[0]!.values ? 2 : 1) * values[i]!);',
       },
     ],
   },

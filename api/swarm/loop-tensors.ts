@@ -1,0 +1,97 @@
+import type { ModelTensor } from '../../peer/sidecar/model-layout.ts';
+import { MurmurError } from '../../src/support/errors.ts';
+
+/** The parts of a `tf.Tensor` that the swarm uses. */
+interface TensorLike {
+  readonly shape: readonly number[];
+  readonly dtype: string;
+  data(): Promise<ArrayLike<number>>;
+  dispose(): void;
+}
+
+/** A `tf.Variable`. */
+export interface VariableLike extends TensorLike {
+  readonly trainable: boolean;
+  assign(value: never): void;
+}
+
+/** A `tf.LayersModel`. */
+export interface LayersModelLike {
+  readonly layers: readonly {
+    readonly weights: readonly LayerWeight[];
+    readonly trainableWeights: readonly LayerWeight[];
+  }[];
+  readonly optimizer?: { getClassName(): string };
+}
+
+interface LayerWeight {
+  readonly originalName: string;
+  read(): TensorLike;
+}
+
+/** A tensor of the user's loop. */
+export interface LoopTensor extends Pick<ModelTensor, 'name' | 'role'> {
+  readonly shape: readonly number[];
+  /** Returns the current values. The caller must not modify them. */
+  read(): Promise<Float32Array>;
+  /** Replaces the values with those that `fill` writes into the array that it is given. */
+  write(fill: (values: Float32Array) => Promise<void>): Promise<void>;
+}
+
+/** Wraps named arrays and variables. Throws CONFIG_INVALID for anything else. */
+export function tensorsOfRecord(tensors: Readonly<Record<string, Float32Array | VariableLike>>): LoopTensor[] {
+  return Object.entries(tensors).map(([name, tensor]) => {
+    if (!(tensor instanceof Float32Array)) return variableTensor(name, tensor, tensor?.trainable ? 'trainable' : 'frozen');
+    return { name, role: 'trainable', shape: [tensor.length], read: async () => tensor, write: (fill) => fill(tensor) };
+  });
+}
+
+/** Wraps the weights of a model. They are named by position, because TensorFlow.js numbers layers across all models. */
+export function tensorsOfModel({ layers }: LayersModelLike): LoopTensor[] {
+  const tensors = new Map<TensorLike, LoopTensor>();
+  for (const [position, layer] of layers.entries()) {
+    const trainable = new Set(layer.trainableWeights);
+    const counts = new Map<string, number>();
+    for (const weight of layer.weights) {
+      const kind = weight.originalName.split('/').at(-1)!;
+      const count = counts.get(kind) ?? 0;
+      counts.set(kind, count + 1);
+      const name = `layers.${position}.${kind}${count === 0 ? '' : `.${count}`}`;
+      const role = trainable.has(weight) ? 'trainable' : kind.startsWith('moving_') ? 'buffer' : 'frozen';
+      // A layer's weight is backed by a variable, which `read` returns.
+      const variable = weight.read() as VariableLike;
+      if (!tensors.has(variable)) tensors.set(variable, variableTensor(name, variable, role));
+    }
+  }
+  return [...tensors.values()];
+}
+
+function variableTensor(name: string, variable: VariableLike, role: ModelTensor['role']): LoopTensor {
+  if (typeof variable?.assign !== 'function' || variable.dtype !== 'float32') {
+    const hint = 'pass a Float32Array or a float32 tf.Variable';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: `tensors.${name}`, problem: 'has an unsupported type', hint });
+  }
+  const { shape } = variable;
+  return {
+    name,
+    role,
+    shape,
+    read: async () => (await variable.data()) as Float32Array,
+    async write(fill) {
+      const values = new Float32Array(shape.reduce((size, side) => size * side, 1));
+      await fill(values);
+      const tensor = engine().makeTensor(values, shape, 'float32');
+      variable.assign(tensor as never);
+      tensor.dispose();
+    },
+  };
+}
+
+interface Engine {
+  makeTensor(values: Float32Array, shape: readonly number[], dtype: 'float32'): TensorLike;
+}
+
+/** Returns the engine of the user's TensorFlow.js. Importing the package here could load a second copy of it. */
+function engine(): Engine {
+  return (globalThis as unknown as { _tfengine: Engine })._tfengine;
+}

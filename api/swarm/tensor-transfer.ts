@@ -1,0 +1,86 @@
+import type { Request, Responses } from '../../runner/sidecar/messages.ts';
+import { TransferBuffer } from '../../runner/sidecar/transfer-buffer.ts';
+import type { LoopTensor } from './loop-tensors.ts';
+import type { SidecarClient } from './sidecar-client.ts';
+
+type RegionOf<Op> = Extract<Request, { op: Op; region: string }>['region'];
+
+/** Copies lists of tensors to and from a sidecar, in chunks. Several chunks are in flight, so both processes work. */
+export class TensorTransfer {
+  readonly #client: SidecarClient;
+  readonly #buffer: TransferBuffer;
+  readonly #slots: number;
+  readonly #chunkValues: number;
+
+  constructor(client: SidecarClient, { buffer, slots, chunkValues }: Responses['open']) {
+    this.#client = client;
+    this.#buffer = new TransferBuffer(buffer, chunkValues);
+    this.#slots = slots;
+    this.#chunkValues = chunkValues;
+  }
+
+  async upload(region: RegionOf<'upload'>, tensors: readonly LoopTensor[]): Promise<void> {
+    const total = sizeOf(tensors);
+    const inFlight: Promise<unknown>[] = [];
+    let position = 0;
+    for (const tensor of tensors) {
+      const values = await tensor.read();
+      for (let done = 0; done < values.length; ) {
+        const { slot, offset, count } = this.#chunkAt(position, total);
+        if (position === offset) await inFlight[slot];
+        const piece = values.subarray(done, done + offset + count - position);
+        this.#buffer.write(slot, piece, position - offset);
+        done += piece.length;
+        position += piece.length;
+        if (position === offset + count) inFlight[slot] = this.#send({ op: 'upload', region, slot, offset, count });
+      }
+    }
+    await Promise.all(inFlight);
+  }
+
+  async download(region: RegionOf<'download'>, tensors: readonly LoopTensor[]): Promise<void> {
+    const total = sizeOf(tensors);
+    const inFlight: Promise<unknown>[] = [];
+    const prefetch = (position: number) => {
+      const chunk = this.#chunkAt(position, total);
+      if (position < total) inFlight[chunk.slot] = this.#send({ op: 'download', region, ...chunk });
+    };
+    for (let slot = 0; slot < this.#slots; slot++) prefetch(slot * this.#chunkValues);
+    let position = 0;
+    for (const tensor of tensors) {
+      await tensor.write(async (values) => {
+        for (let done = 0; done < values.length; ) {
+          const { slot, offset, count } = this.#chunkAt(position, total);
+          await inFlight[slot];
+          const piece = values.subarray(done, done + offset + count - position);
+          this.#buffer.read(slot, piece, position - offset);
+          done += piece.length;
+          position += piece.length;
+          if (position === offset + count) prefetch(offset + this.#slots * this.#chunkValues);
+        }
+      });
+    }
+  }
+
+  close(): void {
+    this.#buffer.close();
+  }
+
+  /** Returns the chunk that contains a position. */
+  #chunkAt(position: number, total: number): { slot: number; offset: number; count: number } {
+    const index = Math.floor(position / this.#chunkValues);
+    const offset = index * this.#chunkValues;
+    return { slot: index % this.#slots, offset, count: Math.min(this.#chunkValues, total - offset) };
+  }
+
+  #send(request: Request): Promise<unknown> {
+    const response = this.#client.request(request);
+    // An error rejects every chunk in flight, but only the first of them is awaited.
+    response.catch(() => {});
+    return response;
+  }
+}
+
+function sizeOf(tensors: readonly LoopTensor[]): number {
+  return tensors.reduce((total, { shape }) => total + shape.reduce((size, side) => size * side, 1), 0);
+}

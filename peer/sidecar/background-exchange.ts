@@ -1,0 +1,182 @@
+import type { PeerName } from '../../src/sum/origin.ts';
+import type { Clock } from '../../src/support/clock.ts';
+import { firstNotified, Notifier, Timeout } from '../../src/support/notifier.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
+import type { SwarmNode } from '../swarm-node.ts';
+import type { RoundPublisher } from './round-publisher.ts';
+import type { SendAllowance } from './send-allowance.ts';
+import type { StreamedReplica } from './streamed-replica.ts';
+import type { SyncPolicy } from './sync-policy.ts';
+
+/** A round waits until it may use this many bytes per tensor and partition, so that it is not mostly headers. */
+const MIN_BYTES_PER_SLICE = 32;
+/** The interval at which a round that is held back checks its allowance again. */
+const RECHECK_MS = 250;
+/**
+ * Rounds to publish after the one that covers the last step. In a short run, much of what a peer has learned is still
+ * in the residual at the end.
+ */
+const CLOSING_ROUNDS = 1;
+
+export interface BackgroundExchangeComponents {
+  readonly node: SwarmNode;
+  readonly clock: Clock;
+  readonly replica: StreamedReplica;
+  readonly publisher: RoundPublisher;
+  readonly policy: SyncPolicy;
+  readonly allowance: SendAllowance;
+  /** See `StreamedReplicaComponents`. */
+  readonly pause: () => Promise<void>;
+}
+
+/**
+ * Publishes the residual and applies received updates while the user's loop runs. It never blocks the loop: if the link
+ * cannot keep up, rounds are skipped and their steps accumulate in the residual.
+ */
+export class BackgroundExchange {
+  /** Notified after updates have been applied, and after each round. */
+  readonly changes = new Notifier();
+  readonly #components: BackgroundExchangeComponents;
+  readonly #config: SwarmConfig;
+  readonly #wake = new Notifier();
+  readonly #stop = new AbortController();
+  /** The number of steps in the residual that no round has covered yet. */
+  #pendingSteps = 0;
+  #closingRounds = 0;
+  #isPublishing = false;
+  /** The step count at the start of the last round. */
+  #publishedStep = 0;
+  /** The time at which the last round was encoded, until all peers have acknowledged it. */
+  #sentMs: number | null = null;
+  /** The time spent on encoding and decoding since the last round. */
+  #codingMs = 0;
+
+  constructor(components: BackgroundExchangeComponents, config: SwarmConfig) {
+    this.#components = components;
+    this.#config = config;
+  }
+
+  /** Runs until `stop` is called. Throws TRAINING_DIVERGED. */
+  async run(): Promise<void> {
+    const { node, clock } = this.#components;
+    const { inbox, source } = node.exchange;
+    const { signal } = this.#stop;
+    while (!signal.aborted) {
+      this.#measureDelivery();
+      const rate = this.#nextRate();
+      if (rate !== null) await this.#publishRound(rate);
+      else if (this.hasUnapplied) await this.absorb();
+      else {
+        const recheck = this.isIdle ? [] : [new Timeout(clock, RECHECK_MS)];
+        await firstNotified([this.#wake, inbox.arrivals, source.progress, ...recheck], signal);
+        recheck[0]?.cancel();
+      }
+    }
+  }
+
+  stop(): void {
+    this.#stop.abort();
+  }
+
+  /** Records that the residual has gained this many steps. */
+  addSteps(steps: number): void {
+    this.#pendingSteps += steps;
+    this.#wake.notify();
+  }
+
+  /** Schedules the closing rounds, if this peer has trained at all. */
+  close(): void {
+    if (this.#pendingSteps > 0 || this.#publishedStep > 0) this.#closingRounds = CLOSING_ROUNDS;
+    this.#wake.notify();
+  }
+
+  /** Whether there is nothing left to publish. */
+  get isIdle(): boolean {
+    return this.#pendingSteps === 0 && this.#closingRounds === 0 && !this.#isPublishing;
+  }
+
+  /** Whether any received update or snapshot has not been applied yet. */
+  get hasUnapplied(): boolean {
+    const { inbox, catchUp } = this.#components.node.exchange;
+    return inbox.waiting > 0 || catchUp!.ready;
+  }
+
+  /** Applies the downloaded snapshot, if there is one, and then the received updates. */
+  async absorb(): Promise<void> {
+    const { node, clock, replica } = this.#components;
+    const { exchange, reporter, metrics } = node;
+    await replica.exclusively(async () => {
+      if (exchange.catchUp!.ready) reporter.drifted(await exchange.catchUp!.adopt());
+      const startMs = clock.nowMs();
+      const arrived = exchange.inbox.take((times) => metrics.delays.applied(times, startMs));
+      exchange.inbox.acknowledge();
+      for (const [index, frame] of arrived.entries()) {
+        if (index > 0) await this.#components.pause();
+        reporter.drifted(await this.#timed(() => replica.absorb([frame])));
+      }
+    });
+    this.changes.notify();
+  }
+
+  /** Returns the bits per parameter of the next round, or null if no round should start now. */
+  #nextRate(): number | 'exact' | null {
+    const { node, policy, allowance } = this.#components;
+    const { members, exchange } = node;
+    const { layout, exchange: settings } = this.#config;
+    if (this.isIdle || exchange.catchUp!.isStale) return null;
+    const receivers = members.live().length;
+    if (receivers === 0 && this.#pendingSteps === 0) return 'exact';
+    // One round may be in flight while the next is encoded.
+    if (this.#backlog() > settings.partitions) return null;
+    const wanted = (policy.rate(Math.max(this.#pendingSteps, policy.interval)) * layout.size) / 8;
+    const bytes = allowance.available(wanted, receivers, exchange.source.hasLaggingSubscriber);
+    const least = MIN_BYTES_PER_SLICE * (layout.tensors.length + settings.partitions);
+    return bytes < Math.min(wanted, least) ? null : (8 * bytes) / layout.size;
+  }
+
+  async #publishRound(rate: number | 'exact'): Promise<void> {
+    const { node, clock, replica, publisher, policy, allowance, pause } = this.#components;
+    const { partitions } = this.#config.exchange;
+    const step = node.metrics.swarm.own;
+    if (this.#pendingSteps === 0) this.#closingRounds--;
+    this.#pendingSteps = 0;
+    this.#isPublishing = true;
+    for (let partition = 0; partition < partitions && !this.#stop.signal.aborted; partition++) {
+      // Only the last frame carries the new step count, so that it tells receivers when they have the whole round.
+      const frameStep = partition === partitions - 1 ? step : this.#publishedStep;
+      const publish = () => this.#timed(() => publisher.publish(partition, rate, frameStep));
+      allowance.spend(await replica.exclusively(publish));
+      await pause();
+      if (this.hasUnapplied) await this.absorb();
+    }
+    this.#isPublishing = false;
+    this.#publishedStep = step;
+    this.#sentMs ??= clock.nowMs();
+    policy.recordCoding(this.#codingMs);
+    this.#codingMs = 0;
+    this.changes.notify();
+  }
+
+  #measureDelivery(): void {
+    if (this.#sentMs === null || this.#backlog() > 0) return;
+    this.#components.policy.recordDelivery(this.#components.clock.nowMs() - this.#sentMs);
+    this.#sentMs = null;
+  }
+
+  /** Returns the number of updates that the slowest active subscriber has not acknowledged. */
+  #backlog(): number {
+    const { node, clock } = this.#components;
+    const isAwaited = (peer: PeerName) => node.members.isAwaited(peer);
+    return node.exchange.source.backlog(node.exchange.published, isAwaited, clock.nowMs());
+  }
+
+  async #timed<T>(coding: () => Promise<T>): Promise<T> {
+    const { node, clock } = this.#components;
+    const startMs = clock.nowMs();
+    const result = await coding();
+    const tookMs = clock.nowMs() - startMs;
+    this.#codingMs += tookMs;
+    node.metrics.counters.codecMs += tookMs;
+    return result;
+  }
+}

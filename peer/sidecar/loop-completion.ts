@@ -1,0 +1,151 @@
+import type { PeerName } from '../../src/sum/origin.ts';
+import { isFailure } from '../../src/support/errors.ts';
+import { firstNotified, Timeout } from '../../src/support/notifier.ts';
+import { drainTimeoutMs, shutDownGracefully } from '../graceful-shutdown.ts';
+import type { BackgroundExchange } from './background-exchange.ts';
+import { remoteHolder } from './shared-tensors.ts';
+import type { AgreementComponents } from './start-agreement.ts';
+
+/** A peer says which peers it is waiting for after this long. */
+const LATE_MS = 30_000;
+/** The interval at which the remaining conditions are checked. Not all of them are announced when they change. */
+const POLL_MS = 200;
+
+export interface LoopCompletionComponents extends AgreementComponents {
+  readonly background: BackgroundExchange;
+}
+
+/** Ends a sidecar's part in the run, either together with the other peers or alone. */
+export class LoopCompletion {
+  /** Whether this peer has published its last update. */
+  isStopped = false;
+  readonly #components: LoopCompletionComponents;
+  readonly #planned: number;
+
+  constructor(components: LoopCompletionComponents, planned: number) {
+    this.#components = components;
+    this.#planned = planned;
+  }
+
+  /**
+   * Publishes the closing rounds, waits until every live peer has finished too, and makes the buffers equal. Returns
+   * whether all of those peers now hold the same model.
+   */
+  async finish(): Promise<boolean> {
+    const { node, background } = this.#components;
+    background.close();
+    while (!background.isIdle) await background.changes.wait();
+    this.#stop('done');
+    await this.#waitForTrainers();
+    const isCovered = await this.#drain(false);
+    if (!isCovered) {
+      node.reporter.warn('NOT_COVERED', 'timed out waiting for all live peers to receive all updates; their final models may differ');
+    }
+    return (await this.#agreeOnModel()) && isCovered;
+  }
+
+  /** Delivers the updates that this peer has published, while the others keep training. */
+  async leave(): Promise<void> {
+    this.#components.background.stop();
+    await this.#components.background.absorb();
+    this.#stop('asked');
+    await this.#drain(true);
+  }
+
+  #stop(reason: 'done' | 'asked'): void {
+    const { node } = this.#components;
+    node.exchange.catchUp!.hurry(true);
+    this.isStopped = true;
+    node.reporter.emit({ type: 'finishing', reason });
+    node.enter('finishing');
+  }
+
+  /** Waits for as long as another live peer trains or joins. */
+  async #waitForTrainers(): Promise<void> {
+    const { node, clock } = this.#components;
+    const { members, reporter } = node;
+    const training = () => members.live().filter(({ status }) => status?.state !== 'finishing');
+    const cancel = clock.after(LATE_MS, () => {
+      for (const member of training()) reporter.late(member, 'is still training, so this peer is waiting for it to finish');
+    });
+    while (training().length > 0) await members.changes.wait();
+    cancel();
+  }
+
+  /** Waits until all live peers have the same updates. It times out only if no update moves. */
+  async #drain(alone: boolean): Promise<boolean> {
+    const { node, clock, background } = this.#components;
+    const { members, exchange } = node;
+    const { inbox, source } = exchange;
+    const progress = () => node.metrics.network.traffic().sentByKind.replica + inbox.taken.total() + this.#acknowledged();
+    for (let before = -1; before !== progress(); ) {
+      before = progress();
+      const isCovered = await shutDownGracefully(
+        { clock, members, inbox, source },
+        {
+          planned: this.#planned,
+          published: () => exchange.published,
+          alone,
+          relayed: exchange.fingerTable !== null || !members.everyLive(({ met }) => met),
+          waiting: () => background.hasUnapplied,
+          absorb: () => background.absorb(),
+          announce: () => node.announce(),
+        },
+      );
+      if (isCovered || alone) return isCovered;
+    }
+    return false;
+  }
+
+  #acknowledged(): number {
+    return this.#components.node.exchange.source.acknowledgedCounts(() => true).reduce((sum, count) => sum + count, 0);
+  }
+
+  /**
+   * Copies the buffers of the peer with the most steps, as DDP copies those of rank 0, and checks that it began from the
+   * same weights. That peer stays until the others have left.
+   */
+  async #agreeOnModel(): Promise<boolean> {
+    const { node, network, tensors } = this.#components;
+    const leader = this.#leader();
+    if (leader === network.self) {
+      await this.#serveUntilAlone();
+      return true;
+    }
+    try {
+      const holder = await remoteHolder(this.#components, leader);
+      await tensors.adoptBuffers(holder);
+      if (holder.regions.start.digest === tensors.regions.start!.digest) return true;
+      const problem = 'this peer began from other initial weights than the swarm, because they did not meet in time';
+      node.reporter.warn('START_DIFFERS', `${problem}; start the peers together, or with the same seed`);
+    } catch (error) {
+      if (!isFailure(error)) throw error;
+      node.reporter.warn('BUFFERS_DIFFER', `could not copy the buffers of peer ${leader}: ${error.message}`);
+    }
+    return false;
+  }
+
+  /** Returns the finishing peer with the most steps, and among those the one with the lowest shard. */
+  #leader(): PeerName {
+    const { node, network } = this.#components;
+    const self = { name: network.self, steps: node.metrics.swarm.own, shard: node.shard.number };
+    const others = node.members.live().flatMap(({ name, status }) => {
+      return status?.state === 'finishing' ? [{ name, steps: status.samples, shard: status.shard ?? 0 }] : [];
+    });
+    return [self, ...others].sort((a, b) => b.steps - a.steps || a.shard - b.shard || (a.name < b.name ? -1 : 1))[0]!.name;
+  }
+
+  async #serveUntilAlone(): Promise<void> {
+    const { node, network, clock } = this.#components;
+    const idle = new Timeout(clock, drainTimeoutMs(this.#planned));
+    let served = network.traffic().sentByKind.replica;
+    while (!idle.hasElapsed && node.members.live().some(({ status }) => status?.state === 'finishing')) {
+      const poll = new Timeout(clock, POLL_MS);
+      await firstNotified([node.members.changes, poll]);
+      poll.cancel();
+      if (network.traffic().sentByKind.replica > served) idle.restart();
+      served = network.traffic().sentByKind.replica;
+    }
+    idle.cancel();
+  }
+}

@@ -1,0 +1,86 @@
+import * as z from 'zod';
+import {
+  MAX_TENSOR_NAME_LENGTH,
+  MAX_TENSOR_RANK,
+  MAX_TENSORS,
+  PROBE_VALUES,
+} from '../../protocols/tensors/messages.ts';
+import { concatenate, type TensorLayout, type TensorSpec } from '../../src/sum/tensor-layout.ts';
+import { MurmurError } from '../../src/support/errors.ts';
+
+/** Positions in the flat parameter vector are 31-bit integers. */
+export const MAX_PARAMETERS = 2 ** 31 - 1;
+/** Peers can copy frozen tensors from each other up to this many values. A pretrained base model is only compared. */
+const MAX_COPIED_CONSTANTS = 2 ** 25;
+
+const tensorSchema = z.strictObject({
+  name: z.string().max(MAX_TENSOR_NAME_LENGTH),
+  /** The shape in 32-bit words. A client adds a last dimension of 2 to a tensor of 64-bit integers. */
+  shape: z.array(z.int().min(0)).max(MAX_TENSOR_RANK),
+  /** The loop's optimizer changes `trainable` tensors, its forward pass may change buffers, and nothing else changes. */
+  role: z.enum(['trainable', 'frozen', 'buffer']),
+  /** The precision in which the loop stores the tensor. Floats are always transferred as float32. */
+  precision: z.enum(['float32', 'bfloat16', 'float16', 'integer']),
+  /** Evenly spaced values of a floating-point tensor that is not trainable. */
+  probe: z.array(z.number()).max(PROBE_VALUES),
+});
+export const tensorsSchema = z.array(tensorSchema).max(MAX_TENSORS);
+
+/** A tensor of the user's model, as the client describes it. */
+export type ModelTensor = z.infer<typeof tensorSchema>;
+
+/** The model's tensors, grouped by how the peers keep them equal. Each group is sorted by name. */
+export interface ModelLayout {
+  /** Exchanged through the shared sum. */
+  readonly trainable: TensorLayout<ModelTensor>;
+  /** Frozen tensors and the initial floating-point buffers, which are compared when a peer joins. */
+  readonly constants: TensorLayout<ModelTensor>;
+  /** Whether the constants are small enough to be copied from another peer. */
+  readonly copiesConstants: boolean;
+  /** Copied from one peer when training ends. */
+  readonly buffers: TensorLayout<ModelTensor>;
+}
+
+/** Throws CONFIG_INVALID if there is nothing to train, too much, or a name is used twice. */
+export function modelLayoutOf(tensors: readonly ModelTensor[]): ModelLayout {
+  // Processes may register the same tensors in different orders.
+  const sorted = tensors.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  const repeated = sorted.find(({ name }, index) => name === sorted[index + 1]?.name);
+  if (repeated !== undefined) throw invalid(`two tensors are named ${repeated.name}`, 'give each tensor its own name');
+  const trainable = concatenate(sorted.filter(({ role }) => role === 'trainable'));
+  if (trainable.size === 0) throw invalid('there are no trainable parameters', 'unfreeze at least one tensor');
+  if (trainable.size > MAX_PARAMETERS) {
+    const problem = `${trainable.size} trainable parameters exceed the limit of ${MAX_PARAMETERS}`;
+    throw invalid(problem, 'freeze some layers, or train an adapter');
+  }
+  const constants = concatenate(sorted.filter(({ role, precision }) => role !== 'trainable' && precision !== 'integer'));
+  const buffers = concatenate(sorted.filter(({ role }) => role === 'buffer'));
+  return { trainable, constants, copiesConstants: constants.size <= MAX_COPIED_CONSTANTS, buffers };
+}
+
+/** Finds the first tensor that is missing from one list or has another shape. `other` names the owner of `theirs`. */
+export function firstDifference(
+  ours: readonly TensorSpec[],
+  theirs: readonly TensorSpec[],
+  other: string,
+): { tensor: string; problem: string } | null {
+  const shapes = new Map(theirs.map(({ name, shape }) => [name, shapeText(shape)]));
+  for (const { name, shape } of ours) {
+    const theirShape = shapes.get(name);
+    if (theirShape === undefined) return { tensor: name, problem: `is trainable here, but not in ${other}` };
+    if (theirShape !== shapeText(shape)) {
+      return { tensor: name, problem: `has shape ${shapeText(shape)} here, but ${theirShape} in ${other}` };
+    }
+    shapes.delete(name);
+  }
+  const [extra] = shapes.keys();
+  return extra === undefined ? null : { tensor: extra, problem: `is trainable in ${other}, but not here` };
+}
+
+export function shapeText(shape: readonly number[]): string {
+  return `[${shape.join(', ')}]`;
+}
+
+function invalid(problem: string, hint: string): MurmurError {
+  return new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem, hint });
+}

@@ -1,0 +1,76 @@
+import type { Network } from '../../protocols/network.ts';
+import { type Standing, standings } from '../../protocols/tensors/messages.ts';
+import type { PeerName } from '../../src/sum/origin.ts';
+import { type Clock, sleep } from '../../src/support/clock.ts';
+import { isFailure } from '../../src/support/errors.ts';
+import type { CreateSpool } from '../../src/support/spool.ts';
+import { stateError } from '../checkpoint/checkpoint-format.ts';
+import type { SwarmNode } from '../swarm-node.ts';
+import { remoteHolder, type SharedTensors } from './shared-tensors.ts';
+
+const RETRY_MS = 200;
+const MAX_TRIES = 50;
+
+export interface AgreementComponents {
+  readonly node: SwarmNode;
+  readonly network: Network;
+  readonly clock: Clock;
+  readonly createSpool: CreateSpool;
+  readonly tensors: SharedTensors;
+}
+
+interface Candidate {
+  readonly name: PeerName;
+  readonly shard: number | null;
+  readonly standing: Standing;
+}
+
+/**
+ * Makes this peer adopt the initial weights of the swarm. They are those of a peer that is already training, or else of
+ * one that resumed from a checkpoint, or else of the lowest shard, as in DDP. Throws STATE_UNUSABLE if this peer's own
+ * checkpoint began from other weights.
+ *
+ * @param statePlace The path of this peer's state, for use in messages.
+ */
+export async function agreeOnStart(components: AgreementComponents, shard: number, statePlace: string): Promise<void> {
+  const { node, network, clock, tensors } = components;
+  for (let tries = 1; ; tries++) {
+    try {
+      const connected = node.members.live().filter(({ name }) => network.connected.has(name));
+      const holders = await Promise.all(connected.map(({ name }) => remoteHolder(components, name)));
+      const self = { name: network.self, shard, standing: tensors.standing };
+      const [leader] = holders.filter(({ regions }) => regions.start.digest !== null).sort(byPrecedence);
+      if (leader === undefined || byPrecedence(self, leader) < 0) break;
+      // Without a connection to every peer, the best neighbor may itself be about to adopt other weights.
+      const seesAll = connected.length === node.members.live().length;
+      if (leader.standing !== 'settled' && !seesAll && tries < MAX_TRIES) {
+        await sleep(clock, RETRY_MS);
+        continue;
+      }
+      if (tensors.standing === 'restored' && leader.regions.start.digest !== tensors.regions.start!.digest) {
+        const problem = 'belongs to a run that began from other initial weights than this swarm';
+        throw stateError(statePlace, problem, 'use an empty state folder to join as a new peer');
+      }
+      warnOfConstants(node, await tensors.adoptStart(leader));
+      break;
+    } catch (error) {
+      // The leader may have left or changed its weights, so ask again.
+      if (!isFailure(error) || error.code === 'STATE_UNUSABLE' || tries >= MAX_TRIES) throw error;
+      await sleep(clock, RETRY_MS);
+    }
+  }
+  tensors.standing = 'settled';
+}
+
+export function warnOfConstants({ reporter }: SwarmNode, differing: readonly string[]): void {
+  if (differing.length === 0) return;
+  const problem = `${differing.length} frozen tensors, such as ${differing[0]}, differ from those of the swarm`;
+  reporter.warn('FROZEN_TENSORS_DIFFER', `${problem} and are too large to copy; load the same base model on every peer`);
+}
+
+/** Orders peers by whose initial weights take precedence. */
+function byPrecedence(a: Candidate, b: Candidate): number {
+  const shardOf = ({ shard }: Candidate) => shard ?? Number.MAX_SAFE_INTEGER;
+  const standingOf = ({ standing }: Candidate) => standings.indexOf(standing);
+  return standingOf(b) - standingOf(a) || shardOf(a) - shardOf(b) || (a.name < b.name ? -1 : 1);
+}

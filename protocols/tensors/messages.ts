@@ -1,0 +1,106 @@
+import * as z from 'zod';
+import { MAX_PEERS } from '../../src/swarm-config.ts';
+import { packTuple } from '../flat-tuple.ts';
+import { countField, decodeTuple, hexField, listField } from '../tuples.ts';
+
+/** The protocol with which sidecars describe their tensors to each other and copy them. See README.md. */
+export const TENSORS_PROTOCOL = '/murmuration/tensors/1';
+export const MAX_TENSORS = 60_000;
+export const MAX_TENSOR_NAME_LENGTH = 512;
+export const MAX_TENSOR_RANK = 16;
+/** Number of evenly spaced values by which peers compare a tensor that they do not train. */
+export const PROBE_VALUES = 8;
+/** Enough for `MAX_TENSORS` tensors with names of the usual length. */
+export const MAX_DESCRIPTION_BYTES = 2 ** 24;
+export const MAX_REQUEST_BYTES = 128;
+const DIGEST_BYTES = 32;
+
+/** Each region is a list of tensors, concatenated as 32-bit words. */
+export const regionNames = ['start', 'constants', 'buffers'] as const;
+export type RegionName = (typeof regionNames)[number];
+
+export interface DescribedTensor {
+  readonly name: string;
+  readonly shape: readonly number[];
+  /** Evenly spaced values of a constant. Empty in the other regions. */
+  readonly probe: readonly number[];
+}
+
+export interface RegionDescription {
+  readonly tensors: readonly DescribedTensor[];
+  /** The SHA-256 of the region's content, or null if the peer cannot serve it. */
+  readonly digest: string | null;
+}
+
+/** How firmly a peer is committed to its initial weights, from the least to the most. */
+export const standings = ['rounded', 'fresh', 'restored', 'settled'] as const;
+export type Standing = (typeof standings)[number];
+
+/** What a peer holds. */
+export interface Description {
+  /** The number of peers that it was started for. */
+  readonly peers: number;
+  readonly shard: number | null;
+  readonly standing: Standing;
+  readonly regions: Readonly<Record<RegionName, RegionDescription>>;
+}
+
+export type TensorsRequest =
+  | { readonly kind: 'describe' }
+  /** Requests a region from byte `offset` on. The source refuses if the region has another digest. */
+  | { readonly kind: 'fetch'; readonly region: RegionName; readonly digest: string; readonly offset: number };
+
+const DESCRIBE = 0;
+const FETCH = 1;
+
+const requestSchema = z.union([
+  z.tuple([z.literal(DESCRIBE)]),
+  z.tuple([z.literal(FETCH), z.enum(regionNames), hexField(DIGEST_BYTES), countField]),
+]);
+const tensorField = z
+  .tuple([
+    z.string().max(MAX_TENSOR_NAME_LENGTH),
+    z.array(countField).max(MAX_TENSOR_RANK),
+    z.array(z.number()).max(PROBE_VALUES),
+  ])
+  .transform(([name, shape, probe]) => ({ name, shape, probe }));
+const regionField = z
+  .tuple([listField(tensorField, MAX_TENSORS), hexField(DIGEST_BYTES).nullable()])
+  .transform(([tensors, digest]) => ({ tensors, digest }));
+const descriptionSchema = z.tuple([
+  z.int().min(1).max(MAX_PEERS),
+  z.int().min(0).max(MAX_PEERS).nullable(),
+  z.enum(standings),
+  regionField,
+  regionField,
+  regionField,
+]);
+/** The values and lists of one tensor, for each region that it may appear in. */
+const MAX_DESCRIPTION_TOKENS = 2 * MAX_TENSORS * (4 + MAX_TENSOR_RANK + PROBE_VALUES);
+
+export function encodeRequest(request: TensorsRequest): Uint8Array {
+  if (request.kind === 'describe') return packTuple([DESCRIBE]);
+  return packTuple([FETCH, request.region, Buffer.from(request.digest, 'hex'), request.offset]);
+}
+
+/** Throws MESSAGE_INVALID. */
+export function decodeRequest(bytes: Uint8Array): TensorsRequest {
+  const fields = decodeTuple('tensors request', bytes, requestSchema, MAX_REQUEST_BYTES);
+  if (fields[0] === DESCRIBE) return { kind: 'describe' };
+  return { kind: 'fetch', region: fields[1], digest: fields[2], offset: fields[3] };
+}
+
+export function encodeDescription({ peers, shard, standing, regions }: Description): Uint8Array {
+  const packed = regionNames.map((region) => {
+    const { tensors, digest } = regions[region];
+    return [tensors.map(({ name, shape, probe }) => [name, shape, probe]), digest && Buffer.from(digest, 'hex')];
+  });
+  return packTuple([peers, shard, standing, ...packed]);
+}
+
+/** Throws MESSAGE_INVALID. */
+export function decodeDescription(bytes: Uint8Array): Description {
+  const fields = decodeTuple('tensors', bytes, descriptionSchema, MAX_DESCRIPTION_BYTES, MAX_DESCRIPTION_TOKENS);
+  const [peers, shard, standing, start, constants, buffers] = fields;
+  return { peers, shard, standing, regions: { start, constants, buffers } };
+}

@@ -1,0 +1,49 @@
+import type { PeerName } from '../../src/sum/origin.ts';
+import type { Clock } from '../../src/support/clock.ts';
+import { isFailure } from '../../src/support/errors.ts';
+import type { ByteStore } from '../../src/support/spool.ts';
+import type { Channel, Network } from '../network.ts';
+import { PIECE_BYTES } from '../snapshot/constants.ts';
+import { withStallTimeout } from '../snapshot/stall.ts';
+import {
+  type Description,
+  decodeRequest,
+  encodeDescription,
+  MAX_REQUEST_BYTES,
+  type RegionName,
+  TENSORS_PROTOCOL,
+} from './messages.ts';
+
+export interface TensorSourceInit {
+  /** Resolves to whether `peer` has passed the handshake. Other peers get only the description. */
+  readonly admits: (peer: PeerName) => Promise<boolean>;
+  readonly describe: () => Description;
+  /** Returns the content of a region, or null if it does not have this digest. */
+  readonly contentOf: (region: RegionName, digest: string) => ByteStore | null;
+}
+
+/** Serves this peer's description and tensors. Must be called before the network starts. */
+export function serveTensors({ network, clock }: { network: Network; clock: Clock }, init: TensorSourceInit): void {
+  const serve = async (channel: Channel) => {
+    const send = (bytes: Uint8Array) => withStallTimeout(clock, channel, channel.send(bytes));
+    const first = await withStallTimeout(clock, channel, channel.messages()[Symbol.asyncIterator]().next());
+    if (first.done) return channel.abort();
+    const request = decodeRequest(first.value);
+    if (request.kind === 'describe') await send(encodeDescription(init.describe()));
+    else {
+      const content = (await init.admits(channel.remote)) ? init.contentOf(request.region, request.digest) : null;
+      if (content === null) return channel.abort();
+      for (let at = request.offset; at < content.length; at += PIECE_BYTES) {
+        await send(content.subarray(at, at + PIECE_BYTES));
+      }
+    }
+    await withStallTimeout(clock, channel, channel.close());
+  };
+  network.handle(TENSORS_PROTOCOL, { maxMessageBytes: MAX_REQUEST_BYTES }, (channel) => {
+    serve(channel).catch((error) => {
+      channel.abort();
+      // The requester sees the reset, and retries or reports it.
+      if (!isFailure(error)) throw error;
+    });
+  });
+}

@@ -1,0 +1,129 @@
+"""Finds the tensors of a model and gives them names that are the same on every peer."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any, Literal
+
+import torch
+from torch import Tensor, nn
+from torch.optim import Optimizer
+
+from ._errors import MurmurationError
+
+PROBE_VALUES = 8
+PRECISIONS = {torch.bfloat16: "bfloat16", torch.float16: "float16"}
+# Classes that shard a model across processes, by name, so that their packages need not be imported.
+SHARDING = {
+    "FullyShardedDataParallel": "FSDP",
+    "FSDPModule": "FSDP",
+    "DTensor": "FSDP or tensor parallelism",
+    "DeepSpeedEngine": "DeepSpeed",
+}
+
+
+@dataclass(frozen=True, eq=False)
+class ModelTensor:
+    name: str
+    role: Literal["trainable", "frozen", "buffer"]
+    tensor: Tensor
+    # The module and attribute of a buffer. A forward pass may replace a buffer instead of updating it in place.
+    owner: tuple[nn.Module, str] | None = None
+
+    @property
+    def data(self) -> Tensor:
+        """The current values, with complex numbers as pairs. Writing to them does not invalidate autograd graphs."""
+        data: Tensor = (self.tensor if self.owner is None else getattr(*self.owner)).data
+        return torch.view_as_real(data) if data.is_complex() else data
+
+    def describe(self) -> dict[str, Any]:
+        data = self.data
+        is_float = data.is_floating_point()
+        return {
+            "name": self.name,
+            "role": self.role,
+            "shape": [*data.shape] if is_float else [*data.shape, 2],
+            "precision": PRECISIONS.get(data.dtype, "float32") if is_float else "integer",
+            "probe": _probe(data) if is_float and self.role != "trainable" else [],
+        }
+
+
+def tensors_of(model: nn.Module, optimizers: Sequence[Optimizer]) -> list[ModelTensor]:
+    """Lists the parameters and persistent buffers of a model, and any other parameters that its optimizers update."""
+    _refuse_sharding([*model.modules(), *model.parameters()])
+    found: dict[int, ModelTensor] = {}
+    for each in _module_tensors(model, ""):
+        # Tied weights are one tensor, known by the first of their names in alphabetical order.
+        if id(each.tensor) not in found or each.name < found[id(each.tensor)].name:
+            found[id(each.tensor)] = each
+    optimized = [parameter for each in optimizers for group in each.param_groups for parameter in group["params"]]
+    if not any(id(parameter) in found for parameter in optimized):
+        raise _invalid("optimizer: it updates no parameter of the model; create it from model.parameters()")
+    extra = [parameter for parameter in optimized if id(parameter) not in found and parameter.requires_grad]
+    for index, parameter in enumerate(extra):
+        found[id(parameter)] = ModelTensor(f"optimizer.{index}", "trainable", parameter)
+    for each in found.values():
+        if nn.parameter.is_lazy(each.tensor) or (each.tensor.is_meta and each.role == "trainable"):
+            raise _invalid(f"model: {each.name} has no values yet; initialize the model before joining")
+    # Offloaded, sparse and quantized tensors are never trained here, and each peer keeps its own.
+    return [each for each in found.values() if each.role == "trainable" or _is_plain(each)]
+
+
+def _module_tensors(module: nn.Module, prefix: str) -> Iterator[ModelTensor]:
+    if isinstance(module, (nn.parallel.DistributedDataParallel, nn.DataParallel)):
+        module = module.module
+    # torch.compile wraps a module too.
+    module = module._modules.get("_orig_mod") or module
+    parameters = dict(module.named_parameters(recurse=False, remove_duplicate=False))
+    buffers = dict(module.named_buffers(recurse=False, remove_duplicate=False))
+    # torch.nn.utils.prune replaces `weight` with `weight_orig` and `weight_mask`. Each peer keeps its own masks.
+    pruned = [name[:-5] for name in parameters if name.endswith("_orig") and f"{name[:-5]}_mask" in buffers]
+    for name in pruned:
+        parameters[name] = parameters.pop(f"{name}_orig")
+        del buffers[f"{name}_mask"]
+    for name, parameter in parameters.items():
+        plain_name = re.sub(r"parametrizations\.(\w+)\.original$", r"\1", prefix + name)
+        yield ModelTensor(plain_name, "trainable" if parameter.requires_grad else "frozen", parameter)
+    for name, buffer in buffers.items():
+        if name not in module._non_persistent_buffers_set:
+            yield ModelTensor(prefix + name, "buffer", buffer, (module, name))
+    for name, child in module._modules.items():
+        if child is not None:
+            yield from _module_tensors(child, f"{prefix}{name}.")
+
+
+def _is_plain(each: ModelTensor) -> bool:
+    tensor = each.tensor
+    if tensor.is_meta or tensor.is_quantized or tensor.layout != torch.strided:
+        return False
+    return each.role == "buffer" or (type(tensor) is nn.Parameter and tensor.element_size() > 1)
+
+
+def _probe(data: Tensor) -> list[float]:
+    count = min(PROBE_VALUES, data.numel())
+    indices = torch.tensor([k * data.numel() // count for k in range(count)], dtype=torch.long, device=data.device)
+    values: list[float] = data.reshape(-1)[indices].float().nan_to_num(0, 0, 0).tolist()
+    return values
+
+
+def _refuse_sharding(parts: Sequence[object]) -> None:
+    names = {base.__name__ for kind in {type(part) for part in parts} for base in kind.__mro__}
+    # DeepSpeed's ZeRO stage 3 marks the parameters that it has partitioned.
+    if any(hasattr(part, "ds_id") for part in parts):
+        names.add("DeepSpeedEngine")
+    for name, system in SHARDING.items():
+        if name in names:
+            raise unsupported(system)
+
+
+def unsupported(system: str) -> MurmurationError:
+    return _invalid(
+        f"model: {system} is not supported, because a peer needs the whole model; "
+        "use DistributedDataParallel for the GPUs of one site"
+    )
+
+
+def _invalid(message: str) -> MurmurationError:
+    return MurmurationError("CONFIG_INVALID", message)

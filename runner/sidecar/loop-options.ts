@@ -1,0 +1,112 @@
+import * as z from 'zod';
+import { hostAddress, toMultiaddr } from '../../protocols/transports/libp2p/host-port.ts';
+import { MurmurError } from '../../src/support/errors.ts';
+import { MAX_PEERS, MIN_BUDGET_BYTES_PER_SECOND } from '../../src/swarm-config.ts';
+import { FIRST_PORT, hasLauncher, launchedPlace } from '../launcher-environment.ts';
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+const addresses = z.array(z.string().max(256)).max(64);
+const path = z.string().min(1);
+
+/** The options of `murmuration.join` and `joinSwarm`. `JoinOptions` in api/swarm/join-swarm.ts documents them. */
+export const loopOptionsSchema = z
+  .strictObject({
+    peers: z.int().min(1).max(MAX_PEERS),
+    shard: z.int().min(0),
+    listen: addresses,
+    announce: addresses,
+    join: addresses,
+    key: path,
+    allow: path,
+    state: path,
+    budget: z.number().min(MIN_BUDGET_BYTES_PER_SECOND),
+    events: path,
+    metrics: z.int().min(0).max(65_535),
+  })
+  .partial();
+export type LoopOptions = z.infer<typeof loopOptionsSchema>;
+
+/** The options with their defaults. `peers` is undefined if it has to be learned from the swarm. */
+export interface ResolvedOptions extends LoopOptions {
+  readonly listen: string[];
+  readonly announce: string[];
+  readonly join: string[];
+}
+
+const asList = (text: string) => text.split(',').map((each) => each.trim());
+/** Each of these options can also be set by the variable `MURMUR_<OPTION>`. `MURMUR_KEY` holds the key itself. */
+const variables = {
+  peers: Number,
+  shard: Number,
+  listen: asList,
+  announce: asList,
+  join: asList,
+  allow: String,
+  state: String,
+  budget: Number,
+  events: String,
+  metrics: Number,
+};
+
+/**
+ * Fills in the options that the loop did not pass: first from the `MURMUR_*` variables, and then from the launcher.
+ * Throws CONFIG_INVALID.
+ *
+ * @param inGroup Whether the launcher's ranks belong to a process group inside this peer.
+ */
+export function resolveLoopOptions(given: LoopOptions, env: Environment, inGroup: boolean): ResolvedOptions {
+  const explicit = { ...optionsIn(env), ...given };
+  const options = inGroup || !hasLauncher(env) ? explicit : withLauncherDefaults(explicit, env);
+  const { join = [], announce = [], shard } = options;
+  const peers = options.peers ?? (join.length === 0 ? 1 : undefined);
+  if (peers !== undefined && shard !== undefined && shard >= peers) {
+    const problem = `the run has shards 0 to ${peers - 1}, got ${shard}`;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'shard', problem, hint: 'choose one in that range' });
+  }
+  const listen = options.listen ?? [defaultListen(peers, join)];
+  return {
+    ...options,
+    peers,
+    // As in DDP, the peer that the others join has rank 0.
+    shard: shard ?? (join.length === 0 ? 0 : undefined),
+    listen: listen.map((address) => toMultiaddr(address, 'listen')),
+    announce: announce.map((address) => toMultiaddr(address, 'announce')),
+    join: join.map((address) => toMultiaddr(address, 'join')),
+  };
+}
+
+function defaultListen(peers: number | undefined, join: readonly string[]): string {
+  if (join.length > 0) return '0.0.0.0:0';
+  return peers === 1 ? '127.0.0.1:0' : `0.0.0.0:${FIRST_PORT}`;
+}
+
+function optionsIn(env: Environment): LoopOptions {
+  const options: Record<string, unknown> = {};
+  for (const [option, parse] of Object.entries(variables)) {
+    const field = `MURMUR_${option.toUpperCase()}`;
+    const text = env[field]?.trim();
+    if (!text) continue;
+    const { error } = loopOptionsSchema.safeParse({ [option]: parse(text) });
+    if (error !== undefined) {
+      const problem = `${text} is not a valid value (${error.issues[0]!.message})`;
+      throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: 'correct or unset the variable' });
+    }
+    options[option] = parse(text);
+  }
+  return options;
+}
+
+/** A launcher that started a single process, such as a Slurm batch script, does not place it in a larger swarm. */
+function withLauncherDefaults(options: LoopOptions, env: Environment): LoopOptions {
+  if (options.listen !== undefined) return options;
+  const { rank, size, localRank, firstHost } = launchedPlace(env);
+  if (size === 1 || (size !== null && size !== (options.peers ?? size))) return options;
+  return {
+    ...(size !== null && { peers: size }),
+    shard: rank,
+    listen: [`0.0.0.0:${FIRST_PORT + localRank}`],
+    join: [hostAddress(firstHost, FIRST_PORT)],
+    ...options,
+  };
+}

@@ -1,0 +1,88 @@
+import * as z from 'zod';
+import { MAX_LOGGED_NAME_LENGTH, MAX_LOGGED_NAMES } from '../../peer/events/events.ts';
+import { CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
+import { tensorsSchema } from '../../peer/sidecar/model-layout.ts';
+import type { Failure } from '../../src/support/errors.ts';
+import { loopOptionsSchema } from './loop-options.ts';
+
+/** The version of the protocol between a client and its sidecar. See README.md. */
+export const SIDECAR_PROTOCOL_VERSION = 1;
+/** The number of chunks in the transfer buffer, and thus in flight. */
+export const BUFFER_SLOTS = 4;
+
+const count = z.int().min(0);
+const chunk = { slot: count.max(BUFFER_SLOTS - 1), offset: count, count: count.max(CHUNK_VALUES) };
+
+export const requestSchema = z.discriminatedUnion('op', [
+  z.strictObject({
+    op: z.literal('open'),
+    version: z.literal(SIDECAR_PROTOCOL_VERSION),
+    framework: z.string().max(64),
+    name: z.string().max(256),
+    optimizer: z.enum(['linear', 'adaptive']),
+    /** Whether the launcher's ranks belong to a process group inside this peer, and so say nothing about the swarm. */
+    inGroup: z.boolean(),
+    options: loopOptionsSchema,
+    tensors: tensorsSchema,
+  }),
+  z.strictObject({ op: z.literal('upload'), region: z.enum(['start', 'constants', 'weights', 'buffers']), ...chunk }),
+  z.strictObject({ op: z.literal('download'), region: z.enum(['constants', 'weights', 'shared', 'buffers']), ...chunk }),
+  z.strictObject({ op: z.literal('join') }),
+  z.strictObject({ op: z.literal('sync'), steps: count }),
+  z.strictObject({
+    op: z.literal('log'),
+    steps: count,
+    values: z
+      .record(z.string().max(MAX_LOGGED_NAME_LENGTH), z.number())
+      .refine((values) => Object.keys(values).length <= MAX_LOGGED_NAMES, `at most ${MAX_LOGGED_NAMES} values`),
+  }),
+  z.strictObject({ op: z.literal('finish'), steps: count }),
+]);
+export type Request = z.input<typeof requestSchema>;
+
+/** What a finished peer reports to the user's loop. */
+export interface LoopSummary {
+  /** A hash of the trainable weights. It is equal on all peers that hold the same weights. */
+  readonly fingerprint: string;
+  /** Whether all peers that finished together hold the same model. If false, a warning gives the reason. */
+  readonly complete: boolean;
+  /** The number of optimizer steps that this process has taken. */
+  readonly steps: number;
+  /** The number of syncs, including those before a restart. */
+  readonly syncs: number;
+  /** All bytes that this peer has sent and received, including encryption and control messages. */
+  readonly bytesSent: number;
+  readonly bytesReceived: number;
+  /** The total time for which syncs blocked the loop. */
+  readonly blockedSeconds: number;
+}
+
+/** The response to each request. */
+export interface Responses {
+  readonly open: {
+    /** The path of the transfer buffer. The sidecar deletes the file at the next request. */
+    readonly buffer: string;
+    readonly slots: number;
+    readonly chunkValues: number;
+    /** The names of the tensors in each region, in order. The `start` and `shared` regions hold those of `weights`. */
+    readonly regions: Readonly<Record<'weights' | 'constants' | 'buffers', readonly string[]>>;
+  };
+  readonly upload: object;
+  readonly download: object;
+  readonly join: {
+    readonly shard: number;
+    readonly peers: number;
+    readonly step: number;
+    readonly addresses: readonly string[];
+    readonly hasNewConstants: boolean;
+    readonly stepsToSync: number;
+  };
+  readonly sync: { readonly stepsToSync: number };
+  readonly log: object;
+  readonly finish: LoopSummary;
+}
+
+/** The response to a request that failed. The sidecar exits after sending it. */
+export interface FailureResponse {
+  readonly error: { readonly message: string; readonly failure: Failure };
+}

@@ -1,0 +1,118 @@
+import { randomBytes } from 'node:crypto';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { StateFolder } from '../../peer/checkpoint/state-folder.ts';
+import type { PeerEvent } from '../../peer/events/events.ts';
+import { FileSpool } from '../../peer/machine/file-spool.ts';
+import { memoryOfProcess } from '../../peer/machine/process-memory.ts';
+import { startupTimeoutMs } from '../../peer/membership/bootstrap.ts';
+import { OwnShard } from '../../peer/membership/shard-assignment.ts';
+import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
+import { Sidecar } from '../../peer/sidecar/sidecar.ts';
+import { sidecarConfigOf } from '../../peer/sidecar/sidecar-config.ts';
+import { fetchDescription } from '../../protocols/tensors/tensor-fetch.ts';
+import { identityKey } from '../../protocols/transports/libp2p/identity-key.ts';
+import { createLibp2pNetwork, type Libp2pNetworkInit } from '../../protocols/transports/libp2p/network.ts';
+import { isExternallyReachable } from '../../protocols/transports/libp2p/own-addresses.ts';
+import { manifestDigest } from '../../src/run-identity.ts';
+import { Identity } from '../../src/sum/identity.ts';
+import { sleep } from '../../src/support/clock.ts';
+import { nodeDisk } from '../../src/support/disk.ts';
+import { isFailure } from '../../src/support/errors.ts';
+import type { CreateSpool } from '../../src/support/spool.ts';
+import { systemClock } from '../../src/support/system-clock.ts';
+import { allowedPeers } from '../allowed-peers.ts';
+import { readRunKey } from '../run-key.ts';
+import { ownLoopSinks } from '../sinks/own-loop-sinks.ts';
+import { resolveLoopOptions } from './loop-options.ts';
+import type { Request } from './messages.ts';
+
+const REDIAL_MS = 500;
+
+export interface OpenedSidecar {
+  readonly sidecar: Sidecar;
+  readonly peers: number;
+  readonly shard: OwnShard;
+  readonly addresses: () => readonly string[];
+  readonly createSpool: CreateSpool;
+  /** Stops the sidecar, and releases the state folder and the event sinks. */
+  close(): Promise<void>;
+}
+
+/**
+ * Creates a sidecar on the real network, clock and disk. Throws CONFIG_INVALID, STATE_UNUSABLE or JOIN_FAILED.
+ *
+ * @param notify Receives the lines that the user should see: warnings, and what the peer is waiting for.
+ */
+export async function openSidecar(
+  { name, framework, optimizer, inGroup, options: given }: Extract<Request, { op: 'open' }>,
+  model: ModelLayout,
+  notify: (line: string) => void,
+): Promise<OpenedSidecar> {
+  const options = resolveLoopOptions(given, process.env, inGroup);
+  const sharedKey = await readRunKey(options.key);
+  const allowed = options.allow === undefined ? null : await allowedPeers(options.allow);
+  const state = options.state === undefined ? null : await StateFolder.open(nodeDisk, options.state);
+  try {
+    const privateKey = (await state?.key(identityKey)) ?? identityKey.read(await identityKey.draw());
+    const access = { privateKey, sharedKey, allowed };
+    const peers = options.peers ?? (await peersOfSwarm(access, options.join));
+    const config = sidecarConfigOf(model, peers);
+    const run = { name, peers, parameters: config.layout.size };
+    const eventsFile = options.events ?? (options.state === undefined ? null : join(options.state, 'events.jsonl'));
+    const digest = manifestDigest(config.manifest);
+    const sinks = await ownLoopSinks({ run, digest, eventsFile, metricsPort: options.metrics ?? null });
+    const emit = (event: PeerEvent) => {
+      sinks.event(event);
+      const line = noticeOf(event, sharedKey !== null);
+      if (line !== null) notify(line);
+    };
+    const network = await createLibp2pNetwork({ ...access, listen: options.listen, announce: options.announce });
+    const createSpool = () => new FileSpool(tmpdir());
+    const shard = new OwnShard(options.shard ?? null);
+    const identity = new Identity(network.self, () => randomBytes(8).readBigUInt64BE());
+    const settings = { join: options.join, budget: options.budget ?? null, state: options.state ?? null };
+    const sidecar = new Sidecar(
+      { network, clock: systemClock, disk: nodeDisk, createSpool, memory: memoryOfProcess },
+      { ...settings, config, model, run, framework, optimizer, shard, identity, emit },
+    );
+    const close = async () => {
+      await sidecar.stop();
+      await Promise.all([sinks.end(), state?.close()]);
+    };
+    return { sidecar, peers, shard, addresses: () => network.addresses, createSpool, close };
+  } catch (error) {
+    await state?.close();
+    throw error;
+  }
+}
+
+/** Asks a peer at one of the addresses how many peers the run has. Throws JOIN_FAILED. */
+async function peersOfSwarm(access: Omit<Libp2pNetworkInit, 'listen'>, addresses: readonly string[]): Promise<number> {
+  const network = await createLibp2pNetwork({ ...access, listen: [] });
+  const deadlineMs = systemClock.nowMs() + startupTimeoutMs(1);
+  await network.start();
+  try {
+    for (;;) {
+      try {
+        return (await fetchDescription({ network, clock: systemClock }, await network.dial(addresses))).peers;
+      } catch (error) {
+        const isTransient = isFailure(error, 'JOIN_FAILED') || isFailure(error, 'STREAM_CLOSED');
+        if (!isTransient || systemClock.nowMs() > deadlineMs) throw error;
+        await sleep(systemClock, REDIAL_MS);
+      }
+    }
+  } finally {
+    await network.stop();
+  }
+}
+
+function noticeOf(event: PeerEvent, hasKey: boolean): string | null {
+  if (event.type === 'warning') return event.message;
+  if (event.type === 'waiting') {
+    const problem = event.problem === undefined ? '' : ` (${event.problem})`;
+    return `waiting for peers: ${event.members} of ${event.planned} have joined${problem}`;
+  }
+  if (event.type !== 'listening' || hasKey || !event.addresses.some(isExternallyReachable)) return null;
+  return 'listening without a key, so anyone who can reach the port can join; pass the same key file to every peer';
+}

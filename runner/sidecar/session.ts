@@ -1,0 +1,128 @@
+import { CHUNK_VALUES, requireFiniteWeights } from '../../peer/sidecar/loop-weights.ts';
+import { type ModelLayout, modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
+import { bytesOf, RegionWriter } from '../../peer/sidecar/region.ts';
+import type { RegionName } from '../../protocols/tensors/messages.ts';
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
+import { BUFFER_SLOTS, type LoopSummary, type Request, type Responses } from './messages.ts';
+import { type OpenedSidecar, openSidecar } from './open-sidecar.ts';
+import { TransferBuffer } from './transfer-buffer.ts';
+
+type RequestOf<Op> = Extract<Request, { op: Op }>;
+
+/** Serves the requests of one client, after its `open` request. See README.md. */
+export class Session {
+  readonly #model: ModelLayout;
+  readonly #opened: OpenedSidecar;
+  readonly #buffer = TransferBuffer.create(BUFFER_SLOTS, CHUNK_VALUES);
+  readonly #chunk = new Float32Array(CHUNK_VALUES);
+  /** The region that is being uploaded. */
+  #writer: RegionWriter | null = null;
+  #phase: 'opened' | 'uploading' | 'training' | 'finished' = 'opened';
+
+  private constructor(model: ModelLayout, opened: OpenedSidecar) {
+    this.#model = model;
+    this.#opened = opened;
+  }
+
+  /** Throws CONFIG_INVALID, STATE_UNUSABLE or JOIN_FAILED. */
+  static async open(request: RequestOf<'open'>, notify: (line: string) => void): Promise<Session> {
+    const model = modelLayoutOf(request.tensors);
+    return new Session(model, await openSidecar(request, model, notify));
+  }
+
+  /** The response to the `open` request. */
+  get opening(): Responses['open'] {
+    const { trainable, constants, copiesConstants, buffers } = this.#model;
+    const namesOf = ({ tensors }: TensorLayout) => tensors.map(({ name }) => name);
+    return {
+      buffer: this.#buffer.path,
+      slots: BUFFER_SLOTS,
+      chunkValues: CHUNK_VALUES,
+      regions: { weights: namesOf(trainable), constants: copiesConstants ? namesOf(constants) : [], buffers: namesOf(buffers) },
+    };
+  }
+
+  async handle(request: Exclude<Request, { op: 'open' }>): Promise<object> {
+    const { sidecar } = this.#opened;
+    if (this.#phase === 'opened') {
+      this.#buffer.unlink();
+      this.#phase = 'uploading';
+    }
+    sidecar.check();
+    switch (request.op) {
+      case 'upload':
+        this.#upload(request);
+        return {};
+      case 'download':
+        this.#buffer.write(request.slot, this.#download(request));
+        return {};
+      case 'join':
+        return this.#join();
+      case 'sync':
+        sidecar.sync.commit(request.steps, sidecar.loss);
+        await sidecar.sync.waitForPeers(request.steps);
+        return { stepsToSync: sidecar.sync.stepsToSync } satisfies Responses['sync'];
+      case 'log':
+        sidecar.log(request.values, request.steps);
+        return {};
+      case 'finish':
+        return this.#finish(request.steps);
+    }
+  }
+
+  /** Leaves the swarm if the loop has not finished, and releases everything. */
+  async close(): Promise<void> {
+    this.#buffer.unlink();
+    try {
+      if (this.#phase === 'training') await this.#opened.sidecar.leave();
+    } finally {
+      await this.#opened.close();
+    }
+  }
+
+  #upload({ region, slot, offset, count }: RequestOf<'upload'>): void {
+    const { sidecar, createSpool } = this.#opened;
+    const values = this.#chunk.subarray(0, count);
+    this.#buffer.read(slot, values);
+    if (region === 'weights') {
+      sidecar.sync.upload(values, offset);
+      return;
+    }
+    const layout = sidecar.tensors.layouts[region];
+    if (region === 'start') requireFiniteWeights(layout, values, offset);
+    if (offset === 0) this.#writer = new RegionWriter(createSpool());
+    this.#writer!.append(bytesOf(values));
+    if (offset + count === layout.size) sidecar.tensors.regions[region] = this.#writer!.finish();
+  }
+
+  #download({ region, offset, count }: RequestOf<'download'>): Float32Array {
+    const { sidecar } = this.#opened;
+    if (region === 'weights') return sidecar.sync.download(offset, count);
+    if (region === 'shared') return sidecar.weights.shared(offset, count);
+    return this.#readRegion(region, offset, count);
+  }
+
+  #readRegion(region: RegionName, offset: number, count: number): Float32Array {
+    const values = this.#chunk.subarray(0, count);
+    this.#opened.sidecar.tensors.regions[region]!.content.readInto(bytesOf(values), values.BYTES_PER_ELEMENT * offset);
+    return values;
+  }
+
+  async #join(): Promise<Responses['join']> {
+    const { sidecar, shard, peers, addresses } = this.#opened;
+    await sidecar.join();
+    this.#phase = 'training';
+    const { step, tensors, sync } = sidecar;
+    const { hasNewConstants } = tensors;
+    return { shard: shard.number, peers, step, addresses: addresses(), hasNewConstants, stepsToSync: sync.stepsToSync };
+  }
+
+  async #finish(steps: number): Promise<LoopSummary> {
+    const { sidecar } = this.#opened;
+    sidecar.sync.commit(steps, sidecar.loss);
+    const { report, isComplete } = await sidecar.finish();
+    this.#phase = 'finished';
+    const { fingerprint, localSteps, rounds, bytesSent, bytesReceived, blockedSeconds } = report;
+    return { fingerprint, complete: isComplete, steps: localSteps, syncs: rounds, bytesSent, bytesReceived, blockedSeconds };
+  }
+}

@@ -1,0 +1,66 @@
+/**
+ * The child process that serves a user's own training loop. It answers one request per line of standard input, and
+ * leaves the swarm when that stream closes, which it also does if the parent dies. See README.md.
+ */
+import '../../src/support/polyfill.ts';
+import { createInterface } from 'node:readline';
+import { check } from '../../scenarios/check.ts';
+import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { printable } from '../../src/support/printable.ts';
+import { type FailureResponse, requestSchema } from './messages.ts';
+import { Session } from './session.ts';
+
+/** Time for the other side of a failed handshake to ask for this peer's tensors, so that both can name the difference. */
+const LINGER_MS = 500;
+
+let session: Session | null = null;
+let isExiting = false;
+
+function notify(line: string): void {
+  process.stderr.write(`${printable(line)}\n`);
+}
+
+async function respond(line: string): Promise<object> {
+  const naming = { name: 'the request', hint: (field: string) => `check the value of ${field.replace(/^options\./, '')}` };
+  const request = check(requestSchema, JSON.parse(line), naming);
+  if (request.op !== 'open') return session!.handle(request);
+  session = await Session.open(request, notify);
+  return session.opening;
+}
+
+async function exit(status: number): Promise<void> {
+  if (isExiting) return;
+  isExiting = true;
+  // The client has the first error already, and a failure while leaving would only hide it.
+  await session?.close().catch(() => {});
+  process.exit(status);
+}
+
+function failureResponse(error: unknown): FailureResponse {
+  if (isFailure(error)) return { error: { message: error.message, failure: error.failure } };
+  const problem = error instanceof Error ? (error.stack ?? error.message) : String(error);
+  const hint = error instanceof RangeError ? 'the machine may be out of memory' : 'please report this as a bug';
+  return failureResponse(new MurmurError({ code: 'PEER_FAILED', peer: 'process', problem, hint }));
+}
+
+async function serve(line: string): Promise<void> {
+  if (isExiting) return;
+  try {
+    process.stdout.write(`${JSON.stringify(await respond(line))}\n`);
+  } catch (error) {
+    if (isFailure(error, 'TENSORS_DIFFER')) await new Promise((resolve) => setTimeout(resolve, LINGER_MS));
+    process.stdout.write(`${JSON.stringify(failureResponse(error))}\n`);
+    await exit(1);
+  }
+}
+
+// Terminals and Slurm signal all processes of a job. The loop may want to handle the signal and finish first.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const) process.on(signal, () => {});
+for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
+
+let served = Promise.resolve();
+createInterface({ input: process.stdin })
+  .on('line', (line) => {
+    served = served.then(() => serve(line));
+  })
+  .on('close', () => void exit(0));

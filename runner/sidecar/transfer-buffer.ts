@@ -1,0 +1,67 @@
+import { randomUUID } from 'node:crypto';
+import { closeSync, existsSync, openSync, readSync, rmSync, writeSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+const FLOAT_BYTES = Float32Array.BYTES_PER_ELEMENT;
+const SHARED_MEMORY_FOLDER = '/dev/shm';
+
+/**
+ * A small file through which a client and its sidecar pass chunks of tensors. Where the system has shared memory, the
+ * file lives there. Copying through it is several times faster than a pipe.
+ */
+export class TransferBuffer {
+  readonly path: string;
+  readonly #descriptor: number;
+  readonly #slotBytes: number;
+
+  /** Opens the buffer that the other process has created. */
+  constructor(path: string, chunkValues: number, flags = 'r+') {
+    this.path = path;
+    this.#descriptor = openSync(path, flags, 0o600);
+    this.#slotBytes = FLOAT_BYTES * chunkValues;
+  }
+
+  /** Creates a buffer. The space is reserved at once, because a mapped page that cannot be stored kills the process. */
+  static create(slots: number, chunkValues: number): TransferBuffer {
+    const createIn = (folder: string) => {
+      const path = join(folder, `murmur-${randomUUID()}`);
+      try {
+        const buffer = new TransferBuffer(path, chunkValues, 'wx+');
+        for (let slot = 0; slot < slots; slot++) buffer.write(slot, new Float32Array(chunkValues));
+        return buffer;
+      } catch (error) {
+        rmSync(path, { force: true });
+        throw error;
+      }
+    };
+    try {
+      if (existsSync(SHARED_MEMORY_FOLDER)) return createIn(SHARED_MEMORY_FOLDER);
+    } catch {
+      // Containers often have little shared memory, or none that is writable.
+    }
+    return createIn(tmpdir());
+  }
+
+  /** Copies `values` into a slot, starting at the value with index `at`. */
+  write(slot: number, values: Float32Array, at = 0): void {
+    const position = slot * this.#slotBytes + FLOAT_BYTES * at;
+    for (let done = 0; done < values.byteLength; ) {
+      done += writeSync(this.#descriptor, values, done, values.byteLength - done, position + done);
+    }
+  }
+
+  /** Fills `into` from a slot, starting at the value with index `at`. */
+  read(slot: number, into: Float32Array, at = 0): void {
+    readSync(this.#descriptor, into, 0, into.byteLength, slot * this.#slotBytes + FLOAT_BYTES * at);
+  }
+
+  /** Deletes the file. Both processes can keep using it. */
+  unlink(): void {
+    rmSync(this.path, { force: true });
+  }
+
+  close(): void {
+    closeSync(this.#descriptor);
+  }
+}
