@@ -139,7 +139,9 @@ async function bundleSidecar(): Promise<void> {
     platform: 'node',
     target: 'node20',
     external: ['msgpackr-extract'],
-    banner: { js: "import { createRequire as requireAt } from 'node:module';const require = requireAt(import.meta.url);" },
+    banner: {
+      js: "import { createRequire as requireAt } from 'node:module';const require = requireAt(import.meta.url);",
+    },
     legalComments: 'eof',
     minifyWhitespace: true,
     minifySyntax: true,

@@ -16,10 +16,10 @@ export type {
   LossProbe,
 } from '../peer/replica/learner.ts';
 export type { LocalWeights } from '../peer/replica/local-weights.ts';
+export type { LoopSummary } from '../runner/sidecar/messages.ts';
 export { MurmurError } from '../src/support/errors.ts';
 export type { PeerResult, SwarmDefinition } from './swarm/definition.ts';
-export type { LoopSummary } from '../runner/sidecar/messages.ts';
 export { type JoinOptions, joinSwarm } from './swarm/join-swarm.ts';
-export type { FitCallback, Swarm } from './swarm/swarm-handle.ts';
 export { type RunPeerOptions, runPeer } from './swarm/run-peer.ts';
 export { type SimulateOptions, simulate } from './swarm/simulate.ts';
+export type { FitCallback, Swarm } from './swarm/swarm-handle.ts';

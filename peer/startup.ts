@@ -46,7 +46,9 @@ export async function startUp(components: StartupComponents, init: StartupInit):
   await checkpoints.load();
   const joined = bootstrap.join(init.join);
   if (shard.known === null) {
-    const agreed = joined.then(() => agreeOnShard({ clock, members }, { self: network.self, planned: config.peers, signal }));
+    const agreed = joined.then(() =>
+      agreeOnShard({ clock, members }, { self: network.self, planned: config.peers, signal }),
+    );
     [shard.known] = await Promise.all([agreed, replica?.prepare()]);
   }
   const [{ backend, shardSamples, testSamples }] = await Promise.all([startReplica(components, init), joined]);

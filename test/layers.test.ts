@@ -182,7 +182,9 @@ describe('files', () => {
     });
     expect(unused.map(({ path }) => path)).toEqual([]);
     // The body of a thread or child process answers messages rather than imports.
-    const silent = sources.filter(({ path, exports }) => !exports && !entries(path) && !/-(thread|process)\.ts$/.test(path));
+    const silent = sources.filter(
+      ({ path, exports }) => !exports && !entries(path) && !/-(thread|process)\.ts$/.test(path),
+    );
     expect(silent.map(({ path }) => path)).toEqual(['src/support/polyfill.ts']);
   });
 });

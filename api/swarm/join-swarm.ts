@@ -3,7 +3,13 @@ import type { ModelTensor } from '../../peer/sidecar/model-layout.ts';
 import { PROBE_VALUES } from '../../protocols/tensors/messages.ts';
 import { SIDECAR_PROTOCOL_VERSION } from '../../runner/sidecar/messages.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { type LayersModelLike, type LoopTensor, tensorsOfModel, tensorsOfRecord, type VariableLike } from './loop-tensors.ts';
+import {
+  type LayersModelLike,
+  type LoopTensor,
+  tensorsOfModel,
+  tensorsOfRecord,
+  type VariableLike,
+} from './loop-tensors.ts';
 import { SidecarClient } from './sidecar-client.ts';
 import { Swarm } from './swarm-handle.ts';
 import { TensorTransfer } from './tensor-transfer.ts';
@@ -58,10 +64,24 @@ const LINEAR_OPTIMIZERS = ['SGD', 'Momentum'];
  * @throws MurmurError with the code CONFIG_INVALID, ADDRESS_UNAVAILABLE, JOIN_FAILED, TENSORS_DIFFER or STATE_UNUSABLE
  */
 export async function joinSwarm(options: JoinOptions): Promise<Swarm> {
-  const { model, tensors: record, optimizer = optimizerOf(model), listen, announce, join, onWarning, ...rest } = options;
+  const {
+    model,
+    tensors: record,
+    optimizer = optimizerOf(model),
+    listen,
+    announce,
+    join,
+    onWarning,
+    ...rest
+  } = options;
   if ((model === undefined) === (record === undefined)) {
     const hint = 'pass either a tf.LayersModel as model, or named weights as tensors';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem: 'exactly one source of weights is needed', hint });
+    throw new MurmurError({
+      code: 'CONFIG_INVALID',
+      field: 'model',
+      problem: 'exactly one source of weights is needed',
+      hint,
+    });
   }
   const tensors = model === undefined ? tensorsOfRecord(record!) : tensorsOfModel(model);
   const client = new SidecarClient(onWarning ?? ((message) => console.warn(`murmuration: ${message}`)));
@@ -99,7 +119,13 @@ async function describe({ name, shape, role, read }: LoopTensor): Promise<ModelT
   const values = role === 'trainable' ? new Float32Array() : await read();
   const length = Math.min(PROBE_VALUES, values.length);
   const probe = Array.from({ length }, (_, index) => values[Math.floor((index * values.length) / length)]!);
-  return { name, shape: [...shape], role, precision: 'float32', probe: probe.map((each) => (Number.isFinite(each) ? each : 0)) };
+  return {
+    name,
+    shape: [...shape],
+    role,
+    precision: 'float32',
+    probe: probe.map((each) => (Number.isFinite(each) ? each : 0)),
+  };
 }
 
 function optimizerOf(model: LayersModelLike | undefined): 'linear' | 'adaptive' {

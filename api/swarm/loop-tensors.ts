@@ -41,7 +41,8 @@ export interface LoopTensor extends Pick<ModelTensor, 'name' | 'role'> {
 /** Wraps named arrays and variables. Throws CONFIG_INVALID for anything else. */
 export function tensorsOfRecord(tensors: Readonly<Record<string, Float32Array | VariableLike>>): LoopTensor[] {
   return Object.entries(tensors).map(([name, tensor]) => {
-    if (!(tensor instanceof Float32Array)) return variableTensor(name, tensor, tensor?.trainable ? 'trainable' : 'frozen');
+    if (!(tensor instanceof Float32Array))
+      return variableTensor(name, tensor, tensor?.trainable ? 'trainable' : 'frozen');
     return { name, role: 'trainable', shape: [tensor.length], read: async () => tensor, write: (fill) => fill(tensor) };
   });
 }
@@ -69,7 +70,12 @@ export function tensorsOfModel({ layers }: LayersModelLike): LoopTensor[] {
 function variableTensor(name: string, variable: VariableLike, role: ModelTensor['role']): LoopTensor {
   if (typeof variable?.assign !== 'function' || variable.dtype !== 'float32') {
     const hint = 'pass a Float32Array or a float32 tf.Variable';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: `tensors.${name}`, problem: 'has an unsupported type', hint });
+    throw new MurmurError({
+      code: 'CONFIG_INVALID',
+      field: `tensors.${name}`,
+      problem: 'has an unsupported type',
+      hint,
+    });
   }
   const { shape } = variable;
   return {

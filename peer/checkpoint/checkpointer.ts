@@ -182,18 +182,13 @@ export async function withCheckpointPath<T>(place: string, action: Promise<T>): 
   }
 }
 
-  /**
-   * Throws if the peer has reached the limit on origins (one per restart), because other peers would silently drop its
-   * updates.
-   */
-  export function checkRestartLimit(vector: ReplicaInfo['vector'], peer: PeerName, place: string): void {
-    const own = vector.filter(([origin]) => peerOf(origin) === peer);
-    if (own.length < MAX_INCARNATIONS) return;
-    const hint = 'use an empty --state folder to join as a new peer';
-    throw stateError(
-      place,
-      `this peer has been started ${own.length} times, which is the limit for one identity`,
-      hint,
-    );
-  }
-
+/**
+ * Throws if the peer has reached the limit on origins (one per restart), because other peers would silently drop its
+ * updates.
+ */
+export function checkRestartLimit(vector: ReplicaInfo['vector'], peer: PeerName, place: string): void {
+  const own = vector.filter(([origin]) => peerOf(origin) === peer);
+  if (own.length < MAX_INCARNATIONS) return;
+  const hint = 'use an empty --state folder to join as a new peer';
+  throw stateError(place, `this peer has been started ${own.length} times, which is the limit for one identity`, hint);
+}

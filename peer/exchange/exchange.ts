@@ -64,9 +64,9 @@ export interface ExchangeComponents {
 export interface ExchangeInit {
   readonly config: SwarmConfig;
   readonly strategy: {
- readonly isShared: boolean;
- readonly createCoordinator?: (components: Omit<CoordinatorComponents, 'replica'>) => Coordinator;
- };
+    readonly isShared: boolean;
+    readonly createCoordinator?: (components: Omit<CoordinatorComponents, 'replica'>) => Coordinator;
+  };
   /** The memory limit of the update log. Defaults to `defaultLogBytes`. */
   readonly logBytes: number | undefined;
   readonly onInvalid: (peer: PeerName, problem: string) => void;

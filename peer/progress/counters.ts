@@ -4,7 +4,10 @@ import type { RoundOutput } from '../replica/hosts/replica-host.ts';
 /** The window over which throughput is measured. */
 const RATE_SPAN_MS = 5_000;
 
-type CountedRound = Pick<RoundOutput, 'frame' | 'samples' | 'localSteps' | 'loss' | 'lookahead' | 'computeMs' | 'codecMs'>;
+type CountedRound = Pick<
+  RoundOutput,
+  'frame' | 'samples' | 'localSteps' | 'loss' | 'lookahead' | 'computeMs' | 'codecMs'
+>;
 
 /** A peer's running totals of rounds, bytes and time. */
 export class Counters {

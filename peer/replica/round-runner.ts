@@ -179,7 +179,7 @@ export class RoundRunner {
     return this.absorb(replay);
   }
 
-  snapshot(): EncodedSnapshot {
+  snapshot(): EncodedSnapshot<Uint8Array> {
     const snapshot = this.#replica.sum.snapshot();
     return { bytes: encodeSnapshot(snapshot, this.#components.start), vector: snapshot.vector };
   }

@@ -3,7 +3,12 @@ import * as z from 'zod';
 import { packTuple } from '../../protocols/flat-tuple.ts';
 import { encodeBlockSnapshot } from '../../protocols/snapshot/block-snapshot.ts';
 import { MAX_SAMPLES_PEERS } from '../../protocols/snapshot/constants.ts';
-import { type Description, decodeDescription, encodeDescription, MAX_DESCRIPTION_BYTES } from '../../protocols/tensors/messages.ts';
+import {
+  type Description,
+  decodeDescription,
+  encodeDescription,
+  MAX_DESCRIPTION_BYTES,
+} from '../../protocols/tensors/messages.ts';
 import { countField, decodeTuple, peerNameField, vectorField } from '../../protocols/tuples.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { concatenate } from '../../src/sum/tensor-layout.ts';
@@ -50,7 +55,10 @@ export interface OpenedCheckpoint {
  * Encodes a checkpoint piece by piece: the magic bytes, the head and its length, the residual, a block snapshot of the
  * shared sum, and the SHA-256 of all that. The residual may change between two pieces, but the shared sum must not.
  */
-export function* encodeCheckpoint(head: CheckpointHead, state: Pick<ReplicaState, 'sum' | 'residual'>): Generator<Uint8Array> {
+export function* encodeCheckpoint(
+  head: CheckpointHead,
+  state: Pick<ReplicaState, 'sum' | 'residual'>,
+): Generator<Uint8Array> {
   const hash = createHash('sha256');
   for (const piece of piecesOfCheckpoint(head, state)) {
     hash.update(piece);

@@ -60,12 +60,20 @@ export class LoopCheckpointer {
     if (file === null) return;
     const found = await withCheckpointPath(this.#path, openCheckpoint(file, pause));
     const { description } = found.head;
-    const difference = firstDifference(tensors.layouts.start.tensors, description.regions.start.tensors, 'the checkpoint');
+    const difference = firstDifference(
+      tensors.layouts.start.tensors,
+      description.regions.start.tensors,
+      'the checkpoint',
+    );
     const hint = 'give each model and each peer its own state folder';
     if (difference !== null) throw stateError(this.#path, `tensor ${difference.tensor} ${difference.problem}`, hint);
     shard.known ??= description.shard;
     if (shard.known !== description.shard) {
-      throw stateError(this.#path, `was written for shard ${description.shard}, but this peer has shard ${shard.known}`, hint);
+      throw stateError(
+        this.#path,
+        `was written for shard ${description.shard}, but this peer has shard ${shard.known}`,
+        hint,
+      );
     }
     this.#found = found;
   }

@@ -39,7 +39,10 @@ export class LoopCompletion {
     await this.#waitForTrainers();
     const isCovered = await this.#drain(false);
     if (!isCovered) {
-      node.reporter.warn('NOT_COVERED', 'timed out waiting for all live peers to receive all updates; their final models may differ');
+      node.reporter.warn(
+        'NOT_COVERED',
+        'timed out waiting for all live peers to receive all updates; their final models may differ',
+      );
     }
     return (await this.#agreeOnModel()) && isCovered;
   }
@@ -66,7 +69,8 @@ export class LoopCompletion {
     const { members, reporter } = node;
     const training = () => members.live().filter(({ status }) => status?.state !== 'finishing');
     const cancel = clock.after(LATE_MS, () => {
-      for (const member of training()) reporter.late(member, 'is still training, so this peer is waiting for it to finish');
+      for (const member of training())
+        reporter.late(member, 'is still training, so this peer is waiting for it to finish');
     });
     while (training().length > 0) await members.changes.wait();
     cancel();
@@ -77,7 +81,8 @@ export class LoopCompletion {
     const { node, clock, background } = this.#components;
     const { members, exchange } = node;
     const { inbox, source } = exchange;
-    const progress = () => node.metrics.network.traffic().sentByKind.replica + inbox.taken.total() + this.#acknowledged();
+    const progress = () =>
+      node.metrics.network.traffic().sentByKind.replica + inbox.taken.total() + this.#acknowledged();
     for (let before = -1; before !== progress(); ) {
       before = progress();
       const isCovered = await shutDownGracefully(
@@ -132,7 +137,8 @@ export class LoopCompletion {
     const others = node.members.live().flatMap(({ name, status }) => {
       return status?.state === 'finishing' ? [{ name, steps: status.samples, shard: status.shard ?? 0 }] : [];
     });
-    return [self, ...others].sort((a, b) => b.steps - a.steps || a.shard - b.shard || (a.name < b.name ? -1 : 1))[0]!.name;
+    return [self, ...others].sort((a, b) => b.steps - a.steps || a.shard - b.shard || (a.name < b.name ? -1 : 1))[0]!
+      .name;
   }
 
   async #serveUntilAlone(): Promise<void> {

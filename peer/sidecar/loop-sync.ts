@@ -13,6 +13,8 @@ import type { SyncPolicy } from './sync-policy.ts';
  */
 export type OptimizerKind = 'linear' | 'adaptive';
 
+/** How much of its own latest steps a peer expects from each other peer. Their batches differ, so it is below 1. */
+const LOOKAHEAD = 0.5;
 /** The loop waits only for peers that are at most this many rounds behind. */
 const AWAITED_ROUNDS = 2;
 
@@ -113,9 +115,6 @@ export class LoopSync {
     return values;
   }
 }
-
-/** How much of its own latest steps a peer expects from each other peer. Their batches differ, so it is below 1. */
-const LOOKAHEAD = 0.6;
 
 /**
  * Returns the factor by which a peer's steps enter the shared sum. Averaging the steps of SGD gives the step of DDP.

@@ -53,7 +53,9 @@ export function modelLayoutOf(tensors: readonly ModelTensor[]): ModelLayout {
     const problem = `${trainable.size} trainable parameters exceed the limit of ${MAX_PARAMETERS}`;
     throw invalid(problem, 'freeze some layers, or train an adapter');
   }
-  const constants = concatenate(sorted.filter(({ role, precision }) => role !== 'trainable' && precision !== 'integer'));
+  const constants = concatenate(
+    sorted.filter(({ role, precision }) => role !== 'trainable' && precision !== 'integer'),
+  );
   const buffers = concatenate(sorted.filter(({ role }) => role === 'buffer'));
   return { trainable, constants, copiesConstants: constants.size <= MAX_COPIED_CONSTANTS, buffers };
 }

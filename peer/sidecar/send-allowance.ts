@@ -40,7 +40,9 @@ export class SendAllowance {
     const nowMs = this.#clock.nowMs();
     const bytesPerSecond = Math.min(this.#budgetRate(receivers), this.#catchUpRate(receivers, isAnyBehind, nowMs));
     const isUnlimited = bytesPerSecond === Number.POSITIVE_INFINITY;
-    this.#bytes = isUnlimited ? wanted : Math.min(wanted, this.#bytes + (bytesPerSecond * (nowMs - this.#updatedMs)) / 1000);
+    this.#bytes = isUnlimited
+      ? wanted
+      : Math.min(wanted, this.#bytes + (bytesPerSecond * (nowMs - this.#updatedMs)) / 1000);
     this.#updatedMs = nowMs;
     return this.#bytes;
   }

@@ -111,7 +111,8 @@ export class SharedTensors {
       const { content } = offsets.has(name) ? source : this.regions[region]!;
       const from = WORD_BYTES * (offsets.get(name) ?? offset);
       const to = from + WORD_BYTES * size;
-      for (let at = from; at < to; at += PIECE_BYTES) writer.append(content.subarray(at, Math.min(to, at + PIECE_BYTES)));
+      for (let at = from; at < to; at += PIECE_BYTES)
+        writer.append(content.subarray(at, Math.min(to, at + PIECE_BYTES)));
     }
     this.regions[region] = writer.finish();
   }

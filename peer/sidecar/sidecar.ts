@@ -191,7 +191,11 @@ export class Sidecar {
   log(values: Readonly<Record<string, number>>, steps: number): void {
     const { reporter, metrics } = this.#node;
     const { loss, accuracy } = values;
-    this.#scores = { ...this.#scores, ...(loss !== undefined && { loss }), ...(accuracy !== undefined && { accuracy }) };
+    this.#scores = {
+      ...this.#scores,
+      ...(loss !== undefined && { loss }),
+      ...(accuracy !== undefined && { accuracy }),
+    };
     const { bytesSent } = metrics.network.traffic();
     const swarmSamples = metrics.swarm.samples() + steps;
     reporter.emit({ type: 'logged', step: this.step + steps, swarmSamples, bytesSent, values });
@@ -235,7 +239,11 @@ export class Sidecar {
     this.#node.leave();
     const sumState = await this.#replica.exclusively(() => this.#replica.sumState());
     if (sumState.fingerprintHolds) await this.#checkpoints?.save();
-    else reporter.warn('REPLICA_DRIFTED', 'the shared weights are corrupt: their fingerprint does not match the applied updates');
+    else
+      reporter.warn(
+        'REPLICA_DRIFTED',
+        'the shared weights are corrupt: their fingerprint does not match the applied updates',
+      );
     // The shared sum holds only the change, so the model's fingerprint also covers the initial weights.
     const model = createHash('sha256').update(this.tensors.regions.start!.digest).update(sumState.fingerprint);
     const fingerprint = model.digest('hex').slice(0, sumState.fingerprint.length);
@@ -248,7 +256,12 @@ export class Sidecar {
 
   #describe(): Description {
     const { config, shard } = this.#init;
-    return { peers: config.peers, shard: shard.known, standing: this.tensors.standing, regions: this.tensors.describe() };
+    return {
+      peers: config.peers,
+      shard: shard.known,
+      standing: this.tensors.standing,
+      regions: this.tensors.describe(),
+    };
   }
 
   /** Names the first tensor in which a peer's model differs. */

@@ -65,7 +65,10 @@ export async function agreeOnStart(components: AgreementComponents, shard: numbe
 export function warnOfConstants({ reporter }: SwarmNode, differing: readonly string[]): void {
   if (differing.length === 0) return;
   const problem = `${differing.length} frozen tensors, such as ${differing[0]}, differ from those of the swarm`;
-  reporter.warn('FROZEN_TENSORS_DIFFER', `${problem} and are too large to copy; load the same base model on every peer`);
+  reporter.warn(
+    'FROZEN_TENSORS_DIFFER',
+    `${problem} and are too large to copy; load the same base model on every peer`,
+  );
 }
 
 /** Orders peers by whose initial weights take precedence. */

@@ -1,6 +1,11 @@
 import type { Network } from '../../protocols/network.ts';
 import { maxSnapshotBytes } from '../../protocols/snapshot/constants.ts';
-import { type FetchedSnapshot, fetchSnapshot, type SnapshotFetchInit, type SnapshotHeader } from '../../protocols/snapshot/snapshot-fetch.ts';
+import {
+  type FetchedSnapshot,
+  fetchSnapshot,
+  type SnapshotFetchInit,
+  type SnapshotHeader,
+} from '../../protocols/snapshot/snapshot-fetch.ts';
 import type { Identity } from '../../src/sum/identity.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { UpdateLog } from '../../src/sum/update-log.ts';

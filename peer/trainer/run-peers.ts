@@ -183,4 +183,3 @@ async function createNetwork(
   if (state === null) return createLibp2pNetwork(init);
   return createLibp2pNetwork({ ...init, privateKey: await state.key(identityKey) });
 }
-

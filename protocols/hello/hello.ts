@@ -22,7 +22,11 @@ export class Hello {
   readonly #explain: ExplainMismatch | undefined;
 
   /** Registers the protocol handler, so it must be called before the network starts. */
-  constructor(components: HelloComponents, digests: Readonly<Record<ManifestSection, string>>, explain?: ExplainMismatch) {
+  constructor(
+    components: HelloComponents,
+    digests: Readonly<Record<ManifestSection, string>>,
+    explain?: ExplainMismatch,
+  ) {
     this.#components = components;
     this.#digests = digests;
     this.#explain = explain;

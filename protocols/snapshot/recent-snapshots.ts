@@ -5,8 +5,8 @@ import type { ByteStore } from '../../src/support/spool.ts';
 import { KEEP_SNAPSHOT_MS, KEPT_SNAPSHOTS, SHARE_SNAPSHOT_MS } from './constants.ts';
 
 /** An encoded snapshot and its version vector, captured at the same instant. */
-export interface EncodedSnapshot {
-  readonly bytes: ByteStore;
+export interface EncodedSnapshot<Bytes extends ByteStore = ByteStore> {
+  readonly bytes: Bytes;
   /** SHA-256 in hexadecimal. A large snapshot is hashed while it is written, so that hashing does not block the thread. */
   readonly hash?: string;
   readonly vector: readonly (readonly [OriginKey, number])[];

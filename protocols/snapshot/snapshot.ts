@@ -75,13 +75,15 @@ export function decodeSnapshot(
   if (!sameFingerprint(startHash.ofVector(start), startLanes)) {
     throw invalidSnapshot('start', 'the initial weights differ from those of this run');
   }
-  if (new Set(origins.map(([origin]) => origin)).size < origins.length) throw invalidSnapshot('origins', 'contain a duplicate');
+  if (new Set(origins.map(([origin]) => origin)).size < origins.length)
+    throw invalidSnapshot('origins', 'contain a duplicate');
 
   const values = decompress(body, start);
   const hash = new LinearHash(hashSeed);
   let expected = hash.ofVector(start);
   for (const [, , first, second] of origins) expected = addFingerprints(expected, [first, second]);
-  if (!sameFingerprint(hash.ofVector(values), expected)) throw invalidSnapshot('fingerprint', 'does not match the weights');
+  if (!sameFingerprint(hash.ofVector(values), expected))
+    throw invalidSnapshot('fingerprint', 'does not match the weights');
   return {
     values,
     vector: origins.map(([origin, sequence]) => [origin, sequence]),
@@ -109,7 +111,8 @@ function unwrap(bytes: Uint8Array, parameters: number): { head: Uint8Array; body
     throw invalidSnapshot('length', 'exceeds the maximum snapshot size for this model');
   }
   if (bytes.length < HEAD_AT) throw invalidSnapshot('length', 'is too short for a snapshot');
-  if (!checksum(bytes).every((byte, at) => byte === bytes[at])) throw invalidSnapshot('checksum', 'does not match the data');
+  if (!checksum(bytes).every((byte, at) => byte === bytes[at]))
+    throw invalidSnapshot('checksum', 'does not match the data');
   const bodyAt = HEAD_AT + new DataView(bytes.buffer, bytes.byteOffset).getUint32(CHECKSUM_BYTES);
   if (bodyAt > bytes.length) throw invalidSnapshot('head', 'is truncated');
   return { head: bytes.subarray(HEAD_AT, bodyAt), body: bytes.subarray(bodyAt) };
@@ -118,4 +121,3 @@ function unwrap(bytes: Uint8Array, parameters: number): { head: Uint8Array; body
 function checksum(bytes: Uint8Array): Uint8Array {
   return createHash('sha256').update(bytes.subarray(CHECKSUM_BYTES)).digest().subarray(0, CHECKSUM_BYTES);
 }
-

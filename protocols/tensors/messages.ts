@@ -57,26 +57,23 @@ const requestSchema = z.union([
   z.tuple([z.literal(DESCRIBE)]),
   z.tuple([z.literal(FETCH), z.enum(regionNames), hexField(DIGEST_BYTES), countField]),
 ]);
+/** A tensor is a flat list: its name, its rank, its shape and its probe. */
 const tensorField = z
-  .tuple([
-    z.string().max(MAX_TENSOR_NAME_LENGTH),
-    z.array(countField).max(MAX_TENSOR_RANK),
-    z.array(z.number()).max(PROBE_VALUES),
-  ])
-  .transform(([name, shape, probe]) => ({ name, shape, probe }));
-const regionField = z
-  .tuple([listField(tensorField, MAX_TENSORS), hexField(DIGEST_BYTES).nullable()])
-  .transform(([tensors, digest]) => ({ tensors, digest }));
+  .tuple([z.string().max(MAX_TENSOR_NAME_LENGTH), z.int().min(0).max(MAX_TENSOR_RANK)], z.number())
+  .transform(([name, rank, ...numbers]) => ({ name, shape: numbers.slice(0, rank), probe: numbers.slice(rank) }))
+  .refine(({ shape }) => shape.every((side) => countField.safeParse(side).success), 'has an invalid shape')
+  .refine(({ probe }) => probe.length <= PROBE_VALUES, 'has too long a probe');
+const regionFields = [listField(tensorField, MAX_TENSORS), hexField(DIGEST_BYTES).nullable()] as const;
 const descriptionSchema = z.tuple([
   z.int().min(1).max(MAX_PEERS),
   z.int().min(0).max(MAX_PEERS).nullable(),
   z.enum(standings),
-  regionField,
-  regionField,
-  regionField,
+  ...regionFields,
+  ...regionFields,
+  ...regionFields,
 ]);
 /** The values and lists of one tensor, for each region that it may appear in. */
-const MAX_DESCRIPTION_TOKENS = 2 * MAX_TENSORS * (4 + MAX_TENSOR_RANK + PROBE_VALUES);
+const MAX_DESCRIPTION_TOKENS = 2 * MAX_TENSORS * (3 + MAX_TENSOR_RANK + PROBE_VALUES);
 
 export function encodeRequest(request: TensorsRequest): Uint8Array {
   if (request.kind === 'describe') return packTuple([DESCRIBE]);
@@ -91,9 +88,12 @@ export function decodeRequest(bytes: Uint8Array): TensorsRequest {
 }
 
 export function encodeDescription({ peers, shard, standing, regions }: Description): Uint8Array {
-  const packed = regionNames.map((region) => {
+  const packed = regionNames.flatMap((region) => {
     const { tensors, digest } = regions[region];
-    return [tensors.map(({ name, shape, probe }) => [name, shape, probe]), digest && Buffer.from(digest, 'hex')];
+    return [
+      tensors.map(({ name, shape, probe }) => [name, shape.length, ...shape, ...probe]),
+      digest && Buffer.from(digest, 'hex'),
+    ];
   });
   return packTuple([peers, shard, standing, ...packed]);
 }
@@ -101,6 +101,9 @@ export function encodeDescription({ peers, shard, standing, regions }: Descripti
 /** Throws MESSAGE_INVALID. */
 export function decodeDescription(bytes: Uint8Array): Description {
   const fields = decodeTuple('tensors', bytes, descriptionSchema, MAX_DESCRIPTION_BYTES, MAX_DESCRIPTION_TOKENS);
-  const [peers, shard, standing, start, constants, buffers] = fields;
+  const [peers, shard, standing] = fields;
+  const start = { tensors: fields[3], digest: fields[4] };
+  const constants = { tensors: fields[5], digest: fields[6] };
+  const buffers = { tensors: fields[7], digest: fields[8] };
   return { peers, shard, standing, regions: { start, constants, buffers } };
 }

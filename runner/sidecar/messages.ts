@@ -26,7 +26,11 @@ export const requestSchema = z.discriminatedUnion('op', [
     tensors: tensorsSchema,
   }),
   z.strictObject({ op: z.literal('upload'), region: z.enum(['start', 'constants', 'weights', 'buffers']), ...chunk }),
-  z.strictObject({ op: z.literal('download'), region: z.enum(['constants', 'weights', 'shared', 'buffers']), ...chunk }),
+  z.strictObject({
+    op: z.literal('download'),
+    region: z.enum(['constants', 'weights', 'shared', 'buffers']),
+    ...chunk,
+  }),
   z.strictObject({ op: z.literal('join') }),
   z.strictObject({ op: z.literal('sync'), steps: count }),
   z.strictObject({

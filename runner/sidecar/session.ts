@@ -38,7 +38,11 @@ export class Session {
       buffer: this.#buffer.path,
       slots: BUFFER_SLOTS,
       chunkValues: CHUNK_VALUES,
-      regions: { weights: namesOf(trainable), constants: copiesConstants ? namesOf(constants) : [], buffers: namesOf(buffers) },
+      regions: {
+        weights: namesOf(trainable),
+        constants: copiesConstants ? namesOf(constants) : [],
+        buffers: namesOf(buffers),
+      },
     };
   }
 
@@ -123,6 +127,14 @@ export class Session {
     const { report, isComplete } = await sidecar.finish();
     this.#phase = 'finished';
     const { fingerprint, localSteps, rounds, bytesSent, bytesReceived, blockedSeconds } = report;
-    return { fingerprint, complete: isComplete, steps: localSteps, syncs: rounds, bytesSent, bytesReceived, blockedSeconds };
+    return {
+      fingerprint,
+      complete: isComplete,
+      steps: localSteps,
+      syncs: rounds,
+      bytesSent,
+      bytesReceived,
+      blockedSeconds,
+    };
   }
 }

@@ -21,7 +21,10 @@ function notify(line: string): void {
 }
 
 async function respond(line: string): Promise<object> {
-  const naming = { name: 'the request', hint: (field: string) => `check the value of ${field.replace(/^options\./, '')}` };
+  const naming = {
+    name: 'the request',
+    hint: (field: string) => `check the value of ${field.replace(/^options\./, '')}`,
+  };
   const request = check(requestSchema, JSON.parse(line), naming);
   if (request.op !== 'open') return session!.handle(request);
   session = await Session.open(request, notify);

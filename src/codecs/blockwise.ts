@@ -98,7 +98,8 @@ function dequantize(payload: Uint8Array, length: number): Int32Array {
   const values = new Int32Array(length);
   for (let low = 0; low < length; low += BLOCK) {
     const step = STEPS[reader.read(8)];
-    if (step === undefined || top * step > MAX_MAGNITUDE) throw invalidUpdate('payload', 'has a step that is too large');
+    if (step === undefined || top * step > MAX_MAGNITUDE)
+      throw invalidUpdate('payload', 'has a step that is too large');
     if (step === 0) continue;
     for (let i = low, high = Math.min(low + BLOCK, length); i < high; i++) {
       const level = reader.read(bits) - top;

@@ -22,7 +22,11 @@ export interface PublicationHeader {
 type FramedPublication = Pick<Publication, 'partition' | 'partitions' | 'code' | 'encoded' | 'residualMs'>;
 
 /** Encodes the update that `replica` has just published as a frame. */
-export function frameOf({ sum, origin }: Replica, publication: FramedPublication, header: PublicationHeader): Uint8Array {
+export function frameOf(
+  { sum, origin }: Replica,
+  publication: FramedPublication,
+  header: PublicationHeader,
+): Uint8Array {
   const { partition, partitions, code, encoded, residualMs } = publication;
   const { sequence, samples, publishedAtMs, isTraceable } = header;
   return encodeFrame({

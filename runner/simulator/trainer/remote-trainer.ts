@@ -85,7 +85,7 @@ export class RemoteTrainer implements VirtualTrainer {
     this.#answer('rollBack');
   }
 
-  snapshot(): EncodedSnapshot {
+  snapshot(): EncodedSnapshot<Uint8Array> {
     return this.#answer('snapshot');
   }
 

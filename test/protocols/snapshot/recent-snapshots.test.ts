@@ -39,8 +39,8 @@ test('a request after invalidation gets a fresh snapshot, even while an older on
     const during = snapshots.current();
     snapshots.invalidate();
     const after = snapshots.current();
-    expect([await during, await after].map(({ bytes }) => bytes[0])).toEqual([2, 3]);
-    expect((await snapshots.current()).bytes[0]).toBe(3);
+    expect([await during, await after].map(({ bytes }) => bytes.subarray(0, 1)[0])).toEqual([2, 3]);
+    expect((await snapshots.current()).bytes.subarray(0, 1)[0]).toBe(3);
   });
 });
 

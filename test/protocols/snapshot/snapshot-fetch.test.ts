@@ -40,7 +40,7 @@ describe('a snapshot', () => {
       };
       expect(heads).toEqual([head]);
       expect(replica).toMatchObject(head);
-      expect(Buffer.compare(replica!.bytes, largeSnapshot)).toBe(0);
+      expect(Buffer.compare(replica!.bytes as Uint8Array, largeSnapshot)).toBe(0);
       expect(progress).toEqual([...progress].sort((a, b) => a - b));
       expect(progress).toHaveLength(Math.ceil(largeSnapshot.length / PIECE_BYTES));
       expect(progress.at(-1)).toBe(largeSnapshot.length);
@@ -59,7 +59,7 @@ describe('a snapshot', () => {
         snapshot: async () => ({ bytes: encoded, vector: snapshot.vector }),
       });
       const replica = await fetch();
-      expect(decodeSnapshot(replica!.bytes, { start, hashSeed: snapshotHashSeed })).toEqual(snapshot);
+      expect(decodeSnapshot(replica!.bytes as Uint8Array, { start, hashSeed: snapshotHashSeed })).toEqual(snapshot);
       expect(replica!.vector).toEqual(snapshot.vector);
     });
   });
@@ -92,7 +92,7 @@ describe('a snapshot', () => {
         { network: seen, clock: world.clock },
         { wants: () => ++wanted > 0, onProgress: cutAfter(half, channels) },
       );
-      expect(Buffer.compare(replica!.bytes, largeSnapshot)).toBe(0);
+      expect(Buffer.compare(replica!.bytes as Uint8Array, largeSnapshot)).toBe(0);
       expect([channels.length, wanted]).toEqual([2, 1]);
       const second = network.traffic().bytesSent - before;
       expect(second).toBeLessThan(half + MAX_TALK_BYTES);
@@ -111,7 +111,7 @@ describe('a snapshot', () => {
       const { fetch, fetchAs, channels } = await meetReplica(world, { snapshot });
       const onProgress = cutAfter(2 ** 21, channels, () => void fetchAs('late'));
       const replica = await fetch({ onProgress });
-      expect(Buffer.compare(replica!.bytes, largeSnapshot)).toBe(0);
+      expect(Buffer.compare(replica!.bytes as Uint8Array, largeSnapshot)).toBe(0);
       expect(made).toBe(2);
     });
   });
@@ -133,7 +133,7 @@ describe('a snapshot', () => {
         onProgress: cutAfter(2 ** 20, channels, () => void restart()),
       });
       expect(heads).toEqual([largeSnapshot.length, others.length]);
-      if (wanted) expect(Buffer.compare(replica!.bytes, others)).toBe(0);
+      if (wanted) expect(Buffer.compare(replica!.bytes as Uint8Array, others)).toBe(0);
       else expect(replica).toBe(null);
     });
   });

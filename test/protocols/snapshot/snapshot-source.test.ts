@@ -18,7 +18,7 @@ describe('a source', () => {
       };
       const { fetch, fetchAs } = await meetReplica(world, { snapshot });
       const replicas = await Promise.all([fetch(), fetchAs('a'), fetchAs('b'), fetchAs('c')]);
-      for (const replica of replicas) expect(Buffer.compare(replica!.bytes, largeSnapshot)).toBe(0);
+      for (const replica of replicas) expect(Buffer.compare(replica!.bytes as Uint8Array, largeSnapshot)).toBe(0);
       expect(made).toBe(1);
       await world.pass(10_000);
       await fetchAs('d');

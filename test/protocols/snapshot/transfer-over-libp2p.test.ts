@@ -31,7 +31,7 @@ describe('over libp2p', () => {
     const half = largeSnapshot.length / 2;
     const components = { network: seen, clock: systemClock };
     const replica = await fetchFrom(network.self, components, { onProgress: cutAfter(half, channels) });
-    expect(Buffer.compare(replica!.bytes, largeSnapshot)).toBe(0);
+    expect(Buffer.compare(replica!.bytes as Uint8Array, largeSnapshot)).toBe(0);
     expect(replica!.snapshotHash).toBe(largeSnapshotHash);
     expect(channels).toHaveLength(2);
     const second = receiver.traffic().bytesReceived - before;

@@ -13,6 +13,7 @@ const failures: { [C in Failure['code']]: Extract<Failure, { code: C }> } = {
   ADDRESS_UNAVAILABLE: { code: 'ADDRESS_UNAVAILABLE', address: 'one', problem: 'two', hint: 'three' },
   JOIN_FAILED: { code: 'JOIN_FAILED', address: 'one', problem: 'two', hint: 'three' },
   MANIFEST_MISMATCH: { code: 'MANIFEST_MISMATCH', peer: 'one', sections: ['two', 'three'], hint: 'four' },
+  TENSORS_DIFFER: { code: 'TENSORS_DIFFER', peer: 'one', tensor: 'two', problem: 'of one', hint: 'four' },
   MESSAGE_INVALID: { code: 'MESSAGE_INVALID', message: 'one', field: 'two', problem: 'three' },
   STREAM_CLOSED: { code: 'STREAM_CLOSED', peer: 'one', problem: 'two' },
   TIMED_OUT: { code: 'TIMED_OUT', waitedFor: 'one', timeoutMs: 17, hint: 'three' },
