@@ -29,6 +29,7 @@ export class Swarm {
   #steps: number;
   #unsyncedSteps = 0;
   #stepsToSync: number;
+  #isSyncing = false;
   #finished: Promise<LoopSummary> | null = null;
   #closed: Promise<void> | null = null;
 
@@ -55,7 +56,7 @@ export class Swarm {
     const { client, transfer, weights } = this.#open();
     this.#steps++;
     if (++this.#unsyncedSteps < this.#stepsToSync) return;
-    await this.#leavingOnError(async () => {
+    await this.#syncing(async () => {
       await transfer.upload('weights', weights);
       this.#stepsToSync = (await client.request({ op: 'sync', steps: this.#unsyncedSteps })).stepsToSync;
       this.#unsyncedSteps = 0;
@@ -66,7 +67,8 @@ export class Swarm {
   /** Records scores for the events, the metrics and the report. Values that are not finite are skipped. */
   async log(values: Readonly<Record<string, number>>): Promise<void> {
     const finite = Object.fromEntries(Object.entries(values).filter(([, value]) => Number.isFinite(value)));
-    await this.#open().client.request({ op: 'log', steps: this.#unsyncedSteps, values: finite });
+    const { client } = this.#open();
+    await this.#leavingOnError(() => client.request({ op: 'log', steps: this.#unsyncedSteps, values: finite }));
   }
 
   /** Returns callbacks for `model.fit` that call `step` after each batch and `log` after each epoch. */
@@ -76,7 +78,7 @@ export class Swarm {
 
   /** Waits until all peers have finished, and overwrites the weights with the final ones, which are equal on all. */
   finish(): Promise<LoopSummary> {
-    this.#finished ??= this.#leavingOnError(async () => {
+    this.#finished ??= this.#syncing(async () => {
       const { client, transfer, weights, buffers } = this.#open();
       await transfer.upload('weights', weights);
       await transfer.upload('buffers', buffers);
@@ -99,6 +101,20 @@ export class Swarm {
     if (this.#closed === null) return this.#parts;
     const hint = 'call joinSwarm again to continue training';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'swarm', problem: 'this peer has left the swarm', hint });
+  }
+
+  /** Runs a transfer of the weights. Two at once would share the transfer buffer, and mix up their chunks. */
+  #syncing<T>(action: () => Promise<T>): Promise<T> {
+    return this.#leavingOnError(async () => {
+      if (this.#isSyncing) {
+        const problem = 'the previous sync has not ended';
+        throw new MurmurError({ code: 'CONFIG_INVALID', field: 'swarm', problem, hint: 'await each call of step()' });
+      }
+      this.#isSyncing = true;
+      const result = await action();
+      this.#isSyncing = false;
+      return result;
+    });
   }
 
   async #leavingOnError<T>(action: () => Promise<T>): Promise<T> {

@@ -107,8 +107,8 @@ export class LoopCompletion {
   }
 
   /**
-   * Copies the buffers of the peer with the most steps, as DDP copies those of rank 0, and checks that it began from the
-   * same weights. That peer stays until the others have left.
+   * Copies the buffers of one peer, as DDP copies those of rank 0, and checks that it began from the same weights.
+   * That peer stays until the others have left.
    */
   async #agreeOnModel(): Promise<boolean> {
     const { node, network, tensors } = this.#components;
@@ -118,6 +118,7 @@ export class LoopCompletion {
       return true;
     }
     try {
+      if (!network.connected.has(leader)) await network.dial(node.members.get(leader)!.status!.addresses);
       const holder = await remoteHolder(this.#components, leader);
       await tensors.adoptBuffers(holder);
       if (holder.regions.start.digest === tensors.regions.start!.digest) return true;
@@ -130,15 +131,20 @@ export class LoopCompletion {
     return false;
   }
 
-  /** Returns the finishing peer with the most steps, and among those the one with the lowest shard. */
+  /**
+   * Returns the finishing peer that has published the most updates since it started, and among those the one with the
+   * lowest shard. Step counts would not do, because a peer that has just restarted has the swarm's count but new buffers.
+   */
   #leader(): PeerName {
     const { node, network } = this.#components;
-    const self = { name: network.self, steps: node.metrics.swarm.own, shard: node.shard.number };
+    const self = { name: network.self, published: node.exchange.published, shard: node.shard.number };
     const others = node.members.live().flatMap(({ name, status }) => {
-      return status?.state === 'finishing' ? [{ name, steps: status.samples, shard: status.shard ?? 0 }] : [];
+      return status?.state === 'finishing' ? [{ name, published: status.published, shard: status.shard ?? 0 }] : [];
     });
-    return [self, ...others].sort((a, b) => b.steps - a.steps || a.shard - b.shard || (a.name < b.name ? -1 : 1))[0]!
-      .name;
+    const [leader] = [self, ...others].sort(
+      (a, b) => b.published - a.published || a.shard - b.shard || (a.name < b.name ? -1 : 1),
+    );
+    return leader!.name;
   }
 
   async #serveUntilAlone(): Promise<void> {

@@ -184,7 +184,21 @@ export class Sidecar {
     node.tasks.every(progressIntervalMs(config.peers), () => {
       node.reporter.emit({ type: 'progress', progress: progressOf(metrics, this.#scores) });
     });
-    if (checkpoints !== null) node.tasks.every(CHECKPOINT_CHECK_MS, () => this.#supervise(checkpoints.saveIfDue()));
+    if (checkpoints === null) return;
+    node.tasks.every(CHECKPOINT_CHECK_MS, () => {
+      if (!this.#failure.signal.aborted) this.#supervise(checkpoints.saveIfDue());
+    });
+  }
+
+  /** Takes a chunk of the loop's weights. Throws TRAINING_DIVERGED. */
+  upload(values: Float32Array, offset: number): void {
+    try {
+      this.sync.upload(values, offset);
+    } catch (error) {
+      // Otherwise the last checkpoint would store the diverged steps, and the peer could not resume from it.
+      this.#replica.replica.discardResidual();
+      throw error;
+    }
   }
 
   /** Emits a `logged` event. `steps` is the number of steps since the last sync. */
