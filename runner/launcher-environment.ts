@@ -67,9 +67,12 @@ function innermostLauncher(env: Environment): Launcher | null {
   return present.find((launcher) => runsInsideSlurm(launcher, env)) ?? SLURM;
 }
 
-/** Whether torchrun, Slurm, MPI or Kubernetes started this process. */
-export function hasLauncher(env: Environment): boolean {
-  return innermostLauncher(env) !== null;
+/** Returns the ranks of this process, or null unless torchrun, Slurm, MPI or Kubernetes started it. */
+export function launchedRanks(env: Environment): Omit<LaunchedPlace, 'firstHost'> | null {
+  const launcher = innermostLauncher(env);
+  if (launcher === null) return null;
+  const { localRank } = localPlace(env);
+  return { rank: numberIn(env, launcher.rank)!, size: numberIn(env, launcher.size), localRank };
 }
 
 /** Whether a Slurm task or batch script has started `launcher`, as opposed to `srun` passing its variables on. */
@@ -124,8 +127,7 @@ export function launchedPlace(env: Environment): LaunchedPlace {
       hint: 'set it to the host of rank 0 for all peers',
     });
   }
-  const { localRank } = localPlace(env);
-  return { rank: numberIn(env, launcher.rank)!, size: numberIn(env, launcher.size), localRank, firstHost };
+  return { ...launchedRanks(env)!, firstHost };
 }
 
 /** The local rank and local size according to the innermost launcher. Without a launcher, the local rank is 0. */

@@ -51,6 +51,6 @@ async function keyIn(file: string): Promise<Uint8Array | null> {
 
 /** The error never quotes the invalid content, because it may be a secret. */
 function unusable(field: string, problem: string): MurmurError {
-  const hint = 'create a key with murmur plan --key FILE, and pass the same file to every peer';
+  const hint = 'create a key with murmur key FILE or openssl rand -hex 32 > FILE, and pass the same file to every peer';
   return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
 }

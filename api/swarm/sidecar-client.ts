@@ -59,7 +59,7 @@ export class SidecarClient {
 
   #onResponse(response: object | FailureResponse): void {
     if ('error' in response) {
-      this.#fail(new MurmurError(response.error.failure));
+      this.#fail(new MurmurError(response.error.failure, response.error.message));
       return;
     }
     this.#pending.shift()?.resolve(response as never);

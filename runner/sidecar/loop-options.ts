@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { hostAddress, toMultiaddr } from '../../protocols/transports/libp2p/host-port.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { MAX_PEERS, MIN_BUDGET_BYTES_PER_SECOND } from '../../src/swarm-config.ts';
-import { FIRST_PORT, hasLauncher, launchedPlace } from '../launcher-environment.ts';
+import { FIRST_PORT, launchedPlace, launchedRanks } from '../launcher-environment.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -57,7 +57,7 @@ const variables = {
  */
 export function resolveLoopOptions(given: LoopOptions, env: Environment, inGroup: boolean): ResolvedOptions {
   const explicit = { ...optionsIn(env), ...given };
-  const options = inGroup || !hasLauncher(env) ? explicit : withLauncherDefaults(explicit, env);
+  const options = inGroup ? explicit : withLauncherDefaults(explicit, env);
   const { join = [], announce = [], shard } = options;
   const peers = options.peers ?? (join.length === 0 ? 1 : undefined);
   if (peers !== undefined && shard !== undefined && shard >= peers) {
@@ -99,14 +99,17 @@ function optionsIn(env: Environment): LoopOptions {
 
 /** A launcher that started a single process, such as a Slurm batch script, does not place it in a larger swarm. */
 function withLauncherDefaults(options: LoopOptions, env: Environment): LoopOptions {
-  if (options.listen !== undefined) return options;
-  const { rank, size, localRank, firstHost } = launchedPlace(env);
-  if (size === 1 || (size !== null && size !== (options.peers ?? size))) return options;
+  const ranks = launchedRanks(env);
+  if (ranks === null || options.listen !== undefined) return options;
+  const { rank, size, localRank } = ranks;
+  const peers = options.peers ?? size;
+  const isAlone = peers === 1 || (peers === null && rank === 0);
+  if (isAlone || (size !== null && size !== peers)) return options;
   return {
-    ...(size !== null && { peers: size }),
+    ...(peers !== null && { peers }),
     shard: rank,
     listen: [`0.0.0.0:${FIRST_PORT + localRank}`],
-    join: [hostAddress(firstHost, FIRST_PORT)],
+    join: options.join ?? [hostAddress(launchedPlace(env).firstHost, FIRST_PORT)],
     ...options,
   };
 }

@@ -24,6 +24,7 @@ import { systemClock } from '../../src/support/system-clock.ts';
 import { allowedPeers } from '../allowed-peers.ts';
 import { readRunKey } from '../run-key.ts';
 import { ownLoopSinks } from '../sinks/own-loop-sinks.ts';
+import { unlessKeysDiffer } from './key-watch.ts';
 import { resolveLoopOptions } from './loop-options.ts';
 import type { Request } from './messages.ts';
 
@@ -35,6 +36,8 @@ export interface OpenedSidecar {
   readonly shard: OwnShard;
   readonly addresses: () => readonly string[];
   readonly createSpool: CreateSpool;
+  /** Calls `Sidecar.join`, but fails early if the swarm has another key. */
+  join(): Promise<void>;
   /** Stops the sidecar, and releases the state folder and the event sinks. */
   close(): Promise<void>;
 }
@@ -80,7 +83,8 @@ export async function openSidecar(
       await sidecar.stop();
       await Promise.all([sinks.end(), state?.close()]);
     };
-    return { sidecar, peers, shard, addresses: () => network.addresses, createSpool, close };
+    const joinSwarm = () => unlessKeysDiffer(network, options.join, sidecar.join());
+    return { sidecar, peers, shard, addresses: () => network.addresses, createSpool, join: joinSwarm, close };
   } catch (error) {
     await state?.close();
     throw error;
@@ -91,18 +95,23 @@ export async function openSidecar(
 async function peersOfSwarm(access: Omit<Libp2pNetworkInit, 'listen'>, addresses: readonly string[]): Promise<number> {
   const network = await createLibp2pNetwork({ ...access, listen: [] });
   const deadlineMs = systemClock.nowMs() + startupTimeoutMs(1);
-  await network.start();
-  try {
+  let isOver = false;
+  const ask = async () => {
     for (;;) {
       try {
         return (await fetchDescription({ network, clock: systemClock }, await network.dial(addresses))).peers;
       } catch (error) {
         const isTransient = isFailure(error, 'JOIN_FAILED') || isFailure(error, 'STREAM_CLOSED');
-        if (!isTransient || systemClock.nowMs() > deadlineMs) throw error;
+        if (!isTransient || isOver || systemClock.nowMs() > deadlineMs) throw error;
         await sleep(systemClock, REDIAL_MS);
       }
     }
+  };
+  await network.start();
+  try {
+    return await unlessKeysDiffer(network, addresses, ask());
   } finally {
+    isOver = true;
     await network.stop();
   }
 }
@@ -114,5 +123,6 @@ function noticeOf(event: PeerEvent, hasKey: boolean): string | null {
     return `waiting for peers: ${event.members} of ${event.planned} have joined${problem}`;
   }
   if (event.type !== 'listening' || hasKey || !event.addresses.some(isExternallyReachable)) return null;
-  return 'listening without a key, so anyone who can reach the port can join; pass the same key file to every peer';
+  const hint = 'create a key with openssl rand -hex 32 > swarm.key, and pass that file as key to every peer';
+  return `listening without a key, so anyone who can reach the port can join; ${hint}`;
 }

@@ -89,7 +89,7 @@ export class Session {
     const values = this.#chunk.subarray(0, count);
     this.#buffer.read(slot, values);
     if (region === 'weights') {
-      sidecar.sync.upload(values, offset);
+      sidecar.upload(values, offset);
       return;
     }
     const layout = sidecar.tensors.layouts[region];
@@ -113,8 +113,8 @@ export class Session {
   }
 
   async #join(): Promise<Responses['join']> {
-    const { sidecar, shard, peers, addresses } = this.#opened;
-    await sidecar.join();
+    const { sidecar, shard, peers, addresses, join } = this.#opened;
+    await join();
     this.#phase = 'training';
     const { step, tensors, sync } = sidecar;
     const { hasNewConstants } = tensors;

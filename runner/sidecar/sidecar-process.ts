@@ -16,8 +16,13 @@ const LINGER_MS = 500;
 let session: Session | null = null;
 let isExiting = false;
 
+/** Messages name the flags of `murmur peer`. A loop passes options of the same names instead. */
+function withoutFlags(text: string): string {
+  return text.replace(/(?<=^| )--(?=(listen|announce|join|key|allow|state|shard)\b)/g, '');
+}
+
 function notify(line: string): void {
-  process.stderr.write(`${printable(line)}\n`);
+  process.stderr.write(`${printable(withoutFlags(line))}\n`);
 }
 
 async function respond(line: string): Promise<object> {
@@ -40,7 +45,11 @@ async function exit(status: number): Promise<void> {
 }
 
 function failureResponse(error: unknown): FailureResponse {
-  if (isFailure(error)) return { error: { message: error.message, failure: error.failure } };
+  if (isFailure(error)) {
+    const { message, failure } = error;
+    const named = failure.code === 'CONFIG_INVALID' ? { ...failure, field: withoutFlags(failure.field) } : failure;
+    return { error: { message: withoutFlags(message), failure: named } };
+  }
   const problem = error instanceof Error ? (error.stack ?? error.message) : String(error);
   const hint = error instanceof RangeError ? 'the machine may be out of memory' : 'please report this as a bug';
   return failureResponse(new MurmurError({ code: 'PEER_FAILED', peer: 'process', problem, hint }));

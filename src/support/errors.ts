@@ -46,8 +46,8 @@ export type FailureCode = Failure['code'];
 export class MurmurError extends Error {
   readonly failure: Failure;
 
-  constructor(failure: Failure) {
-    super(printable(describeFailure(failure)));
+  constructor(failure: Failure, message = describeFailure(failure)) {
+    super(printable(message));
     this.name = 'MurmurError';
     this.failure = failure;
   }

@@ -37,7 +37,7 @@ test('an invalid key is refused without being printed, and is never replaced', a
   await writeFile(file('notes'), 'my secret');
   for (const action of [readRunKey, makeKey]) {
     const { message } = await failureOf(action(file('notes')), 'CONFIG_INVALID');
-    expect(message).toMatch(/^--key: \S+notes does not contain a valid key; create a key with murmur plan --key FILE/);
+    expect(message).toMatch(/^--key: \S+notes does not contain a valid key; create a key with murmur key FILE/);
     expect(message).not.toContain('secret');
   }
   expect((await failureOf(readRunKey(file('none')), 'CONFIG_INVALID')).message).toContain('does not exist');

@@ -28,6 +28,7 @@ import { limitFailedHandshakes } from './failed-handshakes.ts';
 import { Gossip } from './gossip.ts';
 import { GossipLinks } from './gossip-links.ts';
 import { gossipOptions } from './gossip-options.ts';
+import { type KeyComparison, KeyProbe } from './key-probe.ts';
 import { KeySigner } from './key-signer.ts';
 import { OwnAddresses } from './own-addresses.ts';
 import { withRareWindowUpdates } from './rare-window-updates.ts';
@@ -56,8 +57,13 @@ export interface Libp2pNetworkInit {
   readonly allowed?: ReadonlySet<PeerName> | null;
 }
 
+export interface ProbingNetwork extends Network {
+  /** Compares this peer's pre-shared key with that of the listener at `address`, without joining it. */
+  compareKeys(address: string, signal: AbortSignal): Promise<KeyComparison>;
+}
+
 /** Creates a network that uses TCP, Noise encryption and yamux. Throws CONFIG_INVALID for a malformed address. */
-export async function createLibp2pNetwork(init: Libp2pNetworkInit): Promise<Network> {
+export async function createLibp2pNetwork(init: Libp2pNetworkInit): Promise<ProbingNetwork> {
   const counter = new SocketCounter();
   for (const address of init.listen) parseAddress(address, '--listen');
   for (const address of init.announce ?? []) parseAddress(address, '--announce');
@@ -65,10 +71,10 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit): Promise<Netw
   const privateKey = init.privateKey ?? (await generateKeyPair('Ed25519'));
   const options = libp2pOptions({ ...init, privateKey }, counter);
   const node = await createLibp2p({ ...options, metrics: () => new StreamMeter(meter) });
-  return new Libp2pNetwork(node, { counter, meter, signer: new KeySigner(privateKey) }, init.listen);
+  return new Libp2pNetwork(node, { counter, meter, signer: new KeySigner(privateKey) }, init);
 }
 
-class Libp2pNetwork implements Network {
+class Libp2pNetwork implements ProbingNetwork {
   readonly self: PeerName;
   readonly signer: Signer;
   readonly connected = new Set<PeerName>();
@@ -77,6 +83,7 @@ class Libp2pNetwork implements Network {
   readonly #meter: TrafficMeter;
   readonly #listen: readonly string[];
   readonly #gossip: Gossip;
+  readonly #keyProbe: KeyProbe;
   readonly #connectionListeners: ((peer: PeerName, connected: boolean) => void)[] = [];
   readonly #handlersReady: Promise<void>[] = [];
   #stopped: Promise<void> | null = null;
@@ -84,7 +91,7 @@ class Libp2pNetwork implements Network {
   constructor(
     node: Libp2p<Services>,
     { counter, meter, signer }: { counter: SocketCounter; meter: TrafficMeter; signer: Signer },
-    listen: readonly string[],
+    { listen, sharedKey = null }: Libp2pNetworkInit,
   ) {
     this.self = node.peerId.toString();
     this.signer = signer;
@@ -92,6 +99,7 @@ class Libp2pNetwork implements Network {
     this.#counter = counter;
     this.#meter = meter;
     this.#listen = listen;
+    this.#keyProbe = new KeyProbe(node.logger, sharedKey);
     // Create this before adding the listeners below, so that anything they publish also reaches the new neighbor.
     this.#gossip = new Gossip(node);
     node.addEventListener('peer:connect', ({ detail }) => this.#connectionChanged(detail.toString(), true));
@@ -136,6 +144,10 @@ class Libp2pNetwork implements Network {
         'check that a peer is listening there, that no firewall blocks it, and that both use the same --key (or none)';
       throw new MurmurError({ code: 'JOIN_FAILED', address: targets.join(', '), problem, hint });
     }
+  }
+
+  compareKeys(address: string, signal: AbortSignal): Promise<KeyComparison> {
+    return this.#keyProbe.compare(parseAddress(address, '--join'), signal);
   }
 
   disconnect(peer: PeerName): void {
