@@ -53,6 +53,8 @@ export interface GracefulShutdownInit {
   readonly alone: boolean;
   /** Whether other peers relay this peer's updates, so that delivering them to its subscribers is enough. */
   readonly relayed: boolean;
+  /** Returns whether to wait for a live peer. By default, all are awaited. */
+  readonly awaits?: (member: Member) => boolean;
   /** Returns whether any received update has not been applied yet. */
   readonly waiting: () => boolean;
   /** Applies the received updates. */
@@ -73,6 +75,7 @@ export async function shutDownGracefully(
   init: GracefulShutdownInit,
 ): Promise<boolean> {
   const { clock, members, inbox, source } = components;
+  const { awaits = () => true } = init;
   const mostMs = drainTimeoutMs(init.planned);
   const timeout = new Timeout(clock, init.alone ? Math.min(DRAIN_TIMEOUT_ALONE_MS, mostMs) : mostMs);
   /**
@@ -98,11 +101,11 @@ export async function shutDownGracefully(
    * Whether this peer has all updates of the live peers. Announcing earlier is useless, and in a large swarm it would
    * send a status message after every update.
    */
-  const hasAll = forAllLive(
-    members,
-    ({ status }) => status === null || inbox.taken.get(status.origin) >= status.published,
-  );
-  const areCovered = forAllLive(members, covered);
+  const hasAll = forAllLive(members, (member) => {
+    const { status } = member;
+    return !awaits(member) || status === null || inbox.taken.get(status.origin) >= status.published;
+  });
+  const areCovered = forAllLive(members, (member) => !awaits(member) || covered(member));
   let isAnnounced = false;
   const tasks = new PeriodicTasks(clock);
   const again = new Notifier();

@@ -2,6 +2,7 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
 import { drainTimeoutMs, shutDownGracefully } from '../graceful-shutdown.ts';
+import type { Member } from '../membership/member.ts';
 import type { BackgroundExchange } from './background-exchange.ts';
 import { remoteHolder } from './shared-tensors.ts';
 import type { AgreementComponents } from './start-agreement.ts';
@@ -11,13 +12,15 @@ const LATE_MS = 30_000;
 /** The interval at which the remaining conditions are checked. Not all of them are announced when they change. */
 const POLL_MS = 200;
 
+const isFinishing = ({ status }: Member) => status?.state === 'finishing';
+
 export interface LoopCompletionComponents extends AgreementComponents {
   readonly background: BackgroundExchange;
 }
 
 /** Ends a sidecar's part in the run, either together with the other peers or alone. */
 export class LoopCompletion {
-  /** Whether this peer has published its last update. */
+  /** Whether this peer has published its last update and waits for no trainer. Its status then lists its updates. */
   isStopped = false;
   readonly #components: LoopCompletionComponents;
   readonly #planned: number;
@@ -35,9 +38,18 @@ export class LoopCompletion {
     const { node, background } = this.#components;
     background.close();
     while (!background.isIdle) await background.changes.wait();
-    this.#stop('done');
+    this.#beginShutdown('done');
+    node.enter('finishing');
     await this.#waitForTrainers();
+    this.isStopped = true;
+    node.announce();
+    // Another peer may still be waiting for a joiner that this one has not met yet.
+    while (!node.members.everyLive((member) => !isFinishing(member) || Boolean(member.status?.applied))) {
+      await node.members.changes.wait();
+    }
     const isCovered = await this.#drain(false);
+    // The updates of a peer that joins from now on would reach only some of the finishing peers.
+    background.stop();
     if (!isCovered) {
       node.reporter.warn(
         'NOT_COVERED',
@@ -47,27 +59,29 @@ export class LoopCompletion {
     return (await this.#agreeOnModel()) && isCovered;
   }
 
-  /** Delivers the updates that this peer has published, while the others keep training. */
+  /**
+   * Delivers the updates that this peer has published, while the others keep training. It does not announce that it is
+   * finishing, because they would then expect its buffers.
+   */
   async leave(): Promise<void> {
     this.#components.background.stop();
     await this.#components.background.absorb();
-    this.#stop('asked');
+    this.#beginShutdown('asked');
+    this.isStopped = true;
     await this.#drain(true);
   }
 
-  #stop(reason: 'done' | 'asked'): void {
+  #beginShutdown(reason: 'done' | 'asked'): void {
     const { node } = this.#components;
     node.exchange.catchUp!.hurry(true);
-    this.isStopped = true;
     node.reporter.emit({ type: 'finishing', reason });
-    node.enter('finishing');
   }
 
   /** Waits for as long as another live peer trains or joins. */
   async #waitForTrainers(): Promise<void> {
     const { node, clock } = this.#components;
     const { members, reporter } = node;
-    const training = () => members.live().filter(({ status }) => status?.state !== 'finishing');
+    const training = () => members.live().filter((member) => !isFinishing(member));
     const cancel = clock.after(LATE_MS, () => {
       for (const member of training())
         reporter.late(member, 'is still training, so this peer is waiting for it to finish');
@@ -76,7 +90,7 @@ export class LoopCompletion {
     cancel();
   }
 
-  /** Waits until all live peers have the same updates. It times out only if no update moves. */
+  /** Waits until the other peers have the same updates. It times out only if no update moves. */
   async #drain(alone: boolean): Promise<boolean> {
     const { node, clock, background } = this.#components;
     const { members, exchange } = node;
@@ -91,6 +105,7 @@ export class LoopCompletion {
           planned: this.#planned,
           published: () => exchange.published,
           alone,
+          awaits: (member) => alone || isFinishing(member),
           relayed: exchange.fingerTable !== null || !members.everyLive(({ met }) => met),
           waiting: () => background.hasUnapplied,
           absorb: () => background.absorb(),
@@ -151,7 +166,7 @@ export class LoopCompletion {
     const { node, network, clock } = this.#components;
     const idle = new Timeout(clock, drainTimeoutMs(this.#planned));
     let served = network.traffic().sentByKind.replica;
-    while (!idle.hasElapsed && node.members.live().some(({ status }) => status?.state === 'finishing')) {
+    while (!idle.hasElapsed && node.members.live().some(isFinishing)) {
       const poll = new Timeout(clock, POLL_MS);
       await firstNotified([node.members.changes, poll]);
       poll.cancel();

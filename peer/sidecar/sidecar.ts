@@ -174,7 +174,11 @@ export class Sidecar {
         onReady: () => {
           isLate = members.live().some(({ status }) => status?.state === 'training' || status?.state === 'finishing');
         },
-        onMet: () => agreeOnStart({ ...this.#components, node, tensors: this.tensors }, shard.number, state ?? 'state'),
+        onMet: () => {
+          // A peer that has steps before it trains has resumed from a checkpoint.
+          isLate ||= members.live().some(({ status, samples }) => status?.state === 'ready' && samples > 0);
+          return agreeOnStart({ ...this.#components, node, tensors: this.tensors }, shard.number, state ?? 'state');
+        },
         absorb: () => this.#background.absorb(),
         signal: this.#stop.signal,
       },
@@ -218,7 +222,6 @@ export class Sidecar {
   /** Ends the run together with the other peers. The shared weights and the buffers are final afterward. */
   async finish(): Promise<SidecarResult> {
     const isComplete = await this.#guarded(this.#completion.finish());
-    this.#background.stop();
     const report = await this.#report();
     return { report, isComplete: isComplete && report.fingerprintHolds };
   }
