@@ -9,6 +9,7 @@ import { idx } from './targets/idx.ts';
 import { inboxes } from './targets/inboxes.ts';
 import { manifests } from './targets/manifests.ts';
 import { overrides, scenarioObjects } from './targets/scenarios.ts';
+import { blockSnapshots, tensorsMessages } from './targets/sidecars.ts';
 import { replicaMessages, snapshots } from './targets/snapshots.ts';
 import { statuses } from './targets/statuses.ts';
 import { tensorCodes } from './targets/tensor-codes.ts';
@@ -27,6 +28,8 @@ export const targets: readonly FuzzTarget[] = [
   framing,
   replicaMessages,
   snapshots,
+  blockSnapshots,
+  tensorsMessages,
   tensorCodes,
   checkpoints,
   containers,

@@ -31,3 +31,11 @@ export function sealSnapshot(bytes: Uint8Array): Uint8Array {
   bytes.set(createHash('sha256').update(bytes.subarray(8)).digest().subarray(0, Math.min(8, bytes.length)));
   return bytes;
 }
+
+/** Returns a sum that started from zero and holds one dense update, as a sidecar's does. */
+export function snapshotFromZero(size: number): SumSnapshot {
+  const sum = new ReplicatedSum(new Int32Array(size), snapshotHashSeed);
+  const values = Int32Array.from({ length: size }, (_, i) => ((i * 7919) % 2001) - 1000);
+  sum.apply({ origin: 'p/0000000000000001', from: 0, to: 1, delta: { positions: null, offset: 0, values } });
+  return sum.snapshot();
+}

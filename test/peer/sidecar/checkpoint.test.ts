@@ -1,0 +1,60 @@
+import { readdir, readFile } from 'node:fs/promises';
+import { expect, test } from 'vitest';
+import { failureOf } from '../../support/failures.ts';
+import { type LoopInit, LoopWorld } from '../../support/simulated-loops.ts';
+
+const released = new URL('../../released/own-loop-1/state/', import.meta.url);
+const alone = { peers: 1, shard: 0, state: 'state' };
+
+/** Runs `body` in a world whose state folder holds the checkpoint of a loop that took 30 steps. */
+async function withReleased(body: (world: LoopWorld) => Promise<void>): Promise<void> {
+  const world = new LoopWorld();
+  for (const name of await readdir(released)) {
+    world.files[`state/${name}`] = new Uint8Array(await readFile(new URL(name, released)));
+  }
+  await world.run(() => body(world));
+}
+
+const problemOf = async (world: LoopWorld, init: Partial<LoopInit> = {}) =>
+  (await failureOf(world.join('p0', { ...alone, ...init }), 'STATE_UNUSABLE')).message;
+
+test('a released checkpoint restores the weights, the frozen tensors and the step count', () =>
+  withReleased(async (world) => {
+    const loop = await world.join('p0', { ...alone, initial: 9 });
+    expect([loop.sidecar.step, loop.constant]).toEqual([30, 1]);
+    expect(loop.error).toBeLessThan(0.01);
+    expect(await loop.finish(1)).toMatchObject({ isComplete: true });
+  }));
+
+test.each<[string, Partial<LoopInit>, RegExp]>([
+  ['model', { size: 65 }, /tensor weight has shape \[65\] here, but \[64\] in the checkpoint/],
+  ['shard', { peers: 2, shard: 1 }, /was written for shard 0, but this peer has shard 1/],
+])('a checkpoint of another %s is refused', (_, init, problem) =>
+  withReleased(async (world) => expect(await problemOf(world, init)).toMatch(problem)),
+);
+
+test.each<[string, string, (bytes: Uint8Array) => Uint8Array, RegExp]>([
+  ['a flipped bit', 'checkpoint', (bytes) => bytes.with(200, bytes[200]! ^ 1), /checksum/],
+  ['a truncated file', 'checkpoint', (bytes) => bytes.slice(0, 20), /truncated/],
+  ['a later version', 'checkpoint', (bytes) => bytes.with(7, 0x32), /later release/],
+  ['corrupt initial weights', 'start', (bytes) => bytes.with(0, 1), /start-\w+: is missing or corrupt/],
+])('%s is refused', (_, prefix, damage, problem) =>
+  withReleased(async (world) => {
+    const name = Object.keys(world.files).find((each) => each.startsWith(`state/${prefix}`))!;
+    world.files[name] = damage(world.files[name]!);
+    expect(await problemOf(world, { initial: 9 })).toMatch(problem);
+  }),
+);
+
+test('a checkpoint that began from other weights than the running swarm is refused', () =>
+  withReleased(async (world) => {
+    await (await world.join('other', { peers: 1, shard: 1 })).train(2);
+    expect(await problemOf(world, { join: 'other' })).toMatch(/began from other initial weights/);
+  }));
+
+test('a checkpoint takes precedence over the fresh weights of peers that start with it', () =>
+  withReleased(async (world) => {
+    const loops = await world.joinAll(2, (shard) => (shard === 0 ? { state: 'state', initial: 9 } : {}));
+    for (const loop of loops) expect(loop.error).toBeLessThan(0.01);
+    expect(loops.map(({ sidecar }) => sidecar.step)).toEqual([30, 30]);
+  }));

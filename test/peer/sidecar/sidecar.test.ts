@@ -1,0 +1,177 @@
+import { describe, expect, test } from 'vitest';
+import { bytesOf } from '../../../peer/sidecar/region.ts';
+import { PARTITION_PARAMETERS } from '../../../peer/sidecar/round-publisher.ts';
+import type { SidecarResult } from '../../../peer/sidecar/sidecar.ts';
+import { LoopWorld, type SimulatedLoop } from '../../support/simulated-loops.ts';
+
+function scenario(name: string, body: (world: LoopWorld) => Promise<void>): void {
+  test(name, () => {
+    const world = new LoopWorld();
+    return world.run(() => body(world));
+  });
+}
+
+const trainAll = (loops: readonly SimulatedLoop[], steps: number) =>
+  Promise.all(loops.map((loop) => loop.train(steps)));
+
+function expectOneModel(loops: readonly SimulatedLoop[], results: readonly SidecarResult[]): void {
+  const harmless = ['PEER_LATE', 'TOO_FAR_BEHIND'];
+  expect(loops.flatMap(({ warnings }) => warnings).filter((code) => !harmless.includes(code))).toEqual([]);
+  expect(results.map(({ isComplete }) => isComplete)).not.toContain(false);
+  expect(new Set(results.map(({ report }) => report.fingerprint)).size).toBe(1);
+  for (const { weights, buffer, constant } of loops) {
+    expect(Buffer.compare(bytesOf(weights), bytesOf(loops[0]!.weights))).toBe(0);
+    expect([buffer[0], constant]).toEqual([loops[0]!.buffer[0], loops[0]!.constant]);
+  }
+}
+
+async function finishAll(loops: readonly SimulatedLoop[], steps = 0): Promise<SidecarResult[]> {
+  const results = await Promise.all(loops.map((loop) => loop.finish(steps)));
+  expectOneModel(loops, results);
+  return results;
+}
+
+describe('at the start', () => {
+  scenario('peers adopt the weights and frozen tensors of shard 0, and learn together', async (world) => {
+    const loops = await world.joinAll(3);
+    expect(loops.map(({ weights, constant }) => [weights[5], constant])).toEqual(Array(3).fill([0, 1]));
+    await finishAll(loops, 30);
+    expect(loops[0]!.error).toBeLessThan(0.01);
+  });
+
+  scenario('float32 weights take precedence, and rounding is not published as learning', async (world) => {
+    const initial = Math.fround(0.1);
+    const loops = await world.joinAll(2, (shard) => (shard === 0 ? { precision: 'bfloat16' } : { initial }));
+    expect(loops.map(({ weights }) => weights[0])).toEqual([0.10009765625, initial]);
+    const { sidecar, weights } = loops[0]!;
+    sidecar.upload(weights, 0);
+    sidecar.sync.commit(1, 0);
+    sidecar.sync.download(0, weights.length);
+    await finishAll(loops);
+    expect(weights[0]).toBe(initial);
+  });
+});
+
+describe('during training', () => {
+  scenario('a late joiner catches up from a snapshot of several partitions', async (world) => {
+    const size = PARTITION_PARAMETERS + 1000;
+    // After a restart, the update log no longer reaches back to the start.
+    const init = { peers: 1, shard: 0, size, state: 'state' };
+    await (await world.join('p0', init)).finish(2);
+    const first = await world.join('p0', init);
+    await first.train(1);
+    await world.pass(5_000);
+    const late = await world.join('p1', { peers: 2, shard: 1, size, join: 'p0' });
+    expect(late.events.map(({ type }) => type)).toContain('adopted');
+    expect(late.sidecar.step).toBe(first.sidecar.step);
+    expect(late.error).toBeLessThan(0.25);
+    await finishAll([first, late], 1);
+  });
+
+  scenario('a paused loop neither stalls the others nor counts as dead', async (world) => {
+    const [active, paused] = await world.joinAll(2);
+    await trainAll([active!, paused!], 4);
+    await active!.train(200);
+    const changes = active!.events.flatMap((event) => (event.type === 'member' ? [event.state] : []));
+    expect(changes).toEqual(['joined']);
+    await finishAll([active!, paused!], 10);
+    expect(paused!.error).toBeLessThan(0.01);
+  });
+
+  scenario('a peer stays within its budget', async (world) => {
+    const budget = 3_000;
+    const loops = await world.joinAll(3, () => ({ size: 20_000, initial: 0, budget }));
+    const results = await finishAll(loops, 60);
+    for (const { report } of results)
+      expect(report.bytesSent).toBeLessThan((1.1 * budget * world.clock.nowMs()) / 1000);
+    expect(loops[0]!.error).toBeLessThan(0.2);
+  });
+
+  for (const state of ['state', undefined]) {
+    scenario(`shard 0 crashes and restarts ${state ? 'from a checkpoint' : 'without state'}`, async (world) => {
+      const [crashed, ...others] = await world.joinAll(3, (shard) => (shard === 0 && state ? { state } : {}));
+      await trainAll([crashed!, ...others], 150);
+      await crashed!.crash();
+      const training = trainAll(others, 40);
+      await world.pass(5_000);
+      const init = { peers: 3, shard: 0, initial: 9, ...(state && { state }) };
+      const restarted = await world.join(state ? 'p0' : 'new', { ...init, join: 'p1' });
+      expect(restarted.events.some(({ type }) => type === 'restored')).toBe(state !== undefined);
+      expect(restarted.sidecar.step).toBeGreaterThanOrEqual(150);
+      expect(restarted.error).toBeLessThan(0.01);
+      await training;
+      await finishAll([restarted, ...others], 5);
+    });
+  }
+
+  scenario('the sides of a network partition merge again', async (world) => {
+    const loops = await world.joinAll(3);
+    await trainAll(loops, 20);
+    world.hub.partition('p2');
+    await trainAll(loops, 100);
+    world.hub.partition();
+    const results = await Promise.all(loops.map((loop) => loop.finish(100)));
+    expect(new Set(results.map(({ report }) => report.fingerprint)).size).toBe(1);
+    expect(loops[0]!.error).toBeLessThan(0.01);
+  });
+});
+
+describe('at the end', () => {
+  scenario('a peer that restarts while the others finish gets their weights, step count and buffers', async (world) => {
+    const [crashed, done, slow] = await world.joinAll(3);
+    await trainAll([crashed!, done!, slow!], 20);
+    await crashed!.crash();
+    const finished = done!.finish();
+    await world.pass(5_000);
+    const restarted = await world.join('new', { peers: 3, shard: 0, join: 'p1' });
+    expect(restarted.sidecar.step).toBe(20);
+    const results = await Promise.all([restarted.finish(), slow!.finish(), finished]);
+    expectOneModel([restarted, slow!, done!], results);
+    expect(restarted.buffer[0]).toBe(20);
+  });
+
+  scenario('a peer that leaves while the others wait for it does not supply the buffers', async (world) => {
+    const [leaving, ...others] = await world.joinAll(3);
+    const finishing = Promise.all(others.map((loop, index) => loop.finish(5 + 5 * index)));
+    await leaving!.train(30);
+    await leaving!.sidecar.leave();
+    await leaving!.sidecar.stop();
+    expectOneModel(others, await finishing);
+  });
+
+  for (let delayMs = 0; delayMs <= 240; delayMs += 20) {
+    scenario(`finishing peers agree if another one joins after ${delayMs} ms`, async (world) => {
+      const loops = await world.joinAll(3);
+      await trainAll(loops, 10);
+      const finishing = world.pass(160).then(() => finishAll(loops));
+      await world.pass(delayMs);
+      // The joiner may be too late to find anybody.
+      const late = world.join('late', { peers: 4, shard: 3, join: 'p1' }).then((loop) => loop.finish(5));
+      late.catch(() => {});
+      await finishing;
+    });
+  }
+
+  for (let delayMs = 5; delayMs <= 125; delayMs += 20) {
+    scenario(
+      `the others agree or say so if the peer with the buffers dies ${delayMs} ms into finishing`,
+      async (world) => {
+        const [dying, ...others] = await world.joinAll(3);
+        await Promise.all([dying!.train(30), others[0]!.train(10), others[1]!.train(20)]);
+        const finishing = Promise.all(others.map((loop) => loop.finish()));
+        await world.pass(2_000);
+        dying!.finish().catch(() => {});
+        await world.pass(delayMs);
+        await dying!.crash();
+        const results = await finishing;
+        expect(results[0]!.report.fingerprint).toBe(results[1]!.report.fingerprint);
+        if (results.every(({ isComplete }) => isComplete)) expectOneModel(others, results);
+        else expect(others.flatMap(({ warnings }) => warnings)).toContain('BUFFERS_DIFFER');
+      },
+    );
+  }
+
+  scenario('peers that are not neighbors in the gossip topology end with one model', async (world) => {
+    await finishAll(await world.joinAll(24), 10);
+  });
+});

@@ -1,0 +1,204 @@
+import type { PeerEvent } from '../../peer/events/events.ts';
+import { OwnShard } from '../../peer/membership/shard-assignment.ts';
+import { CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
+import { type ModelTensor, modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
+import { bytesOf, RegionWriter } from '../../peer/sidecar/region.ts';
+import { Sidecar, type SidecarResult } from '../../peer/sidecar/sidecar.ts';
+import { sidecarConfigOf } from '../../peer/sidecar/sidecar-config.ts';
+import type { RegionName } from '../../protocols/tensors/messages.ts';
+import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
+import { Identity } from '../../src/sum/identity.ts';
+import { sleep } from '../../src/support/clock.ts';
+import type { Disk } from '../../src/support/disk.ts';
+import { seededRandom } from '../../src/support/random.ts';
+import { VirtualClock } from '../../src/support/virtual-clock.ts';
+import { memoryDisk } from './memory-disk.ts';
+import { MemorySpool } from './memory-spool.ts';
+
+const STEP_MS = 500;
+const LIMIT_MS = 3_600_000;
+
+export interface LoopInit {
+  readonly peers: number;
+  readonly shard: number;
+  /** The name of the peer to join. */
+  readonly join?: string;
+  readonly size?: number;
+  /** The value of every initial weight and constant. Defaults to the shard. */
+  readonly initial?: number;
+  readonly precision?: ModelTensor['precision'];
+  readonly budget?: number;
+  /** A folder under `/data` on the world's disk. */
+  readonly state?: string;
+}
+
+/** A simulated network, clock and disk for training loops and their sidecars. */
+export class LoopWorld {
+  #wallMs = 0;
+  /** A sidecar yields to Node's event loop in long tasks. This wall clock makes the simulation yield after each event. */
+  readonly clock = new VirtualClock(0, { nowMs: () => (this.#wallMs += 1000) });
+  readonly hub = new SimulatedHub({ clock: this.clock, random: seededRandom('loops') }, { latencyMs: 10 });
+  /** The files by their path under `/data`. */
+  readonly files: Record<string, Uint8Array> = {};
+  readonly disk: Disk = {
+    ...memoryDisk(this.files),
+    replace: async (path, content) => {
+      const pieces: Uint8Array[] = [];
+      for await (const piece of content instanceof Uint8Array ? [content] : content) pieces.push(piece);
+      this.files[path.replace('/data/', '')] = new Uint8Array(Buffer.concat(pieces));
+    },
+  };
+  readonly loops: SimulatedLoop[] = [];
+
+  /** Starts a loop, and waits until it has joined. */
+  async join(name: string, init: LoopInit): Promise<SimulatedLoop> {
+    const loop = new SimulatedLoop(this, name, init);
+    this.loops.push(loop);
+    await loop.join();
+    return loop;
+  }
+
+  /** Starts the loops `p0`, `p1` and so on, which all join the first. */
+  joinAll(peers: number, initOf: (shard: number) => Partial<LoopInit> = () => ({})): Promise<SimulatedLoop[]> {
+    const join = (shard: number) => this.join(`p${shard}`, { peers, shard, join: 'p0', ...initOf(shard) });
+    return Promise.all(Array.from({ length: peers }, (_, shard) => join(shard)));
+  }
+
+  pass(ms: number): Promise<void> {
+    return sleep(this.clock, ms);
+  }
+
+  run(body: () => Promise<void>): Promise<void> {
+    const stopAll = () => Promise.all(this.loops.map(({ sidecar }) => sidecar.stop()));
+    return this.clock.run(body().finally(stopAll), LIMIT_MS);
+  }
+}
+
+/** A training loop that pulls its weights toward `targetAt`, and drives its sidecar as a client does. */
+export class SimulatedLoop {
+  readonly sidecar: Sidecar;
+  readonly weights: Float32Array;
+  /** One buffer, which counts the steps of this process. */
+  readonly buffer = new Float32Array(1);
+  readonly events: PeerEvent[] = [];
+  readonly #world: LoopWorld;
+  readonly #name: string;
+  #unsyncedSteps = 0;
+
+  constructor(world: LoopWorld, name: string, init: LoopInit) {
+    const { peers, shard, size = 64, initial = shard, precision = 'float32' } = init;
+    const model = modelLayoutOf([
+      { name: 'weight', shape: [size], role: 'trainable', precision, probe: [] },
+      { name: 'count', shape: [1], role: 'buffer', precision: 'integer', probe: [] },
+      { name: 'frozen', shape: [1], role: 'frozen', precision: 'float32', probe: [initial + 1] },
+    ]);
+    const { clock, disk, hub, loops } = world;
+    const incarnation = BigInt(loops.length + 1);
+    let origins = 0n;
+    this.#world = world;
+    this.#name = name;
+    this.weights = new Float32Array(size).fill(initial);
+    this.sidecar = new Sidecar(
+      { network: hub.network(name), clock, disk, createSpool: () => new MemorySpool() },
+      {
+        config: sidecarConfigOf(model, peers),
+        model,
+        run: { name: 'test', peers, parameters: size },
+        framework: 'test',
+        optimizer: 'linear',
+        shard: new OwnShard(shard),
+        identity: new Identity(name, () => 1000n * incarnation + origins++),
+        join: init.join === undefined ? [] : [`/simulated/${init.join}`],
+        budget: init.budget ?? null,
+        state: init.state === undefined ? null : `/data/${init.state}`,
+        emit: (event) => this.events.push(event),
+      },
+    );
+    this.#store('start', this.weights);
+    this.#store('constants', Float32Array.of(initial + 1));
+  }
+
+  static targetAt(index: number): number {
+    return (index % 7) / 7 - 0.5;
+  }
+
+  /** The root mean square distance from the target. */
+  get error(): number {
+    const squares = this.weights.reduce((sum, value, i) => sum + (value - SimulatedLoop.targetAt(i)) ** 2, 0);
+    return Math.sqrt(squares / this.weights.length);
+  }
+
+  get warnings(): string[] {
+    return this.events.flatMap((event) => (event.type === 'warning' ? [event.code] : []));
+  }
+
+  /** The value of the frozen tensor. */
+  get constant(): number {
+    return this.#load('constants');
+  }
+
+  async join(): Promise<void> {
+    await this.sidecar.join();
+    this.#download((offset, count) => this.sidecar.sync.download(offset, count));
+  }
+
+  async train(steps: number): Promise<void> {
+    const { sidecar, weights } = this;
+    for (let step = 0; step < steps; step++) {
+      await this.#world.pass(STEP_MS);
+      for (let i = 0; i < weights.length; i++) weights[i]! += 0.2 * (SimulatedLoop.targetAt(i) - weights[i]!);
+      this.buffer[0]!++;
+      if (++this.#unsyncedSteps < sidecar.sync.stepsToSync) continue;
+      const synced = this.#commit();
+      await sidecar.sync.waitForPeers(synced);
+      this.#download((offset, count) => sidecar.sync.download(offset, count));
+    }
+  }
+
+  /** Trains for some more steps, finishes, and exits. */
+  async finish(steps = 0): Promise<SidecarResult> {
+    await this.train(steps);
+    this.#store('buffers', this.buffer);
+    this.#commit();
+    const result = await this.sidecar.finish();
+    this.#download((offset, count) => this.sidecar.weights.shared(offset, count));
+    this.buffer[0] = this.#load('buffers');
+    await this.sidecar.stop();
+    return result;
+  }
+
+  async crash(): Promise<void> {
+    this.#world.hub.cut(this.#name);
+    await this.sidecar.stop();
+  }
+
+  /** Uploads the weights, and returns the number of steps in them. */
+  #commit(): number {
+    const steps = this.#unsyncedSteps;
+    this.sidecar.check();
+    for (let at = 0; at < this.weights.length; at += CHUNK_VALUES) {
+      this.sidecar.upload(this.weights.subarray(at, at + CHUNK_VALUES), at);
+    }
+    this.sidecar.sync.commit(steps, 0);
+    this.#unsyncedSteps = 0;
+    return steps;
+  }
+
+  #download(read: (offset: number, count: number) => Float32Array): void {
+    const { length } = this.weights;
+    for (let at = 0; at < length; at += CHUNK_VALUES)
+      this.weights.set(read(at, Math.min(CHUNK_VALUES, length - at)), at);
+  }
+
+  #store(region: RegionName, values: Float32Array): void {
+    const writer = new RegionWriter(new MemorySpool());
+    writer.append(bytesOf(values));
+    this.sidecar.tensors.regions[region] = writer.finish();
+  }
+
+  #load(region: RegionName): number {
+    const value = new Float32Array(1);
+    this.sidecar.tensors.regions[region]!.content.readInto(bytesOf(value), 0);
+    return value[0]!;
+  }
+}
