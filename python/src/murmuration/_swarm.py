@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import os
 import warnings
 from collections.abc import Callable, Sequence
@@ -14,10 +13,12 @@ from torch import nn
 from torch.optim import Optimizer
 from torch.optim.lr_scheduler import LRScheduler
 
+from ._arguments import options_of, score_batches
 from ._errors import MurmurationError
 from ._group import Group
 from ._model import ModelTensor, tensors_of
 from ._peer import Peer
+from ._scheduler import advance
 
 Addresses = str | Sequence[str]
 PathLike = str | os.PathLike[str]
@@ -80,15 +81,23 @@ def join(
 
     Raises:
         MurmurationError: If the model is not supported, or the peer cannot start or join.
+        TypeError: If an argument has the wrong type.
     """
-    addresses = {"listen": listen, "announce": announce, "join": join}
-    paths = {"key": key, "allow": allow, "state": state, "events": events}
-    numbers = {"peers": peers, "shard": shard, "budget": budget, "metrics": metrics}
-    options: dict[str, Any] = {
-        **{name: [each] if isinstance(each, str) else list(each) for name, each in addresses.items() if each},
-        **{name: os.fspath(each) for name, each in paths.items() if each is not None},
-        **{name: each for name, each in numbers.items() if each is not None},
-    }
+    options = options_of(
+        peers=peers,
+        shard=shard,
+        listen=listen,
+        announce=announce,
+        join=join,
+        key=key,
+        allow=allow,
+        state=state,
+        budget=budget,
+        events=events,
+        metrics=metrics,
+    )
+    if not isinstance(model, nn.Module):
+        raise TypeError(f"model must be a torch.nn.Module, but got {type(model).__name__}")
     optimizers = list(optimizer) if isinstance(optimizer, Sequence) else [optimizer]
     swarm = Swarm(model, [_unwrap(each) for each in optimizers], options)
     if scheduler is not None:
@@ -118,21 +127,24 @@ class Swarm:
         self._unsynced_steps = 0
         self._hook = optimizers[-1].register_step_post_hook(lambda *_: self._after_step())
         self._peer: Peer | None = None
-        kind = "linear" if all(isinstance(each, (torch.optim.SGD, torch.optim.ASGD)) for each in optimizers) else "adaptive"
+        is_linear = all(isinstance(each, (torch.optim.SGD, torch.optim.ASGD)) for each in optimizers)
+        kind = "linear" if is_linear else "adaptive"
         joined = self._call(lambda peer: peer.join(options, kind, self._group.is_distributed), self._tensors)
         self.shard, self.peers, self.steps = joined["shard"], joined["peers"], joined["step"]
         self.addresses = joined["addresses"]
         self._steps_to_sync: int = joined["stepsToSync"]
 
-    def log(self, **values: SupportsFloat) -> None:
-        """Records scores for the events, the metrics and the report. Values that are not finite are skipped."""
-        self._require_member()
+    def log(self, /, **values: SupportsFloat) -> None:
+        """Records scores for the events, the metrics and the report. Anything but a finite number is skipped."""
+        if self._has_left:
+            warnings.warn("swarm.log has no effect after the peer has finished or left", stacklevel=2)
+            return
         if self._peer is None:
             return
-        numbers = {name: float(each.detach() if isinstance(each, torch.Tensor) else each) for name, each in values.items()}
-        finite = {name: number for name, number in numbers.items() if math.isfinite(number)}
+        batches = list(score_batches(values))
         try:
-            self._peer.sidecar.request("log", steps=self._unsynced_steps, values=finite)
+            for scores in batches:
+                self._peer.sidecar.request("log", steps=self._unsynced_steps, values=scores)
         except BaseException:
             self.leave()
             raise
@@ -183,7 +195,8 @@ class Swarm:
 
     def _call(self, action: Callable[[Peer], dict[str, Any]], changed: Sequence[ModelTensor]) -> dict[str, Any]:
         """Runs a request on the group's peer. Any exception, even Ctrl-C, makes the peer leave."""
-        self._require_member()
+        if self._has_left:
+            raise MurmurationError("CONFIG_INVALID", "swarm: this peer has left the swarm; join again to continue")
 
         def on_leader() -> dict[str, Any]:
             self._peer = self._peer or Peer(self._tensors)
@@ -194,10 +207,6 @@ class Swarm:
         except BaseException:
             self.leave()
             raise
-
-    def _require_member(self) -> None:
-        if self._has_left:
-            raise MurmurationError("CONFIG_INVALID", "swarm: this peer has left the swarm; join again to continue")
 
     def _require_frozen(self) -> None:
         for each in self._frozen:
@@ -210,16 +219,11 @@ class Swarm:
                 )
 
 
-def advance(scheduler: LRScheduler, steps: int) -> None:
-    """Steps a scheduler until it has counted `steps` steps."""
-    with warnings.catch_warnings():
-        # PyTorch warns if a scheduler steps before its optimizer has.
-        warnings.simplefilter("ignore", UserWarning)
-        for _ in range(steps - scheduler.last_epoch):
-            scheduler.step()
-
-
 def _unwrap(optimizer: Optimizer) -> Optimizer:
     """Accelerate and Lightning wrap an optimizer in a class that does not run step hooks."""
     inner = getattr(optimizer, "optimizer", None)
-    return _unwrap(inner) if isinstance(inner, Optimizer) else optimizer
+    if isinstance(inner, Optimizer):
+        return _unwrap(inner)
+    if not isinstance(optimizer, Optimizer):
+        raise TypeError(f"optimizer must be a torch.optim.Optimizer, but got {type(optimizer).__name__}")
+    return optimizer

@@ -22,7 +22,7 @@ class Transfer:
         self._chunk: int = opening["chunkValues"]
         with open(opening["buffer"], "r+b") as file:
             memory = mmap.mmap(file.fileno(), 0)
-        self._slots = torch.frombuffer(memory, dtype=torch.float32).split(self._chunk)
+        self._slots = torch.frombuffer(memory, dtype=torch.float32).view(-1, self._chunk)
 
     def upload(self, region: str, tensors: Sequence[ModelTensor]) -> None:
         chunks = list(self._chunks([_as_words(each.data) for each in tensors]))

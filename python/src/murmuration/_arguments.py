@@ -1,0 +1,80 @@
+"""Converts the user's arguments to JSON values. The peer process checks their ranges."""
+
+from __future__ import annotations
+
+import math
+import numbers
+import operator
+import os
+import warnings
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any
+
+from torch import Tensor
+
+# The limits of one `log` request.
+MAX_SCORES = 64
+MAX_SCORE_NAME_BYTES = 128
+
+
+def options_of(**given: object) -> dict[str, Any]:
+    """Returns the options of `join` that are set. Raises `TypeError` if one has the wrong type."""
+    options = {}
+    for name, value in given.items():
+        if value is None:
+            continue
+        convert, expected = _OPTIONS[name]
+        try:
+            options[name] = convert(value)
+        except TypeError:
+            raise TypeError(f"{name} must be {expected}, but got {value!r}") from None
+    # An empty list of addresses must not hide those in the environment.
+    return {name: value for name, value in options.items() if value != []}
+
+
+def score_batches(values: Mapping[str, Any]) -> Iterator[dict[str, float]]:
+    """Splits scores into requests. A score that cannot be logged is skipped, because it should not end a long run."""
+    scores = []
+    for name, value in values.items():
+        number = _as_float(value)
+        if number is None:
+            problem = f"it must be a single number, but got {type(value).__name__}"
+        elif len(name.encode()) > MAX_SCORE_NAME_BYTES:
+            problem = f"its name is longer than {MAX_SCORE_NAME_BYTES} bytes"
+        else:
+            if math.isfinite(number):
+                scores.append((name, number))
+            continue
+        warnings.warn(f"swarm.log skipped {name!r}: {problem}", stacklevel=3)
+    for start in range(0, len(scores), MAX_SCORES):
+        yield dict(scores[start : start + MAX_SCORES])
+
+
+def _as_float(value: Any) -> float | None:
+    if isinstance(value, (str, bytes)):
+        return None
+    try:
+        return float(value.detach() if isinstance(value, Tensor) else value)
+    except (TypeError, ValueError, OverflowError, RuntimeError):
+        return None
+
+
+def _addresses(value: Any) -> list[str]:
+    addresses = [value] if isinstance(value, str) else list(value)
+    if not all(isinstance(each, str) for each in addresses):
+        raise TypeError
+    return [each for each in addresses if each]
+
+
+def _finite(value: Any) -> float:
+    if not isinstance(value, numbers.Real) or not math.isfinite(value):
+        raise TypeError
+    return float(value)
+
+
+_OPTIONS: dict[str, tuple[Callable[[Any], object], str]] = {
+    **dict.fromkeys(["peers", "shard", "metrics"], (operator.index, "an integer")),
+    **dict.fromkeys(["listen", "announce", "join"], (_addresses, "a string such as 'node0:4001', or a list of them")),
+    **dict.fromkeys(["key", "allow", "state", "events"], (os.fsdecode, "a path")),
+    "budget": (_finite, "a finite number of bytes per second"),
+}
