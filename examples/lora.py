@@ -1,0 +1,50 @@
+"""Fine-tunes a language model on a text file, with LoRA and the Hugging Face Trainer.
+
+pip install ./python transformers accelerate peft
+murmur exec --peers 4 -- python examples/lora.py --text book.txt
+"""
+
+import argparse
+from pathlib import Path
+
+import torch
+from peft import LoraConfig, get_peft_model
+from transformers import AutoModelForCausalLM, AutoTokenizer, Trainer, TrainingArguments
+
+from murmuration.transformers import SwarmCallback
+
+CONTEXT = 128
+
+parser = argparse.ArgumentParser(description="Fine-tune a language model on a text file with LoRA.")
+parser.add_argument("--text", type=Path, required=True, help="a UTF-8 text file, the same on every peer")
+parser.add_argument("--model", default="distilbert/distilgpt2", help="a model on the Hub, or a folder")
+parser.add_argument("--steps", type=int, default=100, help="optimizer steps per peer")
+parser.add_argument("--output", type=Path, default=Path("runs/lora"), help="where to save the adapters")
+args = parser.parse_args()
+
+tokenizer = AutoTokenizer.from_pretrained(args.model)
+tokens = torch.tensor(tokenizer(args.text.read_text(encoding="utf-8"), verbose=False).input_ids)
+dataset = [{"input_ids": chunk, "labels": chunk} for chunk in tokens.split(CONTEXT) if len(chunk) == CONTEXT]
+if not dataset:
+    parser.error(f"{args.text} has fewer than {CONTEXT} tokens")
+
+model = AutoModelForCausalLM.from_pretrained(args.model)
+model = get_peft_model(model, LoraConfig(task_type="CAUSAL_LM", r=8, lora_alpha=16, target_modules="all-linear"))
+
+settings = TrainingArguments(
+    output_dir=args.output,
+    max_steps=args.steps,
+    per_device_train_batch_size=4,
+    learning_rate=1e-3,
+    logging_steps=10,
+    save_strategy="no",
+    disable_tqdm=True,
+)
+callback = SwarmCallback()
+trainer = Trainer(model=model, args=settings, train_dataset=dataset, callbacks=[callback])
+trainer.train()
+
+# Every peer saves the same adapter. Peers on one machine need a folder each.
+folder = args.output / f"shard-{callback.swarm.shard}"
+trainer.save_model(folder)
+print(f"saved {folder}, fingerprint {callback.summary['fingerprint']}")
