@@ -1,0 +1,149 @@
+"""Tiny models, and peers that run in threads or processes on loopback."""
+
+import contextlib
+import json
+import multiprocessing
+import queue
+import socket
+import threading
+import time
+from pathlib import Path
+
+import torch
+from torch import nn
+
+import murmuration
+
+ROOT = Path(__file__).parents[2]
+ANY_PORT = "127.0.0.1:0"
+# Only a test that hangs takes this long.
+TIMEOUT = 120
+
+# New processes are forked from one that has imported PyTorch, which takes seconds.
+processes = multiprocessing.get_context("forkserver")
+processes.set_forkserver_preload(["torch", "torch._dynamo", "pytest"])
+
+
+def mlp(seed=0, hidden=16):
+    torch.manual_seed(seed)
+    return nn.Sequential(nn.Linear(8, hidden), nn.Tanh(), nn.Linear(hidden, 1))
+
+
+def sgd(model, lr=0.05):
+    return torch.optim.SGD(model.parameters(), lr=lr)
+
+
+def loss_of(model, seed):
+    """Returns the loss on one batch of a regression task."""
+    inputs = torch.randn(32, 8, generator=torch.Generator().manual_seed(seed))
+    outputs = model(inputs.to(next(model.parameters()).dtype))
+    return nn.functional.mse_loss(outputs.float(), inputs[:, :1] - inputs[:, 1:2])
+
+
+def train(model, optimizer, steps, shard=0):
+    for step in range(steps):
+        optimizer.zero_grad()
+        loss_of(model, 1000 * shard + step).backward()
+        optimizer.step()
+
+
+def state_of(model):
+    return {name: tensor.clone() for name, tensor in model.state_dict().items()}
+
+
+def assert_same_bits(actual, expected):
+    def bits(state):
+        return {name: tensor.contiguous().view(-1).view(torch.uint8) for name, tensor in state.items()}
+
+    torch.testing.assert_close(bits(actual), bits(expected), rtol=0, atol=0)
+
+
+def assert_agree(summaries):
+    assert all(summary["complete"] for summary in summaries)
+    assert len({summary["fingerprint"] for summary in summaries}) == 1
+
+
+def free_port():
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        return server.getsockname()[1]
+
+
+def places(peers):
+    """Returns the options of `join` for each peer of a new swarm."""
+    first = f"127.0.0.1:{free_port()}"
+    others = [{"peers": peers, "shard": shard, "listen": ANY_PORT, "join": first} for shard in range(1, peers)]
+    return [{"peers": peers, "listen": first}, *others]
+
+
+def write_key(path, digit):
+    path.write_text(f"/key/swarm/psk/1.0.0/\n/base16/\n{digit * 64}")
+    return path
+
+
+def events_in(path, kind):
+    events = [json.loads(line) for line in path.read_text().splitlines()]
+    return [event for event in events if event.get("type") == kind]
+
+
+def wait_until(condition):
+    deadline = time.monotonic() + TIMEOUT
+    while not condition():
+        assert time.monotonic() < deadline, "timed out"
+        time.sleep(0.02)
+
+
+def in_threads(function, *arguments):
+    """Like `map`, with a thread for each call. Raises the first error without waiting for the other calls."""
+    outcomes = queue.Queue()
+
+    def run(index, call):
+        try:
+            outcomes.put((index, function(*call), None))
+        except BaseException as error:
+            outcomes.put((index, None, error))
+
+    calls = list(zip(*arguments, strict=True))
+    for index, call in enumerate(calls):
+        threading.Thread(target=run, args=(index, call), daemon=True).start()
+    results = [None] * len(calls)
+    for _ in calls:
+        index, results[index], error = outcomes.get(timeout=TIMEOUT)
+        if error is not None:
+            raise error
+    return results
+
+
+def join_all(models, optimizers, options=None):
+    options = options or places(len(models))
+    return in_threads(lambda model, opt, place: murmuration.join(model, opt, **place), models, optimizers, options)
+
+
+def finish_all(swarms):
+    summaries = in_threads(murmuration.Swarm.finish, swarms)
+    assert_agree(summaries)
+    return summaries
+
+
+def train_together(models, optimizers, steps=20):
+    swarms = join_all(models, optimizers)
+    in_threads(lambda model, opt, swarm: train(model, opt, steps, swarm.shard), models, optimizers, swarms)
+    return finish_all(swarms)
+
+
+@contextlib.contextmanager
+def in_process(function, *arguments, context=processes):
+    """Runs `function(send, *arguments)` in a process. Yields the process and a function that receives what it sends."""
+    reader, writer = context.Pipe(duplex=False)
+    process = context.Process(target=function, args=(writer.send, *arguments))
+    process.start()
+    writer.close()
+
+    def receive():
+        assert reader.poll(TIMEOUT), "timed out"
+        return reader.recv()
+
+    try:
+        yield process, receive
+    finally:
+        process.kill()
+        process.join()

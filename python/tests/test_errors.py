@@ -1,0 +1,95 @@
+"""Each failure raises one clear exception."""
+
+import os
+import pickle
+import signal
+import socket
+
+import pytest
+import torch
+import torch.distributed as dist
+
+import murmuration
+from murmuration import MurmurationError
+from support import ANY_PORT, in_process, mlp, sgd, train, write_key
+
+
+def error_of_join(model, **options):
+    with pytest.raises(MurmurationError) as raised:
+        murmuration.join(model, sgd(model), **options)
+    assert raised.value.__context__ is None
+    return raised.value
+
+
+def test_a_dead_child():
+    model = mlp()
+    optimizer = sgd(model)
+    with (
+        pytest.raises(MurmurationError, match="the peer process was killed by SIGKILL") as raised,
+        murmuration.join(model, optimizer) as swarm,
+    ):
+        os.kill(swarm._peer.sidecar.pid, signal.SIGKILL)
+        train(model, optimizer, 100)
+    assert raised.value.__context__ is None
+    assert pickle.loads(pickle.dumps(raised.value)).code == "PEER_FAILED"
+
+
+def test_a_used_port():
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        port = server.getsockname()[1]
+        error = error_of_join(mlp(), listen=f"127.0.0.1:{port}")
+    assert error.code == "ADDRESS_UNAVAILABLE"
+    assert str(port) in str(error)
+
+
+def test_a_wrong_key(tmp_path):
+    model = mlp()
+    with murmuration.join(model, sgd(model), key=write_key(tmp_path / "right", "a")) as swarm:
+        error = error_of_join(mlp(), listen=ANY_PORT, join=swarm.addresses, key=write_key(tmp_path / "wrong", "b"))
+    assert "key" in str(error)
+
+
+def test_a_differing_tensor_is_named():
+    model = mlp()
+    with murmuration.join(model, sgd(model)) as swarm:
+        error = error_of_join(mlp(hidden=17), listen=ANY_PORT, join=swarm.addresses)
+    assert error.code == "TENSORS_DIFFER"
+    assert "0.bias" in str(error)
+    assert "[17] here, but [16]" in str(error)
+
+
+def test_nan_weights_at_the_start():
+    model = mlp()
+    model[2].weight.data[0, 3] = torch.nan
+    assert "2.weight" in str(error_of_join(model))
+
+
+def test_nan_weights_during_training():
+    model = mlp()
+    optimizer = sgd(model)
+    with pytest.raises(MurmurationError, match=r"2\.bias.*NaN") as raised, murmuration.join(model, optimizer):
+        model[2].bias.data.fill_(torch.nan)
+        optimizer.step()
+    assert raised.value.code == "TRAINING_DIVERGED"
+
+
+def test_a_layer_that_is_unfrozen_after_joining():
+    model = mlp()
+    model[0].requires_grad_(False)
+    optimizer = sgd(model)
+    with pytest.raises(MurmurationError, match=r"0\.weight was frozen"), murmuration.join(model, optimizer):
+        model.requires_grad_(True)
+        train(model, optimizer, 1)
+
+
+def join_with_fsdp(send, store):
+    from torch.distributed.device_mesh import init_device_mesh
+    from torch.distributed.fsdp import fully_shard
+
+    dist.init_process_group("gloo", init_method=store.as_uri(), rank=0, world_size=1)
+    send(error_of_join(fully_shard(mlp(), mesh=init_device_mesh("cpu", (1,)))))
+
+
+def test_fsdp(tmp_path):
+    with in_process(join_with_fsdp, tmp_path / "store") as (_, receive):
+        assert "FSDP is not supported" in str(receive())

@@ -1,0 +1,57 @@
+import gzip
+import os
+import re
+import runpy
+import subprocess
+import sys
+
+import torch
+from peft import PeftModel
+from tokenizers import Tokenizer, models, pre_tokenizers
+from transformers import PreTrainedTokenizerFast
+
+from language_model import tiny_gpt2
+from support import ROOT, TIMEOUT
+
+EXAMPLES = ROOT / "examples"
+
+
+def test_every_example_has_a_test():
+    assert all(f"test_{path.stem}" in globals() for path in EXAMPLES.glob("*.py"))
+
+
+def test_mnist(tmp_path):
+    # The label of an image is the position of its bright bar.
+    labels = torch.arange(100) % 10
+    images = torch.zeros(100, 28, 28, dtype=torch.uint8)
+    images[torch.arange(100), 2 * labels + 3] = 255
+    for split in ("train", "t10k"):
+        for name, header, values in (("images-idx3", 16, images), ("labels-idx1", 8, labels)):
+            content = bytes(header) + bytes(values.flatten().tolist())
+            (tmp_path / f"{split}-{name}-ubyte.gz").write_bytes(gzip.compress(content))
+    murmur = ["node", ROOT / "dist/bin/murmur.js", "exec", "--peers", "2", "--"]
+    result = subprocess.run(
+        [*murmur, sys.executable, EXAMPLES / "mnist.py", "--data", tmp_path, "--steps", "100"],
+        cwd=tmp_path,
+        env={**os.environ, "PYTHONPATH": str(ROOT / "python/src")},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        timeout=TIMEOUT,
+    )
+    assert result.returncode == 0, result.stdout
+    assert len(re.findall(r"accuracy: 1\.0000", result.stdout)) == 2, result.stdout
+
+
+def test_lora(tmp_path, monkeypatch):
+    words = ["the", "quick", "brown", "fox"]
+    tokenizer = Tokenizer(models.WordLevel({word: index for index, word in enumerate(words)}, unk_token="the"))
+    tokenizer.pre_tokenizer = pre_tokenizers.Whitespace()
+    tiny_gpt2().save_pretrained(tmp_path / "model")
+    PreTrainedTokenizerFast(tokenizer_object=tokenizer).save_pretrained(tmp_path / "model")
+    (tmp_path / "text.txt").write_text(" ".join(words * 300))
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "argv", ["lora.py", "--model=model", "--text=text.txt", "--steps=3", "--output=out"])
+    runpy.run_path(str(EXAMPLES / "lora.py"))
+    adapter = PeftModel.from_pretrained(tiny_gpt2(), tmp_path / "out/shard-0")
+    assert all(each.any() for name, each in adapter.named_parameters() if "lora_B" in name)

@@ -1,0 +1,145 @@
+"""The callback for the Hugging Face Trainer."""
+
+import multiprocessing
+import os
+
+import pytest
+import torch
+from peft import LoraConfig, PeftModel, get_peft_model
+from transformers import Trainer, TrainingArguments, default_data_collator
+
+import murmuration
+from language_model import tiny_gpt2
+from murmuration.transformers import SwarmCallback
+from support import assert_agree, assert_same_bits, events_in, free_port, in_process, places, sgd, state_of
+
+# Accelerate keeps global state, so each Trainer needs a process. Forking this one saves importing transformers.
+FORK = multiprocessing.get_context("fork")
+# Each sample repeats its own index.
+DATASET = [{"input_ids": [index] * 8, "labels": [index] * 8} for index in range(64)]
+
+
+def trainer_of(model, folder, callback, seen=None, **settings):
+    def collate(samples):
+        if seen is not None:
+            seen.extend(sample["input_ids"][0] for sample in samples)
+        return default_data_collator(samples)
+
+    defaults = {"max_steps": 6, "per_device_train_batch_size": 2, "learning_rate": 0.01, "save_strategy": "no"}
+    args = TrainingArguments(folder, use_cpu=True, disable_tqdm=True, logging_steps=1, **{**defaults, **settings})
+    return Trainer(model, args, collate, DATASET, DATASET[:2], callbacks=[callback] if callback else [])
+
+
+def fine_tune(send, folder, seed, options):
+    base = tiny_gpt2()
+    torch.manual_seed(seed)
+    model = get_peft_model(base, LoraConfig(task_type="CAUSAL_LM", r=2, fan_in_fan_out=True))
+    callback = SwarmCallback(**options, events=folder.with_suffix(".jsonl"))
+    seen = []
+    trainer = trainer_of(model, folder, callback, seen, gradient_accumulation_steps=2)
+    trainer.train()
+    trainer.save_model()
+    # The loader reads one batch ahead.
+    send((callback.summary, seen[:24]))
+
+
+def test_peers_see_different_data_and_save_the_same_adapter(tmp_path):
+    folders = [tmp_path / "first", tmp_path / "second"]
+    first, second = places(2)
+    results = []
+    with in_process(fine_tune, folders[1], 1, second, context=FORK) as (_, receive):
+        fine_tune(results.append, folders[0], 0, first)
+        results.append(receive())
+    summaries, seen = zip(*results, strict=True)
+    assert_agree(summaries)
+    assert [summary["steps"] for summary in summaries] == [6, 6]
+    assert len({*seen[0], *seen[1]}) == 48
+    assert len({(folder / "adapter_model.safetensors").read_bytes() for folder in folders}) == 1
+    adapter = PeftModel.from_pretrained(tiny_gpt2(), folders[1])
+    assert all(each.any() for name, each in adapter.named_parameters() if "lora_B" in name)
+    logged = events_in(tmp_path / "second.jsonl", "logged")
+    assert [event["step"] for event in logged if "loss" in event["values"]] == [1, 2, 3, 4, 5, 6]
+
+
+def train_rank(send, rank, folder, port, options):
+    launcher = {"RANK": rank, "LOCAL_RANK": rank, "WORLD_SIZE": 2, "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": port}
+    os.environ.update({name: str(value) for name, value in launcher.items()})
+    callback = SwarmCallback(**options)
+    seen = []
+    trainer_of(tiny_gpt2(), folder, callback, seen, ddp_backend="gloo").train()
+    send((callback.summary, seen[:12]))
+
+
+def test_a_distributed_trainer_is_one_peer_and_shares_its_shard_between_ranks(tmp_path):
+    alone, group = places(2)
+    port = free_port()
+    with (
+        in_process(train_rank, 0, tmp_path, port, group, context=FORK) as (_, first),
+        in_process(train_rank, 1, tmp_path, port, group, context=FORK) as (_, second),
+    ):
+        callback = SwarmCallback(**alone)
+        seen = []
+        trainer_of(tiny_gpt2(), tmp_path, callback, seen).train()
+        summaries, seen_by_ranks = zip(first(), second(), strict=True)
+    assert_agree([callback.summary, *summaries])
+    assert len({*seen[:12], *seen_by_ranks[0], *seen_by_ranks[1]}) == 36
+
+
+def test_one_peer_matches_the_plain_trainer_and_evaluates_before_and_after(tmp_path):
+    plain, joined = tiny_gpt2(), tiny_gpt2()
+    for model, callback in ((plain, None), (joined, SwarmCallback())):
+        trainer = trainer_of(model, tmp_path, callback, optim="sgd", max_steps=4)
+        before = trainer.evaluate()["eval_loss"]
+        trainer.train()
+        assert trainer.evaluate()["eval_loss"] != before
+    torch.testing.assert_close(joined.state_dict(), plain.state_dict(), rtol=0, atol=1e-4)
+
+
+def test_a_restarted_peer_follows_the_swarms_step(tmp_path):
+    model = tiny_gpt2()
+    optimizer = sgd(model)
+    with murmuration.join(model, optimizer, state=tmp_path / "state"):
+        for _ in range(4):
+            optimizer.step()
+    all_samples, samples = [], []
+    plain = trainer_of(tiny_gpt2(), tmp_path, None, all_samples)
+    plain.train()
+    callback = SwarmCallback(state=tmp_path / "state")
+    trainer = trainer_of(tiny_gpt2(), tmp_path, callback, samples)
+    trainer.train()
+    assert (callback.summary["steps"], callback.swarm.steps) == (2, 6)
+    assert samples[:4] == all_samples[8:12]
+    for actual, expected in zip(trainer.state.log_history[:2], plain.state.log_history[4:6], strict=True):
+        assert actual["learning_rate"] == pytest.approx(expected["learning_rate"])
+        assert actual["loss"] == pytest.approx(expected["loss"], rel=0.3)
+
+
+def test_resuming_from_a_checkpoint_publishes_no_jump(tmp_path):
+    trainer_of(tiny_gpt2(seed=1), tmp_path, None, max_steps=2, learning_rate=0, save_strategy="steps").train()
+    model = tiny_gpt2()
+    swarm_weights = state_of(model)
+    murmuration.join(model, sgd(model), state=tmp_path / "state").finish()
+    callback = SwarmCallback(state=tmp_path / "state")
+    trainer_of(model, tmp_path, callback, learning_rate=0).train(resume_from_checkpoint=True)
+    assert callback.summary["steps"] == 4
+    assert_same_bits(model.state_dict(), swarm_weights)
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "message"),
+    [
+        ("fsdp", True, "FSDP is not supported"),
+        ("deepspeed", "zero.json", "DeepSpeed is not supported"),
+        ("load_best_model_at_end", True, "load_best_model_at_end"),
+    ],
+)
+def test_unsupported_settings_are_refused_by_name(name, value, message, tmp_path):
+    args = TrainingArguments(tmp_path, use_cpu=True)
+    setattr(args, name, value)
+    with pytest.raises(murmuration.MurmurationError, match=message):
+        SwarmCallback().on_train_begin(args, None, None)
+
+
+def test_a_misspelled_option_is_reported_at_once():
+    with pytest.raises(TypeError, match="'peer'"):
+        SwarmCallback(peer=4)
