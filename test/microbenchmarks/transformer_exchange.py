@@ -32,7 +32,12 @@ class Transformer:
             ("down", (4 * WIDTH, WIDTH)),
         ]
         self.vocabulary = vocabulary
-        self.tensors = [("tokens", (vocabulary, WIDTH)), ("places", (CONTEXT, WIDTH)), *block * LAYERS, ("gain", (WIDTH,))]
+        self.tensors = [
+            ("tokens", (vocabulary, WIDTH)),
+            ("places", (CONTEXT, WIDTH)),
+            *block * LAYERS,
+            ("gain", (WIDTH,)),
+        ]
         self.sizes = [math.prod(shape) for _, shape in self.tensors]
         self.size = sum(self.sizes)
         self.tensor_of = torch.repeat_interleave(torch.arange(len(self.sizes)), torch.tensor(self.sizes))
@@ -189,7 +194,11 @@ def run(o: argparse.Namespace) -> None:
     net, shards = Transformer(len(index)), learned.chunk(o.peers)
     randoms = [torch.Generator().manual_seed(1000 * o.seed + peer) for peer in range(o.peers)]
     optimizer, residual = Optimizer(net, o.peers, o.momentum), torch.zeros(o.peers, net.size)
-    shared, ahead, warmup = (net.start(o.seed).double() / UNIT).round(), 1 if o.peers == 1 else o.lookahead, o.steps // 40
+    shared, ahead, warmup = (
+        (net.start(o.seed).double() / UNIT).round(),
+        1 if o.peers == 1 else o.lookahead,
+        o.steps // 40,
+    )
     bits = 32 * o.local_steps / o.ratio
     trellis, mixer = Trellis(max(1, round(1 / bits))), hadamard()
     for turn in range(o.steps // o.local_steps):
@@ -212,7 +221,8 @@ def run(o: argparse.Namespace) -> None:
             update = roughly(residual, trellis, mixer, turn)
         update = (update / UNIT).round()
         shared, residual = shared + update.double().sum(0), residual - update * UNIT
-    print(f"{o.steps} steps, {o.peers} peers, {o.code}, seed {o.seed}: loss {validate(net, (shared * UNIT).float(), held_out):.4f}")
+    loss = validate(net, (shared * UNIT).float(), held_out)
+    print(f"{o.steps} steps, {o.peers} peers, {o.code}, seed {o.seed}: loss {loss:.4f}")
 
 
 if __name__ == "__main__":

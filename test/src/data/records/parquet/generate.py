@@ -1,4 +1,5 @@
 """Writes the Parquet files beside it with pandas and pyarrow, as users' files are written."""
+
 import json
 import os
 
