@@ -1,9 +1,9 @@
+import { addUnits, nextWeights, roundTo, takeSteps } from '../../src/compute/simd/simd.ts';
 import { type TensorLayout, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { ModelTensor } from './model-layout.ts';
 import { bytesOf, type Region } from './region.ts';
-import { roundTo } from './rounding.ts';
 
 /** The most values that the client and the sidecar transfer at once. */
 export const CHUNK_VALUES = 2 ** 18;
@@ -34,13 +34,15 @@ export class LoopWeights {
     this.#layout = layout;
     this.#replica = replica;
     this.#handedOut = new Float32Array(layout.size);
+    // Touch every page now, or else the first sync would block the loop for the page faults.
+    replica.residual.fill(0);
   }
 
   /** Adds the loop's steps since the last hand-out to the residual. Throws TRAINING_DIVERGED if a weight is not finite. */
   takeSteps(weights: Float32Array, offset: number, contribution: number): void {
     const end = offset + weights.length;
     const residual = this.#replica.residual.subarray(offset, end);
-    if (!Number.isFinite(accumulate(residual, this.#handedOut.subarray(offset, end), weights, contribution))) {
+    if (!takeSteps(residual, this.#handedOut.subarray(offset, end), weights, contribution)) {
       requireFiniteWeights(this.#layout, weights, offset);
     }
   }
@@ -51,9 +53,11 @@ export class LoopWeights {
     const end = offset + count;
     const weights = this.#handedOut.subarray(offset, end);
     const start = this.#readStart(offset, count);
-    combine(weights, start, sum.values.subarray(offset, end), residual.subarray(offset, end), unit, lookahead);
+    const parts = { start, sum: sum.values.subarray(offset, end), residual: residual.subarray(offset, end) };
+    nextWeights(weights, parts, unit, lookahead);
     for (const { tensor, low, high } of tensorSlices(this.#layout, { low: offset, high: end })) {
-      roundTo(tensor.precision, this.#handedOut.subarray(low, high));
+      const { precision } = tensor;
+      if (precision === 'bfloat16' || precision === 'float16') roundTo(precision, this.#handedOut.subarray(low, high));
     }
     return weights;
   }
@@ -62,9 +66,7 @@ export class LoopWeights {
   shared(offset: number, count: number): Float32Array {
     const { sum, unit } = this.#replica;
     const weights = this.#readStart(offset, count);
-    const change = sum.values.subarray(offset, offset + count);
-    // Skipping zeros preserves the sign of an untouched -0.
-    for (let i = 0; i < count; i++) if (change[i] !== 0) weights[i]! += change[i]! * unit;
+    addUnits(weights, sum.values.subarray(offset, offset + count), unit);
     return weights;
   }
 
@@ -87,30 +89,4 @@ export function requireFiniteWeights(layout: TensorLayout, weights: Float32Array
     problem: `the weights contain ${weights[index]}, so this peer left the swarm without publishing them`,
     hint: "check this peer's data and loss, or lower the learning rate",
   });
-}
-
-/** Replaces `handedOut` with the steps, and adds them to the residual. The result is finite only if all steps are. */
-function accumulate(residual: Float32Array, handedOut: Float32Array, weights: Float32Array, factor: number): number {
-  let total = 0;
-  for (let i = 0; i < weights.length; i++) {
-    const step = weights[i]! - handedOut[i]!;
-    handedOut[i] = step;
-    residual[i]! += factor * step;
-    total += step;
-  }
-  return total;
-}
-
-/** Replaces the steps in `weights` with the next weights. */
-function combine(
-  weights: Float32Array,
-  start: Float32Array,
-  sum: Int32Array,
-  residual: Float32Array,
-  unit: number,
-  lookahead: number,
-): void {
-  for (let i = 0; i < weights.length; i++) {
-    weights[i] = start[i]! + (sum[i]! * unit + residual[i]! + lookahead * weights[i]!);
-  }
 }

@@ -1,5 +1,5 @@
-import { BitReader, BitWriter } from '../entropy-coding/bits.ts';
-import { MAX_MAGNITUDE, requireFinite } from '../sum/fixed-point.ts';
+import { dequantize, quantize } from '../compute/simd/simd.ts';
+import { requireFinite } from '../sum/fixed-point.ts';
 import { type CodecContext, invalidUpdate, type UpdateCodec } from './update-codec.ts';
 
 export const MIN_BLOCKWISE_BITS = 2;
@@ -8,12 +8,6 @@ export const MAX_BLOCKWISE_BITS = 8;
 const BLOCK = 64;
 /** The cost of the step sizes in bits per entry. */
 export const BLOCKWISE_OVERHEAD_BITS = 8 / BLOCK;
-
-/**
- * The step sizes in fixed-point units, by their one-byte code: a floating-point number with three mantissa bits. They
- * are integers, so that every peer decodes the same values. Code 0 marks a block of zeros.
- */
-const STEPS = Int32Array.from({ length: 209 }, (_, code) => (code < 8 ? code : (8 + (code & 7)) << ((code >> 3) - 1)));
 
 /**
  * Creates a dense codec that rounds every entry to a `bits`-bit integer, with one step size per block of 64 entries
@@ -26,12 +20,12 @@ export function blockwiseCodec(bits: number): UpdateCodec {
     name: 'blockwise',
     encode(residual, positions, context) {
       const { range, unit } = context;
-      const { payload, values } = quantize(selectedEntries(residual, positions, context), bits, unit);
+      const { payload, values } = encodeBlocks(selectedEntries(residual, positions, context), bits, unit);
       return { encoded: { magnitudes: [], payload }, delta: { positions: null, offset: range.low, values } };
     },
     decode({ magnitudes, payload }, { range }) {
       if (magnitudes.length > 0) throw invalidUpdate('magnitudes', 'are not used by this codec');
-      return { positions: null, offset: range.low, values: dequantize(payload, range.high - range.low) };
+      return { positions: null, offset: range.low, values: decodeBlocks(payload, range.high - range.low) };
     },
   };
 }
@@ -44,69 +38,23 @@ function selectedEntries(residual: Float32Array, positions: Uint32Array | null, 
   return entries;
 }
 
-function quantize(entries: Float32Array, bits: number, unit: number): { payload: Uint8Array; values: Int32Array } {
-  const top = 2 ** (bits - 1) - 1;
+function encodeBlocks(entries: Float32Array, bits: number, unit: number): { payload: Uint8Array; values: Int32Array } {
   const values = new Int32Array(entries.length);
-  const writer = new BitWriter(Math.ceil((entries.length * (bits + BLOCKWISE_OVERHEAD_BITS)) / 8) + 8);
-  writer.write(bits, 8);
-  for (let low = 0; low < entries.length; low += BLOCK) {
-    const high = Math.min(low + BLOCK, entries.length);
-    const code = stepCode(largestMagnitude(entries, low, high) / unit, top);
-    writer.write(code, 8);
-    if (code === 0) continue;
-    const step = STEPS[code]!;
-    const scale = 1 / (step * unit);
-    for (let i = low; i < high; i++) {
-      // Adding `top` makes the number positive, so that truncation rounds it to the nearest level.
-      const level = Math.max(0, Math.min(2 * top, entries[i]! * scale + top + 0.5)) | 0;
-      writer.write(level, bits);
-      values[i] = (level - top) * step;
-    }
-  }
-  return { payload: writer.finish(), values };
+  const payload = new Uint8Array(1 + Math.ceil(entries.length / BLOCK) * (1 + (BLOCK * bits) / 8));
+  payload[0] = bits;
+  const length = quantize(entries, { bits, unit }, values, payload.subarray(1));
+  if (length < 0) requireFinite(entries.find((entry) => !Number.isFinite(entry))!);
+  return { payload: payload.subarray(0, 1 + length), values };
 }
 
-/** Throws TRAINING_DIVERGED if an entry is not finite. */
-function largestMagnitude(entries: Float32Array, low: number, high: number): number {
-  let largest = 0;
-  let sum = 0;
-  for (let i = low; i < high; i++) {
-    const magnitude = Math.abs(entries[i]!);
-    if (magnitude > largest) largest = magnitude;
-    sum += magnitude;
-  }
-  requireFinite(sum);
-  return largest;
-}
-
-/** Returns the code of the smallest step at which `largest` rounds to a level of at most `top`. */
-function stepCode(largest: number, top: number): number {
-  if (largest < 0.5) return 0;
-  const wanted = largest / (top + 0.5);
-  let code = Math.max(1, 8 * (28 - Math.clz32(Math.min(wanted, MAX_MAGNITUDE / top))));
-  while (STEPS[code]! < wanted && top * (STEPS[code + 1] ?? Number.POSITIVE_INFINITY) <= MAX_MAGNITUDE) code++;
-  return code;
-}
-
-function dequantize(payload: Uint8Array, length: number): Int32Array {
+function decodeBlocks(payload: Uint8Array, length: number): Int32Array {
   // Every block takes at least one byte, which bounds the allocation.
   if (payload.length < 1 + Math.ceil(length / BLOCK)) throw invalidUpdate('payload', 'is truncated');
-  const reader = new BitReader(payload);
-  const bits = reader.read(8);
+  const bits = payload[0]!;
   if (bits < MIN_BLOCKWISE_BITS || bits > MAX_BLOCKWISE_BITS) throw invalidUpdate('payload', 'has an invalid width');
-  const top = 2 ** (bits - 1) - 1;
   const values = new Int32Array(length);
-  for (let low = 0; low < length; low += BLOCK) {
-    const step = STEPS[reader.read(8)];
-    if (step === undefined || top * step > MAX_MAGNITUDE)
-      throw invalidUpdate('payload', 'has a step that is too large');
-    if (step === 0) continue;
-    for (let i = low, high = Math.min(low + BLOCK, length); i < high; i++) {
-      const level = reader.read(bits) - top;
-      if (level > top) throw invalidUpdate('payload', 'has a level that is out of range');
-      values[i] = level * step;
-    }
+  if (dequantize(payload.subarray(1), bits, values) !== payload.length - 1) {
+    throw invalidUpdate('payload', 'has an invalid block or the wrong length');
   }
-  reader.finish();
   return values;
 }

@@ -1,3 +1,4 @@
+import { gather } from '../compute/simd/simd.ts';
 import type { Range } from '../sum/delta.ts';
 import type { Random } from '../support/random.ts';
 
@@ -9,12 +10,8 @@ const SAMPLE_FRACTION = 0.01;
 const ACCEPTED_FRACTION = 0.8;
 /** How many times the threshold is lowered before falling back to exact selection. */
 const MAX_ADAPTATIONS = 4;
-/** Number of entries that the scan tests at once. */
-const BLOCK = 8;
 /** The smallest positive float32. */
 const ANY_MAGNITUDE = 2 ** -149;
-/** Masks off the sign of a float32. The remaining bits sort as integers by magnitude, with NaN above all numbers. */
-const MAGNITUDE_BITS = 0x7fffffff;
 
 /**
  * Approximate top-k selection by magnitude, using a sampled threshold (Lin et al., Deep Gradient Compression, ICLR
@@ -86,15 +83,10 @@ export class TopKSelector {
   /** Writes the indices of entries with a magnitude of at least `threshold` to `#positions`. Returns their count. */
   #gather(residual: Float32Array, { low, high }: Range, threshold: number, mask: Uint8Array | null): number {
     const positions = this.#positions;
-    const bits = new Int32Array(residual.buffer, residual.byteOffset, residual.length);
-    const least = new Int32Array(Float32Array.of(threshold).buffer)[0]!;
+    const found = gather(residual.subarray(low, high), threshold, low, positions);
+    if (mask === null) return found;
     let count = 0;
-    for (let next = low; next < high; ) {
-      next = nextReaching(least, bits, next, high);
-      for (const end = Math.min(next + BLOCK, high); next < end; next++) {
-        if (Math.abs(residual[next]!) >= threshold && (mask === null || mask[next] !== 0)) positions[count++] = next;
-      }
-    }
+    for (let i = 0; i < found; i++) if (mask[positions[i]!] !== 0) positions[count++] = positions[i]!;
     return count;
   }
 
@@ -116,28 +108,6 @@ export class TopKSelector {
     }
     return positions.subarray(0, kept);
   }
-}
-
-/**
- * Skips blocks whose magnitudes are all below `least` (given as float32 bits). Returns the start of the first other
- * block, or of the final partial block. Most blocks are skipped, and each needs only one branch: the AND of the
- * differences is negative only if all of them are.
- */
-function nextReaching(least: number, bits: Int32Array, from: number, high: number): number {
-  let i = from;
-  for (; i + BLOCK <= high; i += BLOCK) {
-    const a = below(bits[i]!, least) & below(bits[i + 1]!, least);
-    const b = below(bits[i + 2]!, least) & below(bits[i + 3]!, least);
-    const c = below(bits[i + 4]!, least) & below(bits[i + 5]!, least);
-    const d = below(bits[i + 6]!, least) & below(bits[i + 7]!, least);
-    if ((a & b & c & d) >= 0) break;
-  }
-  return i;
-}
-
-/** Returns a negative number if the magnitude is below `least`. Both arguments are float32 bit patterns. */
-function below(bits: number, least: number): number {
-  return (bits & MAGNITUDE_BITS) - least;
 }
 
 /** Returns whether more than `count` entries are eligible, stopping the scan as soon as they are. */

@@ -4,7 +4,7 @@ import { nativeKernelsFile } from './native-builds.ts';
 type Argument = Float32Array | Float64Array | Int32Array | Uint32Array | Uint8Array | number;
 type Loop = (...given: never[]) => unknown;
 
-/** The JavaScript implementation of every native loop, by name. */
+/** The portable implementation of every native loop, by name. */
 export const portableLoops = new Map<string, Loop>();
 
 let compiled: Readonly<Partial<Record<string, Loop>>> | undefined;

@@ -36,7 +36,7 @@ export class AdaptiveRice {
    * Records a gap. Very long gaps are clamped, so that one outlier does not skew the parameter for hundreds of gaps.
    */
   add(gap: number): void {
-    this.#sum += Math.min(gap, MAX_QUOTIENT * 2 ** this.parameter);
+    this.#sum += Math.min(gap, MAX_QUOTIENT << this.parameter);
     if (++this.#gaps === MAX_GAPS) {
       this.#gaps /= 2;
       this.#sum = Math.floor(this.#sum / 2);
@@ -73,7 +73,7 @@ export function readRice(reader: BitReader, rice: AdaptiveRice, largest: number)
   const { parameter } = rice;
   const zeros = reader.readUnary(MAX_QUOTIENT);
   const isPlain = zeros === MAX_QUOTIENT;
-  const gap = isPlain ? reader.readLong(PLAIN_BITS) : zeros * 2 ** parameter + reader.read(parameter);
+  const gap = isPlain ? reader.readLong(PLAIN_BITS) : (zeros << parameter) + reader.read(parameter);
   if (gap > largest) throw invalidCode('has a position that is out of range');
   if (isPlain && gap >>> parameter < MAX_QUOTIENT) throw invalidCode('uses the escape code for a short gap');
   rice.add(gap);

@@ -1,4 +1,5 @@
 import { nativeLoop } from '../compute/native-loop.ts';
+import * as simd from '../compute/simd/simd.ts';
 
 /**
  * Integers to add to the shared sum. In a sparse delta, `values[i]` is added at `positions[i]` (absolute indices,
@@ -11,9 +12,7 @@ export interface Delta {
 }
 
 /** Computes `into += values` element-wise. */
-export const addTo = nativeLoop('addTo', (into: Int32Array, values: Int32Array): void => {
-  for (let i = 0; i < into.length; i++) into[i]! += values[i]!;
-});
+export const addTo = nativeLoop('addTo', simd.addTo);
 
 /** Computes `into -= values` element-wise. */
 export const subtractFrom = nativeLoop('subtractFrom', (into: Int32Array, values: Int32Array): void => {
@@ -26,9 +25,7 @@ export function addInUnits(into: Float32Array, { positions, offset, values }: De
   else for (let k = 0; k < values.length; k++) into[positions[k]!]! += values[k]! * unit;
 }
 
-const addUnits = nativeLoop('addUnits', (into: Float32Array, values: Int32Array, unit: number): void => {
-  for (let i = 0; i < into.length; i++) into[i]! += values[i]! * unit;
-});
+const addUnits = nativeLoop('addUnits', simd.addUnits);
 
 /** Returns the Euclidean norm of a delta in fixed-point units. The result is identical on every peer. */
 export function deltaNorm({ values }: Pick<Delta, 'values'>): number {

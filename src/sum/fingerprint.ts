@@ -1,4 +1,5 @@
 import { nativeLoop } from '../compute/native-loop.ts';
+import * as simd from '../compute/simd/simd.ts';
 import type { Delta } from './delta.ts';
 
 /**
@@ -51,35 +52,28 @@ export class LinearHash {
   }
 
   #hash({ positions, offset, values }: Delta): Fingerprint {
+    const seed = this.#seed;
+    if (positions === null && offset + values.length > MAX_CACHED) {
+      return [simd.hashedSum(values, offset, seed) >>> 0, simd.hashedSum(values, offset + LANE_OFFSET, seed) >>> 0];
+    }
+    if (positions === null) {
+      const { first, second } = cachedWeights(seed, offset + values.length);
+      return [weightedSum(values, first.subarray(offset)) >>> 0, weightedSum(values, second.subarray(offset)) >>> 0];
+    }
     let first = 0;
     let second = 0;
-    let read = 0;
-    if (positions === null) {
-      const weights = cachedWeights(this.#seed, offset + values.length);
-      read = Math.max(0, Math.min(values.length, weights.first.length - offset));
-      first = weightedSum(values.subarray(0, read), weights.first.subarray(offset));
-      second = weightedSum(values.subarray(0, read), weights.second.subarray(offset));
-    }
-    for (let k = read; k < values.length; k++) {
-      if (values[k] === 0) continue;
-      const index = positions === null ? offset + k : positions[k]!;
-      first = (first + Math.imul(values[k]!, firstWeight(index, this.#seed))) | 0;
-      second = (second + Math.imul(values[k]!, secondWeight(index, this.#seed))) | 0;
+    for (let k = 0; k < values.length; k++) {
+      first = (first + Math.imul(values[k]!, firstWeight(positions[k]!, seed))) | 0;
+      second = (second + Math.imul(values[k]!, secondWeight(positions[k]!, seed))) | 0;
     }
     return [first >>> 0, second >>> 0];
   }
 }
 
-/** Returns the dot product of two integer vectors modulo 2^32. */
-const weightedSum = nativeLoop('weightedSum', (values: Int32Array, weights: Int32Array): number => {
-  let sum = 0;
-  for (let i = 0; i < values.length; i++) sum = (sum + Math.imul(values[i]!, weights[i]!)) | 0;
-  return sum;
-});
+const weightedSum = nativeLoop('weightedSum', simd.weightedSum);
 
-/** Returns the cached coefficients, extending the cache to cover `entries` entries up to its size limit. */
-function cachedWeights(seed: number, entries: number): typeof cache {
-  const count = Math.min(entries, MAX_CACHED);
+/** Returns the cached coefficients, extending the cache to cover `count` entries. */
+function cachedWeights(seed: number, count: number): typeof cache {
   if (cache.seed !== seed || cache.first.length < count) {
     const first = new Int32Array(count);
     const second = new Int32Array(count);

@@ -1,4 +1,5 @@
 import { nativeLoop } from '../compute/native-loop.ts';
+import * as simd from '../compute/simd/simd.ts';
 import { MurmurError } from '../support/errors.ts';
 
 /**
@@ -31,12 +32,7 @@ export function isWithin(values: Int32Array, bound = MAX_MAGNITUDE): boolean {
   return largestMagnitude(values) <= bound;
 }
 
-const largestMagnitude = nativeLoop('largestMagnitude', (values: Int32Array): number => {
-  let largest = 0;
-  for (let i = 0; i < values.length; i++)
-    if (values[i]! > largest || values[i]! < -largest) largest = Math.abs(values[i]!);
-  return largest;
-});
+const largestMagnitude = nativeLoop('largestMagnitude', simd.largestMagnitude);
 
 /**
  * Converts a finite number to fixed point, rounding to the nearest unit and clamping to `MAX_MAGNITUDE`. Encoders and
