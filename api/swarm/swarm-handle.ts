@@ -1,3 +1,4 @@
+import type { SyncPlan } from '../../peer/sidecar/loop-sync.ts';
 import type { LoopSummary, Responses } from '../../runner/sidecar/messages.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { LoopTensor } from './loop-tensors.ts';
@@ -28,18 +29,18 @@ export class Swarm {
   readonly #parts: SwarmParts;
   #steps: number;
   #unsyncedSteps = 0;
-  #stepsToSync: number;
+  #next: SyncPlan;
   #isSyncing = false;
   #finished: Promise<LoopSummary> | null = null;
   #closed: Promise<void> | null = null;
 
-  constructor(parts: SwarmParts, { shard, peers, addresses, step, stepsToSync }: Responses['join']) {
+  constructor(parts: SwarmParts, { shard, peers, addresses, step, next }: Responses['join']) {
     this.shard = shard;
     this.peers = peers;
     this.addresses = addresses;
     this.#parts = parts;
     this.#steps = step;
-    this.#stepsToSync = stepsToSync;
+    this.#next = next;
   }
 
   /** The number of optimizer steps so far. A peer that joins late or restarts begins at the swarm's count. */
@@ -55,12 +56,13 @@ export class Swarm {
   async step(): Promise<void> {
     const { client, transfer, weights } = this.#open();
     this.#steps++;
-    if (++this.#unsyncedSteps < this.#stepsToSync) return;
+    if (++this.#unsyncedSteps < this.#next.steps) return;
     await this.#syncing(async () => {
-      await transfer.upload('weights', weights);
-      this.#stepsToSync = (await client.request({ op: 'sync', steps: this.#unsyncedSteps })).stepsToSync;
+      const { waits } = this.#next;
+      await (waits ? transfer.upload('weights', weights) : transfer.exchange(weights));
+      this.#next = (await client.request({ op: 'sync', steps: this.#unsyncedSteps, waits })).next;
       this.#unsyncedSteps = 0;
-      await transfer.download('weights', weights);
+      if (waits) await transfer.download('weights', weights);
     });
   }
 

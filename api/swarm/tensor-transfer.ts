@@ -62,6 +62,28 @@ export class TensorTransfer {
     }
   }
 
+  /** Uploads the trainable tensors and downloads their next values, in one pass. */
+  async exchange(tensors: readonly LoopTensor[]): Promise<void> {
+    let position = 0;
+    for (const tensor of tensors) {
+      const current = await tensor.read();
+      await tensor.write(async (next) => {
+        const inFlight: Promise<void>[] = [];
+        for (let at = 0, index = 0; at < current.length; at += this.#chunkValues, index++) {
+          const slot = index % this.#slots;
+          const piece = next.subarray(at, at + this.#chunkValues);
+          await inFlight[slot];
+          this.#buffer.write(slot, current.subarray(at, at + piece.length));
+          const chunk = { slot, offset: position + at, count: piece.length };
+          const response = this.#client.request({ op: 'exchange', region: 'weights', ...chunk });
+          inFlight[slot] = handled(response.then(() => this.#buffer.read(slot, piece)));
+        }
+        await Promise.all(inFlight);
+      });
+      position += current.length;
+    }
+  }
+
   close(): void {
     this.#buffer.close();
   }
@@ -74,11 +96,14 @@ export class TensorTransfer {
   }
 
   #send(request: Request): Promise<unknown> {
-    const response = this.#client.request(request);
-    // An error rejects every chunk in flight, but only the first of them is awaited.
-    response.catch(() => {});
-    return response;
+    return handled(this.#client.request(request));
   }
+}
+
+/** An error rejects every chunk in flight, but only the first of them is awaited. */
+function handled<T>(response: Promise<T>): Promise<T> {
+  response.catch(() => {});
+  return response;
 }
 
 function sizeOf(tensors: readonly LoopTensor[]): number {

@@ -14,7 +14,7 @@ import type { SyncPolicy } from './sync-policy.ts';
 export type OptimizerKind = 'linear' | 'adaptive';
 
 /** How much of its own latest steps a peer expects from each other peer. Their batches differ, so it is below 1. */
-const LOOKAHEAD = 0.5;
+const LOOKAHEAD = 0.7;
 /** The loop waits only for peers that are at most this many rounds behind. */
 const AWAITED_ROUNDS = 2;
 
@@ -27,15 +27,27 @@ export interface LoopSyncComponents {
   readonly priority: LoopPriority;
 }
 
-/** Runs the syncs of the user's loop. Each one uploads all weights, commits them, and downloads the next ones. */
+/** When and how the loop should sync next. */
+export interface SyncPlan {
+  readonly steps: number;
+  /** Whether the sync waits for the other peers. If so, the loop uploads and downloads. If not, it exchanges. */
+  readonly waits: boolean;
+}
+
+/**
+ * Runs the syncs of the user's loop, chunk by chunk. A sync usually exchanges the weights in one pass and then commits.
+ * One that waits for the other peers uploads all weights, commits and waits, and then downloads the next ones.
+ */
 export class LoopSync {
   readonly #components: LoopSyncComponents;
   readonly #init: { readonly parameters: number; readonly optimizer: OptimizerKind };
   #contribution = 1;
   #lookahead = 0;
-  /** The times at which the current or last sync began and ended. */
-  #beganMs = 0;
+  /** The times at which the current or last sync began, and at which the last one ended. */
+  #beganMs: number | null = null;
   #endedMs = 0;
+  /** The time that the loop spent on its steps before the current or last sync. */
+  #computeMs = 0;
   /** How long the last sync blocked the loop, not counting the wait for other peers. */
   #copyMs = 0;
   #waitedMs = 0;
@@ -43,30 +55,41 @@ export class LoopSync {
   constructor(components: LoopSyncComponents, init: { parameters: number; optimizer: OptimizerKind }) {
     this.#components = components;
     this.#init = init;
-    this.#beganMs = components.clock.nowMs();
   }
 
-  /** The number of steps until the next sync. */
-  get stepsToSync(): number {
+  get plan(): SyncPlan {
     const { policy, node } = this.#components;
-    return policy.interval - (node.metrics.swarm.own % policy.interval);
+    const { interval, patienceMs } = policy;
+    return { steps: interval - (node.metrics.swarm.own % interval), waits: patienceMs > 0 };
+  }
+
+  /** Takes a chunk of the loop's weights, and returns those to train on next. Throws TRAINING_DIVERGED. */
+  exchange(values: Float32Array, offset: number): Float32Array {
+    this.#beginChunk(offset);
+    const next = this.#components.weights.exchange(values, offset, this.#contribution, this.#lookahead);
+    this.#endChunk(offset + values.length);
+    return next;
   }
 
   /** Takes a chunk of the loop's weights. Throws TRAINING_DIVERGED. */
   upload(values: Float32Array, offset: number): void {
-    const { node, clock, weights, priority } = this.#components;
-    if (offset === 0) {
-      this.#beganMs = clock.nowMs();
-      this.#contribution = contributionOf(this.#init.optimizer, node.members.contributing());
-    }
-    priority.extend();
-    weights.takeSteps(values, offset, this.#contribution);
+    this.#beginChunk(offset);
+    this.#components.weights.takeSteps(values, offset, this.#contribution);
   }
 
-  /** Ends the upload of weights that contain `steps` new steps. `loss` is for the progress events. */
+  /** Returns a chunk of the weights to train on next. */
+  download(offset: number, count: number): Float32Array {
+    const { weights, priority } = this.#components;
+    priority.extend();
+    const next = weights.handOut(offset, count, this.#lookahead);
+    this.#endChunk(offset + count);
+    return next;
+  }
+
+  /** Records that the weights just taken contain `steps` new steps. `loss` is for the progress events. */
   commit(steps: number, loss: number): void {
     const { node, clock, background, policy } = this.#components;
-    const computeMs = this.#beganMs - this.#endedMs;
+    const computeMs = this.#computeMs;
     if (steps === 0) return;
     policy.recordSync(computeMs / steps, this.#copyMs);
     node.metrics.swarm.trained(steps);
@@ -75,44 +98,52 @@ export class LoopSync {
     background.addSteps(steps);
   }
 
-  /** Waits briefly for the other peers' updates of this round, if the link is fast enough for that to pay off. */
+  /** Waits briefly for the other peers' updates of this round. Peers that are far behind are not waited for. */
   async waitForPeers(steps: number): Promise<void> {
     const { node, clock, background, policy, priority } = this.#components;
     const { members } = node;
     const step = node.metrics.swarm.own;
-    const isClose = ({ status, samples }: Member) =>
-      status !== null && status.state !== 'joining' && samples >= step - AWAITED_ROUNDS * steps;
-    const isDue = (member: Member) => isClose(member) && member.samples < step && member.status?.state !== 'finishing';
+    const isDue = ({ status, samples }: Member) =>
+      (status?.state === 'ready' || status?.state === 'training') &&
+      samples < step &&
+      samples >= step - AWAITED_ROUNDS * steps;
     const startMs = clock.nowMs();
-    let current = 0;
-    if (policy.patienceMs > 0) {
-      priority.release();
-      const timeout = new Timeout(clock, policy.patienceMs);
-      while (!timeout.hasElapsed && (members.live().some(isDue) || background.hasUnapplied)) {
-        await firstNotified([background.changes, members.changes, timeout]);
-      }
-      timeout.cancel();
-      current = members.live().filter((member) => isClose(member) && member.samples >= step).length;
+    priority.release();
+    const timeout = new Timeout(clock, policy.patienceMs);
+    while (!timeout.hasElapsed && (members.live().some(isDue) || background.hasUnapplied)) {
+      await firstNotified([background.changes, members.changes, timeout]);
     }
+    timeout.cancel();
     this.#waitedMs = clock.nowMs() - startMs;
-    // This peer's own steps stand in for those of the peers whose updates are still on their way.
-    const others = members.contributing() - 1;
-    this.#lookahead = others === 0 ? 0 : LOOKAHEAD * Math.max(0, others - current) * this.#contribution;
+    this.#setLookahead(({ samples }) => samples !== step);
   }
 
-  /** Returns a chunk of the weights to train on next. */
-  download(offset: number, count: number): Float32Array {
-    const { node, clock, weights, priority } = this.#components;
+  #beginChunk(offset: number): void {
+    const { node, clock, priority } = this.#components;
     priority.extend();
-    const values = weights.handOut(offset, count, this.#lookahead);
-    if (offset + count < this.#init.parameters) return values;
+    if (offset > 0) return;
+    this.#beganMs = clock.nowMs();
+    this.#computeMs = this.#beganMs - this.#endedMs;
+    this.#waitedMs = 0;
+    this.#contribution = contributionOf(this.#init.optimizer, node.members.contributing());
+    this.#setLookahead(() => true);
+  }
+
+  #endChunk(end: number): void {
+    const { node, clock, priority } = this.#components;
+    if (end < this.#init.parameters) return;
     priority.release();
-    const isFirst = this.#endedMs === 0;
     this.#endedMs = clock.nowMs();
-    if (isFirst) return values;
+    if (this.#beganMs === null) return;
     this.#copyMs = this.#endedMs - this.#beganMs - this.#waitedMs;
     node.metrics.counters.blocked(this.#endedMs - this.#beganMs);
-    return values;
+  }
+
+  /** Lets this peer's own steps stand in for those of the training peers whose updates are still on their way. */
+  #setLookahead(isMissing: (member: Member) => boolean): void {
+    const live = this.#components.node.members.live();
+    const missing = live.filter((member) => member.status?.state === 'training' && isMissing(member)).length;
+    this.#lookahead = LOOKAHEAD * missing * this.#contribution;
   }
 }
 

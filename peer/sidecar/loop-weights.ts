@@ -1,4 +1,11 @@
-import { addUnits, nextWeights, roundTo, takeSteps } from '../../src/compute/simd/simd.ts';
+import {
+  addUnits,
+  nextWeights,
+  roundTo,
+  syncWeights,
+  takeSteps,
+  type WeightParts,
+} from '../../src/compute/simd/simd.ts';
 import { type TensorLayout, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -6,7 +13,7 @@ import type { ModelTensor } from './model-layout.ts';
 import { bytesOf, type Region } from './region.ts';
 
 /** The most values that the client and the sidecar transfer at once. */
-export const CHUNK_VALUES = 2 ** 18;
+export const CHUNK_VALUES = 2 ** 19;
 
 /**
  * Translates between the weights of the user's loop and a replica whose shared sum holds the change since the start:
@@ -49,17 +56,20 @@ export class LoopWeights {
 
   /** Returns the weights to train on next. `lookahead` is the multiple of the latest steps to add to them. */
   handOut(offset: number, count: number, lookahead: number): Float32Array {
-    const { sum, residual, unit } = this.#replica;
-    const end = offset + count;
-    const weights = this.#handedOut.subarray(offset, end);
-    const start = this.#readStart(offset, count);
-    const parts = { start, sum: sum.values.subarray(offset, end), residual: residual.subarray(offset, end) };
-    nextWeights(weights, parts, unit, lookahead);
-    for (const { tensor, low, high } of tensorSlices(this.#layout, { low: offset, high: end })) {
-      const { precision } = tensor;
-      if (precision === 'bfloat16' || precision === 'float16') roundTo(precision, this.#handedOut.subarray(low, high));
+    const weights = this.#handedOut.subarray(offset, offset + count);
+    nextWeights(weights, this.#parts(offset, count), this.#replica.unit, lookahead);
+    return this.#rounded(offset, count);
+  }
+
+  /** `takeSteps` followed by `handOut`, in one pass over memory. */
+  exchange(weights: Float32Array, offset: number, contribution: number, lookahead: number): Float32Array {
+    const count = weights.length;
+    const parts = { ...this.#parts(offset, count), weights };
+    const factors = { factor: contribution, unit: this.#replica.unit, lookahead };
+    if (!syncWeights(this.#handedOut.subarray(offset, offset + count), parts, factors)) {
+      requireFiniteWeights(this.#layout, weights, offset);
     }
-    return weights;
+    return this.#rounded(offset, count);
   }
 
   /** Returns the shared weights, which are the same bits on all peers that have applied the same updates. */
@@ -68,6 +78,25 @@ export class LoopWeights {
     const weights = this.#readStart(offset, count);
     addUnits(weights, sum.values.subarray(offset, offset + count), unit);
     return weights;
+  }
+
+  #parts(offset: number, count: number): WeightParts {
+    const { sum, residual } = this.#replica;
+    const end = offset + count;
+    return {
+      start: this.#readStart(offset, count),
+      sum: sum.values.subarray(offset, end),
+      residual: residual.subarray(offset, end),
+    };
+  }
+
+  /** Rounds a chunk of the weights to hand out to the loop's precision, and returns it. */
+  #rounded(offset: number, count: number): Float32Array {
+    for (const { tensor, low, high } of tensorSlices(this.#layout, { low: offset, high: offset + count })) {
+      const { precision } = tensor;
+      if (precision === 'bfloat16' || precision === 'float16') roundTo(precision, this.#handedOut.subarray(low, high));
+    }
+    return this.#handedOut.subarray(offset, offset + count);
   }
 
   #readStart(offset: number, count: number): Float32Array {

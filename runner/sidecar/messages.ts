@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { MAX_LOGGED_NAME_LENGTH, MAX_LOGGED_NAMES } from '../../peer/events/events.ts';
+import type { SyncPlan } from '../../peer/sidecar/loop-sync.ts';
 import { CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
 import { tensorsSchema } from '../../peer/sidecar/model-layout.ts';
 import type { Failure } from '../../src/support/errors.ts';
@@ -8,7 +9,7 @@ import { loopOptionsSchema } from './loop-options.ts';
 /** The version of the protocol between a client and its sidecar. See README.md. */
 export const SIDECAR_PROTOCOL_VERSION = 1;
 /** The number of chunks in the transfer buffer, and thus in flight. */
-export const BUFFER_SLOTS = 4;
+export const BUFFER_SLOTS = 3;
 
 const count = z.int().min(0);
 const chunk = { slot: count.max(BUFFER_SLOTS - 1), offset: count, count: count.max(CHUNK_VALUES) };
@@ -31,8 +32,9 @@ export const requestSchema = z.discriminatedUnion('op', [
     region: z.enum(['constants', 'weights', 'shared', 'buffers']),
     ...chunk,
   }),
+  z.strictObject({ op: z.literal('exchange'), region: z.literal('weights'), ...chunk }),
   z.strictObject({ op: z.literal('join') }),
-  z.strictObject({ op: z.literal('sync'), steps: count }),
+  z.strictObject({ op: z.literal('sync'), steps: count, waits: z.boolean() }),
   z.strictObject({
     op: z.literal('log'),
     steps: count,
@@ -73,15 +75,16 @@ export interface Responses {
   };
   readonly upload: object;
   readonly download: object;
+  readonly exchange: object;
   readonly join: {
     readonly shard: number;
     readonly peers: number;
     readonly step: number;
     readonly addresses: readonly string[];
     readonly hasNewConstants: boolean;
-    readonly stepsToSync: number;
+    readonly next: SyncPlan;
   };
-  readonly sync: { readonly stepsToSync: number };
+  readonly sync: { readonly next: SyncPlan };
   readonly log: object;
   readonly finish: LoopSummary;
 }

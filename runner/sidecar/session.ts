@@ -60,12 +60,15 @@ export class Session {
       case 'download':
         this.#buffer.write(request.slot, this.#download(request));
         return {};
+      case 'exchange':
+        this.#buffer.write(request.slot, sidecar.sync.exchange(this.#read(request), request.offset));
+        return {};
       case 'join':
         return this.#join();
       case 'sync':
         sidecar.sync.commit(request.steps, sidecar.loss);
-        await sidecar.sync.waitForPeers(request.steps);
-        return { stepsToSync: sidecar.sync.stepsToSync } satisfies Responses['sync'];
+        if (request.waits) await sidecar.sync.waitForPeers(request.steps);
+        return { next: sidecar.sync.plan } satisfies Responses['sync'];
       case 'log':
         sidecar.log(request.values, request.steps);
         return {};
@@ -84,10 +87,15 @@ export class Session {
     }
   }
 
-  #upload({ region, slot, offset, count }: RequestOf<'upload'>): void {
-    const { sidecar, createSpool } = this.#opened;
+  #read({ slot, count }: { slot: number; count: number }): Float32Array {
     const values = this.#chunk.subarray(0, count);
     this.#buffer.read(slot, values);
+    return values;
+  }
+
+  #upload({ region, slot, offset, count }: RequestOf<'upload'>): void {
+    const { sidecar, createSpool } = this.#opened;
+    const values = this.#read({ slot, count });
     if (region === 'weights') {
       sidecar.upload(values, offset);
       return;
@@ -118,7 +126,7 @@ export class Session {
     this.#phase = 'training';
     const { step, tensors, sync } = sidecar;
     const { hasNewConstants } = tensors;
-    return { shard: shard.number, peers, step, addresses: addresses(), hasNewConstants, stepsToSync: sync.stepsToSync };
+    return { shard: shard.number, peers, step, addresses: addresses(), hasNewConstants, next: sync.plan };
   }
 
   async #finish(steps: number): Promise<LoopSummary> {

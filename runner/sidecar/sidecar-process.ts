@@ -4,6 +4,7 @@
  */
 import '../../src/support/polyfill.ts';
 import { createInterface } from 'node:readline';
+import { setFlagsFromString } from 'node:v8';
 import { check } from '../../scenarios/check.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { printable } from '../../src/support/printable.ts';
@@ -66,6 +67,8 @@ async function serve(line: string): Promise<void> {
   }
 }
 
+// A small young generation is collected often, which frees the buffers of old updates before they pile up.
+setFlagsFromString('--semi-space-growth-factor=1');
 // Terminals and Slurm signal all processes of a job. The loop may want to handle the signal and finish first.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const) process.on(signal, () => {});
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});

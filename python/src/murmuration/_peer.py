@@ -40,11 +40,16 @@ class Peer:
         self._transfer.download("weights", self._regions["weights"])
         return joined
 
-    def sync(self, steps: int) -> dict[str, Any]:
+    def sync(self, steps: int, waits: bool) -> dict[str, Any]:
         """Hands over `steps` optimizer steps and overwrites the model with the weights to train on next."""
-        self._transfer.upload("weights", self._regions["weights"])
-        response = self.sidecar.request("sync", steps=steps)
-        self._transfer.download("weights", self._regions["weights"])
+        weights = self._regions["weights"]
+        if waits:
+            self._transfer.upload("weights", weights)
+        else:
+            self._transfer.exchange(weights)
+        response = self.sidecar.request("sync", steps=steps, waits=waits)
+        if waits:
+            self._transfer.download("weights", weights)
         return response
 
     def finish(self, steps: int) -> dict[str, Any]:

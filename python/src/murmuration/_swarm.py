@@ -132,7 +132,7 @@ class Swarm:
         joined = self._call(lambda peer: peer.join(options, kind, self._group.is_distributed), self._tensors)
         self.shard, self.peers, self.steps = joined["shard"], joined["peers"], joined["step"]
         self.addresses = joined["addresses"]
-        self._steps_to_sync: int = joined["stepsToSync"]
+        self._next_sync: dict[str, Any] = joined["next"]
 
     def log(self, /, **values: SupportsFloat) -> None:
         """Records scores for the events, the metrics and the report. Anything but a finite number is skipped."""
@@ -187,10 +187,11 @@ class Swarm:
     def _after_step(self) -> None:
         self.steps += 1
         self._unsynced_steps += 1
-        if self._unsynced_steps < self._steps_to_sync:
+        if self._unsynced_steps < self._next_sync["steps"]:
             return
         self._require_frozen()
-        self._steps_to_sync = self._call(lambda peer: peer.sync(self._unsynced_steps), self._trainable)["stepsToSync"]
+        waits = self._next_sync["waits"]
+        self._next_sync = self._call(lambda peer: peer.sync(self._unsynced_steps, waits), self._trainable)["next"]
         self._unsynced_steps = 0
 
     def _call(self, action: Callable[[Peer], dict[str, Any]], changed: Sequence[ModelTensor]) -> dict[str, Any]:

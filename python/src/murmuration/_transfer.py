@@ -51,6 +51,20 @@ class Transfer:
             if not each.data.is_floating_point():
                 each.data.copy_(received.view(torch.int64).view(each.data.shape))
 
+    def exchange(self, tensors: Sequence[ModelTensor]) -> None:
+        """Uploads the trainable tensors and downloads their next values, in one pass."""
+        chunks = list(self._chunks([each.data for each in tensors]))
+        ahead = len(self._slots)
+        for index in range(len(chunks) + ahead):
+            if 0 <= index - ahead < len(chunks):
+                self._sidecar.receive()
+                for staged, piece in self._staged(index - ahead, chunks[index - ahead]):
+                    piece.copy_(staged)
+            if index < len(chunks):
+                for staged, piece in self._staged(index, chunks[index]):
+                    staged.copy_(piece)
+                self._send("exchange", "weights", index, chunks[index])
+
     def _chunks(self, tensors: Sequence[Tensor]) -> Iterator[list[Tensor]]:
         """Splits the concatenation of the tensors into chunks, each a list of views."""
         pieces: list[Tensor] = []

@@ -54,32 +54,73 @@ export function hashedSum(values: Int32Array, first: number, seed: number): numb
  * Replaces `handedOut` with the steps `weights - handedOut`, and adds `factor` times them to the residual. Returns
  * whether all steps are finite.
  */
-export function takeSteps(residual: Float32Array, handedOut: Float32Array, weights: Float32Array, factor: number): boolean {
+export function takeSteps(
+  residual: Float32Array,
+  handedOut: Float32Array,
+  weights: Float32Array,
+  factor: number,
+): boolean {
   const { kernels, operands } = simd();
   const [a, b, c] = operands;
   let failed = 0;
   forEachTile(weights.length, (low, count) => {
-    failed |= kernels['takeSteps']!(count, a.load(residual, low, count), b.load(handedOut, low, count), c.load(weights, low, count), factor);
+    failed |= kernels['takeSteps']!(
+      count,
+      a.load(residual, low, count),
+      b.load(handedOut, low, count),
+      c.load(weights, low, count),
+      factor,
+    );
     a.store(residual, low, count);
     b.store(handedOut, low, count);
   });
   return failed === 0;
 }
 
+export interface WeightParts {
+  readonly start: Float32Array;
+  readonly sum: Int32Array;
+  readonly residual: Float32Array;
+}
+
 /** Replaces `steps` with `start + sum * unit + residual + lookahead * steps`. */
 export function nextWeights(
   steps: Float32Array,
-  { start, sum, residual }: { start: Float32Array; sum: Int32Array; residual: Float32Array },
+  { start, sum, residual }: WeightParts,
   unit: number,
   lookahead: number,
 ): void {
   const { kernels, operands } = simd();
   const [a, b, c, d] = operands;
   forEachTile(steps.length, (low, count) => {
-    const addresses = [a.load(steps, low, count), b.load(start, low, count), c.load(sum, low, count), d.load(residual, low, count)];
+    const addresses = [
+      a.load(steps, low, count),
+      b.load(start, low, count),
+      c.load(sum, low, count),
+      d.load(residual, low, count),
+    ];
     kernels['nextWeights']!(count, ...addresses, unit, lookahead);
     a.store(steps, low, count);
   });
+}
+
+/** `takeSteps` followed by `nextWeights`, in one pass. */
+export function syncWeights(
+  handedOut: Float32Array,
+  { weights, start, sum, residual }: WeightParts & { readonly weights: Float32Array },
+  { factor, unit, lookahead }: { factor: number; unit: number; lookahead: number },
+): boolean {
+  const { kernels, operands } = simd();
+  const [a, b, c, d, e] = operands;
+  let failed = 0;
+  forEachTile(weights.length, (low, count) => {
+    const outputs = [a.load(handedOut, low, count), b.load(residual, low, count)];
+    const inputs = [c.load(weights, low, count), d.load(start, low, count), e.load(sum, low, count)];
+    failed |= kernels['syncWeights']!(count, ...outputs, ...inputs, factor, unit, lookahead);
+    a.store(handedOut, low, count);
+    b.store(residual, low, count);
+  });
+  return failed === 0;
 }
 
 /** Rounds float32 values in place to the nearest value of a 16-bit format, with ties to even, as PyTorch's casts do. */
@@ -112,7 +153,12 @@ export function gather(values: Float32Array, threshold: number, first: number, p
  * Quantizes `entries` block by block, and writes the blocks to `payload` and their decoded integers to `values`. Returns
  * the number of bytes written, or -1 if an entry is not finite.
  */
-export function quantize(entries: Float32Array, { bits, unit }: { bits: number; unit: number }, values: Int32Array, payload: Uint8Array): number {
+export function quantize(
+  entries: Float32Array,
+  { bits, unit }: { bits: number; unit: number },
+  values: Int32Array,
+  payload: Uint8Array,
+): number {
   const { kernels, operands } = simd();
   const [a, b, c] = operands;
   let total = 0;

@@ -4,13 +4,13 @@ import { MODULE_BASE64 } from './module.ts';
 export const TILE = 2 ** 13;
 /** Kernels process whole blocks of this many entries, so each tile is padded with zeros. */
 const STRIDE = 64;
-const OPERANDS = 4;
+const OPERANDS = 5;
 const PAGE_BYTES = 2 ** 16;
 /**
  * Operands start this far from each other and from the start of a 4 KiB page, where large arrays begin. Copies between
  * nearly equal page offsets are four times slower on AMD processors.
  */
-const STAGGER_BYTES = 768;
+const STAGGER_BYTES = 640;
 const OPERAND_BYTES = 4 * TILE + STAGGER_BYTES;
 
 export type Vector = Float32Array | Int32Array | Uint32Array;
@@ -50,7 +50,7 @@ export class Operand {
 
 interface Simd {
   readonly kernels: Readonly<Record<string, Kernel>>;
-  readonly operands: readonly [Operand, Operand, Operand, Operand];
+  readonly operands: readonly [Operand, Operand, Operand, Operand, Operand];
 }
 
 let instance: Simd | undefined;
@@ -66,7 +66,7 @@ export function simd(): Simd {
   const memory = new Memory({ initial: 1 + Math.ceil((STAGGER_BYTES + OPERANDS * OPERAND_BYTES) / PAGE_BYTES) });
   const { exports } = new Instance(new Module(Buffer.from(MODULE_BASE64, 'base64')), { env: { memory } });
   const operand = (index: number) => new Operand(memory.buffer, PAGE_BYTES + STAGGER_BYTES + index * OPERAND_BYTES);
-  instance = { kernels: exports, operands: [operand(0), operand(1), operand(2), operand(3)] };
+  instance = { kernels: exports, operands: [operand(0), operand(1), operand(2), operand(3), operand(4)] };
   return instance;
 }
 
