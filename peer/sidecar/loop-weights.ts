@@ -50,7 +50,7 @@ export class LoopWeights {
     const end = offset + weights.length;
     const residual = this.#replica.residual.subarray(offset, end);
     if (!takeSteps(residual, this.#handedOut.subarray(offset, end), weights, contribution)) {
-      requireFiniteWeights(this.#layout, weights, offset);
+      this.#reject(weights, offset);
     }
   }
 
@@ -67,7 +67,7 @@ export class LoopWeights {
     const parts = { ...this.#parts(offset, count), weights };
     const factors = { factor: contribution, unit: this.#replica.unit, lookahead };
     if (!syncWeights(this.#handedOut.subarray(offset, offset + count), parts, factors)) {
-      requireFiniteWeights(this.#layout, weights, offset);
+      this.#reject(weights, offset);
     }
     return this.#rounded(offset, count);
   }
@@ -78,6 +78,12 @@ export class LoopWeights {
     const weights = this.#readStart(offset, count);
     addUnits(weights, sum.values.subarray(offset, offset + count), unit);
     return weights;
+  }
+
+  /** Throws TRAINING_DIVERGED. It clears the residual first, because a checkpoint could not be resumed with it. */
+  #reject(weights: Float32Array, offset: number): void {
+    this.#replica.discardResidual();
+    requireFiniteWeights(this.#layout, weights, offset);
   }
 
   #parts(offset: number, count: number): WeightParts {

@@ -194,17 +194,6 @@ export class Sidecar {
     });
   }
 
-  /** Takes a chunk of the loop's weights. Throws TRAINING_DIVERGED. */
-  upload(values: Float32Array, offset: number): void {
-    try {
-      this.sync.upload(values, offset);
-    } catch (error) {
-      // Otherwise the last checkpoint would store the diverged steps, and the peer could not resume from it.
-      this.#replica.replica.discardResidual();
-      throw error;
-    }
-  }
-
   /** Emits a `logged` event. `steps` is the number of steps since the last sync. */
   log(values: Readonly<Record<string, number>>, steps: number): void {
     const { reporter, metrics } = this.#node;

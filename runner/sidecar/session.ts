@@ -97,7 +97,7 @@ export class Session {
     const { sidecar, createSpool } = this.#opened;
     const values = this.#read({ slot, count });
     if (region === 'weights') {
-      sidecar.upload(values, offset);
+      sidecar.sync.upload(values, offset);
       return;
     }
     const layout = sidecar.tensors.layouts[region];

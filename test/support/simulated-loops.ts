@@ -84,6 +84,7 @@ export class SimulatedLoop {
   readonly #world: LoopWorld;
   readonly #name: string;
   #unsyncedSteps = 0;
+  #next = { steps: 1, waits: false };
 
   constructor(world: LoopWorld, name: string, init: LoopInit) {
     const { peers, shard, size = 64, initial = shard, precision = 'float32' } = init;
@@ -148,9 +149,10 @@ export class SimulatedLoop {
       await this.#world.pass(STEP_MS);
       for (let i = 0; i < weights.length; i++) weights[i]! += 0.2 * (SimulatedLoop.targetAt(i) - weights[i]!);
       this.buffer[0]!++;
-      if (++this.#unsyncedSteps < sidecar.sync.stepsToSync) continue;
+      if (++this.#unsyncedSteps < this.#next.steps) continue;
       const synced = this.#commit();
-      await sidecar.sync.waitForPeers(synced);
+      if (this.#next.waits) await sidecar.sync.waitForPeers(synced);
+      this.#next = sidecar.sync.plan;
       this.#download((offset, count) => sidecar.sync.download(offset, count));
     }
   }
@@ -177,7 +179,7 @@ export class SimulatedLoop {
     const steps = this.#unsyncedSteps;
     this.sidecar.check();
     for (let at = 0; at < this.weights.length; at += CHUNK_VALUES) {
-      this.sidecar.upload(this.weights.subarray(at, at + CHUNK_VALUES), at);
+      this.sidecar.sync.upload(this.weights.subarray(at, at + CHUNK_VALUES), at);
     }
     this.sidecar.sync.commit(steps, 0);
     this.#unsyncedSteps = 0;
