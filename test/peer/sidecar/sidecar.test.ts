@@ -44,7 +44,7 @@ describe('at the start', () => {
     const loops = await world.joinAll(2, (shard) => (shard === 0 ? { precision: 'bfloat16' } : { initial }));
     expect(loops.map(({ weights }) => weights[0])).toEqual([0.10009765625, initial]);
     const { sidecar, weights } = loops[0]!;
-    sidecar.upload(weights, 0);
+    sidecar.sync.upload(weights, 0);
     sidecar.sync.commit(1, 0);
     sidecar.sync.download(0, weights.length);
     await finishAll(loops);
