@@ -1,14 +1,10 @@
-import { randomBytes } from 'node:crypto';
-import { formatSharedKey, KEY_BYTES, parseSharedKey } from '../protocols/transports/libp2p/shared-key.ts';
+import { parseSharedKey } from '../protocols/transports/libp2p/shared-key.ts';
 import { decodeText } from '../src/support/decode-text.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { isFailure, MurmurError } from '../src/support/errors.ts';
-import { writeFileAt } from './output-files.ts';
 
 /** A key file has 95 bytes, or twice as many in UTF-16. */
 const MAX_FILE_BYTES = 4096;
-/** The file is created with owner-only permissions, so it is never readable by others. */
-const KEY_MODE = 0o600;
 const VARIABLE = 'MURMUR_KEY';
 
 /**
@@ -28,18 +24,8 @@ export async function readRunKey(file: string | undefined): Promise<Uint8Array |
   return key;
 }
 
-/**
- * Creates a key file and returns true. Keeps an existing key, which peers may be using, and returns false. Throws
- * CONFIG_INVALID.
- */
-export async function makeKey(file: string): Promise<boolean> {
-  if ((await keyIn(file)) !== null) return false;
-  await writeFileAt(file, Buffer.from(formatSharedKey(randomBytes(KEY_BYTES))), { flag: '--key', mode: KEY_MODE });
-  return true;
-}
-
-/** Returns null if the file does not exist. */
-async function keyIn(file: string): Promise<Uint8Array | null> {
+/** Reads a key file. Returns null if it does not exist. Throws CONFIG_INVALID. */
+export async function keyIn(file: string): Promise<Uint8Array | null> {
   const bytes = await nodeDisk.read(file, MAX_FILE_BYTES).catch((error: unknown) => {
     throw isFailure(error) ? unusable('--key', `${file} cannot be read, or is too large for a key`) : error;
   });

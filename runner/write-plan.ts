@@ -4,8 +4,8 @@ import { manifestOf, requireData } from '../scenarios/manifest.ts';
 import { startFileOf } from '../scenarios/start.ts';
 import { isDownloaded } from '../src/data/load.ts';
 import { withStoredNames } from '../src/former-names.ts';
+import { makeKey } from './make-key.ts';
 import { backUpIfChanged, writeFileAt, writeInitialWeights } from './output-files.ts';
-import { makeKey } from './run-key.ts';
 
 /**
  * Writes a scenario's manifest to `out`, its initial weights next to it, and a new key unless `key` already exists.

@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { allowedPeers } from '../../runner/allowed-peers.ts';
-import { makeKey, readRunKey } from '../../runner/run-key.ts';
+import { makeKey } from '../../runner/make-key.ts';
+import { readRunKey } from '../../runner/run-key.ts';
 import { failureOf } from '../support/failures.ts';
 
 let folder: string;

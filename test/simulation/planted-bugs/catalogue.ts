@@ -52,7 +52,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'residual values that are lost on restart',
     foundBy: 'ledger',
-    changes: [{ path: 'peer/replica/replica.ts', sound: 'this.residual.set(residual);', broken: '' }],
+    changes: [{ path: 'peer/replica/replica.ts', sound: 'this.residual.set(residual);', broken: '{}' }],
   },
   {
     name: 'an adoption that does not bring in what only this peer holds',
