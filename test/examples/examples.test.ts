@@ -16,6 +16,7 @@ const outputs: Record<string, RegExp> = {
   'image-folder.ts': /^accuracy: (1|0\.9\d*)\npredictions: vertical, horizontal\n$/,
   'text.ts': /^(\d+ samples: loss [\d.]+\n)+the quick brown fox jumps over the lazy dog\.\n$/,
   'two-peers.ts': /^converged: true\naccuracy: 0\.[7-9]\d*\n$/,
+  'own-loop.ts': /^2\.0 -3\.0 0\.5 1\.0 -1\.0 4\.0 1\.5\n$/,
   'compare.ts': /^partial: [\d.]+ s, \d+ bytes\ndense: [\d.]+ s, \d+ bytes\n$/,
 };
 
