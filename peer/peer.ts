@@ -52,7 +52,7 @@ export class Peer {
     const node = new SwarmNode(components, {
       ...init,
       strategy: {
-        isShared: strategy.isShared,
+        ...strategy,
         createCoordinator: (parts: Omit<CoordinatorComponents, 'replica'>) =>
           strategy.createCoordinator?.({ ...parts, replica }) ?? {},
       },

@@ -5,7 +5,8 @@ import type { Clock } from '../src/support/clock.ts';
 import { firstNotified, Timeout } from '../src/support/notifier.ts';
 import type { SwarmConfig } from '../src/swarm-config.ts';
 import type { Checkpointer } from './checkpoint/checkpointer.ts';
-import { createControl, type ExchangeControl } from './controller/auto-control.ts';
+import { createControl } from './controller/create-control.ts';
+import type { ExchangeControl } from './controller/exchange-control.ts';
 import type { EventReporter } from './events/event-reporter.ts';
 import type { PeerEvent } from './events/events.ts';
 import type { Exchange } from './exchange/exchange.ts';
@@ -20,6 +21,8 @@ import type { ArrivedFrame, ReplicaHost, ReplicaScores, RoundOutput } from './re
 
 /** After waiting this long for a slow peer, the loop warns about it. */
 const LATE_MS = 10_000;
+
+const CLOSING_ROUNDS = 2;
 
 export type FinishReason = Extract<PeerEvent, { type: 'finishing' }>['reason'];
 
@@ -69,7 +72,8 @@ export class RoundLoop {
   constructor(components: RoundLoopComponents, init: RoundLoopInit) {
     this.#components = components;
     this.#init = init;
-    this.#control = createControl({ ...components, source: components.exchange.source }, init);
+    const { source, log } = components.exchange;
+    this.#control = createControl({ ...components, source, log }, init.config, init.strategy);
     this.#end = AbortSignal.any([init.overtime, init.signal]);
   }
 
@@ -82,6 +86,7 @@ export class RoundLoop {
     while (true) {
       const reason = this.#reasonToFinish();
       if (reason === 'target') this.#stoppedAtRound = counters.rounds;
+      if (reason === 'samples' || reason === 'seconds') await this.#publishClosingRounds();
       if (reason !== null) return reason;
       await this.#enforceStalenessBound();
       if (exchange.catchUp?.ready) await this.absorb();
@@ -137,18 +142,26 @@ export class RoundLoop {
     return overtime.aborted ? 'seconds' : null;
   }
 
-  async #round(): Promise<RoundOutput> {
+  /** Publishes more of the residual without training. In a short run, it holds much of what the peer has learned. */
+  async #publishClosingRounds(): Promise<void> {
+    const { exchange, counters } = this.#components;
+    if (!this.#init.strategy.isAdaptive || counters.rounds === 0) return;
+    for (let round = 0; round < CLOSING_ROUNDS; round++) exchange.endRound((await this.#round(true)).frame);
+  }
+
+  async #round(isClosing = false): Promise<RoundOutput> {
     const { clock, replica, members, swarm, delays, counters, reporter } = this.#components;
     const { expulsions } = this.#components.exchange;
     const expelled = expulsions?.decide();
     const startMs = clock.nowMs();
+    const setting = this.#control.setting(swarm.samples());
     const output = await replica.round({
       arrived: this.#takeArrived(),
       members: members.contributing(),
       swarmSamples: swarm.samples(),
       ownSamples: swarm.own,
       delayRounds: delays.delayRounds(),
-      setting: this.#control.setting(swarm.samples()),
+      setting: isClosing ? { ...setting, localSteps: 0 } : setting,
       ...(expelled && { expelled }),
     });
     if (output.harmful !== undefined) expulsions?.accuse(output.harmful);
@@ -173,8 +186,8 @@ export class RoundLoop {
     const startMs = clock.nowMs();
     const isAwaited = (peer: PeerName) => members.isAwaited(peer);
     const published = () => inbox.taken.get(identity.origin);
-    const behind = () =>
-      coordinator.isBlocking || source.backlog(published(), isAwaited, clock.nowMs()) >= config.exchange.staleness;
+    const staleness = this.#control.waits ? 1 : config.exchange.staleness;
+    const behind = () => coordinator.isBlocking || source.backlog(published(), isAwaited, clock.nowMs()) >= staleness;
     // Acknowledge before waiting. Otherwise two peers could wait for each other's acknowledgments.
     if (behind()) inbox.acknowledge();
     const late = new Timeout(clock, LATE_MS);

@@ -5,10 +5,12 @@ import { ako, dense, none } from './baselines/dense.ts';
 import { dgc, sparseLoCo } from './baselines/sparse.ts';
 import { allReduce, diLoCo, localSgd, parameterServer } from './baselines/synchronous.ts';
 import type { Strategy } from './exchange/strategy.ts';
+import { adaptive } from './strategies/adaptive.ts';
 import { partial } from './strategies/partial.ts';
 import { trellis } from './strategies/trellis.ts';
 
 const entries = [
+  ['adaptive', adaptive],
   ['partial', partial],
   ['trellis', trellis],
   ['dense', dense],

@@ -4,6 +4,7 @@ import { withCurrentNames } from '../src/former-names.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import type { TaskName } from '../src/tasks/task.ts';
 import { check } from './check.ts';
+import { withExchangeDefaults } from './exchange-defaults.ts';
 import { type ModelSource, scenarioSchema } from './schema.ts';
 import type { simulationSchema } from './simulation.ts';
 import { withDefaultModel, withTrainingDefaults } from './training-defaults.ts';
@@ -64,7 +65,7 @@ export function resolveScenario(definition: unknown): Scenario {
   const hint = (field: string) => `set it in the scenario or with --set ${field}=...`;
   const scenario = check(
     scenarioSchema,
-    withSampleLimit(withTrainingDefaults(withDefaultModel(expandShorthands(definition)))),
+    withSampleLimit(withExchangeDefaults(withTrainingDefaults(withDefaultModel(expandShorthands(definition))))),
     {
       name: 'the scenario',
       hint,

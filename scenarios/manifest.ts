@@ -6,7 +6,9 @@ import { modelAtFault, requireMatchingShapes } from '../src/data/check-sample-sh
 import { dataFieldsOf, taskForData } from '../src/data/task-for-data.ts';
 import { MANIFEST_VERSION, type Manifest, manifestSchema } from '../src/manifest.ts';
 import { DEFAULT_BETA2 } from '../src/optimizers/adamw.ts';
-import { DEFAULT_OPTIMIZER } from '../src/optimizers/optimizers.ts';
+import { DEFAULT_OPTIMIZER, optimizerOf } from '../src/optimizers/optimizers.ts';
+import { MurmurError } from '../src/support/errors.ts';
+import { isGossip } from '../src/swarm-config.ts';
 import { check } from './check.ts';
 import { openAt, privateDataPaths, resolveDataPaths } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
@@ -47,7 +49,7 @@ export async function manifestOf(
     ...task,
     data: placed,
     training: trainingOf(scenario.training),
-    exchange: exchangeOf(scenario.exchange),
+    exchange: exchangeOf(scenario),
     compression: { ...compression, enabled: compression.enabled || compression.goal !== undefined },
     evaluation: {
       samples: evaluation.samples,
@@ -86,8 +88,14 @@ function trainingOf({
   };
 }
 
-function exchangeOf({ untrusted, ...exchange }: Scenario['exchange']): Manifest['exchange'] {
-  return { ...exchange, ...strategyOf(exchange).fixed, ...(untrusted && { untrusted }) };
+function exchangeOf({ exchange: { untrusted, ...exchange }, training, peers }: Scenario): Manifest['exchange'] {
+  const { fixed, isAdaptive } = strategyOf(exchange);
+  if (isAdaptive && (untrusted || isGossip({ peers, exchange }))) {
+    const problem = 'the adaptive strategy needs the direct topology and trusted peers';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'exchange.strategy', problem, hint: 'use partial' });
+  }
+  const suited = isAdaptive && { contribution: optimizerOf(training).contribution };
+  return { ...exchange, ...fixed, ...suited, ...(untrusted && { untrusted }) };
 }
 
 /**

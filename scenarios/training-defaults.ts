@@ -31,6 +31,6 @@ export function withTrainingDefaults<T>(definition: T): T {
 }
 
 /** Whether a value is an object. Any other value is passed on for the schema to reject. */
-function isSection(value: unknown): value is Record<string, unknown> {
+export function isSection(value: unknown): value is Record<string, unknown> {
   return value !== null && typeof value === 'object' && !Array.isArray(value);
 }

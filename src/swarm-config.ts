@@ -7,7 +7,7 @@ import { metricNames } from './tasks/metrics.ts';
 /** Maximum number of peers in a run. The direct topology suits about 16 peers, and gossip suits hundreds or more. */
 export const MAX_PEERS = 4096;
 /** `topology: auto` switches to gossip above this many peers, because direct needs a connection to every peer. */
-const MAX_DIRECT_PEERS = 16;
+export const MAX_DIRECT_PEERS = 16;
 /** Maximum feeds per peer in gossip. With eight, a swarm of 1,000 peers has a diameter of at most 12 hops. */
 export const MAX_FEEDS = 8;
 /** Maximum number of partitions. With more, the smallest model would have empty partitions. */
@@ -35,8 +35,8 @@ export const exchangeSchema = z.strictObject({
   warmup: z.array(fraction).max(16),
   /** `auto`, `recent`, or a factor c: gradients are computed at the shared weights plus c times the residual. */
   lookahead: z.union([z.enum(['auto', 'recent']), z.number().min(0).max(MAX_PEERS)]),
-  /** `mean` divides each step by the number of contributing peers. `sum` leaves steps unscaled. */
-  contribution: z.enum(['mean', 'sum']),
+  /** How each peer's steps are scaled. See `contributionFactor`. */
+  contribution: z.enum(['mean', 'sqrt', 'sum']),
   /** A peer pauses training while a live subscriber is this many of its updates behind. */
   staleness: z.number().int().min(1).max(1_000_000),
   /** With `direct`, every peer subscribes to every other. With `gossip`, a few neighbors relay all updates. */
@@ -126,6 +126,21 @@ export interface SwarmConfig {
 /** Returns whether the run uses the gossip topology rather than direct connections between all peers. */
 export function isGossip({ peers, exchange }: Pick<SwarmConfig, 'peers' | 'exchange'>): boolean {
   return exchange.topology === 'auto' ? peers > MAX_DIRECT_PEERS : exchange.topology === 'gossip';
+}
+
+/**
+ * Returns the factor by which each of `peers` peers scales its steps. The `mean` of SGD's steps is the step of DDP. Adam
+ * divides by the noise of a small batch, which is sqrt(n) times that of DDP's batch, so it needs `sqrt`. Stale steps
+ * overshoot, so the exponent of `sqrt` rises from 1/3 in synchronous rounds to 2/3 in long, overlapping ones.
+ */
+export function contributionFactor(
+  contribution: ExchangeConfig['contribution'],
+  peers: number,
+  { steps, waits }: { readonly steps: number; readonly waits: boolean },
+): number {
+  if (contribution !== 'sqrt') return contribution === 'mean' ? 1 / peers : 1;
+  const staleSteps = waits ? steps - 1 : 2 * steps - 1;
+  return peers ** -((2 + Math.min(2, staleSteps)) / 6);
 }
 
 /** Returns the root random generator of one peer. Callers fork it for each purpose. */

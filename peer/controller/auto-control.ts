@@ -1,17 +1,9 @@
-import type { Network } from '../../protocols/network.ts';
-import type { UpdateSource } from '../../protocols/updates/update-source.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { isGossip } from '../../src/swarm-config.ts';
-import type { EventReporter } from '../events/event-reporter.ts';
-import type { Strategy } from '../exchange/strategy.ts';
-import type { Inbox } from '../feeds/inbox.ts';
-import type { Members } from '../membership/members.ts';
-import type { Counters } from '../progress/counters.ts';
-import type { DelayMeter } from '../progress/delay-meter.ts';
 import type { RoundOutput } from '../replica/hosts/replica-host.ts';
 import type { ExchangeSetting } from '../replica/publishing/publisher.ts';
+import type { ControlComponents, ExchangeControl } from './exchange-control.ts';
 import { LinkCapacity } from './link-capacity.ts';
 import { RoundMeter, type RoundStatistics } from './round-meter.ts';
 import { TransitMeter } from './transit-meter.ts';
@@ -32,44 +24,13 @@ const TRANSIT_SLACK_MS = 150;
 /** The cap on the factor that corrects the predicted egress. A larger error is treated as a transient burst. */
 const MAX_CORRECTION = 4;
 
-export interface AutoComponents {
-  readonly clock: Clock;
-  readonly network: Network;
-  readonly members: Members;
-  readonly inbox: Inbox;
-  readonly source: UpdateSource;
-  readonly delays: DelayMeter;
-  readonly counters: Counters;
-  readonly reporter: EventReporter;
-}
-
-export interface AutoInit {
-  readonly config: SwarmConfig;
-  readonly strategy: Strategy;
-}
-
-/** Chooses the local steps, partitions and density of each round. */
-export interface ExchangeControl {
-  /** Returns the settings for the round that is starting. */
-  setting(swarmSamples: number): ExchangeSetting;
-  /** Called after each round. */
-  ended(output: RoundOutput): void;
-}
-
-/** Creates the automatic controller if the manifest and the strategy allow it, and a fixed schedule otherwise. */
-export function createControl(components: AutoComponents, init: AutoInit): ExchangeControl {
-  const { config, strategy } = init;
-  if (strategy.isAdjustable && config.exchange.control === 'auto') return new AutoControl(components, init);
-  return { setting: strategy.settings(config), ended: () => {} };
-}
-
 /**
  * Adjusts the local steps, partitions and density about once per second, to keep this peer's egress at its budget or at
  * the capacity of its link. Each change emits a `tuned` event. See docs/algorithm.md.
  */
-class AutoControl implements ExchangeControl {
-  readonly #components: AutoComponents;
-  readonly #init: AutoInit;
+export class AutoControl implements ExchangeControl {
+  readonly #components: ControlComponents;
+  readonly #config: SwarmConfig;
   readonly #transits = new TransitMeter();
   readonly #rounds: RoundMeter;
   readonly #budgetBytesPerSecond: number | null;
@@ -79,14 +40,14 @@ class AutoControl implements ExchangeControl {
   /** The value of `counters.blockedMs` at the last decision. */
   #blockedMs = 0;
 
-  constructor(components: AutoComponents, init: AutoInit) {
-    const { localSteps, partitions, density, budgetBytesPerSecond } = init.config.exchange;
+  constructor(components: ControlComponents, config: SwarmConfig) {
+    const { localSteps, partitions, density, budgetBytesPerSecond } = config.exchange;
     this.#components = components;
-    this.#init = init;
+    this.#config = config;
     // Without a budget, start in the middle of the useful density range, because congestion is detected late.
     this.#setting = { localSteps, partitions, density: budgetBytesPerSecond === null ? 2 * LOW_DENSITY : density };
     this.#budgetBytesPerSecond = budgetBytesPerSecond;
-    this.#rounds = new RoundMeter(components, isGossip(init.config));
+    this.#rounds = new RoundMeter(components, isGossip(config));
   }
 
   setting(): ExchangeSetting {
@@ -107,7 +68,7 @@ class AutoControl implements ExchangeControl {
     if (frame === null) return;
     const nowMs = this.#components.clock.nowMs();
     this.#transits.published(frame.sequence, frame.bytes.length, nowMs);
-    this.#rounds.ended(output, frameBytesOf(this.#setting, this.#init.config.layout.size));
+    this.#rounds.ended(output, frameBytesOf(this.#setting, this.#config.layout.size));
   }
 
   #decide(nowMs: number): void {
@@ -120,7 +81,7 @@ class AutoControl implements ExchangeControl {
     this.#blockedMs = counters.blockedMs;
     if (receivers === 0) return;
     const ageMs = seen.residualMs + delays.delayMs;
-    const parameters = this.#init.config.layout.size;
+    const parameters = this.#config.layout.size;
     const conditions: Conditions = {
       parameters,
       receivers,

@@ -220,6 +220,9 @@ export type PeerEvent = { readonly atMs: number; readonly peer: PeerName } & (
       readonly localSteps: number;
       readonly partitions: number;
       readonly density: number;
+      /** The size of an update, and whether the peer waits for the others after each round. Only for `adaptive`. */
+      readonly bitsPerParameter?: number | undefined;
+      readonly waits?: boolean | undefined;
       /** `egress` if the change tracks the bandwidth limit, or `queue` if it drains a backlog on the outgoing link. */
       readonly reason: 'egress' | 'queue';
       /** The allowed and the recently measured outgoing rate, over all protocols. */

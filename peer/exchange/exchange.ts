@@ -65,6 +65,7 @@ export interface ExchangeInit {
   readonly config: SwarmConfig;
   readonly strategy: {
     readonly isShared: boolean;
+    readonly isAdaptive?: boolean;
     readonly createCoordinator?: (components: Omit<CoordinatorComponents, 'replica'>) => Coordinator;
   };
   /** The memory limit of the update log. Defaults to `defaultLogBytes`. */
@@ -156,8 +157,11 @@ export class Exchange {
         `this peer is too far behind to catch up from the log of ${source}, which has dropped updates from ${origin}`,
       );
     };
-    const ackEvery = Math.max(1, Math.floor(exchange.staleness / 4));
-    const standard = strategy.isShared ? this.#feeds({ layout, ackEvery, onInvalid, onTooFarBehind }, admits) : null;
+    const sendsReceipts = strategy.isAdaptive ?? false;
+    const ackEvery = sendsReceipts ? 1 : Math.max(1, Math.floor(exchange.staleness / 4));
+    const standard = strategy.isShared
+      ? this.#feeds({ layout, ackEvery, sendsReceipts, onInvalid, onTooFarBehind }, admits)
+      : null;
     this.coordinator =
       strategy.createCoordinator?.({
         ...components,

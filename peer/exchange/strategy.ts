@@ -6,6 +6,8 @@ import type { CreateCoordinator } from './coordinator.ts';
 export interface Strategy extends PublishingPolicy {
   /** Whether `exchange.control: auto` may tune the rounds. */
   readonly isAdjustable: boolean;
+  /** Whether the rounds are planned from the measured link. Receivers then confirm the arrival of each update. */
+  readonly isAdaptive?: boolean;
   /** Exchange settings that the strategy overrides. */
   readonly fixed: Partial<ExchangeConfig>;
   /** Strategies with the same value here produce identical steps for a given seed, regardless of timing. */
@@ -16,7 +18,10 @@ export interface Strategy extends PublishingPolicy {
   readonly createCoordinator?: CreateCoordinator;
 }
 
-/** Whether peers wait for each other after every round, so that one peer's pause delays all of them. */
-export function isSynchronous({ isCollective = false }: Strategy, { staleness }: ExchangeConfig): boolean {
-  return isCollective || staleness === 1;
+/** Whether peers may wait for each other after every round, so that one peer's pause delays all of them. */
+export function isSynchronous(
+  { isCollective = false, isAdaptive = false }: Strategy,
+  { staleness }: ExchangeConfig,
+): boolean {
+  return isCollective || isAdaptive || staleness === 1;
 }

@@ -24,6 +24,7 @@ export interface FeedRunnerInit {
   readonly layout: TensorLayout;
   /** See `UpdateFeedInit`. */
   readonly ackEvery: number;
+  readonly sendsReceipts?: boolean;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
   /** Called if the log of `source` starts at `floor` for `origin`, which is beyond what this peer has received. */
   readonly onTooFarBehind: (origin: OriginKey, source: PeerName, floor: number) => void;
@@ -65,13 +66,14 @@ export class FeedRunner {
     let lastUpdateMs = clock.nowMs();
     let hasNews = false;
     if (!mayRest) void this.#endIdle(end, () => lastUpdateMs);
-    const { layout, ackEvery, onInvalid, onTooFarBehind } = this.#init;
+    const { layout, ackEvery, sendsReceipts = false, onInvalid, onTooFarBehind } = this.#init;
     const feed = new UpdateFeed(this.#components, {
       source,
       scope,
       windowBytes: Math.max(WINDOW_BYTES, WINDOW_FRAMES * maxFrameBytes(layout)),
       maxMessageBytes: maxSourceMessageBytes(layout),
       ackEvery,
+      sendsReceipts,
       arrived: this.#inbox.arrived,
       receive: (origin, frame, from) => {
         hasNews = this.#inbox.accept(origin, frame, from) || hasNews;

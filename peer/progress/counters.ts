@@ -30,7 +30,7 @@ export class Counters {
     this.localSteps += output.localSteps;
     this.computeMs += output.computeMs;
     this.codecMs += output.codecMs;
-    this.loss = output.loss;
+    if (output.localSteps > 0) this.loss = output.loss;
     this.lookahead = output.lookahead;
     this.#samples += output.samples;
     if (output.frame !== null) this.published(output.frame.bytes);

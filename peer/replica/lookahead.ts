@@ -10,6 +10,10 @@ export interface LookaheadConditions {
   /** The number of rounds between publishing an update and other peers applying it. At least 1. */
   readonly delayRounds: number;
   readonly localSteps: number;
+  /** The factor by which this peer's steps are scaled. */
+  readonly contribution?: number;
+  /** Whether the others' updates of the last round have arrived, because this peer has waited for them. */
+  readonly isAfterWait?: boolean | undefined;
   /** The total variation distance, in [0, 1], between the labels of this peer's shard and of the whole data set. */
   readonly labelSkew: number;
 }
@@ -184,7 +188,70 @@ export class AutoLookahead implements Lookahead {
   }
 }
 
-export function createLookahead(kind: 'auto' | 'recent' | number, replica: Replica): Lookahead {
+/**
+ * The lookahead of the `adaptive` strategy. This peer's residual stands in for those of the others, and its last update
+ * for the updates that are still in flight. Within a round, the local weights move as if the peer trained alone.
+ */
+export class InFlightLookahead implements Lookahead {
+  readonly masksMomentum = false;
+  readonly kept = 1;
+  readonly ahead: Float32Array;
+  readonly #replica: Replica;
+  #lastUpdate: Delta | null = null;
+  #factor = 1;
+  #label = '';
+
+  constructor(replica: Replica) {
+    this.ahead = new Float32Array(replica.size);
+    this.#replica = replica;
+  }
+
+  get factor(): number {
+    return this.#factor;
+  }
+
+  describe(): string {
+    return this.#label;
+  }
+
+  beginRound({ members, contribution = 1, isAfterWait, labelSkew }: LookaheadConditions): void {
+    const { residual, unit } = this.#replica;
+    const alike = (members - 1) * (1 - labelSkew);
+    const ofResidual = pendingFactor(alike, contribution);
+    const ofUpdate = isAfterWait ? 0 : IN_FLIGHT_SIMILARITY * alike;
+    this.#factor = 1 / contribution;
+    this.#label = `${Number(ofResidual.toFixed(1))} x residual + ${Number(ofUpdate.toFixed(1))} x last update`;
+    this.ahead.fill(0);
+    addScaled(this.ahead, residual, ofResidual * contribution);
+    if (ofUpdate > 0 && this.#lastUpdate !== null)
+      addInUnits(this.ahead, this.#lastUpdate, ofUpdate * contribution * unit);
+  }
+
+  onStep(step: Float32Array): void {
+    addScaled(this.ahead, step, -1);
+  }
+
+  published(delta: Delta): void {
+    this.#lastUpdate = delta;
+  }
+}
+
+/** How much of its own update a peer expects in the concurrent update of each other peer. Their batches differ. */
+export const IN_FLIGHT_SIMILARITY = 0.7;
+/** The same for residuals, which also hold older noise. */
+const RESIDUAL_SIMILARITY = 0.5;
+
+/**
+ * Returns the multiple of its residual that a peer adds to the shared weights, to account for the residuals of `others`
+ * other peers. Otherwise each peer would learn again what they have not published yet, and the sum would overshoot. A
+ * peer never sees more than its own unscaled steps.
+ */
+export function pendingFactor(others: number, contribution: number): number {
+  return Math.min(1 / contribution, 1 + RESIDUAL_SIMILARITY * others);
+}
+
+export function createLookahead(kind: 'auto' | 'recent' | 'in-flight' | number, replica: Replica): Lookahead {
+  if (kind === 'in-flight') return new InFlightLookahead(replica);
   if (kind === 'auto') return new AutoLookahead(replica);
   return kind === 'recent' ? new RecentLookahead(replica) : new ResidualLookahead(replica, kind);
 }

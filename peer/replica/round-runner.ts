@@ -122,7 +122,8 @@ export class RoundRunner {
     await this.#poisoningDetector?.expel(input.expelled ?? [], input.members);
 
     const trainMs = clock.nowMs();
-    const loss = await this.#train(input);
+    // A closing round only publishes.
+    const loss = localSteps === 0 ? 0 : await this.#train(input);
     this.#samples += samples;
     const harmful = await this.#poisoningDetector?.onRoundEnd({ loss, samples });
 
@@ -249,11 +250,12 @@ export class RoundRunner {
     this.#learner.skipSamples?.(state.drawn);
   }
 
-  #train({ members, delayRounds, swarmSamples, setting: { localSteps } }: RoundInput): Promise<number> | number {
+  #train({ members, delayRounds, swarmSamples, setting }: RoundInput): Promise<number> | number {
     const { strategy, config } = this.#components;
-    this.#lookahead.beginRound({ members, delayRounds, localSteps, labelSkew: this.#learner.labelSkew ?? 0 });
-    const learningRateScale = contributionOf(strategy, config.exchange, members);
-    return this.#learner.train({ steps: localSteps, learningRateScale, swarmSamples });
+    const contribution = contributionOf(strategy, config.exchange, members, setting);
+    const labelSkew = this.#learner.labelSkew ?? 0;
+    this.#lookahead.beginRound({ ...setting, members, delayRounds, contribution, labelSkew });
+    return this.#learner.train({ steps: setting.localSteps, learningRateScale: contribution, swarmSamples });
   }
 
   /**

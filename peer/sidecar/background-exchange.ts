@@ -2,11 +2,11 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { firstNotified, Notifier, Timeout } from '../../src/support/notifier.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
+import type { RoundPlanner } from '../controller/round-planner.ts';
 import type { SwarmNode } from '../swarm-node.ts';
 import type { RoundPublisher } from './round-publisher.ts';
 import type { SendAllowance } from './send-allowance.ts';
 import type { StreamedReplica } from './streamed-replica.ts';
-import type { SyncPolicy } from './sync-policy.ts';
 
 /** A round waits until it may use this many bytes per tensor and partition, so that it is not mostly headers. */
 const MIN_BYTES_PER_SLICE = 32;
@@ -23,7 +23,7 @@ export interface BackgroundExchangeComponents {
   readonly clock: Clock;
   readonly replica: StreamedReplica;
   readonly publisher: RoundPublisher;
-  readonly policy: SyncPolicy;
+  readonly planner: RoundPlanner;
   readonly allowance: SendAllowance;
   /** See `StreamedReplicaComponents`. */
   readonly pause: () => Promise<void>;
@@ -42,12 +42,12 @@ export class BackgroundExchange {
   readonly #stop = new AbortController();
   /** The number of steps in the residual that no round has covered yet. */
   #pendingSteps = 0;
+  /** The planned bits per parameter of the next round. */
+  #rate = 0;
   #closingRounds = 0;
   #isPublishing = false;
   /** The step count at the start of the last round. */
   #publishedStep = 0;
-  /** The time at which the last round was encoded, until all peers have acknowledged it. */
-  #sentMs: number | null = null;
   /** The time spent on encoding and decoding since the last round. */
   #codingMs = 0;
 
@@ -62,7 +62,6 @@ export class BackgroundExchange {
     const { inbox, source } = node.exchange;
     const { signal } = this.#stop;
     while (!signal.aborted) {
-      this.#measureDelivery();
       const rate = this.#nextRate();
       if (rate !== null) await this.#publishRound(rate);
       else if (this.hasUnapplied) await this.absorb();
@@ -78,8 +77,9 @@ export class BackgroundExchange {
     this.#stop.abort();
   }
 
-  /** Records that the residual has gained this many steps. */
-  addSteps(steps: number): void {
+  /** Records that the residual has gained this many steps, to be published at up to `rate` bits per parameter. */
+  addSteps(steps: number, rate: number): void {
+    this.#rate = rate;
     this.#pendingSteps += steps;
     this.#wake.notify();
   }
@@ -120,7 +120,7 @@ export class BackgroundExchange {
 
   /** Returns the bits per parameter of the next round, or null if no round should start now. */
   #nextRate(): number | 'exact' | null {
-    const { node, policy, allowance } = this.#components;
+    const { node, allowance } = this.#components;
     const { members, exchange } = node;
     const { layout, exchange: settings } = this.#config;
     if (this.isIdle || exchange.catchUp!.isStale) return null;
@@ -128,39 +128,37 @@ export class BackgroundExchange {
     if (receivers === 0 && this.#pendingSteps === 0) return 'exact';
     // One round may be in flight while the next is encoded.
     if (this.#backlog() > settings.partitions) return null;
-    const wanted = (policy.rate(Math.max(this.#pendingSteps, policy.interval)) * layout.size) / 8;
+    const wanted = (this.#rate * layout.size) / 8;
     const bytes = allowance.available(wanted, receivers, exchange.source.hasLaggingSubscriber);
     const least = MIN_BYTES_PER_SLICE * (layout.tensors.length + settings.partitions);
-    return bytes < Math.min(wanted, least) ? null : (8 * bytes) / layout.size;
+    return bytes < Math.min(wanted, least) ? null : (this.#rate * bytes) / wanted;
   }
 
   async #publishRound(rate: number | 'exact'): Promise<void> {
-    const { node, clock, replica, publisher, policy, allowance, pause } = this.#components;
+    const { node, clock, replica, publisher, planner, allowance, pause } = this.#components;
     const { partitions } = this.#config.exchange;
     const step = node.metrics.swarm.own;
     if (this.#pendingSteps === 0) this.#closingRounds--;
     this.#pendingSteps = 0;
     this.#isPublishing = true;
+    let bytes = 0;
+    let sentMs: number | null = null;
     for (let partition = 0; partition < partitions && !this.#stop.signal.aborted; partition++) {
       // Only the last frame carries the new step count, so that it tells receivers when they have the whole round.
       const frameStep = partition === partitions - 1 ? step : this.#publishedStep;
       const publish = () => this.#timed(() => publisher.publish(partition, rate, frameStep));
-      allowance.spend(await replica.exclusively(publish));
+      bytes += await replica.exclusively(publish);
+      sentMs ??= clock.nowMs();
+      if (partition === partitions - 1) planner.link.sent(node.exchange.published, bytes, sentMs);
       await pause();
       if (this.hasUnapplied) await this.absorb();
     }
     this.#isPublishing = false;
     this.#publishedStep = step;
-    this.#sentMs ??= clock.nowMs();
-    policy.recordCoding(this.#codingMs);
+    allowance.spend(bytes);
+    if (rate !== 'exact') planner.recordCoding(this.#codingMs, rate);
     this.#codingMs = 0;
     this.changes.notify();
-  }
-
-  #measureDelivery(): void {
-    if (this.#sentMs === null || this.#backlog() > 0) return;
-    this.#components.policy.recordDelivery(this.#components.clock.nowMs() - this.#sentMs);
-    this.#sentMs = null;
   }
 
   /** Returns the number of updates that the slowest active subscriber has not acknowledged. */

@@ -1,11 +1,15 @@
+import type { LookaheadFactors } from '../../src/compute/simd/simd.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
+import { contributionFactor } from '../../src/swarm-config.ts';
+import type { RoundPlan } from '../controller/round-plan.ts';
+import type { RoundPlanner } from '../controller/round-planner.ts';
 import type { Member } from '../membership/member.ts';
+import { IN_FLIGHT_SIMILARITY, pendingFactor } from '../replica/lookahead.ts';
 import type { SwarmNode } from '../swarm-node.ts';
 import type { BackgroundExchange } from './background-exchange.ts';
 import type { LoopPriority } from './loop-priority.ts';
 import type { LoopWeights } from './loop-weights.ts';
-import type { SyncPolicy } from './sync-policy.ts';
 
 /**
  * How the loop's optimizer scales its steps. An `adaptive` one, such as Adam, divides by the gradient's magnitude, and
@@ -13,8 +17,8 @@ import type { SyncPolicy } from './sync-policy.ts';
  */
 export type OptimizerKind = 'linear' | 'adaptive';
 
-/** How much of its own latest steps a peer expects from each other peer. Their batches differ, so it is below 1. */
-const LOOKAHEAD = 0.7;
+/** Larger models never wait for the other peers, so that a sync costs only the copies. */
+const MAX_WAITING_PARAMETERS = 2 ** 22;
 /** The loop waits only for peers that are at most this many rounds behind. */
 const AWAITED_ROUNDS = 2;
 
@@ -23,7 +27,7 @@ export interface LoopSyncComponents {
   readonly clock: Clock;
   readonly weights: LoopWeights;
   readonly background: BackgroundExchange;
-  readonly policy: SyncPolicy;
+  readonly planner: RoundPlanner;
   readonly priority: LoopPriority;
 }
 
@@ -42,7 +46,9 @@ export class LoopSync {
   readonly #components: LoopSyncComponents;
   readonly #init: { readonly parameters: number; readonly optimizer: OptimizerKind };
   #contribution = 1;
-  #lookahead = 0;
+  #lookahead: LookaheadFactors = { residual: 1, steps: 0 };
+  /** The plan of the round that the loop is training. */
+  #round: RoundPlan = { steps: 1, rate: 0, waits: false };
   /** The times at which the current or last sync began, and at which the last one ended. */
   #beganMs: number | null = null;
   #endedMs = 0;
@@ -58,9 +64,8 @@ export class LoopSync {
   }
 
   get plan(): SyncPlan {
-    const { policy, node } = this.#components;
-    const { interval, patienceMs } = policy;
-    return { steps: interval - (node.metrics.swarm.own % interval), waits: patienceMs > 0 };
+    const { steps, waits } = this.#round;
+    return { steps: steps - (this.#components.node.metrics.swarm.own % steps), waits };
   }
 
   /** Takes a chunk of the loop's weights, and returns those to train on next. Throws TRAINING_DIVERGED. */
@@ -88,19 +93,23 @@ export class LoopSync {
 
   /** Records that the weights just taken contain `steps` new steps. `loss` is for the progress events. */
   commit(steps: number, loss: number): void {
-    const { node, clock, background, policy } = this.#components;
+    const { node, clock, background, planner } = this.#components;
     const computeMs = this.#computeMs;
     if (steps === 0) return;
-    policy.recordSync(computeMs / steps, this.#copyMs);
+    planner.recordSteps(computeMs / steps, this.#copyMs);
+    this.#round = planner.plan(this.#init.parameters <= MAX_WAITING_PARAMETERS);
     node.metrics.swarm.trained(steps);
     const round = { frame: null, samples: steps, localSteps: steps, loss, computeMs, codecMs: 0 };
-    node.metrics.counters.round({ ...round, lookahead: '1 x residual' }, clock.nowMs());
-    background.addSteps(steps);
+    node.metrics.counters.round(
+      { ...round, lookahead: `${Number(this.#lookahead.residual.toFixed(1))} x residual` },
+      clock.nowMs(),
+    );
+    background.addSteps(steps, this.#round.rate);
   }
 
   /** Waits briefly for the other peers' updates of this round. Peers that are far behind are not waited for. */
   async waitForPeers(steps: number): Promise<void> {
-    const { node, clock, background, policy, priority } = this.#components;
+    const { node, clock, background, planner, priority } = this.#components;
     const { members } = node;
     const step = node.metrics.swarm.own;
     const isDue = ({ status, samples }: Member) =>
@@ -109,8 +118,8 @@ export class LoopSync {
       samples >= step - AWAITED_ROUNDS * steps;
     const startMs = clock.nowMs();
     priority.release();
-    const timeout = new Timeout(clock, policy.patienceMs);
-    while (!timeout.hasElapsed && (members.live().some(isDue) || background.hasUnapplied)) {
+    const timeout = new Timeout(clock, steps * planner.stepMs);
+    while (!timeout.hasElapsed && (members.live().some(isDue) || background.hasUnapplied || !background.isIdle)) {
       await firstNotified([background.changes, members.changes, timeout]);
     }
     timeout.cancel();
@@ -125,7 +134,11 @@ export class LoopSync {
     this.#beganMs = clock.nowMs();
     this.#computeMs = this.#beganMs - this.#endedMs;
     this.#waitedMs = 0;
-    this.#contribution = contributionOf(this.#init.optimizer, node.members.contributing());
+    this.#contribution = contributionFactor(
+      this.#init.optimizer === 'linear' ? 'mean' : 'sqrt',
+      node.members.contributing(),
+      this.#round,
+    );
     this.#setLookahead(() => true);
   }
 
@@ -139,18 +152,13 @@ export class LoopSync {
     node.metrics.counters.blocked(this.#endedMs - this.#beganMs);
   }
 
-  /** Lets this peer's own steps stand in for those of the training peers whose updates are still on their way. */
+  /** Lets this peer's residual and latest steps stand in for those of the other peers that are training. */
   #setLookahead(isMissing: (member: Member) => boolean): void {
-    const live = this.#components.node.members.live();
-    const missing = live.filter((member) => member.status?.state === 'training' && isMissing(member)).length;
-    this.#lookahead = LOOKAHEAD * missing * this.#contribution;
+    const others = this.#components.node.members.live().filter(({ status }) => status?.state === 'training');
+    const contribution = this.#contribution;
+    const residual = pendingFactor(others.length, contribution);
+    const inFlight = 1 + IN_FLIGHT_SIMILARITY * others.filter(isMissing).length;
+    // The latest steps are part of the residual already. Those of a long round say less about the next one.
+    this.#lookahead = { residual, steps: (contribution * Math.max(0, inFlight - residual)) / this.#round.steps };
   }
-}
-
-/**
- * Returns the factor by which a peer's steps enter the shared sum. Averaging the steps of SGD gives the step of DDP.
- * Adam divides by the noise of a small batch, which is sqrt(n) times that of DDP's batch, so its mean step is too short.
- */
-export function contributionOf(optimizer: OptimizerKind, peers: number): number {
-  return optimizer === 'linear' ? 1 / peers : 1 / Math.sqrt(peers);
 }

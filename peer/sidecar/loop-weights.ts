@@ -1,5 +1,6 @@
 import {
   addUnits,
+  type LookaheadFactors,
   nextWeights,
   roundTo,
   syncWeights,
@@ -18,8 +19,9 @@ export const CHUNK_VALUES = 2 ** 19;
 /**
  * Translates between the weights of the user's loop and a replica whose shared sum holds the change since the start:
  *
- *     residual += contribution * (weights - last weights handed out)
- *     weights   = start + shared sum + residual + lookahead * (weights - last weights handed out)
+ *     steps     = weights - last weights handed out
+ *     residual += contribution * steps
+ *     weights   = start + shared sum + lookahead.residual * residual + lookahead.steps * steps
  *
  * The shared sum, the residual and the weights handed out take 12 bytes per parameter. The start stays on disk. All
  * methods work on chunks of at most `CHUNK_VALUES` values.
@@ -54,15 +56,15 @@ export class LoopWeights {
     }
   }
 
-  /** Returns the weights to train on next. `lookahead` is the multiple of the latest steps to add to them. */
-  handOut(offset: number, count: number, lookahead: number): Float32Array {
+  /** Returns the weights to train on next. */
+  handOut(offset: number, count: number, lookahead: LookaheadFactors): Float32Array {
     const weights = this.#handedOut.subarray(offset, offset + count);
     nextWeights(weights, this.#parts(offset, count), this.#replica.unit, lookahead);
     return this.#rounded(offset, count);
   }
 
   /** `takeSteps` followed by `handOut`, in one pass over memory. */
-  exchange(weights: Float32Array, offset: number, contribution: number, lookahead: number): Float32Array {
+  exchange(weights: Float32Array, offset: number, contribution: number, lookahead: LookaheadFactors): Float32Array {
     const count = weights.length;
     const parts = { ...this.#parts(offset, count), weights };
     const factors = { factor: contribution, unit: this.#replica.unit, lookahead };

@@ -1,7 +1,6 @@
 import type { Clock } from '../../src/support/clock.ts';
+import { BUDGET_SHARE } from '../controller/round-plan.ts';
 
-/** The fraction of the budget that goes to updates. The rest covers framing, acknowledgments and status messages. */
-const UPDATE_SHARE = 0.9;
 /** A peer counts as catching up for this long after it was last seen behind, since it closes its feeds at times. */
 const CATCH_UP_GRACE_MS = 3_000;
 
@@ -53,7 +52,7 @@ export class SendAllowance {
 
   #budgetRate(receivers: number): number {
     const { budget } = this.#init;
-    return budget === null || receivers === 0 ? Number.POSITIVE_INFINITY : (UPDATE_SHARE * budget) / receivers;
+    return budget === null || receivers === 0 ? Number.POSITIVE_INFINITY : (BUDGET_SHARE * budget) / receivers;
   }
 
   /** At this rate, all peers together fill at most the log while the time since the start of the catch-up doubles. */

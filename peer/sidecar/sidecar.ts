@@ -11,6 +11,7 @@ import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { rejectOnAbort } from '../../src/support/linked-abort.ts';
 import type { CreateSpool } from '../../src/support/spool.ts';
 import { peerRandom, type SwarmConfig } from '../../src/swarm-config.ts';
+import { RoundPlanner } from '../controller/round-planner.ts';
 import type { MemoryUse, OwnLoopRun, PeerEvent, PeerReport } from '../events/events.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
 import { progressIntervalMs, progressOf, reportOf } from '../metrics.ts';
@@ -29,7 +30,6 @@ import { SharedTensors } from './shared-tensors.ts';
 import { sidecarLogBytes } from './sidecar-config.ts';
 import { agreeOnStart } from './start-agreement.ts';
 import { StreamedReplica } from './streamed-replica.ts';
-import { SyncPolicy } from './sync-policy.ts';
 
 const CHECKPOINT_CHECK_MS = 1_000;
 
@@ -99,7 +99,7 @@ export class Sidecar {
       { ...components, replica, reader: replica, allocate: createSpool },
       {
         ...init,
-        strategy: { isShared: true },
+        strategy: { isShared: true, isAdaptive: true },
         logBytes,
         statePlace: state ?? undefined,
         progress: () => ({ confirmedAtSamples: null, isStopped: this.#completion.isStopped }),
@@ -107,11 +107,15 @@ export class Sidecar {
       },
     );
     const tensors = new SharedTensors(model, createSpool);
-    const policy = new SyncPolicy(parameters);
+    const { members, reporter, exchange, metrics } = node;
+    const planner = new RoundPlanner(
+      { clock, members, reporter, source: exchange.source, delays: metrics.delays },
+      { parameters, budget, logBytes, isCodingBlocking: false },
+    );
     const random = peerRandom(config.seed, init.shard.known ?? 0).fork('selection');
     const publisher = new RoundPublisher({ node, clock, replica: replica.replica }, config, random);
     const allowance = new SendAllowance(clock, { budget, logBytes });
-    const background = new BackgroundExchange({ node, clock, replica, publisher, policy, allowance, pause }, config);
+    const background = new BackgroundExchange({ node, clock, replica, publisher, planner, allowance, pause }, config);
     const weights = new LoopWeights(model.trainable, replica.replica, () => tensors.regions.start!);
     const describe = () => this.#describe();
     this.#components = components;
@@ -121,7 +125,7 @@ export class Sidecar {
     this.#background = background;
     this.tensors = tensors;
     this.weights = weights;
-    this.sync = new LoopSync({ node, clock, weights, background, policy, priority }, { parameters, optimizer });
+    this.sync = new LoopSync({ node, clock, weights, background, planner, priority }, { parameters, optimizer });
     this.#completion = new LoopCompletion({ ...components, node, tensors, background }, config.peers);
     this.#checkpoints =
       state === null ? null : new LoopCheckpointer({ ...components, node, replica, tensors, describe, pause }, state);

@@ -22,6 +22,8 @@ export interface Part {
   readonly range: Range;
   /** The fraction of entries to send. A dense codec may use the equivalent number of bytes instead. */
   readonly density: number;
+  /** See `ExchangeSetting`. */
+  readonly rate?: number | undefined;
   /** Contains 0 for each pruned entry, which is never sent. Null if nothing is pruned. */
   readonly mask: Uint8Array | null;
 }
@@ -56,10 +58,10 @@ export class PartitionPublisher implements Publisher {
   async publication({ round, setting, beganMs, nowMs, mask }: PublicationMoment): Promise<Publication> {
     const { config, replica, entries, guard } = this.#components;
     const { layout, maxUpdateNorm } = config;
-    const { partitions, density } = setting;
+    const { partitions, density, rate } = setting;
     const partition = this.#schedule.next(round, partitions);
     const range = partitionRange(partition, partitions, layout.size);
-    const whole = { partition, partitions, ...(await this.#coder({ range, density, mask })) };
+    const whole = { partition, partitions, ...(await this.#coder({ range, density, rate, mask })) };
     const coded = clipUpdate(maxUpdateNorm, whole, { layout, unit: replica.unit });
     const before = await entries.mass(range, mask);
     const { delta } = coded;

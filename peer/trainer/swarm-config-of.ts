@@ -4,7 +4,7 @@ import { type Layout, trainableLayout } from '../../src/models/layout.ts';
 import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { optimizerOf } from '../../src/optimizers/optimizers.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
-import type { SwarmConfig } from '../../src/swarm-config.ts';
+import { contributionFactor, type SwarmConfig } from '../../src/swarm-config.ts';
 
 /** Derives the swarm's configuration from a manifest of the built-in trainer. */
 export function swarmConfigOf(manifest: Manifest): SwarmConfig {
@@ -38,7 +38,7 @@ export function updateNormLimit(manifest: Manifest, { size }: Pick<Layout, 'size
   const { training, exchange, peers } = manifest;
   if (exchange.untrusted !== true) return null;
   const longestStep = optimizerOf(training).longestStep?.(training, size) ?? Math.sqrt(size);
-  const contribution = exchange.contribution === 'mean' ? 1 / peers : 1;
+  const contribution = contributionFactor(exchange.contribution, peers, { steps: exchange.localSteps, waits: false });
   const step = training.learningRate * contribution * longestStep;
   const steps = exchange.localSteps * exchange.partitions;
   return ((Math.sqrt(steps) / 2) * step) / fixedPointUnit(exchange.latticeBits);

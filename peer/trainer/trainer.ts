@@ -103,8 +103,10 @@ class Trainer implements Learner {
     const optimizer = optimizerOf(training).create(model.layout, training);
     const minibatches = new Minibatches(dataset, indices, training.batchSize, sampleRandom(seed, shard));
     const stepParts = { model, replica, lookahead, compressor, optimizer, minibatches };
-    // Pruning and the poisoning detector work on the residual in host memory.
-    const isOnDevice = parts.isOnDevice && !compresses(budget) && !manifest.exchange.untrusted;
+    // Pruning, the poisoning detector and the adaptive strategy work on the residual in host memory.
+    const { untrusted } = manifest.exchange;
+    const isOnDevice =
+      parts.isOnDevice && !compresses(budget) && !untrusted && !strategyOf(manifest.exchange).isAdaptive;
     const deviceLearner = isOnDevice ? model.deviceLearner(manifest) : null;
 
     this.info = describe(parts, manifest, shard, indices.length);

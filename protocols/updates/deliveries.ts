@@ -13,6 +13,8 @@ export interface Delivery {
   number: number | null;
   /** Highest sequence number sent. */
   sent: number;
+  /** Highest sequence number whose arrival was confirmed. */
+  received: number;
   /** Highest sequence number acknowledged. */
   taken: number;
   /** Merging failed for the updates up to this sequence number and is not retried. */
@@ -57,6 +59,10 @@ export class Deliveries {
   /** Returns the highest sequence number that the receiver has acknowledged for an origin. */
   taken(origin: OriginKey): number {
     return this.#deliveries.get(origin)?.taken ?? 0;
+  }
+
+  received(origin: OriginKey): number {
+    return Math.max(this.taken(origin), this.#deliveries.get(origin)?.received ?? 0);
   }
 
   /** Marks an origin as possibly having unsent updates. */
@@ -107,6 +113,7 @@ export class Deliveries {
       origin,
       number,
       sent: count,
+      received: count,
       taken: count,
       unmergeableTo: 0,
       isBeyondReach: false,

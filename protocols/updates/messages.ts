@@ -28,6 +28,8 @@ export type ReceiverMessage =
     }
   /** Acknowledges this many more updates, which frees their bytes in the flow-control window. */
   | { readonly kind: 'taken'; readonly updates: number }
+  /** Confirms that this many more updates have arrived, whether or not the replica has taken them. */
+  | { readonly kind: 'received'; readonly updates: number }
   /** The origin names that the source requested with `who`. */
   | { readonly kind: 'names'; readonly origins: readonly OriginKey[] };
 
@@ -57,6 +59,7 @@ const LEVEL = 4;
 const TOO_FAR_BEHIND = 5;
 const WHO = 6;
 const NAMES = 7;
+const RECEIVED = 8;
 
 const windowField = z.number().int().min(1).max(MAX_WINDOW_BYTES);
 const uint32Field = z
@@ -74,7 +77,8 @@ const bytesField = z.instanceof(Uint8Array);
 
 /** zod tries the variants in order, so the most frequent comes first. */
 const receiverSchema = z.union([
-  z.tuple([z.literal(TAKEN), z.number().int().min(1).max(MAX_WINDOW_BYTES)]),
+  z.tuple([z.literal(TAKEN), windowField]),
+  z.tuple([z.literal(RECEIVED), windowField]),
   z.tuple([
     z.literal(SUBSCRIBE),
     z.array(peerNameField).min(1).max(MAX_SCOPE_PEERS),
@@ -105,6 +109,7 @@ const noticeSchema = z.union([
 
 export function encodeReceiverMessage(message: ReceiverMessage): Uint8Array {
   if (message.kind === 'taken') return packTuple([TAKEN, message.updates]);
+  if (message.kind === 'received') return packTuple([RECEIVED, message.updates]);
   if (message.kind === 'names') return packTuple([NAMES, message.origins]);
   const { scope, windowBytes, salt } = message;
   const vector = encodeShortVector(message.vector);
@@ -117,6 +122,7 @@ export function encodeReceiverMessage(message: ReceiverMessage): Uint8Array {
 export function decodeReceiverMessage(bytes: Uint8Array, maxBytes: number): ReceiverMessage {
   const fields = decodeTuple('subscription', bytes, receiverSchema, maxBytes);
   if (fields[0] === TAKEN) return { kind: 'taken', updates: fields[1] };
+  if (fields[0] === RECEIVED) return { kind: 'received', updates: fields[1] };
   if (fields[0] === NAMES) return { kind: 'names', origins: fields[1] };
   const [, peers, vector, windowBytes, salt] = fields;
   const scope = fields.length === 7 ? { arc: { from: fields[5], to: fields[6] }, but: peers } : peers;

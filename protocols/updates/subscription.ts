@@ -29,6 +29,8 @@ export interface SubscriptionComponents {
   /** The batch timer shared by all of the source's subscriptions. */
   readonly batchTimer: BatchTimer;
   readonly merge: DeliveriesComponents['merge'];
+  /** Notified whenever the receiver confirms that updates have arrived. */
+  readonly receipts: Notifier;
   /** Called with the receiver's update count for each origin in its version vector. */
   readonly onRemoteCount: (origin: OriginKey, sequence: number) => void;
 }
@@ -40,6 +42,7 @@ export class Subscription {
   readonly #batchTimer: BatchTimer;
   readonly #onRemoteCount: SubscriptionComponents['onRemoteCount'];
   readonly #progress: Notifier;
+  readonly #receipts: Notifier;
   readonly #wake = new Notifier();
   #isInScope: ScopeTest = () => false;
   readonly #deliveries: Deliveries;
@@ -47,6 +50,8 @@ export class Subscription {
   #windowBytes = 0;
   #inFlightBytes = 0;
   readonly #inFlight: InFlight[] = [];
+  /** How many of those have been confirmed. It is negative if acknowledgments have overtaken the receipts. */
+  #confirmed = 0;
   /** The next unassigned origin index. */
   #nextNumber = 0;
   /** Origins whose newly assigned index has not been sent to the receiver yet. */
@@ -63,6 +68,7 @@ export class Subscription {
     this.#batchTimer = components.batchTimer;
     this.#onRemoteCount = components.onRemoteCount;
     this.#progress = progress;
+    this.#receipts = components.receipts;
     const { log, merge } = components;
     const vectorEntry = (origin: OriginKey) => this.#vectorEntry(origin);
     const onPending = () => this.#wake.notify();
@@ -81,6 +87,11 @@ export class Subscription {
   /** Returns the highest sequence number that the receiver has acknowledged for an origin. */
   taken(origin: OriginKey): number {
     return this.#deliveries.taken(origin);
+  }
+
+  /** Returns the highest sequence number of an origin that is known to have reached the receiver. */
+  received(origin: OriginKey): number {
+    return this.#deliveries.received(origin);
   }
 
   /** Whether the receiver caught up once and the log can still serve it. The source waits only for such receivers. */
@@ -149,6 +160,11 @@ export class Subscription {
         for (const [origin, count] of this.#vector.receiveNames(message.origins)) this.#onRemoteCount(origin, count);
         continue;
       }
+      if (message.kind === 'received') {
+        this.#onReceipt(message.updates);
+        continue;
+      }
+      this.#confirmed -= message.updates;
       if (message.updates > this.#inFlight.length) throw violation('more updates were acknowledged than were sent');
       for (const { delivery, to, length } of this.#inFlight.splice(0, message.updates)) {
         this.#inFlightBytes -= length;
@@ -157,6 +173,13 @@ export class Subscription {
       this.#wake.notify();
       this.#progress.notify();
     }
+  }
+
+  #onReceipt(updates: number): void {
+    this.#confirmed += updates;
+    if (this.#confirmed > this.#inFlight.length) throw violation('more updates were confirmed than were sent');
+    for (const { delivery, to } of this.#inFlight.slice(0, Math.max(0, this.#confirmed))) delivery.received = to;
+    this.#receipts.notify();
   }
 
   async #send(): Promise<void> {

@@ -25,6 +25,8 @@ export interface UpdateFeedInit {
    * enough that the source never stalls merely for lack of an acknowledgment.
    */
   readonly ackEvery: number;
+  /** Whether to confirm the arrival of each message, so that the source can measure the link. */
+  readonly sendsReceipts?: boolean;
   /** The version vector of received updates, which determines where the feed starts. */
   readonly arrived: VersionVector;
   /** Called for each update, in stream order. Throwing MESSAGE_INVALID closes the feed. */
@@ -57,6 +59,8 @@ export class UpdateFeed {
   #isSendingAck = false;
   /** True if another acknowledgment is due once the current one has been sent. */
   #isAckDue = false;
+  #unconfirmedUpdates = 0;
+  #isSendingReceipt = false;
   #channel: Channel | null = null;
 
   constructor(components: { network: Network; clock: Clock }, init: UpdateFeedInit) {
@@ -125,6 +129,19 @@ export class UpdateFeed {
     });
   }
 
+  /** Confirms the arrival of updates. Like acknowledgments, receipts are sent one at a time. */
+  #confirm(updates: number): void {
+    this.#unconfirmedUpdates += updates;
+    if (this.#isSendingReceipt || this.#unconfirmedUpdates === 0) return;
+    const receipt = { kind: 'received', updates: this.#unconfirmedUpdates } as const;
+    this.#unconfirmedUpdates = 0;
+    this.#isSendingReceipt = true;
+    void this.#send(receipt).then(() => {
+      this.#isSendingReceipt = false;
+      this.#confirm(0);
+    });
+  }
+
   async #send(message: ReceiverMessage): Promise<void> {
     const channel = this.#channel;
     await channel?.send(encodeReceiverMessage(message)).catch(() => channel.abort());
@@ -169,6 +186,7 @@ export class UpdateFeed {
         this.#origins.push(...message.origins);
         return;
       case 'updates':
+        if (this.#init.sendsReceipts && !signal.aborted) this.#confirm(message.updates.length);
         for (const update of message.updates) this.#receive(update, signal);
         if (!signal.aborted) this.#init.onReceived?.();
         return;

@@ -45,6 +45,8 @@ export class UpdateSource {
   readonly #batchTimer: BatchTimer;
   /** Notified when a subscriber acknowledges updates, subscribes or leaves. */
   readonly progress = new Notifier();
+  /** Notified when a subscriber confirms that updates have arrived. */
+  readonly receipts = new Notifier();
 
   /** Registers the protocol handler, so it must be called before the network starts. */
   constructor(components: { network: Network; clock: Clock; log: UpdateLog }, init: UpdateSourceInit) {
@@ -96,6 +98,14 @@ export class UpdateSource {
     return [...this.#own()].filter(({ keepsUp, remote }) => keepsUp && peers(remote)).map((each) => each.taken(origin));
   }
 
+  /** Like `acknowledgedCounts`, but includes the updates that have arrived and are waiting to be applied. */
+  receivedCounts(peers: (peer: PeerName) => boolean): number[] {
+    const { origin } = this.#init.identity;
+    return [...this.#own()]
+      .filter(({ keepsUp, remote }) => keepsUp && peers(remote))
+      .map((each) => each.received(origin));
+  }
+
   /** Whether a subscriber is still catching up, or needs a snapshot because the log no longer reaches back to it. */
   get hasLaggingSubscriber(): boolean {
     return [...this.#own()].some(({ keepsUp }) => !keepsUp);
@@ -143,7 +153,10 @@ export class UpdateSource {
     const { layout, unit, onRemoteCount } = this.#init;
     const merge = (entries: readonly LogEntry[]) => mergeUpdates(entries, { layout, unit, nowMs: clock.nowMs() });
     const batchTimer = this.#batchTimer;
-    const subscription = new Subscription({ channel, log, batchTimer, merge, onRemoteCount }, this.progress);
+    const subscription = new Subscription(
+      { channel, log, batchTimer, merge, receipts: this.receipts, onRemoteCount },
+      this.progress,
+    );
     try {
       this.#enforceSubscriptionLimit(channel.remote);
       this.#subscriptions.add(subscription);

@@ -10,8 +10,8 @@ const choices = {
   localSteps: [1, 2, 4, 8, 16, 32],
   partitions: [1, 2, 4, 8],
   density: [0.002, 0.005, 0.01, 0.02, 0.05, 0.1],
-} as const satisfies Record<keyof ExchangeSetting, readonly number[]>;
-const names = Object.keys(choices) as (keyof ExchangeSetting)[];
+} as const satisfies Partial<Record<keyof ExchangeSetting, readonly number[]>>;
+const names = Object.keys(choices) as (keyof typeof choices)[];
 /** The number of combinations besides the scenario's own. */
 export const MAX_TRIALS = names.reduce((product, name) => product * choices[name].length, 1) - 1;
 

@@ -146,6 +146,8 @@ export const peerEventSchema: z.ZodType<PeerEvent> = z.discriminatedUnion('type'
     localSteps: total,
     partitions: total,
     density: share,
+    bitsPerParameter: total.optional(),
+    waits: z.boolean().optional(),
     reason: z.enum(['egress', 'queue']),
     allowedBytesPerSecond: total,
     sentBytesPerSecond: total,

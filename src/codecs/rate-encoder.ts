@@ -9,8 +9,10 @@ import type { CodecContext, EncodedDelta } from './update-codec.ts';
 export const MAX_RATE = MAX_BLOCKWISE_BITS + BLOCKWISE_OVERHEAD_BITS;
 /** The lowest rate at which every entry is sent. */
 export const MIN_DENSE_RATE = MIN_BLOCKWISE_BITS + BLOCKWISE_OVERHEAD_BITS;
-/** Above this density, signs of more entries add little. */
-const MAX_DENSITY = 0.5;
+/** The rate of top-k at its highest density. */
+export const MAX_SPARSE_RATE = 1.25;
+/** Above this density, the signs of more entries add little and take long to encode. */
+const MAX_DENSITY = 0.3;
 /** What the Rice code needs per entry beyond the entropy. */
 const RICE_OVERHEAD_BITS = 0.1;
 

@@ -16,6 +16,8 @@ export interface OptimizerKind {
    * the learning rate.
    */
   readonly longestStep?: (training: Manifest['training'], parameters: number) => number;
+  /** The scaling of each peer's steps that comes closest to one step on the whole swarm's batch. */
+  readonly contribution: Manifest['exchange']['contribution'];
   /** The default `training` settings for this optimizer. */
   readonly defaults: Partial<Manifest['training']> & { readonly learningRate: number };
 }
@@ -36,6 +38,7 @@ export const optimizers = new Map<string, OptimizerKind>([
       create: (...given) => new Sgd(...given),
       onDevice: deviceSgd(false),
       longestStep: summedGradients,
+      contribution: 'mean',
       defaults: { learningRate: 0.1 },
     },
   ],
@@ -45,6 +48,7 @@ export const optimizers = new Map<string, OptimizerKind>([
       create: (...given) => new Nesterov(...given),
       onDevice: deviceSgd(true),
       longestStep: summedGradients,
+      contribution: 'mean',
       defaults: { learningRate: 0.1 },
     },
   ],
@@ -53,6 +57,7 @@ export const optimizers = new Map<string, OptimizerKind>([
     {
       create: (...given) => new AdamW(...given),
       onDevice: deviceAdam(false),
+      contribution: 'sqrt',
       defaults: { learningRate: 0.003, ...forTransformers },
     },
   ],
@@ -61,6 +66,7 @@ export const optimizers = new Map<string, OptimizerKind>([
     {
       create: (...given) => new Muon(...given),
       onDevice: deviceAdam(true),
+      contribution: 'sqrt',
       defaults: { learningRate: 0.01, ...forTransformers },
     },
   ],

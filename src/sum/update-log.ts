@@ -36,7 +36,7 @@ const NOTHING: LogSlice = { floor: 0, entries: [] };
  * has left. Memory use is bounded, and entries are evicted in order of arrival.
  */
 export class UpdateLog {
-  readonly #maxBytes: number;
+  readonly maxBytes: number;
   readonly #origins = new Map<OriginKey, OriginLog>();
   /** The eviction queue, with one item per entry in order of arrival. Its head is at index `#oldest`. */
   #arrivals: OriginLog[] = [];
@@ -46,7 +46,7 @@ export class UpdateLog {
   #held = 0;
 
   constructor(maxBytes: number) {
-    this.#maxBytes = maxBytes;
+    this.maxBytes = maxBytes;
   }
 
   get bytes(): number {
@@ -77,7 +77,7 @@ export class UpdateLog {
     if (log.entries.push(entry) === 1) this.#held++;
     this.#arrivals.push(log);
     this.#bytes += footprint(entry);
-    while (this.#bytes > this.#maxBytes) this.#evictOldest();
+    while (this.#bytes > this.maxBytes) this.#evictOldest();
   }
 
   /**

@@ -20,7 +20,11 @@ const settings = { momentum: 0.9 };
 // Muon runs its matrix products on this backend.
 beforeAll(() => chooseBackend('cpu'));
 
-optimizers.set('toy', { create: (layout) => new ToyOptimizer(layout), defaults: { learningRate: 0.02 } });
+optimizers.set('toy', {
+  create: (layout) => new ToyOptimizer(layout),
+  contribution: 'mean',
+  defaults: { learningRate: 0.02 },
+});
 afterAll(() => optimizers.delete('toy'));
 
 /** Yields a reproducible sequence of random gradients. */

@@ -113,7 +113,11 @@ describe.each([...strategies])('strategy contract: %s', (name, strategy) => {
 
   test('shared steps are weighted by the number of peers', () => {
     const weights = (['mean', 'sum'] as const).map((contribution) =>
-      contributionOf(strategy, testManifest({ exchange: { strategy: name, contribution } }).exchange, 4),
+      contributionOf(strategy, testManifest({ exchange: { strategy: name, contribution } }).exchange, 4, {
+        localSteps: 1,
+        partitions: 1,
+        density: 1,
+      }),
     );
     expect(weights).toEqual((strategy.addsUp ?? strategy.isShared) ? [0.25, 1] : [1, 1]);
   });

@@ -1,6 +1,6 @@
 import type { EncodedDelta } from '../../../src/codecs/update-codec.ts';
 import type { Delta } from '../../../src/sum/delta.ts';
-import type { ExchangeConfig, SwarmConfig } from '../../../src/swarm-config.ts';
+import { contributionFactor, type ExchangeConfig, type SwarmConfig } from '../../../src/swarm-config.ts';
 import type { UpdateGuard } from '../guards/update-guard.ts';
 import type { Replica } from '../replica.ts';
 import type { RoundTimes } from './residual-age.ts';
@@ -17,14 +17,19 @@ export interface PublishingPolicy {
   /** Whether peers reduce their updates to one sum after every round. If so, updates carry no fingerprint. */
   readonly isCollective?: boolean;
   /** Overrides `exchange.lookahead`. */
-  readonly lookahead?: ExchangeConfig['lookahead'];
+  readonly lookahead?: ExchangeConfig['lookahead'] | 'in-flight';
   createPublisher(components: PublisherComponents): Publisher;
 }
 
-/** Returns the factor that scales each optimizer step: 1/n if the n contributing peers average their steps, else 1. */
-export function contributionOf(policy: PublishingPolicy, exchange: ExchangeConfig, members: number): number {
+/** Returns the factor that scales each optimizer step of one of `members` contributing peers. */
+export function contributionOf(
+  policy: PublishingPolicy,
+  exchange: ExchangeConfig,
+  members: number,
+  { localSteps, isAfterWait = false }: ExchangeSetting,
+): number {
   const { isShared, addsUp = isShared } = policy;
-  return addsUp && exchange.contribution === 'mean' ? 1 / members : 1;
+  return addsUp ? contributionFactor(exchange.contribution, members, { steps: localSteps, waits: isAfterWait }) : 1;
 }
 
 /** The local steps, partitions and density of one round. */
@@ -35,6 +40,10 @@ export interface ExchangeSetting {
   readonly partitions: number;
   /** The fraction of the slice's entries that is sent (d). */
   readonly density: number;
+  /** The size of the update in bits per parameter. Set only for the `adaptive` strategy, which chooses the codec by it. */
+  readonly rate?: number | undefined;
+  /** Whether this peer has waited for the others' updates of the last round. Set only for the `adaptive` strategy. */
+  readonly isAfterWait?: boolean | undefined;
 }
 
 /** Chooses what a peer publishes. */

@@ -73,29 +73,33 @@ int EXPORT(takeSteps)(int count, float* residual, float* handedOut, const float*
   return laneMax(largest) >= INFINITY_BITS;
 }
 
-static inline v128_t combined(v128_t start, v128_t sum, v128_t residual, v128_t step, float unit, float lookahead) {
+static inline v128_t combined(
+  v128_t start, v128_t sum, v128_t residual, v128_t step, float unit, float ofResidual, float ofStep) {
   const v128_t shared = wasm_f32x4_mul(wasm_f32x4_convert_i32x4(sum), wasm_f32x4_splat(unit));
-  const v128_t own = wasm_f32x4_add(residual, wasm_f32x4_mul(step, wasm_f32x4_splat(lookahead)));
+  const v128_t own = wasm_f32x4_add(
+    wasm_f32x4_mul(residual, wasm_f32x4_splat(ofResidual)), wasm_f32x4_mul(step, wasm_f32x4_splat(ofStep)));
   return wasm_f32x4_add(start, wasm_f32x4_add(shared, own));
 }
 
 void EXPORT(nextWeights)(
-  int count, float* steps, const float* start, const int* sum, const float* residual, float unit, float lookahead) {
+  int count, float* steps, const float* start, const int* sum, const float* residual, float unit,
+  float ofResidual, float ofStep) {
   EACH(i, count) {
-    STORE(steps + i, combined(LOAD(start + i), LOAD(sum + i), LOAD(residual + i), LOAD(steps + i), unit, lookahead));
+    const v128_t step = LOAD(steps + i);
+    STORE(steps + i, combined(LOAD(start + i), LOAD(sum + i), LOAD(residual + i), step, unit, ofResidual, ofStep));
   }
 }
 
 // `takeSteps` followed by `nextWeights`, in one pass.
 int EXPORT(syncWeights)(
   int count, float* handedOut, float* residual, const float* weights, const float* start, const int* sum, float factor,
-  float unit, float lookahead) {
+  float unit, float ofResidual, float ofStep) {
   v128_t largest = wasm_i32x4_splat(0);
   EACH(i, count) {
     const v128_t step = wasm_f32x4_sub(LOAD(weights + i), LOAD(handedOut + i));
     const v128_t pending = wasm_f32x4_add(LOAD(residual + i), wasm_f32x4_mul(step, wasm_f32x4_splat(factor)));
     STORE(residual + i, pending);
-    STORE(handedOut + i, combined(LOAD(start + i), LOAD(sum + i), pending, step, unit, lookahead));
+    STORE(handedOut + i, combined(LOAD(start + i), LOAD(sum + i), pending, step, unit, ofResidual, ofStep));
     largest = wasm_i32x4_max(largest, magnitudeBits(step));
   }
   return laneMax(largest) >= INFINITY_BITS;

@@ -77,18 +77,23 @@ export function takeSteps(
   return failed === 0;
 }
 
+export interface LookaheadFactors {
+  readonly residual: number;
+  readonly steps: number;
+}
+
 export interface WeightParts {
   readonly start: Float32Array;
   readonly sum: Int32Array;
   readonly residual: Float32Array;
 }
 
-/** Replaces `steps` with `start + sum * unit + residual + lookahead * steps`. */
+/** Replaces `steps` with `start + sum * unit + lookahead.residual * residual + lookahead.steps * steps`. */
 export function nextWeights(
   steps: Float32Array,
   { start, sum, residual }: WeightParts,
   unit: number,
-  lookahead: number,
+  lookahead: LookaheadFactors,
 ): void {
   const { kernels, operands } = simd();
   const [a, b, c, d] = operands;
@@ -99,7 +104,7 @@ export function nextWeights(
       c.load(sum, low, count),
       d.load(residual, low, count),
     ];
-    kernels['nextWeights']!(count, ...addresses, unit, lookahead);
+    kernels['nextWeights']!(count, ...addresses, unit, lookahead.residual, lookahead.steps);
     a.store(steps, low, count);
   });
 }
@@ -108,7 +113,7 @@ export function nextWeights(
 export function syncWeights(
   handedOut: Float32Array,
   { weights, start, sum, residual }: WeightParts & { readonly weights: Float32Array },
-  { factor, unit, lookahead }: { factor: number; unit: number; lookahead: number },
+  { factor, unit, lookahead }: { factor: number; unit: number; lookahead: LookaheadFactors },
 ): boolean {
   const { kernels, operands } = simd();
   const [a, b, c, d, e] = operands;
@@ -116,7 +121,7 @@ export function syncWeights(
   forEachTile(weights.length, (low, count) => {
     const outputs = [a.load(handedOut, low, count), b.load(residual, low, count)];
     const inputs = [c.load(weights, low, count), d.load(start, low, count), e.load(sum, low, count)];
-    failed |= kernels['syncWeights']!(count, ...outputs, ...inputs, factor, unit, lookahead);
+    failed |= kernels['syncWeights']!(count, ...outputs, ...inputs, factor, unit, lookahead.residual, lookahead.steps);
     a.store(handedOut, low, count);
     b.store(residual, low, count);
   });

@@ -69,7 +69,8 @@ export const subscriptions: FuzzTarget = {
   codes: ['MESSAGE_INVALID'],
   attempt(random) {
     const message = decodeReceiverMessage(hostileTuple(random, receiverSamples), MAX_BYTES);
-    if (message.kind === 'taken') return assert.ok(isWithin(message.updates, 1, MAX_WINDOW_BYTES));
+    if (message.kind === 'taken' || message.kind === 'received')
+      return assert.ok(isWithin(message.updates, 1, MAX_WINDOW_BYTES));
     if (message.kind === 'names') return assert.ok(isWithin(message.origins.length, 0, MAX_NAMES_REQUESTED));
     const { scope } = message;
     if ('arc' in scope) {

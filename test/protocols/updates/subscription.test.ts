@@ -42,7 +42,14 @@ async function subscriptionTo(
     abort: () => {},
   };
   const subscription = new Subscription(
-    { channel, log, batchTimer: new BatchTimer({ clock, log }), merge, onRemoteCount: () => {} },
+    {
+      channel,
+      log,
+      batchTimer: new BatchTimer({ clock, log }),
+      merge,
+      receipts: new Notifier(),
+      onRemoteCount: () => {},
+    },
     new Notifier(),
   );
   void subscription.run();

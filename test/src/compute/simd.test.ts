@@ -48,12 +48,12 @@ test.each(LENGTHS)('one pass over %i weights equals two passes, and both follow 
   const unit = 2 ** -24;
   const one = { handedOut: handedOut.slice(), residual: residual.slice() };
   const two = { handedOut: handedOut.slice(), residual: residual.slice() };
-  const factors = { factor: 0.5, unit, lookahead: 2 };
+  const factors = { factor: 0.5, unit, lookahead: { residual: 3, steps: 2 } };
   expect(syncWeights(one.handedOut, { weights, start, sum, residual: one.residual }, factors)).toBe(true);
   expect(takeSteps(two.residual, two.handedOut, weights, 0.5)).toBe(true);
-  nextWeights(two.handedOut, { start, sum, residual: two.residual }, unit, 2);
+  nextWeights(two.handedOut, { start, sum, residual: two.residual }, unit, factors.lookahead);
   expect(one).toEqual(two);
-  const expected = (i: number) => start[i]! + sum[i]! * unit + residual[i]! + 2.5 * (weights[i]! - handedOut[i]!);
+  const expected = (i: number) => start[i]! + sum[i]! * unit + 3 * residual[i]! + 3.5 * (weights[i]! - handedOut[i]!);
   expect(one.handedOut.every((value, i) => Math.abs(value - expected(i)) < 1e-5)).toBe(true);
   weights[length - 1] = Number.NaN;
   expect(takeSteps(two.residual, two.handedOut, weights, 0.5)).toBe(false);

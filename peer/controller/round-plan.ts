@@ -1,0 +1,118 @@
+import { MAX_RATE, MAX_SPARSE_RATE, MIN_DENSE_RATE } from '../../src/codecs/rate-encoder.ts';
+import type { Link } from './link-estimate.ts';
+
+/** Updates may use this fraction of the link. The rest lets queues drain, and leaves room for other traffic. */
+const LINK_SHARE = 0.75;
+/** The fraction of a budget that goes to updates. The rest covers framing, acknowledgments and status messages. */
+export const BUDGET_SHARE = 0.9;
+/** A peer waits for the others after each round only if delivering the round takes at most this fraction of its time. */
+const WAITING_SHARE = 0.06;
+/** Waiting is worthwhile if it still allows this many bits per parameter, or this fraction of what overlapping would. */
+const WAITING_RATE = 1;
+const WAITING_RATE_SHARE = 0.5;
+/** Up to this many local steps cost little accuracy, so they are the first remedy for a slow link or a costly sync. */
+const FEW_STEPS = 4;
+const MAX_STEPS = 64;
+/** Rounds are lengthened to keep this many bits per parameter: up to `FEW_STEPS` for the first, and beyond for the second. */
+const GOOD_RATE = 0.15;
+const LEAST_RATE = 0.02;
+/** Smaller rounds would be mostly headers. */
+const LEAST_BYTES = 200;
+/** The fraction of the time that the work between steps may take, with up to `FEW_STEPS` and with more. */
+const SMALL_OVERHEAD = 0.04;
+const LARGE_OVERHEAD = 0.25;
+/** Updates may be in flight for this many rounds. */
+const MAX_ROUNDS_IN_FLIGHT = 2;
+/** However slow the coding is, a round keeps this many bits per parameter, which is about 1% of the entries. */
+const LEAST_CODED_RATE = 0.08;
+
+/** The measurements and limits from which a round is planned. */
+export interface RoundConditions {
+  readonly parameters: number;
+  /** The number of peers that get a copy of each update. */
+  readonly receivers: number;
+  readonly link: Link;
+  /** The limit on the average upload rate in bytes per second, or null for none. */
+  readonly budget: number | null;
+  /** The memory limit of the update log, which must hold a round of every peer. */
+  readonly logBytes: number;
+  readonly stepMs: number;
+  /** The time per round for which training stops, whatever the rate. */
+  readonly fixedMs: number;
+  /** The time to encode a dense round and to decode one from each other peer. See `relativeCodingCost`. */
+  readonly denseCodingMs: number;
+  /** Whether the coding stops training. Otherwise it runs beside it. */
+  readonly isCodingBlocking: boolean;
+  readonly mayWait: boolean;
+}
+
+export interface RoundPlan {
+  /** The number of local steps. It is a power of two, so that peers with similar conditions end their rounds together. */
+  readonly steps: number;
+  /** The size of the update in bits per parameter. */
+  readonly rate: number;
+  /** Whether the peer waits for the others' updates of this round before it trains on. */
+  readonly waits: boolean;
+}
+
+/** Chooses the fewest local steps and the largest updates that the link, the budget and the processor allow. */
+export function planRound(conditions: RoundConditions): RoundPlan {
+  const { parameters, link, stepMs, mayWait } = conditions;
+  let steps = 1;
+  while (steps < MAX_STEPS && !isLongEnough(steps, conditions)) steps *= 2;
+  const overlapped = linkRate(steps, conditions);
+  const waiting = Math.min(
+    overlapped,
+    rateOf(link.bytesPerMs * (WAITING_SHARE * steps * stepMs - link.latencyMs), parameters),
+  );
+  const waits = mayWait && waiting >= Math.min(WAITING_RATE, WAITING_RATE_SHARE * overlapped);
+  const measured = Math.min(waits ? waiting : overlapped, rateOf(link.maxRoundBytes, parameters));
+  return { steps, rate: affordableRate(measured, steps, conditions), waits };
+}
+
+/** Returns the cost of encoding and decoding at a rate, relative to a dense update. Top-k is slow at high densities. */
+export function relativeCodingCost(rate: number): number {
+  return rate >= MIN_DENSE_RATE ? 1 : 0.2 + 2.5 * Math.min(rate, MAX_SPARSE_RATE);
+}
+
+function isLongEnough(steps: number, conditions: RoundConditions): boolean {
+  const { parameters, link, stepMs, fixedMs, denseCodingMs, isCodingBlocking } = conditions;
+  const rate = linkRate(steps, conditions);
+  const roundMs = steps * stepMs;
+  const isShort = steps < FEW_STEPS;
+  if (rate < Math.max(isShort ? GOOD_RATE : LEAST_RATE, Math.min(MAX_RATE, rateOf(LEAST_BYTES, parameters))))
+    return false;
+  if (link.latencyMs > MAX_ROUNDS_IN_FLIGHT * roundMs && steps < 2 * FEW_STEPS) return false;
+  // Short rounds must afford the whole rate. Longer ones lower the rate first.
+  const codingMs = denseCodingMs * Math.min(1, relativeCodingCost(isShort ? rate : LEAST_CODED_RATE));
+  const overheadMs = (isShort ? SMALL_OVERHEAD : LARGE_OVERHEAD) * roundMs;
+  if (isCodingBlocking) return fixedMs + codingMs <= (isShort ? overheadMs : 2 * overheadMs);
+  return fixedMs <= overheadMs && codingMs <= codingLimitMs(roundMs, conditions);
+}
+
+/** Returns the rate that the link, the budget and the log allow for a round of this many steps. */
+function linkRate(
+  steps: number,
+  { parameters, receivers, link, budget, logBytes, stepMs, fixedMs }: RoundConditions,
+): number {
+  const budgetPerMs =
+    budget === null ? Number.POSITIVE_INFINITY : (BUDGET_SHARE * budget) / 1000 / Math.max(1, receivers);
+  const bytes = Math.min(LINK_SHARE * link.bytesPerMs, budgetPerMs) * Math.max(1, steps * stepMs + fixedMs);
+  return Math.min(MAX_RATE, rateOf(Math.min(bytes, logBytes / (receivers + 2)), parameters));
+}
+
+/** Lowers a rate until its coding fits in the round. */
+function affordableRate(wanted: number, steps: number, conditions: RoundConditions): number {
+  const limitMs = codingLimitMs(steps * conditions.stepMs, conditions);
+  let rate = wanted;
+  while (rate > LEAST_CODED_RATE && conditions.denseCodingMs * relativeCodingCost(rate) > limitMs) rate *= 0.9;
+  return rate >= MIN_DENSE_RATE ? rate : Math.min(rate, MAX_SPARSE_RATE);
+}
+
+function codingLimitMs(roundMs: number, { isCodingBlocking }: RoundConditions): number {
+  return (isCodingBlocking ? 1 : 2) * LARGE_OVERHEAD * roundMs;
+}
+
+function rateOf(bytes: number, parameters: number): number {
+  return (8 * bytes) / parameters;
+}
