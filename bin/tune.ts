@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { Command } from 'commander';
+import type { ComparedRun } from '../runner/compare/compared-run.ts';
 import type { ExchangeTrial } from '../runner/compare/exchange-trials.ts';
 import { ownPeerCommand } from '../runner/local/peer-process.ts';
 import { scenarioOf } from '../runner/scenario-of.ts';
@@ -33,6 +34,8 @@ async function tuneScenario(named: string, flags: TuneFlags): Promise<number> {
   if (!hasExplicitHeapSize()) return runInLargeHeap();
   const signals = stopOnSignalsOrParentExit();
   const { tuneExchange } = await import('../runner/compare/tune-exchange.ts');
+  const { trainingSecondsOf } = await import('../runner/compare/compared-run.ts');
+  const { isFaster } = await import('../runner/compare/tune-learning-rate.ts');
   const output = flags.json ? process.stderr : process.stdout;
   const folder = join(flags.out, `tune-${scenario.name}`);
   try {
@@ -44,21 +47,36 @@ async function tuneScenario(named: string, flags: TuneFlags): Promise<number> {
       process.stderr.write('murmur: interrupted; run the same command again to resume\n');
       return exitStatus.failed;
     }
-    const { given, best, target } = found;
-    const result = { scenario: scenario.name, trials: flags.trials, given: trialJson(given), best: trialJson(best) };
+    const { given, best, adaptive, target } = found;
+    const result = {
+      scenario: scenario.name,
+      trials: flags.trials,
+      given: trialJson(given),
+      best: trialJson(best),
+      ...(adaptive && { adaptive: runJson(adaptive) }),
+    };
     await nodeDisk.replace(join(folder, 'tune.json'), Buffer.from(`${JSON.stringify(result, null, 2)}\n`));
     const goal = `${target.metric} ${formatScore(target.value, target.metric)}`;
-    const times = ({ run }: ExchangeTrial) => `${formatSeconds(run.seconds)} and ${formatBytes(run.bytes)}`;
+    const times = (run: ComparedRun) => `${formatSeconds(trainingSecondsOf(run))} and ${formatBytes(run.bytes)}`;
     const settings = Object.entries(best.setting).map(([name, value]) => `--set exchange.${name}=${value}`);
-    const comparison = `${times(best)} with the settings below, ${times(given)} with the scenario's own`;
-    output.write(`\n${goal}  ${comparison}\n${settings.join(' ')}\n`);
+    if (scenario.exchange.strategy !== 'partial') settings.unshift('--set exchange.strategy=partial');
+    const own = adaptive ?? given.run;
+    const keepsAdaptive = adaptive !== null && !isFaster(best.run, adaptive, target.metric);
+    const advice = keepsAdaptive
+      ? `${times(own)} with adaptive, ${times(best.run)} with the best fixed settings\nkeep the scenario as it is`
+      : `${times(best.run)} with the settings below, ${times(own)} with the scenario's own\n${settings.join(' ')}`;
+    output.write(`\n${goal}  ${advice}\n`);
     if (flags.json) process.stdout.write(`${JSON.stringify(result)}\n`);
-    return best.run.seconds === null ? exitStatus.notReached : exitStatus.reached;
+    return (keepsAdaptive ? own : best.run).seconds === null ? exitStatus.notReached : exitStatus.reached;
   } finally {
     signals.release();
   }
 }
 
 function trialJson({ setting, run }: ExchangeTrial) {
-  return { ...setting, timeToTargetSeconds: run.seconds, bytesToTarget: run.bytes, finalScore: run.finalScore };
+  return { ...setting, ...runJson(run) };
+}
+
+function runJson(run: ComparedRun) {
+  return { timeToTargetSeconds: run.seconds, bytesToTarget: run.bytes, finalScore: run.finalScore };
 }

@@ -4,6 +4,7 @@ import type { Scenario, ScenarioDefinition } from '../scenarios/define-scenario.
 import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { lookUpRegistered } from '../src/support/registered.ts';
+import { isGossip } from '../src/swarm-config.ts';
 import type { ComparisonInit, ComparisonMode } from './compare/compare.ts';
 import { type ExternalName, externals, requireExternals } from './compare/external/external-run.ts';
 import { parseLinks } from './compare/links.ts';
@@ -36,7 +37,8 @@ export async function prepareComparison(
   settings: ComparisonSettings,
 ): Promise<ComparisonInit> {
   const { mode = 'simulated', seeds = DEFAULT_SEEDS, tune = false, out = 'runs' } = settings;
-  const chosen = [...new Set(settings.strategies ?? exchangingStrategies)] as StrategyName[];
+  const requested = settings.strategies ?? exchangingStrategies;
+  const chosen = [...new Set(requested)] as StrategyName[];
   for (const name of chosen) lookUpRegistered(strategies, name, '--strategies');
   const external = [...new Set(settings.external)] as ExternalName[];
   for (const name of external) lookUpRegistered(new Map(Object.entries(externals)), name, '--external');
@@ -59,10 +61,13 @@ export async function prepareComparison(
     throw invalid('--external', 'Python baselines cannot be simulated', 'use --mode real or hosts');
   }
   requireExternals(external);
+  // `adaptive` needs direct links and trusted peers. That is an error only if it was requested by name.
+  const skipsAdaptive =
+    requested === exchangingStrategies && scenarios.some((each) => isGossip(each) || each.exchange.untrusted);
   const names = new Set(scenarios.map(({ name }) => name));
   return {
     scenarios,
-    strategies: chosen,
+    strategies: skipsAdaptive ? chosen.filter((name) => name !== 'adaptive') : chosen,
     externals: external,
     mode,
     seeds,

@@ -90,7 +90,7 @@ async function measureSystems(
   // Tune on a seed that none of the compared runs uses.
   const tuningSeed = (scenario.seed + 2 ** 31) % 2 ** 32;
   for (const contestant of contestants) {
-    const { learningRate: given } = scenario.training;
+    const given = contestant.learningRate(scenario);
     const runWith = (tried: number) => run(contestant, tried, tuningSeed, `learning rate ${formatRate(tried)}`);
     const rate = tunes ? await tunedRate(given, target.metric, runWith) : given;
     if (rate === null) return null;

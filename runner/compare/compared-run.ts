@@ -12,7 +12,7 @@ const schema = z.strictObject({
   /** A hash of all settings that determine the run. */
   setting: z.string(),
   seed: z.number(),
-  /** The time to reach the target, or null if it was missed. */
+  /** The time to reach the target, including loading, or null if it was missed. */
   seconds: measured,
   /** The part of `seconds` before the first step. Missing in older files. */
   loadingSeconds: measured.default(null),
@@ -34,6 +34,11 @@ export type ComparedRun = z.output<typeof schema> & {
 
 /** The measurements of a run, without its identity. */
 export type Measures = Omit<ComparedRun, 'setting' | 'seed' | 'follows'>;
+
+/** The time from the first step to the target, by which runs are compared. Null if the target was missed. */
+export function trainingSecondsOf({ seconds, loadingSeconds }: Measures): number | null {
+  return seconds === null ? null : seconds - (loadingSeconds ?? 0);
+}
 
 /** The results file in a run's folder. It lets an interrupted comparison resume. */
 export const COMPARED_FILE = 'compared.json';

@@ -16,7 +16,7 @@ import { formatRate, TUNING_RUNS } from './tune-learning-rate.ts';
 const MISSED = 'missed';
 
 /** The column titles for `comparisonRows`. */
-export function comparisonTitles({ target, mode, systems }: Comparison): string[] {
+export function comparisonTitles({ target, systems }: Comparison): string[] {
   return [
     'system',
     ...(isTuned(systems) ? ['learning rate'] : []),
@@ -24,7 +24,7 @@ export function comparisonTitles({ target, mode, systems }: Comparison): string[
     'missed',
     'time to target',
     '95 % interval',
-    ...(mode === 'simulated' ? [] : ['startup time']),
+    'loading',
     'bytes',
     'samples',
     `final ${target.metric}`,
@@ -32,7 +32,7 @@ export function comparisonTitles({ target, mode, systems }: Comparison): string[
 }
 
 /** One formatted table row per system. */
-export function comparisonRows({ target, mode, systems }: Comparison): string[][] {
+export function comparisonRows({ target, systems }: Comparison): string[][] {
   return systems
     .map(resultOf)
     .map(({ name, tunedRate, runs, missed, finalScore, ...toTarget }) => [
@@ -40,9 +40,9 @@ export function comparisonRows({ target, mode, systems }: Comparison): string[][
       ...(tunedRate === undefined ? [] : [formatRate(tunedRate)]),
       formatCount(runs),
       formatCount(missed),
-      formatSeconds(toTarget.timeToTargetSeconds?.mean ?? null),
-      intervalText(toTarget.timeToTargetSeconds),
-      ...(mode === 'simulated' ? [] : [formatSeconds(toTarget.loadingSeconds?.mean ?? null)]),
+      formatSeconds(toTarget.trainingSeconds?.mean ?? null),
+      intervalText(toTarget.trainingSeconds),
+      formatSeconds(toTarget.loadingSeconds?.mean ?? null),
       formatBytes(toTarget.bytesToTarget?.mean ?? null),
       formatCount(toTarget.samplesToTarget?.mean ?? null),
       formatScore(finalScore?.mean ?? null, target.metric),
@@ -53,18 +53,21 @@ function isTuned(systems: Comparison['systems']): boolean {
   return systems.some(({ rate }) => rate !== null);
 }
 
-/** A note on how the learning rates were chosen, and on which results were extrapolated. */
+/** A note on how times were measured, how the learning rates were chosen, and on which results were extrapolated. */
 export function comparisonNote({ systems }: Comparison): string {
+  const hasHivemind = systems.some(({ name }) => name === 'hivemind');
+  const exception = hasHivemind ? ', which hivemind divides by the square root of the number of peers' : '';
   const rates = isTuned(systems)
     ? `Each system's learning rate was tuned in ${TUNING_RUNS} runs on a separate seed.`
-    : "All systems use the scenario's learning rate.";
+    : `All systems use the scenario's learning rate${exception}.`;
+  const note = `Times count from the first step. ${rates}`;
   const following = systems.filter(({ runs }) => runs.some(({ follows }) => follows)).map(({ name }) => name);
-  if (following.length === 0) return rates;
+  if (following.length === 0) return note;
   const reason = 'link speed and step time change how long a synchronous round takes, but not its result';
-  return `${rates} Most times for ${following.join(' and ')} are extrapolated from other runs, because ${reason}.`;
+  return `${note} Most times for ${following.join(' and ')} are extrapolated from other runs, because ${reason}.`;
 }
 
-function intervalText(time: SystemResult['timeToTargetSeconds']): string {
+function intervalText(time: SystemResult['trainingSeconds']): string {
   if (time === null || time.low === null || time.high === null) return formatSeconds(null);
   return `${formatSeconds(time.low)} to ${formatSeconds(time.high)}`;
 }
@@ -106,13 +109,17 @@ function figures(comparison: Comparison): Figure[] {
     );
   const speeds = systems.map(({ runs }) => trimmedMean(runs.flatMap(({ samplesPerSecond }) => samplesPerSecond ?? [])));
   return [
-    bars('Time to target', runTime, ({ timeToTargetSeconds }) => timeToTargetSeconds, formatSeconds),
+    bars('Time to target', runTime, ({ trainingSeconds }) => trainingSeconds, formatSeconds),
     bars('Bytes sent to target', bytes('bytes sent by all peers'), ({ bytesToTarget }) => bytesToTarget, formatBytes),
     bars('Statistical efficiency: samples to target', samples, ({ samplesToTarget }) => samplesToTarget, formatCount),
     bars('Hardware efficiency: samples per second', rate('samples'), (_, index) => speeds[index]!, formatCount),
-    scores(comparison, 'time', runTime, ({ byTime }) => byTime),
+    scores(comparison, 'time', runTime, curveFromFirstStep),
     scores(comparison, 'bytes sent', bytes('bytes sent by all peers'), ({ byBytes }) => byBytes),
   ];
+}
+
+function curveFromFirstStep({ byTime, loadingSeconds }: ComparedRun): Point[] {
+  return byTime.map(({ x, y }) => ({ x: x - (loadingSeconds ?? 0), y })).filter(({ x }) => x > 0);
 }
 
 /** Plots each system's median score across its runs. */

@@ -23,6 +23,8 @@ export interface Cell {
 /** A system to compare: one of the exchange strategies, or an external trainer such as PyTorch DDP. */
 export interface Contestant {
   readonly name: string;
+  /** The learning rate to use, or to start tuning from. */
+  learningRate(scenario: Scenario): number;
   /** Adapts a scenario to this system. */
   prepare(scenario: Scenario): Scenario;
   /** Trains once. Returns the run's folder and measurements, or null if interrupted. */
@@ -36,6 +38,7 @@ export interface Contestant {
 export function strategyContestant(strategy: StrategyName): Contestant {
   return {
     name: strategy,
+    learningRate: ({ training }) => training.learningRate,
     prepare: (scenario) => ({ ...scenario, exchange: { ...scenario.exchange, strategy } }),
     async run(components, { scenario, out, working, hosts }, sentBy) {
       const places = hosts === null ? {} : { places: hosts.places };
@@ -52,6 +55,8 @@ export function strategyContestant(strategy: StrategyName): Contestant {
 export function externalContestant(system: ExternalName): Contestant {
   return {
     name: system,
+    // Between averaging rounds, a hivemind peer takes hundreds of steps on its own small batches.
+    learningRate: ({ training, peers }) => training.learningRate / (system === 'hivemind' ? Math.sqrt(peers) : 1),
     prepare: (scenario) => scenario,
     async run(components, { manifest, out, hosts }, sentBy) {
       const folder = join(out, `seed-${manifest.seed}-${manifestDigest(manifest).slice(0, 8)}`);

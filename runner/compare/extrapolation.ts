@@ -45,6 +45,7 @@ export class RunExtrapolator {
     return {
       ...run,
       follows: true,
+      loadingSeconds: run.loadingSeconds && slower * run.loadingSeconds,
       ...(isWhole
         ? { seconds: run.seconds && slower * run.seconds, bytes: run.bytes && Math.round(heavier * run.bytes) }
         : { seconds: null, bytes: null, samples: null, finalScore: byTime.at(-1)?.y ?? null }),

@@ -1,6 +1,6 @@
 import { formatBytes, formatSeconds } from '../../src/support/format.ts';
 import type { ProgressOutput } from '../sinks/live-view.ts';
-import type { ComparedRun } from './compared-run.ts';
+import { type ComparedRun, trainingSecondsOf } from './compared-run.ts';
 
 /** Prints one line per finished run, with an estimate of the remaining time. */
 export class Progress {
@@ -21,7 +21,9 @@ export class Progress {
   }
 
   /** @param tookMs the run's duration, or null if it was reused or extrapolated */
-  report(label: string, { seconds, bytes, follows }: ComparedRun, tookMs: number | null): void {
+  report(label: string, run: ComparedRun, tookMs: number | null): void {
+    const { bytes, follows } = run;
+    const seconds = trainingSecondsOf(run);
     this.#over++;
     if (tookMs !== null) {
       this.#made++;

@@ -1,6 +1,6 @@
 import { formatScore } from '../../src/support/format.ts';
 import type { Summary } from '../summary/summary.ts';
-import type { ComparedRun } from './compared-run.ts';
+import { type ComparedRun, trainingSecondsOf } from './compared-run.ts';
 import { type Estimate, trimmedMean } from './trimmed-mean.ts';
 
 /** A training system and its runs, one per seed, in seed order. */
@@ -37,6 +37,9 @@ export interface SystemResult {
   readonly missed: number;
   /** The number of runs that were extrapolated instead of measured. Omitted if there are none. */
   readonly followed?: number;
+  /** The time from the first step to the target, by which systems are compared. */
+  readonly trainingSeconds: Estimate | null;
+  /** The time to the target, including loading. */
   readonly timeToTargetSeconds: Estimate | null;
   /** The part of the time to target that was spent before the first step. */
   readonly loadingSeconds: Mean | null;
@@ -55,6 +58,7 @@ export function resultOf({ name, rate, runs }: System): SystemResult {
     runs: runs.length,
     missed: runs.filter(({ seconds }) => seconds === null).length,
     ...(followed > 0 ? { followed } : {}),
+    trainingSeconds: notBelowZero(toTarget(trainingSecondsOf)),
     timeToTargetSeconds: notBelowZero(toTarget(({ seconds }) => seconds)),
     loadingSeconds: mean(trimmedMean(runs.flatMap(({ loadingSeconds }) => loadingSeconds ?? []))),
     bytesToTarget: mean(toTarget(({ bytes }) => bytes)),
@@ -84,7 +88,7 @@ export function verdict({ target, systems }: Comparison): string {
   const goal = `${metric} ${formatScore(value, metric)}`;
   const placed = systems
     .flatMap((system) => {
-      const time = resultOf(system).timeToTargetSeconds;
+      const time = resultOf(system).trainingSeconds;
       return time === null ? [] : [{ system, seconds: time.mean }];
     })
     .sort((one, other) => one.seconds - other.seconds);
@@ -111,9 +115,10 @@ export function verdict({ target, systems }: Comparison): string {
 
 /** The geometric mean speedup of one system over another on the same seeds. Null if either missed too often. */
 function speedOver(one: System, other: System): Estimate | null {
-  const ratios = one.runs.flatMap(({ seed, seconds }) => {
-    const theirs = other.runs.find((run) => run.seed === seed)?.seconds ?? Infinity;
-    const ours = seconds ?? Infinity;
+  const ratios = one.runs.flatMap((run) => {
+    const paired = other.runs.find(({ seed }) => seed === run.seed);
+    const theirs = (paired && trainingSecondsOf(paired)) ?? Infinity;
+    const ours = trainingSecondsOf(run) ?? Infinity;
     return ours === Infinity && theirs === Infinity ? [] : [Math.log(theirs / ours)];
   });
   const estimate = trimmedMean(ratios);

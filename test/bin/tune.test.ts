@@ -27,3 +27,11 @@ test('tries exchange settings one at a time, and prints the flags of the fastest
   expect(longer.stderr.match(/reused from an earlier run/g)).toHaveLength(3);
   expect((await tune('144')).stderr).toMatch(/^murmur: --trials: expected an integer from 1 to 143/);
 });
+
+test('measures the adaptive strategy too, if the scenario uses it', async () => {
+  const flags = ['--set', 'exchange.strategy=adaptive', '--trials', '1', '--out', 'adaptive', '--json'];
+  const { status, stdout, stderr } = await workplace.run('tune', 'small.mjs', ...flags);
+  expect([status, stderr]).toEqual([0, expect.stringMatching(/^adaptive: .*\(1 of 3/m)]);
+  expect(JSON.parse(stdout).adaptive.timeToTargetSeconds).toBeGreaterThan(0);
+  expect(stderr).toMatch(/^(keep the scenario as it is|--set exchange\.strategy=partial .*)$/m);
+});

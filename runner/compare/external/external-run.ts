@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import * as z from 'zod';
 import type { Manifest } from '../../../src/manifest.ts';
 import type { Clock } from '../../../src/support/clock.ts';
@@ -47,8 +48,8 @@ export interface ExternalInit {
 }
 
 /**
- * Trains a manifest's model with an external system, until the target or a limit is reached. As for peers, the time
- * includes process startup. Returns null if interrupted. Throws CONFIG_INVALID or PEER_FAILED.
+ * Trains a manifest's model with an external system, until the target or a limit is reached. As for peers, `seconds`
+ * includes `loadingSeconds`. Returns null if interrupted. Throws CONFIG_INVALID or PEER_FAILED.
  */
 export async function externalRun(
   { clock, interrupt }: { readonly clock: Clock; readonly interrupt: AbortSignal },
@@ -80,9 +81,10 @@ export async function externalRun(
   const started: ReturnType<typeof startTraining>[] = [];
   try {
     await writeJob(job, manifest, { system, addresses, port: await freePort() });
+    const script = fileURLToPath(new URL('./train.py', import.meta.url));
     startedMs = clock.nowMs();
     for (let rank = 0; rank < peers; rank++) {
-      const training = startTraining([job, `${rank}`], places?.[rank] ?? null, onLine);
+      const training = startTraining([script, job, `${rank}`], places?.[rank] ?? null, onLine);
       started.push(training);
       training.ended.then((problem) => {
         if (problem !== null) over.abort(failed(system, problem));

@@ -1,6 +1,5 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
 import { MurmurError } from '../../../src/support/errors.ts';
 import { KEPT_STDERR_BYTES } from '../../local/peer-process.ts';
 import type { PeerPlace } from '../../local/swarm.ts';
@@ -24,16 +23,26 @@ export interface PythonProcess {
   kill(): void;
 }
 
-/** Starts `train.py`, which also exits if this process does. */
+/**
+ * Starts one process of a training script. Its standard input closes if this process exits.
+ *
+ * @param args the script and its arguments
+ * @param variables additional environment variables
+ */
 export function startTraining(
   args: readonly string[],
   place: PeerPlace | null,
   onLine: (line: string) => void,
+  variables: NodeJS.ProcessEnv = {},
 ): PythonProcess {
-  const program = fileURLToPath(new URL('./train.py', import.meta.url));
-  const [command, ...others] = [...(place?.before ?? []), python(), program, ...args];
+  const [command, ...others] = [...(place?.before ?? []), python(), ...args];
   const loopback = process.platform === 'darwin' ? 'lo0' : 'lo';
-  const env = { ...process.env, GLOO_SOCKET_IFNAME: place === null ? loopback : 'eth0', OMP_NUM_THREADS: '1' };
+  const env = {
+    ...process.env,
+    GLOO_SOCKET_IFNAME: place === null ? loopback : 'eth0',
+    OMP_NUM_THREADS: '1',
+    ...variables,
+  };
   // Use a separate process group, so that `kill` also reaches the subprocesses that hivemind starts.
   const child = spawn(command!, others, { env, detached: true, stdio: ['pipe', 'pipe', 'pipe'] });
   createInterface({ input: child.stdout }).on('line', onLine);

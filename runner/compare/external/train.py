@@ -28,7 +28,9 @@ from torch.optim.lr_scheduler import LambdaLR
 # Within this distance of the target, the accuracy is confirmed on the whole test set.
 NEAR = 0.01
 # Samples of all peers between two hivemind averaging rounds. Matchmaking for each round takes several seconds.
-SAMPLES_PER_AVERAGE = 40_000
+SAMPLES_PER_AVERAGE = 25_600
+# PyTorch's documentation suggests ranks 1 to 4. A lower rank sends less, but can cost accuracy.
+POWERSGD_RANK = 2
 # A DDP bucket size in megabytes that is larger than any supported model.
 ONE_BUCKET = 1024
 ACTIVATIONS: dict[str, Callable[[Tensor], Tensor]] = {
@@ -110,7 +112,8 @@ def distributed(model: nn.Module, system: str) -> nn.Module:
     else:
         # With several buckets, their PowerSGD all-reduces interleave and gloo mismatches them.
         shared = DistributedDataParallel(model, bucket_cap_mb=ONE_BUCKET)
-        state = powerSGD_hook.PowerSGDState(None, matrix_approximation_rank=1, start_powerSGD_iter=10)
+        # Error feedback and warm start are on by default, and allow no earlier start.
+        state = powerSGD_hook.PowerSGDState(None, matrix_approximation_rank=POWERSGD_RANK, start_powerSGD_iter=2)
         shared.register_comm_hook(state, powerSGD_hook.powerSGD_hook)
     return shared
 
@@ -143,8 +146,9 @@ def hivemind_optimizer(
             own, lambda turn: rates[min(turn * SAMPLES_PER_AVERAGE // per_step, len(rates) - 1)]
         ),
         use_local_updates=True,
-        matchmaking_time=5.0,
+        matchmaking_time=3.0,
         averaging_timeout=10.0,
+        averager_opts={"target_group_size": len(job["addresses"])},
     )
 
 
@@ -177,12 +181,12 @@ def main(folder: Path, rank: int) -> None:
         trained, stepper = model, hivemind_optimizer(folder, job, rank, optimizer, rates)
     else:
         trained, stepper = distributed(model, system), optimizer
-    barrier(folder, rank, peers)
-    if rank == 0:
-        report("begun")
     inputs, labels = split(folder, "train", job["train"], job["sampleShape"])
     test_inputs, test_labels = split(folder, "test", job["test"], job["sampleShape"])
     order = integers(folder / f"order-{rank}.i32", job["steps"] * job["batch"]).long().view(-1, job["batch"])
+    barrier(folder, rank, peers)
+    if rank == 0:
+        report("begun")
     for step, (batch, rate) in enumerate(zip(order, rates), 1):
         for group in optimizer.param_groups if system != "hivemind" else ():
             group["lr"] = rate

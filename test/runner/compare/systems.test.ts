@@ -14,7 +14,7 @@ describe('the verdict', () => {
       [system('one', [10, 20, 10, 20, 11]), system('other', [20, 10, 21, 10, 11])],
       /^one reached .* times as fast as other, but the difference is not significant \(95 % interval 0.\d\d to \d.\d\d\).$/,
     ],
-    ['too few runs', [system('one', [10]), system('other', [20])], /2.00 times as fast .* so few runs .* chance/],
+    ['too few runs', [system('one', [10.5]), system('other', [20.5])], /2.00 times as fast .* so few runs .* chance/],
     [
       'the only system that reached the target',
       [system('one', [10, 11]), system('other', [20, null])],
@@ -25,6 +25,12 @@ describe('the verdict', () => {
   ])('names %s', (_, systems, text) => {
     expect(verdict(comparisonOf(...systems))).toMatch(text);
   });
+});
+
+test('a system that loads slowly still wins if it trains faster', () => {
+  const heavy = system('heavy', [30]);
+  const runs = heavy.runs.map((run) => ({ ...run, loadingSeconds: 25 }));
+  expect(verdict(comparisonOf(system('light', [10.5]), { ...heavy, runs }))).toMatch(/^heavy .* 2.00 times as fast/);
 });
 
 test('the result has the keys that programs read, and counts misses', () => {
@@ -40,6 +46,7 @@ test('the result has the keys that programs read, and counts misses', () => {
         name: 'one',
         runs: 5,
         missed: 1,
+        trainingSeconds: { mean: 11.5, low: expect.any(Number), high: expect.any(Number) },
         timeToTargetSeconds: { mean: 12, low: expect.any(Number), high: expect.any(Number) },
         loadingSeconds: { mean: 0.5 },
         bytesToTarget: { mean: 12_000 },
@@ -50,6 +57,7 @@ test('the result has the keys that programs read, and counts misses', () => {
         name: 'other',
         runs: 2,
         missed: 2,
+        trainingSeconds: null,
         timeToTargetSeconds: null,
         loadingSeconds: { mean: 0.5 },
         bytesToTarget: null,
