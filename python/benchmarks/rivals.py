@@ -103,7 +103,11 @@ def connect_ddp(job: Job, rank: int, model: nn.Module) -> nn.Module:
 
 def connect_hivemind(job: Job, rank: int, optimizer: Optimizer) -> Optimizer:
     """Takes local steps and averages the weights in the background, with the timeouts of hivemind's quickstart."""
+    # hivemind 1.1 decorates two helpers with `torch.jit.script`, which recent versions of PyTorch have removed.
+    if not hasattr(torch.jit, "script"):
+        torch.jit.script = lambda function: function
     import hivemind
+    from hivemind.compression import Float16Compression, Uniform8BitQuantization
 
     settings = job["settings"]
     listen = [f"/ip4/{job['addresses'][rank]}/tcp/{PORT}"]
@@ -112,7 +116,7 @@ def connect_hivemind(job: Job, rank: int, optimizer: Optimizer) -> Optimizer:
         publish(job, "dht", [str(address) for address in dht.get_visible_maddrs()])
     else:
         dht = hivemind.DHT(host_maddrs=listen, initial_peers=wait_for(job, "dht"), start=True)
-    compression = {"float16": hivemind.Float16Compression, "8-bit": hivemind.Uniform8BitQuantization}
+    compression = {"float16": Float16Compression, "8-bit": Uniform8BitQuantization}
     return hivemind.Optimizer(
         dht=dht,
         run_id="rivals",
@@ -121,12 +125,10 @@ def connect_hivemind(job: Job, rank: int, optimizer: Optimizer) -> Optimizer:
         target_batch_size=settings["target batch"],
         use_local_updates=True,
         delay_state_averaging=True,
-        delta_rule_averaging=True,
         state_averaging_compression=compression[settings["compression"]](),
         matchmaking_time=3.0,
         averaging_timeout=10.0,
         averager_opts={"target_group_size": len(job["addresses"])},
-        verbose=True,
     )
 
 

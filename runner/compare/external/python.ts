@@ -7,9 +7,11 @@ import type { PeerPlace } from '../../local/swarm.ts';
 /** The Python interpreter: `MURMUR_PYTHON` if it is set, otherwise `python3`. */
 const python = () => process.env['MURMUR_PYTHON'] ?? 'python3';
 
-/** Throws CONFIG_INVALID unless Python can import all of these packages. */
+/** Throws CONFIG_INVALID unless Python can find all of these packages. */
 export function requirePackages(names: readonly string[]): void {
-  const { error, status, stderr } = spawnSync(python(), ['-c', `import ${names.join(', ')}`], { encoding: 'utf8' });
+  // Import only a missing package, for its error message. hivemind may not import until `train.py` has prepared PyTorch.
+  const check = `from importlib.util import find_spec\nfor name in ${JSON.stringify(names)}: find_spec(name) or __import__(name)`;
+  const { error, status, stderr } = spawnSync(python(), ['-c', check], { encoding: 'utf8' });
   if (error === undefined && status === 0) return;
   const problem = `${python()} cannot import ${names.join(' and ')} (${error?.message ?? lastLine(stderr)})`;
   const hint = `run ${python()} -m pip install ${names.join(' ')}, or set MURMUR_PYTHON to another interpreter`;

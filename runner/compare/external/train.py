@@ -122,6 +122,9 @@ def hivemind_optimizer(
     folder: Path, job: dict[str, Any], rank: int, optimizer: torch.optim.Optimizer, rates: list[float]
 ) -> Any:
     """Trains locally and periodically averages the weights, as in hivemind's quickstart."""
+    # hivemind 1.1 decorates two helpers with `torch.jit.script`, which recent versions of PyTorch have removed.
+    if not hasattr(torch.jit, "script"):
+        torch.jit.script = lambda function: function
     import hivemind
 
     place, others = folder / "first-peer.json", []
