@@ -2,7 +2,7 @@
 
 Usage: python rivals.py JOB RANK
 
-test/benchmarks/rivals.ts writes the JSON file JOB, starts the processes, reads their JSON lines and kills them. Only
+test/benchmarks/rival-run.ts writes the JSON file JOB, starts the processes, reads their JSON lines and kills them. Only
 `connect` depends on the system. Rank 0 keeps copies of its model in memory and evaluates them after training, so that
 evaluation takes no time from any system.
 """

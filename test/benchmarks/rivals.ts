@@ -1,19 +1,12 @@
-import '../../src/support/polyfill.ts';
 import { createHash } from 'node:crypto';
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { parseArgs } from 'node:util';
 import { nodeDisk } from '../../src/support/disk.ts';
-import { datasetPath } from './local-datasets.ts';
 import { type Candidate, type RivalRun, rivalRun, type Workload } from './rival-run.ts';
 import { formatRivals, labelOf, OURS, type Trial } from './rival-table.ts';
 
-/**
- * Trains the same small ResNet with Murmuration and its rivals, and prints a Markdown table. Finished runs in the output
- * folder are reused, unless `--rerun` is given. `--first` tries only the first configuration of each system.
- *
- *     npx tsx test/benchmarks/rivals.ts [--cifar CIFAR] [--out FOLDER] [--seed N] [--first] [--rerun] [SYSTEM...]
- */
+/** Sized for two cores. Synchronous training reaches the target after about 150 of the steps. */
+const WORKLOAD = { peers: 4, mbits: 10, batch: 64, steps: 400, seconds: 60, target: 0.55 };
 
 /** The configurations of each system, with the most promising first. Ours has only its defaults. */
 const CONFIGURATIONS: Readonly<Record<string, readonly Candidate['settings'][]>> = {
@@ -27,53 +20,54 @@ const CONFIGURATIONS: Readonly<Record<string, readonly Candidate['settings'][]>>
   ddp: [{ compression: 'float16' }, { compression: 'none' }],
 };
 
-const { values, positionals } = parseArgs({
-  options: {
-    cifar: { type: 'string', default: datasetPath('cifar10') },
-    out: { type: 'string', default: 'runs/benchmarks/rivals' },
-    seed: { type: 'string', default: '1' },
-    first: { type: 'boolean', default: false },
-    rerun: { type: 'boolean', default: false },
-  },
-  allowPositionals: true,
-});
-const known = Object.keys(CONFIGURATIONS);
-const systems = positionals.length > 0 ? positionals : known;
-if (!systems.every((system) => known.includes(system)) || !/^\d+$/.test(values.seed)) {
-  console.error(`expected an integer seed, and systems from ${known.join(', ')}`);
-  process.exit(2);
-}
-const workload: Workload = {
-  peers: 4,
-  mbits: 10,
-  batch: 64,
-  steps: 400,
-  seconds: 60,
-  target: 0.55,
-  seed: Number(values.seed),
-};
+export const candidates: readonly Candidate[] = Object.entries(CONFIGURATIONS).flatMap(([system, all]) =>
+  all.map((settings) => ({ system, settings })),
+);
 
-await mkdir(values.out, { recursive: true });
-const trials: Trial[] = [];
-for (const system of systems) {
-  for (const settings of CONFIGURATIONS[system]!.slice(0, values.first ? 1 : undefined)) {
-    const candidate = { system, settings };
-    trials.push({ candidate, run: await cachedRun(candidate) });
+export interface RivalsInit {
+  readonly candidates: readonly Candidate[];
+  readonly seed: number;
+  /** The folder with CIFAR-10's binary batches. */
+  readonly cifar: string | undefined;
+  /** The folder in which finished runs are cached. */
+  readonly out: string;
+  /** Whether to make all runs, those that are not cached, or none. */
+  readonly runs: 'all' | 'missing' | 'none';
+}
+
+/** Trains the same small ResNet with each candidate. Returns the results as Markdown, or null if there are none. */
+export async function compareRivals(init: RivalsInit): Promise<string | null> {
+  const workload = { ...WORKLOAD, seed: init.seed };
+  await mkdir(init.out, { recursive: true });
+  const trials: Trial[] = [];
+  const missing: string[] = [];
+  for (const candidate of init.candidates) {
+    const run = await cachedRun(workload, candidate, init);
+    if (run === null) missing.push(labelOf(candidate));
+    else trials.push({ candidate, run });
   }
+  if (trials.length === 0) return null;
+  const table = formatRivals(workload, trials);
+  return missing.length === 0 ? table : `${table}\n\nNot measured: ${missing.join('; ')}.`;
 }
-console.log(formatRivals(workload, trials));
 
-async function cachedRun(candidate: Candidate): Promise<RivalRun> {
+async function cachedRun(
+  workload: Workload,
+  candidate: Candidate,
+  { cifar, out, runs }: RivalsInit,
+): Promise<RivalRun | null> {
   const digest = createHash('sha256')
     .update(JSON.stringify([workload, candidate]))
     .digest('hex');
-  const stem = resolve(values.out, `${candidate.system}-${digest.slice(0, 8)}`);
-  const kept = values.rerun ? null : await readFile(`${stem}.json`, 'utf8').catch(() => null);
-  console.error(`${labelOf(candidate)}: ${kept === null ? 'running' : 'reused from an earlier run'}`);
+  const stem = resolve(out, `${candidate.system}-${digest.slice(0, 8)}`);
+  const kept = runs === 'all' ? null : await readFile(`${stem}.json`, 'utf8').catch(() => null);
   if (kept !== null) return JSON.parse(kept).run;
+  if (runs === 'none') return null;
+  if (cifar === undefined) throw new Error("pass the folder with CIFAR-10's binary batches as --cifar");
+  console.error(`running ${labelOf(candidate)}`);
   const events = `${stem}.events.jsonl`;
   await rm(events, { force: true });
-  const run = await rivalRun(workload, candidate, { data: resolve(values.cifar), events });
+  const run = await rivalRun(workload, candidate, { data: resolve(cifar), events });
   await nodeDisk.replace(`${stem}.json`, Buffer.from(`${JSON.stringify({ workload, candidate, run }, null, 2)}\n`));
   return run;
 }

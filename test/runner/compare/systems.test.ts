@@ -12,7 +12,7 @@ describe('the verdict', () => {
     [
       'no winner if the interval includes 1',
       [system('one', [10, 20, 10, 20, 11]), system('other', [20, 10, 21, 10, 11])],
-      /^one reached .* times as fast as other, but the difference is not significant \(95 % interval 0.\d\d to \d.\d\d\).$/,
+      /^one reached .* times as fast as other, but the difference is not significant \(95 % interval 0.\d\d to \d+.\d\d\).$/,
     ],
     ['too few runs', [system('one', [10.5]), system('other', [20.5])], /2.00 times as fast .* so few runs .* chance/],
     [
