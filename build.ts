@@ -28,6 +28,7 @@ const entries = [
   'api/index.ts',
   'api/swarm.ts',
   'test/benchmarks/main.ts',
+  'test/benchmarks/suite/simulation-process.ts',
   'test/campaign/main.ts',
   ...['answer-calls', 'blocking-calls', 'guard-thread', 'remote-trainers', 'trainers-thread'].map(
     (name) => `runner/simulator/trainer/${name}.ts`,

@@ -1,24 +1,37 @@
-/** A measurement in the manual: the commands to run, and how to format their results. */
+/** The page that has a marked block for each benchmark. */
+export const PAGE = 'docs/benchmarks.md';
+
+/** The paths of the data sets. Peers download a data set that has no path. */
+export interface Datasets {
+  readonly mnist: string | undefined;
+  readonly cifar: string | undefined;
+  /** The Tiny Shakespeare file, which is never downloaded. */
+  readonly text: string | undefined;
+}
+
+export interface BenchmarkOptions {
+  readonly datasets: Datasets;
+  /** The benchmark's own folder, in which it caches finished runs. */
+  readonly out: string;
+  /** A Python interpreter that has PyTorch, Transformers and PEFT. */
+  readonly python: string;
+  /** Restricts the cells that the suite runs. */
+  readonly selection: {
+    readonly workloads: readonly string[] | undefined;
+    readonly seeds: readonly number[] | undefined;
+    readonly links: readonly number[] | undefined;
+  };
+  /** The upload limit of each peer in `fine-tuning`, in bytes per second. */
+  readonly budget: number;
+  /** If true, nothing is measured, and the results come from the cached runs alone. */
+  readonly cachedOnly: boolean;
+}
+
 export interface Benchmark {
   /** The name of the marked block that receives the results. */
   readonly name: string;
-  /** The page that contains the block. Defaults to `MAIN_PAGE`. */
-  readonly page?: string;
   /** Approximate duration on two cores. */
   readonly minutes: number;
-  /** Arguments of `murmur`. DIR, CIFAR and TEXT are placeholders for MNIST, CIFAR-10 and Tiny Shakespeare. */
-  readonly commands: readonly string[];
-  /** Formats the commands' JSON results as Markdown. `folder` is their output directory. */
-  format(results: readonly unknown[], folder: string): Promise<string>;
-}
-
-export const MAIN_PAGE = 'docs/benchmarks.md';
-export const TABLES_PAGE = 'docs/benchmark-tables.md';
-
-/** Splits a command into arguments and fills in its data folder. Without a folder, the peers download the data. */
-export function argumentsOf(command: string, folders: Readonly<Record<string, string | undefined>>): string[] {
-  return command
-    .replace(/ --set data\.path=(\w+)/, (given, name) => (folders[name] === undefined ? '' : given))
-    .split(/[\s\\]+/)
-    .map((word) => word.replace(/(?<=^data\.path=)\w+/, (name) => folders[name]!));
+  /** Makes the runs that are not cached, and returns the results as Markdown. */
+  run(options: BenchmarkOptions): Promise<string>;
 }

@@ -1,3 +1,8 @@
+import { readFile, writeFile } from 'node:fs/promises';
+
+/** The content of a block that has no results. */
+export const NOT_MEASURED = 'Not measured yet.';
+
 /** Replaces the text between `<!-- NAME -->` and `<!-- end of NAME -->` in a page. */
 export function withBlock(page: string, name: string, text: string): string {
   const begin = `<!-- ${name} -->`;
@@ -10,4 +15,9 @@ export function withBlock(page: string, name: string, text: string): string {
 /** Formats rows as a Markdown table. The first row is the header. */
 export function markdownTable([titles, ...rows]: readonly (readonly string[])[]): string {
   return [titles!, titles!.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
+}
+
+/** Replaces a marked block in a file. */
+export async function fillBlock(file: string, name: string, text: string): Promise<void> {
+  await writeFile(file, withBlock(await readFile(file, 'utf8'), name, text));
 }

@@ -1,0 +1,34 @@
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { readFile, writeFile } from 'node:fs/promises';
+import { delimiter, resolve } from 'node:path';
+import { promisify } from 'node:util';
+
+const MAX_OUTPUT_BYTES = 1 << 26;
+
+/** Runs a command that imports the checkout's Python package, and returns its standard output. Throws if it fails. */
+export async function outputOf(
+  [program, ...args]: readonly string[],
+  variables: NodeJS.ProcessEnv = {},
+): Promise<string> {
+  const PYTHONPATH = [resolve('python/src'), process.env['PYTHONPATH']].filter(Boolean).join(delimiter);
+  const env = { ...process.env, PYTHONPATH, ...variables };
+  return (await promisify(execFile)(program!, args, { env, maxBuffer: MAX_OUTPUT_BYTES })).stdout;
+}
+
+/** Saves a command's output in a file, unless the file exists. */
+export async function cacheOutput(file: string, command: readonly string[], env?: NodeJS.ProcessEnv): Promise<void> {
+  if (existsSync(file)) return;
+  console.log(command.join(' '));
+  await writeFile(file, await outputOf(command, env));
+}
+
+/** Returns the JSON objects in a cached output, or none if the file does not exist. */
+export async function readCachedOutput<T>(file: string): Promise<T[]> {
+  return existsSync(file) ? jsonLines(await readFile(file, 'utf8')) : [];
+}
+
+/** Returns the JSON objects in a command's output. Lines may have the `[0] ` prefix of `murmur exec`. */
+export function jsonLines<T>(output: string): T[] {
+  return [...output.matchAll(/^(?:\[\d+\] )?(\{".*\})\s*$/gm)].map(([, json]) => JSON.parse(json!));
+}
