@@ -14,7 +14,16 @@ import type { ModelTensor } from './model-layout.ts';
 import { bytesOf, type Region } from './region.ts';
 
 /** The most values that the client and the sidecar transfer at once. */
-export const CHUNK_VALUES = 2 ** 19;
+export const CHUNK_VALUES = 2 ** 18;
+
+/**
+ * Allocates memory to read chunks into. It starts in the middle of a 4 KiB page, because on AMD processors the kernel
+ * takes six times as long to copy to an address just past the page offset of the source.
+ */
+export function createChunk(): Float32Array {
+  const shift = 500;
+  return new Float32Array(shift + CHUNK_VALUES).subarray(shift);
+}
 
 /**
  * Translates between the weights of the user's loop and a replica whose shared sum holds the change since the start:
@@ -36,7 +45,7 @@ export class LoopWeights {
    * Between `takeSteps` and `handOut`, it holds the loop's steps instead.
    */
   readonly #handedOut: Float32Array;
-  readonly #startChunk = new Float32Array(CHUNK_VALUES);
+  readonly #startChunk = createChunk();
 
   constructor(layout: TensorLayout<ModelTensor>, replica: Replica, start: () => Region) {
     this.#start = start;

@@ -9,7 +9,7 @@ import { loopOptionsSchema } from './loop-options.ts';
 /** The version of the protocol between a client and its sidecar. See README.md. */
 export const SIDECAR_PROTOCOL_VERSION = 1;
 /** The number of chunks in the transfer buffer, and thus in flight. */
-export const BUFFER_SLOTS = 3;
+export const BUFFER_SLOTS = 4;
 
 const count = z.int().min(0);
 const chunk = { slot: count.max(BUFFER_SLOTS - 1), offset: count, count: count.max(CHUNK_VALUES) };

@@ -1,4 +1,4 @@
-import { CHUNK_VALUES, requireFiniteWeights } from '../../peer/sidecar/loop-weights.ts';
+import { CHUNK_VALUES, createChunk, requireFiniteWeights } from '../../peer/sidecar/loop-weights.ts';
 import { type ModelLayout, modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
 import { bytesOf, RegionWriter } from '../../peer/sidecar/region.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';
@@ -14,7 +14,7 @@ export class Session {
   readonly #model: ModelLayout;
   readonly #opened: OpenedSidecar;
   readonly #buffer = TransferBuffer.create(BUFFER_SLOTS, CHUNK_VALUES);
-  readonly #chunk = new Float32Array(CHUNK_VALUES);
+  readonly #chunk = createChunk();
   /** The region that is being uploaded. */
   #writer: RegionWriter | null = null;
   #phase: 'opened' | 'uploading' | 'training' | 'finished' = 'opened';
