@@ -14,7 +14,7 @@ import { startUp } from './startup.ts';
 import { strategyOf } from './strategies.ts';
 import { SwarmNode, type SwarmNodeComponents, type SwarmNodeInit } from './swarm-node.ts';
 
-export interface PeerComponents extends Omit<SwarmNodeComponents, 'allocate'> {
+export interface PeerComponents extends Omit<SwarmNodeComponents, 'allocate' | 'pause'> {
   readonly replica: ReplicaHost;
   /** Stores the peer's checkpoints. If omitted, no checkpoints are written. */
   readonly checkpoints?: CheckpointStore;

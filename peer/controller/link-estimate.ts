@@ -9,7 +9,7 @@ const LATENCY_WINDOW_MS = 300_000;
 /** Weight of the latest round in the moving averages. */
 const SMOOTHING = 0.3;
 /** A round may be this many times as large as the recently delivered ones. */
-const MAX_GROWTH = 16;
+const MAX_GROWTH = 64;
 /** The first round is this small, so that its delivery time is the latency. */
 const FIRST_ROUND_BYTES = 512;
 /** Rounds are no longer tracked beyond this many, which only happens while no subscriber confirms any. */

@@ -57,6 +57,8 @@ export interface ExchangeComponents {
   readonly reporter: EventReporter;
   /** Decodes received updates. Defaults to a new reader. */
   readonly reader?: UpdateReader | undefined;
+  /** Awaited before received updates are decoded. */
+  readonly pause?: () => Promise<void>;
   /** Provides the storage for a downloaded snapshot. Defaults to memory. */
   readonly allocate?: CatchUpComponents['allocate'];
 }
@@ -160,7 +162,7 @@ export class Exchange {
     const sendsReceipts = strategy.isAdaptive ?? false;
     const ackEvery = sendsReceipts ? 1 : Math.max(1, Math.floor(exchange.staleness / 4));
     const standard = strategy.isShared
-      ? this.#feeds({ layout, ackEvery, sendsReceipts, onInvalid, onTooFarBehind }, admits)
+      ? this.#feeds({ layout, ackEvery, sendsReceipts, pause: components.pause, onInvalid, onTooFarBehind }, admits)
       : null;
     this.coordinator =
       strategy.createCoordinator?.({

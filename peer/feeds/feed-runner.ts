@@ -25,6 +25,7 @@ export interface FeedRunnerInit {
   /** See `UpdateFeedInit`. */
   readonly ackEvery: number;
   readonly sendsReceipts?: boolean;
+  readonly pause?: (() => Promise<void>) | undefined;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
   /** Called if the log of `source` starts at `floor` for `origin`, which is beyond what this peer has received. */
   readonly onTooFarBehind: (origin: OriginKey, source: PeerName, floor: number) => void;
@@ -74,6 +75,7 @@ export class FeedRunner {
       maxMessageBytes: maxSourceMessageBytes(layout),
       ackEvery,
       sendsReceipts,
+      pause: this.#init.pause,
       arrived: this.#inbox.arrived,
       receive: (origin, frame, from) => {
         hasNews = this.#inbox.accept(origin, frame, from) || hasNews;

@@ -27,6 +27,11 @@ export class LoopPriority {
   /** Lets pending I/O run, and then waits for the sync that is in progress, if any. */
   readonly pause = async (): Promise<void> => {
     await new Promise(setImmediate);
+    await this.afterSync();
+  };
+
+  /** Waits for the sync that is in progress, if any. */
+  readonly afterSync = async (): Promise<void> => {
     while (this.#clock.nowMs() < this.#untilMs) {
       const timeout = new Timeout(this.#clock, IDLE_MS);
       await firstNotified([this.#released, timeout]);

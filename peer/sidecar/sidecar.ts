@@ -96,7 +96,7 @@ export class Sidecar {
     const { pause } = priority;
     const replica = new StreamedReplica({ clock, createSpool, pause }, config, identity.origin);
     const node = new SwarmNode(
-      { ...components, replica, reader: replica, allocate: createSpool },
+      { ...components, replica, reader: replica, allocate: createSpool, pause: priority.afterSync },
       {
         ...init,
         strategy: { isShared: true, isAdaptive: true },

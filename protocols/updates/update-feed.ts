@@ -27,6 +27,8 @@ export interface UpdateFeedInit {
   readonly ackEvery: number;
   /** Whether to confirm the arrival of each message, so that the source can measure the link. */
   readonly sendsReceipts?: boolean;
+  /** Awaited before each message is decoded, so that more urgent work on this thread can go first. */
+  readonly pause?: (() => Promise<void>) | undefined;
   /** The version vector of received updates, which determines where the feed starts. */
   readonly arrived: VersionVector;
   /** Called for each update, in stream order. Throwing MESSAGE_INVALID closes the feed. */
@@ -92,7 +94,10 @@ export class UpdateFeed {
     try {
       await channel.send(this.#subscription());
       if (signal.aborted) close();
-      for await (const message of channel.messages()) this.#onMessage(message, signal);
+      for await (const message of channel.messages()) {
+        if (this.#init.pause !== undefined) await this.#init.pause();
+        this.#onMessage(message, signal);
+      }
       await channel.close();
     } catch (error) {
       channel.abort();
