@@ -2,6 +2,8 @@ import { createHash } from 'node:crypto';
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { nodeDisk } from '../../src/support/disk.ts';
+import type { Benchmark } from './benchmark.ts';
+import { NOT_MEASURED } from './blocks.ts';
 import { type Candidate, type RivalRun, rivalRun, type Workload } from './rival-run.ts';
 import { formatRivals, labelOf, OURS, type Trial } from './rival-table.ts';
 
@@ -23,6 +25,15 @@ const CONFIGURATIONS: Readonly<Record<string, readonly Candidate['settings'][]>>
 export const candidates: readonly Candidate[] = Object.entries(CONFIGURATIONS).flatMap(([system, all]) =>
   all.map((settings) => ({ system, settings })),
 );
+
+export const rivals: Benchmark = {
+  name: 'rivals',
+  minutes: 14,
+  async run({ datasets: { cifar }, out, cachedOnly }) {
+    const runs = cachedOnly ? 'none' : 'missing';
+    return (await compareRivals({ candidates, seed: 1, cifar, out, runs })) ?? NOT_MEASURED;
+  },
+};
 
 export interface RivalsInit {
   readonly candidates: readonly Candidate[];
