@@ -1,6 +1,7 @@
 import { link, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { type Disk, DRAFT_PREFIX } from '../../src/support/disk.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { type CheckpointStore, stateError } from './checkpoint-format.ts';
@@ -11,6 +12,7 @@ const MAX_KEY_BYTES = 4096;
 const KEY_MODE = 0o600;
 /** On Linux, this file holds an ID that changes with every boot. */
 const BOOT_ID_PATH = '/proc/sys/kernel/random/boot_id';
+const LOCK_POLL_MS = 100;
 
 /**
  * The `--state` folder, which holds a peer's identity key and latest checkpoint across restarts. A lock file restricts
@@ -27,11 +29,15 @@ export class StateFolder {
     this.checkpoints = checkpointFile(disk, folder);
   }
 
-  /** Creates the folder if needed and locks it. Throws STATE_UNUSABLE if it is locked or not writable. */
-  static async open(disk: Disk, folder: string): Promise<StateFolder> {
+  /**
+   * Creates the folder if needed and locks it. Throws STATE_UNUSABLE if it is locked or not writable.
+   *
+   * @param waitMs how long to wait for another process to release the lock
+   */
+  static async open(disk: Disk, folder: string, waitMs = 0): Promise<StateFolder> {
     try {
       await mkdir(folder, { recursive: true });
-      await lock(folder);
+      await lock(folder, waitMs);
       const drafts = (await readdir(folder)).filter((name) => name.startsWith(DRAFT_PREFIX));
       for (const name of drafts) await rm(join(folder, name), { recursive: true, force: true });
     } catch (error) {
@@ -89,7 +95,8 @@ export async function withStateErrors<T>(path: string, action: Promise<T>): Prom
 
 const lockIn = (folder: string) => join(folder, 'lock');
 
-async function lock(folder: string): Promise<void> {
+async function lock(folder: string, waitMs: number): Promise<void> {
+  const deadlineMs = performance.now() + waitMs;
   const path = lockIn(folder);
   const self: Holder = { pid: process.pid, boot: await bootId(), host: hostname() };
   for (;;) {
@@ -98,8 +105,9 @@ async function lock(folder: string): Promise<void> {
     // The lock was released in the meantime.
     if (content === null) continue;
     const holder = readHolder(content);
-    if (holder !== null && mayRun(holder, self)) throw inUse(path, holder);
-    await removeStale(path, content);
+    if (holder === null || !(await mayRun(holder, self))) await removeStale(path, content);
+    else if (performance.now() < deadlineMs) await setTimeout(LOCK_POLL_MS);
+    else throw inUse(path, holder);
   }
 }
 
@@ -151,15 +159,22 @@ async function contentOf(path: string): Promise<string | null> {
  * volume, cannot be checked and is assumed to be running. Process IDs are reused after a reboot, and a restarted
  * container often gets the same ID as before.
  */
-function mayRun({ pid, boot, host }: Holder, self: Holder): boolean {
+async function mayRun({ pid, boot, host }: Holder, self: Holder): Promise<boolean> {
   if (host !== self.host) return true;
-  if (boot !== self.boot || pid === self.pid) return false;
+  if (boot !== self.boot || pid === self.pid || (await isZombie(pid))) return false;
   try {
     process.kill(pid, 0);
     return true;
   } catch (error) {
     return codeOf(error) === 'EPERM';
   }
+}
+
+/** Whether a process has exited without being reaped, as orphans do in a container with no init process. Linux only. */
+async function isZombie(pid: number): Promise<boolean> {
+  const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '');
+  // The state follows the command name, which is in parentheses and may contain any character.
+  return stat.startsWith(') Z', stat.lastIndexOf(')'));
 }
 
 /**

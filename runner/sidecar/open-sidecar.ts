@@ -29,6 +29,8 @@ import { resolveLoopOptions } from './loop-options.ts';
 import type { Request } from './messages.ts';
 
 const REDIAL_MS = 500;
+/** The sidecar of a loop that was just killed holds the state folder until it has left the swarm. */
+const LOCK_WAIT_MS = 10_000;
 
 export interface OpenedSidecar {
   readonly sidecar: Sidecar;
@@ -55,7 +57,7 @@ export async function openSidecar(
   const options = resolveLoopOptions(given, process.env, inGroup);
   const sharedKey = await readRunKey(options.key);
   const allowed = options.allow === undefined ? null : await allowedPeers(options.allow);
-  const state = options.state === undefined ? null : await StateFolder.open(nodeDisk, options.state);
+  const state = options.state === undefined ? null : await StateFolder.open(nodeDisk, options.state, LOCK_WAIT_MS);
   try {
     const privateKey = (await state?.key(identityKey)) ?? identityKey.read(await identityKey.draw());
     const access = { privateKey, sharedKey, allowed };

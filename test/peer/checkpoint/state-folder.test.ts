@@ -1,4 +1,5 @@
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -60,6 +61,32 @@ test('only one process can lock a folder, and a stale lock is taken over and its
     await (await open()).close();
   }
   expect(await readdir(folder)).toEqual([]);
+});
+
+/** Leaves a lock in the folder as if this process on the same host had taken it. */
+async function lockAs(pid: number): Promise<void> {
+  await open();
+  const path = join(folder, 'lock');
+  await writeFile(path, (await readFile(path, 'utf8')).replace(/^\d+/, `${pid}`));
+}
+
+test.runIf(process.platform === 'linux')('the lock of a zombie process is taken over', async () => {
+  // `sleep` never reaps the child that it inherits from the shell.
+  const parent = spawn('sh', ['-c', 'sleep 0.2 & echo $!; exec sleep 100']);
+  try {
+    await lockAs(Number(String(await once(parent.stdout, 'data'))));
+    await (await StateFolder.open(nodeDisk, folder, 30_000)).close();
+  } finally {
+    parent.kill();
+  }
+});
+
+test('a peer can wait for a running process to release the lock', async () => {
+  await lockAs(process.ppid);
+  await failureOf(StateFolder.open(nodeDisk, folder, 200), 'STATE_UNUSABLE');
+  const opening = StateFolder.open(nodeDisk, folder, 30_000);
+  setTimeout(() => rm(join(folder, 'lock')), 200);
+  await (await opening).close();
 });
 
 test('the key file is never readable by other users', async () => {
