@@ -61,10 +61,10 @@ type ExchangeSummary = Pick<Summary, 'bytes' | 'peers' | 'vectorsEqual' | 'finge
 /** The savings of compression, peers that stopped early, and consistency checks. */
 export function exchangeLines(summary: ExchangeSummary): SummaryLine[] {
   const lines: SummaryLine[] = [];
-  const { denseEquivalent, wireRatio } = summary.bytes;
-  if (denseEquivalent !== null && wireRatio !== null && denseEquivalent > 0) {
-    const dense = `${formatBytes(denseEquivalent)} to send every gradient to every peer`;
-    lines.push(['uncompressed', `${dense} (${formatRatio(wireRatio)} times as much)`]);
+  const { ringEquivalent, wireSent } = summary.bytes;
+  if (ringEquivalent !== null && ringEquivalent > 0 && wireSent > 0) {
+    const ring = `${formatBytes(ringEquivalent)} with the ring all-reduce of DDP`;
+    lines.push(['uncompressed', `${ring} (${formatRatio(ringEquivalent / wireSent)} times as much)`]);
   }
   return [...lines, ...earlyExitLines(summary), ...consistencyLines(summary)];
 }

@@ -68,7 +68,7 @@ export function summarizeOwnLoop({ run, digest, metrics, target, reached }: OwnL
     trainingSeconds: secondsTo(trainingToMs),
     logged: Object.fromEntries(loggedNames(metrics).map((name) => [name, lastValues(name)!])),
     finalScore: target && lastValues(target.metric),
-    bytes: { ...byteTotals(metrics, run.peers, 0), sentToTarget: reached?.swarmBytesSent ?? null },
+    bytes: { ...byteTotals(metrics, run.peers, () => run.parameters), sentToTarget: reached?.swarmBytesSent ?? null },
     ...agreement(peers),
     fingerprint: fingerprints.length === 1 ? fingerprints[0]! : null,
     peers: peers.map((peer) => peerSummary(peer, metrics)),

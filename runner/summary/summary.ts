@@ -104,6 +104,8 @@ export interface Summary {
     readonly atInterfaces: number | null;
     /** The bytes needed to send every local step's float32 gradient to every other peer, without framing. */
     readonly denseEquivalent: number | null;
+    /** The bytes that a ring all-reduce of the same gradients would send, as in PyTorch DDP. */
+    readonly ringEquivalent: number | null;
     /** `denseEquivalent / wireSent`, both over the whole run. */
     readonly wireRatio: number | null;
     /** `wireSent`, broken down by purpose. */
@@ -155,7 +157,7 @@ export function summarize(
     finalMeanAbsoluteError:
       manifest.task?.name === 'regression' ? spread(reports.flatMap((report) => report.error ?? [])) : null,
     latentAccuracy: spread(reports.flatMap((report) => report.latentAccuracy ?? [])),
-    bytes: byteTotals(metrics, manifest.peers, frozen),
+    bytes: byteTotals(metrics, manifest.peers, (parameters) => parameters - frozen),
     ...(isShared ? agreement(metrics.peers) : { fingerprintsEqual: null, vectorsEqual: null }),
     appliedShareWhileRunning: metrics.appliedShareWhileRunning,
     peers: metrics.peers.map((peer) => peerSummary(peer, metrics)),
@@ -167,14 +169,18 @@ export function backendsOf({ peers }: RunMetrics): string | null {
   return backends.size > 0 ? [...backends].join(', ') : null;
 }
 
-/** @param frozen the number of parameters that are not trained */
-export function byteTotals(metrics: RunMetrics, plannedPeers: number, frozen: number): Summary['bytes'] {
+/** @param trainable returns how many of a peer's parameters are trained */
+export function byteTotals(
+  metrics: RunMetrics,
+  plannedPeers: number,
+  trainable: (parameters: number) => number,
+): Summary['bytes'] {
   const { peers, converged } = metrics;
   const wireSent = sum(peers.map((peer) => peer.bytesSent));
   // The step count of a restarted peer is unknown, because a process only reports it on a clean exit.
   const dense = peers.map(({ report, parameters, starts }) =>
     report && parameters !== null && starts <= 1
-      ? report.localSteps * (parameters - frozen) * 4 * (plannedPeers - 1)
+      ? report.localSteps * trainable(parameters) * 4 * (plannedPeers - 1)
       : null,
   );
   const kinds = peers.map((peer) => sentByKind(peer));
@@ -185,6 +191,7 @@ export function byteTotals(metrics: RunMetrics, plannedPeers: number, frozen: nu
     wireSent,
     atInterfaces: headers.every((each) => each !== undefined) ? wireSent + sum(headers) : null,
     denseEquivalent,
+    ringEquivalent: denseEquivalent && (2 * denseEquivalent) / plannedPeers,
     wireRatio: denseEquivalent !== null && wireSent > 0 ? denseEquivalent / wireSent : null,
     byKind: kinds.every((each) => each !== null) ? addWireBytes(kinds) : null,
   };

@@ -63,7 +63,15 @@ describe('three real peers', () => {
     expect(Object.keys(summary).sort()).toEqual([...summaryKeys].sort());
     expect(Object.keys(summary.finalAccuracy!).sort()).toEqual(['max', 'median', 'min']);
     expect(Object.keys(summary.latentAccuracy!).sort()).toEqual(['max', 'median', 'min']);
-    const bytesKeys = ['atInterfaces', 'byKind', 'denseEquivalent', 'sentToTarget', 'wireRatio', 'wireSent'];
+    const bytesKeys = [
+      'atInterfaces',
+      'byKind',
+      'denseEquivalent',
+      'ringEquivalent',
+      'sentToTarget',
+      'wireRatio',
+      'wireSent',
+    ];
     expect(Object.keys(summary.bytes).sort()).toEqual(bytesKeys);
     expect(summary).toMatchObject({
       scenario: 'small',
@@ -189,7 +197,7 @@ test('quickstart prints a summary that includes the accuracy of each peer traini
     /^samples to target +[\d,]+$/m,
     /^each peer alone +[\d.]+ %( \(median; .*\))?, trained on its own shard without exchange$/m,
     /^bytes sent +[\d.]+ \w?B by all peers \([\d.]+ \w?B to reach the target\)$/m,
-    /^uncompressed +[\d.]+ \w?B to send every gradient to every peer \([\d.,]+ times as much\)$/m,
+    /^uncompressed +[\d.]+ \w?B with the ring all-reduce of DDP \([\d.,]+ times as much\)$/m,
     /^applied updates +equal on all peers$/m,
     /^shared weights +equal on all peers$/m,
     /^report +runs\/quickstart-.*report.html$/m,

@@ -30,7 +30,8 @@ export function ownLoopEvents(peers: readonly OwnLoopPeer[], name = 'tiny', star
         shard,
         addresses: [],
       },
-      { ...at(1), type: 'ready', shard, backend: 'pytorch', parameters: 1000, shardSamples: 0, testSamples: null },
+      // This count includes frozen parameters.
+      { ...at(1), type: 'ready', shard, backend: 'pytorch', parameters: 5000, shardSamples: 0, testSamples: null },
       ...names
         .filter((_, other) => other !== shard)
         .map(

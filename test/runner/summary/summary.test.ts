@@ -84,6 +84,7 @@ describe('the summary', () => {
         wireSent: 0,
         atInterfaces: null,
         denseEquivalent: null,
+        ringEquivalent: null,
         wireRatio: null,
         byKind: null,
       },
@@ -127,6 +128,8 @@ describe('the summary', () => {
     }
     const denseEquivalent = (10 + 20 + 30) * 500 * 4 * 2;
     expect(summary().bytes).toMatchObject({ wireSent: 3000, denseEquivalent, wireRatio: denseEquivalent / 3000 });
+    // In a ring of three, each peer sends 4/3 of a gradient per step.
+    expect(summary().bytes.ringEquivalent).toBe(((10 + 20 + 30) * 500 * 4 * 4) / 3);
     expect(summary().backend).toBe('wasm');
   });
 
