@@ -154,6 +154,8 @@ export class Exchange {
     this.inbox = new Inbox({ clock, log, identity, reader }, { onArrival });
     const onTooFarBehind = (origin: OriginKey, source: PeerName, floor: number) => {
       if (!this.catchUp?.tooFarBehind(origin, source, floor)) return;
+      // A peer that has not published yet is joining, for which a snapshot is the normal way to catch up.
+      if (this.inbox.taken.get(identity.origin) === 0) return;
       reporter.warn(
         'TOO_FAR_BEHIND',
         `this peer is too far behind to catch up from the log of ${source}, which has dropped updates from ${origin}`,

@@ -17,6 +17,9 @@ from ._swarm import Summary, Swarm, join
 
 __all__ = ["SwarmCallback"]
 
+# The Trainer logs its throughput and other totals together with the scores.
+_BOOKKEEPING_SUFFIXES = ("_runtime", "_per_second", "_preparation_time", "total_flos", "num_input_tokens_seen")
+
 
 class SwarmCallback(TrainerCallback):  # type: ignore[misc]
     """Makes a `Trainer` a peer of a swarm: `Trainer(..., callbacks=[SwarmCallback()])`.
@@ -69,13 +72,17 @@ class SwarmCallback(TrainerCallback):  # type: ignore[misc]
     def on_log(self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any) -> None:
         # The Trainer also logs evaluations before and after training.
         if self.swarm is not None and self.summary is None:
-            self.swarm.log(**{name: each for name, each in kwargs["logs"].items() if isinstance(each, numbers.Real)})
+            self.swarm.log(**{name: each for name, each in kwargs["logs"].items() if _is_score(name, each)})
 
     def on_train_end(
         self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any
     ) -> None:
         if self.swarm is not None:
             self.summary = self.swarm.finish()
+
+
+def _is_score(name: str, value: object) -> bool:
+    return isinstance(value, numbers.Real) and not name.endswith(_BOOKKEEPING_SUFFIXES)
 
 
 def _require_supported(args: TrainingArguments) -> None:
