@@ -16,7 +16,7 @@ import {
   maxCheckpointBytes,
   stateError,
 } from './checkpoint-format.ts';
-import { parseSavedManifest, resumeConflict } from './saved-manifest.ts';
+import { formerDefaultHint, parseSavedManifest, resumeConflict } from './saved-manifest.ts';
 
 /** The default interval between checkpoints. A crash loses little, because most of a peer's progress is published. */
 export const DEFAULT_CHECKPOINT_SECONDS = 15;
@@ -131,13 +131,14 @@ export class Checkpointer {
     if (manifestJson === null) {
       const problem = 'was written with a different manifest, and its older format does not record which field differs';
       const hint = 'resume once with the original manifest to upgrade it; limits and target may change after that';
-      throw stateError(place, problem, hint);
+      throw stateError(place, problem, formerDefaultHint(null, manifest) ?? hint);
     }
-    const conflict = resumeConflict(parseSavedManifest(manifestJson), manifest);
+    const saved = parseSavedManifest(manifestJson);
+    const conflict = resumeConflict(saved, manifest);
     if (conflict === null) return;
     const newRun = `for a new run from these weights, set start=${place} and use an empty --state folder`;
     const hint = `only limits, target and evaluation may change on resume; ${newRun}`;
-    throw stateError(place, conflict, hint);
+    throw stateError(place, conflict, formerDefaultHint(saved, manifest) ?? hint);
   }
 
   /** Creates a checkpoint and starts writing it. Returns as soon as training can continue. */

@@ -39,6 +39,17 @@ export function resumeConflict(saved: RunDescription, current: RunDescription): 
   );
 }
 
+/**
+ * Returns advice for a checkpoint that may date from when `partial` was the default strategy, or else null.
+ *
+ * @param saved null if the checkpoint does not record its manifest
+ */
+export function formerDefaultHint(saved: RunDescription | null, current: RunDescription): string | null {
+  const strategyIn = ({ exchange }: RunDescription) => (isSection(exchange) ? exchange['strategy'] : undefined);
+  if (strategyIn(current) !== 'adaptive' || (saved !== null && strategyIn(saved) !== 'partial')) return null;
+  return 'the default strategy is now adaptive, so plan the run with --set exchange.strategy=partial to resume it';
+}
+
 function firstDifference(path: string, saved: unknown, current: unknown): string | null {
   if (canonicalJson(saved) === canonicalJson(current)) return null;
   if (!isSection(saved) || !isSection(current)) {

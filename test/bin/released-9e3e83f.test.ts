@@ -8,8 +8,9 @@ const sample = (name: string) => fileURLToPath(new URL(`../released/9e3e83f/${na
 const workplace = new Workplace();
 const json = async (path: string) => JSON.parse(await readFile(path, 'utf8'));
 
-test('the scenario gives the same manifest and the same model file', async () => {
-  const { stdout } = await workplace.run('run', sample('tiny.mjs'), '--mode', 'simulated', '--out', 'again', '--json');
+test('with the former default strategy, the scenario gives the same manifest and the same model file', async () => {
+  const flags = ['--set', 'exchange.strategy=partial', '--mode', 'simulated', '--out', 'again', '--json'];
+  const { stdout } = await workplace.run('run', sample('tiny.mjs'), ...flags);
   const [folder] = await readdir(workplace.path('again'));
   const written = (name: string) => workplace.path(`again/${folder}/${name}`);
   expect(await json(written('manifest.json'))).toEqual(await json(sample('manifest.json')));
@@ -36,4 +37,13 @@ test('a peer resumes from the AdamW checkpoint, with the former name of --models
   expect((await peer.ended).status).toBe(3);
   expect(peer.event('restored')).toMatchObject({ samples: 3008 });
   expect(await readdir(workplace.path('out'))).toEqual(['0.mur']);
+});
+
+test('a checkpoint of the former default strategy is refused with the setting that resumes it', async () => {
+  await cp(sample('state'), workplace.path('former'), { recursive: true });
+  await workplace.run('plan', sample('tiny.mjs'), '--peers', '1');
+  const files = ['--run', 'manifest.json', '--state', 'former'];
+  const { status, stderr } = await workplace.run('peer', ...files, '--listen', '/ip4/127.0.0.1/tcp/0');
+  expect(status).toBe(2);
+  expect(stderr).toContain('--set exchange.strategy=partial');
 });
