@@ -1,6 +1,7 @@
 import { fillDataCache } from '../peer/machine/data-cache.ts';
 import { privateDataFolders } from '../scenarios/data.ts';
 import type { Scenario } from '../scenarios/define-scenario.ts';
+import { exchangeWarning } from '../scenarios/exchange-warning.ts';
 import { manifestOf, peersCounted, requireData, START_FILE } from '../scenarios/manifest.ts';
 import { machinesOf, START_MS } from '../scenarios/simulation.ts';
 import { startFileOf } from '../scenarios/start.ts';
@@ -88,6 +89,8 @@ export async function runScenario(
   await showDownloads(progress, (onProgress) => fillDataCache(manifest.data, onProgress, interrupt));
   const notes = interrupt.aborted ? [] : await requireData(manifest);
   for (const note of notes) progress.write(`data: ${printable(note)}\n`);
+  const warning = exchangeWarning(manifest);
+  if (warning !== null) progress.write(`${warning}\n`);
   const folder = await RunFolder.create(paths.out, folderName(manifest, nowMs));
   const { ending, summary } = await runInto(folder, components, state);
   const control = ending.kind === 'finished' ? await runControl(components, state, summary, folder, paths) : null;

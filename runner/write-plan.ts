@@ -1,5 +1,6 @@
 import { dirname, join } from 'node:path';
 import type { Scenario } from '../scenarios/define-scenario.ts';
+import { exchangeWarning } from '../scenarios/exchange-warning.ts';
 import { manifestOf, requireData } from '../scenarios/manifest.ts';
 import { startFileOf } from '../scenarios/start.ts';
 import { isDownloaded } from '../src/data/load.ts';
@@ -10,7 +11,7 @@ import { backUpIfChanged, writeFileAt, writeInitialWeights } from './output-file
 /**
  * Writes a scenario's manifest to `out`, its initial weights next to it, and a new key unless `key` already exists.
  *
- * @param warn called with notes on the initial weights
+ * @param warn called with notes on the initial weights and the exchange settings
  */
 export async function writePlan(
   scenario: Scenario,
@@ -19,6 +20,8 @@ export async function writePlan(
 ) {
   const weights = await startFileOf(scenario, process.cwd(), warn);
   const manifest = await manifestOf(scenario, process.cwd(), weights);
+  const warning = exchangeWarning(manifest);
+  if (warning !== null) warn(warning);
   // Each peer downloads a built-in data set on its own machine, so only local data are checked here.
   const notes = isDownloaded(manifest.data) ? [] : await requireData(manifest);
   const start = weights && { ...manifest.start!, path: await writeInitialWeights(dirname(out), weights) };
