@@ -193,3 +193,8 @@ export function nearest(typed: string, known: readonly string[]): string | null 
   }
   return best;
 }
+
+/** Whether a value is an object. Any other value is passed on for the schema to reject. */
+export function isSection(value: unknown): value is Record<string, unknown> {
+  return value !== null && typeof value === 'object' && !Array.isArray(value);
+}

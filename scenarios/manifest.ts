@@ -7,12 +7,11 @@ import { dataFieldsOf, taskForData } from '../src/data/task-for-data.ts';
 import { MANIFEST_VERSION, type Manifest, manifestSchema } from '../src/manifest.ts';
 import { DEFAULT_BETA2 } from '../src/optimizers/adamw.ts';
 import { DEFAULT_OPTIMIZER, optimizerOf } from '../src/optimizers/optimizers.ts';
-import { MurmurError } from '../src/support/errors.ts';
-import { isGossip } from '../src/swarm-config.ts';
 import { check } from './check.ts';
 import { openAt, privateDataPaths, resolveDataPaths } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
 import { withEpochsAsSamples } from './epochs.ts';
+import { requireAdaptable } from './exchange-defaults.ts';
 import { modelOf } from './model.ts';
 import { easyTargetWarning } from './target-warning.ts';
 import { targetOfRun, taskOfRun } from './task.ts';
@@ -90,10 +89,7 @@ function trainingOf({
 
 function exchangeOf({ exchange: { untrusted, ...exchange }, training, peers }: Scenario): Manifest['exchange'] {
   const { fixed, isAdaptive } = strategyOf(exchange);
-  if (isAdaptive && (untrusted || isGossip({ peers, exchange }))) {
-    const problem = 'the adaptive strategy needs the direct topology and trusted peers';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'exchange.strategy', problem, hint: 'use partial' });
-  }
+  if (isAdaptive) requireAdaptable({ peers, exchange: { ...exchange, untrusted } });
   const suited = isAdaptive && { contribution: optimizerOf(training).contribution };
   return { ...exchange, ...fixed, ...suited, ...(untrusted && { untrusted }) };
 }

@@ -145,15 +145,17 @@ export const scenarioSchema = z.strictObject({
     .prefault({}),
   exchange: z
     .strictObject({
-      strategy: nameOf<StrategyName>(exchange.shape.strategy).default(defaultExchange.strategy).meta({
-        doc: '`partial` (top-k with error feedback), `trellis` (trellis-coded quantization), or a baseline such as `all-reduce`, `dense` or `none`.',
+      strategy: nameOf<StrategyName>(exchange.shape.strategy).default('adaptive').meta({
+        doc: '`adaptive` (planned from the measured link), `partial` (top-k with fixed settings), `trellis` (trellis-coded quantization), or a baseline such as `all-reduce`, `dense` or `none`. The default is `partial` with gossip or `untrusted`, and if `control` or any field from `localSteps` to `staleness` is set. `adaptive` chooses those itself.',
       }),
       control: exchange.shape.control.default(defaultExchange.control).meta({
-        doc: '`auto` tunes local steps, partitions and density to the measured link. `fixed` keeps them as set.',
+        doc: 'With `partial` and `trellis`, `auto` tunes local steps, partitions and density for few bytes. `fixed` keeps them as set.',
       }),
       budgetBytesPerSecond: exchange.shape.budgetBytesPerSecond
         .default(defaultExchange.budgetBytesPerSecond)
-        .meta({ doc: "Caps each peer's upload rate when `control` is `auto`." }),
+        .meta({
+          doc: "Caps each peer's average upload rate, with the `adaptive` strategy or when `control` is `auto`.",
+        }),
       localSteps: exchange.shape.localSteps
         .default(defaultExchange.localSteps)
         .meta({ doc: 'Optimizer steps between two updates.' }),
@@ -171,7 +173,9 @@ export const scenarioSchema = z.strictObject({
       }),
       contribution: exchange.shape.contribution
         .default(defaultExchange.contribution)
-        .meta({ doc: '`mean` divides each step by the number of peers. `sum` does not.' }),
+        .meta({
+          doc: '`mean` divides each step by the number of peers, `sqrt` by about its square root, and `sum` not at all.',
+        }),
       staleness: exchange.shape.staleness
         .default(defaultExchange.staleness)
         .meta({ doc: 'A peer pauses when a receiver is this many of its updates behind.' }),

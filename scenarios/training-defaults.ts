@@ -1,6 +1,7 @@
 import { dataSources } from '../src/data/data-sources.ts';
 import { zooTraining } from '../src/models/zoo.ts';
 import { DEFAULT_OPTIMIZER, optimizers } from '../src/optimizers/optimizers.ts';
+import { isSection } from './check.ts';
 
 /** The default `data.kind`. */
 export const DEFAULT_KIND = 'digits';
@@ -28,9 +29,4 @@ export function withTrainingDefaults<T>(definition: T): T {
   const chosen = given['optimizer'] ?? optimizer;
   const defaults = { ...optimizers.get(chosen as string)?.defaults, ...(chosen === optimizer && usual) };
   return { ...definition, training: { ...defaults, ...given } };
-}
-
-/** Whether a value is an object. Any other value is passed on for the schema to reject. */
-export function isSection(value: unknown): value is Record<string, unknown> {
-  return value !== null && typeof value === 'object' && !Array.isArray(value);
 }

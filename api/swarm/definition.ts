@@ -5,6 +5,7 @@ import type { CreateLearner } from '../../peer/replica/learner.ts';
 import type { RoundRunnerComponents } from '../../peer/replica/round-runner.ts';
 import { strategyOf } from '../../peer/strategies.ts';
 import { check } from '../../scenarios/check.ts';
+import { requireAdaptable, withExchangeDefaults } from '../../scenarios/exchange-defaults.ts';
 import { fixedPointUnit, MAX_FIXED_POINT_VALUE, toFixedPoint } from '../../src/sum/fixed-point.ts';
 import { concatenate } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
@@ -33,7 +34,7 @@ export interface SwarmDefinition {
   readonly limits: { readonly samples: number; readonly seconds?: number };
   /** The run stops early once most peers reach this score. By default it trains to its limits. */
   readonly target?: Goal;
-  /** The same settings as a scenario's `exchange`, except `untrusted`. */
+  /** The same settings as a scenario's `exchange`, except `untrusted`. By default, peers adapt to their links. */
   readonly exchange?: Partial<Omit<ExchangeConfig, 'untrusted'>>;
   /** Seeds top-k sampling and the simulator. Defaults to 1. */
   readonly seed?: number;
@@ -72,11 +73,12 @@ export function resolveSwarm({ tensors, createLearner, ...given }: SwarmDefiniti
     ...given,
     limits: { seconds: 3600, ...given.limits },
     target: { metric: 'loss', value: 0, replicaBytes: null, ...given.target },
-    exchange: { ...defaultExchange, ...given.exchange },
+    exchange: { ...defaultExchange, ...withExchangeDefaults(given).exchange },
   };
   const naming = { name: 'the swarm definition', hint: (field: string) => `set ${field} in the swarm definition` };
   const { batchSize, ...settings } = check(settingsSchema, withDefaults, naming);
   const strategy = strategyOf(settings.exchange);
+  if (strategy.isAdaptive) requireAdaptable(settings);
   const layout = concatenate(Object.entries(tensors).map(([name, { length }]) => ({ name, shape: [length] })));
   const exchange = { ...settings.exchange, ...strategy.fixed };
   const start = initialSum(tensors, layout, fixedPointUnit(exchange.latticeBits));

@@ -67,6 +67,15 @@ test.each(['partial', 'all-reduce'])(
   },
 );
 
+test('with no exchange setting, a custom learner trains with the adaptive strategy', async () => {
+  const { exchange: _, ...untuned } = definition;
+  const types = new Set<string>();
+  const [first, second] = await simulate(untuned, { onEvent: ({ type }) => types.add(type) });
+  expect(types).toContain('tuned');
+  expect(plain(first!.tensors)).toEqual(optimum);
+  expect(second!.tensors).toEqual(first!.tensors);
+});
+
 test('two real peers train a custom learner over TCP', async () => {
   const common = { listen: ['/ip4/127.0.0.1/tcp/0'], key: new Uint8Array(32).fill(7) };
   let listening!: (addresses: readonly string[]) => void;
@@ -86,6 +95,7 @@ test.each([
   [{ peers: 0 }, 'peers'],
   [{ exchange: { density: 2 } }, 'exchange.density'],
   [{ exchange: { strategy: 'other' } }, 'exchange.strategy'],
+  [{ exchange: { strategy: 'adaptive', topology: 'gossip' as const } }, 'exchange.strategy'],
 ])('an invalid definition %j is refused by field', async (change, field) => {
   await expect(simulate({ ...definition, ...change })).rejects.toMatchObject({
     failure: { code: 'CONFIG_INVALID', field },

@@ -58,6 +58,7 @@ async function run(name: string, more: Partial<ScenarioDefinition> = {}, watch?:
     name,
     model: 'mlp-100',
     peers: 3,
+    exchange: { strategy: 'partial' },
     target: { value: 0.9 },
     limits: { samples: 4000 },
     ...more,

@@ -34,7 +34,7 @@ describe('a scenario', () => {
         warmup: 0,
       },
       exchange: {
-        strategy: 'partial',
+        strategy: 'adaptive',
         control: 'fixed',
         budgetBytesPerSecond: null,
         localSteps: 4,
@@ -111,7 +111,7 @@ describe('a scenario', () => {
       'an unknown strategy',
       { exchange: { strategy: 'x' } },
       'exchange.strategy',
-      /one of "partial", "trellis", "dense", .*, got "x"/,
+      /one of "adaptive", "partial", "trellis", "dense", .*, got "x"/,
     ],
     [
       'an unknown optimizer',
@@ -184,4 +184,17 @@ describe('a scenario', () => {
   test('that is none is refused', () => {
     expect(() => resolveScenario(7)).toThrow(/^the scenario: expected a section/);
   });
+});
+
+test.each<[object, string]>([
+  [{}, 'adaptive'],
+  [{ exchange: { budgetBytesPerSecond: 10_000 } }, 'adaptive'],
+  [{ peers: 17, exchange: { topology: 'direct' } }, 'adaptive'],
+  [{ exchange: { density: 0.1 } }, 'partial'],
+  [{ exchange: 'auto' }, 'partial'],
+  [{ exchange: { topology: 'gossip' } }, 'partial'],
+  [{ exchange: { untrusted: true } }, 'partial'],
+  [{ peers: 17 }, 'partial'],
+])('the default strategy of %j is %s', (fields, strategy) => {
+  expect(resolveScenario({ ...least, ...fields }).exchange.strategy).toBe(strategy);
 });

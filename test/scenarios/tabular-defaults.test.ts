@@ -50,8 +50,10 @@ describe('the defaults for tables', () => {
     expect(scenario).toMatchObject({
       model: 'linear-mlp-64',
       training: { learningRate: 2, momentum: 0.5, clipNorm: 0.1, weightDecay: 0.0094 },
-      exchange: { partitions: 1, density: 0.25, staleness: 4 },
+      exchange: { strategy: 'adaptive' },
     });
+    const { exchange } = await resolved('numbers.csv', { exchange: { strategy: 'partial' } });
+    expect(exchange).toMatchObject({ partitions: 1, density: 0.25, staleness: 4 });
     expect((await resolved('numbers.csv', { limits: { samples: 1e7 } })).training).toEqual(scenario.training);
   });
 

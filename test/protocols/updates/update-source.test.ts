@@ -49,9 +49,34 @@ test('a feed beyond MAX_SUBSCRIPTIONS_PER_PEER is rejected without affecting oth
   });
 });
 
+test.each([
+  [true, 5],
+  [false, 0],
+])('with sendsReceipts %s, a source knows of %i arrivals before any update is taken', (sendsReceipts, count) => {
+  const world = new SimulatedWorld();
+  return world.run(async () => {
+    const server = await UpdateServer.start(world, 's');
+    const reader = new UpdateReader(world, await world.connected('r', server.network), 's', {
+      sendsReceipts,
+      takes: false,
+    });
+    await world.until(() => reader.levels === 1);
+    for (const to of [2, 5]) {
+      server.publish(originOf('s'), to);
+      await world.pass(500);
+    }
+    expect(server.source.receivedCounts(() => true)).toEqual([count]);
+    expect(server.source.acknowledgedCounts(() => true)).toEqual([0]);
+    expect(server.invalid).toEqual([]);
+    reader.end.abort();
+    await reader.running;
+  });
+});
+
 describe('a source drops a receiver', () => {
   const subscribe = { kind: 'subscribe' as const, scope: ['s'], vector: [], windowBytes: 300, salt: 0 };
   const taken = (updates: number): ReceiverMessage => ({ kind: 'taken', updates });
+  const received = (updates: number): ReceiverMessage => ({ kind: 'received', updates });
   const names: ReceiverMessage = { kind: 'names', origins: [originOf('x')] };
   const unknown = aliasOf(originOf('x'), subscribe.salt);
 
@@ -90,6 +115,12 @@ describe('a source drops a receiver', () => {
       'that takes more than it was sent',
       [subscribe, taken(3), taken(4)],
       /more updates were acknowledged than were sent/,
+    ],
+    ['that confirms before it subscribes', [received(1)], /first message must be a subscription/],
+    [
+      'that confirms more than it was sent',
+      [subscribe, received(3), received(1)],
+      /more updates were confirmed than were sent/,
     ],
     ['that names whom nobody asked for', [subscribe, names], /names: received more origin names than were requested/],
     [

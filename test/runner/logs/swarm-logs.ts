@@ -10,6 +10,7 @@ export const manifest = await manifestOf(
     name: 'by-hand',
     model: 'mlp-100',
     peers: 3,
+    exchange: { strategy: 'partial' },
     target: { value: 0.9 },
     limits: { samples: 100_000 },
   }),

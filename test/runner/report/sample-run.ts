@@ -11,7 +11,14 @@ const unsent = { updates: 0, credit: 0, replica: 0, status: 0, hello: 0, upkeep:
  */
 export async function sampleRun(peers = 4, target: ScenarioDefinition['target'] = { value: 0.95 }) {
   const manifest = await manifestOf(
-    resolveScenario({ name: 'sample', model: 'mlp-100', peers, target, limits: { samples: 100_000 } }),
+    resolveScenario({
+      name: 'sample',
+      model: 'mlp-100',
+      peers,
+      exchange: { strategy: 'partial' },
+      target,
+      limits: { samples: 100_000 },
+    }),
     '/',
   );
   const scoresAt = (accuracy: number) =>

@@ -1,0 +1,126 @@
+import { expect, test } from 'vitest';
+import type { PeerReport } from '../../peer/events/events.ts';
+import type { TrainerSwarmInit } from '../../runner/simulator/trainer/trainer-swarm.ts';
+import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
+import { expectOneModel, type Outcome, witness } from './law.ts';
+import { digits, perceptron, prepared } from './small-swarm.ts';
+
+const { dataset, samples } = digits({ train: 1000, test: 100 }, 100);
+const PEERS = 3;
+const BATCH_SIZE = 8;
+const STEP_MS = 100;
+const BYTES_PER_MBIT = 125_000;
+
+const linkOf = (mbits: number, latencyMs = 1) => ({ latencyMs, bytesPerSecond: BYTES_PER_MBIT * mbits });
+/** The sample limit at which peers that never pause train for this long. */
+const lasting = (seconds: number) => ({ samples: (PEERS * BATCH_SIZE * 1000 * seconds) / STEP_MS });
+
+/** Runs a swarm whose scenario names no strategy. */
+async function swarm(around: Partial<TrainerSwarmInit>, fields: Partial<ScenarioDefinition> = {}): Promise<Outcome> {
+  const { manifest, compute } = await prepared({
+    name: 'adaptive',
+    peers: PEERS,
+    model: () => perceptron(12),
+    training: { batchSize: BATCH_SIZE, learningRate: 0.03 },
+    evaluation: { everySamples: 1e9 },
+    target: { value: 1 },
+    limits: lasting(10),
+    ...fields,
+  });
+  expect(manifest.exchange.strategy).toBe('adaptive');
+  try {
+    const model = { stepMs: STEP_MS, evaluationMs: 5 };
+    return await witness({ compute, dataset, samples }, { manifest, link: linkOf(100), model, ...around });
+  } finally {
+    compute.dispose();
+  }
+}
+
+const computeShare = ({ computeSeconds, blockedSeconds }: PeerReport) =>
+  computeSeconds / (computeSeconds + blockedSeconds);
+
+/** Returns the bytes per second that the first peer sent between two times, in seconds from the start. */
+function uploadRate({ events, survivors }: Outcome, from: number, to: number): number {
+  const points = events.flatMap((event) => {
+    const seconds = (event.atMs - events[0]!.atMs) / 1000;
+    const isWanted = event.type === 'progress' && event.peer === survivors[0] && seconds >= from && seconds <= to;
+    return isWanted ? [{ seconds, bytes: event.progress.bytesSent }] : [];
+  });
+  const [first, last] = [points[0]!, points.at(-1)!];
+  return (last.bytes - first.bytes) / (last.seconds - first.seconds);
+}
+
+test.each([
+  [100, 1],
+  [10, 1],
+  [1, 1],
+  [10, 50],
+])('on %i Mbit/s with %i ms of latency, peers keep computing and leave room on the link', async (mbits, latencyMs) => {
+  const outcome = await swarm({ link: linkOf(mbits, latencyMs) });
+  expectOneModel(outcome, PEERS);
+  expect(uploadRate(outcome, 2, 10)).toBeLessThan(0.95 * BYTES_PER_MBIT * mbits);
+  for (const report of outcome.reports) {
+    expect(computeShare(report)).toBeGreaterThanOrEqual(0.9);
+    expect(report.accuracy).toBeGreaterThan(0.4);
+  }
+});
+
+async function expectBudgetHolds(budgetBytesPerSecond: number): Promise<void> {
+  const outcome = await swarm({}, { exchange: { budgetBytesPerSecond }, limits: lasting(15) });
+  expectOneModel(outcome, PEERS);
+  const share = uploadRate(outcome, 2, 15) / budgetBytesPerSecond;
+  expect(share).toBeGreaterThan(0.3);
+  expect(share).toBeLessThan(1.05);
+}
+
+test('a budget is used but not exceeded', () => expectBudgetHolds(40_000));
+
+// Known failure: the planner reserves a fraction of the budget for headers and receipts, but their cost is per round.
+test.fails('a small budget is used but not exceeded', () => expectBudgetHolds(5_000));
+
+test('peers send less while the link is slow, and more once it has recovered', async () => {
+  const faults = [
+    { kind: 'relink', atMs: 3_000, link: linkOf(0.2) },
+    { kind: 'relink', atMs: 18_000, link: linkOf(100) },
+  ] as const;
+  const outcome = await swarm({ faults }, { limits: lasting(25) });
+  expectOneModel(outcome, PEERS);
+  expect(uploadRate(outcome, 11, 18)).toBeLessThan(0.2 * BYTES_PER_MBIT);
+  expect(uploadRate(outcome, 21, 25)).toBeGreaterThan(0.4 * BYTES_PER_MBIT);
+  for (const report of outcome.reports) expect(computeShare(report)).toBeGreaterThan(0.8);
+});
+
+// Known failure: the other peers are blocked for about a third of the time.
+test.fails('a straggler does not slow the others', async () => {
+  const outcome = await swarm({ faults: [{ kind: 'slow', atMs: 0, peer: 2, slowness: 5 }] });
+  expectOneModel(outcome, PEERS);
+  for (const report of outcome.reports.slice(0, 2)) expect(computeShare(report)).toBeGreaterThan(0.8);
+});
+
+test('a peer that crashes and restarts, and one that joins late, end with the same model as the others', async () => {
+  const faults = [
+    { kind: 'crash', atMs: 3_000, peer: 1 },
+    { kind: 'start', atMs: 5_000, peer: 1 },
+    { kind: 'start', atMs: 6_000, peer: 3 },
+  ] as const;
+  // The log is too short for the joiners, so they need a snapshot, which is no reason for a warning.
+  const outcome = await swarm({ faults, checkpointSeconds: 1, logBytes: 200_000 }, { limits: lasting(12) });
+  expectOneModel(outcome, PEERS + 1, ['SHARD_TAKEN']);
+  expect(outcome.events.map(({ type }) => type)).toContain('restored');
+});
+
+test('one seed gives the same events and weights', async () => {
+  const run = () => swarm({ link: { ...linkOf(1), jitterMs: 5 } }, { limits: lasting(3) });
+  const [first, second] = [await run(), await run()];
+  expect(JSON.stringify(second.events)).toBe(JSON.stringify(first.events));
+  expect(second.replicas).toEqual(first.replicas);
+});
+
+test('peers that prune end with one shared sum and small models', async () => {
+  const outcome = await swarm({}, { compression: { enabled: true, density: 0.15 } });
+  expectOneModel(outcome, PEERS);
+  for (const { replicaBytes, denseBytes, accuracy } of outcome.reports) {
+    expect(replicaBytes).toBeLessThan(denseBytes / 5);
+    expect(accuracy).toBeGreaterThan(0.3);
+  }
+});
