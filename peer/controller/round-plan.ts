@@ -87,7 +87,7 @@ function isLongEnough(steps: number, conditions: RoundConditions): boolean {
   const codingMs = denseCodingMs * Math.min(1, relativeCodingCost(isShort ? rate : LEAST_CODED_RATE));
   const overheadMs = (isShort ? SMALL_OVERHEAD : LARGE_OVERHEAD) * roundMs;
   if (isCodingBlocking) return fixedMs + codingMs <= (isShort ? overheadMs : 2 * overheadMs);
-  return fixedMs <= overheadMs && codingMs <= codingLimitMs(roundMs, conditions);
+  return fixedMs <= overheadMs && codingMs <= codingLimitMs(steps, conditions);
 }
 
 /** Returns the rate that the link, the budget and the log allow for a round of this many steps. */
@@ -103,14 +103,15 @@ function linkRate(
 
 /** Lowers a rate until its coding fits in the round. */
 function affordableRate(wanted: number, steps: number, conditions: RoundConditions): number {
-  const limitMs = codingLimitMs(steps * conditions.stepMs, conditions);
+  const limitMs = codingLimitMs(steps, conditions);
   let rate = wanted;
   while (rate > LEAST_CODED_RATE && conditions.denseCodingMs * relativeCodingCost(rate) > limitMs) rate *= 0.9;
   return rate >= MIN_DENSE_RATE ? rate : Math.min(rate, MAX_SPARSE_RATE);
 }
 
-function codingLimitMs(roundMs: number, { isCodingBlocking }: RoundConditions): number {
-  return (isCodingBlocking ? 1 : 2) * LARGE_OVERHEAD * roundMs;
+/** Coding beside the training may take longer, but is not free either, because the two may share processor cores. */
+function codingLimitMs(steps: number, { stepMs, isCodingBlocking }: RoundConditions): number {
+  return (isCodingBlocking ? 1 : 2) * (steps < FEW_STEPS ? SMALL_OVERHEAD : LARGE_OVERHEAD) * steps * stepMs;
 }
 
 function rateOf(bytes: number, parameters: number): number {
