@@ -186,17 +186,20 @@ export class RoundLoop {
     const startMs = clock.nowMs();
     const isAwaited = (peer: PeerName) => members.isAwaited(peer);
     const published = () => inbox.taken.get(identity.origin);
-    const staleness = this.#control.waits ? 1 : config.exchange.staleness;
-    const behind = () => coordinator.isBlocking || source.backlog(published(), isAwaited, clock.nowMs()) >= staleness;
+    const { patienceMs = 0 } = this.#control;
+    const patience = patienceMs > 0 ? [new Timeout(clock, patienceMs)] : [];
+    const staleness = () => (patience[0]?.hasElapsed === false ? 1 : config.exchange.staleness);
+    const behind = () => coordinator.isBlocking || source.backlog(published(), isAwaited, clock.nowMs()) >= staleness();
     // Acknowledge before waiting. Otherwise two peers could wait for each other's acknowledgments.
     if (behind()) inbox.acknowledge();
     const late = new Timeout(clock, LATE_MS);
     while ((behind() || catchUp?.isStale) && this.#reasonToFinish() === null) {
       if (late.hasElapsed) this.#warnOfSlowPeers(published());
       if (this.waiting) await this.absorb();
-      else await firstNotified([inbox.arrivals, source.progress, members.changes, late, ...moves], this.#end);
+      else
+        await firstNotified([inbox.arrivals, source.progress, members.changes, late, ...patience, ...moves], this.#end);
     }
-    late.cancel();
+    for (const timeout of [late, ...patience]) timeout.cancel();
     counters.blocked(clock.nowMs() - startMs);
   }
 

@@ -9,6 +9,8 @@ import { RoundPlanner } from './round-planner.ts';
 
 /** If waiting for the other peers takes more than this fraction of the rounds, some peer is slow, so the waiting stops. */
 const MAX_WAITED_SHARE = 0.1;
+/** One wait takes at most this fraction of a round. */
+const PATIENCE_SHARE = 0.5;
 const WAITED_SMOOTHING = 0.1;
 /** The waiting is tried again after this many rounds, and after twice as many each further time. */
 const FIRST_PAUSE_ROUNDS = 32;
@@ -32,8 +34,8 @@ export class AdaptiveControl implements ExchangeControl {
     this.#waitedShare.add(0);
   }
 
-  get waits(): boolean {
-    return this.#plan.waits;
+  get patienceMs(): number {
+    return this.#plan.waits ? PATIENCE_SHARE * this.#plan.steps * this.#planner.stepMs : 0;
   }
 
   setting(): ExchangeSetting {
@@ -56,7 +58,7 @@ export class AdaptiveControl implements ExchangeControl {
   #limitWaiting(waitedShare: number): void {
     if (this.#roundsToWaiting > 0) this.#roundsToWaiting--;
     if (!this.#plan.waits) return;
-    this.#waitedShare.add(Math.min(waitedShare, 0.5));
+    this.#waitedShare.add(Math.min(waitedShare, PATIENCE_SHARE));
     if (this.#waitedShare.value! <= MAX_WAITED_SHARE) return;
     this.#roundsToWaiting = this.#pauseRounds;
     this.#pauseRounds *= 2;

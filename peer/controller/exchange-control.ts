@@ -26,8 +26,8 @@ export interface ControlComponents {
 export interface ExchangeControl {
   /** Returns the settings for the round that is starting. */
   setting(swarmSamples: number): ExchangeSetting;
-  /** Whether the next round should wait until the other peers have applied the last one. */
-  readonly waits?: boolean;
+  /** How long the next round should wait for the other peers to apply the last one. Defaults to 0. */
+  readonly patienceMs?: number;
   /** Called after each round. */
   ended(output: RoundOutput): void;
 }

@@ -61,7 +61,16 @@ export class LinkEstimate implements Link {
     return this.#bytes === null ? 0 : Math.min(this.#latencyMs, this.#formerLatencyMs);
   }
 
+  /** A round that is overdue lowers the estimate at once, because its confirmation may be far off. */
   get bytesPerMs(): number {
+    const [oldest] = this.#rounds;
+    const transferMs = oldest === undefined ? 0 : this.#components.clock.nowMs() - oldest.atMs - this.latencyMs;
+    return transferMs > 0 && this.#bytes !== null
+      ? Math.min(this.#measuredBytesPerMs, oldest!.bytes / transferMs)
+      : this.#measuredBytesPerMs;
+  }
+
+  get #measuredBytesPerMs(): number {
     return this.#bytes === null ? Number.POSITIVE_INFINITY : this.#bytes / this.#transferMs;
   }
 
@@ -92,7 +101,7 @@ export class LinkEstimate implements Link {
     }
     const deliveryMs = nowMs - round.atMs;
     // What the round's size explains is not latency.
-    const transferMs = this.#bytes === null ? 0 : Math.min(deliveryMs, round.bytes / this.bytesPerMs);
+    const transferMs = this.#bytes === null ? 0 : Math.min(deliveryMs, round.bytes / this.#measuredBytesPerMs);
     const isNewWindow = this.#latencyMs === Number.POSITIVE_INFINITY;
     this.#latencyMs = Math.min(this.#latencyMs, isNewWindow ? deliveryMs - transferMs : deliveryMs);
     const latencyMs = Math.min(this.#latencyMs, this.#formerLatencyMs);

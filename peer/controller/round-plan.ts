@@ -16,6 +16,8 @@ const MAX_STEPS = 64;
 /** Rounds are lengthened to keep this many bits per parameter: up to `FEW_STEPS` for the first, and beyond for the second. */
 const GOOD_RATE = 0.15;
 const LEAST_RATE = 0.02;
+/** What a round costs per receiver besides its payload: the frame's header, a receipt and an acknowledgment. */
+const ROUND_OVERHEAD_BYTES = 96;
 /** Smaller rounds would be mostly headers. */
 const LEAST_BYTES = 200;
 /** The fraction of the time that the work between steps may take, with up to `FEW_STEPS` and with more. */
@@ -97,7 +99,8 @@ function linkRate(
 ): number {
   const budgetPerMs =
     budget === null ? Number.POSITIVE_INFINITY : (BUDGET_SHARE * budget) / 1000 / Math.max(1, receivers);
-  const bytes = Math.min(LINK_SHARE * link.bytesPerMs, budgetPerMs) * Math.max(1, steps * stepMs + fixedMs);
+  const allowed = Math.min(LINK_SHARE * link.bytesPerMs, budgetPerMs) * Math.max(1, steps * stepMs + fixedMs);
+  const bytes = Math.max(1, allowed - ROUND_OVERHEAD_BYTES);
   return Math.min(MAX_RATE, rateOf(Math.min(bytes, logBytes / (receivers + 2)), parameters));
 }
 

@@ -95,7 +95,6 @@ export class RoundPlanner {
       ),
       sentBytesPerSecond: (1000 * receivers * bytesPerRound) / Math.max(1, plan.steps * this.stepMs),
       ageSeconds: delays.delayMs / 1000,
-      residueShare: 0,
     });
   }
 }

@@ -230,8 +230,8 @@ export type PeerEvent = { readonly atMs: number; readonly peer: PeerName } & (
       readonly sentBytesPerSecond: number;
       /** The mean age of updates when they are applied, including their time in the residual. */
       readonly ageSeconds: number;
-      /** The mean fraction of a partition's residual, by L1 norm, that an update leaves unpublished. */
-      readonly residueShare: number;
+      /** The mean fraction of a partition's residual, by L1 norm, that an update leaves unpublished. Not for `adaptive`. */
+      readonly residueShare?: number | undefined;
     }
   /** A majority of the peers' final models meet the target. `atMs` is the time at which this peer stopped training. */
   | { readonly type: 'converged'; readonly swarmSamples: number; readonly bytesSent: number }

@@ -11,7 +11,7 @@ export const adaptive: Strategy = {
   isShared: true,
   isAdjustable: true,
   isAdaptive: true,
-  fixed: { control: 'auto', partitions: 1, warmup: [], staleness: 4 },
+  fixed: { control: 'auto', partitions: 1, warmup: [], staleness: 8 },
   lookahead: 'in-flight',
   settings: partial.settings,
   createPublisher: (components) => {

@@ -152,7 +152,7 @@ export const peerEventSchema: z.ZodType<PeerEvent> = z.discriminatedUnion('type'
     allowedBytesPerSecond: total,
     sentBytesPerSecond: total,
     ageSeconds: total,
-    residueShare: share,
+    residueShare: share.optional(),
   }),
   event('converged', { swarmSamples: total, bytesSent: total }),
   event('finishing', { reason: z.enum(['target', 'samples', 'seconds', 'asked', 'done']) }),

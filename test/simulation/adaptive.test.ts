@@ -75,8 +75,7 @@ async function expectBudgetHolds(budgetBytesPerSecond: number): Promise<void> {
 
 test('a budget is used but not exceeded', () => expectBudgetHolds(40_000));
 
-// Known failure: the planner reserves a fraction of the budget for headers and receipts, but their cost is per round.
-test.fails('a small budget is used but not exceeded', () => expectBudgetHolds(5_000));
+test('a small budget is used but not exceeded', () => expectBudgetHolds(5_000));
 
 test('peers send less while the link is slow, and more once it has recovered', async () => {
   const faults = [
@@ -90,8 +89,7 @@ test('peers send less while the link is slow, and more once it has recovered', a
   for (const report of outcome.reports) expect(computeShare(report)).toBeGreaterThan(0.8);
 });
 
-// Known failure: the other peers are blocked for about a third of the time.
-test.fails('a straggler does not slow the others', async () => {
+test('a straggler does not slow the others', async () => {
   const outcome = await swarm({ faults: [{ kind: 'slow', atMs: 0, peer: 2, slowness: 5 }] });
   expectOneModel(outcome, PEERS);
   for (const report of outcome.reports.slice(0, 2)) expect(computeShare(report)).toBeGreaterThan(0.8);
