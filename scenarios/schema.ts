@@ -151,11 +151,9 @@ export const scenarioSchema = z.strictObject({
       control: exchange.shape.control.default(defaultExchange.control).meta({
         doc: 'With `partial` and `trellis`, `auto` tunes local steps, partitions and density for few bytes. `fixed` keeps them as set.',
       }),
-      budgetBytesPerSecond: exchange.shape.budgetBytesPerSecond
-        .default(defaultExchange.budgetBytesPerSecond)
-        .meta({
-          doc: "Caps each peer's average upload rate, with the `adaptive` strategy or when `control` is `auto`.",
-        }),
+      budgetBytesPerSecond: exchange.shape.budgetBytesPerSecond.default(defaultExchange.budgetBytesPerSecond).meta({
+        doc: "Caps each peer's average upload rate, with the `adaptive` strategy or when `control` is `auto`.",
+      }),
       localSteps: exchange.shape.localSteps
         .default(defaultExchange.localSteps)
         .meta({ doc: 'Optimizer steps between two updates.' }),
@@ -171,11 +169,9 @@ export const scenarioSchema = z.strictObject({
       lookahead: exchange.shape.lookahead.default(defaultExchange.lookahead).meta({
         doc: 'How much of its unsent progress a peer adds to the shared weights while training: `auto`, `recent`, or a factor on the residual.',
       }),
-      contribution: exchange.shape.contribution
-        .default(defaultExchange.contribution)
-        .meta({
-          doc: '`mean` divides each step by the number of peers, `sqrt` by about its square root, and `sum` not at all.',
-        }),
+      contribution: exchange.shape.contribution.default(defaultExchange.contribution).meta({
+        doc: '`mean` divides each step by the number of peers, `sqrt` by about its square root, and `sum` not at all.',
+      }),
       staleness: exchange.shape.staleness
         .default(defaultExchange.staleness)
         .meta({ doc: 'A peer pauses when a receiver is this many of its updates behind.' }),
