@@ -1,8 +1,8 @@
 import {
-  addUnits,
   type LookaheadFactors,
   nextWeights,
   roundTo,
+  sharedWeights,
   syncWeights,
   takeSteps,
   type WeightParts,
@@ -87,7 +87,7 @@ export class LoopWeights {
   shared(offset: number, count: number): Float32Array {
     const { sum, unit } = this.#replica;
     const weights = this.#readStart(offset, count);
-    addUnits(weights, sum.values.subarray(offset, offset + count), unit);
+    sharedWeights(weights, sum.values.subarray(offset, offset + count), unit);
     return weights;
   }
 

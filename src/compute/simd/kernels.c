@@ -90,6 +90,14 @@ void EXPORT(nextWeights)(
   }
 }
 
+void EXPORT(sharedWeights)(int count, float* start, const int* sum, float unit) {
+  // Subtracting the negated change preserves an untouched -0, which adding +0 would not.
+  EACH(i, count) {
+    const v128_t negated = wasm_f32x4_convert_i32x4(wasm_i32x4_neg(LOAD(sum + i)));
+    STORE(start + i, wasm_f32x4_sub(LOAD(start + i), wasm_f32x4_mul(negated, wasm_f32x4_splat(unit))));
+  }
+}
+
 // `takeSteps` followed by `nextWeights`, in one pass.
 int EXPORT(syncWeights)(
   int count, float* handedOut, float* residual, const float* weights, const float* start, const int* sum, float factor,

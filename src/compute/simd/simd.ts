@@ -109,6 +109,16 @@ export function nextWeights(
   });
 }
 
+/** Replaces `start` with `start + sum * unit`. Where the sum is 0, the bits stay as they are. */
+export function sharedWeights(start: Float32Array, sum: Int32Array, unit: number): void {
+  const { kernels, operands } = simd();
+  const [a, b] = operands;
+  forEachTile(start.length, (low, count) => {
+    kernels['sharedWeights']!(count, a.load(start, low, count), b.load(sum, low, count), unit);
+    a.store(start, low, count);
+  });
+}
+
 /** `takeSteps` followed by `nextWeights`, in one pass. */
 export function syncWeights(
   handedOut: Float32Array,
