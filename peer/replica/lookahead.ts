@@ -189,20 +189,23 @@ export class AutoLookahead implements Lookahead {
 }
 
 /**
- * The lookahead of the `adaptive` strategy. This peer's residual stands in for those of the others, and its last update
- * for the updates that are still in flight. Within a round, the local weights move as if the peer trained alone.
+ * The lookahead of the `adaptive` strategy. This peer's residual stands in for those of the others, and its last updates
+ * for those that are still in flight. Within a round, the local weights move as if the peer trained alone.
  */
 export class InFlightLookahead implements Lookahead {
   readonly masksMomentum = false;
   readonly kept = 1;
   readonly ahead: Float32Array;
   readonly #replica: Replica;
+  /** A decaying sum of this peer's updates, over as many rounds as an update takes to arrive. */
+  readonly #inFlight: Float32Array;
   #lastUpdate: Delta | null = null;
   #factor = 1;
   #label = '';
 
   constructor(replica: Replica) {
     this.ahead = new Float32Array(replica.size);
+    this.#inFlight = new Float32Array(replica.size);
     this.#replica = replica;
   }
 
@@ -214,17 +217,21 @@ export class InFlightLookahead implements Lookahead {
     return this.#label;
   }
 
-  beginRound({ members, contribution = 1, isAfterWait, labelSkew }: LookaheadConditions): void {
+  beginRound({ members, delayRounds, contribution = 1, isAfterWait, labelSkew }: LookaheadConditions): void {
     const { residual, unit } = this.#replica;
     const alike = (members - 1) * (1 - labelSkew);
     const ofResidual = pendingFactor(alike, contribution);
     const ofUpdate = isAfterWait ? 0 : IN_FLIGHT_SIMILARITY * alike;
     this.#factor = 1 / contribution;
-    this.#label = `${Number(ofResidual.toFixed(1))} x residual + ${Number(ofUpdate.toFixed(1))} x last update`;
+    this.#label = `${Number(ofResidual.toFixed(1))} x residual + ${Number(ofUpdate.toFixed(1))} x in flight`;
     this.ahead.fill(0);
     addScaled(this.ahead, residual, ofResidual * contribution);
-    if (ofUpdate > 0 && this.#lastUpdate !== null)
-      addInUnits(this.ahead, this.#lastUpdate, ofUpdate * contribution * unit);
+    // An update that is applied one round after it was published makes only the last update count.
+    const kept = 1 - 1 / Math.max(1, delayRounds - 1);
+    if (kept === 0) this.#inFlight.fill(0);
+    else for (let i = 0; i < this.#inFlight.length; i++) this.#inFlight[i]! *= kept;
+    if (this.#lastUpdate !== null) addInUnits(this.#inFlight, this.#lastUpdate, unit);
+    if (ofUpdate > 0) addScaled(this.ahead, this.#inFlight, ofUpdate * contribution);
   }
 
   onStep(step: Float32Array): void {

@@ -82,9 +82,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     changes: [
       {
         path: 'protocols/updates/update-feed.ts',
-        sound: 'for await (const message of channel.messages()) this.#onMessage(message, signal);',
-        broken:
-          'for await (const message of channel.messages()) if (signal.aborted) return; else this.#onMessage(message, signal);',
+        sound: '        this.#onMessage(message, signal);',
+        broken: 'if (signal.aborted) return; else this.#onMessage(message, signal);',
       },
     ],
   },
@@ -132,8 +131,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     changes: [
       {
         path: 'src/sum/update-log.ts',
-        sound: 'while (this.#bytes > this.#maxBytes) this.#evictOldest();',
-        broken: 'while (this.#bytes > 2 * this.#maxBytes) this.#evictOldest();',
+        sound: 'while (this.#bytes > this.maxBytes) this.#evictOldest();',
+        broken: 'while (this.#bytes > 2 * this.maxBytes) this.#evictOldest();',
       },
     ],
   },
