@@ -6,7 +6,7 @@ import { modelAtFault, requireMatchingShapes } from '../src/data/check-sample-sh
 import { dataFieldsOf, taskForData } from '../src/data/task-for-data.ts';
 import { MANIFEST_VERSION, type Manifest, manifestSchema } from '../src/manifest.ts';
 import { DEFAULT_BETA2 } from '../src/optimizers/adamw.ts';
-import { DEFAULT_OPTIMIZER, optimizerOf } from '../src/optimizers/optimizers.ts';
+import { DEFAULT_OPTIMIZER } from '../src/optimizers/optimizers.ts';
 import { check } from './check.ts';
 import { openAt, privateDataPaths, resolveDataPaths } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
@@ -87,11 +87,10 @@ function trainingOf({
   };
 }
 
-function exchangeOf({ exchange: { untrusted, ...exchange }, training, peers }: Scenario): Manifest['exchange'] {
+function exchangeOf({ exchange: { untrusted, ...exchange }, peers }: Scenario): Manifest['exchange'] {
   const { fixed, isAdaptive } = strategyOf(exchange);
   if (isAdaptive) requireAdaptable({ peers, exchange: { ...exchange, untrusted } });
-  const suited = isAdaptive && { contribution: optimizerOf(training).contribution };
-  return { ...exchange, ...fixed, ...suited, ...(untrusted && { untrusted }) };
+  return { ...exchange, ...fixed, ...(untrusted && { untrusted }) };
 }
 
 /**

@@ -16,8 +16,6 @@ export interface OptimizerKind {
    * the learning rate.
    */
   readonly longestStep?: (training: Manifest['training'], parameters: number) => number;
-  /** The scaling of each peer's steps that comes closest to one step on the whole swarm's batch. */
-  readonly contribution: Manifest['exchange']['contribution'];
   /** The default `training` settings for this optimizer. */
   readonly defaults: Partial<Manifest['training']> & { readonly learningRate: number };
 }
@@ -38,7 +36,6 @@ export const optimizers = new Map<string, OptimizerKind>([
       create: (...given) => new Sgd(...given),
       onDevice: deviceSgd(false),
       longestStep: summedGradients,
-      contribution: 'mean',
       defaults: { learningRate: 0.1 },
     },
   ],
@@ -48,7 +45,6 @@ export const optimizers = new Map<string, OptimizerKind>([
       create: (...given) => new Nesterov(...given),
       onDevice: deviceSgd(true),
       longestStep: summedGradients,
-      contribution: 'mean',
       defaults: { learningRate: 0.1 },
     },
   ],
@@ -57,7 +53,6 @@ export const optimizers = new Map<string, OptimizerKind>([
     {
       create: (...given) => new AdamW(...given),
       onDevice: deviceAdam(false),
-      contribution: 'sqrt',
       defaults: { learningRate: 0.003, ...forTransformers },
     },
   ],
@@ -66,7 +61,6 @@ export const optimizers = new Map<string, OptimizerKind>([
     {
       create: (...given) => new Muon(...given),
       onDevice: deviceAdam(true),
-      contribution: 'sqrt',
       defaults: { learningRate: 0.01, ...forTransformers },
     },
   ],

@@ -22,7 +22,6 @@ beforeAll(() => chooseBackend('cpu'));
 
 optimizers.set('toy', {
   create: (layout) => new ToyOptimizer(layout),
-  contribution: 'mean',
   defaults: { learningRate: 0.02 },
 });
 afterAll(() => optimizers.delete('toy'));

@@ -9,7 +9,7 @@ const made: ToyOptimizer[] = [];
 const create = (layout: Layout) => made[made.push(new ToyOptimizer(layout)) - 1]!;
 
 test('a toy optimizer is one file and one line', async () => {
-  optimizers.set('toy', { create, contribution: 'mean', defaults: { learningRate: 0.02 } });
+  optimizers.set('toy', { create, defaults: { learningRate: 0.02 } });
   afterAll(() => optimizers.delete('toy'));
 
   const rounds = 100;
