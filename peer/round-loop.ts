@@ -176,7 +176,8 @@ export class RoundLoop {
 
   /**
    * Enforces the staleness bound. Training pauses while a live subscriber has too many unacknowledged updates, or while
-   * this peer is too far behind another. Received updates are still applied.
+   * this peer is too far behind another. In synchronous rounds it also waits briefly for the other peers' updates.
+   * Received updates are still applied.
    */
   async #enforceStalenessBound(): Promise<void> {
     const { clock, inbox, members, exchange, counters } = this.#components;
@@ -188,12 +189,13 @@ export class RoundLoop {
     const published = () => inbox.taken.get(identity.origin);
     const { patienceMs = 0 } = this.#control;
     const patience = patienceMs > 0 ? [new Timeout(clock, patienceMs)] : [];
-    const staleness = () => (patience[0]?.hasElapsed === false ? 1 : config.exchange.staleness);
-    const behind = () => coordinator.isBlocking || source.backlog(published(), isAwaited, clock.nowMs()) >= staleness();
+    const behind = () =>
+      coordinator.isBlocking || source.backlog(published(), isAwaited, clock.nowMs()) >= config.exchange.staleness;
+    const expectsUpdate = () => patience[0]?.hasElapsed === false && this.#control.expectsUpdate;
     // Acknowledge before waiting. Otherwise two peers could wait for each other's acknowledgments.
     if (behind()) inbox.acknowledge();
     const late = new Timeout(clock, LATE_MS);
-    while ((behind() || catchUp?.isStale) && this.#reasonToFinish() === null) {
+    while ((behind() || expectsUpdate() || catchUp?.isStale) && this.#reasonToFinish() === null) {
       if (late.hasElapsed) this.#warnOfSlowPeers(published());
       if (this.waiting) await this.absorb();
       else

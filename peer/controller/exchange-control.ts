@@ -7,6 +7,7 @@ import type { Inbox } from '../feeds/inbox.ts';
 import type { Members } from '../membership/members.ts';
 import type { Counters } from '../progress/counters.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
+import type { SwarmClock } from '../progress/swarm-clock.ts';
 import type { RoundOutput } from '../replica/hosts/replica-host.ts';
 import type { ExchangeSetting } from '../replica/publishing/publisher.ts';
 
@@ -17,6 +18,7 @@ export interface ControlComponents {
   readonly inbox: Inbox;
   readonly log: UpdateLog;
   readonly source: UpdateSource;
+  readonly swarm: SwarmClock;
   readonly delays: DelayMeter;
   readonly counters: Counters;
   readonly reporter: EventReporter;
@@ -26,8 +28,10 @@ export interface ControlComponents {
 export interface ExchangeControl {
   /** Returns the settings for the round that is starting. */
   setting(swarmSamples: number): ExchangeSetting;
-  /** How long the next round should wait for the other peers to apply the last one. Defaults to 0. */
+  /** How long the next round may wait for the other peers' updates of the last one. Defaults to 0. */
   readonly patienceMs?: number;
+  /** Whether an update that is worth that wait has yet to arrive. */
+  readonly expectsUpdate?: boolean;
   /** Called after each round. */
   ended(output: RoundOutput): void;
 }

@@ -6,10 +6,9 @@ const LINK_SHARE = 0.75;
 /** The fraction of a budget that goes to updates. The rest covers framing, acknowledgments and status messages. */
 export const BUDGET_SHARE = 0.9;
 /** A peer waits for the others after each round only if delivering the round takes at most this fraction of its time. */
-const WAITING_SHARE = 0.06;
-/** Waiting is worthwhile if it still allows this many bits per parameter, or this fraction of what overlapping would. */
-const WAITING_RATE = 1;
-const WAITING_RATE_SHARE = 0.5;
+const WAITING_SHARE = 0.09;
+/** A round that waits must be dense. Link estimates are noisy, so it may need this many times the estimated time. */
+const WAITING_TOLERANCE = 1.3;
 /** Up to this many local steps cost little accuracy, so they are the first remedy for a slow link or a costly sync. */
 const FEW_STEPS = 4;
 const MAX_STEPS = 64;
@@ -67,8 +66,8 @@ export function planRound(conditions: RoundConditions): RoundPlan {
     overlapped,
     rateOf(link.bytesPerMs * (WAITING_SHARE * steps * stepMs - link.latencyMs), parameters),
   );
-  const waits = mayWait && waiting >= Math.min(WAITING_RATE, WAITING_RATE_SHARE * overlapped);
-  const measured = Math.min(waits ? waiting : overlapped, rateOf(link.maxRoundBytes, parameters));
+  const waits = mayWait && overlapped >= MIN_DENSE_RATE && WAITING_TOLERANCE * waiting >= MIN_DENSE_RATE;
+  const measured = Math.min(waits ? Math.max(waiting, MIN_DENSE_RATE) : overlapped, rateOf(link.maxRoundBytes, parameters));
   return { steps, rate: affordableRate(measured, steps, conditions), waits };
 }
 

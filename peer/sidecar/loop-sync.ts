@@ -2,6 +2,7 @@ import type { LookaheadFactors } from '../../src/compute/simd/simd.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
 import { contributionFactor } from '../../src/swarm-config.ts';
+import { isUpdateDue } from '../controller/round-barrier.ts';
 import type { RoundPlan } from '../controller/round-plan.ts';
 import type { RoundPlanner } from '../controller/round-planner.ts';
 import type { Member } from '../membership/member.ts';
@@ -19,8 +20,6 @@ export type OptimizerKind = 'linear' | 'adaptive';
 
 /** Larger models never wait for the other peers, so that a sync costs only the copies. */
 const MAX_WAITING_PARAMETERS = 2 ** 22;
-/** The loop waits only for peers that are at most this many rounds behind. */
-const AWAITED_ROUNDS = 2;
 
 export interface LoopSyncComponents {
   readonly node: SwarmNode;
@@ -112,10 +111,7 @@ export class LoopSync {
     const { node, clock, background, planner, priority } = this.#components;
     const { members } = node;
     const step = node.metrics.swarm.own;
-    const isDue = ({ status, samples }: Member) =>
-      (status?.state === 'ready' || status?.state === 'training') &&
-      samples < step &&
-      samples >= step - AWAITED_ROUNDS * steps;
+    const isDue = (member: Member) => isUpdateDue(member, step, steps);
     const startMs = clock.nowMs();
     priority.release();
     const timeout = new Timeout(clock, steps * planner.stepMs);
