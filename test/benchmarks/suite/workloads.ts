@@ -48,8 +48,8 @@ const resnet: SimulatedWorkload = {
   name: 'resnet',
   title: 'ResNet-8, CIFAR-10',
   metric: 'accuracy',
-  batchSize: 64,
-  samples: 100_000,
+  batchSize: 32,
+  samples: 40_960,
   trainingSetSize: 50_000,
   scenario: ({ cifar }) => ({ model: 'resnet-8', data: { kind: 'cifar10', path: cifar ?? null, test: 2000 } }),
 };
@@ -62,7 +62,7 @@ export const workloads: readonly Workload[] = [
     name: 'resnet-16-peers',
     title: 'ResNet-8, 16 peers',
     peers: 16,
-    batchSize: 16,
+    batchSize: 8,
     seeds: [1],
     links: [10],
     synchronousOf: resnet.name,
@@ -89,7 +89,7 @@ export const workloads: readonly Workload[] = [
       model: ({ sampleShape: [context], outputShape }) =>
         transformer({ vocabulary: outputShape.at(-1)!, context: context!, width: 64, heads: 4, blocks: 2 }),
       data: { kind: 'text', path: text!, context: 32, test: 1024 },
-      training: { optimizer: 'adamw', learningRate: 0.01, schedule: 'cosine' },
+      training: { optimizer: 'adamw', learningRate: 0.005, warmup: 0.1, schedule: 'cosine' },
     }),
   },
   {
