@@ -71,6 +71,19 @@ const tensorFlow: Plugin = {
   },
 };
 
+/** Loads the optional native addon of WebRTC with `require`, so that it is needed only once WebRTC is used. */
+const optionalAddon: Plugin = {
+  name: 'node-datachannel is optional',
+  setup(builder) {
+    builder.onResolve({ filter: /^node-datachannel/ }, ({ path, namespace }) =>
+      namespace === 'optional' ? { path, external: true } : { path, namespace: 'optional' },
+    );
+    builder.onLoad({ filter: /./, namespace: 'optional' }, ({ path }) => ({
+      contents: `module.exports = require('${path}');`,
+    }));
+  },
+};
+
 /** Returns the definition of `urlOfModule` for an output file. See `placed`. */
 function places(path: string, text: string): string {
   if (!text.includes('urlOfModule')) return '';
@@ -120,7 +133,8 @@ async function sharedCode(text: string): Promise<string> {
 /** Throws if an export is reassigned, because `require` copies the value once. */
 function requireConstant(text: string, names: string): void {
   for (const [name] of names.matchAll(/[\w$]+(?= as |,|$)/g)) {
-    const sign = /(?:=(?![=>])|\+\+|--|(?:[-+*/%|&^]|<<|>>|\?\?|\|\||&&)=)/.source;
+    // A string in capitals is an error's class field, such as `code="ERR_TIMEOUT"`.
+    const sign = /(?:=(?![=>]|"[A-Z_]+")|\+\+|--|(?:[-+*/%|&^]|<<|>>|\?\?|\|\||&&)=)/.source;
     const changes = text.match(new RegExp(`(?<![\\w$.#])${name.replaceAll('$', '\\$')}${sign}`, 'g')) ?? [];
     if (changes.length > 1) throw new Error(`${name} is exported and reassigned: export a function that returns it`);
   }
@@ -140,6 +154,7 @@ async function bundleSidecar(): Promise<void> {
     platform: 'node',
     target: 'node20',
     external: ['msgpackr-extract'],
+    plugins: [optionalAddon],
     banner: {
       js: "import { createRequire as requireAt } from 'node:module';const require = requireAt(import.meta.url);",
     },
@@ -148,6 +163,18 @@ async function bundleSidecar(): Promise<void> {
     minifySyntax: true,
     logLevel: 'warning',
   });
+}
+
+/** Copies this platform's WebRTC addon next to the sidecar. On other platforms, the sidecar stays relayed. */
+function copyAddonToSidecar(): void {
+  const target = 'python/src/murmuration/node_modules';
+  mkdirSync(target, { recursive: true });
+  const parts = ['package.json', 'LICENSE', 'dist/cjs'].map((part) => `node-datachannel/${part}`);
+  for (const path of [...parts, '@node-datachannel', 'detect-libc']) {
+    const source = join('node_modules', path);
+    // Existing files are kept, because a running sidecar may have loaded the addon.
+    if (existsSync(source)) cpSync(source, join(target, path), { recursive: true, force: false });
+  }
 }
 
 const { outputFiles, metafile } = await build({
@@ -161,7 +188,7 @@ const { outputFiles, metafile } = await build({
   platform: 'node',
   target: 'node20',
   external: separate,
-  plugins: [placed, tensorFlow],
+  plugins: [placed, tensorFlow, optionalAddon],
   legalComments: 'none',
   // Smaller files load faster. Identifiers are kept so that profiles stay readable.
   minifyWhitespace: true,
@@ -187,6 +214,7 @@ cpSync(kernels, join(made, kernels), { recursive: true, preserveTimestamps: true
 const external = 'runner/compare/external';
 cpSync(`${external}/train.py`, join(made, external, 'train.py'));
 await bundleSidecar();
+copyAddonToSidecar();
 chmodSync(join(made, 'bin/murmur.js'), 0o755);
 if (existsSync('dist')) renameSync('dist', join(staging, 'former'));
 renameSync(made, 'dist');

@@ -25,7 +25,13 @@ export interface ChannelOptions {
   /** An incoming message longer than this aborts the channel before it is buffered. */
   readonly maxMessageBytes: number;
   readonly signal?: AbortSignal;
+  /** Whether the opener resumes after a reset. The network then resets a relayed channel once it has a direct path. */
+  readonly isResumable?: boolean;
 }
+
+/** How two peers are connected. */
+export const paths = ['direct', 'relayed'] as const;
+export type Path = (typeof paths)[number];
 
 /** Byte counts at the transport level, including encryption, multiplexing and control traffic. */
 export interface Traffic {
@@ -53,6 +59,10 @@ export interface Network {
   readonly addresses: readonly string[];
   /** The currently connected peers. */
   readonly connected: ReadonlySet<PeerName>;
+  /** Returns the best current path to a peer, or null if it is not connected. */
+  pathTo(peer: PeerName): Path | null;
+  /** Returns whether a peer is known to have exited. If only the path to it has failed, it may still be training. */
+  hasExited(peer: PeerName): boolean;
   traffic(): Traffic;
   /** Binds the listening addresses. Throws ADDRESS_UNAVAILABLE. */
   start(): Promise<void>;

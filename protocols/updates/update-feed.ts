@@ -155,7 +155,7 @@ export class UpdateFeed {
   /** Opens the channel. Returns null as soon as `signal` aborts, because opening can hang if the source is frozen. */
   async #open(signal: AbortSignal): Promise<Channel | null> {
     const { source, maxMessageBytes } = this.#init;
-    const opening = this.#network.open(source, UPDATES_PROTOCOL, { maxMessageBytes });
+    const opening = this.#network.open(source, UPDATES_PROTOCOL, { maxMessageBytes, isResumable: true });
     const channel = await Promise.race([opening, aborted(signal)]);
     if (channel === null) {
       opening.then(

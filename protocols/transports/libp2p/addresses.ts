@@ -2,29 +2,59 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 
-const HOSTS = ['ip4', 'ip6', 'dns', 'dns4', 'dns6'];
+const HOST = '(ip4|ip6|dns|dns4|dns6)';
+const TCP = new RegExp(`^${HOST} tcp( p2p)?$`);
+const CIRCUIT = new RegExp(`^${HOST} tcp p2p p2p-circuit p2p$`);
 
 /** Parses an address like `/ip4/1.2.3.4/tcp/5000`, with an optional `/p2p/<peer>`. Throws CONFIG_INVALID. */
 export function parseAddress(address: string, field: string): Multiaddr {
+  return parse(address, field, isTcp);
+}
+
+/** Like `parseAddress`, but also accepts `<relay>/p2p/<relay ID>/p2p-circuit/p2p/<peer>`. */
+export function parseDialAddress(address: string, field: string): Multiaddr {
+  return parse(address, field, (parsed) => isTcp(parsed) || CIRCUIT.test(protocolsOf(parsed)));
+}
+
+function parse(address: string, field: string, isSupported: (parsed: Multiaddr) => boolean): Multiaddr {
   let problem = 'only TCP addresses are supported';
   try {
     const parsed = multiaddr(address);
-    const [host, transport, peer, ...rest] = parsed.getComponents().map(({ name }) => name);
-    const tcp = HOSTS.includes(host ?? '') && transport === 'tcp';
-    if (tcp && (peer ?? 'p2p') === 'p2p' && rest.length === 0) return parsed;
+    if (isSupported(parsed)) return parsed;
   } catch (error) {
     problem = (error as Error).message;
   }
-  const hint = 'use /ip4/<address>/tcp/<port>';
+  const hint = 'use host:port or /ip4/<address>/tcp/<port>';
   throw new MurmurError({ code: 'CONFIG_INVALID', field, problem: `${address}: ${problem}`, hint });
 }
 
-/** Returns the peer ID in an address, if it has one. */
+export function isTcp(address: Multiaddr): boolean {
+  return TCP.test(protocolsOf(address));
+}
+
+export function isCircuit(address: Multiaddr): boolean {
+  return address.getComponents().some(({ name }) => name === 'p2p-circuit');
+}
+
+/** Returns the peer ID at the end of an address, if it has one. */
 export function nameIn(address: Multiaddr): PeerName | undefined {
-  return address.getComponents().find(({ name }) => name === 'p2p')?.value;
+  const last = address.getComponents().at(-1);
+  return last?.name === 'p2p' ? last.value : undefined;
 }
 
 export function withoutName(address: Multiaddr): Multiaddr {
-  const name = nameIn(address);
-  return name === undefined ? address : address.decapsulate(`/p2p/${name}`);
+  return nameIn(address) === undefined ? address : multiaddr(address.getComponents().slice(0, -1));
+}
+
+/** Returns the host and the port at the start of a TCP or circuit address. */
+export function hostAndPortOf(address: Multiaddr): { host: string; port: number } {
+  const [host, port] = address.getComponents();
+  return { host: host?.value ?? '', port: Number(port?.value) };
+}
+
+function protocolsOf(address: Multiaddr): string {
+  return address
+    .getComponents()
+    .map(({ name }) => name)
+    .join(' ');
 }

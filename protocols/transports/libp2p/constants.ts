@@ -79,3 +79,12 @@ export const EXCHANGED_PEERS = 4;
  * Half the size would cost a window update per message, and a fifth of the throughput for 64 kB frames.
  */
 export const CHUNK_BYTES = 131_026;
+
+/** Interval between heartbeats on a connection to another host. */
+export const HEARTBEAT_MS = 1_000;
+/**
+ * A connection to another host is aborted if nothing arrives for this long. The timeout grows with the number of
+ * connections, because many handshakes can keep a peer busy, and needless reconnects would add to them.
+ */
+export const PATH_TIMEOUT_MS = 4_500;
+export const PATH_TIMEOUT_MS_PER_CONNECTION = 100;

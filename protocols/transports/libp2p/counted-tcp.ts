@@ -8,20 +8,27 @@ import { type ByteSink, gatherWrites } from './gathered-writes.ts';
 const PACKET_BYTES = 1_448;
 const HEAD_BYTES = 14 + 20 + 32;
 
-/** Counts the bytes on one node's TCP sockets, including handshakes, encryption, multiplexing and control traffic. */
+type ByteCounts = Pick<Socket, 'bytesRead' | 'bytesWritten'>;
+
+/** Counts the bytes on one node's connections, including handshakes, encryption, multiplexing and control traffic. */
 export class SocketCounter {
-  readonly #sockets = new Set<Socket>();
+  readonly #sockets = new Set<ByteCounts>();
   #closedSent = 0;
   #closedReceived = 0;
   #packets = 0;
 
   watch(socket: Socket): void {
+    socket.once('close', this.track(socket));
+  }
+
+  /** Counts a connection of any transport. Returns the function to call when it has closed. */
+  track(socket: ByteCounts): () => void {
     this.#sockets.add(socket);
-    socket.once('close', () => {
+    return () => {
       this.#sockets.delete(socket);
       this.#closedSent += socket.bytesWritten;
       this.#closedReceived += socket.bytesRead;
-    });
+    };
   }
 
   /** Estimates the packets for one write, assuming that it is sent separately and triggers one TCP acknowledgment. */

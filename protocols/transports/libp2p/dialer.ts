@@ -4,8 +4,9 @@ import type { PeerName } from '../../../src/sum/origin.ts';
 import { sleep } from '../../../src/support/clock.ts';
 import { linkedAbort } from '../../../src/support/linked-abort.ts';
 import { systemClock } from '../../../src/support/system-clock.ts';
-import { nameIn, withoutName } from './addresses.ts';
+import { isCircuit, nameIn, withoutName } from './addresses.ts';
 import { CONNECT_HEAD_START_MS, DIAL_TIMEOUT_MS, HANDSHAKE_HEAD_START_MS } from './constants.ts';
+import { pathOf } from './paths.ts';
 
 /** The parts of a libp2p node that the dialer uses. */
 export interface DialerComponents {
@@ -47,8 +48,11 @@ export class Dialer {
    * throws an AggregateError.
    */
   async dial(addresses: readonly Multiaddr[], signal?: AbortSignal): Promise<PeerName> {
-    const connected = this.#connected(addresses);
-    if (connected !== undefined) return connected;
+    return this.#connected(addresses) ?? this.dialAgain(addresses, signal);
+  }
+
+  /** Like `dial`, but opens a new connection even if the peer is connected. */
+  async dialAgain(addresses: readonly Multiaddr[], signal?: AbortSignal): Promise<PeerName> {
     const race = linkedAbort(this.#stopping.signal);
     const abortDials = () => race.abort();
     if (signal?.aborted) abortDials();
@@ -101,13 +105,32 @@ export class Dialer {
     const onProgress = ({ type }: { type: string }) => {
       if (type === CONNECTED) onConnected();
     };
-    const connection = await this.#connect(address, { signal: race.signal, onProgress });
+    const options = { signal: race.signal, onProgress };
+    const connection = await (isCircuit(address)
+      ? this.#connectRelayed(address, options)
+      : this.#connect(address, options));
     const isLate = race.signal.aborted;
     if (isLate || this.#isDuplicate(connection))
       connection.abort(new Error('another connection was established first'));
     if (isLate) throw new Error('the dial was canceled');
     race.abort();
     return connection.remotePeer.toString();
+  }
+
+  async #connectRelayed(address: Multiaddr, { signal, onProgress }: DialOptions): Promise<Connection> {
+    // libp2p would dial the relay at every address that it has ever reported.
+    const relay = await this.dial([address.decapsulate('/p2p-circuit')], signal);
+    if (relay === this.#self) throw new Error('this peer is that relay itself');
+    // The established connection keeps listening to the dial's signal, so that signal must not abort afterward.
+    const handshake = new AbortController();
+    const abort = () => handshake.abort();
+    signal.addEventListener('abort', abort);
+    try {
+      signal.throwIfAborted();
+      return await this.#connect(address, { signal: handshake.signal, onProgress });
+    } finally {
+      signal.removeEventListener('abort', abort);
+    }
   }
 
   async #connect(address: Multiaddr, options: DialOptions): Promise<Connection> {
@@ -129,11 +152,18 @@ export class Dialer {
     throw new Error('this peer is listening on that address itself');
   }
 
-  /** Returns whether a concurrent dial has already connected to the same peer through another address. */
+  /** Returns whether a concurrent dial has already connected to the same peer through another address, as directly. */
   #isDuplicate(connection: Connection): boolean {
     const all = this.#components.connectionManager.getConnections(connection.remotePeer);
-    return all.some(
-      ({ id, status, direction }) => id !== connection.id && status === 'open' && direction === 'outbound',
-    );
+    return all
+      .filter(({ id, status, direction }) => id !== connection.id && status === 'open' && direction === 'outbound')
+      .some((other) => pathOf(other) === 'direct' || pathOf(connection) === 'relayed');
   }
+}
+
+/** Extracts a one-line cause from an error. libp2p wraps the cause in its own advice and a stack trace. */
+export function causeOf(error: unknown): string {
+  if (error instanceof AggregateError) return [...new Set(error.errors.map(causeOf))].join(', ');
+  const text = error instanceof Error ? error.message : String(error);
+  return /Error: (.+)/.exec(text)?.[1] ?? text.split('\n')[0]!;
 }

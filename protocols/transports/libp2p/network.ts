@@ -1,12 +1,7 @@
-import { noise } from '@chainsafe/libp2p-noise';
 import { generateKeyPair } from '@libp2p/crypto/keys';
-import { type GossipSub, type GossipSubComponents, gossipsub } from '@libp2p/gossipsub';
-import { type Identify, identify } from '@libp2p/identify';
-import type { ConnectionGater, Libp2p, PeerId, PrivateKey } from '@libp2p/interface';
+import type { Connection, Libp2p, Stream } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
-import { preSharedKey } from '@libp2p/pnet';
-import { yamux } from '@libp2p/yamux';
-import { createLibp2p, type Libp2pOptions } from 'libp2p';
+import { createLibp2p } from 'libp2p';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 import {
@@ -14,48 +9,28 @@ import {
   type Channel,
   type ChannelOptions,
   type Network,
+  type Path,
   type Signer,
   streamClosed,
   type Traffic,
 } from '../../network.ts';
+import { STATUS_MAX_ADDRESSES } from '../../status/constants.ts';
 import { TrafficMeter } from '../../traffic.ts';
-import { parseAddress } from './addresses.ts';
-import { limitConnects } from './connect-limit.ts';
+import { parseAddress, parseDialAddress } from './addresses.ts';
+import { ConnectedPeers } from './connected-peers.ts';
 import * as limits from './constants.ts';
-import { countedTcp, SocketCounter } from './counted-tcp.ts';
-import { Dialer } from './dialer.ts';
-import { limitFailedHandshakes } from './failed-handshakes.ts';
+import { SocketCounter } from './counted-tcp.ts';
+import { causeOf } from './dialer.ts';
 import { Gossip } from './gossip.ts';
-import { GossipLinks } from './gossip-links.ts';
-import { gossipOptions } from './gossip-options.ts';
 import { type KeyComparison, KeyProbe } from './key-probe.ts';
 import { KeySigner } from './key-signer.ts';
-import { OwnAddresses } from './own-addresses.ts';
-import { withRareWindowUpdates } from './rare-window-updates.ts';
-import { formatSharedKey } from './shared-key.ts';
+import { type Libp2pNetworkInit, nodeOptions, type Services } from './node-options.ts';
+import { PathMonitor } from './path-monitor.ts';
+import { byPreference, pathOf } from './paths.ts';
+import { MAX_NAMED_RELAYS, RELAY_BYTES_PER_SECOND } from './relay/constants.ts';
+import { Relaying } from './relay/relaying.ts';
 import { StreamChannel } from './stream-channel.ts';
 import { StreamMeter } from './stream-meter.ts';
-
-type Services = {
-  addresses: OwnAddresses;
-  dialer: Dialer;
-  identify: Identify;
-  links: GossipLinks;
-  gossip: GossipSub;
-};
-
-export interface Libp2pNetworkInit {
-  /** Listen addresses, such as `/ip4/0.0.0.0/tcp/0` for any free port. Empty for a peer that only dials out. */
-  readonly listen: readonly string[];
-  /** Addresses to advertise instead of the listen addresses, for a peer behind a proxy or NAT. */
-  readonly announce?: readonly string[];
-  /** The peer's identity key. Defaults to a new Ed25519 key. */
-  readonly privateKey?: PrivateKey;
-  /** A 32-byte pre-shared key that every peer must have to connect. By default, no key is required. */
-  readonly sharedKey?: Uint8Array | null;
-  /** Allowlist of peer names. By default, any peer may connect. */
-  readonly allowed?: ReadonlySet<PeerName> | null;
-}
 
 export interface ProbingNetwork extends Network {
   /** Compares this peer's pre-shared key with that of the listener at `address`, without joining it. */
@@ -69,28 +44,52 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit): Promise<Prob
   for (const address of init.announce ?? []) parseAddress(address, '--announce');
   const meter = new TrafficMeter();
   const privateKey = init.privateKey ?? (await generateKeyPair('Ed25519'));
-  const options = libp2pOptions({ ...init, privateKey }, counter);
+  const relaying = relayingOf(init, counter);
+  const options = nodeOptions({ ...init, privateKey }, counter, relaying);
   const node = await createLibp2p({ ...options, metrics: () => new StreamMeter(meter) });
-  return new Libp2pNetwork(node, { counter, meter, signer: new KeySigner(privateKey) }, init);
+  await relaying?.attach(node);
+  return new Libp2pNetwork({ node, counter, meter, relaying, signer: new KeySigner(privateKey) }, init);
+}
+
+/** Returns null for a node without a key, which must not relay for strangers. Throws CONFIG_INVALID. */
+function relayingOf(init: Libp2pNetworkInit, counter: SocketCounter): Relaying | null {
+  const { listen, sharedKey, dedicatedRelay, onWarning = () => {} } = init;
+  const relays = [...new Set(init.relays)].map((address) => parseAddress(address, '--relay'));
+  const invalid = (problem: string, hint: string) =>
+    new MurmurError({ code: 'CONFIG_INVALID', field: '--relay', problem, hint });
+  if (relays.length > MAX_NAMED_RELAYS)
+    throw invalid(`got ${relays.length} relays`, `name at most ${MAX_NAMED_RELAYS}`);
+  if (!sharedKey && relays.length > 0) throw invalid('a relay serves only peers with its key', 'also pass the key');
+  const bytesPerSecond = dedicatedRelay?.bytesPerSecond ?? RELAY_BYTES_PER_SECOND;
+  return sharedKey ? new Relaying({ listen, relays, bytesPerSecond, counter, onWarning }) : null;
+}
+
+interface NetworkComponents {
+  readonly node: Libp2p<Services>;
+  readonly counter: SocketCounter;
+  readonly meter: TrafficMeter;
+  readonly relaying: Relaying | null;
+  readonly signer: Signer;
 }
 
 class Libp2pNetwork implements ProbingNetwork {
   readonly self: PeerName;
   readonly signer: Signer;
-  readonly connected = new Set<PeerName>();
   readonly #node: Libp2p<Services>;
   readonly #counter: SocketCounter;
   readonly #meter: TrafficMeter;
   readonly #listen: readonly string[];
   readonly #gossip: Gossip;
   readonly #keyProbe: KeyProbe;
-  readonly #connectionListeners: ((peer: PeerName, connected: boolean) => void)[] = [];
+  readonly #relaying: Relaying | null;
+  readonly #monitor: PathMonitor;
+  readonly #peers: ConnectedPeers;
+  readonly #resumable = new WeakSet<Stream>();
   readonly #handlersReady: Promise<void>[] = [];
   #stopped: Promise<void> | null = null;
 
   constructor(
-    node: Libp2p<Services>,
-    { counter, meter, signer }: { counter: SocketCounter; meter: TrafficMeter; signer: Signer },
+    { node, counter, meter, relaying, signer }: NetworkComponents,
     { listen, sharedKey = null }: Libp2pNetworkInit,
   ) {
     this.self = node.peerId.toString();
@@ -99,15 +98,32 @@ class Libp2pNetwork implements ProbingNetwork {
     this.#counter = counter;
     this.#meter = meter;
     this.#listen = listen;
+    this.#relaying = relaying;
+    this.#monitor = new PathMonitor(node);
     this.#keyProbe = new KeyProbe(node.logger, sharedKey);
     // Create this before adding the listeners below, so that anything they publish also reaches the new neighbor.
     this.#gossip = new Gossip(node);
-    node.addEventListener('peer:connect', ({ detail }) => this.#connectionChanged(detail.toString(), true));
-    node.addEventListener('peer:disconnect', ({ detail }) => this.#connectionChanged(detail.toString(), false));
+    this.#peers = new ConnectedPeers(node, this.#monitor);
+    node.addEventListener('connection:open', ({ detail }) => this.#leaveRelay(detail));
+  }
+
+  get connected(): ReadonlySet<PeerName> {
+    return this.#peers.names;
   }
 
   get addresses(): readonly string[] {
-    return this.#node.services.addresses.all();
+    const circuits = (this.#relaying?.relays ?? []).map((relay) => `${relay}/p2p-circuit/p2p/${this.self}`);
+    const own = this.#node.services.addresses.all();
+    return circuits.length === 0 ? own : [...own.slice(0, STATUS_MAX_ADDRESSES - circuits.length), ...circuits];
+  }
+
+  pathTo(peer: PeerName): Path | null {
+    const [best] = this.#connectionsTo(peer);
+    return best === undefined ? null : pathOf(best);
+  }
+
+  hasExited(peer: PeerName): boolean {
+    return this.#peers.hasExited(peer);
   }
 
   traffic(): Traffic {
@@ -116,16 +132,18 @@ class Libp2pNetwork implements ProbingNetwork {
   }
 
   async start(): Promise<void> {
-    await Promise.all(this.#handlersReady);
+    await Promise.all([...this.#handlersReady, this.#monitor.start()]);
     try {
       await this.#node.start();
     } catch (error) {
+      this.#monitor.stop();
       const hint = 'choose another --listen address, or port 0 for any free port';
       const problem = causeOf(error);
       throw new MurmurError({ code: 'ADDRESS_UNAVAILABLE', address: this.#listen.join(', '), problem, hint });
     }
     this.#node.services.addresses.confirm();
     this.#gossip.start();
+    this.#relaying?.connect();
   }
 
   stop(): Promise<void> {
@@ -134,12 +152,11 @@ class Libp2pNetwork implements ProbingNetwork {
   }
 
   async dial(addresses: string | readonly string[], signal?: AbortSignal): Promise<PeerName> {
-    const targets = [...new Set([addresses].flat())].map((address) => parseAddress(address, '--join'));
+    const targets = [...new Set([addresses].flat())].map((address) => parseDialAddress(address, '--join'));
     try {
       return await this.#node.services.dialer.dial(targets, signal);
     } catch (error) {
-      const { errors } = error as AggregateError;
-      const problem = errors.length === 0 ? 'no address was given' : [...new Set(errors.map(causeOf))].join(', ');
+      const problem = targets.length === 0 ? 'no address was given' : causeOf(error);
       const hint =
         'check that a peer is listening there, that no firewall blocks it, and that both use the same --key (or none)';
       throw new MurmurError({ code: 'JOIN_FAILED', address: targets.join(', '), problem, hint });
@@ -147,7 +164,7 @@ class Libp2pNetwork implements ProbingNetwork {
   }
 
   compareKeys(address: string, signal: AbortSignal): Promise<KeyComparison> {
-    return this.#keyProbe.compare(parseAddress(address, '--join'), signal);
+    return this.#keyProbe.compare(parseDialAddress(address, '--join'), signal);
   }
 
   disconnect(peer: PeerName): void {
@@ -165,13 +182,12 @@ class Libp2pNetwork implements ProbingNetwork {
   }
 
   async open(peer: PeerName, protocol: string, options: ChannelOptions): Promise<Channel> {
-    if (!this.connected.has(peer)) throw streamClosed(peer, 'not connected');
-    // Try the newest connection first. After a remote host loses power, its old connection can still look open.
-    const connections = this.#node.getConnections(peerIdFromString(peer)).filter(({ status }) => status === 'open');
     let problem = 'not connected';
-    for (const connection of connections.reverse()) {
+    for (const connection of this.#connectionsTo(peer)) {
       try {
         const stream = await connection.newStream(protocol, { maxOutboundStreams: limits.MAX_STREAMS });
+        if (options.isResumable) this.#resumable.add(stream);
+        if (this.pathTo(peer) !== pathOf(connection)) this.#leaveRelay(connection);
         return new StreamChannel(peer, stream, options);
       } catch (error) {
         problem = `could not open a ${protocol} stream: ${causeOf(error)}`;
@@ -192,82 +208,30 @@ class Libp2pNetwork implements ProbingNetwork {
   }
 
   onConnection(listener: (peer: PeerName, connected: boolean) => void): void {
-    this.#connectionListeners.push(listener);
+    this.#peers.onChange(listener);
   }
 
   /** Closes connections before stopping the node, because a stopped node emits no disconnect events. */
   async #shutDown(): Promise<void> {
+    this.#monitor.stop();
+    this.#relaying?.stop();
     this.#node.services.dialer.stop();
     const connections = this.#node.getConnections();
     await Promise.all(connections.map((connection) => connection.close().catch((error) => connection.abort(error))));
     await this.#node.stop();
   }
 
-  #connectionChanged(peer: PeerName, connected: boolean): void {
-    if (connected) this.connected.add(peer);
-    else this.connected.delete(peer);
-    for (const listener of this.#connectionListeners) listener(peer, connected);
+  #connectionsTo(peer: PeerName): Connection[] {
+    return this.connected.has(peer) ? byPreference(this.#node.getConnections(peerIdFromString(peer))) : [];
   }
-}
 
-const multiplexer = yamux({
-  maxEarlyStreams: limits.MAX_EARLY_STREAMS,
-  maxInboundStreams: limits.MAX_INBOUND_STREAMS,
-  streamOptions: { maxStreamWindowSize: limits.MAX_WINDOW_BYTES },
-});
-
-function libp2pOptions(
-  init: Libp2pNetworkInit & { readonly privateKey: PrivateKey },
-  counter: SocketCounter,
-): Libp2pOptions<Services> {
-  return {
-    start: false,
-    privateKey: init.privateKey,
-    addresses: { listen: [...init.listen], announce: [...(init.announce ?? [])] },
-    transports: [(components) => limitConnects(limitFailedHandshakes(countedTcp(counter)(components)))],
-    ...(init.sharedKey && { connectionProtector: preSharedKey({ psk: Buffer.from(formatSharedKey(init.sharedKey)) }) }),
-    ...(init.allowed && { connectionGater: gaterOf(init.allowed) }),
-    connectionEncrypters: [noise()],
-    streamMuxers: [() => withRareWindowUpdates(multiplexer())],
-    connectionManager: {
-      maxConnections: limits.MAX_CONNECTIONS,
-      inboundConnectionThreshold: limits.MAX_CONNECTIONS_PER_HOST_SECOND,
-      dialTimeout: limits.DIAL_TIMEOUT_MS,
-      addressDialTimeout: limits.DIAL_TIMEOUT_MS,
-      inboundUpgradeTimeout: limits.DIAL_TIMEOUT_MS,
-      maxIncomingPendingConnections: limits.MAX_CONNECTIONS_PER_HOST_SECOND,
-      outboundStreamProtocolNegotiationTimeout: limits.OPEN_TIMEOUT_MS,
-      inboundStreamProtocolNegotiationTimeout: limits.OPEN_TIMEOUT_MS,
-    },
-    connectionMonitor: {
-      pingInterval: limits.PROBE_INTERVAL_MS,
-      pingTimeout: { minTimeout: limits.PROBE_TIMEOUT_MS, maxTimeout: limits.PROBE_TIMEOUT_MS },
-    },
-    services: {
-      addresses: (components) => new OwnAddresses(components),
-      dialer: (components) => new Dialer(components),
-      // Gossip never discovers a peer whose identify exchange times out, even if the connection stays open.
-      identify: identify({ timeout: limits.OPEN_TIMEOUT_MS }),
-      links: (components) => new GossipLinks(components),
-      gossip: (components) => gossipsub(gossipOptions)(throughLinks(components)),
-    },
-  };
-}
-
-/** Enforces the allowlist right after the encryption handshake, which reveals the peer's name and nothing else. */
-function gaterOf(allowed: ReadonlySet<PeerName>): ConnectionGater {
-  const denies = (peer: PeerId) => !allowed.has(peer.toString());
-  return { denyInboundEncryptedConnection: denies, denyOutboundEncryptedConnection: denies };
-}
-
-/** Returns the node components for the gossipsub router, with its streams managed by `GossipLinks`. */
-function throughLinks(components: GossipSubComponents & { links: GossipLinks }): GossipSubComponents {
-  const { privateKey, peerId, peerStore, connectionManager, logger, links, registrar } = components;
-  return { privateKey, peerId, peerStore, connectionManager, logger, registrar: links.wrapRegistrar(registrar) };
-}
-
-/** Extracts a one-line cause from an error. libp2p wraps the cause in its own advice and a stack trace. */
-function causeOf(error: unknown): string {
-  const text = error instanceof Error ? error.message : String(error);
-  return /Error: (.+)/.exec(text)?.[1] ?? text.split('\n')[0]!;
+  /** If a peer is connected directly, resets its resumable channels through relays, so that they reopen directly. */
+  #leaveRelay({ remotePeer }: Connection): void {
+    const connections = this.#node.getConnections(remotePeer);
+    const relayed = connections.filter((connection) => pathOf(connection) === 'relayed');
+    if (relayed.length === connections.length) return;
+    for (const stream of relayed.flatMap(({ streams }) => streams)) {
+      if (this.#resumable.has(stream)) stream.abort(new Error('a direct connection is available'));
+    }
+  }
 }

@@ -1,7 +1,7 @@
 import { BlockList } from 'node:net';
 import type { PeerId } from '@libp2p/interface';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
-import { withoutName } from './addresses.ts';
+import { hostAndPortOf, withoutName } from './addresses.ts';
 
 /** The parts of a libp2p node that are needed to list its addresses. */
 export interface OwnAddressesComponents {
@@ -41,6 +41,11 @@ export class OwnAddresses {
     const announced = addressManager.getAnnounceAddrs();
     const addresses = announced.length > 0 ? announced : byReach(transportManager.getAddrs());
     return [...new Set(addresses.map((address) => `${withoutName(address)}/p2p/${peerId}`))];
+  }
+
+  /** Returns the TCP ports that are bound. */
+  ports(): number[] {
+    return this.#components.transportManager.getAddrs().map((address) => hostAndPortOf(address).port);
   }
 
   /** Marks the listen addresses as verified, so that libp2p shares them in gossipsub's peer exchange. */

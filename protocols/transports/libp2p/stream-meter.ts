@@ -24,6 +24,8 @@ export class StreamMeter implements Metrics {
   }
 
   trackProtocolStream(stream: Stream): void {
+    // A circuit carries a whole connection, whose own streams are counted.
+    if (stream.protocol.startsWith('/libp2p/circuit/')) return;
     const kind = trafficKindOf(stream.protocol, stream.direction === 'outbound');
     const send = stream.send.bind(stream);
     stream.send = (data) => {

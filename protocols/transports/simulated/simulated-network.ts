@@ -6,6 +6,7 @@ import {
   type Channel,
   type ChannelOptions,
   type Network,
+  type Path,
   type Signer,
   streamClosed,
   type Traffic,
@@ -74,6 +75,14 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
 
   get addresses(): readonly string[] {
     return this.isRunning ? [addressOf(this.self)] : [];
+  }
+
+  pathTo(peer: PeerName): Path | null {
+    return this.connected.has(peer) ? 'direct' : null;
+  }
+
+  hasExited(peer: PeerName): boolean {
+    return !this.#shared.running.has(peer);
   }
 
   traffic(): Traffic {

@@ -1,0 +1,110 @@
+import { noise } from '@chainsafe/libp2p-noise';
+import { type GossipSub, type GossipSubComponents, gossipsub } from '@libp2p/gossipsub';
+import { type Identify, identify } from '@libp2p/identify';
+import type { ConnectionGater, PeerId, PrivateKey } from '@libp2p/interface';
+import { preSharedKey } from '@libp2p/pnet';
+import { yamux } from '@libp2p/yamux';
+import type { Libp2pOptions } from 'libp2p';
+import type { PeerName } from '../../../src/sum/origin.ts';
+import { limitConnects } from './connect-limit.ts';
+import * as limits from './constants.ts';
+import { countedTcp, type SocketCounter } from './counted-tcp.ts';
+import { Dialer } from './dialer.ts';
+import { limitFailedHandshakes } from './failed-handshakes.ts';
+import { GossipLinks } from './gossip-links.ts';
+import { gossipOptions } from './gossip-options.ts';
+import { OwnAddresses } from './own-addresses.ts';
+import { withRareWindowUpdates } from './rare-window-updates.ts';
+import { DEDICATED_RELAY_AGENT } from './relay/constants.ts';
+import type { Relaying } from './relay/relaying.ts';
+import { formatSharedKey } from './shared-key.ts';
+
+export type Services = {
+  addresses: OwnAddresses;
+  dialer: Dialer;
+  identify: Identify;
+  links: GossipLinks;
+  gossip: GossipSub;
+};
+
+export interface Libp2pNetworkInit {
+  /** Listen addresses, such as `/ip4/0.0.0.0/tcp/0` for any free port. Empty for a peer that only dials out. */
+  readonly listen: readonly string[];
+  /** Addresses to advertise instead of the listen addresses, for a peer behind a proxy or NAT. */
+  readonly announce?: readonly string[];
+  /** The peer's identity key. Defaults to a new Ed25519 key. */
+  readonly privateKey?: PrivateKey;
+  /** A 32-byte pre-shared key that every peer must have to connect. By default, no key is required. */
+  readonly sharedKey?: Uint8Array | null;
+  /** Allowlist of peer names. By default, any peer may connect. */
+  readonly allowed?: ReadonlySet<PeerName> | null;
+  /** Addresses of relays, through which this peer finds and is found by others. They require a `sharedKey`. */
+  readonly relays?: readonly string[];
+  /** Makes this node a dedicated relay, which forwards at most this many bytes per second. */
+  readonly dedicatedRelay?: { readonly bytesPerSecond: number };
+  /** Called when a relay is lost or regained, and if WebRTC is unavailable. */
+  readonly onWarning?: (code: string, message: string) => void;
+}
+
+const multiplexer = yamux({
+  maxEarlyStreams: limits.MAX_EARLY_STREAMS,
+  maxInboundStreams: limits.MAX_INBOUND_STREAMS,
+  streamOptions: { maxStreamWindowSize: limits.MAX_WINDOW_BYTES },
+});
+
+/** Returns the options of a node with TCP, Noise and yamux. `relaying` is null for a node without a key. */
+export function nodeOptions(
+  init: Libp2pNetworkInit & { readonly privateKey: PrivateKey },
+  counter: SocketCounter,
+  relaying: Relaying | null,
+): Libp2pOptions<Services> {
+  return {
+    start: false,
+    privateKey: init.privateKey,
+    addresses: { listen: [...init.listen], announce: [...(init.announce ?? [])] },
+    transports: [
+      (components) => limitConnects(limitFailedHandshakes(countedTcp(counter)(components))),
+      ...(relaying ? [relaying.transport] : []),
+    ],
+    ...(init.dedicatedRelay && { nodeInfo: { userAgent: DEDICATED_RELAY_AGENT } }),
+    ...(init.sharedKey && { connectionProtector: preSharedKey({ psk: Buffer.from(formatSharedKey(init.sharedKey)) }) }),
+    ...(init.allowed && { connectionGater: gaterOf(init.allowed) }),
+    connectionEncrypters: [noise()],
+    streamMuxers: [() => withRareWindowUpdates(multiplexer())],
+    connectionManager: {
+      maxConnections: limits.MAX_CONNECTIONS,
+      inboundConnectionThreshold: limits.MAX_CONNECTIONS_PER_HOST_SECOND,
+      dialTimeout: limits.DIAL_TIMEOUT_MS,
+      addressDialTimeout: limits.DIAL_TIMEOUT_MS,
+      inboundUpgradeTimeout: limits.DIAL_TIMEOUT_MS,
+      maxIncomingPendingConnections: limits.MAX_CONNECTIONS_PER_HOST_SECOND,
+      outboundStreamProtocolNegotiationTimeout: limits.OPEN_TIMEOUT_MS,
+      inboundStreamProtocolNegotiationTimeout: limits.OPEN_TIMEOUT_MS,
+    },
+    connectionMonitor: {
+      pingInterval: limits.PROBE_INTERVAL_MS,
+      pingTimeout: { minTimeout: limits.PROBE_TIMEOUT_MS, maxTimeout: limits.PROBE_TIMEOUT_MS },
+    },
+    services: {
+      addresses: (components) => new OwnAddresses(components),
+      dialer: (components) => new Dialer(components),
+      // Gossip never discovers a peer whose identify exchange times out, even if the connection stays open.
+      identify: identify({ timeout: limits.OPEN_TIMEOUT_MS }),
+      links: (components) => new GossipLinks(components),
+      gossip: (components) => gossipsub(gossipOptions)(throughLinks(components)),
+      ...(relaying && { relay: relaying.service }),
+    },
+  };
+}
+
+/** Enforces the allowlist right after the encryption handshake, which reveals the peer's name and nothing else. */
+function gaterOf(allowed: ReadonlySet<PeerName>): ConnectionGater {
+  const denies = (peer: PeerId) => !allowed.has(peer.toString());
+  return { denyInboundEncryptedConnection: denies, denyOutboundEncryptedConnection: denies };
+}
+
+/** Returns the node components for the gossipsub router, with its streams managed by `GossipLinks`. */
+function throughLinks(components: GossipSubComponents & { links: GossipLinks }): GossipSubComponents {
+  const { privateKey, peerId, peerStore, connectionManager, logger, links, registrar } = components;
+  return { privateKey, peerId, peerStore, connectionManager, logger, registrar: links.wrapRegistrar(registrar) };
+}
