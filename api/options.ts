@@ -1,5 +1,6 @@
 import { multiaddr } from '@multiformats/multiaddr';
 import * as z from 'zod';
+import { toMultiaddr } from '../protocols/transports/libp2p/host-port.ts';
 import { check } from '../scenarios/check.ts';
 import { backendNames } from '../src/compute/compute.ts';
 import { MAX_PEERS } from '../src/swarm-config.ts';
@@ -15,7 +16,7 @@ const progress = z
   .custom((value) => typeof (value as { write?: unknown } | null)?.write === 'function')
   .meta({ description: 'a writable stream' });
 const addresses = z.array(
-  z.string().refine(isMultiaddr).meta({ description: 'a multiaddress such as /ip4/127.0.0.1/tcp/4001' }),
+  z.string().refine(isAddress).meta({ description: 'host:port or a multiaddr, such as 127.0.0.1:4001' }),
 );
 const scenario = { seed, peers: integer(1, MAX_PEERS), backend, set: strings };
 
@@ -49,6 +50,7 @@ const shapes = {
     port: integer(1, 65_535),
     announce: addresses,
     join: addresses,
+    relay: addresses,
     key: path,
     allow: path,
     shards: z
@@ -84,9 +86,9 @@ export function checkString(name: string, value: unknown, hint: string): void {
   check(z.string(), value, { name, hint: () => hint });
 }
 
-function isMultiaddr(text: string): boolean {
+function isAddress(text: string): boolean {
   try {
-    multiaddr(text);
+    multiaddr(toMultiaddr(text, 'address'));
     return true;
   } catch {
     return false;

@@ -5,8 +5,8 @@ import { AbortError } from './errors.ts';
 /** The options of `startPeer`. They correspond to the flags of `murmur peer`. */
 export interface PeerOptions {
   /**
-   * The multiaddresses to listen on, such as `/ip4/0.0.0.0/tcp/4001`. Port 0 picks a free port. Optional under Slurm,
-   * torchrun, MPI or Kubernetes, whose variables then determine `listen`, `join` and `shards`.
+   * Where to listen, as `host:port` or a multiaddr. Port 0 picks a free port, which is the default with `join` or `relay`.
+   * Under Slurm, torchrun, MPI or Kubernetes, the launcher's variables determine `listen`, `join` and `shards`.
    */
   readonly listen?: readonly string[] | undefined;
   /** The first port on each host under a launcher. The default is 4001. */
@@ -15,6 +15,8 @@ export interface PeerOptions {
   readonly announce?: readonly string[] | undefined;
   /** The addresses of any other peers in the run. */
   readonly join?: readonly string[] | undefined;
+  /** The addresses of relays, for peers that cannot reach each other. They require a key. */
+  readonly relay?: readonly string[] | undefined;
   /** The key file that `plan` wrote. The default is the key in the environment variable `MURMUR_KEY`, if any. */
   readonly key?: string | undefined;
   /** A file that lists the allowed peer IDs, one per line. By default, any peer with the key may join. */

@@ -1,9 +1,9 @@
 import { Command } from 'commander';
 import pc from 'picocolors';
+import { readInvitation } from '../runner/invitation/invitation.ts';
 import { FIRST_PORT } from '../runner/launcher-environment.ts';
 import { readManifest } from '../runner/manifest-file.ts';
-import { readRunKey } from '../runner/run-key.ts';
-import { MurmurError } from '../src/support/errors.ts';
+import { readRunKey, requireRunKey } from '../runner/run-key.ts';
 import { printable, writeStyled } from '../src/support/printable.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import type { Finding } from './doctor/finding.ts';
@@ -13,6 +13,8 @@ import { collectAddresses, parsePort } from './flags.ts';
 interface DoctorFlags {
   run?: string;
   join?: string[];
+  relay?: string[];
+  invite?: string;
   key?: string;
   port: number;
   json?: boolean;
@@ -23,8 +25,10 @@ const marks = { good: pc.green('ok'), bad: pc.red('!!'), unknown: pc.dim('--') }
 export const doctorCommand = new Command('doctor')
   .description('check this machine: Node.js, backend speed, GPU, port, clock, disk and connections to peers')
   .option('--port <n>', 'port that the peer will listen on', parsePort, FIRST_PORT)
-  .option('--run <manifest.json>', 'manifest of the run, required with --join')
-  .option('--join <multiaddr>', 'address of a peer to test the connection to (repeatable)', collectAddresses('--join'))
+  .option('--run <manifest.json>', 'manifest of the run, to compare with those of the peers')
+  .option('--join <host:port>', 'address of a peer to test the connection to (repeatable)', collectAddresses('--join'))
+  .option('--relay <host:port>', 'address of a relay to test, with its peers (repeatable)', collectAddresses('--relay'))
+  .option('--invite <invitation>', 'invitation, or a file with it, that supplies the addresses and the key')
   .option('--key <file>', 'key file of the run')
   .option('--json', 'print the findings as one line of JSON')
   .action(async (flags: DoctorFlags) => {
@@ -38,20 +42,19 @@ export const doctorCommand = new Command('doctor')
     process.exit(ok ? exitStatus.reached : exitStatus.failed);
   });
 
-async function* runChecks({ port, run, join = [], key: keyFile }: DoctorFlags): AsyncIterable<Finding> {
-  if (join.length > 0 && run === undefined) {
-    const problem = '--join needs the manifest to compare it with those of the peers';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--run', problem, hint: 'add --run manifest.json' });
-  }
+async function* runChecks({ port, run, invite, key: keyFile, ...flags }: DoctorFlags): AsyncIterable<Finding> {
+  const invitation = invite === undefined ? null : await readInvitation(invite, '--invite');
+  const addresses = [...(invitation?.join ?? []), ...(flags.join ?? [])];
+  const relays = [...(invitation?.relays ?? []), ...(flags.relay ?? [])];
   const manifest = run === undefined ? null : await readManifest(run);
-  const key = await readRunKey(keyFile);
+  const key = invitation?.key ?? (await (relays.length > 0 ? requireRunKey(keyFile) : readRunKey(keyFile)));
   const { machineFindings } = await import('./doctor/machine.ts');
   for (const finding of machineFindings(port)) yield await finding;
   const { backendFindings } = await import('./doctor/backends.ts');
   yield* backendFindings(systemClock);
-  if (manifest === null || join.length === 0) return;
+  if (addresses.length + relays.length === 0) return;
   const { peerFindings } = await import('./doctor/peers.ts');
-  yield* await peerFindings(systemClock, { manifest, addresses: join, key });
+  yield* await peerFindings(systemClock, { manifest, addresses, relays, key });
 }
 
 function lineOf({ check, state, found, hint }: Finding): string {

@@ -1,5 +1,6 @@
 import { CommanderError } from 'commander';
 import pc from 'picocolors';
+import { redactInvitations } from '../runner/invitation/invitation.ts';
 import { finalLines, type SummaryLine } from '../runner/summary/final-lines.ts';
 import { ownLoopDetailLines, ownLoopResultLines } from '../runner/summary/own-loop-lines.ts';
 import type { OwnLoopSummary } from '../runner/summary/own-loop-summary.ts';
@@ -8,7 +9,7 @@ import { type FailureCode, isFailure } from '../src/support/errors.ts';
 import { printable, writeStyled } from '../src/support/printable.ts';
 
 /** The exit statuses of all commands. */
-export const exitStatus = { reached: 0, failed: 1, badInput: 2, notReached: 3 } as const;
+export const exitStatus = { reached: 0, failed: 1, badInput: 2, notReached: 3, cutOff: 4 } as const;
 
 /** Maps each error code to an exit status: invalid input, or a failure at run time. */
 const statusOf: Record<FailureCode, 1 | 2> = {
@@ -45,8 +46,9 @@ export function explain(error: unknown): { line: string; status: number } {
 /** Prints the error's line to standard error (with MURMUR_DEBUG=1 its stack too) and returns the exit status. */
 export function printError(error: unknown): number {
   const { line, status } = explain(error);
-  process.stderr.write(`murmur: ${printable(line)}\n`);
-  if (process.env['MURMUR_DEBUG'] === '1' && error instanceof Error) process.stderr.write(`${error.stack}\n`);
+  process.stderr.write(`murmur: ${printable(redactInvitations(line))}\n`);
+  if (process.env['MURMUR_DEBUG'] === '1' && error instanceof Error)
+    process.stderr.write(redactInvitations(`${error.stack}\n`));
   return status;
 }
 

@@ -1,5 +1,6 @@
 import { multiaddr } from '@multiformats/multiaddr';
 import type { Command } from 'commander';
+import { toMultiaddr } from '../protocols/transports/libp2p/host-port.ts';
 import { MAX_TRIALS } from '../runner/compare/exchange-trials.ts';
 import { type BackendName, backendNames } from '../src/compute/compute.ts';
 import { MurmurError } from '../src/support/errors.ts';
@@ -72,15 +73,16 @@ export function collectShards(text: string, before: readonly number[] = []): num
   return [...before, shard];
 }
 
-/** Collects a repeated flag's multiaddresses. */
+/** Collects a repeated flag's addresses, and converts each `host:port` to a multiaddr. */
 export function collectAddresses(flag: string): (text: string, before: string[] | undefined) => string[] {
   return (text, before = []) => {
     try {
-      multiaddr(text);
+      const address = toMultiaddr(text, flag);
+      multiaddr(address);
+      return [...before, address];
     } catch {
-      throw wrong(flag, 'a multiaddress', text, `for example, use ${flag} /ip4/127.0.0.1/tcp/4000`);
+      throw wrong(flag, 'host:port or a multiaddr', text, `for example, use ${flag} 127.0.0.1:4001`);
     }
-    return [...before, text];
   };
 }
 

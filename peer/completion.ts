@@ -4,6 +4,7 @@ import type { EventReporter } from './events/event-reporter.ts';
 import type { Exchange } from './exchange/exchange.ts';
 import { shutDownGracefully } from './graceful-shutdown.ts';
 import type { Members } from './membership/members.ts';
+import type { Completeness, SplitWatch } from './membership/split-watch.ts';
 import type { EvaluationPlan } from './progress/evaluation-plan.ts';
 import type { SwarmClock } from './progress/swarm-clock.ts';
 import type { ReplicaHost, ReplicaScores, SavedModel } from './replica/hosts/replica-host.ts';
@@ -14,6 +15,7 @@ import { collectVotes } from './target-vote.ts';
 export interface CompletionComponents {
   readonly clock: Clock;
   readonly members: Members;
+  readonly split: SplitWatch;
   readonly replica: ReplicaHost;
   readonly exchange: Exchange;
   readonly loop: RoundLoop;
@@ -27,6 +29,8 @@ export interface CompletionInit {
   readonly planned: number;
   /** Aborts when the user requests an early stop. */
   readonly signal: AbortSignal;
+  /** Aborts at the time limit. */
+  readonly overtime: AbortSignal;
   readonly scoreboard: Scoreboard;
   /** Changes the peer's state and announces it to the swarm. */
   readonly enter: (state: PeerState) => void;
@@ -41,6 +45,7 @@ export interface CompletionInit {
 export interface Outcome {
   readonly scores: ReplicaScores;
   readonly saved: SavedModel;
+  readonly completeness: Completeness;
 }
 
 /**
@@ -66,17 +71,19 @@ export class Completion {
     while (true) {
       const reason = await loop.run();
       const stopped = scoreboard.milestone(clock.nowMs());
-      await this.#drain(reason);
+      const completeness = await this.#drain(reason);
       if (reason === 'asked') {
         // Save before evaluating, because the process may be killed soon after a stop request.
         const saved = await leave();
-        return { saved, scores: await this.#evaluateFinal() };
+        return { saved, completeness, scores: await this.#evaluateFinal() };
       }
       const scores = await this.#evaluateFinal();
+      // Other peers may hold a different model, so this one cannot speak for the swarm.
+      if (completeness.cutOff) return { scores, completeness, saved: await leave() };
       const holds = plan.recordFinalScores(scores, swarm.samples());
       const isReached = await this.#vote(holds, reason === 'target');
       if (isReached) scoreboard.converged(stopped);
-      if (isReached || reason !== 'target') return { scores, saved: await leave() };
+      if (isReached || reason !== 'target') return { scores, completeness, saved: await leave() };
       reporter.warn('TARGET_LOST', 'the model no longer meets the target after the final updates; resuming training');
       // A peer that voted yes has announced the `left` state, so it needs a new origin to resume.
       if (holds) await loop.renewOrigin();
@@ -96,34 +103,55 @@ export class Completion {
     return replica.saveModel();
   }
 
-  /** Waits until all live peers have the same updates, or until the drain times out. */
-  async #drain(reason: FinishReason | 'failed'): Promise<void> {
-    const { clock, members, exchange, loop, reporter } = this.#components;
-    const { planned, enter, announce } = this.#init;
-    const { inbox, source, catchUp, coordinator } = exchange;
-    await coordinator.pause?.();
-    catchUp?.hurry(true);
+  /** Stops training, and waits until all peers in reach have the same updates. */
+  async #drain(reason: FinishReason | 'failed'): Promise<Completeness> {
+    const { split, exchange, reporter } = this.#components;
+    const { signal, overtime, enter } = this.#init;
+    const alone = reason === 'asked' || reason === 'failed';
+    await exchange.coordinator.pause?.();
+    exchange.catchUp?.hurry(true);
     this.isStopped = true;
     if (reason !== 'failed') reporter.emit({ type: 'finishing', reason });
     enter('finishing');
-    const covered = await shutDownGracefully(
-      { clock, members, inbox, source },
-      {
-        planned,
-        published: () => exchange.published,
-        alone: reason === 'asked' || reason === 'failed',
-        // Updates are also relayed in the direct topology if this peer has no connection to some live peer.
-        relayed: exchange.fingerTable !== null || !members.everyLive(({ met }) => met),
-        waiting: () => loop.waiting,
-        absorb: () => loop.absorb(),
-        announce,
-      },
-    );
+    const end = AbortSignal.any([signal, overtime]);
+    let covered: boolean;
+    do {
+      covered = await this.#exchangeRest(alone);
+    } while (!alone && (await split.awaitReunion(end)));
     if (!covered)
       reporter.warn(
         'NOT_COVERED',
         'timed out waiting for all live peers to receive all updates; their final models may differ',
       );
+    const { complete, cutOff } = split.conclude();
+    return { complete: complete && covered, cutOff };
+  }
+
+  /**
+   * Returns whether all live peers came to have the same updates. After a partition, that can take long, so the wait goes
+   * on past its timeout if every peer has stopped training and updates are still moving.
+   */
+  async #exchangeRest(alone: boolean): Promise<boolean> {
+    const { clock, members, exchange, loop } = this.#components;
+    const { planned, signal, announce } = this.#init;
+    const { inbox, source } = exchange;
+    for (;;) {
+      const { activity } = exchange;
+      const covered = await shutDownGracefully(
+        { clock, members, inbox, source },
+        {
+          planned,
+          published: () => exchange.published,
+          alone,
+          // Updates are also relayed in the direct topology if this peer has no connection to some live peer.
+          relayed: exchange.fingerTable !== null || !members.everyLive(({ met }) => met),
+          waiting: () => loop.waiting,
+          absorb: () => loop.absorb(),
+          announce,
+        },
+      );
+      if (covered || alone || signal.aborted || members.anyTrains() || exchange.activity === activity) return covered;
+    }
   }
 
   /** Evaluates the model in the form in which it would be saved. */

@@ -1,13 +1,16 @@
-import type { Network } from '../protocols/network.ts';
+import type { Network, Path } from '../protocols/network.ts';
+import type { MemberPath } from '../protocols/paths/paths.ts';
 import type { Status } from '../protocols/status/messages.ts';
 import type { OriginKey, PeerName } from '../src/sum/origin.ts';
 import type { UpdateLog } from '../src/sum/update-log.ts';
 import { sequencesByPeer } from '../src/sum/version-vector.ts';
+import { MAX_DIRECT_PEERS } from '../src/swarm-config.ts';
 import type { Scores } from '../src/tasks/metrics.ts';
 import type { Footprint, MemoryUse, PeerReport, Progress, ReportedScores } from './events/events.ts';
 import type { Feeds } from './feeds/feeds.ts';
 import type { Inbox } from './feeds/inbox.ts';
 import type { Members } from './membership/members.ts';
+import type { SplitWatch } from './membership/split-watch.ts';
 import type { Counters } from './progress/counters.ts';
 import type { DelayMeter } from './progress/delay-meter.ts';
 import type { SwarmClock } from './progress/swarm-clock.ts';
@@ -24,6 +27,7 @@ const MAX_REPORTED_PEERS = 64;
 export interface Metrics {
   readonly network: Network;
   readonly members: Members;
+  readonly split: SplitWatch;
   readonly inbox: Inbox;
   readonly log: UpdateLog;
   /** Null if the strategy shares no updates. */
@@ -91,7 +95,24 @@ export function progressOf(metrics: Metrics, scores: FinalScores | null): Progre
     lookahead: counters.lookahead,
     footprint: footprintOf(metrics),
     clockLeadsMs: members.contributing() > MAX_REPORTED_PEERS ? null : clockLeads(members),
+    ...(members.contributing() <= MAX_DIRECT_PEERS && { paths: pathsByName(metrics) }),
   };
+}
+
+/** Returns how this peer is connected to each member that has not left. */
+export function memberPaths({ network, members }: Pick<Metrics, 'network' | 'members'>): MemberPath[] {
+  return [...members.all()]
+    .filter(({ status }) => status?.state !== 'left')
+    .map(({ name, status }) => ({
+      name,
+      shard: status?.shard ?? null,
+      path: network.pathTo(name),
+      addresses: status?.addresses ?? [],
+    }));
+}
+
+function pathsByName(metrics: Metrics): Record<PeerName, Path | null> {
+  return Object.fromEntries(memberPaths(metrics).map(({ name, path }) => [name, path]));
 }
 
 function clockLeads(members: Members): Record<PeerName, number> {
@@ -107,7 +128,7 @@ export function reportOf(
   metrics: Metrics,
   scores: FinalScores,
   sumState: Omit<SumState, 'values'>,
-  rest: Pick<PeerReport, 'replicaBytes' | 'denseBytes' | 'file' | 'invalidMessages'>,
+  rest: Pick<PeerReport, 'replicaBytes' | 'denseBytes' | 'file' | 'invalidMessages' | 'complete' | 'cutOff'>,
 ): PeerReport {
   const { network, inbox, swarm, delays, counters } = metrics;
   const { bytesSent, bytesReceived } = network.traffic();

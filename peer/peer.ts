@@ -84,6 +84,7 @@ export class Peer {
       {
         planned: config.peers,
         signal,
+        overtime: this.#overtime.signal,
         scoreboard: this.#scoreboard,
         enter: (state) => node.enter(state),
         announce: () => node.announce(),
@@ -136,10 +137,10 @@ export class Peer {
       },
     );
     node.tasks.every(progressIntervalMs(config.peers), () => this.#scoreboard.progress());
-    const { scores, saved } = await this.#completion.run().catch((error) => this.#fail(error));
+    const { scores, saved, completeness } = await this.#completion.run().catch((error) => this.#fail(error));
     const { file, replicaBytes } = saved;
     const denseBytes = 4 * config.totalParameters;
-    const rest = { file, replicaBytes, denseBytes, invalidMessages: reporter.invalidMessages };
+    const rest = { ...completeness, file, replicaBytes, denseBytes, invalidMessages: reporter.invalidMessages };
     const report = reportOf(metrics, scores, await replica.sumState(), rest);
     reporter.emit({ type: 'finished', report });
     return report;

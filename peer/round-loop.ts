@@ -13,6 +13,7 @@ import type { Exchange } from './exchange/exchange.ts';
 import type { Strategy } from './exchange/strategy.ts';
 import type { Inbox } from './feeds/inbox.ts';
 import type { Members } from './membership/members.ts';
+import type { SplitWatch } from './membership/split-watch.ts';
 import type { Counters } from './progress/counters.ts';
 import type { DelayMeter } from './progress/delay-meter.ts';
 import type { EvaluationPlan } from './progress/evaluation-plan.ts';
@@ -34,6 +35,7 @@ export interface RoundLoopComponents {
   readonly exchange: Exchange;
   readonly checkpoints: Checkpointer;
   readonly members: Members;
+  readonly split: SplitWatch;
   readonly swarm: SwarmClock;
   readonly plan: EvaluationPlan;
   readonly delays: DelayMeter;
@@ -150,14 +152,14 @@ export class RoundLoop {
   }
 
   async #round(isClosing = false): Promise<RoundOutput> {
-    const { clock, replica, members, swarm, delays, counters, reporter } = this.#components;
+    const { clock, replica, split, swarm, delays, counters, reporter } = this.#components;
     const { expulsions } = this.#components.exchange;
     const expelled = expulsions?.decide();
     const startMs = clock.nowMs();
     const setting = this.#control.setting(swarm.samples());
     const output = await replica.round({
       arrived: this.#takeArrived(),
-      members: members.contributing(),
+      members: split.contributing(),
       swarmSamples: swarm.samples(),
       ownSamples: swarm.own,
       delayRounds: delays.delayRounds(),

@@ -1,10 +1,12 @@
 import { type ExplainMismatch, Hello } from '../protocols/hello/hello.ts';
 import type { Network } from '../protocols/network.ts';
+import { servePaths } from '../protocols/paths/paths.ts';
 import { statusTopic } from '../protocols/status/constants.ts';
 import type { decodeStatus, PeerState, Status } from '../protocols/status/messages.ts';
 import { StatusBoard } from '../protocols/status/status-board.ts';
 import { manifestDigest, manifestDigests } from '../src/run-identity.ts';
 import type { Identity } from '../src/sum/identity.ts';
+import type { OriginKey } from '../src/sum/origin.ts';
 import type { Clock } from '../src/support/clock.ts';
 import { rejectOnAbort } from '../src/support/linked-abort.ts';
 import { PeriodicTasks } from '../src/support/periodic-tasks.ts';
@@ -19,7 +21,8 @@ import { Members } from './membership/members.ts';
 import { Neighbors } from './membership/neighbors.ts';
 import { PeerConflicts } from './membership/peer-conflicts.ts';
 import type { OwnShard } from './membership/shard-assignment.ts';
-import { type Metrics, statusOf } from './metrics.ts';
+import { SplitWatch } from './membership/split-watch.ts';
+import { type Metrics, memberPaths, statusOf } from './metrics.ts';
 import { Counters } from './progress/counters.ts';
 import { DelayMeter } from './progress/delay-meter.ts';
 import { SwarmClock } from './progress/swarm-clock.ts';
@@ -63,6 +66,7 @@ export class SwarmNode {
   readonly members: Members;
   readonly connector: Connector;
   readonly conflicts: PeerConflicts;
+  readonly split: SplitWatch;
   readonly exchange: Exchange;
   /** The components that hold the peer's counters and progress. */
   readonly metrics: Metrics;
@@ -104,12 +108,15 @@ export class SwarmNode {
     const members = new Members(clock, onChange, gossips);
     this.members = members;
     this.conflicts = new PeerConflicts(members, reporter, { planned: config.peers, shard });
+    const lacks = (origin: OriginKey, sequence: number) => this.exchange.lacks(origin, sequence);
+    this.split = new SplitWatch({ network, clock, members, reporter, lacks });
+    servePaths(network, () => ({ shard: shard.known, members: memberPaths({ network, members }) }));
     const hello = new Hello({ network, clock }, manifestDigests(config.manifest), init.explainMismatch);
     const connector = new Connector(
       { network, clock, members, hello },
       {
         dialsAll: !gossips,
-        lacks: (origin, sequence) => this.exchange.lacks(origin, sequence),
+        lacks,
         onAdmitted: (peer) => this.exchange.feeds?.follow(peer),
         onMentioned: (origin, sequence) => this.exchange.onMissing(origin, sequence),
         onRefused: (peer, error) => reporter.warn(error.code, `rejected peer ${peer}: ${error.message}`),
@@ -146,7 +153,7 @@ export class SwarmNode {
       },
     );
     const { inbox, log, feeds } = this.exchange;
-    this.metrics = { network, members, inbox, log, feeds, swarm, ...meters };
+    this.metrics = { network, members, split: this.split, inbox, log, feeds, swarm, ...meters };
   }
 
   /** Whether another process is running with this peer's identity. */
@@ -205,6 +212,7 @@ export class SwarmNode {
 
   #checkMembers(): void {
     this.members.detectFailures();
+    if (this.#state !== 'left') this.split.check();
     // While the peer is joining, the bootstrap dials the join addresses.
     this.#neighbors.maintain(this.#state === 'joining' ? [] : this.#init.join);
     // Send pending acknowledgments, because a peer that is shutting down waits for them.

@@ -114,7 +114,7 @@ export function launchedPlace(env: Environment): LaunchedPlace {
   const launcher = innermostLauncher(env);
   if (launcher === null) {
     const problem = 'no address was given and no launcher was detected';
-    const hint = 'pass --listen /ip4/0.0.0.0/tcp/4001, or start the peers with srun, torchrun, mpirun or murmur launch';
+    const hint = 'pass --listen 0.0.0.0:4001, or start the peers with srun, torchrun, mpirun or murmur launch';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: '--listen', problem, hint });
   }
   const firstHost = env['MASTER_ADDR'] || hostOfRankZero(launcher, env);

@@ -2,14 +2,14 @@ import { resolve } from 'node:path';
 import type { PeerEvent, PeerReport } from '../peer/events/events.ts';
 import { fillDataCache } from '../peer/machine/data-cache.ts';
 import { assignGpu } from '../peer/machine/tensorflow-home.ts';
-import { hostAddress } from '../protocols/transports/libp2p/host-port.ts';
+import { hostAddress, toMultiaddr } from '../protocols/transports/libp2p/host-port.ts';
 import type { BackendName } from '../src/compute/compute.ts';
 import { dataSourceOf } from '../src/data/data-sources.ts';
 import type { Manifest } from '../src/manifest.ts';
 import type { PeerName } from '../src/sum/origin.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { allowedPeers } from './allowed-peers.ts';
-import { FIRST_PORT, launchedPlace, localPlace, threadsOfProcess } from './launcher-environment.ts';
+import { FIRST_PORT, launchedPlace, launchedRanks, localPlace, threadsOfProcess } from './launcher-environment.ts';
 import { showDownloads } from './local/download-bar.ts';
 import { readManifest } from './manifest-file.ts';
 import { readRunKey } from './run-key.ts';
@@ -21,6 +21,7 @@ export interface PeerSettings {
   readonly port?: number | undefined;
   readonly announce?: readonly string[] | undefined;
   readonly join?: readonly string[] | undefined;
+  readonly relay?: readonly string[] | undefined;
   readonly key?: string | undefined;
   readonly allow?: string | undefined;
   readonly shards?: readonly number[] | undefined;
@@ -51,10 +52,17 @@ export interface PreparedPeers {
 
 /** Reads the manifest and key, and validates the settings for this process's peers. Throws CONFIG_INVALID. */
 export async function preparePeers(manifestFile: string, given: PeerSettings): Promise<PreparedPeers> {
-  const planned = await readManifest(manifestFile);
+  return prepareRun(await readManifest(manifestFile), await readRunKey(given.key), given);
+}
+
+/** Like `preparePeers`, for a manifest and a key that are already known. */
+export async function prepareRun(
+  planned: Manifest,
+  key: Uint8Array | null,
+  given: PeerSettings,
+): Promise<PreparedPeers> {
   const settings = withLauncherDefaults(given, planned);
   const manifest = withLocalOverrides(planned, settings);
-  const key = await readRunKey(settings.key);
   if (settings.checkpointSeconds !== undefined && settings.state === undefined) {
     throw invalid('--checkpoint-seconds', 'checkpoints need a folder', 'also pass --state');
   }
@@ -76,11 +84,14 @@ async function run(
   const shards = settings.shards ?? [null];
   const converged = new Set<PeerName>();
   const reports: PeerReport[] = [];
+  const multiaddrsOf = (field: 'listen' | 'announce' | 'join' | 'relay') =>
+    (settings[field] ?? []).map((address) => toMultiaddr(address, `--${field}`));
   await runPeers({
     manifest,
-    listen: settings.listen,
-    announce: settings.announce ?? [],
-    join: settings.join ?? [],
+    listen: multiaddrsOf('listen'),
+    announce: multiaddrsOf('announce'),
+    join: multiaddrsOf('join'),
+    relays: multiaddrsOf('relay'),
     key,
     allowed: settings.allow === undefined ? null : await allowedPeers(settings.allow),
     shards,
@@ -105,6 +116,10 @@ async function run(
 function withLauncherDefaults(settings: PeerSettings, manifest: Manifest): PlacedSettings {
   const { listen, port = FIRST_PORT } = settings;
   if (listen !== undefined) return { ...settings, listen };
+  // Peers that meet at a relay were not started by one launcher, even if this one runs inside a job.
+  if (settings.relay !== undefined || (settings.join !== undefined && launchedRanks(process.env) === null)) {
+    return { ...settings, listen: [`0.0.0.0:${settings.port ?? 0}`] };
+  }
   const { rank, size, localRank, firstHost } = launchedPlace(process.env);
   if (settings.shards === undefined && size !== null && size !== manifest.peers) {
     const problem = `the launcher started ${size} peers, but the manifest is for ${manifest.peers}`;

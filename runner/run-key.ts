@@ -24,6 +24,13 @@ export async function readRunKey(file: string | undefined): Promise<Uint8Array |
   return key;
 }
 
+/** Like `readRunKey`, but throws CONFIG_INVALID if no key is given. */
+export async function requireRunKey(file: string | undefined): Promise<Uint8Array> {
+  const key = await readRunKey(file);
+  if (key === null) throw unusable('--key', 'this command needs the key of the run');
+  return key;
+}
+
 /** Reads a key file. Returns null if it does not exist. Throws CONFIG_INVALID. */
 export async function keyIn(file: string): Promise<Uint8Array | null> {
   const bytes = await nodeDisk.read(file, MAX_FILE_BYTES).catch((error: unknown) => {

@@ -38,6 +38,10 @@ export interface JoinOptions {
   readonly announce?: string | readonly string[] | undefined;
   /** The addresses of any other peers in the run. */
   readonly join?: string | readonly string[] | undefined;
+  /** The addresses of relays, for peers that cannot reach each other. They require a key. */
+  readonly relay?: string | readonly string[] | undefined;
+  /** The string that `murmur invite` printed, or a file with it. It supplies the addresses, the key and `peers`. */
+  readonly invite?: string | undefined;
   /** A key file, which every peer must have. The default is the key in the variable `MURMUR_KEY`, if any. */
   readonly key?: string | undefined;
   /** A file that lists the allowed peer IDs, one per line. By default, any peer with the key may join. */
@@ -71,6 +75,7 @@ export async function joinSwarm(options: JoinOptions): Promise<Swarm> {
     listen,
     announce,
     join,
+    relay,
     onWarning,
     ...rest
   } = options;
@@ -94,7 +99,13 @@ export async function joinSwarm(options: JoinOptions): Promise<Swarm> {
       name: scriptName(),
       optimizer,
       inGroup: false,
-      options: { ...rest, listen: listOf(listen), announce: listOf(announce), join: listOf(join) },
+      options: {
+        ...rest,
+        listen: listOf(listen),
+        announce: listOf(announce),
+        join: listOf(join),
+        relay: listOf(relay),
+      },
       tensors: await Promise.all(tensors.map(describe)),
     });
     const byName = new Map(tensors.map((tensor) => [tensor.name, tensor]));

@@ -5,6 +5,7 @@ import type { Clock } from '../../src/support/clock.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import type { Inbox } from '../feeds/inbox.ts';
 import type { Members } from '../membership/members.ts';
+import type { SplitWatch } from '../membership/split-watch.ts';
 import type { Counters } from '../progress/counters.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
@@ -15,6 +16,7 @@ export interface ControlComponents {
   readonly clock: Clock;
   readonly network: Network;
   readonly members: Members;
+  readonly split: SplitWatch;
   readonly inbox: Inbox;
   readonly log: UpdateLog;
   readonly source: UpdateSource;

@@ -67,7 +67,10 @@ export function planRound(conditions: RoundConditions): RoundPlan {
     rateOf(link.bytesPerMs * (WAITING_SHARE * steps * stepMs - link.latencyMs), parameters),
   );
   const waits = mayWait && overlapped >= MIN_DENSE_RATE && WAITING_TOLERANCE * waiting >= MIN_DENSE_RATE;
-  const measured = Math.min(waits ? Math.max(waiting, MIN_DENSE_RATE) : overlapped, rateOf(link.maxRoundBytes, parameters));
+  const measured = Math.min(
+    waits ? Math.max(waiting, MIN_DENSE_RATE) : overlapped,
+    rateOf(link.maxRoundBytes, parameters),
+  );
   return { steps, rate: affordableRate(measured, steps, conditions), waits };
 }
 

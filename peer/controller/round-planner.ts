@@ -4,6 +4,7 @@ import type { Clock } from '../../src/support/clock.ts';
 import { MovingAverage } from '../../src/support/moving-average.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import type { Members } from '../membership/members.ts';
+import type { SplitWatch } from '../membership/split-watch.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import { LinkEstimate } from './link-estimate.ts';
 import { planRound, type RoundConditions, type RoundPlan, relativeCodingCost } from './round-plan.ts';
@@ -20,6 +21,7 @@ export interface RoundPlannerComponents {
   readonly clock: Clock;
   readonly source: UpdateSource;
   readonly members: Members;
+  readonly split: Pick<SplitWatch, 'contributing'>;
   readonly delays: DelayMeter;
   readonly reporter: EventReporter;
 }
@@ -59,7 +61,7 @@ export class RoundPlanner {
   }
 
   plan(mayWait: boolean): RoundPlan {
-    const receivers = this.#components.members.contributing() - 1;
+    const receivers = this.#components.split.contributing() - 1;
     // Without receivers there is no link to measure or to spare.
     const link = receivers === 0 ? NO_LINK : this.link;
     const times = {

@@ -87,7 +87,7 @@ export class EventReporter {
   /** Warns that another peer is alive but cannot be dialed. */
   unreachable(member: Member): void {
     const problem = `cannot reach ${describePeer(aboutOf(member))}, so other peers will relay its updates`;
-    this.warn('PEER_UNREACHABLE', `${problem}; check for a firewall between the two machines`);
+    this.warn('PEER_UNREACHABLE', `${problem}; check for a firewall between the two machines, or pass --relay`);
   }
 
   /** Warns that a round diverged and was not published. Only the first few such rounds are reported. */

@@ -1,3 +1,4 @@
+import type { Path } from '../../protocols/network.ts';
 import type { BytesByKind } from '../../protocols/traffic.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 
@@ -77,6 +78,8 @@ export interface Progress {
    * clock offset plus the latency, so the values from both directions give the offset. Null in large swarms.
    */
   readonly clockLeadsMs: Readonly<Record<PeerName, number>> | null;
+  /** How this peer is connected to each other member, or null if it is not. Omitted in large swarms. */
+  readonly paths?: Readonly<Record<PeerName, Path | null>> | undefined;
 }
 
 /** A peer's final report. It becomes a row of the summary, and the runner compares it with the other peers' reports. */
@@ -111,6 +114,13 @@ export interface PeerReport extends ReportedScores {
   readonly fingerprintHolds: boolean;
   /** The version vector: the highest sequence number applied from each origin. */
   readonly vector: Readonly<Record<string, number>>;
+  /**
+   * Whether this peer ended with the updates of every peer that had not exited, as far as it stayed in the run. Omitted
+   * by older versions.
+   */
+  readonly complete?: boolean | undefined;
+  /** Whether this peer ended without a majority of the swarm in reach, so that its model is not a shared result. */
+  readonly cutOff?: boolean | undefined;
   /** The number of frames and messages that were dropped as invalid. */
   readonly invalidMessages: number;
   /** Null in reports from older versions. */

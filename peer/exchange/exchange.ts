@@ -1,4 +1,5 @@
 import type { Network } from '../../protocols/network.ts';
+import { PIECE_BYTES } from '../../protocols/snapshot/constants.ts';
 import { SnapshotSource } from '../../protocols/snapshot/snapshot-source.ts';
 import type { Frame } from '../../protocols/updates/frame.ts';
 import { GuardedReader, signedFrame } from '../../protocols/updates/guarded-reader.ts';
@@ -207,6 +208,13 @@ export class Exchange {
   /** The number of updates published under the current origin. */
   get published(): number {
     return this.inbox.taken.get(this.#components.identity.origin);
+  }
+
+  /** A count that grows for as long as updates or snapshots move between this peer and the others. */
+  get activity(): number {
+    const acknowledged = this.source.acknowledgedCounts(() => true).reduce((sum, count) => sum + count, 0);
+    const sentPieces = Math.floor(this.#components.network.traffic().sentByKind.replica / PIECE_BYTES);
+    return this.inbox.taken.total() + acknowledged + sentPieces + (this.catchUp?.downloadedPieces ?? 0);
   }
 
   /** Logs the update of a finished round, if it has one, and sends it to the subscribers. */

@@ -146,6 +146,8 @@ export class Dialer {
     this.#members.unreachable(peer);
     if (this.#outOfReach.has(peer) || !this.#members.isLive(peer) || this.#members.lastMessageMs(peer)! <= sinceMs)
       return;
+    // Without any connection, nothing relays the peer's updates. `SplitWatch` reports that case.
+    if (this.#network.connected.size === 0) return;
     this.#outOfReach.add(peer);
     this.#init.onOutOfReach(peer);
   }

@@ -90,6 +90,10 @@ export class Members {
     return [...this.all()].filter((member) => member.live);
   }
 
+  areAllLive(): boolean {
+    return this.#live === this.#members.size;
+  }
+
   /** Returns the live peers that have started training. Peers with no samples yet have nothing to catch up on. */
   trainers(): Member[] {
     if (!this.anyTrains()) return [];
@@ -178,7 +182,7 @@ export class Members {
    * The order rotates between calls, because they cannot all be dialed at once.
    */
   lost(): { readonly name: PeerName; readonly addresses: readonly string[] }[] {
-    if (this.#live === this.#members.size) return [];
+    if (this.areAllLive()) return [];
     const lost = [...this.all()].flatMap(({ name, live, status }) =>
       live || status === null || status.state === 'left' ? [] : [{ name, addresses: status.addresses }],
     );

@@ -3,6 +3,7 @@ import { isFailure } from '../../src/support/errors.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
 import { drainTimeoutMs, shutDownGracefully } from '../graceful-shutdown.ts';
 import type { Member } from '../membership/member.ts';
+import type { Completeness } from '../membership/split-watch.ts';
 import type { BackgroundExchange } from './background-exchange.ts';
 import { remoteHolder } from './shared-tensors.ts';
 import type { AgreementComponents } from './start-agreement.ts';
@@ -34,13 +35,13 @@ export class LoopCompletion {
    * Publishes the closing rounds, waits until every live peer has finished too, and makes the buffers equal. Returns
    * whether all of those peers now hold the same model.
    */
-  async finish(): Promise<boolean> {
+  async finish(signal: AbortSignal): Promise<Completeness> {
     const { node, background } = this.#components;
     background.close();
     while (!background.isIdle) await background.changes.wait();
     this.#beginShutdown('done');
     node.enter('finishing');
-    await this.#waitForTrainers();
+    await this.#waitForTrainers(signal);
     this.isStopped = true;
     node.announce();
     // Another peer may still be waiting for a joiner that this one has not met yet.
@@ -56,7 +57,8 @@ export class LoopCompletion {
         'timed out waiting for all live peers to receive all updates; their final models may differ',
       );
     }
-    return (await this.#agreeOnModel()) && isCovered;
+    const { complete, cutOff } = node.split.conclude();
+    return { complete: (await this.#agreeOnModel()) && isCovered && complete, cutOff };
   }
 
   /**
@@ -77,8 +79,8 @@ export class LoopCompletion {
     node.reporter.emit({ type: 'finishing', reason });
   }
 
-  /** Waits for as long as another live peer trains or joins. */
-  async #waitForTrainers(): Promise<void> {
+  /** Waits for as long as another live peer trains or joins, and for a while if this peer is cut off. */
+  async #waitForTrainers(signal: AbortSignal): Promise<void> {
     const { node, clock } = this.#components;
     const { members, reporter } = node;
     const training = () => members.live().filter((member) => !isFinishing(member));
@@ -86,7 +88,9 @@ export class LoopCompletion {
       for (const member of training())
         reporter.late(member, 'is still training, so this peer is waiting for it to finish');
     });
-    while (training().length > 0) await members.changes.wait();
+    do {
+      while (training().length > 0) await members.changes.wait();
+    } while (await node.split.awaitReunion(signal));
     cancel();
   }
 
@@ -95,10 +99,8 @@ export class LoopCompletion {
     const { node, clock, background } = this.#components;
     const { members, exchange } = node;
     const { inbox, source } = exchange;
-    const progress = () =>
-      node.metrics.network.traffic().sentByKind.replica + inbox.taken.total() + this.#acknowledged();
-    for (let before = -1; before !== progress(); ) {
-      before = progress();
+    for (let before = -1; before !== exchange.activity; ) {
+      before = exchange.activity;
       const isCovered = await shutDownGracefully(
         { clock, members, inbox, source },
         {
@@ -115,10 +117,6 @@ export class LoopCompletion {
       if (isCovered || alone) return isCovered;
     }
     return false;
-  }
-
-  #acknowledged(): number {
-    return this.#components.node.exchange.source.acknowledgedCounts(() => true).reduce((sum, count) => sum + count, 0);
   }
 
   /**

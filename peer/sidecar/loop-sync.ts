@@ -132,7 +132,7 @@ export class LoopSync {
     this.#waitedMs = 0;
     this.#contribution = contributionFactor(
       this.#init.optimizer === 'linear' ? 'mean' : 'sqrt',
-      node.members.contributing(),
+      node.split.contributing(),
       this.#round,
     );
     this.#setLookahead(() => true);

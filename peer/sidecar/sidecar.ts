@@ -14,6 +14,7 @@ import { peerRandom, type SwarmConfig } from '../../src/swarm-config.ts';
 import { RoundPlanner } from '../controller/round-planner.ts';
 import type { MemoryUse, OwnLoopRun, PeerEvent, PeerReport } from '../events/events.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
+import type { Completeness } from '../membership/split-watch.ts';
 import { progressIntervalMs, progressOf, reportOf } from '../metrics.ts';
 import { startUp } from '../startup.ts';
 import { SwarmNode } from '../swarm-node.ts';
@@ -61,7 +62,7 @@ export interface SidecarInit {
 /** How a run ended for one sidecar. */
 export interface SidecarResult {
   readonly report: PeerReport;
-  /** Whether every peer that finished with this one holds the same model. */
+  /** Whether every peer that has not exited could be reached, and holds the same model. */
   readonly isComplete: boolean;
 }
 
@@ -107,9 +108,9 @@ export class Sidecar {
       },
     );
     const tensors = new SharedTensors(model, createSpool);
-    const { members, reporter, exchange, metrics } = node;
+    const { members, split, reporter, exchange, metrics } = node;
     const planner = new RoundPlanner(
-      { clock, members, reporter, source: exchange.source, delays: metrics.delays },
+      { clock, members, split, reporter, source: exchange.source, delays: metrics.delays },
       { parameters, budget, logBytes, isCodingBlocking: false },
     );
     const random = peerRandom(config.seed, init.shard.known ?? 0).fork('selection');
@@ -214,15 +215,15 @@ export class Sidecar {
 
   /** Ends the run together with the other peers. The shared weights and the buffers are final afterward. */
   async finish(): Promise<SidecarResult> {
-    const isComplete = await this.#guarded(this.#completion.finish());
-    const report = await this.#report();
-    return { report, isComplete: isComplete && report.fingerprintHolds };
+    const completeness = await this.#guarded(this.#completion.finish(this.#stop.signal));
+    const report = await this.#report(completeness);
+    return { report, isComplete: completeness.complete && report.fingerprintHolds };
   }
 
   /** Leaves while the other peers keep training. */
   async leave(): Promise<void> {
     await this.#guarded(this.#completion.leave());
-    await this.#report();
+    await this.#report(this.#node.split.conclude());
   }
 
   /** Stops all tasks and closes all connections. */
@@ -244,7 +245,7 @@ export class Sidecar {
   }
 
   /** Announces the departure, writes the last checkpoint, and emits the final report. */
-  async #report(): Promise<PeerReport> {
+  async #report(completeness: Completeness): Promise<PeerReport> {
     const { metrics, reporter } = this.#node;
     this.#node.leave();
     const sumState = await this.#replica.exclusively(() => this.#replica.sumState());
@@ -258,7 +259,13 @@ export class Sidecar {
     const model = createHash('sha256').update(this.tensors.regions.start!.digest).update(sumState.fingerprint);
     const fingerprint = model.digest('hex').slice(0, sumState.fingerprint.length);
     const denseBytes = Float32Array.BYTES_PER_ELEMENT * this.#init.config.layout.size;
-    const rest = { file: null, replicaBytes: 0, denseBytes, invalidMessages: reporter.invalidMessages };
+    const rest = {
+      ...completeness,
+      file: null,
+      replicaBytes: 0,
+      denseBytes,
+      invalidMessages: reporter.invalidMessages,
+    };
     const report = reportOf(metrics, this.#scores, { ...sumState, fingerprint }, rest);
     reporter.emit({ type: 'finished', report });
     return report;

@@ -89,6 +89,8 @@ export class CatchUp {
   #goal: { readonly vector: VersionVector; readonly source: PeerName } | null = null;
   #fetched: Fetched | null = null;
   #onDownloadProgress = () => {};
+  /** The number of pieces of snapshots that have arrived. */
+  downloadedPieces = 0;
   #damaged = false;
   /** The divisor applied to delays. */
   #speedup = 1;
@@ -280,7 +282,10 @@ export class CatchUp {
     const end = whileLive(members, source, this.#stop.signal);
     const wants = (head: SnapshotHeader) => this.#wants(head, source);
     const limits = { maxSnapshotBytes: maxSnapshotBytes(this.#init.parameters), signal: end.signal };
-    const onProgress = () => this.#onDownloadProgress();
+    const onProgress = () => {
+      this.downloadedPieces++;
+      this.#onDownloadProgress();
+    };
     try {
       const replica = await fetchSnapshot({ network, clock }, { source, wants, allocate, onProgress, ...limits });
       if (replica !== null) {

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { access, constants, mkdir } from 'node:fs/promises';
 import type { Network } from '../../protocols/network.ts';
+import { serveRunFiles } from '../../protocols/run-files/run-files.ts';
 import { isExternallyReachable } from '../../protocols/transports/libp2p/own-addresses.ts';
 import { sharedReader } from '../../protocols/updates/shared-reader.ts';
 import type { UpdateReader } from '../../protocols/updates/update-reader.ts';
@@ -19,6 +20,7 @@ import { memoryOfProcess } from '../machine/process-memory.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../machine/tensorflow-home.ts';
 import { OwnShard } from '../membership/shard-assignment.ts';
 import { Peer } from '../peer.ts';
+import { readRunFile } from './run-files.ts';
 import { swarmConfigOf } from './swarm-config-of.ts';
 import { ReplicaThreads } from './threads/replica-threads.ts';
 
@@ -32,6 +34,8 @@ export interface PeersOptions {
    * Multiaddrs of peers to join. Empty to start a new run, in which case later peers of this process join the first.
    */
   readonly join: readonly string[];
+  /** Multiaddrs of relays. They require a key. */
+  readonly relays?: readonly string[];
   /** The run's pre-shared key, which every peer must have. If null, any peer may connect. */
   readonly key: Uint8Array | null;
   /** Allowlist of peer names. If null, any peer with the key may join. */
@@ -155,6 +159,7 @@ async function runPeer(
 ): Promise<void> {
   const { manifest, join, emit, signal, logBytes, checkpointSeconds } = options;
   const network = await createNetwork(options, state);
+  if (options.key !== null) serveRunFiles({ network, clock: systemClock }, (file) => readRunFile(manifest, file));
   const shard = new OwnShard(wanted);
   const identity = new Identity(network.self, () => randomBytes(8).readBigUInt64BE());
   const replica = threads.host({ shard, origin: identity.origin });
@@ -173,13 +178,21 @@ async function runPeer(
 
 /** Creates the libp2p network. The private key comes from the state folder, so a restarted peer keeps its name. */
 async function createNetwork(
-  { listen, announce, key: sharedKey, allowed }: PeersOptions,
+  { listen, announce, relays = [], key: sharedKey, allowed, emit }: PeersOptions,
   state: StateFolder | null,
 ): Promise<Network> {
   // Imported late, so that libp2p loads in parallel with the replica thread's startup.
   const { createLibp2pNetwork } = await import('../../protocols/transports/libp2p/network.ts');
   const { identityKey } = await import('../../protocols/transports/libp2p/identity-key.ts');
-  const init = { listen, announce, sharedKey, allowed };
-  if (state === null) return createLibp2pNetwork(init);
-  return createLibp2pNetwork({ ...init, privateKey: await state.key(identityKey) });
+  const network: Network = await createLibp2pNetwork({
+    listen,
+    announce,
+    relays,
+    sharedKey,
+    allowed,
+    onWarning: (code, message) =>
+      emit({ atMs: systemClock.nowMs(), peer: network.self, type: 'warning', code, message }),
+    ...(state && { privateKey: await state.key(identityKey) }),
+  });
+  return network;
 }

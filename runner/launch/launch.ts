@@ -288,7 +288,7 @@ class Launch {
 
   /** A peer that fails before training starts aborts the launch. After that, the other peers continue without it. */
   #noteEnd(host: RemoteHost, end: RemoteEnd): void {
-    const isCleanExit = end.status === 0 || end.status === 3;
+    const isCleanExit = end.status === 0 || end.status === 3 || end.status === 4;
     this.hasFinishedPeer ||= isCleanExit;
     if (isCleanExit || this.#isStopping) return;
     if (this.#trains) {

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { MAX_LOGGED_NAME_LENGTH, MAX_LOGGED_NAMES, type PeerEvent } from '../../peer/events/events.ts';
+import { paths } from '../../protocols/network.ts';
 import { trafficKinds } from '../../protocols/traffic.ts';
 import { backendNames } from '../../src/compute/compute.ts';
 import { MAX_PEERS } from '../../src/swarm-config.ts';
@@ -54,6 +55,7 @@ const progress = z.object({
   lookahead: text,
   footprint,
   clockLeadsMs: z.record(text, z.number()).nullable().default(null),
+  paths: z.record(text, z.enum(paths).nullable()).optional(),
 });
 
 const report = z.object({
@@ -79,6 +81,8 @@ const report = z.object({
   fingerprint: text,
   fingerprintHolds: z.boolean(),
   vector: counts,
+  complete: z.boolean().optional(),
+  cutOff: z.boolean().optional(),
   invalidMessages: total,
   footprint,
 });

@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { hostAddress, toMultiaddr } from '../../protocols/transports/libp2p/host-port.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { MAX_PEERS, MIN_BUDGET_BYTES_PER_SECOND } from '../../src/swarm-config.ts';
+import type { Invitation } from '../invitation/invitation.ts';
 import { FIRST_PORT, launchedPlace, launchedRanks } from '../launcher-environment.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -17,6 +18,8 @@ export const loopOptionsSchema = z
     listen: addresses,
     announce: addresses,
     join: addresses,
+    relay: addresses,
+    invite: z.string().min(1),
     key: path,
     allow: path,
     state: path,
@@ -32,6 +35,7 @@ export interface ResolvedOptions extends LoopOptions {
   readonly listen: string[];
   readonly announce: string[];
   readonly join: string[];
+  readonly relay: string[];
 }
 
 const asList = (text: string) => text.split(',').map((each) => each.trim());
@@ -42,6 +46,7 @@ const variables = {
   listen: asList,
   announce: asList,
   join: asList,
+  relay: asList,
   allow: String,
   state: String,
   budget: Number,
@@ -55,29 +60,48 @@ const variables = {
  *
  * @param inGroup Whether the launcher's ranks belong to a process group inside this peer.
  */
-export function resolveLoopOptions(given: LoopOptions, env: Environment, inGroup: boolean): ResolvedOptions {
-  const explicit = { ...optionsIn(env), ...given };
-  const options = inGroup ? explicit : withLauncherDefaults(explicit, env);
-  const { join = [], announce = [], shard } = options;
-  const peers = options.peers ?? (join.length === 0 ? 1 : undefined);
+export function resolveLoopOptions(
+  given: LoopOptions,
+  env: Environment,
+  inGroup: boolean,
+  invitation: Invitation | null = null,
+): ResolvedOptions {
+  const explicit = withInvitation({ ...optionsIn(env), ...given }, invitation);
+  // Peers that meet at a relay or by invitation were not started by one launcher, even if this one runs inside a job.
+  const options = inGroup || explicit.relay !== undefined ? explicit : withLauncherDefaults(explicit, env);
+  const { join = [], relay = [], announce = [], shard } = options;
+  const isFirst = join.length + relay.length === 0;
+  const peers = options.peers ?? (isFirst ? 1 : undefined);
   if (peers !== undefined && shard !== undefined && shard >= peers) {
     const problem = `the run has shards 0 to ${peers - 1}, got ${shard}`;
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'shard', problem, hint: 'choose one in that range' });
   }
-  const listen = options.listen ?? [defaultListen(peers, join)];
+  const listen = options.listen ?? [defaultListen(peers, isFirst)];
   return {
     ...options,
     peers,
     // As in DDP, the peer that the others join has rank 0.
-    shard: shard ?? (join.length === 0 ? 0 : undefined),
+    shard: shard ?? (isFirst ? 0 : undefined),
     listen: listen.map((address) => toMultiaddr(address, 'listen')),
     announce: announce.map((address) => toMultiaddr(address, 'announce')),
     join: join.map((address) => toMultiaddr(address, 'join')),
+    relay: relay.map((address) => toMultiaddr(address, 'relay')),
   };
 }
 
-function defaultListen(peers: number | undefined, join: readonly string[]): string {
-  if (join.length > 0) return '0.0.0.0:0';
+function withInvitation(options: LoopOptions, invitation: Invitation | null): LoopOptions {
+  if (invitation === null) return options;
+  const { peers, join, relays } = invitation;
+  return {
+    ...(peers !== null && { peers }),
+    ...options,
+    join: [...join, ...(options.join ?? [])],
+    relay: [...relays, ...(options.relay ?? [])],
+  };
+}
+
+function defaultListen(peers: number | undefined, isFirst: boolean): string {
+  if (!isFirst) return '0.0.0.0:0';
   return peers === 1 ? '127.0.0.1:0' : `0.0.0.0:${FIRST_PORT}`;
 }
 

@@ -5,30 +5,28 @@ import { StateFolder } from '../../peer/checkpoint/state-folder.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { FileSpool } from '../../peer/machine/file-spool.ts';
 import { memoryOfProcess } from '../../peer/machine/process-memory.ts';
-import { startupTimeoutMs } from '../../peer/membership/bootstrap.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
 import { Sidecar } from '../../peer/sidecar/sidecar.ts';
 import { sidecarConfigOf } from '../../peer/sidecar/sidecar-config.ts';
 import { fetchDescription } from '../../protocols/tensors/tensor-fetch.ts';
 import { identityKey } from '../../protocols/transports/libp2p/identity-key.ts';
-import { createLibp2pNetwork, type Libp2pNetworkInit } from '../../protocols/transports/libp2p/network.ts';
+import { createLibp2pNetwork } from '../../protocols/transports/libp2p/network.ts';
 import { isExternallyReachable } from '../../protocols/transports/libp2p/own-addresses.ts';
 import { manifestDigest } from '../../src/run-identity.ts';
 import { Identity } from '../../src/sum/identity.ts';
-import { sleep } from '../../src/support/clock.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
-import { isFailure } from '../../src/support/errors.ts';
 import type { CreateSpool } from '../../src/support/spool.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 import { allowedPeers } from '../allowed-peers.ts';
+import { INVITATION_VARIABLE, readInvitation } from '../invitation/invitation.ts';
+import { unlessKeysDiffer } from '../key-watch.ts';
 import { readRunKey } from '../run-key.ts';
 import { ownLoopSinks } from '../sinks/own-loop-sinks.ts';
-import { unlessKeysDiffer } from './key-watch.ts';
+import { type VisitInit, visitSwarm } from '../visit-swarm.ts';
 import { resolveLoopOptions } from './loop-options.ts';
 import type { Request } from './messages.ts';
 
-const REDIAL_MS = 500;
 /** The sidecar of a loop that was just killed holds the state folder until it has left the swarm. */
 const LOCK_WAIT_MS = 10_000;
 
@@ -54,14 +52,16 @@ export async function openSidecar(
   model: ModelLayout,
   notify: (line: string) => void,
 ): Promise<OpenedSidecar> {
-  const options = resolveLoopOptions(given, process.env, inGroup);
-  const sharedKey = await readRunKey(options.key);
+  const invite = given.invite ?? process.env[INVITATION_VARIABLE]?.trim();
+  const invitation = invite ? await readInvitation(invite, 'invite') : null;
+  const options = resolveLoopOptions(given, process.env, inGroup, invitation);
+  const sharedKey = invitation !== null && options.key === undefined ? invitation.key : await readRunKey(options.key);
   const allowed = options.allow === undefined ? null : await allowedPeers(options.allow);
   const state = options.state === undefined ? null : await StateFolder.open(nodeDisk, options.state, LOCK_WAIT_MS);
   try {
     const privateKey = (await state?.key(identityKey)) ?? identityKey.read(await identityKey.draw());
-    const access = { privateKey, sharedKey, allowed };
-    const peers = options.peers ?? (await peersOfSwarm(access, options.join));
+    const access = { privateKey, sharedKey, allowed, relays: options.relay };
+    const peers = options.peers ?? (await peersOfSwarm({ ...access, join: options.join, notify }));
     const config = sidecarConfigOf(model, peers);
     const run = { name, peers, parameters: config.layout.size };
     const eventsFile = options.events ?? (options.state === undefined ? null : join(options.state, 'events.jsonl'));
@@ -72,7 +72,13 @@ export async function openSidecar(
       const line = noticeOf(event, sharedKey !== null);
       if (line !== null) notify(line);
     };
-    const network = await createLibp2pNetwork({ ...access, listen: options.listen, announce: options.announce });
+    const network = await createLibp2pNetwork({
+      ...access,
+      listen: options.listen,
+      announce: options.announce,
+      onWarning: (code, message): void =>
+        emit({ atMs: systemClock.nowMs(), peer: network.self, type: 'warning', code, message }),
+    });
     const createSpool = () => new FileSpool(tmpdir());
     const shard = new OwnShard(options.shard ?? null);
     const identity = new Identity(network.self, () => randomBytes(8).readBigUInt64BE());
@@ -85,7 +91,7 @@ export async function openSidecar(
       await sidecar.stop();
       await Promise.all([sinks.end(), state?.close()]);
     };
-    const joinSwarm = () => unlessKeysDiffer(network, options.join, sidecar.join());
+    const joinSwarm = () => unlessKeysDiffer(network, [...options.join, ...options.relay], sidecar.join());
     return { sidecar, peers, shard, addresses: () => network.addresses, createSpool, join: joinSwarm, close };
   } catch (error) {
     await state?.close();
@@ -93,29 +99,12 @@ export async function openSidecar(
   }
 }
 
-/** Asks a peer at one of the addresses how many peers the run has. Throws JOIN_FAILED. */
-async function peersOfSwarm(access: Omit<Libp2pNetworkInit, 'listen'>, addresses: readonly string[]): Promise<number> {
-  const network = await createLibp2pNetwork({ ...access, listen: [] });
-  const deadlineMs = systemClock.nowMs() + startupTimeoutMs(1);
-  let isOver = false;
-  const ask = async () => {
-    for (;;) {
-      try {
-        return (await fetchDescription({ network, clock: systemClock }, await network.dial(addresses))).peers;
-      } catch (error) {
-        const isTransient = isFailure(error, 'JOIN_FAILED') || isFailure(error, 'STREAM_CLOSED');
-        if (!isTransient || isOver || systemClock.nowMs() > deadlineMs) throw error;
-        await sleep(systemClock, REDIAL_MS);
-      }
-    }
-  };
-  await network.start();
-  try {
-    return await unlessKeysDiffer(network, addresses, ask());
-  } finally {
-    isOver = true;
-    await network.stop();
-  }
+/** Asks any peer of the swarm how many peers the run has. Throws JOIN_FAILED. */
+function peersOfSwarm(init: VisitInit): Promise<number> {
+  return visitSwarm(
+    init,
+    async (network, peer) => (await fetchDescription({ network, clock: systemClock }, peer)).peers,
+  );
 }
 
 function noticeOf(event: PeerEvent, hasKey: boolean): string | null {

@@ -124,7 +124,11 @@ function textOf(event: PeerEvent, metric: MetricName): string {
       return `finishing: ${stopReasons[event.reason]}`;
     case 'warning':
       return `warning: ${event.message}`;
-    case 'finished':
-      return `finished: ${scoreText(event.report[metric])}, sent ${formatBytes(event.report.bytesSent)}`;
+    case 'finished': {
+      const { report } = event;
+      const lack = report.cutOff ? '; cut off, so this is not a shared result' : '; some updates are missing';
+      const result = `${scoreText(report[metric])}, sent ${formatBytes(report.bytesSent)}`;
+      return `finished: ${result}${report.complete === false ? lack : ''}`;
+    }
   }
 }

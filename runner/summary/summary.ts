@@ -28,6 +28,8 @@ export interface PeerSummary {
   readonly starts: number;
   /** Null if the outcome is unknown. */
   readonly ending: PeerEnding | null;
+  /** Whether the peer ended with the updates of every peer that had not exited. */
+  readonly complete: boolean | null;
   /** The exit code or signal of the process, if the runner observed it. */
   readonly exit: ProcessEnd | null;
   /** The number of updates applied by the end of the run, over all origins. */
@@ -205,6 +207,7 @@ export function peerSummary(peer: PeerMetrics, metrics: RunMetrics): PeerSummary
     shard: peer.shard,
     starts: peer.starts,
     ending: endingOf(peer),
+    complete: report?.complete ?? null,
     exit: peer.exit,
     updates: report && updatesIn(report),
     rounds: report?.rounds ?? progress?.round ?? null,

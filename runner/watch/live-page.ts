@@ -9,6 +9,7 @@ import type { PeerMetrics } from '../sinks/run-metrics.ts';
 import { summarizeOwnLoop } from '../summary/own-loop-summary.ts';
 import { spread, summarize } from '../summary/summary.ts';
 import type { FollowedRun } from './followed-run.ts';
+import { pathsSection } from './paths-section.ts';
 
 /** The path that the page polls for its content. */
 export const CONTENT_PATH = '/content';
@@ -74,7 +75,8 @@ export function liveContent(run: FollowedRun, figures: string): string {
 ${table(heading!, rows)}
 ${figures}
 <h2>Update delivery</h2>
-${deliveryTable(run.metrics.peers)}`;
+${deliveryTable(run.metrics.peers)}
+${pathsSection(run.metrics.peers)}`;
 }
 
 function stateOf({ manifest, metrics: { converged, peers }, isOver }: FollowedRun): string {

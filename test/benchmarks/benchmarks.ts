@@ -1,7 +1,8 @@
 import type { Benchmark } from './benchmark.ts';
 import { fineTuning } from './fine-tuning.ts';
+import { homes } from './homes.ts';
 import { rivals } from './rivals.ts';
 import { scale } from './scale.ts';
 import { suite } from './suite/suite.ts';
 
-export const benchmarks: readonly Benchmark[] = [suite, rivals, scale, fineTuning];
+export const benchmarks: readonly Benchmark[] = [suite, rivals, scale, fineTuning, homes];

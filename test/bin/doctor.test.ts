@@ -36,7 +36,7 @@ test('distinguishes a reachable peer, a peer of another run and an unreachable p
   expect(of('node')).toMatchObject({ state: 'good', found: expect.stringContaining(process.version) });
   expect(of('backend wasm')!.found).toMatch(/^[\d,]+ samples\/s of lenet-300-100 \(typical: at least /);
 
-  const other = { manifest: await readManifest(workplace.path('other.json')), addresses: [address!] };
+  const other = { manifest: await readManifest(workplace.path('other.json')), addresses: [address!], relays: [] };
   const [finding] = await peerFindings(systemClock, { ...other, key: await readRunKey(workplace.path('swarm.key')) });
   expect(finding).toMatchObject({ state: 'bad', hint: expect.stringContaining('same manifest') });
 });

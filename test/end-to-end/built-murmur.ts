@@ -27,14 +27,16 @@ export class BuiltMurmur {
   /** Resolves when the process has exited and all its output has been read. */
   readonly ended: Promise<Ended>;
 
-  constructor(args: readonly string[], folder: string) {
+  /** @param prefix The command that runs Node, such as the one that enters a virtual host. */
+  constructor(args: readonly string[], folder: string, prefix: readonly string[] = [], env: NodeJS.ProcessEnv = {}) {
     if (!existsSync(builtModule)) throw new Error('end-to-end tests run what is in dist: npm run build comes first');
-    this.#child = spawn(process.execPath, [builtModule, ...args], {
+    const [command, ...rest] = [...prefix, process.execPath, builtModule, ...args];
+    this.#child = spawn(command!, rest, {
       cwd: folder,
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe'],
       // Request colors, to check that none are written to a pipe.
-      env: { ...process.env, CI: 'true' },
+      env: { ...process.env, CI: 'true', ...env },
     });
     this.#child.stdout!.on('data', (chunk) => (this.stdout += chunk));
     this.#child.stderr!.on('data', (chunk) => (this.stderr += chunk));

@@ -27,7 +27,9 @@ def options_of(**given: object) -> dict[str, Any]:
         try:
             options[name] = convert(value)
         except TypeError:
-            raise TypeError(f"{name} must be {expected}, but got {value!r}") from None
+            # An invitation is a secret.
+            got = type(value).__name__ if name == "invite" else repr(value)
+            raise TypeError(f"{name} must be {expected}, but got {got}") from None
     # An empty list of addresses must not hide those in the environment.
     return {name: value for name, value in options.items() if value != []}
 
@@ -74,7 +76,10 @@ def _finite(value: Any) -> float:
 
 _OPTIONS: dict[str, tuple[Callable[[Any], object], str]] = {
     **dict.fromkeys(["peers", "shard", "metrics"], (operator.index, "an integer")),
-    **dict.fromkeys(["listen", "announce", "join"], (_addresses, "a string such as 'node0:4001', or a list of them")),
+    **dict.fromkeys(
+        ["listen", "announce", "join", "relay"], (_addresses, "a string such as 'node0:4001', or a list of them")
+    ),
     **dict.fromkeys(["key", "allow", "state", "events"], (os.fsdecode, "a path")),
+    "invite": (os.fsdecode, "a string or a path"),
     "budget": (_finite, "a finite number of bytes per second"),
 }

@@ -30,7 +30,7 @@ class Summary(TypedDict):
     fingerprint: str
     """A hash of the trainable weights, equal on all peers that hold the same weights."""
     complete: bool
-    """Whether all peers that finished together hold the same model. If not, a warning gives the reason."""
+    """Whether all running peers were in reach and hold the same model. If not, a warning gives the reason."""
     steps: int
     """The number of optimizer steps that this process has taken."""
     syncs: int
@@ -51,6 +51,8 @@ def join(
     budget: float | None = None,
     *,
     scheduler: LRScheduler | None = None,
+    invite: PathLike | None = None,
+    relay: Addresses | None = None,
     shard: int | None = None,
     announce: Addresses | None = None,
     allow: PathLike | None = None,
@@ -73,6 +75,8 @@ def join(
         state: The folder for the peer's identity, checkpoints and events, from which it resumes after a crash.
         budget: The limit on the average upload rate, in bytes per second.
         scheduler: A scheduler that steps once per optimizer step. If this peer joins late, it is advanced to the swarm.
+        invite: The string that `murmur invite` printed, or a file with it. It supplies the addresses, key and `peers`.
+        relay: The addresses of relays, for peers that cannot reach each other. They require a key.
         shard: This peer's data shard, counted from 0. By default, the peers agree on one each.
         announce: The addresses that other peers should dial, if they differ from `listen`.
         allow: A file that lists the allowed peer IDs, one per line.
@@ -89,6 +93,8 @@ def join(
         listen=listen,
         announce=announce,
         join=join,
+        relay=relay,
+        invite=invite,
         key=key,
         allow=allow,
         state=state,

@@ -107,13 +107,17 @@ function* piecesOf(passages: readonly Passage[]): Generator<string> {
 }
 
 /**
- * Reads a tokenizer.json and returns it minified. A relative path may also be relative to the data, so that the same
- * name works on every machine.
+ * Returns the files in which a tokenizer is looked for, in order. A relative path may also be relative to the data in
+ * `place`, so that the same name works on every machine.
  */
+export function tokenizerCandidates(path: string, place: string): string[] {
+  return [path, join(path, TOKENIZER_NAME), resolve(place, path), resolve(dirname(place), path)];
+}
+
+/** Reads a tokenizer.json and returns it minified. */
 async function readTokenizer(path: string, place: string, disk: Disk): Promise<string> {
-  const candidates = [path, join(path, TOKENIZER_NAME), resolve(place, path), resolve(dirname(place), path)];
   let bytes: Uint8Array | null = null;
-  for (const candidate of candidates) bytes ??= await disk.read(candidate, MAX_TOKENIZER_BYTES);
+  for (const candidate of tokenizerCandidates(path, place)) bytes ??= await disk.read(candidate, MAX_TOKENIZER_BYTES);
   if (bytes === null) {
     const hint = 'use "characters", "bytes" or the path of a tokenizer.json';
     throw new MurmurError({ code: 'DATA_MISSING', field: 'data.tokens', path, hint });

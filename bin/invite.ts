@@ -1,0 +1,56 @@
+import { Command } from 'commander';
+import { MAX_NAMED_RELAYS } from '../protocols/transports/libp2p/relay/constants.ts';
+import { formatInvitation, MAX_INVITED_ADDRESSES } from '../runner/invitation/invitation.ts';
+import { readManifest } from '../runner/manifest-file.ts';
+import { requireRunKey } from '../runner/run-key.ts';
+import { manifestDigest } from '../src/run-identity.ts';
+import { MurmurError } from '../src/support/errors.ts';
+import { collectAddresses, parsePeers } from './flags.ts';
+
+interface InviteFlags {
+  key?: string;
+  join?: string[];
+  relay?: string[];
+  peers?: number;
+}
+
+export const inviteCommand = new Command('invite')
+  .description("print a secret string with which others can join: the addresses, the key and the run's digest")
+  .argument('[manifest.json]', 'manifest written by murmur plan; omit it for your own training loop')
+  .option('--key <file>', 'key file of the run (default: the key in MURMUR_KEY)')
+  .option('--join <host:port>', 'address of a reachable peer (repeatable)', collectAddresses('--join'))
+  .option('--relay <host:port>', 'address of a relay (repeatable)', collectAddresses('--relay'))
+  .option('--peers <n>', 'number of peers of your own training loop', parsePeers)
+  .action(async (file: string | undefined, { key: keyFile, join = [], relay: relays = [], peers }: InviteFlags) => {
+    checkAddresses(join, relays);
+    if (file !== undefined && peers !== undefined) {
+      throw invalid('--peers', 'the manifest determines the number of peers', 'remove this option');
+    }
+    const key = await requireRunKey(keyFile);
+    const manifest = file === undefined ? null : await readManifest(file);
+    const digest = manifest && manifestDigest(manifest);
+    const usage = manifest === null ? 'murmuration.join(..., invite=INVITATION)' : 'murmur join INVITATION';
+    process.stderr.write(`Anyone with this invitation can join the run, so send it privately. Use it with ${usage}.\n`);
+    process.stdout.write(
+      `${formatInvitation({ key, digest, peers: manifest?.peers ?? peers ?? null, join, relays })}\n`,
+    );
+  });
+
+function checkAddresses(join: readonly string[], relays: readonly string[]): void {
+  if (join.length + relays.length === 0) {
+    const hint = 'pass --join with the address of a reachable peer, or --relay with that of a relay';
+    throw invalid('--join', 'an invitation needs an address', hint);
+  }
+  const limits = [['--join', join, MAX_INVITED_ADDRESSES] as const, ['--relay', relays, MAX_NAMED_RELAYS] as const];
+  for (const [flag, addresses, most] of limits) {
+    if (addresses.length > most) throw invalid(flag, `got ${addresses.length} addresses`, `name at most ${most}`);
+    const wildcard = addresses.find((address) => /^\/ip(4\/0\.0\.0\.0|6\/::)\//.test(address));
+    if (wildcard !== undefined) {
+      throw invalid(flag, `others cannot dial ${wildcard}`, "use the host's public name or address");
+    }
+  }
+}
+
+function invalid(field: string, problem: string, hint: string): MurmurError {
+  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+}

@@ -1,0 +1,76 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Command } from 'commander';
+import { StateFolder } from '../peer/checkpoint/state-folder.ts';
+import { identityKey } from '../protocols/transports/libp2p/identity-key.ts';
+import { allowedPeers } from '../runner/allowed-peers.ts';
+import { fetchRun } from '../runner/invitation/fetch-run.ts';
+import { INVITATION_VARIABLE, readInvitation } from '../runner/invitation/invitation.ts';
+import type { DataChoices } from '../runner/invitation/local-data.ts';
+import { prepareRun } from '../runner/prepare-peers.ts';
+import { readRunKey } from '../runner/run-key.ts';
+import { nodeDisk } from '../src/support/disk.ts';
+import { MurmurError } from '../src/support/errors.ts';
+import { rejectOnAbort } from '../src/support/linked-abort.ts';
+import { printNotice } from './output.ts';
+import { type PeerFlags, runPeerProcess, settingsOf, takesPeerFlags } from './peer-process.ts';
+
+type JoinFlags = PeerFlags & DataChoices;
+
+export const joinCommand = takesPeerFlags(
+  new Command('join')
+    .description('fetch a run from its peers with an invitation, and train in it')
+    .argument(
+      '[invitation]',
+      `the string that murmur invite printed, or a file with it (default: ${INVITATION_VARIABLE})`,
+    ),
+)
+  .option('--test-data <path>', "path of the run's shared test set on this machine, if it has one")
+  .option('--download', 'allow downloading a built-in data set from its public mirrors')
+  .action(async (argument: string | undefined, flags: JoinFlags) => {
+    // Other users of this machine can read the command line of a process.
+    process.title = 'murmur join';
+    await runPeerProcess(flags, (signal) => Promise.race([prepareInvited(argument, flags), rejectOnAbort(signal)]));
+  });
+
+async function prepareInvited(argument: string | undefined, flags: JoinFlags): ReturnType<typeof prepareRun> {
+  const given = argument ?? process.env[INVITATION_VARIABLE];
+  if (!given?.trim())
+    throw invalid('none was given', `pass the string or a file with it, or set ${INVITATION_VARIABLE}`);
+  const { key: invitedKey, digest, ...invited } = await readInvitation(given, 'invitation');
+  if (digest === null) throw invalid('is for your own training loop', 'pass it as invite= to murmuration.join');
+  const key = flags.key === undefined ? invitedKey : await readRunKey(flags.key);
+  const addresses = {
+    join: [...invited.join, ...(flags.join ?? [])],
+    relays: [...invited.relays, ...(flags.relay ?? [])],
+  };
+  const folder = mkdtempSync(join(tmpdir(), 'murmur-join-'));
+  process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
+  const manifest = await fetchRun({
+    ...addresses,
+    ...(await identityIn(flags.state)),
+    sharedKey: key,
+    allowed: flags.allow === undefined ? null : await allowedPeers(flags.allow),
+    digest,
+    choices: flags,
+    startFile: join(folder, 'start.mur'),
+    notify: printNotice,
+  });
+  return prepareRun(manifest, key, { ...settingsOf(flags), join: addresses.join, relay: addresses.relays });
+}
+
+/** Peers with an allowlist answer only the identity in this peer's state folder. */
+async function identityIn(folder: string | undefined): Promise<{ privateKey?: ReturnType<typeof identityKey.read> }> {
+  if (folder === undefined) return {};
+  const state = await StateFolder.open(nodeDisk, folder);
+  try {
+    return { privateKey: await state.key(identityKey) };
+  } finally {
+    await state.close();
+  }
+}
+
+function invalid(problem: string, hint: string): MurmurError {
+  return new MurmurError({ code: 'CONFIG_INVALID', field: 'invitation', problem, hint });
+}

@@ -1,0 +1,108 @@
+import { type Command, Option } from 'commander';
+import { FIRST_PORT } from '../runner/launcher-environment.ts';
+import type { PeerSettings, PreparedPeers } from '../runner/prepare-peers.ts';
+import { peerSinks } from '../runner/sinks/sinks.ts';
+import { exitStatus } from './exit-status.ts';
+import {
+  backendHelp,
+  collectAddresses,
+  collectShards,
+  parseBackend,
+  parseCheckpointSeconds,
+  parseLocalRank,
+  parseLogBytes,
+  parseMetricsPort,
+  parsePort,
+  parseThreads,
+} from './flags.ts';
+import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
+
+export interface PeerFlags extends Omit<PeerSettings, 'shards'> {
+  shard?: number[];
+  /** The former name of `--models`. */
+  replicas?: string;
+  metrics?: number;
+  json?: boolean;
+}
+
+/** Adds the flags that `murmur peer` and `murmur join` share. */
+export function takesPeerFlags(command: Command): Command {
+  return command
+    .option(
+      '--listen <host:port>',
+      'address to listen on, such as 0.0.0.0:4001 or a multiaddr (repeatable); ' +
+        'if omitted, the launcher determines --listen, --join and --shard, or any free port is used',
+      collectAddresses('--listen'),
+    )
+    .option('--port <n>', `first port on each host if --listen is omitted (default: ${FIRST_PORT})`, parsePort)
+    .option(
+      '--announce <host:port>',
+      'address that other peers should dial, if it differs from --listen (repeatable)',
+      collectAddresses('--announce'),
+    )
+    .option('--join <host:port>', 'address of any other peer in the run (repeatable)', collectAddresses('--join'))
+    .option(
+      '--relay <host:port>',
+      'address of a relay, for peers that cannot reach each other (repeatable)',
+      collectAddresses('--relay'),
+    )
+    .option('--key <file>', 'key file written by murmur plan --key (default: the key in MURMUR_KEY)')
+    .option('--allow <file>', 'file of allowed peer IDs, one per line (default: any peer with the key)')
+    .option(
+      '--shard <k>',
+      'data shard to train on, counted from 0; repeat it to start one peer per shard (default: a free shard)',
+      collectShards,
+    )
+    .option('--threads <n>', "maximum compute threads (default: this process's share of the CPU cores)", parseThreads)
+    .option(
+      '--local-rank <k>',
+      "index of this process on its host, which selects its GPU (default: the launcher's local rank)",
+      parseLocalRank,
+    )
+    .option('--data <folder>', 'path of the data set on this machine')
+    .option('--backend <name>', backendHelp, parseBackend)
+    .option('--state <folder>', "folder for the peer's identity and checkpoints, used to resume after a crash")
+    .option('--checkpoint-seconds <s>', 'seconds between checkpoints (default: 15)', parseCheckpointSeconds)
+    .option('--log-bytes <n>', 'memory limit of the update log (default: 16 times the model size)', parseLogBytes)
+    .option('--models <folder>', 'folder in which to save the trained model as <shard>.mur')
+    .addOption(new Option('--replicas <folder>').hideHelp().conflicts('models'))
+    .option('--metrics <port>', 'serve Prometheus metrics on this port at /metrics', parseMetricsPort)
+    .option('--json', 'print events as JSON Lines');
+}
+
+export function settingsOf(flags: PeerFlags): PeerSettings {
+  return { ...flags, shards: flags.shard, models: flags.models ?? flags.replicas };
+}
+
+/** Runs the peers that `prepare` returns, and exits with their status. */
+export async function runPeerProcess(
+  flags: PeerFlags,
+  prepare: (signal: AbortSignal) => Promise<PreparedPeers>,
+): Promise<void> {
+  // Install the handlers first, because the parent process may exit during the slow startup.
+  const { signal, release } = stopOnSignalsOrParentExit();
+  try {
+    // Exit explicitly, in case a socket or timer is still open.
+    process.exit(await train(await prepare(signal), flags, signal));
+  } catch (error) {
+    if (signal.aborted && error === signal.reason) process.exit(exitStatus.notReached);
+    throw error;
+  } finally {
+    release();
+  }
+}
+
+async function train(peers: PreparedPeers, flags: PeerFlags, signal: AbortSignal): Promise<number> {
+  const sinks = await peerSinks(peers.manifest, { json: flags.json === true, metricsPort: flags.metrics ?? null });
+  try {
+    const { converged, reports } = await peers.run({
+      emit: (event) => sinks.event(event),
+      signal,
+      progress: process.stderr,
+    });
+    if (reports.some(({ cutOff }) => cutOff)) return exitStatus.cutOff;
+    return converged ? exitStatus.reached : exitStatus.notReached;
+  } finally {
+    await sinks.end();
+  }
+}

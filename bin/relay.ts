@@ -1,0 +1,58 @@
+import { once } from 'node:events';
+import { Command } from 'commander';
+import { StateFolder } from '../peer/checkpoint/state-folder.ts';
+import { identityKey } from '../protocols/transports/libp2p/identity-key.ts';
+import { RELAY_BYTES_PER_SECOND } from '../protocols/transports/libp2p/relay/constants.ts';
+import { FIRST_PORT } from '../runner/launcher-environment.ts';
+import { requireRunKey } from '../runner/run-key.ts';
+import { nodeDisk } from '../src/support/disk.ts';
+import { formatBytes } from '../src/support/format.ts';
+import { printable } from '../src/support/printable.ts';
+import { exitStatus } from './exit-status.ts';
+import { collectAddresses, parseBudget } from './flags.ts';
+import { stopOnSignals } from './stop-on-signals.ts';
+
+interface RelayFlags {
+  listen?: string[];
+  key?: string;
+  budget: number;
+  state?: string;
+}
+
+export const relayCommand = new Command('relay')
+  .description('relay connections between peers that cannot reach each other; it holds no model and trains nothing')
+  .option(
+    '--listen <host:port>',
+    `address to listen on; open its port for TCP and UDP (repeatable, default: 0.0.0.0:${FIRST_PORT})`,
+    collectAddresses('--listen'),
+  )
+  .option('--key <file>', 'key file of the run (default: the key in MURMUR_KEY)')
+  .option('--budget <bytes>', 'limit on the bytes per second relayed in total', parseBudget, RELAY_BYTES_PER_SECOND)
+  .option('--state <folder>', "folder that keeps the relay's peer ID across restarts, for peers that use --allow")
+  .action(async (flags: RelayFlags) => {
+    const { signal } = stopOnSignals();
+    const stopped = once(signal, 'abort');
+    const sharedKey = await requireRunKey(flags.key);
+    const { createLibp2pNetwork } = await import('../protocols/transports/libp2p/network.ts');
+    const state = flags.state === undefined ? null : await StateFolder.open(nodeDisk, flags.state);
+    try {
+      const network = await createLibp2pNetwork({
+        listen: flags.listen ?? [`/ip4/0.0.0.0/tcp/${FIRST_PORT}`],
+        sharedKey,
+        dedicatedRelay: { bytesPerSecond: flags.budget },
+        ...(state && { privateKey: await state.key(identityKey) }),
+      });
+      const print = (line: string) => {
+        process.stdout.write(`${new Date().toISOString().slice(11, 19)}  ${printable(line)}\n`);
+      };
+      network.onConnection((peer, connected) => print(`peer ${peer} ${connected ? 'connected' : 'disconnected'}`));
+      await network.start();
+      print(`relay listening on ${network.addresses.join(', ')}`);
+      await stopped;
+      await network.stop();
+      print(`stopped after sending ${formatBytes(network.traffic().bytesSent)}`);
+    } finally {
+      await state?.close();
+    }
+    process.exit(exitStatus.reached);
+  });

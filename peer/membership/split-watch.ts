@@ -1,0 +1,127 @@
+import type { Network } from '../../protocols/network.ts';
+import type { Status } from '../../protocols/status/messages.ts';
+import type { OriginKey } from '../../src/sum/origin.ts';
+import type { Clock } from '../../src/support/clock.ts';
+import { formatQuantity } from '../../src/support/format.ts';
+import { firstNotified, Timeout } from '../../src/support/notifier.ts';
+import type { EventReporter } from '../events/event-reporter.ts';
+import { contributes, type Member } from './member.ts';
+import type { Members } from './members.ts';
+
+/** A connection that merely dropped is usually back within this time, and is not worth a warning. */
+const REDIAL_GRACE_MS = 1_500;
+/** A peer that is cut off when it finishes waits this long for the others to return. */
+const REUNION_TIMEOUT_MS = 90_000;
+/** Once it has a majority again, it waits this long for the rest. */
+const STRAGGLER_TIMEOUT_MS = 10_000;
+
+/** See the same fields of `PeerReport`. */
+export interface Completeness {
+  readonly complete: boolean;
+  readonly cutOff: boolean;
+}
+
+export interface SplitWatchComponents {
+  readonly network: Pick<Network, 'hasExited'>;
+  readonly clock: Clock;
+  readonly members: Members;
+  readonly reporter: EventReporter;
+  /** Returns whether this peer lacks any of an origin's first `sequence` updates. */
+  readonly lacks: (origin: OriginKey, sequence: number) => boolean;
+}
+
+/**
+ * Detects network partitions. A peer is *cut off* if the peers that it can reach are not a strict majority of those
+ * that may still be training. At most one side of a partition has that majority, and only it may claim a result.
+ */
+export class SplitWatch {
+  readonly #components: SplitWatchComponents;
+  /** The time of the first check that found this peer cut off, or null if the last one did not. */
+  #cutOffSinceMs: number | null = null;
+  #hasWarned = false;
+
+  constructor(components: SplitWatchComponents) {
+    this.#components = components;
+  }
+
+  /** Returns the peers that were lost before their last update arrived, and have neither exited nor been replaced on their shard. */
+  unreachable(): Member[] {
+    const { network, members, lacks } = this.#components;
+    if (members.areAllLive()) return [];
+    const shards = new Set(members.live().map(({ status }) => status?.shard));
+    const isDone = (status: Status) => status.applied !== null && !lacks(status.origin, status.published);
+    return [...members.all()].filter(
+      ({ name, live, status }) =>
+        !live && contributes(status) && !isDone(status!) && !shards.has(status?.shard) && !network.hasExited(name),
+    );
+  }
+
+  get isCutOff(): boolean {
+    const unreachable = this.unreachable();
+    if (unreachable.length === 0) return false;
+    // A peer that has finished since the partition began was on this side of it.
+    const splitMs = Math.max(...unreachable.map(({ failureDetector }) => failureDetector.lastMs));
+    const onThisSide = [...this.#components.members.all()].filter(
+      ({ live, status, failureDetector }) => live || (status?.applied && failureDetector.lastMs > splitMs),
+    );
+    return onThisSide.length + 1 <= unreachable.length;
+  }
+
+  /**
+   * Returns the number of peers among which a step is averaged. While this peer is cut off, the others still count,
+   * because their updates will be added to its own when they return.
+   */
+  contributing(): number {
+    return this.#components.members.contributing() + (this.#cutOffSinceMs === null ? 0 : this.unreachable().length);
+  }
+
+  /** Warns if this peer has been cut off or reconnected since the last call. Call periodically. */
+  check(): void {
+    const { clock, reporter } = this.#components;
+    const nowMs = clock.nowMs();
+    this.#cutOffSinceMs = this.isCutOff ? (this.#cutOffSinceMs ?? nowMs) : null;
+    const warns = this.#cutOffSinceMs !== null && nowMs - this.#cutOffSinceMs >= REDIAL_GRACE_MS;
+    if (warns === this.#hasWarned) return;
+    this.#hasWarned = warns;
+    if (warns) {
+      const problem = `cut off from the swarm: cannot reach ${this.#countText()}`;
+      reporter.warn('CUT_OFF', `${problem}; training continues, but the models differ until the connection returns`);
+    } else {
+      reporter.warn('RECONNECTED', 'no longer cut off from the swarm');
+    }
+  }
+
+  /**
+   * If this peer is cut off, waits for the others to return, so that they can still end with the same model. Returns
+   * whether it waited and they returned.
+   */
+  async awaitReunion(signal: AbortSignal): Promise<boolean> {
+    if (!this.isCutOff || signal.aborted) return false;
+    const wait = `waiting up to ${REUNION_TIMEOUT_MS / 1000} s for ${this.#countText()} to return before finishing`;
+    this.#components.reporter.warn('PEER_LATE', wait);
+    await this.#waitWhile(() => this.isCutOff, REUNION_TIMEOUT_MS, signal);
+    await this.#waitWhile(() => !this.isCutOff && this.unreachable().length > 0, STRAGGLER_TIMEOUT_MS, signal);
+    return !this.isCutOff;
+  }
+
+  /** Warns if the final model lacks the updates of unreachable peers, and returns the fields of the final report. */
+  conclude(): Completeness {
+    const result = { complete: this.unreachable().length === 0, cutOff: this.isCutOff };
+    if (result.complete) return result;
+    const problem = `the final model lacks the later updates of ${this.#countText()} that could not be reached`;
+    this.#components.reporter.warn('INCOMPLETE', result.cutOff ? `${problem}, so it is not a shared result` : problem);
+    return result;
+  }
+
+  async #waitWhile(condition: () => boolean, timeoutMs: number, signal: AbortSignal): Promise<void> {
+    const { clock, members } = this.#components;
+    const timeout = new Timeout(clock, timeoutMs);
+    while (!signal.aborted && !timeout.hasElapsed && condition())
+      await firstNotified([members.changes, timeout], signal);
+    timeout.cancel();
+  }
+
+  #countText(): string {
+    return formatQuantity(this.unreachable().length, 'peer');
+  }
+}
