@@ -40,4 +40,5 @@ def test_the_wheel_trains_in_a_fresh_environment_without_node(tmp_path):
     packages = Path(sysconfig.get_path("purelib", vars={"base": prefix}))
     (packages / "dependencies.pth").write_text("\n".join([*site.getsitepackages(), site.getusersitepackages()]))
     assert (packages / "murmuration" / "py.typed").exists()
+    assert list((packages / "murmuration").glob("node_modules/**/node_datachannel.node"))
     assert run(python, "-c", SCRIPT, cwd=tmp_path, env={**environment, "PATH": str(python.parent)}) == "5\n"

@@ -85,7 +85,10 @@ describe('bad input is rejected with status 2 and one line that names the field 
     [['setup', 'torch'], /'torch' is invalid .* Allowed choices are tensorflow/],
     [['peer', ...listen], /required option '--run <manifest.json>' not specified/],
     [['peer', '--run', 'FOLDER/manifest.json'], /^--listen: no address was given and no launcher was detected/],
-    [['peer', '--run', 'FOLDER/manifest.json', '--listen', 'here'], /^--listen: expected host:port or a multiaddr, got "here"/],
+    [
+      ['peer', '--run', 'FOLDER/manifest.json', '--listen', 'here'],
+      /^--listen: expected host:port or a multiaddr, got "here"/,
+    ],
     [['peer', '--run', 'FOLDER/manifest.json', ...listen, '--join', '7'], /^--join: expected host:port or a multiaddr/],
     [['peer', '--run', 'FOLDER/manifest.json', ...listen, '--shard', '2'], /^--shard: the run has shards 0 to 1/],
     [

@@ -15,7 +15,7 @@ const PLANS = {
   quick: [],
   endless: [...PACED, 'limits.samples=100000000', 'limits.seconds=600', 'evaluation.everySamples=100000000'],
   // A peer that is cut off reaches this limit alone within seconds, and then waits for the others.
-  short: [...PACED, 'limits.samples=100000', 'limits.seconds=600', 'evaluation.everySamples=100000000'],
+  short: [...PACED, 'limits.samples=40000', 'limits.seconds=600', 'evaluation.everySamples=100000000'],
 };
 
 const workplace = new Workplace();

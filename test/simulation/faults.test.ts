@@ -60,6 +60,22 @@ test('if a one-way failure lasts until connections drop, other peers relay the m
   expect(outcome.events.some((event) => event.type === 'member' && event.state === 'back')).toBe(true);
 });
 
+test('a peer that is cut off says so, waits at the end, and finishes with the others if they return', async () => {
+  const alone = (peers: number[], atMs: number): Fault => ({ kind: 'part', peers, atMs });
+  // Neither half has a majority, and each uses up the samples before the partition heals.
+  const outcome = await swarm({ latencyMs: 5 }, [alone([0, 1], 3_000), alone([], 100_000)]);
+  expectOneModel(outcome, 4, ['PEER_LATE', 'TOO_FAR_BEHIND']);
+  expect(outcome.reports.map(({ complete }) => complete)).toEqual([true, true, true, true]);
+  const warnings = outcome.events.filter((event) => event.type === 'warning' && event.code === 'CUT_OFF');
+  expect(warnings.map(({ atMs }) => atMs - outcome.events[0]!.atMs < 10_000)).toEqual([true, true, true, true]);
+});
+
+test('if a partition never heals, no model is complete, and only the minority is cut off', async () => {
+  const { reports } = await swarm({ latencyMs: 5 }, [{ kind: 'part', peers: [0], atMs: 3_000 }]);
+  expect(reports.map(({ complete }) => complete)).toEqual([false, false, false, false]);
+  expect(reports.map(({ cutOff }) => cutOff)).toEqual([true, false, false, false]);
+});
+
 test('corrupted bytes are reported with an error code, and every peer finishes', async () => {
   // Corruption starts after the handshake. A corrupted first hello looks like a different manifest, which stops a peer.
   const link = { latencyMs: 5, corruption: 0.01 };

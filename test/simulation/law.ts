@@ -43,7 +43,10 @@ export function expectLaw(outcome: Outcome): void {
   }
 }
 
-/** Checks the shared sums, and that all peers finished with the same updates and only the `expected` warnings. */
+/**
+ * Checks the shared sums, and that all peers finished with the same updates. Only the `expected` warnings are allowed,
+ * and those of a partition that healed.
+ */
 export function expectOneModel(outcome: Outcome, peers: number, expected = ['TOO_FAR_BEHIND']): void {
   expectLaw(outcome);
   const { reports, events } = outcome;
@@ -53,5 +56,6 @@ export function expectOneModel(outcome: Outcome, peers: number, expected = ['TOO
     expect(fingerprint).toBe(reports[0]!.fingerprint);
   }
   const warnings = events.flatMap((event) => (event.type === 'warning' ? [event.code] : []));
-  expect(warnings.filter((code) => !expected.includes(code))).toEqual([]);
+  const healed = ['CUT_OFF', 'RECONNECTED'];
+  expect(warnings.filter((code) => ![...expected, ...healed].includes(code))).toEqual([]);
 }

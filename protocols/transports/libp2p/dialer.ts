@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import type { Connection, PeerId } from '@libp2p/interface';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import type { PeerName } from '../../../src/sum/origin.ts';
@@ -41,6 +42,8 @@ export class Dialer {
   constructor(components: DialerComponents) {
     this.#self = components.peerId.toString();
     this.#components = components;
+    // Each dial adds a listener, and Node warns about more than ten.
+    setMaxListeners(0, this.#stopping.signal);
   }
 
   /**

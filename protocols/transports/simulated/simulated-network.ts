@@ -82,7 +82,9 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
   }
 
   hasExited(peer: PeerName): boolean {
-    return !this.#shared.running.has(peer);
+    const { running, networkPartitions } = this.#shared;
+    const isHidden = networkPartitions.separates(this.self, peer) || networkPartitions.blocks(peer, this.self);
+    return !running.has(peer) && !isHidden;
   }
 
   traffic(): Traffic {

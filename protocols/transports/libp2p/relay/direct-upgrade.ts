@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import type { Connection, Libp2p, PeerId } from '@libp2p/interface';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import type { PeerName } from '../../../../src/sum/origin.ts';
@@ -39,6 +40,8 @@ export class DirectUpgrade {
   constructor(components: DirectUpgradeComponents, init: DirectUpgradeInit) {
     this.#components = components;
     this.#init = init;
+    // Each relayed peer adds a listener, and Node warns about more than ten.
+    setMaxListeners(0, this.#stop.signal);
     const { node } = components;
     node.addEventListener('peer:identify', ({ detail }) => void this.#upgrade(detail.peerId));
     node.addEventListener('connection:close', ({ detail }) => void this.#upgrade(detail.remotePeer));
