@@ -7,6 +7,9 @@ const LINK_SHARE = 0.75;
 export const BUDGET_SHARE = 0.9;
 /** A peer waits for the others after each round only if delivering the round takes at most this fraction of its time. */
 const WAITING_SHARE = 0.09;
+/** Bits per parameter beyond this add little, so they may fill only this smaller fraction of a round that waits. */
+const AMPLE_RATE = 3.25;
+const SHORT_WAITING_SHARE = 0.03;
 /** A round that waits must be dense. Link estimates are noisy, so it may need this many times the estimated time. */
 const WAITING_TOLERANCE = 1.3;
 /** Up to this many local steps cost little accuracy, so they are the first remedy for a slow link or a costly sync. */
@@ -62,10 +65,10 @@ export function planRound(conditions: RoundConditions): RoundPlan {
   let steps = 1;
   while (steps < MAX_STEPS && !isLongEnough(steps, conditions)) steps *= 2;
   const overlapped = linkRate(steps, conditions);
-  const waiting = Math.min(
-    overlapped,
-    rateOf(link.bytesPerMs * (WAITING_SHARE * steps * stepMs - link.latencyMs), parameters),
-  );
+  const deliveredIn = (share: number) =>
+    rateOf(link.bytesPerMs * (share * steps * stepMs - link.latencyMs), parameters);
+  const worthwhile = Math.max(AMPLE_RATE, deliveredIn(SHORT_WAITING_SHARE));
+  const waiting = Math.min(overlapped, deliveredIn(WAITING_SHARE), worthwhile);
   const waits = mayWait && overlapped >= MIN_DENSE_RATE && WAITING_TOLERANCE * waiting >= MIN_DENSE_RATE;
   const measured = Math.min(
     waits ? Math.max(waiting, MIN_DENSE_RATE) : overlapped,
