@@ -2,7 +2,7 @@ import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { plantedBugsPlugin } from './test/simulation/planted-bugs/plugin.ts';
 
-/** Tests that depend on wall-clock timing. They run one at a time, because parallel tests would slow them down. */
+/** Tests that depend on wall-clock timing. They spend much of it waiting, so two run at a time, but no others beside them. */
 const onRealTime = [
   'test/end-to-end/*.test.ts',
   'test/contract/network/*.test.ts',
@@ -54,7 +54,7 @@ export default defineConfig({
           sequence: { groupOrder: 0 },
         },
       },
-      { test: { ...common, name: 'real', include: onRealTime, maxWorkers: 1, sequence: { groupOrder: 1 } } },
+      { test: { ...common, name: 'real', include: onRealTime, maxWorkers: 2, sequence: { groupOrder: 1 } } },
     ],
   },
 });

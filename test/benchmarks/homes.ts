@@ -59,14 +59,15 @@ export const homes: Benchmark = {
 };
 
 /** The hosts cannot reach the internet, so the model must be in the cache of Hugging Face. */
-async function measure(setting: Setting, { python, datasets }: BenchmarkOptions): Promise<Result> {
+async function measure(setting: Setting, { python, datasets, out }: BenchmarkOptions): Promise<Result> {
   const lab = await Homes.start(2, 'port-preserving');
   const folder = await mkdtemp(join(tmpdir(), 'murmur-homes-'));
   try {
     const key = randomBytes(KEY_BYTES);
     const places = setting === 'homes' ? await betweenHomes(lab, key, python) : onLoopback(key);
     const script = [python, 'examples/lora.py', `--text=${datasets.text}`, `--steps=${STEPS}`, `--output=${folder}`];
-    const eventsFile = join(folder, 'events.jsonl');
+    const eventsFile = join(out, `${setting}.events.jsonl`);
+    await rm(eventsFile, { force: true });
     const env = { ...ALLOCATOR_SETTINGS, HF_HUB_OFFLINE: '1', OMP_NUM_THREADS: '1', MURMUR_EVENTS: eventsFile };
     const startMs = performance.now();
     await Promise.all(

@@ -30,7 +30,7 @@ afterAll(() => rm(folder, { recursive: true }));
 test('the locked packages support this version of Node and are not tied to one registry', async () => {
   const clone = join(folder, 'clone');
   await mkdir(clone);
-  for (const name of ['package.json', 'package-lock.json']) await cp(join(checkout, name), join(clone, name));
+  for (const name of ['package.json', 'package-lock.json', '.npmrc']) await cp(join(checkout, name), join(clone, name));
   await run('npm', ['ci', '--dry-run', '--engine-strict', '--offline', '--ignore-scripts'], { cwd: clone });
   expect(Object.values(lock.packages).filter(({ resolved }) => resolved !== undefined)).toEqual([]);
 });

@@ -27,6 +27,7 @@ const summaryKeys = [
   ...['vectorsEqual', 'appliedShareWhileRunning', 'peers'],
 ];
 const peerKeys = [
+  'complete',
   'ending',
   'error',
   'loss',
