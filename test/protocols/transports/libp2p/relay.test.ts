@@ -31,13 +31,14 @@ async function relayedPair(serve: (channel: Channel) => void, bytesPerSecond = 1
   await soon(() => expect(peer.addresses.at(-1)).toContain('/p2p-circuit/'));
   const visitor = await start({ listen: [], relays: relay.addresses });
   await soon(() => expect([...visitor.connected]).toEqual([peer.self]));
+  await soon(() => expect([...peer.connected]).toEqual([visitor.self]));
   return { relay, peer, visitor };
 }
 
 test('a peer is found through a relay, which does not count as a peer', async () => {
-  const { peer, visitor } = await relayedPair(() => {});
+  const { relay, peer, visitor } = await relayedPair(() => {});
   expect(visitor.pathTo(peer.self)).toBe('relayed');
-  expect([...peer.connected]).toEqual([visitor.self]);
+  expect(visitor.pathTo(relay.self)).toBeNull();
 });
 
 test('a relay forwards no faster than its limit', async () => {
