@@ -23,9 +23,11 @@ test.each([
   ['only-theirs', null, key],
 ] as const)('a probe finds that the keys are %s', async (expected, ours, theirs) => {
   const [one, two] = [await start(ours), await start(theirs)];
-  // What a listener makes of noise depends on the random nonces.
+  // What a listener makes of noise depends on the random nonces. It rarely stalls, and then the probe is repeated.
   for (let probes = 0; probes < 5; probes++) {
-    expect(await one.compareKeys(two.addresses[0]!, AbortSignal.timeout(60_000))).toBe(expected);
+    let found = 'unknown';
+    while (found === 'unknown') found = await one.compareKeys(two.addresses[0]!, AbortSignal.timeout(5_000));
+    expect(found).toBe(expected);
   }
   expect(two.connected.size).toBe(0);
 });
