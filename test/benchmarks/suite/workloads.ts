@@ -74,6 +74,8 @@ export const workloads: readonly Workload[] = [
     title: 'LoRA, distilgpt2',
     metric: 'loss',
     needsText: true,
+    // A second seed would take the suite past 45 minutes.
+    seeds: [1],
     rank: 8,
     steps: 48,
   },
