@@ -1,15 +1,14 @@
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join, resolve } from 'node:path';
 import { formatSharedKey, KEY_BYTES } from '../../protocols/transports/libp2p/shared-key.ts';
 import { type PythonProcess, startTraining } from '../../runner/compare/external/python.ts';
 import { PeerHosts } from '../../runner/compare/peer-hosts.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 
-const SCRIPT = fileURLToPath(new URL('../../python/benchmarks/rivals.py', import.meta.url));
-const PYTHON_PACKAGE = fileURLToPath(new URL('../../python/src', import.meta.url));
+const SCRIPT = resolve('python/benchmarks/rivals.py');
+const PYTHON_PACKAGE = resolve('python/src');
 /** The time allowed for loading and evaluation, in addition to the limit on training. */
 const GRACE_SECONDS = 300;
 
