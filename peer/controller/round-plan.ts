@@ -7,16 +7,13 @@ const LINK_SHARE = 0.75;
 export const BUDGET_SHARE = 0.9;
 /** A peer waits for the others after each round only if delivering the round takes at most this fraction of its time. */
 const WAITING_SHARE = 0.09;
-/** Bits per parameter beyond this add little, so they may fill only this smaller fraction of a round that waits. */
-const AMPLE_RATE = 3.25;
-const SHORT_WAITING_SHARE = 0.03;
 /** A round that waits must be dense. Link estimates are noisy, so it may need this many times the estimated time. */
 const WAITING_TOLERANCE = 1.3;
-/** Up to this many local steps cost little accuracy, so they are the first remedy for a slow link or a costly sync. */
+/** Rounds of fewer steps than this learn best. Beyond it, a lower rate costs less accuracy than a longer round. */
 const FEW_STEPS = 4;
 const MAX_STEPS = 64;
 /** Rounds are lengthened to keep this many bits per parameter: up to `FEW_STEPS` for the first, and beyond for the second. */
-const GOOD_RATE = 0.15;
+const GOOD_RATE = 0.05;
 const LEAST_RATE = 0.02;
 /** What a round costs per receiver besides its payload: the frame's header, a receipt and an acknowledgment. */
 const ROUND_OVERHEAD_BYTES = 96;
@@ -65,11 +62,10 @@ export function planRound(conditions: RoundConditions): RoundPlan {
   let steps = 1;
   while (steps < MAX_STEPS && !isLongEnough(steps, conditions)) steps *= 2;
   const overlapped = linkRate(steps, conditions);
-  const deliveredIn = (share: number) =>
-    rateOf(link.bytesPerMs * (share * steps * stepMs - link.latencyMs), parameters);
-  const worthwhile = Math.max(AMPLE_RATE, deliveredIn(SHORT_WAITING_SHARE));
-  const waiting = Math.min(overlapped, deliveredIn(WAITING_SHARE), worthwhile);
-  const waits = mayWait && overlapped >= MIN_DENSE_RATE && WAITING_TOLERANCE * waiting >= MIN_DENSE_RATE;
+  const delivered = rateOf(link.bytesPerMs * (WAITING_SHARE * steps * stepMs - link.latencyMs), parameters);
+  const waiting = Math.min(overlapped, delivered);
+  // Single steps are extrapolated, which hides their delay at no cost in time.
+  const waits = mayWait && steps > 1 && overlapped >= MIN_DENSE_RATE && WAITING_TOLERANCE * waiting >= MIN_DENSE_RATE;
   const measured = Math.min(
     waits ? Math.max(waiting, MIN_DENSE_RATE) : overlapped,
     rateOf(link.maxRoundBytes, parameters),

@@ -3,6 +3,7 @@ import type { Random } from '../../src/support/random.ts';
 import type { Scores } from '../../src/tasks/metrics.ts';
 import type { LocalWeights } from './local-weights.ts';
 import type { HostEntries, ResidualEntries } from './publishing/residual-entries.ts';
+import type { StepScaling } from './step-factors.ts';
 
 /**
  * The training side of a peer: its model, data and optimizer. Implement this interface to train a model of your own.
@@ -25,6 +26,8 @@ export interface Learner {
   /** Describes the backend and the data for the `ready` event. */
   readonly info?: LearnerInfo;
 
+  /** Set it to `adaptive` for Adam and similar optimizers, whose steps add up to more than their mean. Defaults to `linear`. */
+  readonly stepScaling?: StepScaling;
   /** The optimizer's buffers, such as momentum. Checkpoints save them, and resuming overwrites them in place. */
   readonly optimizerState?: readonly Float32Array[];
   /** Called on resume to skip the `count` samples that this peer has already trained on. */
@@ -59,7 +62,7 @@ export type CreateLearner = (weights: LocalWeights, shard: number) => Learner;
 export interface LocalRound {
   /** The number of optimizer steps to take. */
   readonly steps: number;
-  /** The factor to multiply the learning rate by. It is 1/n if n peers average their steps, and 1 otherwise. */
+  /** The factor to multiply the learning rate by. It is 1/n if n peers average their steps. */
   readonly learningRateScale: number;
   /**
    * The number of samples that all peers together have trained on. Base learning rate schedules on this number, so that

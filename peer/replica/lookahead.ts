@@ -1,7 +1,9 @@
 import type { UnprunedIndices } from '../../src/compute/vectors.ts';
 import { addScaled, lookAhead } from '../../src/compute/vectors.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
+import { InFlightLookahead } from './in-flight-lookahead.ts';
 import type { Replica } from './replica.ts';
+import type { StepHistory } from './step-history.ts';
 
 /** The measurements that determine the form and size of the lookahead. */
 export interface LookaheadConditions {
@@ -33,6 +35,10 @@ export interface Lookahead {
   beginRound(conditions: LookaheadConditions): void;
   /** Called after `step` is subtracted from the residual. */
   onStep(step: Float32Array): void;
+  /** Called after the steps of a round, before its update is selected. */
+  endRound?(conditions: Pick<LookaheadConditions, 'members' | 'localSteps'>): void;
+  /** Set if the lookahead extrapolates the steps. It must be told of received updates. */
+  readonly history?: StepHistory;
   /** Called after `delta` moves from the residual to the shared sum. */
   published(delta: Delta): void;
   /** The vector that is scaled by `factor` and added to the shared weights: the residual, or a separate buffer. */
@@ -186,75 +192,6 @@ export class AutoLookahead implements Lookahead {
   published(delta: Delta): void {
     this.#form.published(delta);
   }
-}
-
-/**
- * The lookahead of the `adaptive` strategy. This peer's residual stands in for those of the others, and its last updates
- * for those that are still in flight. Within a round, the local weights move as if the peer trained alone.
- */
-export class InFlightLookahead implements Lookahead {
-  readonly masksMomentum = false;
-  readonly kept = 1;
-  readonly ahead: Float32Array;
-  readonly #replica: Replica;
-  /** A decaying sum of this peer's updates, over as many rounds as an update takes to arrive. */
-  readonly #inFlight: Float32Array;
-  #lastUpdate: Delta | null = null;
-  #factor = 1;
-  #label = '';
-
-  constructor(replica: Replica) {
-    this.ahead = new Float32Array(replica.size);
-    this.#inFlight = new Float32Array(replica.size);
-    this.#replica = replica;
-  }
-
-  get factor(): number {
-    return this.#factor;
-  }
-
-  describe(): string {
-    return this.#label;
-  }
-
-  beginRound({ members, delayRounds, contribution = 1, isAfterWait, labelSkew }: LookaheadConditions): void {
-    const { residual, unit } = this.#replica;
-    const alike = (members - 1) * (1 - labelSkew);
-    const ofResidual = pendingFactor(alike, contribution);
-    const ofUpdate = isAfterWait ? 0 : IN_FLIGHT_SIMILARITY * alike;
-    this.#factor = 1 / contribution;
-    this.#label = `${Number(ofResidual.toFixed(1))} x residual + ${Number(ofUpdate.toFixed(1))} x in flight`;
-    this.ahead.fill(0);
-    addScaled(this.ahead, residual, ofResidual * contribution);
-    // An update that is applied one round after it was published makes only the last update count.
-    const kept = 1 - 1 / Math.max(1, delayRounds - 1);
-    if (kept === 0) this.#inFlight.fill(0);
-    else for (let i = 0; i < this.#inFlight.length; i++) this.#inFlight[i]! *= kept;
-    if (this.#lastUpdate !== null) addInUnits(this.#inFlight, this.#lastUpdate, unit);
-    if (ofUpdate > 0) addScaled(this.ahead, this.#inFlight, ofUpdate * contribution);
-  }
-
-  onStep(step: Float32Array): void {
-    addScaled(this.ahead, step, -1);
-  }
-
-  published(delta: Delta): void {
-    this.#lastUpdate = delta;
-  }
-}
-
-/** How much of its own update a peer expects in the concurrent update of each other peer. Their batches differ. */
-export const IN_FLIGHT_SIMILARITY = 0.7;
-/** The same for residuals, which also hold older noise. */
-const RESIDUAL_SIMILARITY = 0.5;
-
-/**
- * Returns the multiple of its residual that a peer adds to the shared weights, to account for the residuals of `others`
- * other peers. Otherwise each peer would learn again what they have not published yet, and the sum would overshoot. A
- * peer never sees more than its own unscaled steps.
- */
-export function pendingFactor(others: number, contribution: number): number {
-  return Math.min(1 / contribution, 1 + RESIDUAL_SIMILARITY * others);
 }
 
 export function createLookahead(kind: 'auto' | 'recent' | 'in-flight' | number, replica: Replica): Lookahead {

@@ -29,6 +29,7 @@ import { HostEntries } from './publishing/residual-entries.ts';
 import { applyFrames, frameOf } from './publishing/update-frames.ts';
 import { Replica, type ReplicaInit } from './replica.ts';
 import { decodeRunnerState, encodeRunnerState, joinVectors, type RunnerState, splitInto } from './runner-state.ts';
+import { normalizedContribution } from './step-factors.ts';
 
 /** The dependencies that a `RoundRunner` gets from the process or simulation that hosts it. */
 export interface RunnerEnvironment {
@@ -79,7 +80,10 @@ export class RoundRunner {
     const { layout, exchange, seed } = config;
     const unit = fixedPointUnit(exchange.latticeBits);
     const reader = components.reader ?? new FrameReader(layout, unit);
-    const onApplied = (from: OriginKey, delta: Delta) => this.#poisoningDetector?.applied(from, delta);
+    const onApplied = (from: OriginKey, delta: Delta) => {
+      this.#poisoningDetector?.applied(from, delta);
+      this.#lookahead.history?.received(delta);
+    };
     const replica = createReplica(start.slice(), { unit, origin, hashSeed: seed, onApplied });
     this.#components = components;
     this.#read = (frame) => reader.read(frame.origin, frame.bytes, clock.nowMs());
@@ -128,6 +132,7 @@ export class RoundRunner {
     const harmful = await this.#poisoningDetector?.onRoundEnd({ loss, samples });
 
     const publishMs = clock.nowMs();
+    this.#lookahead.endRound?.({ members: input.members, localSteps });
     const published = await this.#publishOrDiscard(input, { loss, samples }, { beganMs, nowMs: publishMs });
     this.#round++;
     return {
@@ -252,7 +257,11 @@ export class RoundRunner {
 
   #train({ members, delayRounds, swarmSamples, setting }: RoundInput): Promise<number> | number {
     const { strategy, config } = this.#components;
-    const contribution = contributionOf(strategy, config.exchange, members, setting);
+    const { history } = this.#lookahead;
+    const contribution =
+      history !== undefined && setting.localSteps === 1 && this.#learner.stepScaling === 'adaptive'
+        ? normalizedContribution(members, history.agreement)
+        : contributionOf(strategy, config.exchange, members, setting);
     const labelSkew = this.#learner.labelSkew ?? 0;
     this.#lookahead.beginRound({ ...setting, members, delayRounds, contribution, labelSkew });
     return this.#learner.train({ steps: setting.localSteps, learningRateScale: contribution, swarmSamples });
@@ -286,6 +295,7 @@ export class RoundRunner {
   #discardSteps(): void {
     this.#replica.discardResidual();
     this.#lookahead.ahead.fill(0);
+    this.#lookahead.history?.forget();
     this.#learner.resetOptimizer?.();
   }
 

@@ -6,17 +6,12 @@ import { isUpdateDue } from '../controller/round-barrier.ts';
 import type { RoundPlan } from '../controller/round-plan.ts';
 import type { RoundPlanner } from '../controller/round-planner.ts';
 import type { Member } from '../membership/member.ts';
-import { IN_FLIGHT_SIMILARITY, pendingFactor } from '../replica/lookahead.ts';
+import { normalizedContribution, pendingFactors, type StepScaling } from '../replica/step-factors.ts';
+import type { StepHistory } from '../replica/step-history.ts';
 import type { SwarmNode } from '../swarm-node.ts';
 import type { BackgroundExchange } from './background-exchange.ts';
 import type { LoopPriority } from './loop-priority.ts';
 import type { LoopWeights } from './loop-weights.ts';
-
-/**
- * How the loop's optimizer scales its steps. An `adaptive` one, such as Adam, divides by the gradient's magnitude, and
- * a `linear` one, such as SGD, does not.
- */
-export type OptimizerKind = 'linear' | 'adaptive';
 
 /** Larger models never wait for the other peers, so that a sync costs only the copies. */
 const MAX_WAITING_PARAMETERS = 2 ** 22;
@@ -25,6 +20,8 @@ export interface LoopSyncComponents {
   readonly node: SwarmNode;
   readonly clock: Clock;
   readonly weights: LoopWeights;
+  /** Null if the model is too large for one. */
+  readonly history: StepHistory | null;
   readonly background: BackgroundExchange;
   readonly planner: RoundPlanner;
   readonly priority: LoopPriority;
@@ -43,8 +40,10 @@ export interface SyncPlan {
  */
 export class LoopSync {
   readonly #components: LoopSyncComponents;
-  readonly #init: { readonly parameters: number; readonly optimizer: OptimizerKind };
+  readonly #init: { readonly parameters: number; readonly optimizer: StepScaling };
   #contribution = 1;
+  /** The history that records the step of the current sync, or null if it is not recorded. */
+  #history: StepHistory | null = null;
   #lookahead: LookaheadFactors = { residual: 1, steps: 0 };
   /** The plan of the round that the loop is training. */
   #round: RoundPlan = { steps: 1, rate: 0, waits: false };
@@ -57,7 +56,7 @@ export class LoopSync {
   #copyMs = 0;
   #waitedMs = 0;
 
-  constructor(components: LoopSyncComponents, init: { parameters: number; optimizer: OptimizerKind }) {
+  constructor(components: LoopSyncComponents, init: { parameters: number; optimizer: StepScaling }) {
     this.#components = components;
     this.#init = init;
   }
@@ -69,15 +68,18 @@ export class LoopSync {
 
   /** Takes a chunk of the loop's weights, and returns those to train on next. Throws TRAINING_DIVERGED. */
   exchange(values: Float32Array, offset: number): Float32Array {
-    this.#beginChunk(offset);
-    const next = this.#components.weights.exchange(values, offset, this.#contribution, this.#lookahead);
+    const { weights } = this.#components;
+    this.#beginChunk(offset, this.#round.steps === 1);
+    if (this.#history !== null)
+      this.#history.record(weights.handedOut(offset, values.length), values, offset, this.#contribution);
+    const next = weights.exchange(values, offset, this.#contribution, this.#lookahead);
     this.#endChunk(offset + values.length);
     return next;
   }
 
   /** Takes a chunk of the loop's weights. Throws TRAINING_DIVERGED. */
   upload(values: Float32Array, offset: number): void {
-    this.#beginChunk(offset);
+    this.#beginChunk(offset, false);
     this.#components.weights.takeSteps(values, offset, this.#contribution);
   }
 
@@ -123,19 +125,25 @@ export class LoopSync {
     this.#setLookahead(({ samples }) => samples !== step);
   }
 
-  #beginChunk(offset: number): void {
-    const { node, clock, priority } = this.#components;
+  #beginChunk(offset: number, isSingleStep: boolean): void {
+    const { node, clock, history, priority } = this.#components;
     priority.extend();
     if (offset > 0) return;
     this.#beganMs = clock.nowMs();
     this.#computeMs = this.#beganMs - this.#endedMs;
     this.#waitedMs = 0;
-    this.#contribution = contributionFactor(
-      this.#init.optimizer === 'linear' ? 'mean' : 'sqrt',
-      node.split.contributing(),
-      this.#round,
-    );
+    const members = node.split.contributing();
+    if (isSingleStep) history?.beginStep(members);
+    else history?.retract();
+    this.#history = isSingleStep ? history : null;
+    this.#contribution = this.#contributionAmong(members);
     this.#setLookahead(() => true);
+  }
+
+  #contributionAmong(members: number): number {
+    if (this.#init.optimizer === 'linear') return contributionFactor('mean', members, this.#round);
+    if (this.#history === null) return contributionFactor('sqrt', members, this.#round);
+    return normalizedContribution(members, this.#history.agreement);
   }
 
   #endChunk(end: number): void {
@@ -152,9 +160,17 @@ export class LoopSync {
   #setLookahead(isMissing: (member: Member) => boolean): void {
     const others = this.#components.node.members.live().filter(({ status }) => status?.state === 'training');
     const contribution = this.#contribution;
-    const residual = pendingFactor(others.length, contribution);
-    const inFlight = 1 + IN_FLIGHT_SIMILARITY * others.filter(isMissing).length;
+    const { residual, inFlight, step } = pendingFactors({
+      others: others.length,
+      missing: others.filter(isMissing).length,
+      contribution,
+      labelSkew: 0,
+      history: this.#history,
+    });
     // The latest steps are part of the residual already. Those of a long round say less about the next one.
-    this.#lookahead = { residual, steps: (contribution * Math.max(0, inFlight - residual)) / this.#round.steps };
+    this.#lookahead = {
+      residual,
+      steps: (contribution * (Math.max(0, inFlight - residual) + step)) / this.#round.steps,
+    };
   }
 }

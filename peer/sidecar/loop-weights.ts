@@ -65,6 +65,11 @@ export class LoopWeights {
     }
   }
 
+  /** Returns a view of the weights that were last handed out. */
+  handedOut(offset: number, count: number): Float32Array {
+    return this.#handedOut.subarray(offset, offset + count);
+  }
+
   /** Returns the weights to train on next. */
   handOut(offset: number, count: number, lookahead: LookaheadFactors): Float32Array {
     const weights = this.#handedOut.subarray(offset, offset + count);

@@ -16,13 +16,14 @@ import type { MemoryUse, OwnLoopRun, PeerEvent, PeerReport } from '../events/eve
 import type { OwnShard } from '../membership/shard-assignment.ts';
 import type { Completeness } from '../membership/split-watch.ts';
 import { progressIntervalMs, progressOf, reportOf } from '../metrics.ts';
+import type { StepScaling } from '../replica/step-factors.ts';
 import { startUp } from '../startup.ts';
 import { SwarmNode } from '../swarm-node.ts';
 import { BackgroundExchange } from './background-exchange.ts';
 import { LoopCheckpointer } from './loop-checkpointer.ts';
 import { LoopCompletion } from './loop-completion.ts';
 import { LoopPriority } from './loop-priority.ts';
-import { LoopSync, type OptimizerKind } from './loop-sync.ts';
+import { LoopSync } from './loop-sync.ts';
 import { LoopWeights } from './loop-weights.ts';
 import { firstDifference, type ModelLayout } from './model-layout.ts';
 import { RoundPublisher } from './round-publisher.ts';
@@ -48,7 +49,7 @@ export interface SidecarInit {
   readonly run: OwnLoopRun;
   /** The name of the loop's framework, for the `ready` event. */
   readonly framework: string;
-  readonly optimizer: OptimizerKind;
+  readonly optimizer: StepScaling;
   readonly shard: OwnShard;
   readonly identity: Identity;
   readonly join: readonly string[];
@@ -126,7 +127,10 @@ export class Sidecar {
     this.#background = background;
     this.tensors = tensors;
     this.weights = weights;
-    this.sync = new LoopSync({ node, clock, weights, background, planner, priority }, { parameters, optimizer });
+    this.sync = new LoopSync(
+      { node, clock, weights, history: replica.history, background, planner, priority },
+      { parameters, optimizer },
+    );
     this.#completion = new LoopCompletion({ ...components, node, tensors, background }, config.peers);
     this.#checkpoints =
       state === null ? null : new LoopCheckpointer({ ...components, node, replica, tensors, describe, pause }, state);

@@ -13,12 +13,15 @@ import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { Adoption, ArrivedFrame, Drift, SumState } from '../replica/hosts/replica-host.ts';
 import { applyFrames } from '../replica/publishing/update-frames.ts';
 import { Replica } from '../replica/replica.ts';
+import { StepHistory } from '../replica/step-history.ts';
 import { RegionWriter } from './region.ts';
 
 /** Number of entries that are hashed between two pauses. */
 const HASHED_AT_ONCE = 2 ** 20;
 /** Number of decoded updates that are kept between their validation in the inbox and their application. */
 const KEPT_UPDATES = 4;
+/** A step history takes 4 bytes per parameter and lengthens each sync, so larger models do without one. */
+const MAX_HISTORY_PARAMETERS = 2 ** 23;
 
 export interface StreamedReplicaComponents {
   readonly clock: Clock;
@@ -33,6 +36,8 @@ export interface StreamedReplicaComponents {
  */
 export class StreamedReplica implements UpdateReader {
   readonly replica: Replica;
+  /** Null if the model is too large for one. */
+  readonly history: StepHistory | null;
   readonly #components: StreamedReplicaComponents;
   readonly #hashSeed: number;
   readonly #reader: FrameReader;
@@ -41,7 +46,9 @@ export class StreamedReplica implements UpdateReader {
 
   constructor(components: StreamedReplicaComponents, { layout, exchange, seed }: SwarmConfig, origin: OriginKey) {
     const unit = fixedPointUnit(exchange.latticeBits);
-    this.replica = new Replica(new Int32Array(layout.size), { unit, origin, hashSeed: seed });
+    const onApplied = (_: OriginKey, delta: Delta) => this.history?.received(delta);
+    this.replica = new Replica(new Int32Array(layout.size), { unit, origin, hashSeed: seed, onApplied });
+    this.history = layout.size <= MAX_HISTORY_PARAMETERS ? new StepHistory(this.replica) : null;
     this.#components = components;
     this.#hashSeed = seed;
     this.#reader = new FrameReader(layout, unit);

@@ -21,6 +21,7 @@ import type {
 } from '../replica/learner.ts';
 import type { LocalWeights } from '../replica/local-weights.ts';
 import { RoundRunner, type RoundRunnerInit, type RunnerEnvironment } from '../replica/round-runner.ts';
+import type { StepScaling } from '../replica/step-factors.ts';
 import { strategyOf } from '../strategies.ts';
 import { DeviceSteps } from './device-steps.ts';
 import { Evaluator } from './evaluator.ts';
@@ -78,6 +79,7 @@ interface TrainerParts extends TrainerComponents {
 class Trainer implements Learner {
   readonly info: LearnerInfo;
   readonly labelSkew: number;
+  readonly stepScaling: StepScaling;
   readonly lossProbe: LossProbe;
   readonly deviceResidual: DeviceSteps | undefined;
   readonly #manifest: Manifest;
@@ -111,6 +113,7 @@ class Trainer implements Learner {
 
     this.info = describe(parts, manifest, shard, indices.length);
     this.labelSkew = skew;
+    this.stepScaling = optimizerOf(training).isNormalized ? 'adaptive' : 'linear';
     this.lossProbe = lossProbe({ model, dataset, indices }, manifest, shard);
     this.deviceResidual = deviceLearner === null ? undefined : new DeviceSteps(stepParts, deviceLearner);
     this.#manifest = manifest;

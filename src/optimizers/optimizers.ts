@@ -16,6 +16,8 @@ export interface OptimizerKind {
    * the learning rate.
    */
   readonly longestStep?: (training: Manifest['training'], parameters: number) => number;
+  /** Whether the length of a step is independent of the gradient's magnitude. */
+  readonly isNormalized?: boolean;
   /** The default `training` settings for this optimizer. */
   readonly defaults: Partial<Manifest['training']> & { readonly learningRate: number };
 }
@@ -53,6 +55,7 @@ export const optimizers = new Map<string, OptimizerKind>([
     {
       create: (...given) => new AdamW(...given),
       onDevice: deviceAdam(false),
+      isNormalized: true,
       defaults: { learningRate: 0.003, ...forTransformers },
     },
   ],
@@ -61,6 +64,7 @@ export const optimizers = new Map<string, OptimizerKind>([
     {
       create: (...given) => new Muon(...given),
       onDevice: deviceAdam(true),
+      isNormalized: true,
       defaults: { learningRate: 0.01, ...forTransformers },
     },
   ],

@@ -144,16 +144,13 @@ export class SimulatedLoop {
   }
 
   async train(steps: number): Promise<void> {
-    const { sidecar, weights } = this;
+    const { weights } = this;
     for (let step = 0; step < steps; step++) {
       await this.#world.pass(STEP_MS);
       for (let i = 0; i < weights.length; i++) weights[i]! += 0.2 * (SimulatedLoop.targetAt(i) - weights[i]!);
       this.buffer[0]!++;
       if (++this.#unsyncedSteps < this.#next.steps) continue;
-      const synced = this.#commit();
-      if (this.#next.waits) await sidecar.sync.waitForPeers(synced);
-      this.#next = sidecar.sync.plan;
-      this.#download((offset, count) => sidecar.sync.download(offset, count));
+      await this.#sync();
     }
   }
 
@@ -161,6 +158,7 @@ export class SimulatedLoop {
   async finish(steps = 0): Promise<SidecarResult> {
     await this.train(steps);
     this.#store('buffers', this.buffer);
+    this.#upload();
     this.#commit();
     const result = await this.sidecar.finish();
     this.#download((offset, count) => this.sidecar.weights.shared(offset, count));
@@ -174,13 +172,29 @@ export class SimulatedLoop {
     await this.sidecar.stop();
   }
 
-  /** Uploads the weights, and returns the number of steps in them. */
-  #commit(): number {
-    const steps = this.#unsyncedSteps;
-    this.sidecar.check();
+  async #sync(): Promise<void> {
+    const { sync } = this.sidecar;
+    if (this.#next.waits) {
+      this.#upload();
+      await sync.waitForPeers(this.#commit());
+      this.#download((offset, count) => sync.download(offset, count));
+    } else {
+      this.#download((offset, count) => sync.exchange(this.weights.subarray(offset, offset + count), offset));
+      this.#commit();
+    }
+    this.#next = sync.plan;
+  }
+
+  #upload(): void {
     for (let at = 0; at < this.weights.length; at += CHUNK_VALUES) {
       this.sidecar.sync.upload(this.weights.subarray(at, at + CHUNK_VALUES), at);
     }
+  }
+
+  /** Commits the steps since the last sync, and returns their number. */
+  #commit(): number {
+    const steps = this.#unsyncedSteps;
+    this.sidecar.check();
     this.sidecar.sync.commit(steps, 0);
     this.#unsyncedSteps = 0;
     return steps;

@@ -28,11 +28,16 @@ function planOn(mbits: number, latencyMs = 1, more: Partial<RoundConditions> = {
   return { ...plan, bytes, bytesPerSecond: (1000 * RECEIVERS * bytes) / (plan.steps * STEP_MS) };
 }
 
-test('on a fast link, a peer sends every entry after every step and waits for the others', () => {
+test('on a fast link, a peer sends every entry after every step and does not wait', () => {
   const plan = planOn(1000);
-  expect(plan).toMatchObject({ steps: 1, waits: true });
+  expect(plan).toMatchObject({ steps: 1, waits: false });
   expect(plan.rate).toBeGreaterThanOrEqual(MIN_DENSE_RATE);
-  expect(planOn(1000, 1, { mayWait: false }).waits).toBe(false);
+});
+
+test('on a fast link, a peer waits for the others after a round of several steps', () => {
+  const slowSync = { fixedMs: STEP_MS };
+  expect(planOn(1000, 1, slowSync)).toMatchObject({ steps: 4, waits: true });
+  expect(planOn(1000, 1, { ...slowSync, mayWait: false }).waits).toBe(false);
 });
 
 test('on a slow link, a peer sends few entries after several steps and does not wait', () => {
