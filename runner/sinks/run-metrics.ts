@@ -183,6 +183,7 @@ export class RunMetrics implements EventSink {
       case 'warning':
         // The peer has stopped permanently. A simulated peer has no process exit that would show this.
         if (event.code === 'TRAINING_DIVERGED') this.exited(index, { code: null, signal: null });
+        if (event.code === 'TARGET_LOST') this.#resume(peer);
         break;
       case 'finished':
         peer.report = event.report;
@@ -196,6 +197,11 @@ export class RunMetrics implements EventSink {
   exited(index: number, { code, signal }: ProcessEnd): void {
     this.peers[index]!.exit = { code, signal };
     this.#settleConvergence();
+  }
+
+  #resume(peer: PeerMetrics): void {
+    this.#finishing = false;
+    peer.trainingToMs = null;
   }
 
   #outlived(name: PeerName): void {
