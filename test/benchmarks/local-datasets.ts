@@ -2,7 +2,8 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-const CHECKOUT = fileURLToPath(new URL('../..', import.meta.url));
+/** The benchmarks run from `dist`, and the tests from the sources. */
+const CHECKOUT = fileURLToPath(new URL('../..', import.meta.url)).replace(/dist[\\/]$/, '');
 const DEFAULT_FOLDER = '../shared/datasets';
 
 /**

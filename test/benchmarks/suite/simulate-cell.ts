@@ -41,6 +41,8 @@ function scenarioOf(workload: SimulatedWorkload, cell: Cell, inputs: Inputs): Sc
     seed: cell.seed,
     peers,
     mode: 'simulated',
+    // The default backend of simulations is reproducible across processors, but too slow for the suite's 45 minutes.
+    backend: 'native',
     training: { ...fields.training, batchSize },
     target: { metric, value: metric === 'accuracy' ? 1 : 0 },
     limits: { samples },

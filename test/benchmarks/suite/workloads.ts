@@ -63,7 +63,6 @@ export const workloads: readonly Workload[] = [
     title: 'ResNet-8, 16 peers',
     peers: 16,
     batchSize: 8,
-    seeds: [1],
     links: [10],
     synchronousOf: resnet.name,
   },
@@ -74,8 +73,6 @@ export const workloads: readonly Workload[] = [
     title: 'LoRA, distilgpt2',
     metric: 'loss',
     needsText: true,
-    // A second seed would take the suite past 45 minutes.
-    seeds: [1],
     rank: 8,
     steps: 48,
   },
