@@ -40,11 +40,9 @@ export const relayCommand = new Command('relay')
         listen: flags.listen ?? [`/ip4/0.0.0.0/tcp/${FIRST_PORT}`],
         sharedKey,
         dedicatedRelay: { bytesPerSecond: flags.budget },
+        onWarning: (_code, message) => print(`warning: ${message}`),
         ...(state && { privateKey: await state.key(identityKey) }),
       });
-      const print = (line: string) => {
-        process.stdout.write(`${new Date().toISOString().slice(11, 19)}  ${printable(line)}\n`);
-      };
       network.onConnection((peer, connected) => print(`peer ${peer} ${connected ? 'connected' : 'disconnected'}`));
       await network.start();
       print(`relay listening on ${network.addresses.join(', ')}`);
@@ -56,3 +54,7 @@ export const relayCommand = new Command('relay')
     }
     process.exit(exitStatus.reached);
   });
+
+function print(line: string): void {
+  process.stdout.write(`${new Date().toISOString().slice(11, 19)}  ${printable(line)}\n`);
+}

@@ -159,7 +159,9 @@ async function runPeer(
 ): Promise<void> {
   const { manifest, join, emit, signal, logBytes, checkpointSeconds } = options;
   const network = await createNetwork(options, state);
-  if (options.key !== null) serveRunFiles({ network, clock: systemClock }, (file) => readRunFile(manifest, file));
+  const warn = (code: string, message: string) =>
+    emit({ atMs: systemClock.nowMs(), peer: network.self, type: 'warning', code, message });
+  if (options.key !== null) serveRunFiles({ network, clock: systemClock }, (file) => readRunFile(manifest, file, warn));
   const shard = new OwnShard(wanted);
   const identity = new Identity(network.self, () => randomBytes(8).readBigUInt64BE());
   const replica = threads.host({ shard, origin: identity.origin });

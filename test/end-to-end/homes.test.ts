@@ -19,7 +19,7 @@ const PLANS = {
 };
 
 const workplace = new Workplace();
-const lack = whyHomesUnavailable();
+const lack = whyHomesUnavailable() ?? (spawnSync('tcpdump', ['--version']).error ? 'tcpdump is not installed' : null);
 
 /** Three homes, with the processes that one test starts in them and on the public hosts. */
 class Lab {
@@ -157,14 +157,10 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
     test('connect directly, contact only given addresses, survive a move, and outlive the relay', async (context) => {
       const { expect } = context;
       const lab = await Lab.start('port-preserving', context);
-      const hasTcpdump = spawnSync('tcpdump', ['--version']).error === undefined;
-      const capture = lab.homes.hosts.spawn(
-        'home1',
-        hasTcpdump ? ['tcpdump', '-lnqti', 'eth0', '-Q', 'out', 'ip'] : ['cat'],
-      );
+      const capture = lab.homes.hosts.spawn('home1', ['tcpdump', '-lnqti', 'eth0', '-Q', 'out', 'ip']);
       let packets = '';
       capture.stdout!.on('data', (chunk) => (packets += chunk));
-      if (hasTcpdump) await once(capture.stderr!, 'data');
+      await once(capture.stderr!, 'data');
       const relay = await lab.relay(0);
       await lab.train('endless', ['--relay', RELAYS[0]!]);
       await lab.connected('direct');
@@ -172,7 +168,7 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
       const given = [Homes.PUBLIC[0], HOME_ADDRESS, ...[0, 2].map((home) => Homes.routerAddresses(home)[0])];
       const contacted = new Set([...packets.matchAll(/> (\d+\.\d+\.\d+\.\d+)/g)].map(([, address]) => address));
       expect([...contacted].filter((address) => !given.includes(address))).toEqual([]);
-      expect(contacted.has(Homes.PUBLIC[0])).toBe(hasTcpdump);
+      expect(contacted).toContain(Homes.PUBLIC[0]);
 
       const moved = lab.peers[2]!;
       lab.homes.move(2);

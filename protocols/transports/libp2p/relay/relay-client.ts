@@ -93,8 +93,14 @@ export class RelayClient {
     if (!protocols.includes(RENDEZVOUS_PROTOCOL) || this.#sessions.size >= limits.ENOUGH_RELAYS) return;
     const isBehindNat = this.#init.reserves && observedAddr !== undefined && !isLocal(observedAddr);
     if (!isBehindNat && agentVersion !== limits.DEDICATED_RELAY_AGENT) return;
-    // If the connection is lost, the member is redialed like any other, and is then adopted again.
-    this.#use(connection.remotePeer.toString(), connection.remoteAddr, () => {}).catch(() => {});
+    let isAccepted = false;
+    const { remotePeer, remoteAddr } = connection;
+    this.#use(remotePeer.toString(), remoteAddr, () => (isAccepted = true)).catch((error) => {
+      // If the connection is lost, the member is redialed like any other, and is then adopted again.
+      if (isAccepted || connection.status !== 'open' || this.#stop.signal.aborted) return;
+      const hint = 'name another one with --relay if peers cannot reach each other';
+      this.#init.onWarning('RELAY_UNREACHABLE', `cannot use ${remoteAddr} as a relay: ${causeOf(error)}; ${hint}`);
+    });
   }
 
   /** Uses a relay until its connection closes. Calls `onReady` once it has accepted this peer. */

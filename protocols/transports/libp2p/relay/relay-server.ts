@@ -44,6 +44,13 @@ export function throttledRelay(components: CircuitRelayServerComponents, bytesPe
   return service;
 }
 
+export interface RelayServerInit {
+  readonly listen: readonly string[];
+  /** Returns the TCP ports that the node listens on. */
+  readonly boundPorts: () => readonly number[];
+  readonly onWarning: (code: string, message: string) => void;
+}
+
 /**
  * Serves what peers need from a relay besides circuits: the list of its other peers, and STUN on the UDP port with the
  * number of its TCP port. The UDP port is bound only once a peer has made a reservation.
@@ -51,21 +58,13 @@ export function throttledRelay(components: CircuitRelayServerComponents, bytesPe
 export class RelayServer {
   readonly #node: Libp2p;
   readonly #relay: CircuitRelayService;
-  readonly #listen: readonly string[];
-  readonly #boundPorts: () => readonly number[];
+  readonly #init: RelayServerInit;
   #stunSockets: Socket[] | null = null;
 
-  /** @param boundPorts Returns the TCP ports that the node listens on. */
-  constructor(
-    node: Libp2p,
-    relay: CircuitRelayService,
-    listen: readonly string[],
-    boundPorts: () => readonly number[],
-  ) {
+  constructor(node: Libp2p, relay: CircuitRelayService, init: RelayServerInit) {
     this.#node = node;
     this.#relay = relay;
-    this.#listen = listen;
-    this.#boundPorts = boundPorts;
+    this.#init = init;
     node.addEventListener('peer:disconnect', ({ detail }) => relay.reservations.delete(detail));
   }
 
@@ -90,11 +89,15 @@ export class RelayServer {
   }
 
   #bindStun(): Socket[] {
-    const hosts = new Set(this.#listen.map((address) => hostAndPortOf(parseAddress(address, '--listen')).host));
-    const ports = [...new Set(this.#boundPorts())];
-    return [...hosts].flatMap((host) =>
-      ports.map((port) => serveStun({ host, port }, (ip) => this.#isConnectedTo(ip))),
-    );
+    const { listen, boundPorts, onWarning } = this.#init;
+    const hosts = new Set(listen.map((address) => hostAndPortOf(parseAddress(address, '--listen')).host));
+    const ports = [...new Set(boundPorts())];
+    const serve = (host: string, port: number) =>
+      serveStun({ host, port }, (ip) => this.#isConnectedTo(ip)).on('error', ({ message }) => {
+        const effect = 'peers behind NATs may stay relayed; free the port, or listen on another one';
+        onWarning('STUN_UNAVAILABLE', `cannot answer STUN requests on UDP port ${port} (${message}), so ${effect}`);
+      });
+    return [...hosts].flatMap((host) => ports.map((port) => serve(host, port)));
   }
 
   /** STUN has no key, so only hosts that hold a keyed connection are answered. */

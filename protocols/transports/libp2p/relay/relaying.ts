@@ -53,7 +53,7 @@ export class Relaying {
   async attach(node: Libp2p<{ dialer: Dialer; addresses: OwnAddresses }>): Promise<void> {
     const { listen, relays: named, counter, onWarning } = this.#init;
     const { dialer, addresses } = node.services;
-    const server = new RelayServer(node, this.#service, listen, () => addresses.ports());
+    const server = new RelayServer(node, this.#service, { listen, boundPorts: () => addresses.ports(), onWarning });
     const upgrade = new DirectUpgrade(
       { node, dialer, counter, libp2p: this.#libp2p },
       { relays: () => this.relays, onWarning },

@@ -9,17 +9,17 @@ const MAGIC_COOKIE = 0x2112a442;
 const XOR_MAPPED_ADDRESS = 0x0020;
 
 /**
- * Answers STUN binding requests (RFC 8489), from which a peer behind a NAT learns its public address. If the port cannot
- * be bound, nothing is answered, and the peers stay relayed.
+ * Answers STUN binding requests (RFC 8489), from which a peer behind a NAT learns its public address. The socket emits
+ * `error` if the port cannot be bound.
  *
  * @param admits Returns whether to answer an IP address.
  */
 export function serveStun({ host, port }: { host: string; port: number }, admits: (host: string) => boolean): Socket {
   const socket = createSocket(isIPv6(host) ? { type: 'udp6', ipv6Only: true } : { type: 'udp4' });
-  socket.on('error', () => {});
   socket.on('message', (request, sender) => {
     if (!isBindingRequest(request) || sender.port === 0 || !admits(sender.address)) return;
-    socket.send(bindingResponse(request, sender), sender.port, sender.address);
+    // A response that cannot be sent is like a lost one: the client repeats its request.
+    socket.send(bindingResponse(request, sender), sender.port, sender.address, () => {});
   });
   return socket.bind(port, host);
 }

@@ -1,7 +1,7 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { Channel, Network } from '../../../../protocols/network.ts';
 import { createLibp2pNetwork } from '../../../../protocols/transports/libp2p/network.ts';
 import type { Libp2pNetworkInit } from '../../../../protocols/transports/libp2p/node-options.ts';
@@ -103,6 +103,17 @@ test('STUN answers a host with a keyed connection, and no other', async () => {
   };
   expect(await ask('127.0.0.1')).toEqual({ isOwnPort: true });
   if (process.platform === 'linux') expect(await ask('127.0.0.2')).toBeNull();
+});
+
+test('a relay warns if its UDP port is taken, and still relays', async () => {
+  const warnings: string[] = [];
+  const relay = await start({ dedicatedRelay: { bytesPerSecond: 1e9 }, onWarning: (code) => warnings.push(code) });
+  const occupant = createSocket('udp4').bind(Number(relay.addresses[0]!.split('/')[4]), '127.0.0.1');
+  onTestFinished(() => void occupant.close());
+  await once(occupant, 'listening');
+  const peer = await start({ relays: relay.addresses });
+  await soon(() => expect(warnings).toEqual(['STUN_UNAVAILABLE']));
+  await soon(() => expect(peer.addresses.at(-1)).toContain('/p2p-circuit/'));
 });
 
 test('a relay cannot be named without a key', async () => {
