@@ -17,12 +17,6 @@ const TABULAR_MODEL = 'linear-mlp-64';
  */
 const TRAINING = { learningRate: 2, clipNorm: 0.1 };
 
-/**
- * The mean of several peers' normalized gradients is shorter than one, because their noise cancels. So the learning rate
- * grows with this power of the number of peers. Pure noise would call for 1/2, but stale steps would then overshoot.
- */
-const PEERS_EXPONENT = 0.2;
-
 /** Factors on the weight decay, tuned for each model. Other models use 1. */
 const DECAY_FACTORS = new Map<ModelSource, number>([
   [TABULAR_MODEL, 0.6],
@@ -96,9 +90,7 @@ async function withTabularDefaults(given: ScenarioDefinition, workingFolder: str
   const withDefaults = (model: ModelSource, isSmall: boolean) => {
     const exchangeDefaults = { staleness: STALENESS, ...(isSmall && SMALL_MODEL_EXCHANGE) };
     const factor = DECAY_FACTORS.get(model) ?? 1;
-    const speedUp = general.exchange.strategy === 'adaptive' ? general.peers ** PEERS_EXPONENT : 1;
-    const learningRate = rounded(speedUp * TRAINING.learningRate);
-    const training = { ...TRAINING, learningRate, momentum: momentum(share), weightDecay: rounded(factor * decay) };
+    const training = { ...TRAINING, momentum: momentum(share), weightDecay: rounded(factor * decay) };
     return resolveScenario({
       ...definition,
       model,

@@ -26,7 +26,7 @@ export interface Learner {
   /** Describes the backend and the data for the `ready` event. */
   readonly info?: LearnerInfo;
 
-  /** Set it to `adaptive` for Adam and similar optimizers, whose steps add up to more than their mean. Defaults to `linear`. */
+  /** `adaptive` if the length of a step does not depend on the gradient's, as with Adam. Defaults to `linear`. */
   readonly stepScaling?: StepScaling;
   /** The optimizer's buffers, such as momentum. Checkpoints save them, and resuming overwrites them in place. */
   readonly optimizerState?: readonly Float32Array[];

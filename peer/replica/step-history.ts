@@ -33,6 +33,8 @@ export class StepHistory {
   constructor(replica: Replica) {
     this.latest = new Float32Array(replica.size);
     this.#replica = replica;
+    // The first steps are long and alike, but soon turn. Extrapolating them in full would overshoot.
+    this.#autocorrelation.add(0);
   }
 
   /** The multiple of the latest step that has been added to the residual in advance. */
@@ -65,7 +67,7 @@ export class StepHistory {
     if (members > 1 && hasHeard) addRatio(this.#agreement, this.#withReceived, (members - 1) * squares);
     addRatio(this.#autocorrelation, this.#withPrevious, Math.sqrt(squares * this.#previousSquares));
     this.#previousExtrapolation = this.#extrapolation;
-    this.#extrapolation = members > 1 ? expectedSteps(this.#autocorrelation.value ?? 0) : 0;
+    this.#extrapolation = members > 1 ? expectedSteps(this.#autocorrelation.value!) : 0;
     this.#previousSquares = squares;
     this.#squares = this.#withPrevious = this.#withReceived = 0;
   }

@@ -5,6 +5,7 @@ import { squares } from '../../src/compute/vectors.ts';
 import type { Minibatches } from '../../src/data/sampling/minibatches.ts';
 import type { Optimizer } from '../../src/optimizers/optimizer.ts';
 import type { Delta } from '../../src/sum/delta.ts';
+import { MovingAverage } from '../../src/support/moving-average.ts';
 import { type Lookahead, writeLocalWeights } from '../replica/lookahead.ts';
 import type { Replica } from '../replica/replica.ts';
 
@@ -27,16 +28,26 @@ export interface LocalStepsInit {
   readonly clipNorm: number | null;
 }
 
+/** The weight of each step in the average clipping factor, and the average below which clipping sets the step length. */
+const CLIP_SMOOTHING = 0.1;
+const NORMALIZING_CLIP = 0.5;
+
 /** The training loop of one round: draws a minibatch, computes the gradient and steps the optimizer, several times. */
 export class LocalSteps {
   readonly #components: LocalStepsComponents;
   readonly #localWeights: Float32Array;
   readonly #gradient: Float32Array;
+  readonly #clip = new MovingAverage(CLIP_SMOOTHING);
 
   constructor(components: LocalStepsComponents) {
     this.#components = components;
     this.#localWeights = new Float32Array(components.replica.size);
     this.#gradient = new Float32Array(components.replica.size);
+  }
+
+  /** Whether recent gradients were so far above `clipNorm` that clipping has in effect normalized them. */
+  get isNormalizing(): boolean {
+    return (this.#clip.value ?? 1) < NORMALIZING_CLIP;
   }
 
   /** Runs the local steps and returns their mean loss. Overwrites `weights`, which serves as scratch space. */
@@ -52,6 +63,7 @@ export class LocalSteps {
       compressor.learn(weights, gradient);
       compressor.penalize(gradient, weights, l1);
       const clip = clipFactor(gradient, learning, clipNorm);
+      this.#clip.add(clip);
       replica.applyStep(optimizer, { gradient, clip, weights, rate }, learning);
       lookahead.onStep(optimizer.latest);
     }

@@ -79,7 +79,6 @@ interface TrainerParts extends TrainerComponents {
 class Trainer implements Learner {
   readonly info: LearnerInfo;
   readonly labelSkew: number;
-  readonly stepScaling: StepScaling;
   readonly lossProbe: LossProbe;
   readonly deviceResidual: DeviceSteps | undefined;
   readonly #manifest: Manifest;
@@ -113,7 +112,6 @@ class Trainer implements Learner {
 
     this.info = describe(parts, manifest, shard, indices.length);
     this.labelSkew = skew;
-    this.stepScaling = optimizerOf(training).isNormalized ? 'adaptive' : 'linear';
     this.lossProbe = lossProbe({ model, dataset, indices }, manifest, shard);
     this.deviceResidual = deviceLearner === null ? undefined : new DeviceSteps(stepParts, deviceLearner);
     this.#manifest = manifest;
@@ -127,6 +125,10 @@ class Trainer implements Learner {
     this.#evaluator = new Evaluator(model, samples, manifest.target);
     this.#steps = this.deviceResidual ?? new LocalSteps(stepParts);
     this.#scratch = new Float32Array(model.layout.size);
+  }
+
+  get stepScaling(): StepScaling {
+    return optimizerOf(this.#manifest.training).isNormalized || this.#steps.isNormalizing ? 'adaptive' : 'linear';
   }
 
   get optimizerState(): readonly Float32Array[] {

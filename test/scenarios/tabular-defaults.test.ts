@@ -49,7 +49,7 @@ describe('the defaults for tables', () => {
     const scenario = await resolved('numbers.csv');
     expect(scenario).toMatchObject({
       model: 'linear-mlp-64',
-      training: { learningRate: 2.6, momentum: 0.5, clipNorm: 0.1, weightDecay: 0.0094 },
+      training: { learningRate: 2, momentum: 0.5, clipNorm: 0.1, weightDecay: 0.0094 },
       exchange: { strategy: 'adaptive' },
     });
     const { exchange } = await resolved('numbers.csv', { exchange: { strategy: 'partial' } });

@@ -44,7 +44,7 @@ function expectClose(actual: Float32Array, expected: Float32Array): void {
 
 test('steps with momentum are extrapolated, and retracting leaves exactly the steps that were taken', () => {
   const { replica, history, total, step } = peerWith(0.9);
-  for (let i = 0; i < 30; i++) step();
+  for (let i = 0; i < 60; i++) step();
   // The sum of 0.9 to the powers 1 to 5.
   expect(history.extrapolation).toBeCloseTo(3.69, 0);
   expectClose(replica.residual, mix(total, 1, history.latest, history.extrapolation));

@@ -35,7 +35,7 @@ describe('at the start', () => {
   scenario('peers adopt the weights and frozen tensors of shard 0, and learn together', async (world) => {
     const loops = await world.joinAll(3);
     expect(loops.map(({ weights, constant }) => [weights[5], constant])).toEqual(Array(3).fill([0, 1]));
-    await finishAll(loops, 30);
+    await finishAll(loops, 40);
     expect(loops[0]!.error).toBeLessThan(0.01);
   });
 
