@@ -5,6 +5,8 @@ import type { Replica } from './replica.ts';
 
 /** About the number of steps that an entry spends in the residual and in flight. */
 const HORIZON_STEPS = 5;
+/** The extrapolation grows by at most this much per step, because all of it at once would look like a divergence. */
+const MAX_GROWTH = 0.5;
 /** The correlations follow a change within about ten steps. */
 const SMOOTHING = 0.1;
 
@@ -33,8 +35,6 @@ export class StepHistory {
   constructor(replica: Replica) {
     this.latest = new Float32Array(replica.size);
     this.#replica = replica;
-    // The first steps are long and alike, but soon turn. Extrapolating them in full would overshoot.
-    this.#autocorrelation.add(0);
   }
 
   /** The multiple of the latest step that has been added to the residual in advance. */
@@ -67,7 +67,8 @@ export class StepHistory {
     if (members > 1 && hasHeard) addRatio(this.#agreement, this.#withReceived, (members - 1) * squares);
     addRatio(this.#autocorrelation, this.#withPrevious, Math.sqrt(squares * this.#previousSquares));
     this.#previousExtrapolation = this.#extrapolation;
-    this.#extrapolation = members > 1 ? expectedSteps(this.#autocorrelation.value!) : 0;
+    const wanted = members > 1 ? expectedSteps(this.#autocorrelation.value ?? 0) : 0;
+    this.#extrapolation = Math.min(wanted, this.#extrapolation + MAX_GROWTH);
     this.#previousSquares = squares;
     this.#squares = this.#withPrevious = this.#withReceived = 0;
   }
