@@ -1,6 +1,7 @@
 import { addScaled } from '../../src/compute/vectors.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import type { Lookahead, LookaheadConditions } from './lookahead.ts';
+import type { ExchangeSetting } from './publishing/publisher.ts';
 import type { Replica } from './replica.ts';
 import { pendingFactors } from './step-factors.ts';
 import { StepHistory } from './step-history.ts';
@@ -64,9 +65,9 @@ export class InFlightLookahead implements Lookahead {
     addScaled(this.ahead, step, -1);
   }
 
-  endRound({ members, localSteps }: Pick<LookaheadConditions, 'members' | 'localSteps'>): void {
+  endRound(members: number, { localSteps, rate = 0 }: ExchangeSetting): void {
     if (localSteps === 1) {
-      this.history.beginStep(members);
+      this.history.beginStep(members, rate);
       this.history.record(this.#residualBeforeStep, this.#replica.residual, 0, 1);
     } else this.history.retract();
   }

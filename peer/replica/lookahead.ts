@@ -2,6 +2,7 @@ import type { UnprunedIndices } from '../../src/compute/vectors.ts';
 import { addScaled, lookAhead } from '../../src/compute/vectors.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import { InFlightLookahead } from './in-flight-lookahead.ts';
+import type { ExchangeSetting } from './publishing/publisher.ts';
 import type { Replica } from './replica.ts';
 import type { StepHistory } from './step-history.ts';
 
@@ -36,7 +37,7 @@ export interface Lookahead {
   /** Called after `step` is subtracted from the residual. */
   onStep(step: Float32Array): void;
   /** Called after the steps of a round, before its update is selected. */
-  endRound?(conditions: Pick<LookaheadConditions, 'members' | 'localSteps'>): void;
+  endRound?(members: number, setting: ExchangeSetting): void;
   /** Set if the lookahead extrapolates the steps. It must be told of received updates. */
   readonly history?: StepHistory;
   /** Called after `delta` moves from the residual to the shared sum. */

@@ -132,7 +132,7 @@ export class RoundRunner {
     const harmful = await this.#poisoningDetector?.onRoundEnd({ loss, samples });
 
     const publishMs = clock.nowMs();
-    this.#lookahead.endRound?.({ members: input.members, localSteps });
+    this.#lookahead.endRound?.(input.members, input.setting);
     const published = await this.#publishOrDiscard(input, { loss, samples }, { beganMs, nowMs: publishMs });
     this.#round++;
     return {

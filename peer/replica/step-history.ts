@@ -1,10 +1,11 @@
+import { MIN_DENSE_RATE } from '../../src/codecs/rate-encoder.ts';
 import { addScaled } from '../../src/compute/vectors.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { MovingAverage } from '../../src/support/moving-average.ts';
 import type { Replica } from './replica.ts';
 
-/** About the number of steps that an entry spends in the residual and in flight. */
-const HORIZON_STEPS = 5;
+/** How many steps are extrapolated. With top-k, an entry also waits in the residual, so it needs more. */
+const HORIZON_STEPS = { dense: 4, sparse: 8 };
 /** The extrapolation grows by at most this much per step, because all of it at once would look like a divergence. */
 const MAX_GROWTH = 0.5;
 /** The correlations follow a change within about ten steps. */
@@ -60,14 +61,19 @@ export class StepHistory {
     this.#withReceived += sum * this.#replica.unit;
   }
 
-  /** Concludes the measurements of the latest step. Call it before passing the next one to `record`. */
-  beginStep(members: number): void {
+  /**
+   * Concludes the measurements of the latest step. Call it before passing the next one to `record`.
+   *
+   * @param rate The size of the updates in bits per parameter.
+   */
+  beginStep(members: number, rate: number): void {
     const squares = this.#squares;
     const hasHeard = this.#withReceived !== 0 || this.#agreement.value !== null;
     if (members > 1 && hasHeard) addRatio(this.#agreement, this.#withReceived, (members - 1) * squares);
     addRatio(this.#autocorrelation, this.#withPrevious, Math.sqrt(squares * this.#previousSquares));
     this.#previousExtrapolation = this.#extrapolation;
-    const wanted = members > 1 ? expectedSteps(this.#autocorrelation.value ?? 0) : 0;
+    const horizon = rate >= MIN_DENSE_RATE ? HORIZON_STEPS.dense : HORIZON_STEPS.sparse;
+    const wanted = members > 1 ? expectedSteps(this.#autocorrelation.value ?? 0, horizon) : 0;
     this.#extrapolation = Math.min(wanted, this.#extrapolation + MAX_GROWTH);
     this.#previousSquares = squares;
     this.#squares = this.#withPrevious = this.#withReceived = 0;
@@ -107,9 +113,9 @@ export class StepHistory {
 }
 
 /** Returns the expected sum of the next steps, as a multiple of the latest one. */
-function expectedSteps(autocorrelation: number): number {
+function expectedSteps(autocorrelation: number, horizon: number): number {
   let sum = 0;
-  for (let step = 1; step <= HORIZON_STEPS; step++) sum += Math.max(0, autocorrelation) ** step;
+  for (let step = 1; step <= horizon; step++) sum += Math.max(0, autocorrelation) ** step;
   return sum;
 }
 

@@ -133,7 +133,7 @@ export class LoopSync {
     this.#computeMs = this.#beganMs - this.#endedMs;
     this.#waitedMs = 0;
     const members = node.split.contributing();
-    if (isSingleStep) history?.beginStep(members);
+    if (isSingleStep) history?.beginStep(members, this.#round.rate);
     else history?.retract();
     this.#history = isSingleStep ? history : null;
     this.#contribution = this.#contributionAmong(members);

@@ -8,6 +8,7 @@ import { seededRandom } from '../../../src/support/random.ts';
 const SIZE = 2000;
 const UNIT = 2 ** -16;
 const MEMBERS = 4;
+const RATE = 4;
 const random = seededRandom('step history');
 const noise = () => Float32Array.from({ length: SIZE }, () => random.normal());
 const mix = (a: Float32Array, ofA: number, b: Float32Array, ofB: number) => a.map((x, i) => ofA * x + ofB * b[i]!);
@@ -30,7 +31,7 @@ function peerWith(momentum: number) {
   const step = (members = MEMBERS) => {
     latest = mix(latest, momentum, noise(), Math.sqrt(1 - momentum ** 2));
     for (const vector of [total, replica.residual]) vector.set(mix(vector, 1, latest, 1));
-    history.beginStep(members);
+    history.beginStep(members, RATE);
     const half = SIZE / 2;
     for (const at of [0, half]) history.record(new Float32Array(half), latest.subarray(at, at + half), at, 1);
     return latest;
@@ -45,8 +46,8 @@ function expectClose(actual: Float32Array, expected: Float32Array): void {
 test('steps with momentum are extrapolated, and retracting leaves exactly the steps that were taken', () => {
   const { replica, history, total, step } = peerWith(0.9);
   for (let i = 0; i < 60; i++) step();
-  // The sum of 0.9 to the powers 1 to 5.
-  expect(history.extrapolation).toBeCloseTo(3.69, 0);
+  // The sum of 0.9 to the powers 1 to 4.
+  expect(history.extrapolation).toBeCloseTo(3.1, 1);
   expectClose(replica.residual, mix(total, 1, history.latest, history.extrapolation));
   history.retract();
   expectClose(replica.residual, total);
@@ -82,7 +83,7 @@ test.each([1, 0.5, 0, -1 / 3])('the agreement is %f if each other peer repeats t
 test('a step that diverged leaves no trace once it is forgotten', () => {
   const { replica, history, step } = peerWith(0.9);
   for (let i = 0; i < 5; i++) history.received(denseDelta(step()));
-  history.beginStep(MEMBERS);
+  history.beginStep(MEMBERS, RATE);
   history.record(new Float32Array(1), Float32Array.of(Number.NaN), 0, 1);
   replica.discardResidual();
   history.forget();
