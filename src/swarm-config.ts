@@ -131,7 +131,7 @@ export function isGossip({ peers, exchange }: Pick<SwarmConfig, 'peers' | 'excha
 /**
  * Returns the factor by which each of `peers` peers scales its steps. The `mean` of SGD's steps is the step of DDP. Adam
  * divides by the noise of a small batch, which is sqrt(n) times that of DDP's batch, so it needs `sqrt`. Stale steps
- * overshoot, so the exponent of `sqrt` rises from 1/3 in synchronous rounds to 2/3 in long, overlapping ones.
+ * overshoot, so the exponent of `sqrt` rises from 1/2 to 2/3 once more than one step of the others is missing.
  */
 export function contributionFactor(
   contribution: ExchangeConfig['contribution'],
@@ -140,7 +140,7 @@ export function contributionFactor(
 ): number {
   if (contribution !== 'sqrt') return contribution === 'mean' ? 1 / peers : 1;
   const staleSteps = waits ? steps - 1 : 2 * steps - 1;
-  return peers ** -((2 + Math.min(2, staleSteps)) / 6);
+  return peers ** -(staleSteps > 1 ? 2 / 3 : 1 / 2);
 }
 
 /** Returns the root random generator of one peer. Callers fork it for each purpose. */

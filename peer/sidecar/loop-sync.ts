@@ -70,8 +70,7 @@ export class LoopSync {
   exchange(values: Float32Array, offset: number): Float32Array {
     const { weights } = this.#components;
     this.#beginChunk(offset, this.#round.steps === 1);
-    if (this.#history !== null)
-      this.#history.record(weights.handedOut(offset, values.length), values, offset, this.#contribution);
+    this.#history?.record(weights.handedOut(offset, values.length), values, offset, this.#contribution);
     const next = weights.exchange(values, offset, this.#contribution, this.#lookahead);
     this.#endChunk(offset + values.length);
     return next;
