@@ -14,7 +14,7 @@ const PLOT_DESCRIPTION = 'Gain against bytes sent, for each workload and link sp
 /** Measures the gain of the default exchange. It also writes the plot and the README's headline. */
 export const suite: Benchmark = {
   name: 'suite',
-  minutes: 44,
+  minutes: 40,
   async run(options) {
     if (!options.cachedOnly) await runCells(options);
     const results = await readResults(options.out);
