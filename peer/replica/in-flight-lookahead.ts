@@ -1,7 +1,6 @@
 import { addScaled } from '../../src/compute/vectors.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
-import type { Lookahead, LookaheadConditions } from './lookahead.ts';
-import type { ExchangeSetting } from './publishing/publisher.ts';
+import type { Lookahead, LookaheadConditions, RoundShape } from './lookahead.ts';
 import type { Replica } from './replica.ts';
 import { pendingFactors } from './step-factors.ts';
 import { StepHistory } from './step-history.ts';
@@ -65,7 +64,7 @@ export class InFlightLookahead implements Lookahead {
     addScaled(this.ahead, step, -1);
   }
 
-  endRound(members: number, { localSteps, rate = 0 }: ExchangeSetting): void {
+  endRound(members: number, { localSteps, rate = 0 }: RoundShape): void {
     if (localSteps === 1) {
       this.history.beginStep(members, rate);
       this.history.record(this.#residualBeforeStep, this.#replica.residual, 0, 1);

@@ -1,8 +1,6 @@
 import type { UnprunedIndices } from '../../src/compute/vectors.ts';
 import { addScaled, lookAhead } from '../../src/compute/vectors.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
-import { InFlightLookahead } from './in-flight-lookahead.ts';
-import type { ExchangeSetting } from './publishing/publisher.ts';
 import type { Replica } from './replica.ts';
 import type { StepHistory } from './step-history.ts';
 
@@ -21,6 +19,12 @@ export interface LookaheadConditions {
   readonly labelSkew: number;
 }
 
+/** The local steps of a round, and the size of its update in bits per parameter. */
+export interface RoundShape {
+  readonly localSteps: number;
+  readonly rate?: number | undefined;
+}
+
 /**
  * An estimate of the updates that the swarm has computed but not yet delivered. Gradients are computed at the local
  * weights, `sharedWeights + factor * ahead`.
@@ -37,7 +41,7 @@ export interface Lookahead {
   /** Called after `step` is subtracted from the residual. */
   onStep(step: Float32Array): void;
   /** Called after the steps of a round, before its update is selected. */
-  endRound?(members: number, setting: ExchangeSetting): void;
+  endRound?(members: number, round: RoundShape): void;
   /** Set if the lookahead extrapolates the steps. It must be told of received updates. */
   readonly history?: StepHistory;
   /** Called after `delta` moves from the residual to the shared sum. */
@@ -193,12 +197,6 @@ export class AutoLookahead implements Lookahead {
   published(delta: Delta): void {
     this.#form.published(delta);
   }
-}
-
-export function createLookahead(kind: 'auto' | 'recent' | 'in-flight' | number, replica: Replica): Lookahead {
-  if (kind === 'in-flight') return new InFlightLookahead(replica);
-  if (kind === 'auto') return new AutoLookahead(replica);
-  return kind === 'recent' ? new RecentLookahead(replica) : new ResidualLookahead(replica, kind);
 }
 
 /**

@@ -7,6 +7,7 @@ import type { OriginKey } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { peerRandom, type SwarmConfig } from '../../src/swarm-config.ts';
+import { createLookahead } from './create-lookahead.ts';
 import { BestWeights } from './guards/best-weights.ts';
 import { PoisoningDetector } from './guards/poisoning-detector.ts';
 import { UpdateGuard } from './guards/update-guard.ts';
@@ -22,7 +23,7 @@ import type {
 } from './hosts/replica-host.ts';
 import type { CreateLearner, EvaluationScope, Learner } from './learner.ts';
 import { LocalWeights } from './local-weights.ts';
-import { createLookahead, type Lookahead } from './lookahead.ts';
+import type { Lookahead } from './lookahead.ts';
 import { contributionOf, type Publisher, type PublishingPolicy } from './publishing/publisher.ts';
 import type { RoundTimes } from './publishing/residual-age.ts';
 import { HostEntries } from './publishing/residual-entries.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createLookahead } from '../../../peer/replica/lookahead.ts';
+import { createLookahead } from '../../../peer/replica/create-lookahead.ts';
 import { HostEntries } from '../../../peer/replica/publishing/residual-entries.ts';
 import { Replica } from '../../../peer/replica/replica.ts';
 import { strategyOf } from '../../../peer/strategies.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import { createLookahead } from '../../../peer/replica/create-lookahead.ts';
 import {
-  createLookahead,
   type Lookahead,
   type LookaheadConditions,
   residualFactor,
