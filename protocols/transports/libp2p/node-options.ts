@@ -17,6 +17,7 @@ import { OwnAddresses } from './own-addresses.ts';
 import { withRareWindowUpdates } from './rare-window-updates.ts';
 import { DEDICATED_RELAY_AGENT } from './relay/constants.ts';
 import type { Relaying } from './relay/relaying.ts';
+import { withSafeWindowUpdates } from './safe-window-updates.ts';
 import { formatSharedKey } from './shared-key.ts';
 
 export type Services = {
@@ -70,7 +71,7 @@ export function nodeOptions(
     ...(init.sharedKey && { connectionProtector: preSharedKey({ psk: Buffer.from(formatSharedKey(init.sharedKey)) }) }),
     ...(init.allowed && { connectionGater: gaterOf(init.allowed) }),
     connectionEncrypters: [noise()],
-    streamMuxers: [() => withRareWindowUpdates(multiplexer())],
+    streamMuxers: [() => withRareWindowUpdates(withSafeWindowUpdates(multiplexer()))],
     connectionManager: {
       maxConnections: limits.MAX_CONNECTIONS,
       inboundConnectionThreshold: limits.MAX_CONNECTIONS_PER_HOST_SECOND,

@@ -1,0 +1,13 @@
+import { multiaddrConnectionPair } from '@libp2p/utils';
+import { yamux } from '@libp2p/yamux';
+import { expect, test } from 'vitest';
+import { withSafeWindowUpdates } from '../../../../protocols/transports/libp2p/safe-window-updates.ts';
+
+test('a stream that is opened just before its connection stops accepting writes is closed', async () => {
+  const [connection] = multiaddrConnectionPair();
+  const muxer = withSafeWindowUpdates(yamux({ enableKeepAlive: false })()).createStreamMuxer(connection);
+  const opening = muxer.createStream();
+  connection.writeStatus = 'closed';
+  expect((await opening).status).not.toBe('open');
+  expect(muxer.status).toBe('closed');
+});
