@@ -7,7 +7,7 @@ test('a stream that is opened just before its connection stops accepting writes 
   const [connection] = multiaddrConnectionPair();
   const muxer = withSafeWindowUpdates(yamux({ enableKeepAlive: false })()).createStreamMuxer(connection);
   const opening = muxer.createStream();
-  connection.writeStatus = 'closed';
+  Object.assign(connection, { writeStatus: 'closed' });
   expect((await opening).status).not.toBe('open');
   expect(muxer.status).toBe('closed');
 });
