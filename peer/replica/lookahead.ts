@@ -42,7 +42,7 @@ export interface Lookahead {
   onStep(step: Float32Array): void;
   /** Called after the steps of a round, before its update is selected. */
   endRound?(members: number, round: RoundShape): void;
-  /** Set if the lookahead extrapolates the steps. It must be told of received updates. */
+  /** Set if the lookahead extrapolates the steps. Pass each received update to its `received` method. */
   readonly history?: StepHistory;
   /** Called after `delta` moves from the residual to the shared sum. */
   published(delta: Delta): void;

@@ -16,7 +16,7 @@ const SMOOTHING = 0.1;
  *
  * - Momentum makes the next steps predictable, so they are added to the residual in advance. They then reach the other
  *   peers at about the time at which they are taken. Each step replaces the previous prediction.
- * - Received updates are compared with the step, which tells how far the peers agree.
+ * - The projection of received updates onto the step measures the agreement between peers.
  */
 export class StepHistory {
   /** The latest step, scaled by the contribution factor. It is zero after a longer round. */
