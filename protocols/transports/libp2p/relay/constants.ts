@@ -3,7 +3,10 @@ export const DEDICATED_RELAY_AGENT = 'murmuration-relay';
 
 /** Maximum number of peers that hold a reservation at one relay. Their sockets stay well below the usual 1,024 open files. */
 export const MAX_RESERVATIONS = 256;
-/** Maximum number of relayed connections that one peer may open through a relay, and accept through it. It is twice the largest full mesh, which leaves room for redials. */
+/**
+ * Maximum number of relayed connections that one peer may open through a relay, and accept through it. It is four times
+ * the largest full mesh, which leaves room for redials.
+ */
 export const MAX_CIRCUITS_PER_PEER = 64;
 /** The default limit on the bytes per second that a relay forwards for all peers together: 100 Mbit/s, the link of a small host. */
 export const RELAY_BYTES_PER_SECOND = 12_500_000;
