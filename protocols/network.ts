@@ -6,6 +6,11 @@ import type { BytesByKind } from './traffic.ts';
 export interface Channel {
   readonly remote: PeerName;
   /**
+   * The bytes sent and received so far, including parts of messages. It tells a slow channel from a stalled one. Omitted
+   * if the transport moves only whole messages.
+   */
+  readonly bytesMoved?: number;
+  /**
    * Sends the concatenation of `pieces` as one message. Resolves when the channel can accept more (backpressure).
    * Rejects with STREAM_CLOSED. The caller must not modify the bytes afterward.
    */
@@ -41,6 +46,13 @@ export interface Traffic {
   readonly sentByKind: BytesByKind;
   /** Estimated bytes of packet headers and TCP acknowledgments, on top of `bytesSent`. Omitted if not applicable. */
   readonly headBytes?: number;
+  /**
+   * Grows while updates are sent or received, even within one message, and while a budget paces transfers or relayed
+   * connections. Omitted if the transport moves only whole messages.
+   */
+  readonly bulkBytesMoved?: number;
+  /** About how many of the bytes relayed for other peers have had to wait for the budget. Omitted if not applicable. */
+  readonly pacedRelayBytes?: number;
 }
 
 /** Signs and verifies data, so that its author can be checked even if another peer relayed it. */
@@ -90,6 +102,12 @@ export interface Network {
 
 /** Maximum size of a gossip message. A status message takes about 150 bytes; the rest is headroom. */
 export const MAX_GOSSIP_BYTES = 2 ** 16;
+
+/**
+ * A message that takes longer than a timeout counts as progress if this many of its bytes move within the timeout. It is
+ * the smallest piece that a peer with a budget sends.
+ */
+export const MIN_PROGRESS_BYTES = 256;
 
 /** Throws MESSAGE_INVALID if `data` is too large to gossip. Receivers would drop both the message and its sender. */
 export function assertGossipBound(data: Uint8Array): void {

@@ -14,6 +14,8 @@ export type BytesByKind = Readonly<Record<TrafficKind, number>>;
 
 /** Counts the bytes that a peer writes to its channels, including length prefixes. */
 export class TrafficMeter {
+  /** The bytes that have arrived on update feeds. */
+  updateBytesReceived = 0;
   readonly #sent = { updates: 0, credit: 0, replica: 0, status: 0, hello: 0, upkeep: 0, transport: 0 };
 
   sent(kind: TrafficKind, bytes: number): void {

@@ -1,4 +1,4 @@
-import type { Network } from '../../protocols/network.ts';
+import { MIN_PROGRESS_BYTES, type Network } from '../../protocols/network.ts';
 import { PIECE_BYTES } from '../../protocols/snapshot/constants.ts';
 import { SnapshotSource } from '../../protocols/snapshot/snapshot-source.ts';
 import type { Frame } from '../../protocols/updates/frame.ts';
@@ -213,8 +213,9 @@ export class Exchange {
   /** A count that grows for as long as updates or snapshots move between this peer and the others. */
   get activity(): number {
     const acknowledged = this.source.acknowledgedCounts(() => true).reduce((sum, count) => sum + count, 0);
-    const sentPieces = Math.floor(this.#components.network.traffic().sentByKind.replica / PIECE_BYTES);
-    return this.inbox.taken.total() + acknowledged + sentPieces + (this.catchUp?.downloadedPieces ?? 0);
+    const { sentByKind, bulkBytesMoved = 0 } = this.#components.network.traffic();
+    const pieces = Math.floor(sentByKind.replica / PIECE_BYTES) + (this.catchUp?.downloadedPieces ?? 0);
+    return this.inbox.taken.total() + acknowledged + pieces + Math.floor(bulkBytesMoved / MIN_PROGRESS_BYTES);
   }
 
   /** Logs the update of a finished round, if it has one, and sends it to the subscribers. */

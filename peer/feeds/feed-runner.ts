@@ -1,4 +1,4 @@
-import type { Network } from '../../protocols/network.ts';
+import { MIN_PROGRESS_BYTES, type Network } from '../../protocols/network.ts';
 import { maxFrameBytes, maxSourceMessageBytes } from '../../protocols/updates/constants.ts';
 import type { Scope } from '../../protocols/updates/scope.ts';
 import { UpdateFeed } from '../../protocols/updates/update-feed.ts';
@@ -15,7 +15,8 @@ const WINDOW_BYTES = 2 ** 20;
 const WINDOW_FRAMES = 4;
 /**
  * A temporary feed is closed if it delivers nothing for this long, plus the transfer time of the largest frame at 10
- * Mbit/s. Otherwise a silent source would prevent other sources from being tried.
+ * Mbit/s. Otherwise a silent source would prevent other sources from being tried. A message that is still arriving
+ * extends the timeout, because a source with a budget can be much slower than that.
  */
 const IDLE_MS = 5_000;
 const SLOW_BYTES_PER_MS = 1_250;
@@ -66,7 +67,6 @@ export class FeedRunner {
     const { clock, members } = this.#components;
     let lastUpdateMs = clock.nowMs();
     let hasNews = false;
-    if (!mayRest) void this.#endIdle(end, () => lastUpdateMs);
     const { layout, ackEvery, sendsReceipts = false, onInvalid, onTooFarBehind } = this.#init;
     const feed = new UpdateFeed(this.#components, {
       source,
@@ -89,6 +89,7 @@ export class FeedRunner {
       onCaughtUp,
       onTooFarBehind: (origin, floor) => signal.aborted || onTooFarBehind(origin, source, floor),
     });
+    if (!mayRest) void this.#endIdle(end, feed, () => lastUpdateMs);
     try {
       await feed.run(signal);
       return false;
@@ -99,13 +100,16 @@ export class FeedRunner {
     }
   }
 
-  async #endIdle(end: AbortController, lastUpdateMs: () => number): Promise<void> {
+  async #endIdle(end: AbortController, feed: UpdateFeed, lastUpdateMs: () => number): Promise<void> {
     const { clock } = this.#components;
     const timeoutMs = IDLE_MS + maxFrameBytes(this.#init.layout) / SLOW_BYTES_PER_MS;
+    // Only new updates reset this, so a source cannot hold the feed with a series of useless messages.
+    let partialBytes = 0;
     while (!end.signal.aborted) {
       const leftMs = lastUpdateMs() + timeoutMs - clock.nowMs();
-      if (leftMs <= 0) end.abort();
-      else await sleep(clock, leftMs, end.signal);
+      if (leftMs <= 0 && feed.partialBytes < partialBytes + MIN_PROGRESS_BYTES) return end.abort();
+      partialBytes = leftMs > 0 ? 0 : feed.partialBytes;
+      await sleep(clock, leftMs > 0 ? leftMs : timeoutMs, end.signal);
     }
   }
 }

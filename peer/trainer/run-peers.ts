@@ -14,12 +14,14 @@ import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 import { StateFolder } from '../checkpoint/state-folder.ts';
+import { uploadBudgetOf } from '../controller/create-control.ts';
 import type { MemoryUse, PeerEvent } from '../events/events.ts';
 import { dataCacheFolder } from '../machine/cache-folder.ts';
 import { memoryOfProcess } from '../machine/process-memory.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../machine/tensorflow-home.ts';
 import { OwnShard } from '../membership/shard-assignment.ts';
 import { Peer } from '../peer.ts';
+import { strategyOf } from '../strategies.ts';
 import { readRunFile } from './run-files.ts';
 import { swarmConfigOf } from './swarm-config-of.ts';
 import { ReplicaThreads } from './threads/replica-threads.ts';
@@ -180,7 +182,7 @@ async function runPeer(
 
 /** Creates the libp2p network. The private key comes from the state folder, so a restarted peer keeps its name. */
 async function createNetwork(
-  { listen, announce, relays = [], key: sharedKey, allowed, emit }: PeersOptions,
+  { manifest: { exchange }, listen, announce, relays = [], key: sharedKey, allowed, emit }: PeersOptions,
   state: StateFolder | null,
 ): Promise<Network> {
   // Imported late, so that libp2p loads in parallel with the replica thread's startup.
@@ -192,6 +194,7 @@ async function createNetwork(
     relays,
     sharedKey,
     allowed,
+    budget: uploadBudgetOf(exchange, strategyOf(exchange)),
     onWarning: (code, message) =>
       emit({ atMs: systemClock.nowMs(), peer: network.self, type: 'warning', code, message }),
     ...(state && { privateKey: await state.key(identityKey) }),

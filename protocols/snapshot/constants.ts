@@ -46,7 +46,7 @@ export const KEEP_SNAPSHOT_MS = 60_000;
 /** Number of snapshots cached at a source: the newest, and the previous one for receivers that need to resume. */
 export const KEPT_SNAPSHOTS = 2;
 
-/** Timeout for one step of a transfer (at most one 64 KiB piece). Any link fast enough for training meets it. */
+/** Timeout for one step of a transfer (at most one 64 KiB piece). It restarts if part of the step has moved. */
 export const STALL_TIMEOUT_MS = 30_000;
 
 /** Maximum number of attempts per transfer, including retries after a broken stream or a busy source. */

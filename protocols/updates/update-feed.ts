@@ -64,6 +64,8 @@ export class UpdateFeed {
   #unconfirmedUpdates = 0;
   #isSendingReceipt = false;
   #channel: Channel | null = null;
+  /** The channel's `bytesMoved` at the end of the last message. */
+  #completeBytes = 0;
 
   constructor(components: { network: Network; clock: Clock }, init: UpdateFeedInit) {
     this.#network = components.network;
@@ -74,6 +76,11 @@ export class UpdateFeed {
 
   get source(): PeerName {
     return this.#init.source;
+  }
+
+  /** About how many bytes of the next message have arrived. */
+  get partialBytes(): number {
+    return Math.max(0, (this.#channel?.bytesMoved ?? 0) - this.#completeBytes);
   }
 
   /**
@@ -95,6 +102,7 @@ export class UpdateFeed {
       await channel.send(this.#subscription());
       if (signal.aborted) close();
       for await (const message of channel.messages()) {
+        this.#completeBytes = channel.bytesMoved ?? 0;
         if (this.#init.pause !== undefined) await this.#init.pause();
         this.#onMessage(message, signal);
       }

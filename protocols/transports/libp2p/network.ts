@@ -4,6 +4,7 @@ import { peerIdFromString } from '@libp2p/peer-id';
 import { createLibp2p } from 'libp2p';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
+import { systemClock } from '../../../src/support/system-clock.ts';
 import {
   assertGossipBound,
   type Channel,
@@ -17,6 +18,8 @@ import {
 import { STATUS_MAX_ADDRESSES } from '../../status/constants.ts';
 import { TrafficMeter } from '../../traffic.ts';
 import { parseAddress, parseDialAddress } from './addresses.ts';
+import { pace, trafficClassOf } from './budget/paced-stream.ts';
+import { UploadShaper } from './budget/upload-shaper.ts';
 import { ConnectedPeers } from './connected-peers.ts';
 import * as limits from './constants.ts';
 import { SocketCounter } from './counted-tcp.ts';
@@ -44,15 +47,18 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit): Promise<Prob
   for (const address of init.announce ?? []) parseAddress(address, '--announce');
   const meter = new TrafficMeter();
   const privateKey = init.privateKey ?? (await generateKeyPair('Ed25519'));
-  const relaying = relayingOf(init, counter);
+  const { budget = null } = init;
+  const bytesSent = () => counter.traffic().bytesSent;
+  const shaper = budget === null ? null : new UploadShaper(systemClock, { budget, bytesSent });
+  const relaying = relayingOf(init, counter, shaper);
   const options = nodeOptions({ ...init, privateKey }, counter, relaying);
   const node = await createLibp2p({ ...options, metrics: () => new StreamMeter(meter) });
   await relaying?.attach(node);
-  return new Libp2pNetwork({ node, counter, meter, relaying, signer: new KeySigner(privateKey) }, init);
+  return new Libp2pNetwork({ node, counter, meter, shaper, relaying, signer: new KeySigner(privateKey) }, init);
 }
 
 /** Returns null for a node without a key, which must not relay for strangers. Throws CONFIG_INVALID. */
-function relayingOf(init: Libp2pNetworkInit, counter: SocketCounter): Relaying | null {
+function relayingOf(init: Libp2pNetworkInit, counter: SocketCounter, shaper: UploadShaper | null): Relaying | null {
   const { listen, sharedKey, dedicatedRelay, onWarning = () => {} } = init;
   const relays = [...new Set(init.relays)].map((address) => parseAddress(address, '--relay'));
   const invalid = (problem: string, hint: string) =>
@@ -61,13 +67,15 @@ function relayingOf(init: Libp2pNetworkInit, counter: SocketCounter): Relaying |
     throw invalid(`got ${relays.length} relays`, `name at most ${MAX_NAMED_RELAYS}`);
   if (!sharedKey && relays.length > 0) throw invalid('a relay serves only peers with its key', 'also pass the key');
   const bytesPerSecond = dedicatedRelay?.bytesPerSecond ?? RELAY_BYTES_PER_SECOND;
-  return sharedKey ? new Relaying({ listen, relays, bytesPerSecond, counter, onWarning }) : null;
+  return sharedKey ? new Relaying({ listen, relays, bytesPerSecond, counter, shaper, onWarning }) : null;
 }
 
 interface NetworkComponents {
   readonly node: Libp2p<Services>;
   readonly counter: SocketCounter;
   readonly meter: TrafficMeter;
+  /** Null for a node without a budget. */
+  readonly shaper: UploadShaper | null;
   readonly relaying: Relaying | null;
   readonly signer: Signer;
 }
@@ -78,6 +86,7 @@ class Libp2pNetwork implements ProbingNetwork {
   readonly #node: Libp2p<Services>;
   readonly #counter: SocketCounter;
   readonly #meter: TrafficMeter;
+  readonly #shaper: UploadShaper | null;
   readonly #listen: readonly string[];
   readonly #gossip: Gossip;
   readonly #keyProbe: KeyProbe;
@@ -89,7 +98,7 @@ class Libp2pNetwork implements ProbingNetwork {
   #stopped: Promise<void> | null = null;
 
   constructor(
-    { node, counter, meter, relaying, signer }: NetworkComponents,
+    { node, counter, meter, shaper, relaying, signer }: NetworkComponents,
     { listen, sharedKey = null }: Libp2pNetworkInit,
   ) {
     this.self = node.peerId.toString();
@@ -97,6 +106,7 @@ class Libp2pNetwork implements ProbingNetwork {
     this.#node = node;
     this.#counter = counter;
     this.#meter = meter;
+    this.#shaper = shaper;
     this.#listen = listen;
     this.#relaying = relaying;
     this.#monitor = new PathMonitor(node);
@@ -128,7 +138,10 @@ class Libp2pNetwork implements ProbingNetwork {
 
   traffic(): Traffic {
     const traffic = this.#counter.traffic();
-    return { ...traffic, sentByKind: this.#meter.sentByKind(traffic.bytesSent) };
+    const sentByKind = this.#meter.sentByKind(traffic.bytesSent);
+    const { transfers = 0, circuits = 0 } = this.#shaper?.pacedBytes ?? {};
+    const bulkBytesMoved = sentByKind.updates + this.#meter.updateBytesReceived + transfers + circuits;
+    return { ...traffic, sentByKind, bulkBytesMoved, pacedRelayBytes: circuits };
   }
 
   async start(): Promise<void> {
@@ -175,7 +188,7 @@ class Libp2pNetwork implements ProbingNetwork {
   handle(protocol: string, options: ChannelOptions, serve: (channel: Channel) => void): void {
     const ready = this.#node.handle(
       protocol,
-      (stream, connection) => serve(new StreamChannel(connection.remotePeer.toString(), stream, options)),
+      (stream, connection) => serve(this.#accept(connection.remotePeer.toString(), stream, options)),
       { maxInboundStreams: limits.MAX_STREAMS, maxOutboundStreams: limits.MAX_STREAMS },
     );
     this.#handlersReady.push(ready);
@@ -219,6 +232,13 @@ class Libp2pNetwork implements ProbingNetwork {
     const connections = this.#node.getConnections();
     await Promise.all(connections.map((connection) => connection.close().catch((error) => connection.abort(error))));
     await this.#node.stop();
+  }
+
+  /** Only accepted channels are paced, because bulk data always answers a request. */
+  #accept(peer: PeerName, stream: Stream, options: ChannelOptions): Channel {
+    const trafficClass = trafficClassOf(stream.protocol);
+    if (this.#shaper !== null && trafficClass !== null) pace(stream, this.#shaper, trafficClass);
+    return new StreamChannel(peer, stream, options);
   }
 
   #connectionsTo(peer: PeerName): Connection[] {

@@ -43,6 +43,8 @@ export interface Libp2pNetworkInit {
   readonly relays?: readonly string[];
   /** Makes this node a dedicated relay, which forwards at most this many bytes per second. */
   readonly dedicatedRelay?: { readonly bytesPerSecond: number };
+  /** The limit on the average rate of all uploads, in bytes per second. By default, there is none. */
+  readonly budget?: number | null;
   /** Called when a relay is lost or regained, and if WebRTC is unavailable. */
   readonly onWarning?: (code: string, message: string) => void;
 }

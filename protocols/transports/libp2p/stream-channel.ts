@@ -20,6 +20,8 @@ export class StreamChannel implements Channel {
   #waitingSenders: (() => void)[] = [];
   readonly #outgoing = new OutgoingQueue();
   #flushing = false;
+  /** The bytes written to the stream and read from it. */
+  #streamedBytes = 0;
 
   constructor(remote: PeerName, stream: Stream, options: ChannelOptions) {
     this.remote = remote;
@@ -29,6 +31,10 @@ export class StreamChannel implements Channel {
     this.#lost = stream.status === 'open' ? null : 'the channel was lost while opening';
     this.#pause();
     this.#listen(options.signal);
+  }
+
+  get bytesMoved(): number {
+    return this.#streamedBytes - this.#stream.writeBufferLength;
   }
 
   async send(...pieces: readonly Uint8Array[]): Promise<void> {
@@ -95,6 +101,7 @@ export class StreamChannel implements Channel {
   }
 
   #write(bytes: number): void {
+    this.#streamedBytes += bytes;
     try {
       this.#stream.send(this.#outgoing.take(bytes));
     } catch (error) {
@@ -105,6 +112,7 @@ export class StreamChannel implements Channel {
   #listen(signal: AbortSignal | undefined): void {
     const abort = () => this.abort();
     this.#stream.addEventListener('message', ({ data }) => {
+      this.#streamedBytes += data.byteLength;
       for (const chunk of data instanceof Uint8Array ? [data] : data) this.#decoder.push(chunk);
       this.#wakeReader();
     });

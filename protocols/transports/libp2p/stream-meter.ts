@@ -1,4 +1,5 @@
 import type { Metrics, MultiaddrConnection, Stream } from '@libp2p/interface';
+import type { AbstractStream } from '@libp2p/utils';
 import { type TrafficMeter, trafficKindOf } from '../../traffic.ts';
 
 /** A no-op that can stand in for any kind of metric. */
@@ -27,10 +28,20 @@ export class StreamMeter implements Metrics {
     // A circuit carries a whole connection, whose own streams are counted.
     if (stream.protocol.startsWith('/libp2p/circuit/')) return;
     const kind = trafficKindOf(stream.protocol, stream.direction === 'outbound');
-    const send = stream.send.bind(stream);
-    stream.send = (data) => {
-      this.#meter.sent(kind, data.byteLength);
-      return send(data);
+    const internals = stream as AbstractStream;
+    // Bytes are counted as they leave the write buffer, so that a slow transfer shows steady progress.
+    const sendData = internals.sendData.bind(stream);
+    internals.sendData = (data) => {
+      const result = sendData(data);
+      this.#meter.sent(kind, result.sentBytes);
+      return result;
+    };
+    // The side that sends credit is the one that receives updates.
+    if (kind !== 'credit') return;
+    const onData = internals.onData.bind(stream);
+    internals.onData = (data) => {
+      this.#meter.updateBytesReceived += data.byteLength;
+      onData(data);
     };
   }
 

@@ -7,6 +7,8 @@ import {
 import type { Libp2p, PeerId, Stream } from '@libp2p/interface';
 import { systemClock } from '../../../../src/support/system-clock.ts';
 import { hostAndPortOf, parseAddress } from '../addresses.ts';
+import { pace } from '../budget/paced-stream.ts';
+import type { UploadShaper } from '../budget/upload-shaper.ts';
 import { transportOf } from '../paths.ts';
 import { CircuitThrottle } from './circuit-throttle.ts';
 import { MAX_CIRCUITS_PER_PEER, MAX_RESERVATIONS, RESERVATION_TTL_MS } from './constants.ts';
@@ -20,7 +22,11 @@ interface CircuitInternals {
 }
 
 /** Returns libp2p's circuit relay. Its limits per circuit would cut off training, so the total rate is limited instead. */
-export function throttledRelay(components: CircuitRelayServerComponents, bytesPerSecond: number): CircuitRelayService {
+export function throttledRelay(
+  components: CircuitRelayServerComponents,
+  bytesPerSecond: number,
+  shaper: UploadShaper | null,
+): CircuitRelayService {
   const service = circuitRelayServer({
     maxInboundHopStreams: MAX_CIRCUITS_PER_PEER,
     maxOutboundStopStreams: MAX_CIRCUITS_PER_PEER,
@@ -40,6 +46,7 @@ export function throttledRelay(components: CircuitRelayServerComponents, bytesPe
     const source = request.stream.unwrap();
     throttle.limit(source, destination);
     throttle.limit(destination, source);
+    if (shaper !== null) for (const stream of [source, destination]) pace(stream, shaper, 'circuits');
   };
   return service;
 }

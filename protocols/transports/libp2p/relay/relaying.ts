@@ -1,6 +1,7 @@
 import type { CircuitRelayService } from '@libp2p/circuit-relay-v2';
 import type { Libp2p } from '@libp2p/interface';
 import type { Multiaddr } from '@multiformats/multiaddr';
+import type { UploadShaper } from '../budget/upload-shaper.ts';
 import type { SocketCounter } from '../counted-tcp.ts';
 import type { Dialer } from '../dialer.ts';
 import type { OwnAddresses } from '../own-addresses.ts';
@@ -16,6 +17,8 @@ export interface RelayingInit {
   /** The limit on the bytes per second that this node forwards for others. */
   readonly bytesPerSecond: number;
   readonly counter: SocketCounter;
+  /** Paces the forwarded bytes along with the node's other uploads. Null for a node without a budget. */
+  readonly shaper: UploadShaper | null;
   readonly onWarning: (code: string, message: string) => void;
 }
 
@@ -45,7 +48,7 @@ export class Relaying {
   /** The factory for the node's `services` option. */
   readonly service = (components: Parameters<typeof throttledRelay>[0] & WebRtcComponents): CircuitRelayService => {
     this.#libp2p = components;
-    this.#service = throttledRelay(components, this.#init.bytesPerSecond);
+    this.#service = throttledRelay(components, this.#init.bytesPerSecond, this.#init.shaper);
     return this.#service;
   };
 
