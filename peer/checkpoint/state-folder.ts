@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { type Disk, DRAFT_PREFIX } from '../../src/support/disk.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
+import { explainWriteError } from '../../src/support/write-errors.ts';
 import { type CheckpointStore, stateError } from './checkpoint-format.ts';
 
 /** A generous limit. A private key takes about 70 bytes. */
@@ -42,11 +43,8 @@ export class StateFolder {
       for (const name of drafts) await rm(join(folder, name), { recursive: true, force: true });
     } catch (error) {
       if (isFailure(error)) throw error;
-      throw stateError(
-        folder,
-        `cannot be used (${codeOf(error)})`,
-        'make sure that the folder is writable and the disk is not full, or use a different --state folder',
-      );
+      const { cause, hint } = explainWriteError(error, folder, 'use a different --state folder');
+      throw stateError(folder, `cannot be used (${cause})`, hint);
     }
     return new StateFolder(disk, folder);
   }

@@ -12,7 +12,7 @@ import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { UpdateLog } from '../../src/sum/update-log.ts';
 import type { Clock } from '../../src/support/clock.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { isGossip } from '../../src/swarm-config.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
@@ -101,6 +101,8 @@ export class Exchange {
   readonly #replicaSource: SnapshotSource;
   /** Lets the feeds open. They are held until this peer's version vector is known. */
   #releaseFeeds = () => {};
+  /** Whether the last snapshot hit a disk error. The requester retries, so only the first one is reported. */
+  #isSnapshotUnwritable = false;
   #replicaRuns = false;
   /** Signs an outgoing frame if the run requires signatures. */
   #signed = (_origin: OriginKey, frame: Uint8Array) => frame;
@@ -280,10 +282,16 @@ export class Exchange {
 
   /** Takes a snapshot for another peer. Throws STREAM_CLOSED if the replica is stopping. */
   async #snapshot() {
-    const { replica, identity } = this.#components;
+    const { replica, identity, reporter } = this.#components;
     try {
-      return await replica.snapshot();
+      const snapshot = await replica.snapshot();
+      this.#isSnapshotUnwritable = false;
+      return snapshot;
     } catch (error) {
+      if (isFailure(error, 'STATE_UNUSABLE') && !this.#isSnapshotUnwritable) {
+        this.#isSnapshotUnwritable = true;
+        reporter.warn(error.code, `cannot write a snapshot for a peer that is catching up: ${error.message}`);
+      }
       if (this.#replicaRuns) throw error;
       throw new MurmurError({
         code: 'STREAM_CLOSED',

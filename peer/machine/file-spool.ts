@@ -1,11 +1,14 @@
 import { randomUUID } from 'node:crypto';
-import { closeSync, openSync, readSync, unlinkSync, writeSync } from 'node:fs';
+import { close, ftruncateSync, openSync, readSync, unlinkSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { MurmurError } from '../../src/support/errors.ts';
 import type { Spool } from '../../src/support/spool.ts';
+import { temporaryFileError } from './temporary-file-error.ts';
 
-/** Closes a spool's file once nothing refers to the spool. Caches and transfers share spools, so none can own it. */
-const openFiles = new FinalizationRegistry<number>(closeSync);
+/**
+ * Closes a spool's file once nothing refers to the spool. Caches and transfers share spools, so none can own it. A network
+ * file system may report a full disk on close, which no longer matters.
+ */
+const openFiles = new FinalizationRegistry<number>((descriptor) => close(descriptor, () => {}));
 
 /** A spool in an anonymous file, which disappears with the process. Methods throw STATE_UNUSABLE on a disk error. */
 export class FileSpool implements Spool {
@@ -38,9 +41,16 @@ export class FileSpool implements Spool {
     }
   }
 
+  /** A failed write empties the spool, so that it does not keep the disk full until it is garbage collected. */
   set(bytes: Uint8Array, at: number): void {
-    for (let done = 0; done < bytes.length; ) {
-      done += this.#guarded(() => writeSync(this.#descriptor, bytes, done, bytes.length - done, at + done));
+    try {
+      for (let done = 0; done < bytes.length; ) {
+        done += writeSync(this.#descriptor, bytes, done, bytes.length - done, at + done);
+      }
+    } catch (error) {
+      this.length = 0;
+      this.#guarded(() => ftruncateSync(this.#descriptor));
+      throw temporaryFileError(this.#folder, error);
     }
     this.length = Math.max(this.length, at + bytes.length);
   }
@@ -49,12 +59,7 @@ export class FileSpool implements Spool {
     try {
       return action();
     } catch (error) {
-      throw new MurmurError({
-        code: 'STATE_UNUSABLE',
-        path: this.#folder,
-        problem: `cannot hold temporary files (${(error as NodeJS.ErrnoException).code})`,
-        hint: 'free some disk space, or set TMPDIR to a folder on another disk',
-      });
+      throw temporaryFileError(this.#folder, error);
     }
   }
 }

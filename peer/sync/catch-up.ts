@@ -11,7 +11,7 @@ import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { UpdateLog } from '../../src/sum/update-log.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
 import { type Clock, sleep } from '../../src/support/clock.ts';
-import { isFailure } from '../../src/support/errors.ts';
+import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { firstNotified, Notifier, Timeout } from '../../src/support/notifier.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import type { Feeds } from '../feeds/feeds.ts';
@@ -88,6 +88,8 @@ export class CatchUp {
   /** The version vector to reach before the first round, taken from a peer that was already training. */
   #goal: { readonly vector: VersionVector; readonly source: PeerName } | null = null;
   #fetched: Fetched | null = null;
+  /** The error that kept a snapshot from being stored. Retrying would download the same part of it forever. */
+  #diskError: MurmurError | null = null;
   #onDownloadProgress = () => {};
   /** The number of pieces of snapshots that have arrived. */
   downloadedPieces = 0;
@@ -144,9 +146,9 @@ export class CatchUp {
     return this.#logGaps.areGrowing(this.#components.members);
   }
 
-  /** Whether a downloaded snapshot is waiting to be adopted. */
+  /** Whether a downloaded snapshot is waiting to be adopted, or `adopt` has an error to throw. */
   get ready(): boolean {
-    return this.#fetched !== null;
+    return this.#fetched !== null || this.#diskError !== null;
   }
 
   /**
@@ -177,8 +179,10 @@ export class CatchUp {
 
   /**
    * Adopts the downloaded snapshot, unless `mayAdopt` no longer allows it. Call it between rounds if `ready` is true.
+   * Throws STATE_UNUSABLE if the snapshot could not be stored.
    */
   async adopt(): Promise<readonly Drift[]> {
+    if (this.#diskError !== null) throw this.#diskError;
     const { identity, inbox, log, feeds } = this.#components;
     const fetched = this.#fetched!;
     const { source, replica } = fetched;
@@ -296,6 +300,10 @@ export class CatchUp {
     } catch (error) {
       if (!isFailure(error)) throw error;
       if (error.code === 'MESSAGE_INVALID') this.#init.onInvalid(source, error.message);
+      if (error.code === 'STATE_UNUSABLE') {
+        this.#diskError = error;
+        this.#components.inbox.arrivals.notify();
+      }
       if (this.#goal?.source === source) this.#goal = null;
       return false;
     } finally {

@@ -1,14 +1,16 @@
 import { randomUUID } from 'node:crypto';
 import { closeSync, existsSync, openSync, readSync, rmSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
+import { temporaryFileError } from '../../peer/machine/temporary-file-error.ts';
 
 const FLOAT_BYTES = Float32Array.BYTES_PER_ELEMENT;
 const SHARED_MEMORY_FOLDER = '/dev/shm';
 
 /**
  * A small file through which a client and its sidecar pass chunks of tensors. Where the system has shared memory, the
- * file lives there. Copying through it is several times faster than a pipe.
+ * file lives there. Copying through it is several times faster than a pipe. Opening and writing throw STATE_UNUSABLE on a
+ * disk error.
  */
 export class TransferBuffer {
   readonly path: string;
@@ -18,20 +20,24 @@ export class TransferBuffer {
   /** Opens the buffer that the other process has created. */
   constructor(path: string, chunkValues: number, flags = 'r+') {
     this.path = path;
-    this.#descriptor = openSync(path, flags, 0o600);
+    try {
+      this.#descriptor = openSync(path, flags, 0o600);
+    } catch (error) {
+      throw temporaryFileError(dirname(path), error);
+    }
     this.#slotBytes = FLOAT_BYTES * chunkValues;
   }
 
   /** Creates a buffer. The space is reserved at once, because a mapped page that cannot be stored kills the process. */
   static create(slots: number, chunkValues: number): TransferBuffer {
     const createIn = (folder: string) => {
-      const path = join(folder, `murmur-${randomUUID()}`);
+      const buffer = new TransferBuffer(join(folder, `murmur-${randomUUID()}`), chunkValues, 'wx+');
       try {
-        const buffer = new TransferBuffer(path, chunkValues, 'wx+');
         for (let slot = 0; slot < slots; slot++) buffer.write(slot, new Float32Array(chunkValues));
         return buffer;
       } catch (error) {
-        rmSync(path, { force: true });
+        buffer.unlink();
+        buffer.close();
         throw error;
       }
     };
@@ -46,8 +52,12 @@ export class TransferBuffer {
   /** Copies `values` into a slot, starting at the value with index `at`. */
   write(slot: number, values: Float32Array, at = 0): void {
     const position = slot * this.#slotBytes + FLOAT_BYTES * at;
-    for (let done = 0; done < values.byteLength; ) {
-      done += writeSync(this.#descriptor, values, done, values.byteLength - done, position + done);
+    try {
+      for (let done = 0; done < values.byteLength; ) {
+        done += writeSync(this.#descriptor, values, done, values.byteLength - done, position + done);
+      }
+    } catch (error) {
+      throw temporaryFileError(dirname(this.path), error);
     }
   }
 

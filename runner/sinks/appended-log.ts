@@ -2,6 +2,7 @@ import { appendFileSync, closeSync, mkdirSync, openSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { MurmurError } from '../../src/support/errors.ts';
 import { printable } from '../../src/support/printable.ts';
+import { explainWriteError } from '../../src/support/write-errors.ts';
 import type { EventSink, RunEvent } from './event-sink.ts';
 
 /** Appends events to a JSON Lines file. Writes are synchronous, so the log is complete even if the peer is killed. */
@@ -17,8 +18,7 @@ export class AppendedLog implements EventSink {
       mkdirSync(dirname(path), { recursive: true });
       this.#descriptor = openSync(path, 'a');
     } catch (error) {
-      const problem = this.#problem(error);
-      throw new MurmurError({ code: 'CONFIG_INVALID', field: 'events', problem, hint: 'choose a writable file' });
+      throw new MurmurError({ code: 'CONFIG_INVALID', field: 'events', ...this.#explain(error) });
     }
   }
 
@@ -28,17 +28,28 @@ export class AppendedLog implements EventSink {
       appendFileSync(this.#descriptor, `${JSON.stringify(event)}\n`);
     } catch (error) {
       // A log with a gap would be misread, so logging stops for good.
-      process.stderr.write(`murmur: warning: ${printable(this.#problem(error))}; training continues without a log\n`);
+      this.#warn(error, 'training continues without a log');
       this.end();
     }
   }
 
   end(): void {
-    if (this.#descriptor !== null) closeSync(this.#descriptor);
+    try {
+      if (this.#descriptor !== null) closeSync(this.#descriptor);
+    } catch (error) {
+      // A network file system may report a full disk only now.
+      this.#warn(error, 'the log is incomplete');
+    }
     this.#descriptor = null;
   }
 
-  #problem(error: unknown): string {
-    return `cannot write ${this.#path} (${(error as NodeJS.ErrnoException).code})`;
+  #warn(error: unknown, effect: string): void {
+    const { problem, hint } = this.#explain(error);
+    process.stderr.write(`murmur: warning: ${printable(`${problem}, so ${effect}; ${hint}`)}\n`);
+  }
+
+  #explain(error: unknown): { problem: string; hint: string } {
+    const { cause, hint } = explainWriteError(error, dirname(this.#path), 'choose another file for the events');
+    return { problem: `cannot write ${this.#path} (${cause})`, hint };
   }
 }

@@ -2,6 +2,7 @@ import { closeSync, fstatSync, openSync, readFileSync, readSync } from 'node:fs'
 import { mkdir, mkdtemp, open, opendir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { MurmurError } from './errors.ts';
+import { explainWriteError } from './write-errors.ts';
 
 /** The file operations that data sets need. Methods throw DATA_MISSING, or DATA_CORRUPT if a file is too large. */
 export interface Disk {
@@ -147,8 +148,9 @@ async function replace(path: string, content: Uint8Array | AsyncIterable<Uint8Ar
     await writeFile(draft, content, { flush: true, mode });
     await rename(draft, path);
   } catch (error) {
-    const code = systemCode(error);
-    throw code === undefined ? error : unwritable(path, `make sure ${folder} is writable and has free space (${code})`);
+    if (systemCode(error) === undefined) throw error;
+    const { cause, hint } = explainWriteError(error, folder, 'use another folder');
+    throw unwritable(path, `${hint} (${cause})`);
   } finally {
     if (draftFolder !== undefined) await rm(draftFolder, { recursive: true, force: true });
   }

@@ -124,7 +124,9 @@ test('a full disk is reported, and the existing files are kept', async ({ skip }
     await state.checkpoints.save(new Uint8Array(5000));
     await disk.fill(0);
     const { failure } = await failureOf(state.checkpoints.save(new Uint8Array(6000)), 'STATE_UNUSABLE');
-    expect(failure).toMatchObject({ hint: `make sure ${folder} is writable and has free space (ENOSPC)` });
+    expect(failure).toMatchObject({
+      hint: `free up disk space in ${folder}, or use another folder (ENOSPC: the disk is full)`,
+    });
     expect(await state.checkpoints.load(10_000)).toHaveLength(5000);
     expect((await readdir(folder)).sort()).toEqual(['checkpoint', 'lock']);
 
