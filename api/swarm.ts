@@ -22,4 +22,5 @@ export type { PeerResult, SwarmDefinition } from './swarm/definition.ts';
 export { type JoinOptions, joinSwarm } from './swarm/join-swarm.ts';
 export { type RunPeerOptions, runPeer } from './swarm/run-peer.ts';
 export { type SimulateOptions, simulate } from './swarm/simulate.ts';
-export type { FitCallback, Swarm } from './swarm/swarm-handle.ts';
+export type { Share } from './swarm/split.ts';
+export type { FinishOptions, FitCallback, Swarm } from './swarm/swarm-handle.ts';

@@ -128,7 +128,7 @@ export function reportOf(
   metrics: Metrics,
   scores: FinalScores,
   sumState: Omit<SumState, 'values'>,
-  rest: Pick<PeerReport, 'replicaBytes' | 'denseBytes' | 'file' | 'invalidMessages' | 'complete' | 'cutOff'>,
+  rest: Pick<PeerReport, 'replicaBytes' | 'denseBytes' | 'file' | 'invalidMessages' | 'complete' | 'cutOff' | 'model'>,
 ): PeerReport {
   const { network, inbox, swarm, delays, counters } = metrics;
   const { bytesSent, bytesReceived } = network.traffic();

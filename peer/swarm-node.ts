@@ -6,7 +6,7 @@ import type { decodeStatus, PeerState, Status } from '../protocols/status/messag
 import { StatusBoard } from '../protocols/status/status-board.ts';
 import { manifestDigest, manifestDigests } from '../src/run-identity.ts';
 import type { Identity } from '../src/sum/identity.ts';
-import type { OriginKey } from '../src/sum/origin.ts';
+import type { OriginKey, PeerName } from '../src/sum/origin.ts';
 import type { Clock } from '../src/support/clock.ts';
 import { rejectOnAbort } from '../src/support/linked-abort.ts';
 import { PeriodicTasks } from '../src/support/periodic-tasks.ts';
@@ -52,8 +52,10 @@ export interface SwarmNodeInit {
   /** The path of the peer's state, for use in messages. */
   readonly statePlace?: string | undefined;
   /** Returns the parts of the status message that depend on training. */
-  readonly progress: () => Pick<Status, 'confirmedAtSamples'> & { readonly isStopped: boolean };
+  readonly progress: () => Pick<Status, 'confirmedAtSamples' | 'loop'> & { readonly isStopped: boolean };
   readonly explainMismatch?: ExplainMismatch;
+  /** Called after each status message from another peer. */
+  readonly onStatus?: (from: PeerName) => void;
 }
 
 /**
@@ -147,6 +149,7 @@ export class SwarmNode {
         receive: (from, status) => {
           connector.onStatus(from, status);
           this.conflicts.checkData(from);
+          init.onStatus?.(from);
         },
         decode: readStatus,
         onInvalid,
@@ -223,9 +226,9 @@ export class SwarmNode {
   #status(): Status {
     const { published, fingerTable, accused } = this.exchange;
     const { identity, shard } = this.#init;
-    const { confirmedAtSamples, isStopped } = this.#init.progress();
+    const { isStopped, ...progress } = this.#init.progress();
     const { dataDigest } = this.conflicts;
-    const fields = { origin: identity.origin, state: this.#state, shard: shard.known, published, confirmedAtSamples };
+    const fields = { origin: identity.origin, state: this.#state, shard: shard.known, published, ...progress };
     const status = statusOf(
       this.metrics,
       { ...fields, dataDigest, accused },

@@ -1,15 +1,11 @@
 import { basename, extname } from 'node:path';
-import type { ModelTensor } from '../../peer/sidecar/model-layout.ts';
-import { PROBE_VALUES } from '../../protocols/tensors/messages.ts';
+import type { LogLevel } from '../../runner/sidecar/loop-log.ts';
 import { SIDECAR_PROTOCOL_VERSION } from '../../runner/sidecar/messages.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import {
-  type LayersModelLike,
-  type LoopTensor,
-  tensorsOfModel,
-  tensorsOfRecord,
-  type VariableLike,
-} from './loop-tensors.ts';
+import { register, releaseResources, resourcesOf } from './live-swarms.ts';
+import { describeTensor, LoopModel } from './loop-model.ts';
+import { type LayersModelLike, tensorsOfModel, tensorsOfRecord, type VariableLike } from './loop-tensors.ts';
+import { OverwriteCheck } from './overwrite-check.ts';
 import { SidecarClient } from './sidecar-client.ts';
 import { Swarm } from './swarm-handle.ts';
 import { TensorTransfer } from './tensor-transfer.ts';
@@ -28,6 +24,10 @@ export interface JoinOptions {
    * The default follows the model's optimizer, and is `linear` for `tensors`.
    */
   readonly optimizer?: 'linear' | 'adaptive' | undefined;
+  /** Whether all peers end with the buffers of one of them, such as batch norm statistics. The default is true. */
+  readonly broadcastBuffers?: boolean | undefined;
+  /** The name of the run. Peers with different names refuse each other. */
+  readonly name?: string | undefined;
   /** The number of peers to wait for, which is also the number of data shards. The default is that of the swarm, or 1. */
   readonly peers?: number | undefined;
   /** This peer's data shard, counted from 0. By default, the peers agree on one each. */
@@ -48,7 +48,7 @@ export interface JoinOptions {
   readonly allow?: string | undefined;
   /** The folder for the peer's identity, checkpoints and events, from which it resumes after a crash. */
   readonly state?: string | undefined;
-  /** The limit on the average upload rate, in bytes per second. */
+  /** The limit on the average rate of all that this peer uploads, in bytes per second. */
   readonly budget?: number | undefined;
   /** The JSON Lines file to append events to, for `murmur report`. The default is `events.jsonl` in `state`. */
   readonly events?: string | undefined;
@@ -56,6 +56,8 @@ export interface JoinOptions {
   readonly metrics?: number | undefined;
   /** Called with each warning. By default, warnings go to `console.warn`. */
   readonly onWarning?: ((message: string) => void) | undefined;
+  /** Called with each progress line. By default, they go to standard error unless `MURMUR_LOG_LEVEL` is `warning`. */
+  readonly onInfo?: ((message: string) => void) | undefined;
 }
 
 /** The TensorFlow.js optimizers whose steps are proportional to the gradient. */
@@ -63,23 +65,14 @@ const LINEAR_OPTIMIZERS = ['SGD', 'Momentum'];
 
 /**
  * Joins a swarm with your own training loop. It starts a peer in a child process, waits for the other peers, and
- * overwrites the weights with those of the swarm.
+ * overwrites the weights with those of the swarm. An earlier peer of this process with the same weights, address or
+ * state folder leaves first.
  *
  * @throws MurmurError with the code CONFIG_INVALID, ADDRESS_UNAVAILABLE, JOIN_FAILED, TENSORS_DIFFER or STATE_UNUSABLE
  */
 export async function joinSwarm(options: JoinOptions): Promise<Swarm> {
-  const {
-    model,
-    tensors: record,
-    optimizer = optimizerOf(model),
-    listen,
-    announce,
-    join,
-    relay,
-    onWarning,
-    ...rest
-  } = options;
-  if ((model === undefined) === (record === undefined)) {
+  const { model, tensors, optimizer, broadcastBuffers = true, onWarning, onInfo, ...place } = options;
+  if ((model === undefined) === (tensors === undefined)) {
     const hint = 'pass either a tf.LayersModel as model, or named weights as tensors';
     throw new MurmurError({
       code: 'CONFIG_INVALID',
@@ -88,37 +81,46 @@ export async function joinSwarm(options: JoinOptions): Promise<Swarm> {
       hint,
     });
   }
-  const tensors = model === undefined ? tensorsOfRecord(record!) : tensorsOfModel(model);
-  const client = new SidecarClient(onWarning ?? ((message) => console.warn(`murmuration: ${message}`)));
+  const loopModel = new LoopModel(() => {
+    const all = model === undefined ? tensorsOfRecord(tensors!) : tensorsOfModel(model);
+    return all.filter(({ role }) => broadcastBuffers || role !== 'buffer');
+  });
+  const { listen, announce, join, relay } = place;
+  const lists = { listen: listOf(listen), announce: listOf(announce), join: listOf(join), relay: listOf(relay) };
+  const loopOptions = { ...place, ...lists };
+  const log = { info: onInfo ?? consoleLog('info'), warning: onWarning ?? consoleLog('warning') };
+  const resources = resourcesOf(loopModel.all, loopOptions);
+  if (await releaseResources(resources)) log.warning('this process had joined already, so its earlier peer has left');
+  const client = new SidecarClient(log);
   let transfer: TensorTransfer | undefined;
   try {
     const opening = await client.request({
       op: 'open',
       version: SIDECAR_PROTOCOL_VERSION,
       framework: 'typescript',
-      name: scriptName(),
-      optimizer,
+      script: scriptName(),
+      broadcastsBuffers: broadcastBuffers,
       inGroup: false,
-      options: {
-        ...rest,
-        listen: listOf(listen),
-        announce: listOf(announce),
-        join: listOf(join),
-        relay: listOf(relay),
-      },
-      tensors: await Promise.all(tensors.map(describe)),
+      options: loopOptions,
+      tensors: await Promise.all(loopModel.all.map(describeTensor)),
     });
-    const byName = new Map(tensors.map((tensor) => [tensor.name, tensor]));
-    const regionOf = (names: readonly string[]) => names.map((name) => byName.get(name)!);
-    const weights = regionOf(opening.regions.weights);
-    const constants = regionOf(opening.regions.constants);
+    const weights = loopModel.named(opening.regions.weights);
+    const constants = loopModel.named(opening.regions.constants);
     transfer = new TensorTransfer(client, opening);
     await transfer.upload('start', weights);
     await transfer.upload('constants', constants);
     const joined = await client.request({ op: 'join' });
     if (joined.hasNewConstants) await transfer.download('constants', constants);
-    await transfer.download('weights', weights);
-    return new Swarm({ client, transfer, weights, buffers: regionOf(opening.regions.buffers) }, joined);
+    const overwrites = new OverwriteCheck();
+    await overwrites.around(weights, () => transfer!.download('weights', weights));
+    await loopModel.remember();
+    const parts = { client, transfer, overwrites, model: loopModel, weightNames: opening.regions.weights };
+    const stopFitting = () => {
+      if (model !== undefined) model.stopTraining = true;
+    };
+    const swarm = new Swarm({ ...parts, stopFitting, optimizer: () => optimizer ?? optimizerOf(model) }, joined);
+    register(swarm, resources);
+    return swarm;
   } catch (error) {
     transfer?.close();
     await client.close();
@@ -126,17 +128,10 @@ export async function joinSwarm(options: JoinOptions): Promise<Swarm> {
   }
 }
 
-async function describe({ name, shape, role, read }: LoopTensor): Promise<ModelTensor> {
-  const values = role === 'trainable' ? new Float32Array() : await read();
-  const length = Math.min(PROBE_VALUES, values.length);
-  const probe = Array.from({ length }, (_, index) => values[Math.floor((index * values.length) / length)]!);
-  return {
-    name,
-    shape: [...shape],
-    role,
-    precision: 'float32',
-    probe: probe.map((each) => (Number.isFinite(each) ? each : 0)),
-  };
+function consoleLog(level: LogLevel): (message: string) => void {
+  const hiddenAt = level === 'info' ? ['warning', 'error', 'critical'] : ['error', 'critical'];
+  const isHidden = hiddenAt.includes(process.env['MURMUR_LOG_LEVEL']?.trim().toLowerCase() ?? '');
+  return isHidden ? () => {} : (message) => console.warn(`murmuration: ${message}`);
 }
 
 function optimizerOf(model: LayersModelLike | undefined): 'linear' | 'adaptive' {

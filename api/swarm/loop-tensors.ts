@@ -22,6 +22,7 @@ export interface LayersModelLike {
     readonly trainableWeights: readonly LayerWeight[];
   }[];
   readonly optimizer?: { getClassName(): string };
+  stopTraining?: boolean;
 }
 
 interface LayerWeight {
@@ -32,10 +33,16 @@ interface LayerWeight {
 /** A tensor of the user's loop. */
 export interface LoopTensor extends Pick<ModelTensor, 'name' | 'role'> {
   readonly shape: readonly number[];
+  /** The array or variable that holds the values. */
+  readonly storage: object;
   /** Returns the current values. The caller must not modify them. */
   read(): Promise<Float32Array>;
   /** Replaces the values with those that `fill` writes into the array that it is given. */
   write(fill: (values: Float32Array) => Promise<void>): Promise<void>;
+}
+
+export function sizeOf({ shape }: Pick<LoopTensor, 'shape'>): number {
+  return shape.reduce((size, side) => size * side, 1);
 }
 
 /** Wraps named arrays and variables. Throws CONFIG_INVALID for anything else. */
@@ -43,7 +50,14 @@ export function tensorsOfRecord(tensors: Readonly<Record<string, Float32Array | 
   return Object.entries(tensors).map(([name, tensor]) => {
     if (!(tensor instanceof Float32Array))
       return variableTensor(name, tensor, tensor?.trainable ? 'trainable' : 'frozen');
-    return { name, role: 'trainable', shape: [tensor.length], read: async () => tensor, write: (fill) => fill(tensor) };
+    return {
+      name,
+      role: 'trainable',
+      shape: [tensor.length],
+      storage: tensor,
+      read: async () => tensor,
+      write: (fill) => fill(tensor),
+    };
   });
 }
 
@@ -82,9 +96,10 @@ function variableTensor(name: string, variable: VariableLike, role: ModelTensor[
     name,
     role,
     shape,
+    storage: variable,
     read: async () => (await variable.data()) as Float32Array,
     async write(fill) {
-      const values = new Float32Array(shape.reduce((size, side) => size * side, 1));
+      const values = new Float32Array(sizeOf({ shape }));
       await fill(values);
       const tensor = engine().makeTensor(values, shape, 'float32');
       variable.assign(tensor as never);

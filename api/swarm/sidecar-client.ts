@@ -1,6 +1,7 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
+import type { LogLevel } from '../../runner/sidecar/loop-log.ts';
 import type { FailureResponse, Request, Responses } from '../../runner/sidecar/messages.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 
@@ -20,8 +21,8 @@ export class SidecarClient {
   readonly #exited: Promise<void>;
   #failure: MurmurError | null = null;
 
-  /** @param onNotice Called with each line of the sidecar's standard error. */
-  constructor(onNotice: (line: string) => void) {
+  /** @param log Called with each line of the sidecar's standard error. */
+  constructor(log: Readonly<Record<LogLevel, (line: string) => void>>) {
     const script = fileURLToPath(new URL('../../runner/sidecar/sidecar-process.js', import.meta.url));
     // The loop's options, such as an inspector port or a loader, are not meant for the sidecar.
     const child = spawn(process.execPath, [script], { env: { ...process.env, NODE_OPTIONS: '' } });
@@ -30,8 +31,10 @@ export class SidecarClient {
     child.stdin.on('error', () => {});
     createInterface({ input: child.stdout }).on('line', (line) => this.#onResponse(JSON.parse(line)));
     createInterface({ input: child.stderr }).on('line', (line) => {
-      if (this.#lastLines.push(line) > QUOTED_LINES) this.#lastLines.shift();
-      onNotice(line);
+      const [, level, text = line] = /^(info|warning): (.*)/.exec(line) ?? [];
+      if (level === 'info') return log.info(text);
+      if (this.#lastLines.push(text) > QUOTED_LINES) this.#lastLines.shift();
+      log.warning(text);
     });
     this.#exited = new Promise((resolve) => {
       child.on('error', (error) => this.#onExit(`could not start (${error.message})`));

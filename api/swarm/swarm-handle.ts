@@ -1,15 +1,29 @@
 import type { SyncPlan } from '../../peer/sidecar/loop-sync.ts';
 import type { LoopSummary, Responses } from '../../runner/sidecar/messages.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { unregister } from './live-swarms.ts';
+import { describeTensor, type LoopModel } from './loop-model.ts';
 import type { LoopTensor } from './loop-tensors.ts';
+import type { OverwriteCheck } from './overwrite-check.ts';
 import type { SidecarClient } from './sidecar-client.ts';
+import { type Share, splitArray, splitAsyncStream, splitStream } from './split.ts';
 import type { TensorTransfer } from './tensor-transfer.ts';
 
 interface SwarmParts {
   readonly client: SidecarClient;
   readonly transfer: TensorTransfer;
-  readonly weights: readonly LoopTensor[];
-  readonly buffers: readonly LoopTensor[];
+  readonly overwrites: OverwriteCheck;
+  readonly model: LoopModel;
+  /** The trainable tensors, in the order of the transfers. */
+  readonly weightNames: readonly string[];
+  readonly optimizer: () => 'linear' | 'adaptive';
+  /** Ends `model.fit` after the current batch. */
+  readonly stopFitting: () => void;
+}
+
+export interface FinishOptions {
+  /** Seconds to wait for the other peers. After that, this peer leaves with its own weights. The default is no limit. */
+  readonly timeout?: number | undefined;
 }
 
 /** The callbacks of `tf.LayersModel.fit` that `Swarm.callback` provides. */
@@ -30,17 +44,21 @@ export class Swarm {
   #steps: number;
   #unsyncedSteps = 0;
   #next: SyncPlan;
+  #isDone: boolean;
+  #isMain: boolean;
   #isSyncing = false;
   #finished: Promise<LoopSummary> | null = null;
   #closed: Promise<void> | null = null;
 
-  constructor(parts: SwarmParts, { shard, peers, addresses, step, next }: Responses['join']) {
+  constructor(parts: SwarmParts, { shard, peers, addresses, step, next, done }: Responses['join']) {
     this.shard = shard;
     this.peers = peers;
     this.addresses = addresses;
     this.#parts = parts;
     this.#steps = step;
     this.#next = next;
+    this.#isDone = done;
+    this.#isMain = shard === 0;
   }
 
   /** The number of optimizer steps so far. A peer that joins late or restarts begins at the swarm's count. */
@@ -48,22 +66,62 @@ export class Swarm {
     return this.#steps;
   }
 
+  /** Whether any peer has called `stop`. End the loop and call `finish` once it is true. */
+  get done(): boolean {
+    return this.#isDone;
+  }
+
+  /** True on the one peer that should save to a shared folder: shard 0, or after `finish` the lowest that finished. */
+  get isMain(): boolean {
+    return this.#isMain;
+  }
+
+  /**
+   * Returns this peer's share of data that all peers have. Each iteration over it is an epoch. An array is reshuffled
+   * for each, and a stream keeps its order.
+   *
+   * @param seed The seed of the shuffle, which must be the same on all peers.
+   */
+  split<T>(data: ArrayLike<T>, seed?: number): Share<T>;
+  split<T>(data: Iterable<T>): Iterable<T>;
+  split<T>(data: AsyncIterable<T>): AsyncIterable<T>;
+  split<T>(data: ArrayLike<T> | Iterable<T> | AsyncIterable<T>, seed = 0): Iterable<T> | AsyncIterable<T> {
+    if ('length' in data && (data.length === 0 || 0 in data)) return splitArray(data, this, seed);
+    if (Symbol.iterator in data) return splitStream(data, this);
+    if (Symbol.asyncIterator in data) return splitAsyncStream(data, this);
+    throw invalid('data', 'is neither an array nor an iterable', 'select the samples with swarm.shard and swarm.peers');
+  }
+
   /**
    * Call this after each optimizer step. Every few steps it syncs, which overwrites the weights.
    *
-   * @throws MurmurError with the code TRAINING_DIVERGED or PEER_FAILED
+   * @throws MurmurError with the code CONFIG_INVALID, TRAINING_DIVERGED or PEER_FAILED
    */
   async step(): Promise<void> {
-    const { client, transfer, weights } = this.#open();
+    const { client, transfer, overwrites, optimizer } = this.#open();
     this.#steps++;
-    if (++this.#unsyncedSteps < this.#next.steps) return;
+    const steps = ++this.#unsyncedSteps;
+    const { waits } = this.#next;
+    if (steps > 1 && steps < this.#next.steps) return;
     await this.#syncing(async () => {
-      const { waits } = this.#next;
-      await (waits ? transfer.upload('weights', weights) : transfer.exchange(weights));
-      this.#next = (await client.request({ op: 'sync', steps: this.#unsyncedSteps, waits })).next;
-      this.#unsyncedSteps = 0;
-      if (waits) await transfer.download('weights', weights);
+      const weights = await this.#checkedWeights();
+      if (steps < this.#next.steps) return;
+      await overwrites.around(weights, async () => {
+        await (waits ? transfer.upload('weights', weights) : transfer.exchange(weights));
+        const { next, done } = await client.request({ op: 'sync', steps, waits, optimizer: optimizer(), gradient: [] });
+        this.#next = next;
+        this.#isDone ||= done;
+        this.#unsyncedSteps = 0;
+        if (waits) await transfer.download('weights', weights);
+      });
     });
+  }
+
+  /** Ends the run for all peers: `done` becomes true here at once, and on the others at their next sync. */
+  async stop(): Promise<void> {
+    const { client } = this.#open();
+    this.#isDone = true;
+    await this.#leavingOnError(() => client.request({ op: 'stop' }));
   }
 
   /** Records scores for the events, the metrics and the report. Values that are not finite are skipped. */
@@ -75,43 +133,68 @@ export class Swarm {
 
   /** Returns callbacks for `model.fit` that call `step` after each batch and `log` after each epoch. */
   callback(): FitCallback {
-    return { onBatchEnd: () => this.step(), onEpochEnd: (_epoch, logs) => this.log(logs ?? {}) };
+    const onBatchEnd = async () => {
+      await this.step();
+      if (this.done) this.#parts.stopFitting();
+    };
+    return { onBatchEnd, onEpochEnd: (_epoch, logs) => this.log(logs ?? {}) };
   }
 
   /** Waits until all peers have finished, and overwrites the weights with the final ones, which are equal on all. */
-  finish(): Promise<LoopSummary> {
+  finish({ timeout }: FinishOptions = {}): Promise<LoopSummary> {
+    if (timeout !== undefined && !(timeout >= 0)) {
+      return Promise.reject(invalid('timeout', `must not be negative, got ${timeout}`, 'pass a number of seconds'));
+    }
     this.#finished ??= this.#syncing(async () => {
-      const { client, transfer, weights, buffers } = this.#open();
+      const { client, transfer, model } = this.#open();
+      const weights = await this.#checkedWeights();
+      const tensors = await Promise.all(model.untrained.map(describeTensor));
+      const offer = await client.request({
+        op: 'end',
+        steps: this.#unsyncedSteps,
+        tensors,
+        changed: await model.changed(),
+      });
       await transfer.upload('weights', weights);
-      await transfer.upload('buffers', buffers);
-      const summary = await client.request({ op: 'finish', steps: this.#unsyncedSteps });
-      await transfer.download('shared', weights);
-      await transfer.download('buffers', buffers);
+      await transfer.upload('buffers', model.named(offer.buffers));
+      const result = await client.request({ op: 'finish', timeout: Number.isFinite(timeout) ? timeout! : null });
+      if (result.hasShared) await transfer.download('shared', weights);
+      await transfer.download('buffers', model.named(result.buffers));
+      this.#isMain = result.isMain;
       await this.leave();
-      return summary;
+      return result.summary;
     });
     return this.#finished;
   }
 
   /** Leaves the swarm without waiting for the others, which keep training. The weights stay as they are. */
   leave(): Promise<void> {
-    this.#closed ??= this.#parts.client.close().finally(() => this.#parts.transfer.close());
+    this.#closed ??= this.#parts.client.close().finally(() => {
+      this.#parts.transfer.close();
+      unregister(this);
+    });
     return this.#closed;
   }
 
   #open(): SwarmParts {
     if (this.#closed === null) return this.#parts;
-    const hint = 'call joinSwarm again to continue training';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'swarm', problem: 'this peer has left the swarm', hint });
+    throw invalid('swarm', 'this peer has left the swarm', 'call joinSwarm again to continue training');
+  }
+
+  /** Returns the trainable tensors. Throws CONFIG_INVALID if the loop has done something that a sync cannot carry. */
+  async #checkedWeights(): Promise<LoopTensor[]> {
+    const { model, weightNames, overwrites } = this.#parts;
+    model.refresh();
+    await model.requireFrozen();
+    const weights = model.named(weightNames);
+    await overwrites.check(weights);
+    return weights;
   }
 
   /** Runs a transfer of the weights. Two at once would share the transfer buffer, and mix up their chunks. */
   #syncing<T>(action: () => Promise<T>): Promise<T> {
     return this.#leavingOnError(async () => {
-      if (this.#isSyncing) {
-        const problem = 'the previous sync has not ended';
-        throw new MurmurError({ code: 'CONFIG_INVALID', field: 'swarm', problem, hint: 'await each call of step()' });
-      }
+      if (this.#isSyncing) throw invalid('swarm', 'the previous sync has not ended', 'await each call of step()');
       this.#isSyncing = true;
       const result = await action();
       this.#isSyncing = false;
@@ -127,4 +210,8 @@ export class Swarm {
       throw error;
     }
   }
+}
+
+function invalid(field: string, problem: string, hint: string): MurmurError {
+  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
 }

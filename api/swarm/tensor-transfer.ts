@@ -1,6 +1,6 @@
 import type { Request, Responses } from '../../runner/sidecar/messages.ts';
 import { TransferBuffer } from '../../runner/sidecar/transfer-buffer.ts';
-import type { LoopTensor } from './loop-tensors.ts';
+import { type LoopTensor, sizeOf } from './loop-tensors.ts';
 import type { SidecarClient } from './sidecar-client.ts';
 
 type RegionOf<Op> = Extract<Request, { op: Op; region: string }>['region'];
@@ -20,7 +20,7 @@ export class TensorTransfer {
   }
 
   async upload(region: RegionOf<'upload'>, tensors: readonly LoopTensor[]): Promise<void> {
-    const total = sizeOf(tensors);
+    const total = totalSize(tensors);
     const inFlight: Promise<unknown>[] = [];
     let position = 0;
     for (const tensor of tensors) {
@@ -39,7 +39,7 @@ export class TensorTransfer {
   }
 
   async download(region: RegionOf<'download'>, tensors: readonly LoopTensor[]): Promise<void> {
-    const total = sizeOf(tensors);
+    const total = totalSize(tensors);
     const inFlight: Promise<unknown>[] = [];
     const prefetch = (position: number) => {
       const chunk = this.#chunkAt(position, total);
@@ -106,6 +106,6 @@ function handled<T>(response: Promise<T>): Promise<T> {
   return response;
 }
 
-function sizeOf(tensors: readonly LoopTensor[]): number {
-  return tensors.reduce((total, { shape }) => total + shape.reduce((size, side) => size * side, 1), 0);
+function totalSize(tensors: readonly LoopTensor[]): number {
+  return tensors.reduce((total, tensor) => total + sizeOf(tensor), 0);
 }

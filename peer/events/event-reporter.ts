@@ -35,6 +35,10 @@ export function describePeer({ member, shard, address }: AboutPeer): string {
   return shard === null ? `peer ${place}` : `shard ${shard} at ${place}`;
 }
 
+function describeMember(member: Member): string {
+  return describePeer(aboutOf(member));
+}
+
 /** Emits a peer's events and warnings, and counts invalid messages. */
 export class EventReporter {
   readonly #clock: Clock;
@@ -65,28 +69,31 @@ export class EventReporter {
 
   /** Warns that another peer is holding up this one. */
   late(member: Member, problem: string): void {
-    this.warn('PEER_LATE', `${describePeer(aboutOf(member))} ${problem}`);
+    this.warn('PEER_LATE', `${describeMember(member)} ${problem}`);
   }
 
   /** Warns that another peer has the same shard as this one, while the `free` shards are unassigned. */
   shardConflict(member: Member, free: readonly number[]): void {
     const without = `no peer is training on shard ${free.slice(0, MAX_LISTED_SHARDS).join(', ')}`;
     const hint = 'give each peer a different --shard, or omit --shard to assign shards automatically';
-    this.warn(
-      'SHARD_TAKEN',
-      `${describePeer(aboutOf(member))} has the same shard as this peer, and ${without}; ${hint}`,
-    );
+    this.warn('SHARD_TAKEN', `${describeMember(member)} has the same shard as this peer, and ${without}; ${hint}`);
   }
 
   /** Warns that another peer has loaded a different data set. */
   dataMismatch(member: Member): void {
     const hint = 'pass the same files to every peer with --data, or omit --data to download them';
-    this.warn('DATA_DIFFERS', `${describePeer(aboutOf(member))} has different data than this peer; ${hint}`);
+    this.warn('DATA_DIFFERS', `${describeMember(member)} has different data than this peer; ${hint}`);
+  }
+
+  /** Warns that another peer's first gradient equals this peer's. */
+  sameBatches(member: Member): void {
+    const problem = `${describeMember(member)} trains on the same batches as this peer, so it adds nothing`;
+    this.warn('SAME_BATCHES', `${problem}; use swarm.split, or a different seed for each swarm.shard`);
   }
 
   /** Warns that another peer is alive but cannot be dialed. */
   unreachable(member: Member): void {
-    const problem = `cannot reach ${describePeer(aboutOf(member))}, so other peers will relay its updates`;
+    const problem = `cannot reach ${describeMember(member)}, so other peers will relay its updates`;
     this.warn('PEER_UNREACHABLE', `${problem}; check for a firewall between the two machines, or pass --relay`);
   }
 

@@ -82,6 +82,8 @@ export interface Progress {
   readonly paths?: Readonly<Record<PeerName, Path | null>> | undefined;
 }
 
+export const finalModels = ['shared', 'differs', 'own'] as const;
+
 /** A peer's final report. It becomes a row of the summary, and the runner compares it with the other peers' reports. */
 export interface PeerReport extends ReportedScores {
   readonly rounds: number;
@@ -121,6 +123,11 @@ export interface PeerReport extends ReportedScores {
   readonly complete?: boolean | undefined;
   /** Whether this peer ended without a majority of the swarm in reach, so that its model is not a shared result. */
   readonly cutOff?: boolean | undefined;
+  /**
+   * Only for an own loop: whether it ended with the `shared` model, with one that `differs` outside the shared sum, or
+   * with its `own` replica because it left without finishing.
+   */
+  readonly model?: (typeof finalModels)[number] | undefined;
   /** The number of frames and messages that were dropped as invalid. */
   readonly invalidMessages: number;
   /** Null in reports from older versions. */

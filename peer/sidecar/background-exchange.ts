@@ -1,3 +1,5 @@
+import { MAX_RATE, MIN_DENSE_RATE } from '../../src/codecs/rate-encoder.ts';
+import { partitionRange, type Range } from '../../src/sum/delta.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { firstNotified, Notifier, Timeout } from '../../src/support/notifier.ts';
@@ -17,6 +19,8 @@ const RECHECK_MS = 250;
  * in the residual at the end.
  */
 const CLOSING_ROUNDS = 1;
+/** A jump counts as published after rounds of this many bits per parameter in all, which leave under 1% of it. */
+const JUMP_BITS = 8;
 
 export interface BackgroundExchangeComponents {
   readonly node: SwarmNode;
@@ -42,9 +46,12 @@ export class BackgroundExchange {
   readonly #stop = new AbortController();
   /** The number of steps in the residual that no round has covered yet. */
   #pendingSteps = 0;
-  /** The planned bits per parameter of the next round. */
-  #rate = 0;
+  /** The planned bits per parameter of the next round. Without any plan, the closing round only follows a flush. */
+  #rate = MIN_DENSE_RATE;
   #closingRounds = 0;
+  #isClosing = false;
+  /** For each partition with a jump in its residual, the bits per parameter that it still has to publish. */
+  readonly #jumpBits = new Map<number, number>();
   #isPublishing = false;
   /** The step count at the start of the last round. */
   #publishedStep = 0;
@@ -62,8 +69,10 @@ export class BackgroundExchange {
     const { inbox, source } = node.exchange;
     const { signal } = this.#stop;
     while (!signal.aborted) {
-      const rate = this.#nextRate();
+      const jumped = this.#nextJump();
+      const rate = jumped === undefined ? this.#nextRate() : null;
       if (rate !== null) await this.#publishRound(rate);
+      else if (jumped !== undefined && this.#mayFlush(jumped)) await this.#flush(jumped);
       else if (this.hasUnapplied) await this.absorb();
       else {
         const recheck = this.isIdle ? [] : [new Timeout(clock, RECHECK_MS)];
@@ -84,9 +93,23 @@ export class BackgroundExchange {
     this.#wake.notify();
   }
 
-  /** Schedules the closing rounds, if this peer has trained at all. */
+  /** Records that a range of the residual holds a jump. What the rounds leave of it is published when closing. */
+  addJump({ low, high }: Range): void {
+    for (let partition = 0; partition < this.#config.exchange.partitions; partition++) {
+      const range = this.#rangeOf(partition);
+      if (range.low < high && low < range.high) this.#jumpBits.set(partition, JUMP_BITS);
+    }
+  }
+
+  /** Schedules the rest of all jumps and then the closing rounds, if this peer has changed the weights at all. */
   close(): void {
-    if (this.#pendingSteps > 0 || this.#publishedStep > 0) this.#closingRounds = CLOSING_ROUNDS;
+    const { residual } = this.#components.replica.replica;
+    for (const partition of this.#jumpBits.keys()) {
+      const { low, high } = this.#rangeOf(partition);
+      if (isZero(residual.subarray(low, high))) this.#jumpBits.delete(partition);
+    }
+    if (this.#pendingSteps + this.#publishedStep + this.#jumpBits.size > 0) this.#closingRounds = CLOSING_ROUNDS;
+    this.#isClosing = true;
     this.#wake.notify();
   }
 
@@ -118,6 +141,34 @@ export class BackgroundExchange {
     this.changes.notify();
   }
 
+  /** Returns the next partition to flush. A peer without receivers has none, because its closing round is exact. */
+  #nextJump(): number | undefined {
+    const hasReceivers = this.#isClosing && this.#components.node.members.live().length > 0;
+    return hasReceivers ? this.#jumpBits.keys().next().value : undefined;
+  }
+
+  #mayFlush(partition: number): boolean {
+    const { node, allowance } = this.#components;
+    const { members, exchange } = node;
+    if (exchange.catchUp!.isStale || this.#backlog() > 1) return false;
+    const { low, high } = this.#rangeOf(partition);
+    const wanted = (MAX_RATE * (high - low)) / 8;
+    return allowance.available(wanted, members.live().length, exchange.source.hasLaggingSubscriber) >= wanted;
+  }
+
+  /** Publishes a partition at the highest rate, however slow the link is. */
+  async #flush(partition: number): Promise<void> {
+    const { replica, publisher, allowance, pause } = this.#components;
+    allowance.spend(await replica.exclusively(() => publisher.publish(partition, MAX_RATE, this.#publishedStep)));
+    this.#jumpBits.delete(partition);
+    await pause();
+    if (this.hasUnapplied) await this.absorb();
+  }
+
+  #rangeOf(partition: number): Range {
+    return partitionRange(partition, this.#config.exchange.partitions, this.#config.layout.size);
+  }
+
   /** Returns the bits per parameter of the next round, or null if no round should start now. */
   #nextRate(): number | 'exact' | null {
     const { node, allowance } = this.#components;
@@ -147,6 +198,9 @@ export class BackgroundExchange {
       // Only the last frame carries the new step count, so that it tells receivers when they have the whole round.
       const frameStep = partition === partitions - 1 ? step : this.#publishedStep;
       const publish = () => this.#timed(() => publisher.publish(partition, rate, frameStep));
+      const owed = (this.#jumpBits.get(partition) ?? 0) - (rate === 'exact' ? JUMP_BITS : rate);
+      if (owed > 0) this.#jumpBits.set(partition, owed);
+      else this.#jumpBits.delete(partition);
       bytes += await replica.exclusively(publish);
       sentMs ??= clock.nowMs();
       if (partition === partitions - 1) planner.link.sent(node.exchange.published, bytes, sentMs);
@@ -177,4 +231,9 @@ export class BackgroundExchange {
     node.metrics.counters.codecMs += tookMs;
     return result;
   }
+}
+
+function isZero(values: Float32Array): boolean {
+  for (let i = 0; i < values.length; i++) if (values[i] !== 0) return false;
+  return true;
 }

@@ -14,6 +14,7 @@ import type { SwarmNode } from '../swarm-node.ts';
 import { encodeCheckpoint, type OpenedCheckpoint, openCheckpoint, sectionOf } from './checkpoint-file.ts';
 import { firstDifference } from './model-layout.ts';
 import { type Region, RegionWriter } from './region.ts';
+import { describeRun, readRunRecord, writeRunRecord } from './run-record.ts';
 import type { SharedTensors } from './shared-tensors.ts';
 import { warnOfConstants } from './start-agreement.ts';
 import type { StreamedReplica } from './streamed-replica.ts';
@@ -37,8 +38,11 @@ export interface LoopCheckpointerComponents {
 
 /** Saves and restores the shared sum, the residual and the initial weights of a sidecar. The loop keeps running. */
 export class LoopCheckpointer {
+  /** Whether the checkpoint that `load` found is that of a finished run. */
+  wasFinished = false;
   readonly #components: LoopCheckpointerComponents;
   readonly #folder: string;
+  readonly #name: string | null;
   readonly #path: string;
   /** The digests of the regions that are on disk. */
   readonly #stored = new Map<RegionName, string>();
@@ -46,8 +50,9 @@ export class LoopCheckpointer {
   #nextMs: number;
   #isSaving = false;
 
-  constructor(components: LoopCheckpointerComponents, folder: string) {
+  constructor(components: LoopCheckpointerComponents, folder: string, name: string | null) {
     this.#components = components;
+    this.#name = name;
     this.#folder = folder;
     this.#path = join(folder, 'checkpoint');
     this.#nextMs = components.clock.nowMs() + 1000 * DEFAULT_CHECKPOINT_SECONDS;
@@ -58,6 +63,12 @@ export class LoopCheckpointer {
     const { disk, tensors, pause } = this.#components;
     const file = await withStateErrors(this.#path, disk.open(this.#path));
     if (file === null) return;
+    const record = await readRunRecord(disk, this.#folder);
+    if (record !== null && record.name !== this.#name) {
+      const problem = `belongs to ${describeRun(record.name)}, but this peer joins ${describeRun(this.#name)}`;
+      throw stateError(this.#folder, problem, 'give each run its own state folder');
+    }
+    this.wasFinished = record?.finished ?? false;
     const found = await withCheckpointPath(this.#path, openCheckpoint(file, pause));
     const { description } = found.head;
     const difference = firstDifference(
@@ -89,18 +100,20 @@ export class LoopCheckpointer {
 
   /** Starts writing a checkpoint if one is due. */
   async saveIfDue(): Promise<void> {
-    if (!this.#isSaving && this.#components.clock.nowMs() >= this.#nextMs) await this.save();
+    if (!this.#isSaving && this.#components.clock.nowMs() >= this.#nextMs) await this.save(false);
   }
 
   /** Writes a checkpoint. A disk error is only a warning, because the previous checkpoint is intact. */
-  async save(): Promise<void> {
-    const { node, clock, replica } = this.#components;
+  async save(finished: boolean): Promise<void> {
+    const { node, clock, disk, replica } = this.#components;
     this.#isSaving = true;
     let startMs = clock.nowMs();
     try {
       for (const region of STORED_REGIONS) await this.#saveRegion(region);
       startMs = clock.nowMs();
       const bytes = await replica.exclusively(() => this.#write(this.#path, this.#encode()));
+      const isUntouched = this.wasFinished && node.metrics.counters.localSteps === 0;
+      await writeRunRecord(disk, this.#folder, { name: this.#name, finished: finished || isUntouched });
       node.reporter.emit({ type: 'checkpointed', rounds: node.metrics.counters.rounds, bytes, heldSeconds: 0 });
     } catch (error) {
       if (!isFailure(error)) throw error;

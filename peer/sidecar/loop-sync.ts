@@ -1,4 +1,5 @@
 import type { LookaheadFactors } from '../../src/compute/simd/simd.ts';
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
 import { contributionFactor } from '../../src/swarm-config.ts';
@@ -10,7 +11,9 @@ import { normalizedContribution, pendingFactors, type StepScaling } from '../rep
 import type { StepHistory } from '../replica/step-history.ts';
 import type { SwarmNode } from '../swarm-node.ts';
 import type { BackgroundExchange } from './background-exchange.ts';
+import { JumpDetector } from './jump-detector.ts';
 import type { LoopPriority } from './loop-priority.ts';
+import type { LoopStatusBoard } from './loop-status.ts';
 import type { LoopWeights } from './loop-weights.ts';
 
 /** Larger models never wait for the other peers, so that a sync costs only the copies. */
@@ -25,6 +28,15 @@ export interface LoopSyncComponents {
   readonly background: BackgroundExchange;
   readonly planner: RoundPlanner;
   readonly priority: LoopPriority;
+  readonly status: LoopStatusBoard;
+}
+
+/** What the loop reports about the steps in a sync. */
+export interface SyncedSteps {
+  readonly steps: number;
+  readonly optimizer: StepScaling;
+  /** Entries of the gradient of the loop's first step, if the client can read them. Otherwise empty. */
+  readonly gradient: readonly number[];
 }
 
 /** When and how the loop should sync next. */
@@ -40,7 +52,14 @@ export interface SyncPlan {
  */
 export class LoopSync {
   readonly #components: LoopSyncComponents;
-  readonly #init: { readonly parameters: number; readonly optimizer: StepScaling };
+  readonly #parameters: number;
+  readonly #jumps: JumpDetector;
+  /** The kind of optimizer that took the latest steps. The first steps are averaged, whatever it is. */
+  #optimizer: StepScaling = 'linear';
+  /** The number of steps in the last upload of the run, once the loop has announced it. */
+  #lastSteps: number | null = null;
+  #members = 1;
+  #beginsAtStart = false;
   #contribution = 1;
   /** The history that records the step of the current sync, or null if it is not recorded. */
   #history: StepHistory | null = null;
@@ -56,9 +75,10 @@ export class LoopSync {
   #copyMs = 0;
   #waitedMs = 0;
 
-  constructor(components: LoopSyncComponents, init: { parameters: number; optimizer: StepScaling }) {
+  constructor(components: LoopSyncComponents, layout: TensorLayout) {
     this.#components = components;
-    this.#init = init;
+    this.#parameters = layout.size;
+    this.#jumps = new JumpDetector(layout);
   }
 
   get plan(): SyncPlan {
@@ -66,10 +86,19 @@ export class LoopSync {
     return { steps: steps - (this.#components.node.metrics.swarm.own % steps), waits };
   }
 
+  /**
+   * Makes the first download return the initial weights, even if a faster peer has published already. The first
+   * gradients of all peers are then comparable.
+   */
+  beginAtStart(): void {
+    this.#beginsAtStart = true;
+  }
+
   /** Takes a chunk of the loop's weights, and returns those to train on next. Throws TRAINING_DIVERGED. */
   exchange(values: Float32Array, offset: number): Float32Array {
     const { weights } = this.#components;
     this.#beginChunk(offset, this.#round.steps === 1);
+    this.#inspect(values, offset);
     this.#history?.record(weights.handedOut(offset, values.length), values, offset, this.#contribution);
     const next = weights.exchange(values, offset, this.#contribution, this.#lookahead);
     this.#endChunk(offset + values.length);
@@ -79,6 +108,7 @@ export class LoopSync {
   /** Takes a chunk of the loop's weights. Throws TRAINING_DIVERGED. */
   upload(values: Float32Array, offset: number): void {
     this.#beginChunk(offset, false);
+    this.#inspect(values, offset);
     this.#components.weights.takeSteps(values, offset, this.#contribution);
   }
 
@@ -86,18 +116,41 @@ export class LoopSync {
   download(offset: number, count: number): Float32Array {
     const { weights, priority } = this.#components;
     priority.extend();
-    const next = weights.handOut(offset, count, this.#lookahead);
+    const isStart = this.#beginsAtStart && this.#beganMs === null;
+    const next = isStart ? weights.handOutStart(offset, count) : weights.handOut(offset, count, this.#lookahead);
     this.#endChunk(offset + count);
     return next;
   }
 
-  /** Records that the weights just taken contain `steps` new steps. `loss` is for the progress events. */
-  commit(steps: number, loss: number): void {
-    const { node, clock, background, planner } = this.#components;
+  /** Announces that the next upload is the last one, and contains this many counted steps. */
+  beginLast(steps: number): void {
+    this.#lastSteps = steps;
+  }
+
+  /** Concludes the last upload, and schedules the closing rounds. */
+  commitLast(loss: number): void {
+    const { node, background } = this.#components;
+    const hadChanged = this.#jumps.hasBaseline;
+    this.commit({ steps: this.#lastSteps ?? 0, optimizer: this.#optimizer, gradient: [] }, loss);
+    if (!this.#jumps.hasClassifiedFirst) background.addJump({ low: 0, high: this.#parameters });
+    if (this.#lastSteps === 0 && !hadChanged && this.#jumps.hasBaseline && this.#members > 1) {
+      const problem =
+        'the weights changed without a counted step, so the peers trained apart and are only averaged now';
+      node.reporter.warn('STEPS_UNCOUNTED', `${problem}; call swarm.step() after each update of the weights`);
+    }
+    background.close();
+  }
+
+  /** Records the steps in the weights that were just taken. `loss` is for the progress events. */
+  commit({ steps, optimizer, gradient }: SyncedSteps, loss: number): void {
+    const { node, clock, background, planner, status } = this.#components;
     const computeMs = this.#computeMs;
+    this.#optimizer = optimizer;
+    if (this.#jumps.endSync()) background.addJump({ low: 0, high: this.#parameters });
+    status.endSync(gradient, optimizer === 'adaptive');
     if (steps === 0) return;
     planner.recordSteps(computeMs / steps, this.#copyMs);
-    this.#round = planner.plan(this.#init.parameters <= MAX_WAITING_PARAMETERS);
+    this.#round = planner.plan(this.#parameters <= MAX_WAITING_PARAMETERS);
     node.metrics.swarm.trained(steps);
     const round = { frame: null, samples: steps, localSteps: steps, loss, computeMs, codecMs: 0 };
     node.metrics.counters.round(
@@ -132,6 +185,7 @@ export class LoopSync {
     this.#computeMs = this.#beganMs - this.#endedMs;
     this.#waitedMs = 0;
     const members = node.split.contributing();
+    this.#members = members;
     if (isSingleStep) history?.beginStep(members, this.#round.rate);
     else history?.retract();
     this.#history = isSingleStep ? history : null;
@@ -139,15 +193,28 @@ export class LoopSync {
     this.#setLookahead(() => true);
   }
 
+  /** Sketches the first step, and takes any jumps out of a chunk before the rest is taken as steps. */
+  #inspect(values: Float32Array, offset: number): void {
+    const { weights, background, status } = this.#components;
+    const before = weights.handedOut(offset, values.length);
+    status.sketch.addStep(before, values);
+    for (const jump of this.#jumps.jumpsIn(before, values, offset, this.#lastSteps ?? this.plan.steps)) {
+      weights.takeJump(values.subarray(jump.low - offset, jump.high - offset), jump.low, 1 / this.#members);
+      background.addJump(jump);
+    }
+  }
+
   #contributionAmong(members: number): number {
-    if (this.#init.optimizer === 'linear') return contributionFactor('mean', members, this.#round);
+    // The first change may turn out to be a jump.
+    if (this.#optimizer === 'linear' || !this.#jumps.hasBaseline)
+      return contributionFactor('mean', members, this.#round);
     if (this.#history === null) return contributionFactor('sqrt', members, this.#round);
     return normalizedContribution(members, this.#history.agreement);
   }
 
   #endChunk(end: number): void {
     const { node, clock, priority } = this.#components;
-    if (end < this.#init.parameters) return;
+    if (end < this.#parameters) return;
     priority.release();
     this.#endedMs = clock.nowMs();
     if (this.#beganMs === null) return;

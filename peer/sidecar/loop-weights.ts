@@ -65,6 +65,12 @@ export class LoopWeights {
     }
   }
 
+  /** Adds a change to the residual without leaving it as a step, so that it is neither recorded nor extrapolated. */
+  takeJump(weights: Float32Array, offset: number, contribution: number): void {
+    this.takeSteps(weights, offset, contribution);
+    this.#handedOut.set(weights, offset);
+  }
+
   /** Returns a view of the weights that were last handed out. */
   handedOut(offset: number, count: number): Float32Array {
     return this.#handedOut.subarray(offset, offset + count);
@@ -74,6 +80,12 @@ export class LoopWeights {
   handOut(offset: number, count: number, lookahead: LookaheadFactors): Float32Array {
     const weights = this.#handedOut.subarray(offset, offset + count);
     nextWeights(weights, this.#parts(offset, count), this.#replica.unit, lookahead);
+    return this.#rounded(offset, count);
+  }
+
+  /** Like `handOut`, but returns the initial weights. */
+  handOutStart(offset: number, count: number): Float32Array {
+    this.#handedOut.set(this.#readStart(offset, count), offset);
     return this.#rounded(offset, count);
   }
 

@@ -12,6 +12,8 @@ import { MurmurError } from '../../src/support/errors.ts';
 export const MAX_PARAMETERS = 2 ** 31 - 1;
 /** Peers can copy frozen tensors from each other up to this many values. A pretrained base model is only compared. */
 const MAX_COPIED_CONSTANTS = 2 ** 25;
+/** Peers copy buffers up to this total size at the end even if they have not changed. A quantized base model is larger. */
+const MAX_SMALL_BUFFER_WORDS = 2 ** 20;
 
 const tensorSchema = z.strictObject({
   name: z.string().max(MAX_TENSOR_NAME_LENGTH),
@@ -21,7 +23,7 @@ const tensorSchema = z.strictObject({
   role: z.enum(['trainable', 'frozen', 'buffer']),
   /** The precision in which the loop stores the tensor. Floats are always transferred as float32. */
   precision: z.enum(['float32', 'bfloat16', 'float16', 'integer']),
-  /** Evenly spaced values of a floating-point tensor that is not trainable. */
+  /** For a tensor that is not trainable: evenly spaced values, or a checksum if it holds integers. */
   probe: z.array(z.number()).max(PROBE_VALUES),
 });
 export const tensorsSchema = z.array(tensorSchema).max(MAX_TENSORS);
@@ -37,14 +39,15 @@ export interface ModelLayout {
   readonly constants: TensorLayout<ModelTensor>;
   /** Whether the constants are small enough to be copied from another peer. */
   readonly copiesConstants: boolean;
-  /** Copied from one peer when training ends. */
   readonly buffers: TensorLayout<ModelTensor>;
+  /** The buffers that are copied from one peer at the end in any case, by name. Others are copied only if they change. */
+  readonly smallBuffers: ReadonlyMap<string, ModelTensor>;
 }
 
 /** Throws CONFIG_INVALID if there is nothing to train, too much, or a name is used twice. */
 export function modelLayoutOf(tensors: readonly ModelTensor[]): ModelLayout {
   // Processes may register the same tensors in different orders.
-  const sorted = tensors.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  const sorted = sortedByName(tensors);
   const repeated = sorted.find(({ name }, index) => name === sorted[index + 1]?.name);
   if (repeated !== undefined) throw invalid(`two tensors are named ${repeated.name}`, 'give each tensor its own name');
   const trainable = concatenate(sorted.filter(({ role }) => role === 'trainable'));
@@ -57,7 +60,18 @@ export function modelLayoutOf(tensors: readonly ModelTensor[]): ModelLayout {
     sorted.filter(({ role, precision }) => role !== 'trainable' && precision !== 'integer'),
   );
   const buffers = concatenate(sorted.filter(({ role }) => role === 'buffer'));
-  return { trainable, constants, copiesConstants: constants.size <= MAX_COPIED_CONSTANTS, buffers };
+  const copiesConstants = constants.size <= MAX_COPIED_CONSTANTS;
+  return { trainable, constants, copiesConstants, buffers, smallBuffers: smallestOf(buffers) };
+}
+
+export function sortedByName(tensors: readonly ModelTensor[]): ModelTensor[] {
+  return tensors.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+function smallestOf({ tensors }: TensorLayout<ModelTensor>): Map<string, ModelTensor> {
+  const bySize = concatenate(tensors.toSorted((a, b) => a.size - b.size)).tensors;
+  const smallest = bySize.filter(({ offset, size }) => offset + size <= MAX_SMALL_BUFFER_WORDS);
+  return new Map(smallest.map((tensor) => [tensor.name, tensor]));
 }
 
 /** Finds the first tensor that is missing from one list or has another shape. `other` names the owner of `theirs`. */

@@ -1,11 +1,19 @@
+import { createHash } from 'node:crypto';
 import type { Network } from '../../protocols/network.ts';
-import type { DescribedTensor, Description, RegionName, Standing } from '../../protocols/tensors/messages.ts';
+import type { FinalDigests } from '../../protocols/status/messages.ts';
+import type {
+  DescribedTensor,
+  Description,
+  RegionDescription,
+  RegionName,
+  Standing,
+} from '../../protocols/tensors/messages.ts';
 import { fetchDescription, fetchRegion } from '../../protocols/tensors/tensor-fetch.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { concatenate, type Placed, type TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { type CreateSpool, PIECE_BYTES } from '../../src/support/spool.ts';
-import { type ModelLayout, type ModelTensor, shapeText } from './model-layout.ts';
+import { type ModelLayout, type ModelTensor, shapeText, sortedByName } from './model-layout.ts';
 import { type Region, RegionWriter } from './region.ts';
 
 const WORD_BYTES = 4;
@@ -41,26 +49,35 @@ export async function remoteHolder(
 export class SharedTensors {
   /** A region is missing until the client has uploaded it. */
   readonly regions: Partial<Record<RegionName, Region>> = {};
-  readonly layouts: Readonly<Record<RegionName, TensorLayout<ModelTensor>>>;
+  /** The layout of `buffers` changes at the end: first to what this peer offers, and then to what it has copied. */
+  readonly layouts: Record<RegionName, TensorLayout<ModelTensor>>;
   standing: Standing;
-  /** Whether the constants were changed, so that the client must download them. */
+  /** Whether the constants or the buffers were replaced, so that the client must download them. */
   hasNewConstants = false;
+  hasNewBuffers = false;
+  /** The tensors that differ from those of the swarm and are too large to copy. */
+  differing: readonly string[] = [];
+  readonly #smallBuffers: ModelLayout['smallBuffers'];
   readonly #createSpool: CreateSpool;
   /** The probes of constants that were replaced. */
   readonly #probes = new Map<string, readonly number[]>();
+  /** At the end: all tensors that are not trainable, and those that are offered only because they have changed. */
+  #untrained: TensorLayout<ModelTensor> = concatenate([]);
+  #changed: readonly ModelTensor[] = [];
 
-  constructor({ trainable, constants, buffers }: ModelLayout, createSpool: CreateSpool) {
+  constructor({ trainable, constants, buffers, smallBuffers }: ModelLayout, createSpool: CreateSpool) {
     this.layouts = { start: trainable, constants, buffers };
+    this.#smallBuffers = smallBuffers;
     this.#createSpool = createSpool;
     this.standing = trainable.tensors.every(({ precision }) => precision === 'float32') ? 'fresh' : 'rounded';
   }
 
   describe(): Description['regions'] {
     const regionOf = (region: RegionName) => ({
-      tensors: this.layouts[region].tensors.map(({ name, shape, probe }) => ({
+      tensors: this.layouts[region].tensors.map(({ name, shape, precision, probe }) => ({
         name,
         shape,
-        probe: region === 'constants' ? (this.#probes.get(name) ?? probe) : [],
+        probe: region === 'constants' || precision === 'integer' ? (this.#probes.get(name) ?? probe) : [],
       })),
       digest: this.regions[region]?.digest ?? null,
     });
@@ -69,53 +86,98 @@ export class SharedTensors {
 
   /**
    * Takes the initial weights of `holder`, and those of its constants that differ by more than rounding or pruning.
-   * Returns the names of the constants that differ but are too large to copy.
+   * Returns the names of the tensors that differ but are too large to copy.
    */
   async adoptStart(holder: TensorHolder): Promise<readonly string[]> {
     if (holder.regions.start.digest !== this.regions.start!.digest) this.regions.start = await holder.fetch('start');
-    const differing = this.#counterparts('constants', holder).filter(
+    const integers = counterparts(this.layouts.buffers, holder.regions.buffers).filter(
+      ({ ours, theirs }) => ours.precision === 'integer' && theirs.probe.some((checksum) => checksum !== ours.probe[0]),
+    );
+    const uncopied = [...(await this.#adoptConstants(holder)), ...integers];
+    return uncopied.map(({ ours }) => ours.name).filter((name) => !this.#smallBuffers.has(name));
+  }
+
+  /**
+   * Chooses the tensors that this peer offers at the end, and returns their layout for the upload.
+   *
+   * @param tensors The buffers and frozen tensors that the model has now.
+   * @param changed The names of those that are new or have changed since the peer joined.
+   */
+  offer(tensors: readonly ModelTensor[], changed: ReadonlySet<string>): TensorLayout<ModelTensor> {
+    const sorted = sortedByName(tensors);
+    const isSmall = ({ name, shape }: ModelTensor) => {
+      const atStart = this.#smallBuffers.get(name);
+      return atStart !== undefined && shapeText(atStart.shape) === shapeText(shape);
+    };
+    this.#untrained = concatenate(sorted);
+    this.#changed = sorted.filter((tensor) => changed.has(tensor.name) && !isSmall(tensor));
+    this.differing = this.differing.filter((name) => !changed.has(name));
+    this.layouts.buffers = concatenate(sorted.filter((tensor) => changed.has(tensor.name) || isSmall(tensor)));
+    return this.layouts.buffers;
+  }
+
+  /**
+   * Returns what peers compare to decide whether their models will be equal. All must have the same `start`. A peer
+   * must also have the `changed` of the one that it copies from, or none, or else it would keep a tensor of its own.
+   */
+  finalDigests(self: PeerName, broadcastsBuffers: boolean): FinalDigests {
+    const start = [this.regions.start!.digest, broadcastsBuffers, this.differing.length > 0 ? self : null];
+    const changed = this.#changed.map(({ name, shape }) => [name, shape]);
+    return { start: shortDigest(start), changed: changed.length === 0 ? null : shortDigest(changed) };
+  }
+
+  /** Takes all tensors that `holder` offers and that this peer has too. */
+  async adoptBuffers(holder: TensorHolder): Promise<void> {
+    const { digest } = holder.regions.buffers;
+    if (digest === null || digest === this.regions.buffers?.digest) return;
+    const shared = counterparts(this.#untrained, holder.regions.buffers);
+    if (shared.length === 0) return;
+    const source = await holder.fetch('buffers');
+    this.regions.buffers = this.#assemble(shared.map(({ theirs }) => ({ source, ...theirs })));
+    this.layouts.buffers = concatenate<ModelTensor>(shared.map(({ ours }) => ours));
+    this.hasNewBuffers = true;
+  }
+
+  /** Returns the constants that differ and could not be copied. */
+  async #adoptConstants(holder: TensorHolder): Promise<readonly Counterpart[]> {
+    const differing = counterparts(this.layouts.constants, holder.regions.constants).filter(
       ({ ours, theirs }) => !areAlike(this.#probes.get(ours.name) ?? ours.probe, theirs.probe),
     );
-    if (differing.length === 0) return [];
-    if (holder.regions.constants.digest === null || this.regions.constants === undefined) {
-      return differing.map(({ ours }) => ours.name);
-    }
-    this.#replace('constants', differing, await holder.fetch('constants'));
+    const own = this.regions.constants;
+    if (differing.length === 0 || holder.regions.constants.digest === null || own === undefined) return differing;
+    const source = await holder.fetch('constants');
+    const replaced = new Map(differing.map(({ theirs }) => [theirs.name, { source, ...theirs }]));
+    const { tensors } = this.layouts.constants;
+    this.regions.constants = this.#assemble(tensors.map((ours) => replaced.get(ours.name) ?? { source: own, ...ours }));
     for (const { theirs } of differing) this.#probes.set(theirs.name, theirs.probe);
     this.hasNewConstants = true;
     return [];
   }
 
-  /** Takes all buffers of `holder` that this peer has too. */
-  async adoptBuffers(holder: TensorHolder): Promise<void> {
-    const { digest } = holder.regions.buffers;
-    if (digest === null || digest === this.regions.buffers?.digest) return;
-    const shared = this.#counterparts('buffers', holder);
-    if (shared.length > 0) this.#replace('buffers', shared, await holder.fetch('buffers'));
-  }
-
-  /** Pairs this peer's tensors with those of `holder` that have the same name and shape. */
-  #counterparts(region: RegionName, holder: TensorHolder): Counterpart[] {
-    const byName = new Map(concatenate(holder.regions[region].tensors).tensors.map((each) => [each.name, each]));
-    return this.layouts[region].tensors.flatMap((ours) => {
-      const theirs = byName.get(ours.name);
-      return theirs !== undefined && shapeText(theirs.shape) === shapeText(ours.shape) ? [{ ours, theirs }] : [];
-    });
-  }
-
-  /** Rebuilds a region with some of its tensors taken from `source`. */
-  #replace(region: RegionName, replaced: readonly Counterpart[], source: Region): void {
-    const offsets = new Map(replaced.map(({ ours, theirs }) => [ours.name, theirs.offset]));
+  /** Builds a region from tensors of other regions. */
+  #assemble(tensors: readonly { source: Region; offset: number; size: number }[]): Region {
     const writer = new RegionWriter(this.#createSpool());
-    for (const { name, offset, size } of this.layouts[region].tensors) {
-      const { content } = offsets.has(name) ? source : this.regions[region]!;
-      const from = WORD_BYTES * (offsets.get(name) ?? offset);
-      const to = from + WORD_BYTES * size;
-      for (let at = from; at < to; at += PIECE_BYTES)
-        writer.append(content.subarray(at, Math.min(to, at + PIECE_BYTES)));
+    for (const { source, offset, size } of tensors) {
+      const end = WORD_BYTES * (offset + size);
+      for (let at = WORD_BYTES * offset; at < end; at += PIECE_BYTES) {
+        writer.append(source.content.subarray(at, Math.min(end, at + PIECE_BYTES)));
+      }
     }
-    this.regions[region] = writer.finish();
+    return writer.finish();
   }
+}
+
+/** Pairs this peer's tensors with those of another holder that have the same name and shape. */
+function counterparts(layout: TensorLayout<ModelTensor>, { tensors }: RegionDescription): Counterpart[] {
+  const byName = new Map(concatenate(tensors).tensors.map((each) => [each.name, each]));
+  return layout.tensors.flatMap((ours) => {
+    const theirs = byName.get(ours.name);
+    return theirs !== undefined && shapeText(theirs.shape) === shapeText(ours.shape) ? [{ ours, theirs }] : [];
+  });
+}
+
+function shortDigest(value: unknown): string {
+  return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 16);
 }
 
 interface Counterpart {

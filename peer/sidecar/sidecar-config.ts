@@ -9,15 +9,20 @@ const MIN_LOG_BYTES = 16 * 2 ** 20;
 
 /**
  * Returns the configuration of a sidecar. One sample is one optimizer step, and the loop decides when the run ends.
- * Peers must agree only on the trainable tensors and the topology, so a late joiner may name another number of peers.
+ * Peers must agree only on the run's name, the trainable tensors and the topology, so a late joiner may expect more peers.
  */
-export function sidecarConfigOf({ trainable, constants }: ModelLayout, peers: number): SwarmConfig {
+export function sidecarConfigOf(
+  { trainable, constants }: ModelLayout,
+  peers: number,
+  name: string | null,
+): SwarmConfig {
   const exchange = { ...defaultExchange, partitions: Math.ceil(trainable.size / PARTITION_PARAMETERS) };
-  const unused = { name: null, seed: null, peers: null, start: null, data: null, training: null };
+  const unused = { seed: null, peers: null, start: null, data: null, training: null };
   const manifest = {
     ...unused,
     murmuration: 'sidecar',
-    model: trainable.tensors.map(({ name, shape }) => [name, shape]),
+    name,
+    model: trainable.tensors.map((tensor) => [tensor.name, tensor.shape]),
     exchange: { isGossip: isGossip({ peers, exchange }) },
     evaluation: null,
     target: null,

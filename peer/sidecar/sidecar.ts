@@ -1,33 +1,32 @@
 import { createHash } from 'node:crypto';
 import type { Network } from '../../protocols/network.ts';
-import type { Description, RegionName } from '../../protocols/tensors/messages.ts';
-import { fetchDescription } from '../../protocols/tensors/tensor-fetch.ts';
+import type { Description, RegionName, RunNames } from '../../protocols/tensors/messages.ts';
 import { serveTensors } from '../../protocols/tensors/tensor-source.ts';
 import type { Identity } from '../../src/sum/identity.ts';
-import type { PeerName } from '../../src/sum/origin.ts';
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import type { Disk } from '../../src/support/disk.ts';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
-import { rejectOnAbort } from '../../src/support/linked-abort.ts';
+import { linkedAbort, rejectOnAbort } from '../../src/support/linked-abort.ts';
 import type { CreateSpool } from '../../src/support/spool.ts';
 import { peerRandom, type SwarmConfig } from '../../src/swarm-config.ts';
 import { RoundPlanner } from '../controller/round-planner.ts';
 import type { MemoryUse, OwnLoopRun, PeerEvent, PeerReport } from '../events/events.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
-import type { Completeness } from '../membership/split-watch.ts';
 import { progressIntervalMs, progressOf, reportOf } from '../metrics.ts';
-import type { StepScaling } from '../replica/step-factors.ts';
 import { startUp } from '../startup.ts';
 import { SwarmNode } from '../swarm-node.ts';
 import { BackgroundExchange } from './background-exchange.ts';
+import { explainMismatch } from './explain-mismatch.ts';
 import { LoopCheckpointer } from './loop-checkpointer.ts';
-import { LoopCompletion } from './loop-completion.ts';
+import { LoopCompletion, type Outcome } from './loop-completion.ts';
 import { LoopPriority } from './loop-priority.ts';
+import { LoopStatusBoard } from './loop-status.ts';
 import { LoopSync } from './loop-sync.ts';
 import { LoopWeights } from './loop-weights.ts';
-import { firstDifference, type ModelLayout } from './model-layout.ts';
+import type { ModelLayout, ModelTensor } from './model-layout.ts';
 import { RoundPublisher } from './round-publisher.ts';
 import { SendAllowance } from './send-allowance.ts';
+import { claimShard } from './shard-claim.ts';
 import { SharedTensors } from './shared-tensors.ts';
 import { sidecarLogBytes } from './sidecar-config.ts';
 import { agreeOnStart } from './start-agreement.ts';
@@ -49,7 +48,9 @@ export interface SidecarInit {
   readonly run: OwnLoopRun;
   /** The name of the loop's framework, for the `ready` event. */
   readonly framework: string;
-  readonly optimizer: StepScaling;
+  readonly names: RunNames;
+  /** False if the loop keeps its buffers local, and so has not listed them. */
+  readonly broadcastsBuffers: boolean;
   readonly shard: OwnShard;
   readonly identity: Identity;
   readonly join: readonly string[];
@@ -60,11 +61,28 @@ export interface SidecarInit {
   readonly emit: (event: PeerEvent) => void;
 }
 
+/** Where the weights and the step count of a peer that has just joined came from. */
+export type StartSource =
+  | { readonly kind: 'own' | 'checkpoint' | 'swarm' }
+  | { readonly kind: 'shard'; readonly shard: number };
+
+export interface Activity {
+  readonly step: number;
+  /** The steps that this process has synced. */
+  readonly localSteps: number;
+  readonly blockedMs: number;
+  readonly bytesSent: number;
+  /** Includes this peer. */
+  readonly peersInReach: number;
+}
+
 /** How a run ended for one sidecar. */
 export interface SidecarResult {
   readonly report: PeerReport;
   /** Whether every peer that has not exited could be reached, and holds the same model. */
   readonly isComplete: boolean;
+  /** See `Outcome`. */
+  readonly isMain: boolean;
 }
 
 /**
@@ -75,6 +93,7 @@ export class Sidecar {
   readonly tensors: SharedTensors;
   readonly weights: LoopWeights;
   readonly sync: LoopSync;
+  readonly status: LoopStatusBoard;
   readonly #components: SidecarComponents;
   readonly #init: SidecarInit;
   readonly #node: SwarmNode;
@@ -91,7 +110,7 @@ export class Sidecar {
   /** Registers protocol handlers on the network. Nothing starts until `join` is called. */
   constructor(components: SidecarComponents, init: SidecarInit) {
     const { network, clock, createSpool } = components;
-    const { config, model, identity, budget, state, optimizer } = init;
+    const { config, model, identity, budget, state, names } = init;
     const parameters = config.layout.size;
     const logBytes = sidecarLogBytes(parameters);
     const priority = new LoopPriority(clock);
@@ -104,11 +123,13 @@ export class Sidecar {
         strategy: { isShared: true, isAdaptive: true },
         logBytes,
         statePlace: state ?? undefined,
-        progress: () => ({ confirmedAtSamples: null, isStopped: this.#completion.isStopped }),
-        explainMismatch: (peer) => this.#explainMismatch(peer),
+        progress: () => ({ confirmedAtSamples: null, isStopped: this.#completion.isStopped, loop: this.status.status }),
+        explainMismatch: (peer) => explainMismatch(components, peer, { name: names.name, layout: config.layout }),
+        onStatus: (from) => this.status.check(from),
       },
     );
     const tensors = new SharedTensors(model, createSpool);
+    const status = new LoopStatusBoard(node);
     const { members, split, reporter, exchange, metrics } = node;
     const planner = new RoundPlanner(
       { clock, members, split, reporter, source: exchange.source, delays: metrics.delays },
@@ -127,21 +148,35 @@ export class Sidecar {
     this.#background = background;
     this.tensors = tensors;
     this.weights = weights;
+    this.status = status;
     this.sync = new LoopSync(
-      { node, clock, weights, history: replica.history, background, planner, priority },
-      { parameters, optimizer },
+      { node, clock, weights, history: replica.history, background, planner, priority, status },
+      config.layout,
     );
-    this.#completion = new LoopCompletion({ ...components, node, tensors, background }, config.peers);
+    this.#completion = new LoopCompletion({ ...components, node, tensors, background, status }, config.peers);
     this.#checkpoints =
-      state === null ? null : new LoopCheckpointer({ ...components, node, replica, tensors, describe, pause }, state);
+      state === null
+        ? null
+        : new LoopCheckpointer({ ...components, node, replica, tensors, describe, pause }, state, names.name);
     const contentOf = (name: RegionName, digest: string) =>
       tensors.regions[name]?.digest === digest ? tensors.regions[name].content : null;
-    serveTensors({ network, clock }, { admits: (peer) => node.connector.admitsSoon(peer), describe, contentOf });
+    serveTensors(
+      { network, clock },
+      { admits: (peer) => node.connector.admitsSoon(peer), describe: () => ({ ...describe(), names }), contentOf },
+    );
   }
 
   /** The number of optimizer steps so far. A late joiner counts from the step at which it found the swarm. */
   get step(): number {
     return this.#node.metrics.swarm.own;
+  }
+
+  /** The totals and the membership that the progress lines show. */
+  get activity(): Activity {
+    const { network, members, counters } = this.#node.metrics;
+    const { localSteps, blockedMs } = counters;
+    const { bytesSent } = network.traffic();
+    return { step: this.step, localSteps, blockedMs, bytesSent, peersInReach: members.contributing() };
   }
 
   get loss(): number {
@@ -155,19 +190,21 @@ export class Sidecar {
 
   /**
    * Joins the swarm, agrees on the initial weights, and catches up. Throws ADDRESS_UNAVAILABLE, JOIN_FAILED,
-   * TENSORS_DIFFER, MANIFEST_MISMATCH or STATE_UNUSABLE.
+   * CONFIG_INVALID, TENSORS_DIFFER, MANIFEST_MISMATCH or STATE_UNUSABLE.
    */
-  async join(): Promise<void> {
-    const { config, run, shard, join, state } = this.#init;
+  async join(): Promise<StartSource> {
+    const { config, run, names, shard, join, state } = this.#init;
+    const { clock } = this.#components;
     const node = this.#node;
     const { members, metrics } = node;
     let isLate = false;
+    let sourceShard: number | null = null;
     await node.listen({ run });
     const checkpoints = this.#checkpoints;
     const starting = startUp(
       {
         node,
-        clock: this.#components.clock,
+        clock,
         checkpoints: {
           load: async () => checkpoints?.load(shard),
           get isRestoring() {
@@ -183,24 +220,32 @@ export class Sidecar {
         onReady: () => {
           isLate = members.live().some(({ status }) => status?.state === 'training' || status?.state === 'finishing');
         },
-        onMet: () => {
+        onMet: async () => {
+          await claimShard({ ...this.#components, node }, config.peers);
+          isLate ||= this.status.hasMetRunningPeer;
           // A peer that has steps before it trains has resumed from a checkpoint.
           isLate ||= members.live().some(({ status, samples }) => status?.state === 'ready' && samples > 0);
-          return agreeOnStart({ ...this.#components, node, tensors: this.tensors }, shard.number, state ?? 'state');
+          sourceShard = await agreeOnStart(
+            { ...this.#components, node, tensors: this.tensors },
+            names,
+            state ?? 'state',
+          );
         },
         absorb: () => this.#background.absorb(),
         signal: this.#stop.signal,
       },
     );
     await this.#guarded(starting);
+    const restoredStep = checkpoints?.isRestoring ? this.step : null;
     if (isLate) metrics.swarm.recordOwn(Math.max(0, ...members.live().map(({ samples }) => samples)));
     node.tasks.every(progressIntervalMs(config.peers), () => {
       node.reporter.emit({ type: 'progress', progress: progressOf(metrics, this.#scores) });
     });
-    if (checkpoints === null) return;
-    node.tasks.every(CHECKPOINT_CHECK_MS, () => {
-      if (!this.#failure.signal.aborted) this.#supervise(checkpoints.saveIfDue());
-    });
+    if (checkpoints !== null) this.#keepCheckpoints(checkpoints);
+    if (this.step === restoredStep) return { kind: 'checkpoint' };
+    if (this.step > 0) return { kind: 'swarm' };
+    this.sync.beginAtStart();
+    return sourceShard === null ? { kind: 'own' } : { kind: 'shard', shard: sourceShard };
   }
 
   /** Emits a `logged` event. `steps` is the number of steps since the last sync. */
@@ -217,17 +262,50 @@ export class Sidecar {
     reporter.emit({ type: 'logged', step: this.step + steps, swarmSamples, bytesSent, values });
   }
 
-  /** Ends the run together with the other peers. The shared weights and the buffers are final afterward. */
-  async finish(): Promise<SidecarResult> {
-    const completeness = await this.#guarded(this.#completion.finish(this.#stop.signal));
-    const report = await this.#report(completeness);
-    return { report, isComplete: completeness.complete && report.fingerprintHolds };
+  /**
+   * Prepares the last upload, and returns the layout of its `buffers` region. See `SharedTensors.offer`.
+   *
+   * @param steps The number of steps since the last sync.
+   */
+  end(steps: number, untrained: readonly ModelTensor[], changed: ReadonlySet<string>): TensorLayout {
+    const frozen = untrained.find(({ name, role }) => role === 'frozen' && changed.has(name));
+    if (frozen !== undefined && this.#node.members.live().length > 0) {
+      const problem = `frozen tensors such as ${frozen.name} have changed, so they are copied from one peer like buffers`;
+      this.#node.reporter.warn('FROZEN_TENSORS_CHANGED', `${problem}; to train them together, unfreeze them first`);
+    }
+    this.sync.beginLast(steps);
+    return this.tensors.offer(untrained, changed);
+  }
+
+  /**
+   * Ends the run together with the other peers. The shared weights and the buffers are final afterward. After
+   * `timeoutMs`, it leaves instead.
+   */
+  async finish(timeoutMs: number | null): Promise<SidecarResult> {
+    const { network, clock } = this.#components;
+    const digests = this.tensors.finalDigests(network.self, this.#init.broadcastsBuffers);
+    const wait = linkedAbort(this.#stop.signal);
+    const cancel = timeoutMs === null ? null : clock.after(timeoutMs, () => wait.abort());
+    this.sync.commitLast(this.loss);
+    let outcome: Outcome;
+    try {
+      outcome = await this.#guarded(
+        Promise.race([this.#completion.finish(digests, wait.signal), rejectOnAbort(wait.signal)]),
+      );
+    } catch (error) {
+      if (error !== wait.signal.reason || this.#stop.signal.aborted) throw error;
+      const problem = 'timed out waiting for the other peers to finish, so this peer leaves with its own replica';
+      this.#node.reporter.warn('FINISH_TIMED_OUT', problem);
+      return this.leave();
+    } finally {
+      cancel?.();
+    }
+    return this.#report(outcome);
   }
 
   /** Leaves while the other peers keep training. */
-  async leave(): Promise<void> {
-    await this.#guarded(this.#completion.leave());
-    await this.#report(this.#node.split.conclude());
+  async leave(): Promise<SidecarResult> {
+    return this.#report(await this.#guarded(this.#completion.leave()));
   }
 
   /** Stops all tasks and closes all connections. */
@@ -248,12 +326,23 @@ export class Sidecar {
     return { backend: this.#init.framework, shardSamples: 0, testSamples: 0, dataDigest: null, vector };
   }
 
+  #keepCheckpoints(checkpoints: LoopCheckpointer): void {
+    const { tasks, reporter } = this.#node;
+    if (checkpoints.wasFinished) {
+      const problem = `${this.#init.state} holds a finished run, whose weights and step count replace those of the script`;
+      reporter.warn('RUN_FINISHED', `${problem}; to start a new run, use an empty state folder`);
+    }
+    tasks.every(CHECKPOINT_CHECK_MS, () => {
+      if (!this.#failure.signal.aborted) this.#supervise(checkpoints.saveIfDue());
+    });
+  }
+
   /** Announces the departure, writes the last checkpoint, and emits the final report. */
-  async #report(completeness: Completeness): Promise<PeerReport> {
+  async #report({ isMain, ...outcome }: Outcome): Promise<SidecarResult> {
     const { metrics, reporter } = this.#node;
     this.#node.leave();
     const sumState = await this.#replica.exclusively(() => this.#replica.sumState());
-    if (sumState.fingerprintHolds) await this.#checkpoints?.save();
+    if (sumState.fingerprintHolds) await this.#checkpoints?.save(outcome.model !== 'own');
     else
       reporter.warn(
         'REPLICA_DRIFTED',
@@ -264,7 +353,7 @@ export class Sidecar {
     const fingerprint = model.digest('hex').slice(0, sumState.fingerprint.length);
     const denseBytes = Float32Array.BYTES_PER_ELEMENT * this.#init.config.layout.size;
     const rest = {
-      ...completeness,
+      ...outcome,
       file: null,
       replicaBytes: 0,
       denseBytes,
@@ -272,7 +361,7 @@ export class Sidecar {
     };
     const report = reportOf(metrics, this.#scores, { ...sumState, fingerprint }, rest);
     reporter.emit({ type: 'finished', report });
-    return report;
+    return { report, isMain, isComplete: outcome.complete && outcome.model === 'shared' && report.fingerprintHolds };
   }
 
   #describe(): Description {
@@ -283,18 +372,6 @@ export class Sidecar {
       standing: this.tensors.standing,
       regions: this.tensors.describe(),
     };
-  }
-
-  /** Names the first tensor in which a peer's model differs. */
-  async #explainMismatch(peer: PeerName): Promise<MurmurError | null> {
-    const theirs = await fetchDescription(this.#components, peer).catch((error) => {
-      if (isFailure(error)) return null;
-      throw error;
-    });
-    const ours = this.#init.config.layout.tensors;
-    const difference = theirs && firstDifference(ours, theirs.regions.start.tensors, `peer ${peer}`);
-    const hint = 'build the same model on every peer, and freeze the same layers';
-    return difference && new MurmurError({ code: 'TENSORS_DIFFER', peer, ...difference, hint });
   }
 
   #supervise(task: Promise<void>): void {

@@ -1,5 +1,5 @@
 import type { Network } from '../../protocols/network.ts';
-import { type Standing, standings } from '../../protocols/tensors/messages.ts';
+import { type RunNames, type Standing, standings } from '../../protocols/tensors/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { type Clock, sleep } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
@@ -31,9 +31,16 @@ interface Candidate {
  * checkpoint began from other weights.
  *
  * @param statePlace The path of this peer's state, for use in messages.
+ * @returns The shard whose weights were adopted, or null if this peer has kept its own.
  */
-export async function agreeOnStart(components: AgreementComponents, shard: number, statePlace: string): Promise<void> {
+export async function agreeOnStart(
+  components: AgreementComponents,
+  names: RunNames,
+  statePlace: string,
+): Promise<number | null> {
   const { node, network, clock, tensors } = components;
+  const shard = node.shard.number;
+  let source: number | null = null;
   for (let tries = 1; ; tries++) {
     try {
       const connected = node.members.live().filter(({ name }) => network.connected.has(name));
@@ -51,7 +58,10 @@ export async function agreeOnStart(components: AgreementComponents, shard: numbe
         const problem = 'belongs to a run that began from other initial weights than this swarm';
         throw stateError(statePlace, problem, 'use an empty state folder to join as a new peer');
       }
-      warnOfConstants(node, await tensors.adoptStart(leader));
+      warnOfOtherScript(node, names, leader.names);
+      if (leader.regions.start.digest !== tensors.regions.start!.digest) source = leader.shard;
+      tensors.differing = await tensors.adoptStart(leader);
+      warnOfConstants(node, tensors.differing);
       break;
     } catch (error) {
       // The leader may have left or changed its weights, so ask again.
@@ -60,6 +70,14 @@ export async function agreeOnStart(components: AgreementComponents, shard: numbe
     }
   }
   tensors.standing = 'settled';
+  return source;
+}
+
+/** Peers may run different scripts. Without a name, though, nothing else distinguishes two experiments. */
+function warnOfOtherScript({ reporter }: SwarmNode, ours: RunNames, theirs: RunNames | undefined): void {
+  if (ours.name !== null || theirs === undefined || ours.script === theirs.script) return;
+  const problem = `this peer runs ${JSON.stringify(ours.script)}, but the swarm runs ${JSON.stringify(theirs.script)}`;
+  reporter.warn('SCRIPT_DIFFERS', `${problem}; give each run a name, so that different experiments cannot merge`);
 }
 
 export function warnOfConstants({ reporter }: SwarmNode, differing: readonly string[]): void {

@@ -38,7 +38,7 @@ const memberField = z.tuple([
 ]);
 const messageSchema = z.tuple([shardField, listField(memberField, MAX_LISTED_PATHS)]);
 
-/** Serves this peer's paths to `murmur doctor`. Must be called before the network starts. */
+/** Serves this peer's paths to `murmur doctor` and to joining peers. Must be called before the network starts. */
 export function servePaths(network: Network, list: () => PathList): void {
   network.handle(PATHS_PROTOCOL, { maxMessageBytes: 0 }, async (channel) => {
     const { shard, members } = list();

@@ -50,3 +50,5 @@ export const STATUS_MAX_ORIGINS = 256;
 export const STATUS_MAX_ACCUSED = 64;
 /** Maximum number of addresses that a peer announces. A machine rarely has more reachable ones. */
 export const STATUS_MAX_ADDRESSES = 8;
+/** Length of the sketch by which own loops compare their first batches. */
+export const SKETCH_VALUES = 16;

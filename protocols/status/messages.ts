@@ -3,11 +3,33 @@ import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import { MAX_PEERS } from '../../src/swarm-config.ts';
 import { packTuple } from '../flat-tuple.ts';
 import { countField, decodeTuple, hexField, peerNameField, vectorField } from '../tuples.ts';
-import { STATUS_MAX_ACCUSED, STATUS_MAX_ADDRESSES, STATUS_MAX_BYTES, STATUS_MAX_ORIGINS } from './constants.ts';
+import {
+  SKETCH_VALUES,
+  STATUS_MAX_ACCUSED,
+  STATUS_MAX_ADDRESSES,
+  STATUS_MAX_BYTES,
+  STATUS_MAX_ORIGINS,
+} from './constants.ts';
 
 /** The lifecycle states of a peer, in order. */
 export const peerStates = ['joining', 'ready', 'training', 'finishing', 'left'] as const;
 export type PeerState = (typeof peerStates)[number];
+
+/** Digests of the parts of a model that are not in the shared sum. See `SharedTensors.finalDigests`. */
+export interface FinalDigests {
+  readonly start: string;
+  readonly changed: string | null;
+}
+
+/** The fields that only the peer of a user's own loop sends. */
+export interface LoopStatus {
+  /** Whether some peer has stopped the run for all. */
+  readonly isDone: boolean;
+  /** A sketch of the peer's first gradient, once it has one. */
+  readonly sketch: readonly number[] | null;
+  /** Null unless the peer is finishing together with the others, or has done so. */
+  readonly final: FinalDigests | null;
+}
 
 /** The status message that each peer broadcasts about itself. */
 export interface Status {
@@ -38,9 +60,22 @@ export interface Status {
   readonly dataDigest: string | null;
   /** Peers whose updates this peer's poisoning detector has flagged (untrusted swarms only). Omitted if empty. */
   readonly accused?: readonly PeerName[] | undefined;
+  readonly loop?: LoopStatus | undefined;
 }
 
 const VERSION = 4;
+const FLOAT_BYTES = 4;
+const loopField = z
+  .tuple([
+    z.int().min(0).max(1),
+    hexField(FLOAT_BYTES * SKETCH_VALUES).nullable(),
+    hexField(8).nullable(),
+    hexField(8).nullable(),
+  ])
+  .transform(([done, sketch, start, changed]): LoopStatus => {
+    const floats = sketch === null ? null : new Float32Array(Uint8Array.from(Buffer.from(sketch, 'hex')).buffer);
+    return { isDone: done === 1, sketch: floats && [...floats], final: start === null ? null : { start, changed } };
+  });
 const schema = z.tuple([
   z.literal(VERSION),
   hexField(8),
@@ -64,13 +99,15 @@ const schema = z.tuple([
   vectorField(STATUS_MAX_ORIGINS).nullable(),
   hexField(8).nullable().optional(),
   z.array(peerNameField).max(STATUS_MAX_ACCUSED).optional(),
+  loopField.optional(),
 ]);
 
 /** Encodes a status message. The author's name is stripped from the origin and addresses, as gossip supplies it. */
 export function encodeStatus(status: Status): Uint8Array {
   const { origin, state, shard, sentAtMs, samples, published, confirmedAtSamples } = status;
-  const { addresses, applied, vector, dataDigest, accused = [] } = status;
-  const digest = dataDigest === null ? null : Buffer.from(dataDigest, 'hex');
+  const { addresses, applied, vector, dataDigest, accused = [], loop } = status;
+  const optional = [bytesOfHex(dataDigest), accused.slice(0, STATUS_MAX_ACCUSED), loop && encodeLoop(loop)];
+  const present = [dataDigest !== null, accused.length > 0, loop !== undefined].lastIndexOf(true) + 1;
   const name = peerOf(origin);
   return packTuple([
     VERSION,
@@ -84,19 +121,28 @@ export function encodeStatus(status: Status): Uint8Array {
     addresses.slice(0, STATUS_MAX_ADDRESSES).map((address) => address.slice(0, -name.length)),
     applied && [applied.updates, Buffer.from(applied.digest, 'hex')],
     vector?.slice(0, STATUS_MAX_ORIGINS) ?? null,
-    ...(digest === null && accused.length === 0 ? [] : [digest]),
-    ...(accused.length === 0 ? [] : [accused.slice(0, STATUS_MAX_ACCUSED)]),
+    ...optional.slice(0, present),
   ]);
+}
+
+function encodeLoop({ isDone, sketch, final }: LoopStatus): unknown[] {
+  const floats = sketch && Buffer.from(Float32Array.from(sketch).buffer);
+  return [Number(isDone), floats, bytesOfHex(final?.start ?? null), bytesOfHex(final?.changed ?? null)];
+}
+
+function bytesOfHex(hex: string | null): Uint8Array | null {
+  return hex === null ? null : Buffer.from(hex, 'hex');
 }
 
 /** Decodes a status message from `author`. Throws MESSAGE_INVALID. */
 export function decodeStatus(bytes: Uint8Array, author: PeerName): Status {
   const fields = decodeTuple('status', bytes, schema, STATUS_MAX_BYTES);
   const [, incarnation, state, shard, sentAtMs, samples, published, confirmedAtSamples, ...rest] = fields;
-  const [addressPrefixes, appliedPair, vector, dataDigest = null, accused] = rest;
+  const [addressPrefixes, appliedPair, vector, dataDigest = null, accused = [], loop] = rest;
   const origin = `${author}/${incarnation}`;
   const addresses = addressPrefixes.map((prefix) => prefix + author);
   const applied = appliedPair && { updates: appliedPair[0], digest: appliedPair[1] };
   const progress = { samples, published, confirmedAtSamples, addresses, applied, vector, dataDigest };
-  return { origin, state: peerStates[state]!, shard, sentAtMs, ...progress, ...(accused && { accused }) };
+  const optional = { ...(accused.length > 0 && { accused }), ...(loop && { loop }) };
+  return { origin, state: peerStates[state]!, shard, sentAtMs, ...progress, ...optional };
 }

@@ -8,6 +8,7 @@ export const TENSORS_PROTOCOL = '/murmuration/tensors/1';
 export const MAX_TENSORS = 60_000;
 export const MAX_TENSOR_NAME_LENGTH = 512;
 export const MAX_TENSOR_RANK = 16;
+export const MAX_RUN_NAME_LENGTH = 256;
 /** Number of evenly spaced values by which peers compare a tensor that they do not train. */
 export const PROBE_VALUES = 8;
 /** Enough for `MAX_TENSORS` tensors with names of the usual length. */
@@ -22,7 +23,7 @@ export type RegionName = (typeof regionNames)[number];
 export interface DescribedTensor {
   readonly name: string;
   readonly shape: readonly number[];
-  /** Evenly spaced values of a constant. Empty in the other regions. */
+  /** Evenly spaced values of a constant, or the checksum of an integer buffer. Otherwise empty. */
   readonly probe: readonly number[];
 }
 
@@ -36,6 +37,12 @@ export interface RegionDescription {
 export const standings = ['rounded', 'fresh', 'restored', 'settled'] as const;
 export type Standing = (typeof standings)[number];
 
+/** The `name` that the user gave the run, if any, and the name of the script that the peer serves. */
+export interface RunNames {
+  readonly name: string | null;
+  readonly script: string;
+}
+
 /** What a peer holds. */
 export interface Description {
   /** The number of peers that it was started for. */
@@ -43,6 +50,8 @@ export interface Description {
   readonly shard: number | null;
   readonly standing: Standing;
   readonly regions: Readonly<Record<RegionName, RegionDescription>>;
+  /** Omitted in checkpoints. */
+  readonly names?: RunNames | undefined;
 }
 
 export type TensorsRequest =
@@ -64,6 +73,7 @@ const tensorField = z
   .refine(({ shape }) => shape.every((side) => countField.safeParse(side).success), 'has an invalid shape')
   .refine(({ probe }) => probe.length <= PROBE_VALUES, 'has too long a probe');
 const regionFields = [listField(tensorField, MAX_TENSORS), hexField(DIGEST_BYTES).nullable()] as const;
+const nameField = z.string().max(MAX_RUN_NAME_LENGTH);
 const descriptionSchema = z.tuple([
   z.int().min(1).max(MAX_PEERS),
   z.int().min(0).max(MAX_PEERS).nullable(),
@@ -71,6 +81,7 @@ const descriptionSchema = z.tuple([
   ...regionFields,
   ...regionFields,
   ...regionFields,
+  z.tuple([nameField.nullable(), nameField]).optional(),
 ]);
 /** The values and lists of one tensor, for each region that it may appear in. */
 const MAX_DESCRIPTION_TOKENS = 2 * MAX_TENSORS * (3 + MAX_TENSOR_RANK + PROBE_VALUES);
@@ -87,7 +98,7 @@ export function decodeRequest(bytes: Uint8Array): TensorsRequest {
   return { kind: 'fetch', region: fields[1], digest: fields[2], offset: fields[3] };
 }
 
-export function encodeDescription({ peers, shard, standing, regions }: Description): Uint8Array {
+export function encodeDescription({ peers, shard, standing, regions, names }: Description): Uint8Array {
   const packed = regionNames.flatMap((region) => {
     const { tensors, digest } = regions[region];
     return [
@@ -95,7 +106,7 @@ export function encodeDescription({ peers, shard, standing, regions }: Descripti
       digest && Buffer.from(digest, 'hex'),
     ];
   });
-  return packTuple([peers, shard, standing, ...packed]);
+  return packTuple([peers, shard, standing, ...packed, ...(names ? [[names.name, names.script]] : [])]);
 }
 
 /** Throws MESSAGE_INVALID. */
@@ -105,5 +116,6 @@ export function decodeDescription(bytes: Uint8Array): Description {
   const start = { tensors: fields[3], digest: fields[4] };
   const constants = { tensors: fields[5], digest: fields[6] };
   const buffers = { tensors: fields[7], digest: fields[8] };
-  return { peers, shard, standing, regions: { start, constants, buffers } };
+  const names = fields[9] && { name: fields[9][0], script: fields[9][1] };
+  return { peers, shard, standing, regions: { start, constants, buffers }, ...(names && { names }) };
 }

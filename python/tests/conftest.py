@@ -3,12 +3,14 @@ import os
 import pytest
 import torch
 
-from murmuration import _sidecar
+from murmuration import _live_swarms, _sidecar
 
 os.environ["HF_HUB_OFFLINE"] = "1"
 os.environ["CUDA_VISIBLE_DEVICES"] = ""
 os.environ["OMP_NUM_THREADS"] = "1"
 torch.set_num_threads(1)
+
+LOOP_SEEDS = int(os.environ.get("MURMUR_LOOP_SEEDS", "10"))
 
 # The tests must not join the run of a launcher that started them.
 for name in list(os.environ):
@@ -20,4 +22,6 @@ for name in list(os.environ):
 def _close_sidecars():
     """Ends the peers that a failed test has left behind."""
     yield
+    for swarm in list(_live_swarms._live):
+        swarm.leave()
     _sidecar._close_all()

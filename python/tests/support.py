@@ -22,6 +22,8 @@ TIMEOUT = 120
 # New processes are forked from one that has imported PyTorch, which takes seconds.
 processes = multiprocessing.get_context("forkserver")
 processes.set_forkserver_preload(["torch", "torch._dynamo", "pytest"])
+# Trainers keep global state, so each needs a process. Forking this one saves importing their packages.
+FORK = multiprocessing.get_context("fork")
 
 
 def mlp(seed=0, hidden=16):
@@ -147,3 +149,13 @@ def in_process(function, *arguments, context=processes):
     finally:
         process.kill()
         process.join()
+
+
+def in_two_processes(function, *arguments):
+    """Runs `function(send, place, *arguments)` as both peers of a swarm, and returns what each sends."""
+    first, second = places(2)
+    with (
+        in_process(function, first, *arguments, context=FORK) as (_, receive_first),
+        in_process(function, second, *arguments, context=FORK) as (_, receive_second),
+    ):
+        return receive_first(), receive_second()

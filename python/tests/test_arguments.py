@@ -40,7 +40,7 @@ def test_the_wrong_model_or_optimizer():
     with pytest.raises(TypeError, match=r"^model must be"):
         murmuration.join(sgd(model), model)
     with pytest.raises(TypeError, match=r"^optimizer must be"):
-        murmuration.join(model, None)
+        murmuration.join(model, model.parameters())
     with pytest.raises(murmuration.MurmurationError, match="updates no parameter of the model"):
         murmuration.join(model, sgd(mlp()))
 

@@ -1,8 +1,10 @@
 """Process groups, and ranks from the environment."""
 
 import contextlib
+import datetime
 import os
 import socket
+import time
 
 import pytest
 import torch.distributed as dist
@@ -11,6 +13,7 @@ from torch.nn.parallel import DistributedDataParallel
 import murmuration
 from support import assert_agree, in_process, mlp, places, sgd, train, write_key
 
+GROUP_TIMEOUT_SECONDS = 8
 LAUNCHERS = {
     "torchrun": lambda rank: {"RANK": rank, "LOCAL_RANK": rank, "WORLD_SIZE": "2", "MASTER_ADDR": "127.0.0.1"},
     "slurm": lambda rank: {
@@ -65,3 +68,25 @@ def test_ranks_come_from_the_launcher(launcher, tmp_path):
         shards, summaries, _ = zip(*(receive() for _, receive in peers), strict=True)
     assert shards == ((0, 2), (1, 2))
     assert_agree(summaries)
+
+
+def finish_in_group(send, rank, store, options):
+    dist.init_process_group("gloo", init_method=store.as_uri(), rank=rank, world_size=2)
+    # Shortening the timeout only now gives both ranks time to start.
+    dist.barrier()
+    dist.distributed_c10d._set_pg_timeout(datetime.timedelta(seconds=GROUP_TIMEOUT_SECONDS))
+    swarm = murmuration.join(mlp(), **options)
+    send((swarm.finish(), swarm.is_main))
+
+
+def test_all_ranks_wait_for_a_slow_peer_beyond_the_timeout_of_their_group(tmp_path):
+    group, slow = places(2)
+    with (
+        in_process(finish_in_group, 0, tmp_path / "store", group) as (_, first),
+        in_process(finish_in_group, 1, tmp_path / "store", group) as (_, second),
+    ):
+        with murmuration.join(mlp(), **slow) as swarm:
+            time.sleep(GROUP_TIMEOUT_SECONDS + 1)
+        summaries, are_main = zip(first(), second(), strict=True)
+    assert_agree([swarm.finish(), *summaries])
+    assert are_main == (True, False)

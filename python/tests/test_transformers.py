@@ -1,20 +1,33 @@
 """The callback for the Hugging Face Trainer."""
 
-import multiprocessing
 import os
+import types
+from pathlib import Path
 
+import psutil
 import pytest
 import torch
 from peft import LoraConfig, PeftModel, get_peft_model
-from transformers import Trainer, TrainingArguments, default_data_collator
+from safetensors.torch import load_file
+from transformers import EarlyStoppingCallback, Trainer, TrainerCallback, TrainingArguments, default_data_collator
 
 import murmuration
 from language_model import tiny_gpt2
 from murmuration.transformers import SwarmCallback
-from support import assert_agree, assert_same_bits, events_in, free_port, in_process, places, sgd, state_of
+from support import (
+    FORK,
+    assert_agree,
+    assert_same_bits,
+    events_in,
+    free_port,
+    in_process,
+    in_two_processes,
+    places,
+    sgd,
+    state_of,
+    wait_until,
+)
 
-# Accelerate keeps global state, so each Trainer needs a process. Forking this one saves importing transformers.
-FORK = multiprocessing.get_context("fork")
 # Each sample repeats its own index.
 DATASET = [{"input_ids": [index] * 8, "labels": [index] * 8} for index in range(64)]
 
@@ -143,3 +156,76 @@ def test_unsupported_settings_are_refused_by_name(name, value, message, tmp_path
 def test_a_misspelled_option_is_reported_at_once():
     with pytest.raises(TypeError, match="'peer'"):
         SwarmCallback(peer=4)
+
+
+def train_with_checkpoints(send, place, folder, settings):
+    model, callback = tiny_gpt2(), SwarmCallback(**place)
+    trainer = trainer_of(model, folder, callback, save_total_limit=1, **settings)
+    if "metric_for_best_model" in settings and "join" not in place:
+        trainer.add_callback(EarlyStoppingCallback(early_stopping_threshold=100))
+    trainer.train()
+    own = max(Path(trainer.args.output_dir).glob("checkpoint-*"), key=lambda path: int(path.name[11:]))
+    shared = max(folder.glob("checkpoint-*"), key=lambda path: int(path.name[11:]))
+    for checkpoint in (own, shared):
+        saved = load_file(checkpoint / "model.safetensors")
+        assert_same_bits(saved, {name: model.state_dict()[name] for name in saved})
+    send((callback.summary, trainer.args.output_dir))
+
+
+EARLY_STOPPING = {"max_steps": 10**6, "eval_strategy": "steps", "eval_steps": 3, "metric_for_best_model": "loss"}
+
+
+@pytest.mark.parametrize(
+    "settings",
+    [
+        {"save_strategy": "steps", "save_steps": 1},
+        {"save_strategy": "epoch"},
+        {"save_strategy": "steps", "save_steps": 10**6, **EARLY_STOPPING},
+    ],
+    ids=["steps", "epoch", "early stopping"],
+)
+def test_peers_in_one_folder_keep_their_checkpoints_and_the_last_holds_the_final_model(settings, tmp_path):
+    summaries, folders = zip(*in_two_processes(train_with_checkpoints, tmp_path, settings), strict=True)
+    assert_agree(summaries)
+    assert summaries[0]["steps"] == 6
+    assert len(set(folders)) == 2
+    assert str(tmp_path) in folders
+
+
+def test_an_optimizer_that_updates_in_the_backward_pass(tmp_path):
+    """LOMO does this, and the Trainer's call of its `step` does nothing."""
+
+    class InBackward(torch.optim.Optimizer):
+        def __init__(self, parameters):
+            super().__init__(parameters, {"lr": 0.1})
+            for parameter in self.param_groups[0]["params"]:
+                parameter.register_post_accumulate_grad_hook(self.update)
+
+        def update(self, parameter):
+            parameter.data -= 0.1 * parameter.grad
+
+        def step(self, closure=None):
+            pass
+
+    plain, joined, callback = tiny_gpt2(), tiny_gpt2(), SwarmCallback()
+    for model in (plain, joined):
+        trainer = trainer_of(model, tmp_path, callback if model is joined else None)
+        trainer.optimizer = InBackward(model.parameters())
+        # Without its hooks, as if it had not been called.
+        trainer.optimizer.step = types.MethodType(lambda *_: None, trainer.optimizer)
+        trainer.train()
+    assert callback.summary["steps"] == 6
+    torch.testing.assert_close(joined.state_dict(), plain.state_dict(), rtol=0, atol=1e-3)
+
+
+def test_an_interrupted_trainer_leaves(tmp_path):
+    class Interrupt(TrainerCallback):
+        def on_step_end(self, *_, **__):
+            raise KeyboardInterrupt
+
+    callback = SwarmCallback()
+    trainer = trainer_of(tiny_gpt2(), tmp_path, callback)
+    trainer.add_callback(Interrupt())
+    with pytest.raises(KeyboardInterrupt):
+        trainer.train()
+    wait_until(lambda: not psutil.pid_exists(callback.swarm._peer.sidecar.pid))

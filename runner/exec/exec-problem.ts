@@ -1,4 +1,5 @@
 import { formatList } from '../../src/support/format.ts';
+import type { PeerEnding } from '../summary/endings.ts';
 import { exitText } from '../summary/final-lines.ts';
 import type { OwnLoopSummary } from '../summary/own-loop-summary.ts';
 import type { Copy } from './copy.ts';
@@ -10,9 +11,12 @@ export function execProblem(copies: readonly Copy[], summary: OwnLoopSummary): s
     const endings = failed.map(({ index, exit }) => `[${index}] ${exitText(exit)}`);
     return `${formatList(endings)}; see ${failed[0]!.outputFile}`;
   }
-  const finished = summary.peers.filter(({ ending }) => ending === 'finished' || ending === 'left').length;
-  if (finished < copies.length) {
+  const count = (ending: PeerEnding) => summary.peers.filter((peer) => peer.ending === ending).length;
+  const finished = count('finished');
+  // Copies that only leave keep their own replicas, which differ.
+  if (finished + count('left') < copies.length || (finished === 0 && copies.length > 1)) {
     return `only ${finished} of ${copies.length} copies finished the run; call swarm.finish() after the training loop`;
   }
-  return summary.fingerprintsEqual && summary.fingerprint !== null ? null : 'the copies ended with different weights';
+  const isEqual = summary.fingerprintsEqual && (summary.fingerprint !== null || finished === 0);
+  return isEqual ? null : 'the copies ended with different weights';
 }

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { MAX_LOGGED_NAME_LENGTH, MAX_LOGGED_NAMES, type PeerEvent } from '../../peer/events/events.ts';
+import { finalModels, MAX_LOGGED_NAME_LENGTH, MAX_LOGGED_NAMES, type PeerEvent } from '../../peer/events/events.ts';
 import { paths } from '../../protocols/network.ts';
 import { trafficKinds } from '../../protocols/traffic.ts';
 import { backendNames } from '../../src/compute/compute.ts';
@@ -83,6 +83,7 @@ const report = z.object({
   vector: counts,
   complete: z.boolean().optional(),
   cutOff: z.boolean().optional(),
+  model: z.enum(finalModels).optional(),
   invalidMessages: total,
   footprint,
 });

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { MAX_RUN_NAME_LENGTH } from '../../protocols/tensors/messages.ts';
 import { hostAddress, toMultiaddr } from '../../protocols/transports/libp2p/host-port.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { MAX_PEERS, MIN_BUDGET_BYTES_PER_SECOND } from '../../src/swarm-config.ts';
@@ -13,6 +14,7 @@ const path = z.string().min(1);
 /** The options of `murmuration.join` and `joinSwarm`. `JoinOptions` in api/swarm/join-swarm.ts documents them. */
 export const loopOptionsSchema = z
   .strictObject({
+    name: z.string().min(1).max(MAX_RUN_NAME_LENGTH),
     peers: z.int().min(1).max(MAX_PEERS),
     shard: z.int().min(0),
     listen: addresses,
@@ -41,6 +43,7 @@ export interface ResolvedOptions extends LoopOptions {
 const asList = (text: string) => text.split(',').map((each) => each.trim());
 /** Each of these options can also be set by the variable `MURMUR_<OPTION>`. `MURMUR_KEY` holds the key itself. */
 const variables = {
+  name: String,
   peers: Number,
   shard: Number,
   listen: asList,

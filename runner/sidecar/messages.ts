@@ -3,13 +3,16 @@ import { MAX_LOGGED_NAME_LENGTH, MAX_LOGGED_NAMES } from '../../peer/events/even
 import type { SyncPlan } from '../../peer/sidecar/loop-sync.ts';
 import { CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
 import { tensorsSchema } from '../../peer/sidecar/model-layout.ts';
+import { MAX_RUN_NAME_LENGTH, MAX_TENSORS } from '../../protocols/tensors/messages.ts';
 import type { Failure } from '../../src/support/errors.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 
 /** The version of the protocol between a client and its sidecar. See README.md. */
-export const SIDECAR_PROTOCOL_VERSION = 1;
+export const SIDECAR_PROTOCOL_VERSION = 2;
 /** The number of chunks in the transfer buffer, and thus in flight. */
 export const BUFFER_SLOTS = 4;
+/** The most entries of a gradient that a client may send for the batch sketch. */
+const MAX_GRADIENT_ENTRIES = 4096;
 
 const count = z.int().min(0);
 const chunk = { slot: count.max(BUFFER_SLOTS - 1), offset: count, count: count.max(CHUNK_VALUES) };
@@ -19,8 +22,9 @@ export const requestSchema = z.discriminatedUnion('op', [
     op: z.literal('open'),
     version: z.literal(SIDECAR_PROTOCOL_VERSION),
     framework: z.string().max(64),
-    name: z.string().max(256),
-    optimizer: z.enum(['linear', 'adaptive']),
+    script: z.string().max(MAX_RUN_NAME_LENGTH),
+    /** False if the loop keeps its buffers local, and so does not list them. */
+    broadcastsBuffers: z.boolean(),
     /** Whether the launcher's ranks belong to a process group inside this peer, and so say nothing about the swarm. */
     inGroup: z.boolean(),
     options: loopOptionsSchema,
@@ -34,7 +38,13 @@ export const requestSchema = z.discriminatedUnion('op', [
   }),
   z.strictObject({ op: z.literal('exchange'), region: z.literal('weights'), ...chunk }),
   z.strictObject({ op: z.literal('join') }),
-  z.strictObject({ op: z.literal('sync'), steps: count, waits: z.boolean() }),
+  z.strictObject({
+    op: z.literal('sync'),
+    steps: count,
+    waits: z.boolean(),
+    optimizer: z.enum(['linear', 'adaptive']),
+    gradient: z.array(z.number()).max(MAX_GRADIENT_ENTRIES),
+  }),
   z.strictObject({
     op: z.literal('log'),
     steps: count,
@@ -42,7 +52,15 @@ export const requestSchema = z.discriminatedUnion('op', [
       .record(z.string().max(MAX_LOGGED_NAME_LENGTH), z.number())
       .refine((values) => Object.keys(values).length <= MAX_LOGGED_NAMES, `at most ${MAX_LOGGED_NAMES} values`),
   }),
-  z.strictObject({ op: z.literal('finish'), steps: count }),
+  z.strictObject({ op: z.literal('stop') }),
+  z.strictObject({
+    op: z.literal('end'),
+    steps: count,
+    /** The buffers and frozen tensors that the model has now, and the names of those that are new or have changed. */
+    tensors: tensorsSchema,
+    changed: z.array(z.string()).max(MAX_TENSORS),
+  }),
+  z.strictObject({ op: z.literal('finish'), timeout: z.number().min(0).nullable() }),
 ]);
 export type Request = z.input<typeof requestSchema>;
 
@@ -61,6 +79,8 @@ export interface LoopSummary {
   readonly bytesReceived: number;
   /** The total time for which syncs blocked the loop. */
   readonly blockedSeconds: number;
+  /** The codes of the warnings that the peer has given, such as `SAME_BATCHES`. */
+  readonly warnings: readonly string[];
 }
 
 /** The response to each request. */
@@ -71,7 +91,7 @@ export interface Responses {
     readonly slots: number;
     readonly chunkValues: number;
     /** The names of the tensors in each region, in order. The `start` and `shared` regions hold those of `weights`. */
-    readonly regions: Readonly<Record<'weights' | 'constants' | 'buffers', readonly string[]>>;
+    readonly regions: Readonly<Record<'weights' | 'constants', readonly string[]>>;
   };
   readonly upload: object;
   readonly download: object;
@@ -83,11 +103,26 @@ export interface Responses {
     readonly addresses: readonly string[];
     readonly hasNewConstants: boolean;
     readonly next: SyncPlan;
+    readonly done: boolean;
   };
-  readonly sync: { readonly next: SyncPlan };
+  /** `done` is whether some peer has stopped the run. */
+  readonly sync: { readonly next: SyncPlan; readonly done: boolean };
   readonly log: object;
-  readonly finish: LoopSummary;
+  readonly stop: object;
+  /** `buffers` names the tensors to upload as that region. */
+  readonly end: { readonly buffers: readonly string[] };
+  readonly finish: {
+    readonly summary: LoopSummary;
+    readonly isMain: boolean;
+    /** False after a timeout, in which case the loop keeps its weights. */
+    readonly hasShared: boolean;
+    /** The tensors to download as the `buffers` region. */
+    readonly buffers: readonly string[];
+  };
 }
+
+/** Precedes a response once per second while a request of a process group is pending. */
+export const HEARTBEAT = { waiting: true };
 
 /** The response to a request that failed. The sidecar exits after sending it. */
 export interface FailureResponse {

@@ -7,12 +7,11 @@ import { FileSpool } from '../../peer/machine/file-spool.ts';
 import { memoryOfProcess } from '../../peer/machine/process-memory.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
-import { Sidecar } from '../../peer/sidecar/sidecar.ts';
+import { Sidecar, type StartSource } from '../../peer/sidecar/sidecar.ts';
 import { sidecarConfigOf } from '../../peer/sidecar/sidecar-config.ts';
 import { fetchDescription } from '../../protocols/tensors/tensor-fetch.ts';
 import { identityKey } from '../../protocols/transports/libp2p/identity-key.ts';
 import { createLibp2pNetwork } from '../../protocols/transports/libp2p/network.ts';
-import { isExternallyReachable } from '../../protocols/transports/libp2p/own-addresses.ts';
 import { manifestDigest } from '../../src/run-identity.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
@@ -24,7 +23,8 @@ import { unlessKeysDiffer } from '../key-watch.ts';
 import { readRunKey } from '../run-key.ts';
 import { ownLoopSinks } from '../sinks/own-loop-sinks.ts';
 import { type VisitInit, visitSwarm } from '../visit-swarm.ts';
-import { resolveLoopOptions } from './loop-options.ts';
+import type { LoopLog } from './loop-log.ts';
+import { type ResolvedOptions, resolveLoopOptions } from './loop-options.ts';
 import type { Request } from './messages.ts';
 
 /** The sidecar of a loop that was just killed holds the state folder until it has left the swarm. */
@@ -32,25 +32,22 @@ const LOCK_WAIT_MS = 10_000;
 
 export interface OpenedSidecar {
   readonly sidecar: Sidecar;
+  readonly options: ResolvedOptions;
   readonly peers: number;
   readonly shard: OwnShard;
   readonly addresses: () => readonly string[];
   readonly createSpool: CreateSpool;
   /** Calls `Sidecar.join`, but fails early if the swarm has another key. */
-  join(): Promise<void>;
+  join(): Promise<StartSource>;
   /** Stops the sidecar, and releases the state folder and the event sinks. */
   close(): Promise<void>;
 }
 
-/**
- * Creates a sidecar on the real network, clock and disk. Throws CONFIG_INVALID, STATE_UNUSABLE or JOIN_FAILED.
- *
- * @param notify Receives the lines that the user should see: warnings, and what the peer is waiting for.
- */
+/** Creates a sidecar on the real network, clock and disk. Throws CONFIG_INVALID, STATE_UNUSABLE or JOIN_FAILED. */
 export async function openSidecar(
-  { name, framework, optimizer, inGroup, options: given }: Extract<Request, { op: 'open' }>,
+  { script, framework, broadcastsBuffers, inGroup, options: given }: Extract<Request, { op: 'open' }>,
   model: ModelLayout,
-  notify: (line: string) => void,
+  log: LoopLog,
 ): Promise<OpenedSidecar> {
   const invite = given.invite ?? process.env[INVITATION_VARIABLE]?.trim();
   const invitation = invite ? await readInvitation(invite, 'invite') : null;
@@ -61,21 +58,22 @@ export async function openSidecar(
   try {
     const privateKey = (await state?.key(identityKey)) ?? identityKey.read(await identityKey.draw());
     const access = { privateKey, sharedKey, allowed, relays: options.relay };
-    const peers = options.peers ?? (await peersOfSwarm({ ...access, join: options.join, notify }));
-    const config = sidecarConfigOf(model, peers);
-    const run = { name, peers, parameters: config.layout.size };
+    const peers = options.peers ?? (await peersOfSwarm({ ...access, join: options.join, notify: log.warn }));
+    const names = { name: options.name ?? null, script };
+    const config = sidecarConfigOf(model, peers, names.name);
+    const run = { name: names.name ?? script, peers, parameters: config.layout.size };
     const eventsFile = options.events ?? (options.state === undefined ? null : join(options.state, 'events.jsonl'));
     const digest = manifestDigest(config.manifest);
     const sinks = await ownLoopSinks({ run, digest, eventsFile, metricsPort: options.metrics ?? null });
     const emit = (event: PeerEvent) => {
       sinks.event(event);
-      const line = noticeOf(event, sharedKey !== null);
-      if (line !== null) notify(line);
+      log.event(event, sharedKey !== null);
     };
     const network = await createLibp2pNetwork({
       ...access,
       listen: options.listen,
       announce: options.announce,
+      budget: options.budget ?? null,
       onWarning: (code, message): void =>
         emit({ atMs: systemClock.nowMs(), peer: network.self, type: 'warning', code, message }),
     });
@@ -85,14 +83,14 @@ export async function openSidecar(
     const settings = { join: options.join, budget: options.budget ?? null, state: options.state ?? null };
     const sidecar = new Sidecar(
       { network, clock: systemClock, disk: nodeDisk, createSpool, memory: memoryOfProcess },
-      { ...settings, config, model, run, framework, optimizer, shard, identity, emit },
+      { ...settings, config, model, run, names, framework, broadcastsBuffers, shard, identity, emit },
     );
     const close = async () => {
       await sidecar.stop();
       await Promise.all([sinks.end(), state?.close()]);
     };
     const joinSwarm = () => unlessKeysDiffer(network, [...options.join, ...options.relay], sidecar.join());
-    return { sidecar, peers, shard, addresses: () => network.addresses, createSpool, join: joinSwarm, close };
+    return { sidecar, options, peers, shard, addresses: () => network.addresses, createSpool, join: joinSwarm, close };
   } catch (error) {
     await state?.close();
     throw error;
@@ -105,15 +103,4 @@ function peersOfSwarm(init: VisitInit): Promise<number> {
     init,
     async (network, peer) => (await fetchDescription({ network, clock: systemClock }, peer)).peers,
   );
-}
-
-function noticeOf(event: PeerEvent, hasKey: boolean): string | null {
-  if (event.type === 'warning') return event.message;
-  if (event.type === 'waiting') {
-    const problem = event.problem === undefined ? '' : ` (${event.problem})`;
-    return `waiting for peers: ${event.members} of ${event.planned} have joined${problem}`;
-  }
-  if (event.type !== 'listening' || hasKey || !event.addresses.some(isExternallyReachable)) return null;
-  const hint = 'create a key with openssl rand -hex 32 > swarm.key, and pass that file as key to every peer';
-  return `listening without a key, so anyone who can reach the port can join; ${hint}`;
 }

@@ -3,46 +3,49 @@ import { type ModelLayout, modelLayoutOf } from '../../peer/sidecar/model-layout
 import { bytesOf, RegionWriter } from '../../peer/sidecar/region.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
-import { BUFFER_SLOTS, type LoopSummary, type Request, type Responses } from './messages.ts';
+import type { LoopLog } from './loop-log.ts';
+import { BUFFER_SLOTS, type Request, type Responses } from './messages.ts';
 import { type OpenedSidecar, openSidecar } from './open-sidecar.ts';
 import { TransferBuffer } from './transfer-buffer.ts';
 
 type RequestOf<Op> = Extract<Request, { op: Op }>;
 
+/** A longer timer would fire at once. */
+const MAX_TIMER_MS = 2 ** 31 - 1;
+
+const namesOf = ({ tensors }: TensorLayout) => tensors.map(({ name }) => name);
+
 /** Serves the requests of one client, after its `open` request. See README.md. */
 export class Session {
   readonly #model: ModelLayout;
   readonly #opened: OpenedSidecar;
+  readonly #log: LoopLog;
   readonly #buffer = TransferBuffer.create(BUFFER_SLOTS, CHUNK_VALUES);
   readonly #chunk = createChunk();
   /** The region that is being uploaded. */
   #writer: RegionWriter | null = null;
   #phase: 'opened' | 'uploading' | 'training' | 'finished' = 'opened';
 
-  private constructor(model: ModelLayout, opened: OpenedSidecar) {
+  private constructor(model: ModelLayout, opened: OpenedSidecar, log: LoopLog) {
+    this.#log = log;
     this.#model = model;
     this.#opened = opened;
   }
 
   /** Throws CONFIG_INVALID, STATE_UNUSABLE or JOIN_FAILED. */
-  static async open(request: RequestOf<'open'>, notify: (line: string) => void): Promise<Session> {
+  static async open(request: RequestOf<'open'>, log: LoopLog): Promise<Session> {
     const model = modelLayoutOf(request.tensors);
-    return new Session(model, await openSidecar(request, model, notify));
+    return new Session(model, await openSidecar(request, model, log), log);
   }
 
   /** The response to the `open` request. */
   get opening(): Responses['open'] {
-    const { trainable, constants, copiesConstants, buffers } = this.#model;
-    const namesOf = ({ tensors }: TensorLayout) => tensors.map(({ name }) => name);
+    const { trainable, constants, copiesConstants } = this.#model;
     return {
       buffer: this.#buffer.path,
       slots: BUFFER_SLOTS,
       chunkValues: CHUNK_VALUES,
-      regions: {
-        weights: namesOf(trainable),
-        constants: copiesConstants ? namesOf(constants) : [],
-        buffers: namesOf(buffers),
-      },
+      regions: { weights: namesOf(trainable), constants: copiesConstants ? namesOf(constants) : [] },
     };
   }
 
@@ -66,14 +69,21 @@ export class Session {
       case 'join':
         return this.#join();
       case 'sync':
-        sidecar.sync.commit(request.steps, sidecar.loss);
+        sidecar.sync.commit(request, sidecar.loss);
         if (request.waits) await sidecar.sync.waitForPeers(request.steps);
-        return { next: sidecar.sync.plan } satisfies Responses['sync'];
+        return { next: sidecar.sync.plan, done: sidecar.status.isDone } satisfies Responses['sync'];
       case 'log':
         sidecar.log(request.values, request.steps);
         return {};
+      case 'stop':
+        sidecar.status.stop();
+        return {};
+      case 'end': {
+        const offered = sidecar.end(request.steps, request.tensors, new Set(request.changed));
+        return { buffers: namesOf(offered) } satisfies Responses['end'];
+      }
       case 'finish':
-        return this.#finish(request.steps);
+        return this.#finish(request.timeout);
     }
   }
 
@@ -81,7 +91,7 @@ export class Session {
   async close(): Promise<void> {
     this.#buffer.unlink();
     try {
-      if (this.#phase === 'training') await this.#opened.sidecar.leave();
+      if (this.#phase === 'training') this.#log.ended(await this.#opened.sidecar.leave());
     } finally {
       await this.#opened.close();
     }
@@ -121,28 +131,34 @@ export class Session {
   }
 
   async #join(): Promise<Responses['join']> {
-    const { sidecar, shard, peers, addresses, join } = this.#opened;
-    await join();
+    const { sidecar, options, peers, addresses, join } = this.#opened;
+    const source = await join();
+    const shard = this.#opened.shard.number;
     this.#phase = 'training';
-    const { step, tensors, sync } = sidecar;
+    this.#log.joined({ name: options.name, state: options.state, shard, peers, source }, () => sidecar.activity);
+    const { step, tensors, sync, status } = sidecar;
     const { hasNewConstants } = tensors;
-    return { shard: shard.number, peers, step, addresses: addresses(), hasNewConstants, next: sync.plan };
+    return { shard, peers, step, addresses: addresses(), hasNewConstants, next: sync.plan, done: status.isDone };
   }
 
-  async #finish(steps: number): Promise<LoopSummary> {
+  async #finish(timeoutSeconds: number | null): Promise<Responses['finish']> {
     const { sidecar } = this.#opened;
-    sidecar.sync.commit(steps, sidecar.loss);
-    const { report, isComplete } = await sidecar.finish();
+    const result = await sidecar.finish(timeoutSeconds === null ? null : Math.min(MAX_TIMER_MS, 1000 * timeoutSeconds));
     this.#phase = 'finished';
-    const { fingerprint, localSteps, rounds, bytesSent, bytesReceived, blockedSeconds } = report;
-    return {
+    this.#log.ended(result);
+    const { fingerprint, localSteps, rounds, bytesSent, bytesReceived, blockedSeconds, model } = result.report;
+    const summary = {
       fingerprint,
-      complete: isComplete,
+      complete: result.isComplete,
       steps: localSteps,
       syncs: rounds,
       bytesSent,
       bytesReceived,
       blockedSeconds,
+      warnings: [...this.#log.warnings],
     };
+    const hasShared = model !== 'own';
+    const buffers = hasShared && sidecar.tensors.hasNewBuffers ? namesOf(sidecar.tensors.layouts.buffers) : [];
+    return { summary, isMain: result.isMain, hasShared, buffers };
   }
 }

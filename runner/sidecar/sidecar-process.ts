@@ -8,22 +8,33 @@ import { setFlagsFromString } from 'node:v8';
 import { check } from '../../scenarios/check.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { printable } from '../../src/support/printable.ts';
-import { type FailureResponse, requestSchema } from './messages.ts';
+import { systemClock } from '../../src/support/system-clock.ts';
+import { LoopLog } from './loop-log.ts';
+import { type FailureResponse, HEARTBEAT, requestSchema } from './messages.ts';
 import { Session } from './session.ts';
 
-/** Time for the other side of a failed handshake to ask for this peer's tensors, so that both can name the difference. */
+/** Time for the other side of a failed handshake to ask for this peer's description, so that both can name the difference. */
 const LINGER_MS = 500;
+/** Well below any timeout of a process group, whose other ranks wait while rank 0 waits for this process. */
+const HEARTBEAT_MS = 1_000;
 
 let session: Session | null = null;
 let isExiting = false;
+/** The time at which the pending request arrived, or null if there is none. */
+let pendingSinceMs: number | null = null;
 
 /** Messages name the flags of `murmur peer`. A loop passes options of the same names instead. */
 function withoutFlags(text: string): string {
   return text.replace(/(?<=^| )--(?=(listen|announce|join|key|allow|state|shard)\b)/g, '');
 }
 
-function notify(line: string): void {
-  process.stderr.write(`${printable(withoutFlags(line))}\n`);
+const log = new LoopLog(systemClock, (level, line) => {
+  process.stderr.write(`${level}: ${printable(withoutFlags(line))}\n`);
+});
+
+function sendHeartbeat(): void {
+  if (pendingSinceMs === null || systemClock.nowMs() - pendingSinceMs < HEARTBEAT_MS) return;
+  process.stdout.write(`${JSON.stringify(HEARTBEAT)}\n`);
 }
 
 async function respond(line: string): Promise<object> {
@@ -33,7 +44,8 @@ async function respond(line: string): Promise<object> {
   };
   const request = check(requestSchema, JSON.parse(line), naming);
   if (request.op !== 'open') return session!.handle(request);
-  session = await Session.open(request, notify);
+  if (request.inGroup) setInterval(sendHeartbeat, HEARTBEAT_MS);
+  session = await Session.open(request, log);
   return session.opening;
 }
 
@@ -58,10 +70,13 @@ function failureResponse(error: unknown): FailureResponse {
 
 async function serve(line: string): Promise<void> {
   if (isExiting) return;
+  pendingSinceMs = systemClock.nowMs();
   try {
     process.stdout.write(`${JSON.stringify(await respond(line))}\n`);
+    pendingSinceMs = null;
   } catch (error) {
-    if (isFailure(error, 'TENSORS_DIFFER')) await new Promise((resolve) => setTimeout(resolve, LINGER_MS));
+    const isMismatch = isFailure(error, 'TENSORS_DIFFER') || (isFailure(error, 'CONFIG_INVALID') && session !== null);
+    if (isMismatch) await new Promise((resolve) => setTimeout(resolve, LINGER_MS));
     process.stdout.write(`${JSON.stringify(failureResponse(error))}\n`);
     await exit(1);
   }

@@ -61,6 +61,9 @@ export interface ProcessEnd {
   readonly signal: string | null;
 }
 
+/** More than there are, but a log from elsewhere may contain any text. */
+const MAX_WARNING_CODES = 64;
+
 /** The state of one peer, accumulated from its events. */
 export interface PeerMetrics {
   readonly index: number;
@@ -105,6 +108,8 @@ export class RunMetrics implements EventSink {
   /** When the first peer started training and when training was last observed, in milliseconds since the epoch. */
   trainingFromMs: number | null = null;
   trainingToMs: number | null = null;
+  /** The codes of the warnings that any peer has given. */
+  readonly warnings = new Set<string>();
   #finishing = false;
   /** The lowest fraction of other peers' updates that any peer had applied during the run. */
   appliedShareWhileRunning: number | null = null;
@@ -181,6 +186,7 @@ export class RunMetrics implements EventSink {
         peer.trainingToMs = event.atMs;
         break;
       case 'warning':
+        if (this.warnings.size < MAX_WARNING_CODES) this.warnings.add(event.code);
         // The peer has stopped permanently. A simulated peer has no process exit that would show this.
         if (event.code === 'TRAINING_DIVERGED') this.exited(index, { code: null, signal: null });
         if (event.code === 'TARGET_LOST') this.#resume(peer);

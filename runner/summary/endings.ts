@@ -9,7 +9,7 @@ export type PeerEnding = 'finished' | 'left' | 'lost';
 
 /** Returns how a peer's run ended, or null if it is still running or its outcome is unknown. */
 export function endingOf({ report, outlived, exit }: PeerMetrics): PeerEnding | null {
-  if (report !== null) return outlived ? 'left' : 'finished';
+  if (report !== null) return outlived || report.model === 'own' ? 'left' : 'finished';
   return exit === null ? null : 'lost';
 }
 
@@ -23,15 +23,16 @@ export interface Agreement {
  * to lack later updates, so its version vector only counts if it has updates that the other peers lack.
  */
 export function agreement(peers: readonly PeerMetrics[]): Agreement {
-  const ended = peers.flatMap(({ report, outlived }) => (report === null ? [] : { report, outlived }));
+  const ended = peers.flatMap((peer) => (peer.report === null ? [] : { report: peer.report, ending: endingOf(peer) }));
   if (ended.length < Math.min(2, peers.length)) return { vectorsEqual: null, fingerprintsEqual: null };
   const reports = ended.map(({ report }) => report);
   const fullest = reports.reduce((most, report) => (updatesIn(report) > updatesIn(most) ? report : most));
-  const compared = ended.filter(({ report, outlived }) => !outlived || !isWithin(report, fullest));
+  const compared = ended.filter(({ report, ending }) => ending === 'finished' || !isWithin(report, fullest));
   return {
     vectorsEqual: compared.every(({ report }) => updatesIn(report) === updatesIn(fullest) && isWithin(report, fullest)),
     fingerprintsEqual:
-      reports.every(({ fingerprintHolds }) => fingerprintHolds) && equalVectorsHaveEqualFingerprints(reports),
+      reports.every(({ fingerprintHolds, model }) => fingerprintHolds && model !== 'differs') &&
+      equalVectorsHaveEqualFingerprints(reports),
   };
 }
 

@@ -115,6 +115,8 @@ function earlyExitLines({ peers, vectorsEqual }: ExchangeSummary): SummaryLine[]
 function consistencyLines({ peers, vectorsEqual, fingerprintsEqual }: ExchangeSummary): SummaryLine[] {
   if (vectorsEqual === null) return [];
   const finished = peers.filter(({ ending }) => ending === 'finished').length;
+  if (finished === 0 && fingerprintsEqual)
+    return [['shared weights', 'not compared, because no peer finished the run']];
   const equal = finished === peers.length ? 'equal on all peers' : `equal on the ${finished} that stayed to the end`;
   const different = 'DIFFERENT between peers';
   const equalWeights = vectorsEqual ? equal : 'equal on peers that applied the same updates';

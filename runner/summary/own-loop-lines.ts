@@ -1,4 +1,4 @@
-import { formatCount, formatQuantity, formatSeconds } from '../../src/support/format.ts';
+import { formatCount, formatList, formatQuantity, formatSeconds } from '../../src/support/format.ts';
 import { bytesText, exchangeLines, type SummaryLine } from './final-lines.ts';
 import { formatLogged } from './logged-values.ts';
 import type { OwnLoopSummary } from './own-loop-summary.ts';
@@ -28,6 +28,7 @@ export function ownLoopDetailLines(summary: OwnLoopSummary): SummaryLine[] {
   if (summary.converged) lines.push(['steps to target', `${formatCount(summary.samplesToTarget)} of all peers`]);
   lines.push(...exchangeLines(summary));
   if (summary.fingerprint !== null) lines.push(['fingerprint', summary.fingerprint]);
+  if (summary.warnings.length > 0) lines.push(['warnings', formatList(summary.warnings)]);
   return lines;
 }
 

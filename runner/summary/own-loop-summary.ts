@@ -34,8 +34,10 @@ export interface OwnLoopSummary extends Pick<Summary, SharedKey> {
   readonly logged: Readonly<Record<string, Spread>>;
   /** The entry of `logged` that the target names. */
   readonly finalScore: Spread | null;
-  /** The fingerprint of the final weights, if all peers that sent a final report have the same one. */
+  /** The fingerprint of the final weights, if all peers that finished have the same one. */
   readonly fingerprint: string | null;
+  /** The codes of the warnings that any peer has given, such as `SAME_BATCHES`. */
+  readonly warnings: readonly string[];
 }
 
 export interface OwnLoopResults {
@@ -54,7 +56,9 @@ export function summarizeOwnLoop({ run, digest, metrics, target, reached }: OwnL
     atMs === null || trainingFromMs === null ? null : Math.max(0, atMs - trainingFromMs) / 1000;
   const lastValues = (name: string) =>
     spread(peersLogging(metrics, name).map(({ logged }) => logged.get(name)!.last.score));
-  const fingerprints = [...new Set(peers.flatMap(({ report }) => report?.fingerprint ?? []))];
+  const fingerprints = [
+    ...new Set(peers.flatMap(({ report }) => (report === null || report.model === 'own' ? [] : report.fingerprint))),
+  ];
   return {
     scenario: run.name,
     manifest: digest,
@@ -71,6 +75,7 @@ export function summarizeOwnLoop({ run, digest, metrics, target, reached }: OwnL
     bytes: { ...byteTotals(metrics, run.peers, () => run.parameters), sentToTarget: reached?.swarmBytesSent ?? null },
     ...agreement(peers),
     fingerprint: fingerprints.length === 1 ? fingerprints[0]! : null,
+    warnings: [...metrics.warnings].sort(),
     peers: peers.map((peer) => peerSummary(peer, metrics)),
   };
 }

@@ -15,7 +15,7 @@ const built: typeof import('../../api/swarm.ts') = await import(
 const workplace = new Workplace();
 
 async function join(options: JoinOptions): Promise<Swarm> {
-  const swarm = await built.joinSwarm({ listen: '127.0.0.1:0', onWarning: () => {}, ...options });
+  const swarm = await built.joinSwarm({ listen: '127.0.0.1:0', onWarning: () => {}, onInfo: () => {}, ...options });
   onTestFinished(() => swarm.leave());
   return swarm;
 }
@@ -153,4 +153,66 @@ test('a step that is not awaited is an error', async () => {
   const first = swarm.step().catch(() => {});
   expect(await errorOf(swarm.step())).toMatch(/await each call of step/);
   await first;
+});
+
+test('a change without a step is kept, and so is a tensor that the loop has replaced', async () => {
+  const models = [0, 1].map(() => ({ w: new Float32Array(64) }));
+  const swarms = await pair({ tensors: models[0], optimizer: 'adaptive' }, { tensors: models[1] });
+  for (const [shard, model] of models.entries()) model.w = new Float32Array(64).fill(1 + 2 * shard);
+  const summaries = await Promise.all(swarms.map((swarm) => swarm.finish()));
+  expect(summaries).toMatchObject(Array(2).fill({ complete: true, warnings: ['STEPS_UNCOUNTED'] }));
+  expect(models[1]!.w).toEqual(models[0]!.w);
+  expect(models[0]!.w[7]).toBeCloseTo(2, 2);
+});
+
+test('a variable that is unfrozen and trained is refused, and keeps its values', async () => {
+  const frozen = tf.variable(tf.scalar(5), false);
+  const swarm = await join({ tensors: { w: new Float32Array(4), frozen } });
+  frozen.trainable = true;
+  frozen.assign(tf.scalar(6));
+  expect(await errorOf(swarm.finish())).toMatch(/^CONFIG_INVALID model: frozen was frozen when this peer joined/);
+  expect(frozen.arraySync()).toBe(6);
+});
+
+test('a loop that restores its own copy of the weights is refused, and the swarm keeps its model', async () => {
+  const [trained, late] = [new Float32Array(64).fill(1), new Float32Array(64)];
+  const first = await join({ tensors: { w: trained } });
+  const second = await join({ tensors: { w: late }, join: first.addresses, peers: 2 });
+  late.fill(0);
+  expect(await errorOf(second.step())).toMatch(/would undo the training of other peers/);
+  await first.finish();
+  expect(trained).toEqual(new Float32Array(64).fill(1));
+});
+
+test('stop ends fit on the other peer, which keeps its own batch norm statistics', async () => {
+  const models = [0, 1].map(() => {
+    const model = sequential({ layers: [layers.batchNormalization({ inputShape: [1] })] });
+    model.compile({ optimizer: 'sgd', loss: 'meanSquaredError' });
+    return model;
+  });
+  const local = { broadcastBuffers: false };
+  const [stopping, fitting] = await pair({ model: models[0], ...local }, { model: models[1], ...local });
+  await stopping!.stop();
+  const x = tf.tensor2d([[4], [6]]);
+  await models[1]!.fit(x, x, { epochs: 10 ** 6, verbose: 0, callbacks: fitting!.callback() });
+  const summaries = await Promise.all([stopping!.finish(), fitting!.finish()]);
+  expect(summaries).toMatchObject([{ complete: true }, { complete: true }]);
+  expect([stopping!.isMain, fitting!.isMain, fitting!.done]).toEqual([true, false, true]);
+  const means = models.map((model) => model.getWeights()[2]!.dataSync()[0]);
+  expect(means[0]).toBe(0);
+  expect(means[1]).toBeGreaterThan(0);
+});
+
+test('a second join with the same weights replaces the first, and both report what they do', async () => {
+  const lines: string[] = [];
+  const options = { ...small(), listen: `127.0.0.1:${await freePort()}`, onInfo: (line: string) => lines.push(line) };
+  const first = await join(options);
+  await (await join({ ...options, name: 'again' })).finish({ timeout: 60 });
+  expect(await errorOf(first.step())).toMatch(/has left the swarm/);
+  expect(lines).toEqual([
+    "joined as shard 0 of 1, training alone; starting at step 0 with this peer's weights",
+    expect.stringMatching(/^left after 0 steps/),
+    expect.stringMatching(/^joined "again" as shard 0 of 1/),
+    expect.stringMatching(/^finished 0 steps in .*; shared model [0-9a-f]{16}$/),
+  ]);
 });

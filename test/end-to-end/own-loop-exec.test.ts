@@ -30,11 +30,19 @@ test('murmur exec trains copies of a script to equal weights, and murmur report 
   const ran = await workplace.run('exec', '--peers', '2', '--target', 'loss=0.5', '--', process.execPath, 'train.mjs');
   expect(ran).toMatchObject({ status: 0, stdout: expect.stringContaining('[1] trained shard 1') });
   expect(ran.stdout).toMatch(/shared weights +equal on all peers/);
+  expect(ran.stdout).toMatch(/warnings +SAME_BATCHES/);
   const folder = /(runs\S+)report\.html/.exec(ran.stdout)![1]!;
   const summary = JSON.parse(await readFile(workplace.path(`${folder}summary.json`), 'utf8'));
   expect(summary).toMatchObject({ converged: true, backend: 'typescript', peers: [{ samples: 40 }, { samples: 40 }] });
   const reported = await workplace.run('report', `${folder}events.jsonl`, '--target', 'loss=0.5', '--json');
   expect(JSON.parse(reported.stdout)).toEqual(summary);
+});
+
+test('murmur exec fails if the copies never finish, because their models differ', async () => {
+  await workplace.write('unfinished.mjs', script('', 'process.exit();'));
+  const ran = await workplace.run('exec', '--peers', '2', '--', process.execPath, 'unfinished.mjs');
+  expect(ran).toMatchObject({ status: 1, stderr: expect.stringContaining('call swarm.finish()') });
+  expect(ran.stdout).not.toContain('equal on all peers');
 });
 
 test('the metrics port of a training loop serves Prometheus and murmur watch', async () => {

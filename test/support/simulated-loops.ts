@@ -23,6 +23,9 @@ export interface LoopInit {
   readonly shard: number;
   /** The name of the peer to join. */
   readonly join?: string;
+  readonly name?: string;
+  readonly script?: string;
+  readonly optimizer?: 'linear' | 'adaptive';
   readonly size?: number;
   /** The value of every initial weight and constant. Defaults to the shard. */
   readonly initial?: number;
@@ -83,16 +86,20 @@ export class SimulatedLoop {
   readonly events: PeerEvent[] = [];
   readonly #world: LoopWorld;
   readonly #name: string;
+  readonly #tensors: readonly ModelTensor[];
+  readonly #optimizer: 'linear' | 'adaptive';
   #unsyncedSteps = 0;
   #next = { steps: 1, waits: false };
 
   constructor(world: LoopWorld, name: string, init: LoopInit) {
     const { peers, shard, size = 64, initial = shard, precision = 'float32' } = init;
-    const model = modelLayoutOf([
+    this.#optimizer = init.optimizer ?? 'linear';
+    this.#tensors = [
       { name: 'weight', shape: [size], role: 'trainable', precision, probe: [] },
       { name: 'count', shape: [1], role: 'buffer', precision: 'integer', probe: [] },
       { name: 'frozen', shape: [1], role: 'frozen', precision: 'float32', probe: [initial + 1] },
-    ]);
+    ];
+    const model = modelLayoutOf(this.#tensors);
     const { clock, disk, hub, loops } = world;
     const incarnation = BigInt(loops.length + 1);
     let origins = 0n;
@@ -102,11 +109,12 @@ export class SimulatedLoop {
     this.sidecar = new Sidecar(
       { network: hub.network(name), clock, disk, createSpool: () => new MemorySpool() },
       {
-        config: sidecarConfigOf(model, peers),
+        config: sidecarConfigOf(model, peers, init.name ?? null),
         model,
         run: { name: 'test', peers, parameters: size },
         framework: 'test',
-        optimizer: 'linear',
+        names: { name: init.name ?? null, script: init.script ?? 'test' },
+        broadcastsBuffers: true,
         shard: new OwnShard(shard),
         identity: new Identity(name, () => 1000n * incarnation + origins++),
         join: init.join === undefined ? [] : [`/simulated/${init.join}`],
@@ -143,11 +151,11 @@ export class SimulatedLoop {
     this.#download((offset, count) => this.sidecar.sync.download(offset, count));
   }
 
-  async train(steps: number): Promise<void> {
-    const { weights } = this;
+  /** Takes steps toward the target, or calls `update` for each step instead. */
+  async train(steps: number, update = () => this.#descend()): Promise<void> {
     for (let step = 0; step < steps; step++) {
       await this.#world.pass(STEP_MS);
-      for (let i = 0; i < weights.length; i++) weights[i]! += 0.2 * (SimulatedLoop.targetAt(i) - weights[i]!);
+      update();
       this.buffer[0]!++;
       if (++this.#unsyncedSteps < this.#next.steps) continue;
       await this.#sync();
@@ -155,13 +163,13 @@ export class SimulatedLoop {
   }
 
   /** Trains for some more steps, finishes, and exits. */
-  async finish(steps = 0): Promise<SidecarResult> {
+  async finish(steps = 0, timeoutMs: number | null = null): Promise<SidecarResult> {
     await this.train(steps);
+    this.sidecar.end(this.#unsyncedSteps, this.#tensors.slice(1), new Set(['count']));
     this.#store('buffers', this.buffer);
     this.#upload();
-    this.#commit();
-    const result = await this.sidecar.finish();
-    this.#download((offset, count) => this.sidecar.weights.shared(offset, count));
+    const result = await this.sidecar.finish(timeoutMs);
+    if (result.report.model !== 'own') this.#download((offset, count) => this.sidecar.weights.shared(offset, count));
     this.buffer[0] = this.#load('buffers');
     await this.sidecar.stop();
     return result;
@@ -170,6 +178,11 @@ export class SimulatedLoop {
   async crash(): Promise<void> {
     this.#world.hub.cut(this.#name);
     await this.sidecar.stop();
+  }
+
+  #descend(): void {
+    const { weights } = this;
+    for (let i = 0; i < weights.length; i++) weights[i]! += 0.2 * (SimulatedLoop.targetAt(i) - weights[i]!);
   }
 
   async #sync(): Promise<void> {
@@ -195,7 +208,7 @@ export class SimulatedLoop {
   #commit(): number {
     const steps = this.#unsyncedSteps;
     this.sidecar.check();
-    this.sidecar.sync.commit(steps, 0);
+    this.sidecar.sync.commit({ steps, optimizer: this.#optimizer, gradient: [] }, 0);
     this.#unsyncedSteps = 0;
     return steps;
   }

@@ -1,12 +1,15 @@
 """Train one PyTorch model on many machines with no server.
 
-    with murmuration.join(model, optimizer) as swarm:
-        ...  # your training loop, on shard `swarm.shard` of `swarm.peers`
+    swarm = murmuration.join(model, optimizer, loader=train_loader)
+    ...  # your training loop
+    swarm.finish()
 
-For the Hugging Face `Trainer`, see `murmuration.transformers.SwarmCallback`.
+For the Hugging Face `Trainer` and for Lightning, see `SwarmCallback` in `murmuration.transformers` and
+`murmuration.lightning`.
 """
 
 from ._errors import MurmurationError
-from ._swarm import Summary, Swarm, join
+from ._join import join
+from ._swarm import Summary, Swarm
 
 __all__ = ["MurmurationError", "Summary", "Swarm", "join"]

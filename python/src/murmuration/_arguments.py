@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import datetime
 import math
 import numbers
 import operator
@@ -19,19 +20,20 @@ MAX_SCORE_NAME_BYTES = 128
 
 def options_of(**given: object) -> dict[str, Any]:
     """Returns the options of `join` that are set. Raises `TypeError` if one has the wrong type."""
-    options = {}
-    for name, value in given.items():
-        if value is None:
-            continue
-        convert, expected = _OPTIONS[name]
-        try:
-            options[name] = convert(value)
-        except TypeError:
-            # An invitation is a secret.
-            got = type(value).__name__ if name == "invite" else repr(value)
-            raise TypeError(f"{name} must be {expected}, but got {got}") from None
+    options = {name: checked(name, value) for name, value in given.items() if value is not None}
     # An empty list of addresses must not hide those in the environment.
     return {name: value for name, value in options.items() if value != []}
+
+
+def checked(name: str, value: object) -> Any:
+    """Converts one argument. Raises `TypeError` if it has the wrong type."""
+    convert, expected = _OPTIONS[name]
+    try:
+        return convert(value)
+    except TypeError:
+        # An invitation is a secret.
+        got = type(value).__name__ if name == "invite" else repr(value)
+        raise TypeError(f"{name} must be {expected}, but got {got}") from None
 
 
 def score_batches(values: Mapping[str, Any]) -> Iterator[dict[str, float]]:
@@ -74,12 +76,22 @@ def _finite(value: Any) -> float:
     return float(value)
 
 
+def _seconds(value: Any) -> float | None:
+    if isinstance(value, datetime.timedelta):
+        value = value.total_seconds()
+    if not isinstance(value, numbers.Real) or not float(value) >= 0:
+        raise TypeError
+    return float(value) if math.isfinite(value) else None
+
+
 _OPTIONS: dict[str, tuple[Callable[[Any], object], str]] = {
-    **dict.fromkeys(["peers", "shard", "metrics"], (operator.index, "an integer")),
+    **dict.fromkeys(["peers", "shard", "metrics", "seed"], (operator.index, "an integer")),
     **dict.fromkeys(
         ["listen", "announce", "join", "relay"], (_addresses, "a string such as 'node0:4001', or a list of them")
     ),
     **dict.fromkeys(["key", "allow", "state", "events"], (os.fsdecode, "a path")),
+    "name": (str.__str__, "a string"),
+    "timeout": (_seconds, "a number of seconds that is not negative"),
     "invite": (os.fsdecode, "a string or a path"),
     "budget": (_finite, "a finite number of bytes per second"),
 }

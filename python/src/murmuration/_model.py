@@ -12,6 +12,7 @@ from torch import Tensor, nn
 from torch.optim import Optimizer
 
 from ._errors import MurmurationError
+from ._samples import checksum
 
 PROBE_VALUES = 8
 PRECISIONS = {torch.bfloat16: "bfloat16", torch.float16: "float16"}
@@ -38,6 +39,11 @@ class ModelTensor:
         data: Tensor = (self.tensor if self.owner is None else getattr(*self.owner)).data
         return torch.view_as_real(data) if data.is_complex() else data
 
+    @property
+    def format(self) -> tuple[torch.Size, torch.dtype]:
+        data = self.data
+        return data.shape, data.dtype
+
     def describe(self) -> dict[str, Any]:
         data = self.data
         is_float = data.is_floating_point()
@@ -46,29 +52,37 @@ class ModelTensor:
             "role": self.role,
             "shape": [*data.shape] if is_float else [*data.shape, 2],
             "precision": PRECISIONS.get(data.dtype, "float32") if is_float else "integer",
-            "probe": _probe(data) if is_float and self.role != "trainable" else [],
+            "probe": [] if self.role == "trainable" else _probe(data) if is_float else [checksum(data)],
         }
 
 
-def tensors_of(model: nn.Module, optimizers: Sequence[Optimizer]) -> list[ModelTensor]:
-    """Lists the parameters and persistent buffers of a model, and any other parameters that its optimizers update."""
+def tensors_of(model: nn.Module) -> list[ModelTensor]:
+    """Lists the parameters and persistent buffers of a model."""
     _refuse_sharding([*model.modules(), *model.parameters()])
     found: dict[int, ModelTensor] = {}
     for each in _module_tensors(model, ""):
         # Tied weights are one tensor, known by the first of their names in alphabetical order.
         if id(each.tensor) not in found or each.name < found[id(each.tensor)].name:
             found[id(each.tensor)] = each
-    optimized = [parameter for each in optimizers for group in each.param_groups for parameter in group["params"]]
-    if not any(id(parameter) in found for parameter in optimized):
-        raise _invalid("optimizer: it updates no parameter of the model; create it from model.parameters()")
-    extra = [parameter for parameter in optimized if id(parameter) not in found and parameter.requires_grad]
-    for index, parameter in enumerate(extra):
-        found[id(parameter)] = ModelTensor(f"optimizer.{index}", "trainable", parameter)
     for each in found.values():
         if nn.parameter.is_lazy(each.tensor) or (each.tensor.is_meta and each.role == "trainable"):
             raise _invalid(f"model: {each.name} has no values yet; initialize the model before joining")
     # Offloaded, sparse and quantized tensors are never trained here, and each peer keeps its own.
     return [each for each in found.values() if each.role == "trainable" or _is_plain(each)]
+
+
+def extra_tensors(tensors: Sequence[ModelTensor], optimizers: Sequence[Optimizer]) -> list[ModelTensor]:
+    """Lists the parameters that the optimizers update besides those of the model, such as a loss's temperature."""
+    known = {id(each.tensor) for each in tensors}
+    optimized = {id(parameter): parameter for each in optimizers for parameter in parameters_of(each)}
+    if optimizers and known.isdisjoint(optimized):
+        raise _invalid("optimizer: it updates no parameter of the model; create it from model.parameters()")
+    extra = [parameter for key, parameter in optimized.items() if key not in known and parameter.requires_grad]
+    return [ModelTensor(f"optimizer.{index}", "trainable", parameter) for index, parameter in enumerate(extra)]
+
+
+def parameters_of(optimizer: Optimizer) -> list[Tensor]:
+    return [parameter for group in optimizer.param_groups for parameter in group["params"]]
 
 
 def _module_tensors(module: nn.Module, prefix: str) -> Iterator[ModelTensor]:

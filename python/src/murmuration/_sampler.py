@@ -1,52 +1,158 @@
-"""Gives each peer different samples from a data loader that is the same on all peers."""
+"""Deals the indices of a sampler that is the same on all peers to those peers."""
 
 from __future__ import annotations
 
+import contextlib
 import itertools
+import random
+import sys
 from collections.abc import Iterator
 from typing import Any
 
-from torch.utils.data import BatchSampler, Sampler
+import torch
+from torch.utils.data import Sampler
+
+# A custom sampler runs this far ahead, so that switching the random state costs little.
+BLOCK_INDICES = 1024
 
 
-class ShardSampler(Sampler[int]):
-    """Deals the indices of another sampler to the peers in turn, as `DistributedSampler` deals them to ranks.
+class ShardSampler(Sampler[Any]):
+    """Yields one peer's share of another sampler, as `DistributedSampler` does for a rank, but without padding.
 
-    The `Trainer` plans its steps before the number of peers is known, so the length has to stay the same. An epoch
-    therefore makes `peers` passes over the sampler, and takes a different share of each.
+    Each iteration is a new epoch. A random sampler is seeded alike on all peers, whatever their own seeds are. The
+    shares of any other rotate.
+
+    Args:
+        unit: The number of consecutive indices that belong together, such as a batch that the sampler has composed.
     """
 
-    def __init__(self, sampler: Any, shard: int, peers: int, skip: int) -> None:
+    def __init__(self, sampler: Any, shard: int, peers: int, seed: int = 0, unit: int = 1) -> None:
         self._sampler = sampler
         self._shard = shard
         self._peers = peers
-        self._skip = skip
+        self._seed = seed
+        self._unit = unit
         self._epoch = 0
 
     def __len__(self) -> int:
-        return len(self._sampler)
+        units, rest = divmod(len(self._sampler), self._unit)
+        own_units = len(range(self._shard, units, self._peers))
+        return own_units * self._unit + (rest if units % self._peers == self._shard else 0)
 
-    def __iter__(self) -> Iterator[int]:
-        epochs, start = divmod(self._skip, len(self))
-        passes = itertools.count((self._epoch + epochs) * self._peers)
-        indices = itertools.chain.from_iterable(map(self._share, passes))
-        return itertools.islice(indices, start, start + len(self))
+    def __iter__(self) -> Iterator[Any]:
+        self._epoch += 1
+        yield from self._share(self._epoch - 1)
 
     def set_epoch(self, epoch: int) -> None:
         self._epoch = epoch
 
-    def _share(self, number: int) -> Iterator[int]:
-        if hasattr(self._sampler, "set_epoch"):
-            self._sampler.set_epoch(number)
-        return itertools.islice(self._sampler, (self._shard + number) % self._peers, None, self._peers)
+    def _share(self, epoch: int) -> Iterator[Any]:
+        units = _length_of(self._sampler) // self._unit
+        for position, index in enumerate(_shared_order(self._sampler, self._seed, epoch)):
+            unit = position // self._unit
+            # Rotating the complete units among themselves keeps the length of each share.
+            if ((unit - epoch) % units if unit < units else unit) % self._peers == self._shard:
+                yield index
 
 
-def shard_loader(loader: Any, shard: int, peers: int, skip: int) -> bool:
-    """Makes a loader yield this peer's share, less its first `skip` samples. Returns False if it has no sampler."""
-    batches = loader.batch_sampler
-    # In a process group, Accelerate wraps the batch sampler to deal its batches to the ranks.
-    batches = getattr(batches, "batch_sampler", batches)
-    if type(batches) is not BatchSampler or not hasattr(batches.sampler, "__len__"):
-        return False
-    batches.sampler = ShardSampler(batches.sampler, shard, peers, skip)
-    return True
+class CyclingShardSampler(ShardSampler):
+    """A `ShardSampler` that keeps the length of the sampler, less its first `skip` indices.
+
+    A trainer plans its steps before the number of peers is known. An epoch therefore makes `peers` passes over the
+    sampler, and takes a different share of each.
+    """
+
+    def __init__(self, sampler: Any, shard: int, peers: int, seed: int = 0, unit: int = 1, skip: int = 0) -> None:
+        super().__init__(sampler, shard, peers, seed, unit if len(sampler) >= unit else 1)
+        self._skip = skip
+
+    def __len__(self) -> int:
+        return len(self._sampler)
+
+    def __iter__(self) -> Iterator[Any]:
+        self._epoch += 1
+        epochs, start = divmod(self._skip, max(1, len(self)))
+        start -= start % self._unit
+        passes = itertools.count((self._epoch - 1 + epochs) * self._peers)
+        yield from itertools.islice(itertools.chain.from_iterable(map(self._share, passes)), start, start + len(self))
+
+    def _share(self, epoch: int) -> Iterator[Any]:
+        # An incomplete unit would shift all that follow it.
+        order = itertools.islice(_shared_order(self._sampler, self._seed, epoch), len(self) - len(self) % self._unit)
+        own = (self._shard + epoch) % self._peers
+        return (index for position, index in enumerate(order) if position // self._unit % self._peers == own)
+
+
+def _length_of(sampler: Any) -> int:
+    """Returns 0 for a sampler without a length."""
+    try:
+        return len(sampler)
+    except (TypeError, NotImplementedError):
+        return 0
+
+
+def _shared_order(sampler: Any, seed: int, epoch: int) -> Iterator[Any]:
+    """Iterates over a sampler in an order that depends only on the seed and the epoch."""
+    number = random.Random(f"{seed}/{epoch}").getrandbits(32)
+    part = sampler
+    while part is not None:
+        if hasattr(part, "set_epoch"):
+            part.set_epoch(epoch)
+        if isinstance(getattr(part, "generator", ...), (torch.Generator, type(None))):
+            part.generator = torch.Generator().manual_seed(number)
+        part = getattr(part, "sampler", None)
+    if isinstance(sampler, (list, tuple, range)) or is_builtin(sampler):
+        yield from sampler
+    else:
+        yield from _with_global_seed(sampler, number)
+
+
+def is_builtin(sampler: object) -> bool:
+    """Returns whether a sampler is one of those of PyTorch or Accelerate that draw single, independent indices."""
+    is_known = type(sampler).__module__.startswith(("torch.utils.data", "accelerate"))
+    return is_known and not hasattr(sampler, "batch_size")
+
+
+def _with_global_seed(sampler: Any, seed: int) -> Iterator[Any]:
+    """Runs a sampler that may draw from the global generators on a state of its own."""
+    with _forked_generators():
+        seed_host_generators(seed)
+        iterator = iter(sampler)
+        states = _generator_states()
+    while True:
+        with _forked_generators():
+            _set_generator_states(states)
+            block = list(itertools.islice(iterator, BLOCK_INDICES))
+            states = _generator_states()
+        yield from block
+        if len(block) < BLOCK_INDICES:
+            return
+
+
+def seed_host_generators(seed: int) -> None:
+    """Seeds the global generators of Python, of PyTorch on the CPU, and of NumPy if it is in use."""
+    random.seed(seed)
+    torch.default_generator.manual_seed(seed)
+    if numpy := sys.modules.get("numpy"):
+        numpy.random.seed(seed)
+
+
+@contextlib.contextmanager
+def _forked_generators() -> Iterator[None]:
+    states = _generator_states()
+    try:
+        yield
+    finally:
+        _set_generator_states(states)
+
+
+def _generator_states() -> tuple[Any, Any, Any]:
+    numpy = sys.modules.get("numpy")
+    return random.getstate(), torch.get_rng_state(), numpy and numpy.random.get_state()
+
+
+def _set_generator_states(states: tuple[Any, Any, Any]) -> None:
+    random.setstate(states[0])
+    torch.set_rng_state(states[1])
+    if states[2] is not None:
+        sys.modules["numpy"].random.set_state(states[2])

@@ -1,27 +1,36 @@
-"""`join`, and the handle that it returns."""
+"""The handle that `join` returns."""
 
 from __future__ import annotations
 
-import os
+import contextlib
+import datetime
+import threading
 import warnings
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from types import TracebackType
-from typing import Any, SupportsFloat, TypedDict
+from typing import Any, SupportsFloat, TypedDict, TypeVar, overload
 
-import torch
 from torch import nn
 from torch.optim import Optimizer
-from torch.optim.lr_scheduler import LRScheduler
+from torch.utils.data import DataLoader, Dataset
 
-from ._arguments import options_of, score_batches
+from . import _live_swarms
+from ._arguments import checked, score_batches
 from ._errors import MurmurationError
 from ._group import Group
-from ._model import ModelTensor, tensors_of
+from ._logging import warn
+from ._overwrite_check import OverwriteCheck
 from ._peer import Peer
-from ._scheduler import advance
+from ._split import split
+from ._step_counter import StepCounter
+from ._tracked_model import TrackedModel
+from ._uncounted_steps import watch_for_uncounted_steps
+from ._weight_copies import WeightCopies
 
-Addresses = str | Sequence[str]
-PathLike = str | os.PathLike[str]
+T = TypeVar("T")
+
+# A loop that checks `done` only once per epoch is still reminded, but one that checks it every few steps is not.
+STEPS_AFTER_DONE = 100
 
 
 class Summary(TypedDict):
@@ -38,77 +47,8 @@ class Summary(TypedDict):
     bytes_received: int
     blocked_seconds: float
     """The total time for which syncs blocked the loop."""
-
-
-def join(
-    model: nn.Module,
-    optimizer: Optimizer | Sequence[Optimizer],
-    peers: int | None = None,
-    listen: Addresses | None = None,
-    join: Addresses = (),
-    key: PathLike | None = None,
-    state: PathLike | None = None,
-    budget: float | None = None,
-    *,
-    scheduler: LRScheduler | None = None,
-    invite: PathLike | None = None,
-    relay: Addresses | None = None,
-    shard: int | None = None,
-    announce: Addresses | None = None,
-    allow: PathLike | None = None,
-    events: PathLike | None = None,
-    metrics: int | None = None,
-) -> Swarm:
-    """Joins a swarm, waits for the other peers, and overwrites the model with the swarm's weights.
-
-    From then on, `optimizer.step()` syncs with the swarm every few steps. An omitted argument comes from the variable
-    `MURMUR_<ARGUMENT>`, which `murmur exec` sets, or else from the ranks of torchrun, Slurm or MPI. Inside a
-    `torch.distributed` group, every rank must call this function, and the group is one peer.
-
-    Args:
-        model: The model. Move it to its device and freeze layers first.
-        optimizer: The optimizer, or several. A step of the last one counts as a step of the loop.
-        peers: The number of peers to wait for, and of data shards. Defaults to that of the swarm, or to 1.
-        listen: Where to listen, as `host:port` or a multiaddr. The first peer defaults to port 4001.
-        join: The addresses of any other peers in the run.
-        key: A key file, which every peer must have. Defaults to the key in the variable `MURMUR_KEY`.
-        state: The folder for the peer's identity, checkpoints and events, from which it resumes after a crash.
-        budget: The limit on the average upload rate, in bytes per second.
-        scheduler: A scheduler that steps once per optimizer step. If this peer joins late, it is advanced to the swarm.
-        invite: The string that `murmur invite` printed, or a file with it. It supplies the addresses, key and `peers`.
-        relay: The addresses of relays, for peers that cannot reach each other. They require a key.
-        shard: This peer's data shard, counted from 0. By default, the peers agree on one each.
-        announce: The addresses that other peers should dial, if they differ from `listen`.
-        allow: A file that lists the allowed peer IDs, one per line.
-        events: The JSON Lines file to append events to, for `murmur report`. Defaults to `events.jsonl` in `state`.
-        metrics: The port on which to serve Prometheus metrics and `murmur watch`.
-
-    Raises:
-        MurmurationError: If the model is not supported, or the peer cannot start or join.
-        TypeError: If an argument has the wrong type.
-    """
-    options = options_of(
-        peers=peers,
-        shard=shard,
-        listen=listen,
-        announce=announce,
-        join=join,
-        relay=relay,
-        invite=invite,
-        key=key,
-        allow=allow,
-        state=state,
-        budget=budget,
-        events=events,
-        metrics=metrics,
-    )
-    if not isinstance(model, nn.Module):
-        raise TypeError(f"model must be a torch.nn.Module, but got {type(model).__name__}")
-    optimizers = list(optimizer) if isinstance(optimizer, Sequence) else [optimizer]
-    swarm = Swarm(model, [_unwrap(each) for each in optimizers], options)
-    if scheduler is not None:
-        advance(scheduler, swarm.steps)
-    return swarm
+    warnings: list[str]
+    """The codes of the warnings that the peer has given, such as `SAME_BATCHES`."""
 
 
 class Swarm:
@@ -122,23 +62,64 @@ class Swarm:
     """The number of optimizer steps so far. A peer that joins late or restarts begins at the swarm's count."""
     addresses: list[str]
     """The multiaddrs that other peers can pass as `join`."""
+    done: bool
+    """Whether any peer has called `stop`. End the loop and finish once it is true."""
+    is_main: bool
+    """True in the one process that should save: on shard 0, or after `finish` on the lowest shard that finished."""
 
-    def __init__(self, model: nn.Module, optimizers: Sequence[Optimizer], options: dict[str, Any]) -> None:
-        self._tensors = tensors_of(model, optimizers)
-        self._trainable = [each for each in self._tensors if each.role == "trainable"]
-        self._frozen = [each for each in self._tensors if each.role == "frozen" and each.tensor.grad is None]
+    def __init__(
+        self, model: nn.Module, optimizers: Sequence[Optimizer], options: dict[str, Any], broadcast_buffers: bool
+    ) -> None:
+        self._model = TrackedModel(model, optimizers, broadcast_buffers)
+        self._copies = WeightCopies(self._model, optimizers)
+        self._overwrites = OverwriteCheck(self._model)
+        self._counter = StepCounter(self._model, optimizers, self._copies.watch, self._count)
         self._group = Group()
-        self._summary: Summary | None = None
-        self._has_left = False
-        self._unsynced_steps = 0
-        self._hook = optimizers[-1].register_step_post_hook(lambda *_: self._after_step())
         self._peer: Peer | None = None
-        is_linear = all(isinstance(each, (torch.optim.SGD, torch.optim.ASGD)) for each in optimizers)
-        kind = "linear" if is_linear else "adaptive"
-        joined = self._call(lambda peer: peer.join(options, kind, self._group.is_distributed), self._tensors)
+        self._summary: Summary | None = None
+        self.peers = 1
+        self._unsynced_steps = 0
+        self._steps_after_done = 0
+        self._is_busy = self._is_stop_pending = self._has_left = False
+        self._ended = threading.Event()
+        # Runs when the peer has left. The callbacks release their output folders with it.
+        self._cleanup = contextlib.ExitStack()
+        _live_swarms.replace(self, self._model, options)
+        with self._requesting(), self._overwrites.syncing(), self._copies.following():
+            joined = self._lead(lambda peer: peer.join(options, broadcast_buffers, self._group.is_distributed))
+            self._group.broadcast(list(self._model.tensors.values()))
         self.shard, self.peers, self.steps = joined["shard"], joined["peers"], joined["step"]
-        self.addresses = joined["addresses"]
+        self.addresses, self.done = joined["addresses"], joined["done"]
+        self.is_main = self.shard == 0 and self._group.is_leader
         self._next_sync: dict[str, Any] = joined["next"]
+        self._counter.start()
+        if self._group.is_leader:
+            watch_for_uncounted_steps(self._model, lambda: self.steps, self._ended)
+
+    @overload
+    def split(self, data: DataLoader[T], seed: int = 0) -> DataLoader[T]: ...
+    @overload
+    def split(self, data: Dataset[T] | Iterable[T], seed: int = 0) -> Any: ...
+    def split(self, data: Any, seed: int = 0) -> Any:
+        """Returns this peer's share of data that all peers have. Each iteration over it is an epoch, with a new share.
+
+        Args:
+            data: A `DataLoader`, a map-style or iterable dataset, a sequence, or any other iterable. A loader keeps its
+                settings and shuffles only if it did before. Other data is shuffled if it can be indexed.
+            seed: The seed of the shuffle, which must be the same on all peers.
+        """
+        return split(data, self.shard, self.peers, checked("seed", seed))
+
+    def step(self) -> None:
+        """Counts a step of a loop that changes the weights without `optimizer.step()`, such as a CUDA graph's replay.
+
+        From the first call on, optimizer steps no longer count, so a loop with both counts each step once.
+        """
+        self._require_member()
+        is_counted = self._counter.has_counted and not self._counter.is_manual
+        self._counter.is_manual = True
+        if not is_counted:
+            self._count(1)
 
     def log(self, /, **values: SupportsFloat) -> None:
         """Records scores for the events, the metrics and the report. Anything but a finite number is skipped."""
@@ -148,36 +129,36 @@ class Swarm:
         if self._peer is None:
             return
         batches = list(score_batches(values))
-        try:
+        with self._requesting():
             for scores in batches:
                 self._peer.sidecar.request("log", steps=self._unsynced_steps, values=scores)
-        except BaseException:
-            self.leave()
-            raise
 
-    def finish(self) -> Summary:
-        """Waits until all peers have finished, and overwrites the model with the final one, which is equal on all."""
-        if self._summary is None:
-            changed = [each for each in self._tensors if each.role != "frozen"]
-            result = self._call(lambda peer: peer.finish(self._unsynced_steps), changed)
-            self.leave()
-            self._summary = Summary(
-                fingerprint=result["fingerprint"],
-                complete=result["complete"],
-                steps=result["steps"],
-                syncs=result["syncs"],
-                bytes_sent=result["bytesSent"],
-                bytes_received=result["bytesReceived"],
-                blocked_seconds=result["blockedSeconds"],
-            )
-        return self._summary
+    def stop(self) -> None:
+        """Ends the run for all peers: `done` becomes true here at once, and on the others at their next sync."""
+        self.done = self._is_stop_pending = True
+        # A signal handler may call this in the middle of a sync, which then sends the request when it ends.
+        if not self._is_busy and not self._ended.is_set():
+            with self._requesting():
+                pass
+
+    def finish(self, timeout: float | datetime.timedelta | None = None) -> Summary:
+        """Waits until all peers have finished, and overwrites the model with the final one, which is equal on all.
+
+        Args:
+            timeout: Seconds to wait. After that, the peer leaves, the model stays as it is, and `complete` is false.
+        """
+        summary = self._finish(None if timeout is None else checked("timeout", timeout))
+        self.leave()
+        return summary
 
     def leave(self) -> None:
         """Leaves the swarm without waiting for the others, which keep training. The model stays as it is."""
         self._has_left = True
-        self._hook.remove()
+        self._end_training()
         if self._peer is not None:
             self._peer.sidecar.close()
+        self._cleanup.close()
+        _live_swarms.unregister(self)
 
     def __enter__(self) -> Swarm:
         return self
@@ -190,47 +171,88 @@ class Swarm:
         else:
             self.leave()
 
-    def _after_step(self) -> None:
-        self.steps += 1
-        self._unsynced_steps += 1
-        if self._unsynced_steps < self._next_sync["steps"]:
-            return
-        self._require_frozen()
-        waits = self._next_sync["waits"]
-        self._next_sync = self._call(lambda peer: peer.sync(self._unsynced_steps, waits), self._trainable)["next"]
+    def _count(self, steps: int) -> None:
+        self.steps += steps
+        self._unsynced_steps += steps
+        is_due = self._unsynced_steps >= self._next_sync["steps"]
+        with self._requesting():
+            if is_due or self._unsynced_steps == steps:
+                self._model.refresh(is_last=False)
+                self._overwrites.check()
+            if is_due:
+                self._sync()
+        self._steps_after_done += self.done
+        if self._steps_after_done == STEPS_AFTER_DONE:
+            warn("a peer has stopped the run and is waiting for this one; end the loop once swarm.done is true")
+
+    def _sync(self) -> None:
+        steps, waits, kind = self._unsynced_steps, self._next_sync["waits"], self._counter.take_kind()
+        with self._overwrites.syncing(), self._copies.following():
+            response = self._lead(lambda peer: peer.sync(steps, waits, kind))
+            self._group.broadcast(self._model.trainable)
+        self._next_sync = response["next"]
+        self.done = self.done or response["done"]
         self._unsynced_steps = 0
 
-    def _call(self, action: Callable[[Peer], dict[str, Any]], changed: Sequence[ModelTensor]) -> dict[str, Any]:
-        """Runs a request on the group's peer. Any exception, even Ctrl-C, makes the peer leave."""
+    def _finish(self, timeout: float | None) -> Summary:
+        """Like `finish`, but the peer still accepts scores until it leaves."""
+        if self._summary is not None:
+            return self._summary
+        with self._requesting():
+            self._end_training()
+            self._model.refresh(is_last=True)
+            self._overwrites.check()
+            with self._copies.averaged(), self._copies.following():
+                result = self._lead(lambda peer: peer.finish(self._unsynced_steps, timeout))
+                self._group.broadcast([*self._model.trainable, *self._model.named(result["buffers"])])
+        self._unsynced_steps = 0
+        self.is_main = result["isMain"] and self._group.is_leader
+        summary = result["summary"]
+        self._summary = Summary(
+            fingerprint=summary["fingerprint"],
+            complete=summary["complete"],
+            steps=summary["steps"],
+            syncs=summary["syncs"],
+            bytes_sent=summary["bytesSent"],
+            bytes_received=summary["bytesReceived"],
+            blocked_seconds=summary["blockedSeconds"],
+            warnings=summary["warnings"],
+        )
+        return self._summary
+
+    def _end_training(self) -> None:
+        self._counter.stop()
+        self._ended.set()
+
+    def _require_member(self) -> None:
         if self._has_left:
             raise MurmurationError("CONFIG_INVALID", "swarm: this peer has left the swarm; join again to continue")
 
-        def on_leader() -> dict[str, Any]:
-            self._peer = self._peer or Peer(self._tensors)
-            return action(self._peer)
-
+    @contextlib.contextmanager
+    def _requesting(self) -> Iterator[None]:
+        """Encloses every use of the peer process. Any exception, even Ctrl-C, makes the peer leave."""
+        self._require_member()
+        self._is_busy = True
         try:
-            return self._group.lead(on_leader, changed)
+            yield
+            if self._is_stop_pending and self._peer is not None:
+                self._is_stop_pending = False
+                self._peer.sidecar.request("stop")
         except BaseException:
             self.leave()
             raise
+        finally:
+            self._is_busy = False
 
-    def _require_frozen(self) -> None:
-        for each in self._frozen:
-            if each.tensor.grad is not None:
-                self.leave()
-                raise MurmurationError(
-                    "CONFIG_INVALID",
-                    f"model: {each.name} was frozen when this peer joined, but is being trained now; "
-                    "finish and join again after unfreezing layers",
-                )
+    def _lead(self, action: Callable[[Peer], dict[str, Any]]) -> dict[str, Any]:
+        """Runs an action on the group's peer, and returns its result on every rank."""
 
+        def on_leader() -> dict[str, Any]:
+            peer = self._peer = self._peer or Peer(self._model)
+            peer.sidecar.on_heartbeat = self._group.keep_waiting
+            try:
+                return action(peer)
+            finally:
+                peer.sidecar.on_heartbeat = None
 
-def _unwrap(optimizer: Optimizer) -> Optimizer:
-    """Accelerate and Lightning wrap an optimizer in a class that does not run step hooks."""
-    inner = getattr(optimizer, "optimizer", None)
-    if isinstance(inner, Optimizer):
-        return _unwrap(inner)
-    if not isinstance(optimizer, Optimizer):
-        raise TypeError(f"optimizer must be a torch.optim.Optimizer, but got {type(optimizer).__name__}")
-    return optimizer
+        return self._group.lead(on_leader)

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import math
 import mmap
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 import torch
@@ -12,6 +12,55 @@ from torch import Tensor
 
 from ._model import ModelTensor
 from ._sidecar import Sidecar
+from ._views import views
+
+
+@dataclass(frozen=True)
+class _Floats:
+    """A view of a floating-point tensor, which moves as float32."""
+
+    view: Tensor
+
+    @property
+    def size(self) -> int:
+        return self.view.numel()
+
+    def read(self, into: Tensor) -> None:
+        into.view(self.view.shape).copy_(self.view)
+
+    def write(self, words: Tensor) -> None:
+        self.view.copy_(words.view(self.view.shape))
+
+
+@dataclass(frozen=True)
+class _Integers:
+    """A range of the words of an integer tensor, which moves as int64. The range may begin or end within an element."""
+
+    tensor: Tensor
+    start: int
+    size: int
+
+    def read(self, into: Tensor) -> None:
+        into.copy_(self._words(self._widened()))
+
+    def write(self, words: Tensor) -> None:
+        widened = self._widened()
+        self._words(widened).copy_(words)
+        parts = self._views()
+        for view, values in zip(parts, torch.split(widened, [each.numel() for each in parts]), strict=True):
+            view.copy_(values.view(view.shape))
+
+    def _views(self) -> list[Tensor]:
+        return list(views(self.tensor, self.start // 2, (self.start + self.size + 1) // 2))
+
+    def _widened(self) -> Tensor:
+        return torch.cat([view.reshape(-1).to("cpu", torch.int64) for view in self._views()])
+
+    def _words(self, widened: Tensor) -> Tensor:
+        return widened.view(torch.float32)[self.start % 2 :][: self.size]
+
+
+_Piece = _Floats | _Integers
 
 
 class Transfer:
@@ -25,55 +74,55 @@ class Transfer:
         self._slots = torch.frombuffer(memory, dtype=torch.float32).view(-1, self._chunk)
 
     def upload(self, region: str, tensors: Sequence[ModelTensor]) -> None:
-        chunks = list(self._chunks([_as_words(each.data) for each in tensors]))
+        chunks = list(self._chunks(tensors))
         for index, pieces in enumerate(chunks):
             if index >= len(self._slots):
                 self._sidecar.receive()
             for staged, piece in self._staged(index, pieces):
-                staged.copy_(piece)
+                piece.read(staged)
             self._send("upload", region, index, pieces)
         for _ in chunks[: len(self._slots)]:
             self._sidecar.receive()
 
     def download(self, region: str, tensors: Sequence[ModelTensor]) -> None:
-        words = [_as_words(each.data) for each in tensors]
-        chunks = list(self._chunks(words))
+        chunks = list(self._chunks(tensors))
         ahead = len(self._slots)
         for index, pieces in enumerate(chunks[:ahead]):
             self._send("download", region, index, pieces)
         for index, pieces in enumerate(chunks):
             self._sidecar.receive()
             for staged, piece in self._staged(index, pieces):
-                piece.copy_(staged)
+                piece.write(staged)
             if index + ahead < len(chunks):
                 self._send("download", region, index + ahead, chunks[index + ahead])
-        for each, received in zip(tensors, words, strict=True):
-            if not each.data.is_floating_point():
-                each.data.copy_(received.view(torch.int64).view(each.data.shape))
 
     def exchange(self, tensors: Sequence[ModelTensor]) -> None:
         """Uploads the trainable tensors and downloads their next values, in one pass."""
-        chunks = list(self._chunks([each.data for each in tensors]))
+        chunks = list(self._chunks(tensors))
         ahead = len(self._slots)
         for index in range(len(chunks) + ahead):
             if 0 <= index - ahead < len(chunks):
                 self._sidecar.receive()
                 for staged, piece in self._staged(index - ahead, chunks[index - ahead]):
-                    piece.copy_(staged)
+                    piece.write(staged)
             if index < len(chunks):
                 for staged, piece in self._staged(index, chunks[index]):
-                    staged.copy_(piece)
+                    piece.read(staged)
                 self._send("exchange", "weights", index, chunks[index])
 
-    def _chunks(self, tensors: Sequence[Tensor]) -> Iterator[list[Tensor]]:
-        """Splits the concatenation of the tensors into chunks, each a list of views."""
-        pieces: list[Tensor] = []
+    def _chunks(self, tensors: Sequence[ModelTensor]) -> Iterator[list[_Piece]]:
+        """Splits the concatenation of the tensors into chunks."""
+        pieces: list[_Piece] = []
         room = self._chunk
-        for tensor in tensors:
-            done = 0
-            while done < tensor.numel():
-                count = min(room, tensor.numel() - done)
-                pieces.extend(_views(tensor, done, done + count))
+        for tensor in (each.data for each in tensors):
+            is_float = tensor.is_floating_point()
+            done, words = 0, tensor.numel() * (1 if is_float else 2)
+            while done < words:
+                count = min(room, words - done)
+                if is_float:
+                    pieces.extend(map(_Floats, views(tensor, done, done + count)))
+                else:
+                    pieces.append(_Integers(tensor, done, count))
                 done += count
                 room -= count
                 if room == 0:
@@ -82,39 +131,14 @@ class Transfer:
         if pieces:
             yield pieces
 
-    def _staged(self, index: int, pieces: Sequence[Tensor]) -> Iterator[tuple[Tensor, Tensor]]:
+    def _staged(self, index: int, pieces: Sequence[_Piece]) -> Iterator[tuple[Tensor, _Piece]]:
         """Pairs each piece of a chunk with its place in the buffer."""
         slot = self._slots[index % len(self._slots)]
         at = 0
         for piece in pieces:
-            yield slot[at : at + piece.numel()].view(piece.shape), piece
-            at += piece.numel()
+            yield slot[at : at + piece.size], piece
+            at += piece.size
 
-    def _send(self, op: str, region: str, index: int, pieces: Sequence[Tensor]) -> None:
-        count = sum(piece.numel() for piece in pieces)
+    def _send(self, op: str, region: str, index: int, pieces: Sequence[_Piece]) -> None:
+        count = sum(piece.size for piece in pieces)
         self._sidecar.send(op, region=region, slot=index % len(self._slots), offset=index * self._chunk, count=count)
-
-
-def _as_words(tensor: Tensor) -> Tensor:
-    """Returns a floating-point tensor as it is, and the bits of any other as a copy with two float32 per element."""
-    if tensor.is_floating_point():
-        return tensor
-    return tensor.to("cpu", torch.int64).reshape(-1).contiguous().view(torch.float32)
-
-
-def _views(tensor: Tensor, start: int, end: int) -> Iterator[Tensor]:
-    """Yields views that cover the elements `start` to `end` in row-major order, whatever the memory format."""
-    if tensor.is_contiguous():
-        yield tensor.view(-1)[start:end]
-        return
-    row = math.prod(tensor.shape[1:])
-    while start < end:
-        index, inside = divmod(start, row)
-        rows = (end - start) // row if inside == 0 else 0
-        if rows > 0:
-            yield tensor[index : index + rows]
-            start += rows * row
-        else:
-            count = min(row - inside, end - start)
-            yield from _views(tensor[index], inside, inside + count)
-            start += count

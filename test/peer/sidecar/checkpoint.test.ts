@@ -1,9 +1,10 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { failureOf } from '../../support/failures.ts';
-import { type LoopInit, LoopWorld } from '../../support/simulated-loops.ts';
+import { type LoopInit, LoopWorld, type SimulatedLoop } from '../../support/simulated-loops.ts';
 
 const released = new URL('../../released/own-loop-1/state/', import.meta.url);
+const releasedRecord = await readFile(new URL('../../released/run-record-1/run.json', import.meta.url));
 const alone = { peers: 1, shard: 0, state: 'state' };
 
 /** Runs `body` in a world whose state folder holds the checkpoint of a loop that took 30 steps. */
@@ -57,4 +58,33 @@ test('a checkpoint takes precedence over the fresh weights of peers that start w
     const loops = await world.joinAll(2, (shard) => (shard === 0 ? { state: 'state', initial: 9 } : {}));
     for (const loop of loops) expect(loop.error).toBeLessThan(0.01);
     expect(loops.map(({ sidecar }) => sidecar.step)).toEqual([30, 30]);
+  }));
+
+test('a released run record names the run and marks it as finished', () =>
+  withReleased(async (world) => {
+    world.files['state/run.json'] = releasedRecord;
+    expect(await problemOf(world, { name: 'other' })).toMatch(/belongs to the run "sample", but this peer joins/);
+    const loop = await world.join('again', { ...alone, name: 'sample' });
+    expect([loop.sidecar.step, loop.warnings]).toEqual([30, ['RUN_FINISHED']]);
+  }));
+
+test('a run counts as finished until it is trained further', () =>
+  withReleased(async (world) => {
+    const warningsAfter = async (name: string, end: (loop: SimulatedLoop) => Promise<unknown>) => {
+      const loop = await world.join(name, alone);
+      await end(loop);
+      return loop.warnings;
+    };
+    expect([
+      await warningsAfter('a', (loop) => loop.finish(1)),
+      await warningsAfter('b', (loop) => loop.sidecar.leave()),
+      await warningsAfter('c', (loop) => loop.train(4).then(() => loop.sidecar.leave())),
+      await warningsAfter('d', (loop) => loop.finish()),
+    ]).toEqual([[], ['RUN_FINISHED'], ['RUN_FINISHED'], []]);
+  }));
+
+test('a corrupt run record is refused', () =>
+  withReleased(async (world) => {
+    world.files['state/run.json'] = Buffer.from('{"version":1');
+    expect(await problemOf(world)).toMatch(/run.json: is corrupt/);
   }));

@@ -2,6 +2,8 @@ import { describe, expect, test } from 'vitest';
 import { bytesOf } from '../../../peer/sidecar/region.ts';
 import { PARTITION_PARAMETERS } from '../../../peer/sidecar/round-publisher.ts';
 import type { SidecarResult } from '../../../peer/sidecar/sidecar.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+import { failureOf } from '../../support/failures.ts';
 import { LoopWorld, type SimulatedLoop } from '../../support/simulated-loops.ts';
 
 function scenario(name: string, body: (world: LoopWorld) => Promise<void>): void {
@@ -15,7 +17,8 @@ const trainAll = (loops: readonly SimulatedLoop[], steps: number) =>
   Promise.all(loops.map((loop) => loop.train(steps)));
 
 function expectOneModel(loops: readonly SimulatedLoop[], results: readonly SidecarResult[]): void {
-  const harmless = ['PEER_LATE', 'TOO_FAR_BEHIND'];
+  // The simulated loops all take the same steps.
+  const harmless = ['PEER_LATE', 'TOO_FAR_BEHIND', 'SAME_BATCHES'];
   expect(loops.flatMap(({ warnings }) => warnings).filter((code) => !harmless.includes(code))).toEqual([]);
   expect(results.map(({ isComplete }) => isComplete)).not.toContain(false);
   expect(new Set(results.map(({ report }) => report.fingerprint)).size).toBe(1);
@@ -45,11 +48,83 @@ describe('at the start', () => {
     expect(loops.map(({ weights }) => weights[0])).toEqual([0.10009765625, initial]);
     const { sidecar, weights } = loops[0]!;
     sidecar.sync.upload(weights, 0);
-    sidecar.sync.commit(1, 0);
+    sidecar.sync.commit({ steps: 1, optimizer: 'linear', gradient: [] }, 0);
     sidecar.sync.download(0, weights.length);
     await finishAll(loops);
     expect(weights[0]).toBe(initial);
   });
+});
+
+describe('runs stay apart', () => {
+  scenario('a peer with another name is refused, and one with another script is warned', async (world) => {
+    const first = await world.join('p0', { peers: 1, shard: 0 });
+    const place = { peers: 2, shard: 1, join: 'p0' };
+    const { message } = await failureOf(world.join('named', { ...place, name: 'b' }), 'CONFIG_INVALID');
+    expect(message).toMatch(/belongs to the run "b", but peer p0 to a run without a name/);
+    expect((await world.join('p1', { ...place, script: 'other' })).warnings).toEqual(['SCRIPT_DIFFERS']);
+    expect(first.sidecar.activity.peersInReach).toBe(2);
+  });
+
+  for (const steps of [0, 10]) {
+    scenario(`a second peer on a taken shard is refused after ${steps} steps`, async (world) => {
+      const loops = await world.joinAll(3);
+      await trainAll(loops, steps);
+      const error = await failureOf(world.join('extra', { peers: 3, shard: 2, join: 'p0' }), 'CONFIG_INVALID');
+      expect(error.message).toMatch(/^shard 2: is taken by the peer at /);
+      await world.loops.at(-1)!.sidecar.stop();
+      await trainAll(loops, 10);
+      expect((await Promise.all(loops.map((loop) => loop.finish()))).every(({ isComplete }) => isComplete)).toBe(true);
+    });
+  }
+
+  scenario('of two peers that start with one shard, one is refused', async (world) => {
+    const join = (name: string) => world.join(name, { peers: 2, shard: 0, join: 'a' });
+    const outcomes = await Promise.allSettled([join('a'), join('b')]);
+    expect(outcomes.map(({ status }) => status)).toEqual(['fulfilled', 'rejected']);
+  });
+
+  for (const noise of [0, 0.1]) {
+    scenario(`first steps with ${noise} noise are ${noise ? 'not ' : ''}taken for the same batches`, async (world) => {
+      const loops = await world.joinAll(2, () => ({ initial: 0 }));
+      const random = seededRandom('batches');
+      // The second peer starts after the updates of the first have arrived.
+      for (const loop of loops) {
+        const { weights } = loop;
+        await loop.train(3, () => weights.set(weights.map((value) => value + 0.01 * (1 + noise * random.normal()))));
+      }
+      await world.pass(1_000);
+      expect(loops.map(({ warnings }) => warnings)).toEqual(Array(2).fill(noise ? [] : ['SAME_BATCHES']));
+    });
+  }
+});
+
+describe('changes outside the counted steps', () => {
+  const add = ({ weights }: SimulatedLoop, scale: number) =>
+    weights.set(weights.map((value, index) => value + scale * Math.sin(index + 1)));
+
+  for (const [before, after] of [
+    [0, 0],
+    [0, 1],
+    [0, 12],
+    [12, 0],
+    [12, 1],
+    [12, 12],
+  ] as const) {
+    scenario(`an edit after ${before} and before ${after} steps arrives once and in full`, async (world) => {
+      const loops = await world.joinAll(3, () => ({ size: 20_000, initial: 0, budget: 3_000, optimizer: 'adaptive' }));
+      await Promise.all(
+        loops.map(async (loop) => {
+          await loop.train(before, () => add(loop, 1e-4));
+          add(loop, 1);
+          await loop.train(after, () => add(loop, 1e-4));
+        }),
+      );
+      await Promise.all(loops.map((loop) => loop.finish()));
+      const errors = loops[0]!.weights.map((value, index) => Math.abs(value - Math.sin(index + 1)));
+      expect(Math.max(...errors)).toBeLessThan(0.02);
+      expect(loops[0]!.warnings.includes('STEPS_UNCOUNTED')).toBe(before + after === 0);
+    });
+  }
 });
 
 describe('during training', () => {
@@ -59,6 +134,8 @@ describe('during training', () => {
     const init = { peers: 1, shard: 0, size, state: 'state' };
     await (await world.join('p0', init)).finish(2);
     const first = await world.join('p0', init);
+    expect(first.warnings).toEqual(['RUN_FINISHED']);
+    first.events.length = 0;
     await first.train(1);
     await world.pass(5_000);
     const late = await world.join('p1', { peers: 2, shard: 1, size, join: 'p0' });
@@ -117,6 +194,24 @@ describe('during training', () => {
 });
 
 describe('at the end', () => {
+  scenario('a peer that times out leaves, and the lowest remaining shard is the main one', async (world) => {
+    const [preempted, ...others] = await world.joinAll(3);
+    await trainAll([preempted!, ...others], 10);
+    const result = await preempted!.finish(0, 5_000);
+    expect(result).toMatchObject({ isComplete: false, report: { model: 'own' } });
+    expect(preempted!.warnings).toContain('FINISH_TIMED_OUT');
+    expect((await finishAll(others, 10)).map(({ isMain }) => isMain)).toEqual([true, false]);
+  });
+
+  scenario('a stop reaches all peers, even one that joins after its sender has left', async (world) => {
+    const [stopping, other] = await world.joinAll(2);
+    stopping!.sidecar.status.stop();
+    await stopping!.sidecar.leave();
+    await stopping!.sidecar.stop();
+    const late = await world.join('late', { peers: 2, shard: 0, join: 'p1' });
+    expect([other!.sidecar.status.isDone, late.sidecar.status.isDone]).toEqual([true, true]);
+  });
+
   scenario('a peer that restarts while the others finish gets their weights, step count and buffers', async (world) => {
     const [crashed, done, slow] = await world.joinAll(3);
     await trainAll([crashed!, done!, slow!], 20);

@@ -1,0 +1,49 @@
+import { sampleIndex } from '../../peer/sidecar/jump-detector.ts';
+import { MurmurError } from '../../src/support/errors.ts';
+import { type LoopTensor, sizeOf } from './loop-tensors.ts';
+
+const SAMPLES = 256;
+/** With fewer entries, a step can undo a sync by chance. */
+const MIN_MOVED = 32;
+/** A step has undone a sync if it ends this many times closer to the weights before it than the sync moved them. */
+const FACTOR = 8;
+
+/** Detects a loop that keeps its own copy of the weights, and overwrites what each sync has brought from the swarm. */
+export class OverwriteCheck {
+  /** A sample of the weights before and after the last sync. It is null once the next step has been checked. */
+  #sync: { readonly before: number[]; readonly after: number[] } | null = null;
+  /** The furthest that a step has ended from the weights before the sync. */
+  #furthest = 0;
+
+  /** Runs an action that overwrites the weights. */
+  async around<T>(weights: readonly LoopTensor[], action: () => Promise<T>): Promise<T> {
+    const before = await sampleOf(weights);
+    const result = await action();
+    this.#sync = { before, after: await sampleOf(weights) };
+    return result;
+  }
+
+  /** Call after each step. Throws CONFIG_INVALID. */
+  async check(weights: readonly LoopTensor[]): Promise<void> {
+    if (this.#sync === null) return;
+    const { before, after } = this.#sync;
+    this.#sync = null;
+    const fromBefore = (values: number[]) => values.map((value, k) => value - before[k]!);
+    const moved = fromBefore(after).filter((change) => change !== 0);
+    this.#furthest = Math.max(this.#furthest, Math.hypot(...fromBefore(await sampleOf(weights))));
+    if (moved.length < MIN_MOVED || !(Math.hypot(...moved) > FACTOR * this.#furthest)) return;
+    throw new MurmurError({
+      code: 'CONFIG_INVALID',
+      field: 'optimizer',
+      problem: 'a step restored the weights from before the last sync, which would undo the training of other peers',
+      hint: 'if the optimizer keeps its own copy of the weights, pass that copy as tensors',
+    });
+  }
+}
+
+/** Samples the smallest tensor that is large enough, because reading one may copy all of it from a GPU. */
+async function sampleOf(weights: readonly LoopTensor[]): Promise<number[]> {
+  const bySize = weights.toSorted((a, b) => sizeOf(a) - sizeOf(b));
+  const values = await (bySize.find((tensor) => sizeOf(tensor) >= SAMPLES) ?? bySize.at(-1)!).read();
+  return Array.from({ length: Math.min(SAMPLES, values.length) }, (_, k) => values[sampleIndex(k, values.length)]!);
+}

@@ -1,0 +1,68 @@
+import type { Range } from '../../src/sum/delta.ts';
+import { type TensorLayout, tensorSlices } from '../../src/sum/tensor-layout.ts';
+
+/** Momentum and warm-up let steps grow, but not by this factor from one sync to the next. */
+const JUMP_FACTOR = 10;
+/** Entries of each tensor that are compared per chunk. */
+const SAMPLES = 64;
+const GOLDEN_RATIO = (Math.sqrt(5) - 1) / 2;
+
+/** Returns the index of the `k`th sample among `length` entries. A fixed stride could stay in one column of a matrix. */
+export function sampleIndex(k: number, length: number): number {
+  return Math.floor((((k + 1) * GOLDEN_RATIO) % 1) * length);
+}
+
+/**
+ * Finds *jumps*: changes of the weights that are far larger than the counted steps explain. They come from steps that
+ * nobody counted, or from an edit such as `load_state_dict`. Unlike a step, a jump is averaged over the peers whatever
+ * the optimizer, is not extrapolated, and must be published in full before the run ends.
+ */
+export class JumpDetector {
+  readonly #layout: TensorLayout;
+  /** The largest change per step of a sampled entry, in all earlier syncs and in the current one. */
+  #baseline = 0;
+  #current = 0;
+  /** The number of syncs in which a sampled entry has changed. */
+  #changes = 0;
+
+  constructor(layout: TensorLayout) {
+    this.#layout = layout;
+  }
+
+  /** Whether a step has been seen, so that `jumpsIn` has something to compare with. */
+  get hasBaseline(): boolean {
+    return this.#changes > 0;
+  }
+
+  /** Whether the first change is known to have been a step or a jump. That takes a second change to compare it with. */
+  get hasClassifiedFirst(): boolean {
+    return this.#changes > 1;
+  }
+
+  /** Returns the parts of a chunk that have jumped in `steps` steps. */
+  jumpsIn(before: Float32Array, after: Float32Array, offset: number, steps: number): Range[] {
+    const jumps: Range[] = [];
+    for (const { low, high } of tensorSlices(this.#layout, { low: offset, high: offset + after.length })) {
+      let change = 0;
+      for (let k = Math.min(SAMPLES, high - low) - 1; k >= 0; k--) {
+        const at = low - offset + sampleIndex(k, high - low);
+        change = Math.max(change, Math.abs(after[at]! - before[at]!) / Math.max(1, steps));
+      }
+      const isJump = this.hasBaseline && change > JUMP_FACTOR * this.#baseline;
+      if (isJump) jumps.push({ low, high });
+      // Each jump doubles the baseline, so that steps that have become larger for good soon count as steps again.
+      this.#current = Math.max(this.#current, isJump ? 2 * this.#baseline : change);
+    }
+    return jumps;
+  }
+
+  /** Concludes a sync. Returns true if it shows that the first change was a jump. */
+  endSync(): boolean {
+    const current = this.#current;
+    this.#current = 0;
+    if (!(current > 0)) return false;
+    const wasJump = ++this.#changes === 2 && this.#baseline > JUMP_FACTOR * current;
+    this.#baseline = wasJump ? current : Math.max(this.#baseline, current);
+    return wasJump;
+  }
+}

@@ -1,0 +1,63 @@
+"""What the callbacks for the Hugging Face `Trainer` and for Lightning have in common."""
+
+from __future__ import annotations
+
+import inspect
+import warnings
+from collections.abc import Sequence
+from typing import Any
+
+from torch import nn
+from torch.optim import Optimizer
+from torch.utils.data import DataLoader
+
+from ._join import join
+from ._split import cycle_loader, is_stream, split_stream
+from ._swarm import Summary, Swarm
+
+
+class JoiningCallback:
+    swarm: Swarm | None = None
+    """This peer's membership, once training has begun."""
+    summary: Summary | None = None
+    """The result of `Swarm.finish`, once training has ended."""
+
+    def __init__(self, *, split: bool | None = None, **options: Any) -> None:
+        # Report a misspelled option now, not after the model and the data have loaded.
+        inspect.signature(join).bind(None, None, **options)
+        for name in options.keys() & {"scheduler", "loader"}:
+            raise TypeError(f"the callback takes the {name} from the trainer, so it has no option {name!r}")
+        self._split = split
+        self._options = options
+
+    def _join(self, model: nn.Module, optimizers: Sequence[Optimizer]) -> Swarm:
+        if self.swarm is not None:
+            # A trainer begins again after an error, for example to try a smaller batch size.
+            self.swarm.leave()
+        self.summary = None
+        self.swarm = join(model, optimizers, **self._options)
+        # The trainer knows best what a step is. Some of its optimizers update the weights in the backward pass.
+        self.swarm._counter.is_manual = True
+        return self.swarm
+
+    def _split_loader(self, loader: Any, swarm: Swarm, seed: int, skipped_batches: int, stream_unit: int = 1) -> None:
+        if self._split is False:
+            return
+        if isinstance(loader, DataLoader) and not is_stream(loader) and _has_length(loader):
+            cycle_loader(loader, swarm.shard, swarm.peers, seed, skipped_batches)
+        elif self._split and isinstance(loader, DataLoader) and is_stream(loader):
+            split_stream(loader, swarm.shard, swarm.peers, stream_unit)
+        elif swarm.peers > 1:
+            warnings.warn(
+                "SwarmCallback has not split the training data, because it has no sampler with a length. Pass "
+                "split=True if all peers read the same iterable dataset, or split=False if each reads its own data.",
+                stacklevel=1,
+            )
+
+
+def _has_length(loader: DataLoader[Any]) -> bool:
+    try:
+        len(loader)
+    except (TypeError, NotImplementedError):
+        return False
+    return True

@@ -1,0 +1,48 @@
+"""Detects a copy of the weights that is out of reach, and that overwrites what each sync has brought from the swarm."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+
+from torch import Tensor
+
+from ._errors import MurmurationError
+from ._samples import sample, spread
+from ._tracked_model import TrackedModel
+
+# With fewer entries, a step can undo a sync by chance.
+MIN_MOVED = 32
+# A step has undone a sync if it ends this many times closer to the weights before it than the sync moved them.
+FACTOR = 8
+
+
+class OverwriteCheck:
+    def __init__(self, model: TrackedModel) -> None:
+        self._model = model
+        # A sample of the weights before and after the last sync, until the next step has been checked.
+        self._sync: tuple[Tensor, Tensor] | None = None
+        self._furthest = 0.0
+
+    @contextlib.contextmanager
+    def syncing(self) -> Iterator[None]:
+        before = self._sample()
+        yield
+        self._sync = before, self._sample()
+
+    def check(self) -> None:
+        """Call after each step, and before anything is published."""
+        if self._sync is None:
+            return
+        (before, after), self._sync = self._sync, None
+        self._furthest = max(self._furthest, float((self._sample() - before).norm()))
+        moved = after - before
+        if moved.count_nonzero() >= MIN_MOVED and moved.norm() > FACTOR * self._furthest:
+            raise MurmurationError(
+                "CONFIG_INVALID",
+                "optimizer: the loop restored the weights from before the last sync, which would undo the training of "
+                "other peers; keep master weights inside the optimizer, and load checkpoints before joining",
+            )
+
+    def _sample(self) -> Tensor:
+        return sample(spread([each.data for each in self._model.trainable]))

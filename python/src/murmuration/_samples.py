@@ -1,0 +1,54 @@
+"""Cheap summaries of tensors, which need no copy of them."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Sequence
+
+import torch
+from torch import Tensor
+
+from ._views import views
+
+SAMPLED_TENSORS = 8
+SAMPLED_VALUES = 128
+CHECKSUM_CHUNK = 2**18
+_GOLDEN_RATIO = (5**0.5 - 1) / 2
+_INTEGERS = {1: torch.uint8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
+
+
+def spread(items: Sequence[Tensor]) -> Sequence[Tensor]:
+    """Returns a few of the tensors, from the first to the last."""
+    return items[:: -(-len(items) // SAMPLED_TENSORS) or 1]
+
+
+def sample(tensors: Sequence[Tensor]) -> Tensor:
+    """Returns some values of each tensor, as one vector on the host. Tensors of one shape give the same positions."""
+    parts = [each.detach().take(_positions(each.numel(), each.device)).float() for each in tensors]
+    return torch.cat([part.to(parts[0].device) for part in parts]).cpu()
+
+
+@functools.lru_cache(maxsize=256)
+def _positions(length: int, device: torch.device) -> Tensor:
+    if length <= SAMPLED_VALUES:
+        return torch.arange(length, device=device)
+    # A fixed stride could stay in one column of a matrix.
+    return torch.tensor([int(k * _GOLDEN_RATIO % 1 * length) for k in range(SAMPLED_VALUES)], device=device)
+
+
+def checksum(tensor: Tensor) -> int:
+    """Returns 32 bits that depend on the value and position of every element. It is computed on the tensor's device."""
+    bits = tensor.view(_INTEGERS[tensor.element_size()])
+    total = torch.zeros((), dtype=torch.int64, device=bits.device)
+    for start in range(0, bits.numel(), CHECKSUM_CHUNK):
+        parts = [view.reshape(-1) for view in views(bits, start, min(bits.numel(), start + CHECKSUM_CHUNK))]
+        chunk = parts[0] if len(parts) == 1 else torch.cat(parts)
+        total = 1_000_003 * total + (chunk * _coefficients(bits.device)[: len(chunk)]).sum()
+    value = int(total)
+    return (value ^ value >> 32) & 0xFFFFFFFF
+
+
+@functools.cache
+def _coefficients(device: torch.device) -> Tensor:
+    generator = torch.Generator().manual_seed(0)
+    return (2 * torch.randint(2**30, (CHECKSUM_CHUNK,), generator=generator, device="cpu") + 1).to(device)

@@ -1,0 +1,120 @@
+"""Decides which optimizer steps are steps of the loop, whichever optimizer takes them."""
+
+from __future__ import annotations
+
+import collections
+import functools
+import inspect
+import os
+import traceback
+from collections.abc import Callable, Sequence
+
+import torch
+from torch.optim import Optimizer
+from torch.optim.optimizer import register_optimizer_step_post_hook
+
+from ._model import parameters_of
+from ._tracked_model import TrackedModel
+
+# Another optimizer is counted instead once it has taken this many steps in a row. One that trains other parameters
+# waits longer, because a GAN's critic may take 100 steps for each of the generator.
+REPLACEMENT_STEPS = 2
+OTHER_PARAMETERS_STEPS = 128
+
+_LINEAR = (torch.optim.SGD, torch.optim.ASGD)
+_listeners: list[Callable[[Optimizer], None]] = []
+
+
+class StepCounter:
+    """Counts the steps of the last of the given optimizers, or of the one that the loop uses in its place."""
+
+    def __init__(
+        self,
+        model: TrackedModel,
+        optimizers: Sequence[Optimizer],
+        on_optimizer: Callable[[Optimizer], None],
+        on_steps: Callable[[int], None],
+    ) -> None:
+        """Calls `on_optimizer` after each step that updates the model, and then `on_steps` if the step counts."""
+        self.is_manual = False
+        """Whether the loop counts its steps itself."""
+        self.has_counted = False
+        self._model = model
+        self._counted = optimizers[-1] if optimizers else None
+        self._on_optimizer = on_optimizer
+        self._on_steps = on_steps
+        # Keyed by the parameters, because a loop may create an optimizer for every step.
+        self._uncounted: collections.Counter[frozenset[int]] = collections.Counter()
+        self._is_linear = all(isinstance(each, _LINEAR) for each in optimizers)
+        self._recent_kinds: set[bool] = set()
+
+    def start(self) -> None:
+        _install_hook()
+        _listeners.append(self._after_step)
+
+    def stop(self) -> None:
+        if self._after_step in _listeners:
+            _listeners.remove(self._after_step)
+
+    def take_kind(self) -> str:
+        """Returns `linear` if all steps since the last call were proportional to the gradient, or else `adaptive`."""
+        if self._recent_kinds:
+            self._is_linear = all(self._recent_kinds)
+            self._recent_kinds.clear()
+        return "linear" if self._is_linear else "adaptive"
+
+    def _after_step(self, optimizer: Optimizer) -> None:
+        steps = 1
+        if optimizer is not self._counted:
+            parameters = self._model.parameter_ids.intersection(map(id, parameters_of(optimizer)))
+            if not parameters and not self._model.owns_any(parameters_of(optimizer)):
+                return
+            steps = self._consider(optimizer, parameters)
+        self._recent_kinds.add(isinstance(optimizer, _LINEAR))
+        self._on_optimizer(optimizer)
+        if steps > 0 and not self.is_manual:
+            self._uncounted.clear()
+            self.has_counted = True
+            self._on_steps(steps)
+
+    def _consider(self, optimizer: Optimizer, parameters: frozenset[int]) -> int:
+        """Returns the number of steps to count for an optimizer that is not the counted one, and may switch to it."""
+        self._uncounted[parameters] += 1
+        if self._counted is not None:
+            is_replacement = not parameters or not parameters.isdisjoint(map(id, parameters_of(self._counted)))
+            if self._uncounted[parameters] < (REPLACEMENT_STEPS if is_replacement else OTHER_PARAMETERS_STEPS):
+                return 0
+        self._counted = optimizer
+        return self._uncounted.pop(parameters)
+
+
+@functools.cache
+def _install_hook() -> None:
+    """Registers one hook for good, because PyTorch fails if a hook is removed while another thread is stepping."""
+    register_optimizer_step_post_hook(torch.compiler.disable(_dispatch))  # type: ignore[no-untyped-call]
+    if hasattr(os, "register_at_fork"):
+        os.register_at_fork(after_in_child=_listeners.clear)
+
+
+def _dispatch(optimizer: Optimizer, *_: object) -> None:
+    if not _listeners or _is_nested() or _is_capturing():
+        return
+    for listener in tuple(_listeners):
+        listener(optimizer)
+
+
+def _is_capturing() -> bool:
+    """Returns whether the current step is being recorded into a CUDA graph, and so has not run yet."""
+    return bool(torch.cuda.is_initialized() and torch.cuda.is_current_stream_capturing())  # type: ignore[no-untyped-call]
+
+
+def _is_nested() -> bool:
+    """Returns whether the current step runs inside that of another optimizer, which has yet to write the weights."""
+    codes = (frame.f_code for frame, _ in traceback.walk_stack(inspect.currentframe()))
+    return sum(code is _hook_runner() for code in codes) > 1
+
+
+@functools.cache
+def _hook_runner() -> object:
+    """Returns the code of the wrapper that runs the hooks of every optimizer's `step`."""
+    return Optimizer.profile_hook_step(lambda: None).__code__

@@ -1,0 +1,113 @@
+"""Loops drawn at random end with equal models that hold their training, or with an error and the model untouched.
+
+For a longer campaign, set MURMUR_LOOP_SEEDS to the number of seeds.
+"""
+
+import random
+
+import pytest
+import torch
+from torch import nn
+
+import murmuration
+from conftest import LOOP_SEEDS
+from support import assert_same_bits, in_threads, loss_of, mlp, places, state_of
+
+EDIT = 3.0
+ACTIONS = ["optimizer", "new optimizer", "swarm.step", "uncounted", "edit", "replace parameters", "unfreeze"]
+
+
+class Model(nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.net = mlp()
+        self.scale = nn.Parameter(torch.ones(8), requires_grad=False)
+        # The loss does not depend on this, so only edits change it.
+        self.edited = nn.Parameter(torch.zeros(40))
+
+    def forward(self, inputs):
+        return self.net(inputs * self.scale)
+
+
+class Loop:
+    """One peer's script."""
+
+    def __init__(self, plan, place):
+        self.plan, self.place = plan, place
+        self.model = Model()
+        self.optimizer = self.new_optimizer()
+        self.batches = iter(range(1000 * place.get("shard", 0), 10**6))
+        # The model as the loop last left it.
+        self.held = None
+
+    def new_optimizer(self):
+        trainable = [each for each in self.model.parameters() if each.requires_grad]
+        optimizer = torch.optim.Adam(trainable, 0.01) if self.plan["adam"] else torch.optim.SGD(trainable, 0.05)
+        optimizer.register_step_post_hook(lambda *_: self.remember())
+        return optimizer
+
+    def remember(self):
+        self.held = state_of(self.model)
+
+    def join(self):
+        self.swarm = murmuration.join(self.model, self.optimizer if self.plan["given"] else None, **self.place)
+
+    def run(self):
+        try:
+            for action in self.plan["actions"]:
+                self.act(action)
+            self.remember()
+            return self.swarm.finish()
+        except murmuration.MurmurationError as error:
+            return error
+
+    def act(self, action):
+        if action == "edit":
+            self.model.edited.data += EDIT
+            return
+        if action == "replace parameters":
+            self.model.net.load_state_dict(state_of(self.model.net), assign=True)
+        if action == "unfreeze":
+            self.model.scale.requires_grad_(True)
+        if action in ("new optimizer", "replace parameters", "unfreeze"):
+            self.optimizer = self.new_optimizer()
+        for _ in range(40):
+            self.model.zero_grad()
+            loss_of(self.model, next(self.batches)).backward()
+            if action not in ("swarm.step", "uncounted"):
+                self.optimizer.step()
+                continue
+            for parameter in self.model.net.parameters():
+                parameter.data -= 0.05 * parameter.grad
+            self.remember()
+            if action == "swarm.step":
+                self.swarm.step()
+
+
+def draw(seed):
+    draws = random.Random(seed)
+    actions = draws.choices(ACTIONS, [2, 2, 2, 2, 3, 2, 1], k=draws.randint(1, 4))
+    actions.insert(draws.randint(0, len(actions)), draws.choice(ACTIONS[:4]))
+    return {"actions": actions, **{flag: draws.random() < 0.5 for flag in ("adam", "given", "joins twice")}}
+
+
+@pytest.mark.parametrize("seed", range(LOOP_SEEDS))
+def test_a_random_loop(seed):
+    plan = draw(seed)
+    loops = [Loop(plan, place) for place in places(2)]
+    untrained = loss_of(loops[0].model, -1).item()
+    if plan["joins twice"]:
+        murmuration.join(loops[0].model, listen=loops[0].place["listen"])
+    in_threads(Loop.join, loops)
+    outcomes = in_threads(Loop.run, loops)
+    if "unfreeze" in plan["actions"]:
+        for loop, error in zip(loops, outcomes, strict=True):
+            assert "scale was frozen when this peer joined" in str(error), plan
+            assert_same_bits(loop.model.state_dict(), loop.held)
+        return
+    assert [summary["complete"] for summary in outcomes] == [True, True], plan
+    model = loops[0].model
+    assert_same_bits(model.state_dict(), loops[1].model.state_dict())
+    assert loss_of(model, -1) < untrained / 3, plan
+    edited = torch.full((40,), EDIT * plan["actions"].count("edit"))
+    torch.testing.assert_close(model.edited.data, edited, rtol=0.02, atol=1e-3, msg=lambda text: f"{plan}: {text}")

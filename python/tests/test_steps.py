@@ -1,0 +1,162 @@
+"""Whatever changes the weights is kept, and `complete` is true of the model that the user holds."""
+
+import time
+
+import pytest
+import torch
+from torch import nn
+
+import murmuration
+from murmuration import MurmurationError
+from support import (
+    assert_same_bits,
+    finish_all,
+    in_threads,
+    in_two_processes,
+    join_all,
+    loss_of,
+    mlp,
+    places,
+    sgd,
+    state_of,
+    train,
+    wait_until,
+)
+
+
+def adam(model, lr=0.02):
+    return torch.optim.Adam(model.parameters(), lr=lr)
+
+
+@pytest.mark.parametrize("given", [adam, lambda _: None], ids=["another optimizer", "no optimizer"])
+def test_the_optimizer_that_steps_is_counted(given):
+    models = [mlp(), mlp()]
+    before = loss_of(models[0], 0).item()
+    swarms = join_all(models, [given(model) for model in models])
+    in_threads(lambda model, swarm: train(model, adam(model), 60, swarm.shard), models, swarms)
+    for summary in finish_all(swarms):
+        assert (summary["steps"], summary["warnings"]) == (60, [])
+        assert summary["syncs"] > 1
+    assert_same_bits(models[0].state_dict(), models[1].state_dict())
+    assert loss_of(models[0], 0) < before / 4
+
+
+def test_steps_of_other_networks_and_nested_steps_are_not_counted():
+    class Nested(torch.optim.SGD):
+        def step(self):
+            super().step()
+
+    generator, critic, unrelated = mlp(), mlp(), mlp()
+    optimizer = Nested(generator.parameters(), lr=0.01)
+    with murmuration.join(nn.ModuleList([generator, critic]), optimizer) as swarm:
+        for _ in range(3):
+            train(critic, sgd(critic), 5)
+            train(unrelated, sgd(unrelated), 200)
+            train(generator, optimizer, 1)
+    assert swarm.steps == 3
+
+
+def test_step_counts_each_step_once():
+    model = mlp()
+    optimizer = sgd(model)
+    with murmuration.join(model, optimizer) as swarm:
+        for _ in range(3):
+            train(model, optimizer, 1)
+            swarm.step()
+        swarm.step()
+    assert swarm.finish()["steps"] == 4
+
+
+@pytest.mark.parametrize("counted_steps", [0, 4])
+def test_uncounted_changes_are_averaged_and_published_in_full(counted_steps):
+    models = [nn.Linear(300, 200, bias=False) for _ in range(2)]
+    optimizers = [adam(model, lr=1e-5) for model in models]
+    # This budget would leave most of the change in the residual.
+    swarms = join_all(models, optimizers, [{**place, "budget": 100_000} for place in places(2)])
+    expected = models[0].weight.detach().clone()
+    for model, optimizer in zip(models, optimizers, strict=True):
+        for _ in range(counted_steps):
+            model.weight.grad = torch.randn(200, 300)
+            optimizer.step()
+        change = torch.randn(200, 300)
+        model.weight.data += change
+        expected += change / 2
+    summaries = finish_all(swarms)
+    torch.testing.assert_close(models[1].weight.data, expected, rtol=0, atol=0.02)
+    assert summaries[0]["warnings"] == ([] if counted_steps else ["STEPS_UNCOUNTED"])
+
+
+def test_uncounted_steps_are_reported_while_the_loop_runs(caplog):
+    model = mlp()
+
+    def is_reported():
+        model[0].weight.data += 0.001
+        time.sleep(0.05)
+        return "call swarm.step()" in caplog.text
+
+    with murmuration.join(model, sgd(model)):
+        wait_until(is_reported)
+
+
+def test_replaced_parameters_are_followed():
+    models = [mlp(), mlp()]
+    swarms = join_all(models, [sgd(model) for model in models])
+    head = mlp(seed=5)[2]
+    for model in models:
+        model[2] = nn.Linear(16, 1)
+        model[2].load_state_dict(head.state_dict())
+    in_threads(lambda model, swarm: train(model, sgd(model, lr=0), 5, swarm.shard), models, swarms)
+    assert [summary["steps"] for summary in finish_all(swarms)] == [5, 5]
+    assert_same_bits(models[0].state_dict(), models[1].state_dict())
+    torch.testing.assert_close(models[0][2].state_dict(), head.state_dict(), rtol=0, atol=1e-3)
+
+
+def unfreeze(model):
+    model[0].requires_grad_(True)
+    model[0].weight.data += 1
+
+
+@pytest.mark.parametrize(
+    ("change", "message"),
+    [
+        (unfreeze, "0.weight was frozen"),
+        (lambda model: model.append(nn.Linear(1, 1)), "3.weight was added"),
+        (lambda model: model.__setitem__(2, nn.Linear(16, 2)), "2.weight was resized"),
+    ],
+)
+def test_finish_refuses_what_cannot_be_shared_and_leaves_the_model_alone(change, message):
+    model = mlp()
+    model[0].requires_grad_(False)
+    optimizer = sgd(model[2])
+    swarm = murmuration.join(model, optimizer)
+    train(model, optimizer, 3)
+    change(model)
+    before = state_of(model)
+    with pytest.raises(MurmurationError, match=message):
+        swarm.finish()
+    assert_same_bits(model.state_dict(), before)
+
+
+def test_a_layer_that_is_unfrozen_under_a_new_optimizer_is_refused_at_once():
+    model = mlp()
+    model[0].requires_grad_(False)
+    with pytest.raises(MurmurationError, match="was frozen"), murmuration.join(model, sgd(model[2])) as swarm:
+        model.requires_grad_(True)
+        train(model, sgd(model), 100)
+    assert swarm.steps == 2
+
+
+def train_on_random_batches(send, place, seed):
+    model = mlp()
+    optimizer = adam(model)
+    with murmuration.join(model, optimizer, seed=seed, **place) as swarm:
+        for _ in range(10):
+            optimizer.zero_grad()
+            loss_of(model, torch.randint(2**31, ()).item()).backward()
+            optimizer.step()
+    send(swarm.finish()["warnings"])
+
+
+@pytest.mark.parametrize(("seed", "expected"), [(None, ["SAME_BATCHES"]), (1, [])])
+def test_equal_batches_are_reported_and_seed_prevents_them(seed, expected):
+    assert in_two_processes(train_on_random_batches, seed) == (expected, expected)

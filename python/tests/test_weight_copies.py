@@ -1,0 +1,122 @@
+"""Optimizers that keep their own copy of the weights do not undo the training of other peers."""
+
+import pytest
+import torch
+from schedulefree import AdamWScheduleFree
+
+import murmuration
+from murmuration._tracked_model import TrackedModel
+from murmuration._weight_copies import WeightCopies
+from support import ANY_PORT, assert_same_bits, finish_all, in_threads, join_all, loss_of, mlp, sgd, state_of, train
+
+
+class MasterList(torch.optim.Optimizer):
+    """Creates float32 master weights up front, and steps them with an inner optimizer."""
+
+    def __init__(self, parameters, lr):
+        super().__init__(parameters, {})
+        self.weights = self.param_groups[0]["params"]
+        self.optimizer = torch.optim.AdamW([each.detach().clone() for each in self.weights], lr=lr)
+
+    @torch.no_grad()
+    def step(self):
+        masters = self.optimizer.param_groups[0]["params"]
+        for weight, master in zip(self.weights, masters, strict=True):
+            master.grad = weight.grad
+        self.optimizer.step()
+        for weight, master in zip(self.weights, masters, strict=True):
+            weight.copy_(master)
+
+
+class MasterFlat(torch.optim.Optimizer):
+    def __init__(self, parameters, lr):
+        super().__init__(parameters, {"lr": lr})
+        self.flat = torch.nn.utils.parameters_to_vector(self.param_groups[0]["params"]).detach()
+
+    @torch.no_grad()
+    def step(self):
+        weights = self.param_groups[0]["params"]
+        self.flat -= self.defaults["lr"] * torch.cat([each.grad.view(-1) for each in weights])
+        for weight, values in zip(weights, self.flat.split([each.numel() for each in weights]), strict=True):
+            weight.copy_(values.view(weight.shape))
+
+
+class DualAveraging(torch.optim.Optimizer):
+    """Computes the weights from their first values and the sum of the gradients, as MADGRAD and Prodigy do."""
+
+    def __init__(self, parameters, lr):
+        super().__init__(parameters, {"lr": lr})
+
+    @torch.no_grad()
+    def step(self):
+        for weight in self.param_groups[0]["params"]:
+            state = self.state[weight]
+            state.setdefault("anchor", weight.clone())
+            state["sum"] = state.get("sum", 0) + weight.grad
+            weight.copy_(state["anchor"] - self.defaults["lr"] * state["sum"])
+
+
+def schedule_free(parameters, lr):
+    optimizer = AdamWScheduleFree(parameters, lr)
+    optimizer.train()
+    return optimizer
+
+
+KINDS = [MasterList, MasterFlat, DualAveraging, schedule_free]
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_an_idle_optimizer_keeps_what_each_sync_brings(kind):
+    model = mlp()
+    optimizer = kind(model.parameters(), lr=0)
+    copies = WeightCopies(TrackedModel(model, [optimizer], has_buffers=True), [optimizer])
+    for seed in (1, 2, 3):
+        with copies.following():
+            model.load_state_dict(mlp(seed).state_dict())
+        train(model, optimizer, 2)
+        torch.testing.assert_close(model.state_dict(), mlp(seed).state_dict())
+
+
+def trained_swarm():
+    model = mlp()
+    optimizer = sgd(model)
+    swarm = murmuration.join(model, optimizer, listen=ANY_PORT)
+    train(model, optimizer, 200)
+    return model, swarm, {"peers": 2, "shard": 1, "listen": ANY_PORT, "join": swarm.addresses}
+
+
+def test_a_late_joiner_with_master_weights_does_not_reset_the_swarm():
+    model, swarm, place = trained_swarm()
+    trained = loss_of(model, 0).item()
+    late = mlp()
+    optimizer = MasterList(late.parameters(), lr=0)
+    joiner = murmuration.join(late, optimizer, **place)
+    train(late, optimizer, 20)
+    finish_all([swarm, joiner])
+    assert loss_of(model, 0).item() == pytest.approx(trained, rel=0.05)
+
+
+def test_master_weights_outside_the_optimizer_are_refused_before_anything_is_published():
+    model, swarm, place = trained_swarm()
+    trained = state_of(model)
+    late = mlp()
+    masters = state_of(late)
+    joiner = murmuration.join(late, **place)
+    late.load_state_dict(masters)
+    with pytest.raises(murmuration.MurmurationError, match="would undo the training of other peers"):
+        joiner.step()
+    swarm.finish()
+    torch.testing.assert_close(model.state_dict(), trained, rtol=0, atol=1e-3)
+
+
+def test_schedule_free_peers_are_equal_in_eval_mode():
+    models = [mlp(), mlp()]
+    before = loss_of(models[0], 0).item()
+    optimizers = [schedule_free(model.parameters(), lr=0.03) for model in models]
+    swarms = join_all(models, optimizers)
+    in_threads(lambda model, optimizer, swarm: train(model, optimizer, 80, swarm.shard), models, optimizers, swarms)
+    finish_all(swarms)
+    for optimizer in optimizers:
+        optimizer.eval()
+    assert_same_bits(models[0].state_dict(), models[1].state_dict())
+    assert loss_of(models[0], 0) < before / 4

@@ -1,0 +1,112 @@
+import type { PeerEvent } from '../../peer/events/events.ts';
+import type { Activity, SidecarResult, StartSource } from '../../peer/sidecar/sidecar.ts';
+import { isExternallyReachable } from '../../protocols/transports/libp2p/own-addresses.ts';
+import type { Clock } from '../../src/support/clock.ts';
+import { formatBytes, formatCount, formatQuantity, formatSeconds } from '../../src/support/format.ts';
+
+/** The first progress line comes early, so that the user sees the exchange work. The others must not flood the log. */
+const FIRST_PROGRESS_MS = 10_000;
+const PROGRESS_MS = 60_000;
+
+export type LogLevel = 'info' | 'warning';
+
+/** What the first line states about a peer that has joined. */
+export interface Joined {
+  readonly name: string | undefined;
+  readonly state: string | undefined;
+  readonly shard: number;
+  readonly peers: number;
+  readonly source: StartSource;
+}
+
+/** Writes the lines that the user of an own loop sees: one on joining, periodic ones, one at the end, and warnings. */
+export class LoopLog {
+  /** The codes of all warnings so far. */
+  readonly warnings = new Set<string>();
+  readonly #clock: Clock;
+  readonly #write: (level: LogLevel, line: string) => void;
+  #joinedMs = 0;
+  #cancelProgress = () => {};
+
+  constructor(clock: Clock, write: (level: LogLevel, line: string) => void) {
+    this.#clock = clock;
+    this.#write = write;
+  }
+
+  readonly warn = (line: string): void => this.#write('warning', line);
+
+  event(event: PeerEvent, hasKey: boolean): void {
+    if (event.type === 'warning') {
+      this.warnings.add(event.code);
+      this.warn(event.message);
+    } else if (event.type === 'waiting') {
+      const problem = event.problem === undefined ? '' : ` (${event.problem})`;
+      this.warn(`waiting for peers: ${event.members} of ${event.planned} have joined${problem}`);
+    } else if (event.type === 'listening' && !hasKey && event.addresses.some(isExternallyReachable)) {
+      const hint = 'create a key with openssl rand -hex 32 > swarm.key, and pass that file as key to every peer';
+      this.warn(`listening without a key, so anyone who can reach the port can join; ${hint}`);
+    }
+  }
+
+  /** Writes the first line, and starts the periodic ones. */
+  joined(joined: Joined, activity: () => Activity): void {
+    const { name, shard, peers } = joined;
+    const first = activity();
+    const run = name === undefined ? '' : ` ${JSON.stringify(name)}`;
+    const place = `joined${run} as shard ${shard} of ${peers}, ${reachText(first, peers)}`;
+    this.#write('info', `${place}; ${sourceText(joined, formatCount(first.step))}`);
+    this.#joinedMs = this.#clock.nowMs();
+    const schedule = (before: Activity, intervalMs: number) => {
+      this.#cancelProgress = this.#clock.after(intervalMs, () => {
+        const now = activity();
+        this.#write('info', progressLine(before, now, intervalMs, peers));
+        schedule(now, PROGRESS_MS);
+      });
+    };
+    schedule(first, FIRST_PROGRESS_MS);
+  }
+
+  /** Writes the last line. */
+  ended({ report, isComplete }: SidecarResult): void {
+    this.#cancelProgress();
+    const seconds = (this.#clock.nowMs() - this.#joinedMs) / 1000;
+    const work = `${formatQuantity(report.localSteps, 'step')} in ${formatSeconds(seconds)}`;
+    const costs = `sent ${formatBytes(report.bytesSent)}, ${blockedText(report.blockedSeconds / seconds)}`;
+    const warnings = this.warnings.size === 0 ? '' : `; warnings: ${[...this.warnings].join(', ')}`;
+    if (report.model === 'own') {
+      this.#write('info', `left after ${work}, ${costs}; the model is this peer's own replica${warnings}`);
+      return;
+    }
+    const model = isComplete ? `shared model ${report.fingerprint}` : 'the models of the peers may differ';
+    this.#write('info', `finished ${work}, ${costs}; ${model}${warnings}`);
+  }
+}
+
+function sourceText({ source, state }: Joined, step: string): string {
+  switch (source.kind) {
+    case 'own':
+      return `starting at step ${step} with this peer's weights`;
+    case 'shard':
+      return `starting at step ${step} with the weights of shard ${source.shard}`;
+    case 'swarm':
+      return `continuing at step ${step} with the weights of the running swarm`;
+    case 'checkpoint':
+      return `resumed from ${state} at step ${step}`;
+  }
+}
+
+function progressLine(before: Activity, now: Activity, intervalMs: number, peers: number): string {
+  const upload = `uploading ${formatBytes((1000 * (now.bytesSent - before.bytesSent)) / intervalMs)}/s`;
+  const blocked = blockedText((now.blockedMs - before.blockedMs) / intervalMs);
+  const line = `step ${formatCount(now.step)}: ${reachText(now, peers)}, ${upload}, ${blocked}`;
+  if (now.localSteps > 0) return line;
+  return `${line}; no step has been counted yet, so call swarm.step() if the loop is already training`;
+}
+
+function reachText({ peersInReach }: Activity, peers: number): string {
+  return peersInReach === 1 ? 'training alone' : `${peersInReach} of ${Math.max(peers, peersInReach)} peers in reach`;
+}
+
+function blockedText(share: number): string {
+  return `blocked ${Math.round(100 * Math.min(1, share || 0))}% of the time`;
+}
