@@ -1,0 +1,147 @@
+"""Trains in a swarm with PyTorch Lightning."""
+
+from __future__ import annotations
+
+import importlib
+import importlib.util
+import os
+import weakref
+from typing import Any
+
+from torch.utils.data import DataLoader
+
+from ._callback import JoiningCallback
+from ._model import unsupported
+from ._output_folder import OutputFolder
+from ._scheduler import advance
+from ._swarm import Swarm
+
+__all__ = ["SwarmCallback"]
+
+# Lightning is published under two names, and each trainer accepts only the callbacks of its own package.
+_PACKAGES = [
+    importlib.import_module(name)
+    for name in ("lightning.pytorch", "pytorch_lightning")
+    if importlib.util.find_spec(name.partition(".")[0]) is not None
+]
+if not _PACKAGES:
+    raise ImportError("murmuration.lightning needs Lightning; install it with pip install lightning")
+_Callback: Any = type("Callback", tuple(package.Callback for package in _PACKAGES), {})
+_EARLY_STOPPING = tuple(package.callbacks.EarlyStopping for package in _PACKAGES)
+_MODEL_CHECKPOINT = tuple(package.callbacks.ModelCheckpoint for package in _PACKAGES)
+
+
+class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
+    """Makes a Lightning `Trainer` a peer of a swarm: `Trainer(..., callbacks=[SwarmCallback()])`.
+
+    The peer joins when training begins. When `fit` returns, all peers hold the same weights, and so does the last
+    checkpoint. `EarlyStopping` on one peer stops all of them.
+
+    Pass the whole training set on every peer, and the callback deals the samples to the peers. Each peer takes as many
+    steps as it would alone. A peer that joins late or restarts continues at the swarm's learning rate, and takes only
+    the remaining steps.
+
+    Args:
+        split: Whether to deal the samples to the peers. By default, that is done for all but iterable datasets.
+        **options: The arguments of `murmuration.join`, except for the model, the optimizer, scheduler and loader.
+    """
+
+    def on_train_start(self, trainer: Any, module: Any) -> None:
+        _require_supported(trainer)
+        swarm = self._join(module, trainer.optimizers)
+        self._global_step = trainer.global_step
+        # With several optimizers, `global_step` counts the steps of each.
+        self._missed_steps = max(0, swarm.steps - trainer.global_step // max(1, len(trainer.optimizers)))
+        self._last_step = trainer.estimated_stepping_batches if self._missed_steps > 0 else -1
+        if self._missed_steps > 0:
+            _advance_schedulers(trainer, swarm.steps)
+        self._split_loaders: weakref.WeakSet[DataLoader[Any]] = weakref.WeakSet()
+        self._split_new_loaders(trainer, swarm)
+        self._folders: dict[str, OutputFolder] = {}
+        for callback in _local_checkpoint_callbacks(trainer):
+            if callback.dirpath not in self._folders:
+                self._folders[callback.dirpath] = OutputFolder(callback.dirpath, swarm)
+            callback.dirpath = self._folders[callback.dirpath].path
+
+    def on_train_epoch_start(self, trainer: Any, module: Any) -> None:
+        # `reload_dataloaders_every_n_epochs` creates new loaders.
+        if self.swarm is not None and trainer.reload_dataloaders_every_n_epochs:
+            self._split_new_loaders(trainer, self.swarm)
+
+    def on_train_batch_end(self, trainer: Any, module: Any, *_: object) -> None:
+        swarm = self.swarm
+        if swarm is None or trainer.global_step == self._global_step:
+            return
+        self._global_step = trainer.global_step
+        swarm.step()
+        if trainer.log_every_n_steps and swarm.steps % trainer.log_every_n_steps == 0:
+            swarm.log(**trainer.callback_metrics)
+        if swarm.done or 0 <= self._last_step <= swarm.steps:
+            trainer.should_stop = True
+
+    def on_validation_end(self, trainer: Any, module: Any) -> None:
+        if self.swarm is not None and self.summary is None and trainer.state.fn == "fit":
+            self.swarm.log(**trainer.callback_metrics)
+
+    def on_train_end(self, trainer: Any, module: Any) -> None:
+        if self.swarm is None:
+            return
+        self.swarm.log(**trainer.callback_metrics)
+        if trainer.should_stop and any(map(_has_stopped_early, trainer.callbacks)):
+            self.swarm.stop()
+        self.summary = self.swarm._finish(None)
+        _rewrite_last_checkpoints(trainer)
+        self.swarm.leave()
+        for folder in self._folders.values():
+            folder.wait_for_owner()
+
+    def on_exception(self, trainer: Any, module: Any, exception: BaseException) -> None:
+        if self.swarm is not None:
+            self.swarm.leave()
+
+    def _split_new_loaders(self, trainer: Any, swarm: Swarm) -> None:
+        loop = trainer.fit_loop
+        for loader in loop._combined_loader.flattened:
+            if not isinstance(loader, DataLoader) or loader not in self._split_loaders:
+                skipped_batches = self._missed_steps * trainer.accumulate_grad_batches
+                self._split_loader(loader, swarm, int(os.environ.get("PL_GLOBAL_SEED", 0)), skipped_batches)
+            if isinstance(loader, DataLoader):
+                self._split_loaders.add(loader)
+                getattr(loader.sampler, "set_epoch", lambda _: None)(trainer.current_epoch)
+        # Lightning has started the epoch's iterators already.
+        iter(loop._data_fetcher)
+
+
+def _require_supported(trainer: Any) -> None:
+    strategy = type(trainer.strategy).__name__
+    for name, system in {"FSDP": "FSDP", "DeepSpeed": "DeepSpeed", "ModelParallel": "tensor parallelism"}.items():
+        if name in strategy:
+            raise unsupported(system)
+
+
+def _advance_schedulers(trainer: Any, steps: int) -> None:
+    steps_per_epoch = max(1, trainer.num_training_batches / trainer.accumulate_grad_batches)
+    for config in trainer.lr_scheduler_configs:
+        intervals = steps if config.interval == "step" else int(steps / steps_per_epoch)
+        advance(config.scheduler, intervals // config.frequency)
+
+
+def _has_stopped_early(callback: Any) -> bool:
+    if not isinstance(callback, _EARLY_STOPPING):
+        return False
+    reason = getattr(callback, "stopping_reason", None)
+    return bool(callback.stopped_epoch > 0 if reason is None else reason.name != "NOT_STOPPED")
+
+
+def _local_checkpoint_callbacks(trainer: Any) -> list[Any]:
+    callbacks = [each for each in trainer.callbacks if isinstance(each, _MODEL_CHECKPOINT)]
+    return [each for each in callbacks if each.dirpath is not None and "://" not in str(each.dirpath)]
+
+
+def _rewrite_last_checkpoints(trainer: Any) -> None:
+    """Lightning saves them before training ends. A checkpoint that was chosen by its score stays as it is."""
+    for callback in (each for each in trainer.callbacks if isinstance(each, _MODEL_CHECKPOINT)):
+        is_latest = callback.monitor is None and callback._last_global_step_saved == trainer.global_step
+        paths = [callback.best_model_path if is_latest else "", callback.last_model_path]
+        for path in filter(None, paths[:1] if callback.save_last == "link" else paths):
+            trainer.save_checkpoint(path, callback.save_weights_only)

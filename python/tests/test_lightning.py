@@ -1,0 +1,102 @@
+"""The callback for Lightning."""
+
+import lightning
+import psutil
+import pytest
+import pytorch_lightning
+import torch
+from lightning.pytorch.callbacks import EarlyStopping, ModelCheckpoint
+from torch.utils.data import DataLoader
+
+import murmuration
+from murmuration.lightning import SwarmCallback
+from support import assert_agree, assert_same_bits, in_two_processes, loss_of, mlp, sgd, state_of, train
+
+QUIET = {"enable_progress_bar": False, "enable_model_summary": False, "logger": False, "accelerator": "cpu"}
+pytestmark = pytest.mark.filterwarnings("ignore:.*(does not have many workers|exists and is not empty)")
+
+
+def module_of(package=lightning):
+    class Regression(package.LightningModule):
+        def __init__(self):
+            super().__init__()
+            self.net = mlp()
+            self.seen, self.rates = [], []
+
+        def training_step(self, batch):
+            self.seen += batch.tolist()
+            self.rates.append(self.trainer.optimizers[0].param_groups[0]["lr"])
+            self.log("constant", 1.0)
+            return loss_of(self.net, batch[0].item())
+
+        def configure_optimizers(self):
+            optimizer = torch.optim.Adam(self.parameters(), lr=0.02)
+            scheduler = torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.999)
+            return [optimizer], [{"scheduler": scheduler, "interval": "step"}]
+
+    return Regression()
+
+
+def loader():
+    return DataLoader(range(80), batch_size=2, shuffle=True)
+
+
+def fit(send, place, folder, epochs, stops_early):
+    module, callback = module_of(), SwarmCallback(**place)
+    callbacks = [callback, ModelCheckpoint(folder, save_last=True)]
+    if stops_early and "join" not in place:
+        callbacks.append(EarlyStopping("constant", patience=1))
+    lightning.Trainer(max_epochs=epochs, callbacks=callbacks, **QUIET).fit(module, loader())
+    assert_same_bits(torch.load(folder / "last.ckpt")["state_dict"], module.state_dict())
+    send((callback.summary, module.seen, {name: each.tolist() for name, each in module.net.state_dict().items()}))
+
+
+def test_peers_see_different_data_and_their_last_checkpoints_hold_the_final_model(tmp_path):
+    summaries, seen, states = zip(*in_two_processes(fit, tmp_path, 2, False), strict=True)
+    assert_agree(summaries)
+    assert [(summary["steps"], summary["warnings"]) for summary in summaries] == [(80, [])] * 2
+    assert sorted(seen[0][:40] + seen[1][:40]) == list(range(80))
+    assert states[0] == states[1]
+    final = {name: torch.tensor(each) for name, each in states[0].items()}
+    checkpoints = list(tmp_path.rglob("*.ckpt"))
+    assert len(checkpoints) == 4
+    for path in checkpoints:
+        assert_same_bits({name[4:]: each for name, each in torch.load(path)["state_dict"].items()}, final)
+    model = mlp()
+    before = loss_of(model, -1)
+    model.load_state_dict(final)
+    assert loss_of(model, -1) < before / 4
+
+
+def test_early_stopping_stops_all_peers(tmp_path):
+    summaries, _, states = zip(*in_two_processes(fit, tmp_path, 10**6, True), strict=True)
+    assert_agree(summaries)
+    assert summaries[0]["steps"] == 80
+    assert states[0] == states[1]
+
+
+def test_a_restarted_peer_takes_the_remaining_steps_under_the_other_package_name(tmp_path):
+    module = module_of(pytorch_lightning)
+    with murmuration.join(module, state=tmp_path):
+        train(module.net, sgd(module), 30)
+    callback = SwarmCallback(state=tmp_path)
+    pytorch_lightning.Trainer(max_epochs=1, callbacks=[callback], enable_checkpointing=False, **QUIET).fit(
+        module, loader()
+    )
+    assert (callback.summary["steps"], callback.swarm.steps) == (10, 40)
+    assert module.rates[0] == pytest.approx(0.02 * 0.999**30)
+
+
+def test_an_exception_makes_the_peer_leave():
+    class Fail(lightning.Callback):
+        def on_train_epoch_end(self, _, module):
+            self.state = state_of(module)
+            raise OSError
+
+    module, callback, fail = module_of(), SwarmCallback(), Fail()
+    with pytest.raises(OSError):
+        lightning.Trainer(max_epochs=2, callbacks=[callback, fail], enable_checkpointing=False, **QUIET).fit(
+            module, loader()
+        )
+    assert not psutil.pid_exists(callback.swarm._peer.sidecar.pid)
+    assert_same_bits(module.state_dict(), fail.state)
