@@ -19,7 +19,7 @@ parser = argparse.ArgumentParser(description="Fine-tune a language model on a te
 parser.add_argument("--text", type=Path, required=True, help="a UTF-8 text file, the same on every peer")
 parser.add_argument("--model", default="distilbert/distilgpt2", help="a model on the Hub, or a folder")
 parser.add_argument("--steps", type=int, default=100, help="optimizer steps per peer")
-parser.add_argument("--output", type=Path, default=Path("runs/lora"), help="where to save the adapters")
+parser.add_argument("--output", type=Path, default=Path("runs/lora"), help="where to save the adapter")
 args = parser.parse_args()
 
 tokenizer = AutoTokenizer.from_pretrained(args.model)
@@ -44,7 +44,7 @@ callback = SwarmCallback()
 trainer = Trainer(model=model, args=settings, train_dataset=dataset, callbacks=[callback])
 trainer.train()
 
-# Every peer saves the same adapter. Peers on one machine need a folder each.
-folder = args.output / f"shard-{callback.swarm.shard}"
-trainer.save_model(folder)
-print(f"saved {folder}, fingerprint {callback.summary['fingerprint']}")
+# Every peer holds the same adapter.
+if callback.swarm.is_main:
+    trainer.save_model(args.output)
+    print(f"saved {args.output}, fingerprint {callback.summary['fingerprint']}")

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import torch
 from torch import nn
-from torch.utils.data import DataLoader, DistributedSampler, TensorDataset
+from torch.utils.data import DataLoader, TensorDataset
 
 import murmuration
 
@@ -41,13 +41,6 @@ def load(split):
     return TensorDataset(images, read(f"{split}-labels-idx1-ubyte.gz", 8).long())
 
 
-def batches(dataset, shard, peers):
-    sampler = DistributedSampler(dataset, num_replicas=peers, rank=shard)
-    for epoch in itertools.count():
-        sampler.set_epoch(epoch)
-        yield from DataLoader(dataset, batch_size=32, sampler=sampler)
-
-
 @torch.no_grad()
 def accuracy(model, dataset):
     model.eval()
@@ -67,9 +60,10 @@ optimizer = torch.optim.AdamW(model.parameters(), lr=3e-3)
 scheduler = torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, args.steps)
 
 with murmuration.join(model, optimizer, scheduler=scheduler) as swarm:
-    for images, labels in batches(train_set, swarm.shard, swarm.peers):
+    loader = swarm.split(DataLoader(train_set, batch_size=32, shuffle=True))
+    for images, labels in itertools.chain.from_iterable(itertools.repeat(loader)):
         # A peer that joins late or restarts begins at the swarm's step.
-        if swarm.steps >= args.steps:
+        if swarm.steps >= args.steps or swarm.done:
             break
         loss = nn.functional.cross_entropy(model(images.to(device)), labels.to(device))
         optimizer.zero_grad()

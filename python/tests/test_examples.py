@@ -11,7 +11,7 @@ from tokenizers import Tokenizer, models, pre_tokenizers
 from transformers import PreTrainedTokenizerFast
 
 from language_model import tiny_gpt2
-from support import ROOT, TIMEOUT
+from support import ROOT, TIMEOUT, assert_agree, in_two_processes
 
 EXAMPLES = ROOT / "examples"
 
@@ -53,5 +53,19 @@ def test_lora(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(sys, "argv", ["lora.py", "--model=model", "--text=text.txt", "--steps=3", "--output=out"])
     runpy.run_path(str(EXAMPLES / "lora.py"))
-    adapter = PeftModel.from_pretrained(tiny_gpt2(), tmp_path / "out/shard-0")
+    adapter = PeftModel.from_pretrained(tiny_gpt2(), tmp_path / "out")
     assert all(each.any() for name, each in adapter.named_parameters() if "lora_B" in name)
+
+
+def run_accelerate_example(send, place, folder):
+    os.chdir(folder)
+    os.environ.update({f"MURMUR_{name.upper()}": str(value) for name, value in place.items()})
+    send(runpy.run_path(str(EXAMPLES / "with_accelerate.py"))["swarm"].finish())
+
+
+def test_with_accelerate(tmp_path):
+    summaries = in_two_processes(run_accelerate_example, tmp_path)
+    assert_agree(summaries)
+    # Each peer takes half of the 256 batches of an epoch, and steps after every second one.
+    assert [(summary["steps"], summary["warnings"]) for summary in summaries] == [(640, [])] * 2
+    assert (tmp_path / "runs/accelerate/model.safetensors").exists()
