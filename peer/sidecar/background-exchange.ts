@@ -31,6 +31,8 @@ export interface BackgroundExchangeComponents {
   readonly allowance: SendAllowance;
   /** See `StreamedReplicaComponents`. */
   readonly pause: () => Promise<void>;
+  /** Writes a checkpoint now, if the peer keeps any. */
+  readonly checkpoint: () => Promise<void>;
 }
 
 /**
@@ -128,6 +130,7 @@ export class BackgroundExchange {
   async absorb(): Promise<void> {
     const { node, clock, replica } = this.#components;
     const { exchange, reporter, metrics } = node;
+    const { origin } = replica.replica;
     await replica.exclusively(async () => {
       if (exchange.catchUp!.ready) reporter.drifted(await exchange.catchUp!.adopt());
       const startMs = clock.nowMs();
@@ -138,6 +141,8 @@ export class BackgroundExchange {
         reporter.drifted(await this.#timed(() => replica.absorb([frame])));
       }
     });
+    // The last checkpoint's shared sum has updates that will now be published again, so a resume would add them twice.
+    if (replica.replica.origin !== origin) await this.#components.checkpoint();
     this.changes.notify();
   }
 

@@ -20,7 +20,6 @@ const POLL_MS = 200;
 const RELAY_QUIET_MS = 2_000;
 
 const isFinishing = ({ status }: Member) => status?.state === 'finishing';
-const hasLeft = ({ status }: Member) => status?.state === 'left';
 
 export interface LoopCompletionComponents extends AgreementComponents {
   readonly background: BackgroundExchange;
@@ -75,7 +74,9 @@ export class LoopCompletion {
       );
     }
     const { complete, cutOff } = node.split.conclude();
-    const finishers = companions.filter((member) => member.status?.loop?.final && (member.live || hasLeft(member)));
+    // A peer that has all updates may have exited already, and its last status can get lost.
+    const hasAll = ({ status }: Member) => status?.applied?.digest === node.exchange.inbox.taken.digest();
+    const finishers = companions.filter((member) => member.status?.loop?.final && (member.live || hasAll(member)));
     const isEqual = await this.#agreeOnModel(digests, finishers);
     await this.#relayUntilQuiet();
     const isMain = finishers.every((member) => byShard(this.#self(), candidateOf(member)) < 0);

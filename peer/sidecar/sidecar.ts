@@ -28,7 +28,6 @@ import { RoundPublisher } from './round-publisher.ts';
 import { SendAllowance } from './send-allowance.ts';
 import { claimShard } from './shard-claim.ts';
 import { SharedTensors } from './shared-tensors.ts';
-import { sidecarLogBytes } from './sidecar-config.ts';
 import { agreeOnStart } from './start-agreement.ts';
 import { StreamedReplica } from './streamed-replica.ts';
 
@@ -56,6 +55,8 @@ export interface SidecarInit {
   readonly join: readonly string[];
   /** The limit on the average upload rate in bytes per second, or null for none. */
   readonly budget: number | null;
+  /** The memory limit of the update log. */
+  readonly logBytes: number;
   /** The folder for checkpoints, or null to write none. */
   readonly state: string | null;
   readonly emit: (event: PeerEvent) => void;
@@ -110,9 +111,8 @@ export class Sidecar {
   /** Registers protocol handlers on the network. Nothing starts until `join` is called. */
   constructor(components: SidecarComponents, init: SidecarInit) {
     const { network, clock, createSpool } = components;
-    const { config, model, identity, budget, state, names } = init;
+    const { config, model, identity, budget, logBytes, state, names } = init;
     const parameters = config.layout.size;
-    const logBytes = sidecarLogBytes(parameters);
     const priority = new LoopPriority(clock);
     const { pause } = priority;
     const replica = new StreamedReplica({ clock, createSpool, pause }, config, identity.origin);
@@ -121,7 +121,6 @@ export class Sidecar {
       {
         ...init,
         strategy: { isShared: true, isAdaptive: true },
-        logBytes,
         statePlace: state ?? undefined,
         progress: () => ({ confirmedAtSamples: null, isStopped: this.#completion.isStopped, loop: this.status.status }),
         explainMismatch: (peer) => explainMismatch(components, peer, { name: names.name, layout: config.layout }),
@@ -138,7 +137,11 @@ export class Sidecar {
     const random = peerRandom(config.seed, init.shard.known ?? 0).fork('selection');
     const publisher = new RoundPublisher({ node, clock, replica: replica.replica }, config, random);
     const allowance = new SendAllowance(clock, { budget, logBytes });
-    const background = new BackgroundExchange({ node, clock, replica, publisher, planner, allowance, pause }, config);
+    const checkpoint = async () => this.#checkpoints?.save(false);
+    const background = new BackgroundExchange(
+      { node, clock, replica, publisher, planner, allowance, pause, checkpoint },
+      config,
+    );
     const weights = new LoopWeights(model.trainable, replica.replica, () => tensors.regions.start!);
     const describe = () => this.#describe();
     this.#components = components;
@@ -222,7 +225,6 @@ export class Sidecar {
         },
         onMet: async () => {
           await claimShard({ ...this.#components, node }, config.peers);
-          isLate ||= this.status.hasMetRunningPeer;
           // A peer that has steps before it trains has resumed from a checkpoint.
           isLate ||= members.live().some(({ status, samples }) => status?.state === 'ready' && samples > 0);
           sourceShard = await agreeOnStart(
@@ -230,6 +232,7 @@ export class Sidecar {
             names,
             state ?? 'state',
           );
+          isLate ||= this.status.hasMetRunningPeer;
         },
         absorb: () => this.#background.absorb(),
         signal: this.#stop.signal,

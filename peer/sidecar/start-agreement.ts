@@ -5,6 +5,8 @@ import { type Clock, sleep } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import type { CreateSpool } from '../../src/support/spool.ts';
 import { stateError } from '../checkpoint/checkpoint-format.ts';
+import { startupTimeoutMs } from '../membership/bootstrap.ts';
+import type { Member } from '../membership/member.ts';
 import type { SwarmNode } from '../swarm-node.ts';
 import { remoteHolder, type SharedTensors } from './shared-tensors.ts';
 
@@ -41,8 +43,10 @@ export async function agreeOnStart(
   const { node, network, clock, tensors } = components;
   const shard = node.shard.number;
   let source: number | null = null;
+  const deadlineMs = clock.nowMs() + startupTimeoutMs(1);
   for (let tries = 1; ; tries++) {
     try {
+      if (tensors.standing !== 'restored') await awaitConnection(components, deadlineMs);
       const connected = node.members.live().filter(({ name }) => network.connected.has(name));
       const holders = await Promise.all(connected.map(({ name }) => remoteHolder(components, name)));
       const self = { name: network.self, shard, standing: tensors.standing };
@@ -71,6 +75,18 @@ export async function agreeOnStart(
   }
   tensors.standing = 'settled';
   return source;
+}
+
+/**
+ * Waits while this peer has lost all peers that it has met. If it went on with its own initial weights, its updates
+ * would ruin their model once the connection returns.
+ */
+async function awaitConnection({ node, network, clock }: AgreementComponents, untilMs: number): Promise<void> {
+  const { members } = node;
+  const mayReturn = ({ name, status }: Member) => status?.state !== 'left' && !network.hasExited(name);
+  const isCutOff = () =>
+    [...members.all()].some(mayReturn) && members.everyLive(({ name }) => !network.connected.has(name));
+  while (clock.nowMs() < untilMs && isCutOff()) await sleep(clock, RETRY_MS);
 }
 
 /** Peers may run different scripts. Without a name, though, nothing else distinguishes two experiments. */

@@ -8,7 +8,7 @@ import { memoryOfProcess } from '../../peer/machine/process-memory.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
 import { Sidecar, type StartSource } from '../../peer/sidecar/sidecar.ts';
-import { sidecarConfigOf } from '../../peer/sidecar/sidecar-config.ts';
+import { sidecarConfigOf, sidecarLogBytes } from '../../peer/sidecar/sidecar-config.ts';
 import { fetchDescription } from '../../protocols/tensors/tensor-fetch.ts';
 import { identityKey } from '../../protocols/transports/libp2p/identity-key.ts';
 import { createLibp2pNetwork } from '../../protocols/transports/libp2p/network.ts';
@@ -80,7 +80,12 @@ export async function openSidecar(
     const createSpool = () => new FileSpool(tmpdir());
     const shard = new OwnShard(options.shard ?? null);
     const identity = new Identity(network.self, () => randomBytes(8).readBigUInt64BE());
-    const settings = { join: options.join, budget: options.budget ?? null, state: options.state ?? null };
+    const settings = {
+      join: options.join,
+      budget: options.budget ?? null,
+      logBytes: sidecarLogBytes(run.parameters),
+      state: options.state ?? null,
+    };
     const sidecar = new Sidecar(
       { network, clock: systemClock, disk: nodeDisk, createSpool, memory: memoryOfProcess },
       { ...settings, config, model, run, names, framework, broadcastsBuffers, shard, identity, emit },

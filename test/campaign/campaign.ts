@@ -4,6 +4,7 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import { VirtualClock } from '../../src/support/virtual-clock.ts';
 import { checkers } from './checkers.ts';
 import { drawSwarm } from './draw-swarm.ts';
+import { attemptLoops } from './own-loops/loop-trial.ts';
 import { attempt, type Violation } from './trial.ts';
 import type { Workload } from './workload.ts';
 
@@ -27,16 +28,30 @@ export interface CampaignInit {
   readonly trace: ((line: string) => void) | null;
 }
 
-/** Simulates one swarm per seed, and returns how many passed. */
-export async function runCampaign({ components, subject }: Workload, init: CampaignInit): Promise<number> {
-  const { seeds, onFailure, trace } = init;
-  let passed = 0;
-  for (let index = 0; index < seeds.count; index++) {
-    const seed = seeds.first + index * seeds.step;
+/** Simulates one swarm of the built-in trainer per seed, and returns how many passed. */
+export function runCampaign({ components, subject }: Workload, init: CampaignInit): Promise<number> {
+  const { trace } = init;
+  return countPassed(init, (seed) => {
     const clock = new VirtualClock(START_MS);
     const say = (peer: PeerName, what: string) => trace?.(traceLine(clock.nowMs() - START_MS, peer, what));
     const swarm = { ...drawSwarm(seed, subject), clock, trace: trace === null ? undefined : say };
-    const violations = await attempt(components, swarm, checkers);
+    return attempt(components, swarm, checkers);
+  });
+}
+
+/** Like `runCampaign`, for own loops with the default exchange. */
+export function runLoopCampaign(init: CampaignInit): Promise<number> {
+  return countPassed(init, (seed) => attemptLoops(seed, init.trace));
+}
+
+async function countPassed(
+  { seeds, onFailure }: CampaignInit,
+  violationsOf: (seed: number) => Promise<readonly Violation[]>,
+): Promise<number> {
+  let passed = 0;
+  for (let index = 0; index < seeds.count; index++) {
+    const seed = seeds.first + index * seeds.step;
+    const violations = await violationsOf(seed);
     if (violations.length > 0) onFailure({ seed, violations });
     else passed++;
   }

@@ -1,7 +1,7 @@
 /**
  * The fault campaign: simulates random swarms under random faults and checks their invariants.
  *
- * Run it with `npm run simulate -- --seeds N [--first S] [--real]`.
+ * Run it with `npm run simulate -- --seeds N [--first S] [--real | --own-loops]`.
  * Trace one seed with `npm run simulate -- --first S --seeds 1 --trace`.
  */
 import '../../src/support/polyfill.ts';
@@ -9,7 +9,7 @@ import { fork } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { type Failure, runCampaign, type Seeds } from './campaign.ts';
+import { type Failure, runCampaign, runLoopCampaign, type Seeds } from './campaign.ts';
 import { syntheticWorkload } from './synthetic-workload.ts';
 
 /** The minimum number of seeds per process. */
@@ -31,20 +31,25 @@ const { values } = parseArgs({
     first: { type: 'string', default: '1' },
     /** Use real gradients instead of synthetic ones. */
     real: { type: 'boolean', default: false },
+    /** Simulate the peers of own loops instead of the built-in trainer. */
+    'own-loops': { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
     /** The distance between the seeds that this process runs. */
     step: { type: 'string', default: '1' },
   },
 });
-const { real, trace } = values;
+const { real, trace, 'own-loops': ownLoops } = values;
+const kindFlags = [...(real ? ['--real'] : []), ...(ownLoops ? ['--own-loops'] : [])];
 const seeds: Seeds = { first: Number(values.first), count: Number(values.seeds), step: Number(values.step) };
 
 async function runHere(send: (message: WorkerMessage) => void): Promise<void> {
   // Errors are routine here and their stacks are rarely read, so keep them cheap.
   if (!trace) Error.stackTraceLimit = 3;
-  const workload = real ? await (await import('./digits-workload.ts')).digitsWorkload() : syntheticWorkload;
   const onFailure = (failure: Failure) => send({ failure });
-  send({ passed: await runCampaign(workload, { seeds, onFailure, trace: trace ? console.log : null }) });
+  const init = { seeds, onFailure, trace: trace ? console.log : null };
+  if (ownLoops) return send({ passed: await runLoopCampaign(init) });
+  const workload = real ? await (await import('./digits-workload.ts')).digitsWorkload() : syntheticWorkload;
+  send({ passed: await runCampaign(workload, init) });
 }
 
 /** Splits the seeds among processes round-robin, to balance the load. */
@@ -53,7 +58,7 @@ async function runInProcesses(count: number, send: (message: WorkerMessage) => v
     const share = Math.ceil((seeds.count - index) / count);
     const part = ['--first', `${seeds.first + index}`, '--seeds', `${share}`, '--step', `${count}`];
     const execArgv = [...process.execArgv, ...V8_FLAGS];
-    const child = fork(fileURLToPath(import.meta.url), [...part, ...(real ? ['--real'] : [])], { execArgv });
+    const child = fork(fileURLToPath(import.meta.url), [...part, ...kindFlags], { execArgv });
     child.on('message', send);
     return new Promise<void>((resolve, reject) => {
       child.once('exit', (status) => (status === 0 ? resolve() : reject(new Error(`a worker exited with ${status}`))));
@@ -70,7 +75,7 @@ function report(message: WorkerMessage): void {
     failed++;
     const { seed, violations } = message.failure;
     for (const { checker, problem } of violations) console.log(`seed ${seed}: ${checker}: ${problem}`);
-    console.log(`  replay it: npm run simulate -- --first ${seed} --seeds 1${real ? ' --real' : ''} --trace`);
+    console.log(`  replay it: npm run simulate -- --first ${seed} --seeds 1 ${[...kindFlags, '--trace'].join(' ')}`);
   }
 }
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type Failure, runCampaign } from '../campaign/campaign.ts';
+import { type Failure, runCampaign, runLoopCampaign } from '../campaign/campaign.ts';
 import { digitsWorkload } from '../campaign/digits-workload.ts';
 import { drawSwarm } from '../campaign/draw-swarm.ts';
 import { syntheticWorkload } from '../campaign/synthetic-workload.ts';
@@ -7,6 +7,8 @@ import { syntheticWorkload } from '../campaign/synthetic-workload.ts';
 /** A small part of what `npm run simulate` does. */
 const SYNTHETIC_SEEDS = 40;
 const REAL_SEEDS = 2;
+/** These seeds found faults: a joiner that lost the swarm, a stale checkpoint, and a lost last status. */
+const OWN_LOOP_SEEDS = [190, 388, 221, 273, 430];
 
 test('the invariants hold under random faults with synthetic gradients', async () => {
   const failures: Failure[] = [];
@@ -25,6 +27,13 @@ test('the invariants hold under random faults with real training', async () => {
   await runCampaign(workload, { seeds, onFailure, trace: null });
   workload.components.compute.dispose();
   expect(failures).toEqual([]);
+});
+
+test.each(OWN_LOOP_SEEDS)('the invariants of own loops hold under the faults of seed %i', async (first) => {
+  const failures: Failure[] = [];
+  const onFailure = (failure: Failure) => failures.push(failure);
+  const passed = await runLoopCampaign({ seeds: { first, count: 1, step: 1 }, onFailure, trace: null });
+  expect([passed, failures]).toEqual([1, []]);
 });
 
 test('the same seed gives a byte-identical trace, and different seeds give varied swarms', async () => {

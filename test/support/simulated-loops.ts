@@ -4,9 +4,10 @@ import { CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
 import { type ModelTensor, modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
 import { bytesOf, RegionWriter } from '../../peer/sidecar/region.ts';
 import { Sidecar, type SidecarResult } from '../../peer/sidecar/sidecar.ts';
-import { sidecarConfigOf } from '../../peer/sidecar/sidecar-config.ts';
+import { sidecarConfigOf, sidecarLogBytes } from '../../peer/sidecar/sidecar-config.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';
 import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
+import type { LinkSettings } from '../../protocols/transports/simulated/link-settings.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { sleep } from '../../src/support/clock.ts';
 import type { Disk } from '../../src/support/disk.ts';
@@ -15,14 +16,14 @@ import { VirtualClock } from '../../src/support/virtual-clock.ts';
 import { memoryDisk } from './memory-disk.ts';
 import { MemorySpool } from './memory-spool.ts';
 
-const STEP_MS = 500;
+export const STEP_MS = 500;
 const LIMIT_MS = 3_600_000;
 
 export interface LoopInit {
   readonly peers: number;
   readonly shard: number;
-  /** The name of the peer to join. */
-  readonly join?: string;
+  /** The names of the peers to join. */
+  readonly join?: string | readonly string[];
   readonly name?: string;
   readonly script?: string;
   readonly optimizer?: 'linear' | 'adaptive';
@@ -31,6 +32,7 @@ export interface LoopInit {
   readonly initial?: number;
   readonly precision?: ModelTensor['precision'];
   readonly budget?: number;
+  readonly logBytes?: number;
   /** A folder under `/data` on the world's disk. */
   readonly state?: string;
 }
@@ -40,7 +42,7 @@ export class LoopWorld {
   #wallMs = 0;
   /** A sidecar yields to Node's event loop in long tasks. This wall clock makes the simulation yield after each event. */
   readonly clock = new VirtualClock(0, { nowMs: () => (this.#wallMs += 1000) });
-  readonly hub = new SimulatedHub({ clock: this.clock, random: seededRandom('loops') }, { latencyMs: 10 });
+  readonly hub: SimulatedHub;
   /** The files by their path under `/data`. */
   readonly files: Record<string, Uint8Array> = {};
   readonly disk: Disk = {
@@ -52,6 +54,10 @@ export class LoopWorld {
     },
   };
   readonly loops: SimulatedLoop[] = [];
+
+  constructor(link: LinkSettings = { latencyMs: 10 }) {
+    this.hub = new SimulatedHub({ clock: this.clock, random: seededRandom('loops') }, link);
+  }
 
   /** Starts a loop, and waits until it has joined. */
   async join(name: string, init: LoopInit): Promise<SimulatedLoop> {
@@ -79,13 +85,14 @@ export class LoopWorld {
 
 /** A training loop that pulls its weights toward `targetAt`, and drives its sidecar as a client does. */
 export class SimulatedLoop {
+  readonly name: string;
+  readonly hasState: boolean;
   readonly sidecar: Sidecar;
   readonly weights: Float32Array;
   /** One buffer, which counts the steps of this process. */
   readonly buffer = new Float32Array(1);
   readonly events: PeerEvent[] = [];
   readonly #world: LoopWorld;
-  readonly #name: string;
   readonly #tensors: readonly ModelTensor[];
   readonly #optimizer: 'linear' | 'adaptive';
   #unsyncedSteps = 0;
@@ -104,7 +111,8 @@ export class SimulatedLoop {
     const incarnation = BigInt(loops.length + 1);
     let origins = 0n;
     this.#world = world;
-    this.#name = name;
+    this.name = name;
+    this.hasState = init.state !== undefined;
     this.weights = new Float32Array(size).fill(initial);
     this.sidecar = new Sidecar(
       { network: hub.network(name), clock, disk, createSpool: () => new MemorySpool() },
@@ -117,8 +125,9 @@ export class SimulatedLoop {
         broadcastsBuffers: true,
         shard: new OwnShard(shard),
         identity: new Identity(name, () => 1000n * incarnation + origins++),
-        join: init.join === undefined ? [] : [`/simulated/${init.join}`],
+        join: [init.join ?? []].flat().map((other) => `/simulated/${other}`),
         budget: init.budget ?? null,
+        logBytes: init.logBytes ?? sidecarLogBytes(size),
         state: init.state === undefined ? null : `/data/${init.state}`,
         emit: (event) => this.events.push(event),
       },
@@ -139,6 +148,15 @@ export class SimulatedLoop {
 
   get warnings(): string[] {
     return this.events.flatMap((event) => (event.type === 'warning' ? [event.code] : []));
+  }
+
+  get steps(): number {
+    return this.sidecar.step + this.#unsyncedSteps;
+  }
+
+  /** The value of all initial weights that the peers have agreed on. */
+  get initial(): number {
+    return this.#load('start');
   }
 
   /** The value of the frozen tensor. */
@@ -176,7 +194,7 @@ export class SimulatedLoop {
   }
 
   async crash(): Promise<void> {
-    this.#world.hub.cut(this.#name);
+    this.#world.hub.cut(this.name);
     await this.sidecar.stop();
   }
 

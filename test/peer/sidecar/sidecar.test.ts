@@ -55,6 +55,19 @@ describe('at the start', () => {
   });
 });
 
+describe('a joiner', () => {
+  for (let delayMs = 40; delayMs <= 160; delayMs += 20) {
+    scenario(`that loses the swarm after ${delayMs} ms still takes its initial weights`, async (world) => {
+      const first = await world.join('p0', { peers: 1, shard: 0 });
+      await first.train(20);
+      world.clock.after(delayMs, () => world.hub.partition('p1'));
+      world.clock.after(10_000, () => world.hub.partition());
+      const late = await world.join('p1', { peers: 2, shard: 1, join: 'p0' });
+      expect(late.initial).toBe(first.initial);
+    });
+  }
+});
+
 describe('runs stay apart', () => {
   scenario('a peer with another name is refused, and one with another script is warned', async (world) => {
     const first = await world.join('p0', { peers: 1, shard: 0 });

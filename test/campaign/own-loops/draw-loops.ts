@@ -1,0 +1,62 @@
+import type { LinkSettings } from '../../../protocols/transports/simulated/link-settings.ts';
+import { type Random, seededRandom } from '../../../src/support/random.ts';
+import { type LoopInit, STEP_MS } from '../../support/simulated-loops.ts';
+
+/** Faults begin within this many steps, and last at most that long. The loops then train undisturbed until `STEPS`. */
+const FAULTY_STEPS = 50;
+export const STEPS = 180;
+const SIZES = [2, 2, 3, 3, 3, 4, 5];
+/** Small logs overflow during a fault, so that peers have to catch up from snapshots. */
+const LOG_BYTES = [40_000, 40_000, 100_000, 2 ** 24];
+
+/** `crash` kills a peer, `leave` preempts it, and `nan` makes its weights diverge. All three restart it afterward. */
+export interface LoopFault {
+  readonly kind: 'crash' | 'leave' | 'nan' | 'partition' | 'disconnect';
+  readonly shard: number;
+  readonly atMs: number;
+  readonly forMs: number;
+}
+
+export interface DrawnLoops {
+  readonly peers: number;
+  readonly link: LinkSettings;
+  readonly loop: Pick<LoopInit, 'size' | 'optimizer' | 'logBytes'>;
+  /** Which shards have a state folder. */
+  readonly hasState: readonly boolean[];
+  /** The time at which one more peer joins, or null if none does. */
+  readonly lateMs: number | null;
+  readonly faults: readonly LoopFault[];
+}
+
+/** Generates a swarm of own loops and its faults deterministically from a seed. */
+export function drawLoops(seed: number): DrawnLoops {
+  const random = seededRandom(`own loops ${seed}`);
+  const peers = pick(random, SIZES);
+  const time = () => random.below(FAULTY_STEPS * STEP_MS);
+  const fault = (): LoopFault => ({
+    kind: pick(random, ['crash', 'crash', 'leave', 'nan', 'partition', 'partition', 'disconnect'] as const),
+    shard: random.below(peers),
+    atMs: time(),
+    forMs: 100 + time(),
+  });
+  return {
+    peers,
+    link: {
+      latencyMs: pick(random, [1, 5, 30, 100]),
+      jitterMs: pick(random, [0, 20, 200]),
+      ...(random.below(4) === 0 && { bytesPerSecond: 10_000 + random.below(50_000) }),
+    },
+    loop: {
+      size: pick(random, [64, 500]),
+      optimizer: pick(random, ['linear', 'adaptive'] as const),
+      logBytes: pick(random, LOG_BYTES),
+    },
+    hasState: Array.from({ length: peers + 1 }, () => random.below(3) > 0),
+    lateMs: random.below(3) === 0 ? time() : null,
+    faults: Array.from({ length: 1 + random.below(4) }, fault).sort((a, b) => a.atMs - b.atMs),
+  };
+}
+
+function pick<T>(random: Random, from: readonly T[]): T {
+  return from[random.below(from.length)]!;
+}

@@ -1,0 +1,89 @@
+import { bytesOf } from '../../../peer/sidecar/region.ts';
+import type { SidecarResult } from '../../../peer/sidecar/sidecar.ts';
+import type { Delta } from '../../../src/sum/delta.ts';
+import { type OriginKey, peerOf } from '../../../src/sum/origin.ts';
+import type { SimulatedLoop } from '../../support/simulated-loops.ts';
+
+export interface Publication {
+  readonly origin: OriginKey;
+  readonly sequence: number;
+  readonly delta: Delta;
+  readonly unit: number;
+  readonly atMs: number;
+}
+
+export interface FinishedLoop {
+  readonly loop: SimulatedLoop;
+  readonly result: SidecarResult;
+}
+
+interface Ending {
+  readonly finished: readonly FinishedLoop[];
+  /** All loops, including those that a fault has ended. */
+  readonly loops: readonly SimulatedLoop[];
+  readonly publications: readonly Publication[];
+}
+
+/** The root mean square distance from the target that an undisturbed swarm stays well below. */
+const MAX_ERROR = 0.01;
+/** The warnings that faults cause. The simulated loops also take the same steps. */
+const EXPECTED_WARNINGS = [
+  'CUT_OFF',
+  'INCOMPLETE',
+  'PEER_LATE',
+  'PEER_UNREACHABLE',
+  'RECONNECTED',
+  'SAME_BATCHES',
+  'TOO_FAR_BEHIND',
+];
+
+/** The invariants of a swarm of own loops. Each yields its violations. */
+export const loopCheckers: Record<string, (ending: Ending) => Iterable<string>> = {
+  /** The final weights are the initial ones plus every update in the version vector, exactly once. */
+  *law({ finished, publications }) {
+    for (const { loop, result } of finished) {
+      const expected = new Float64Array(loop.weights.length).fill(loop.initial);
+      for (const { origin, sequence, delta, unit } of publications) {
+        if (sequence > (result.report.vector[origin] ?? 0)) continue;
+        for (const [k, value] of delta.values.entries())
+          expected[delta.positions?.[k] ?? delta.offset + k]! += unit * value;
+      }
+      const index = expected.findIndex((value, at) => Math.abs(value - loop.weights[at]!) > 1e-6);
+      if (index >= 0) yield `${loop.name} has ${loop.weights[index]} at ${index}, but expected ${expected[index]}`;
+    }
+  },
+
+  /** All peers end with the same weights, buffers and frozen tensors, and report that. */
+  *'one model'({ finished }) {
+    const first = finished[0]!.loop;
+    for (const { loop, result } of finished) {
+      if (!result.isComplete) yield `${loop.name} is not complete`;
+      const isEqual = Buffer.compare(bytesOf(loop.weights), bytesOf(first.weights)) === 0;
+      if (!isEqual || loop.buffer[0] !== first.buffer[0] || loop.constant !== first.constant) {
+        yield `${loop.name} and ${first.name} hold different models`;
+      }
+    }
+    if (finished.filter(({ result }) => result.isMain).length !== 1) yield 'there is not exactly one main peer';
+  },
+
+  /** A checkpoint from before a peer gave up updates would publish them again, so it is replaced before any new update. */
+  *checkpoints({ loops, publications }) {
+    for (const { name, events, hasState } of loops) {
+      for (const [index, event] of events.entries()) {
+        if (!hasState || event.type !== 'adopted' || event.putBack === 0) continue;
+        const savedMs = events.slice(index).find(({ type }) => type === 'checkpointed')?.atMs ?? events.at(-1)!.atMs;
+        const isEarly = ({ origin, atMs }: Publication) =>
+          peerOf(origin) === name && atMs > event.atMs && atMs < savedMs;
+        if (publications.some(isEarly)) yield `${name} published after giving up updates, without a new checkpoint`;
+      }
+    }
+  },
+
+  *progress({ finished, loops }) {
+    for (const { loop } of finished)
+      if (!(loop.error < MAX_ERROR)) yield `${loop.name} ends ${loop.error} from the target`;
+    for (const { name, warnings } of loops) {
+      for (const code of warnings) if (!EXPECTED_WARNINGS.includes(code)) yield `${name} warns: ${code}`;
+    }
+  },
+};
