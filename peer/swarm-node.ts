@@ -119,7 +119,11 @@ export class SwarmNode {
       {
         dialsAll: !gossips,
         lacks,
-        onAdmitted: (peer) => this.exchange.feeds?.follow(peer),
+        onAdmitted: (peer) => {
+          this.exchange.feeds?.follow(peer);
+          // A status that arrived before the handshake takes effect only now.
+          init.onStatus?.(peer);
+        },
         onMentioned: (origin, sequence) => this.exchange.onMissing(origin, sequence),
         onRefused: (peer, error) => reporter.warn(error.code, `rejected peer ${peer}: ${error.message}`),
         onOutOfReach: (peer) => reporter.unreachable(members.get(peer)!),

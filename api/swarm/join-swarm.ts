@@ -32,6 +32,8 @@ export interface JoinOptions {
   readonly peers?: number | undefined;
   /** This peer's data shard, counted from 0. By default, the peers agree on one each. */
   readonly shard?: number | undefined;
+  /** The step of the checkpoint that the loop has loaded. The weights of the peer with the highest one win. */
+  readonly step?: number | undefined;
   /** Where to listen, as `host:port` or a multiaddr. The first peer defaults to port 4001, and the others to any port. */
   readonly listen?: string | readonly string[] | undefined;
   /** The addresses that other peers should dial, if they differ from `listen`. */

@@ -17,8 +17,8 @@ export async function explainMismatch(
     if (isFailure(error)) return null;
     throw error;
   });
-  if (theirs?.names !== undefined && theirs.names.name !== ours.name) {
-    const problem = `this peer belongs to ${describeRun(ours.name)}, but peer ${peer} to ${describeRun(theirs.names.name)}`;
+  if (theirs?.launch !== undefined && theirs.launch.name !== ours.name) {
+    const problem = `this peer belongs to ${describeRun(ours.name)}, but peer ${peer} to ${describeRun(theirs.launch.name)}`;
     const hint = 'pass the same name to all peers of a run, and give each run its own address';
     return new MurmurError({ code: 'CONFIG_INVALID', field: 'name', problem, hint });
   }

@@ -1,6 +1,5 @@
 import type { FinalDigests, LoopStatus } from '../../protocols/status/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Member } from '../membership/member.ts';
 import type { SwarmNode } from '../swarm-node.ts';
 import { BatchSketch } from './batch-sketch.ts';
 
@@ -12,8 +11,8 @@ export class LoopStatusBoard {
   /** Set while this peer finishes together with the others. */
   final: FinalDigests | null = null;
   readonly #node: SwarmNode;
-  /** Each peer's step count in the first status that this one has seen. */
-  readonly #firstSteps = new Map<PeerName, number>();
+  /** The peers that were seen before their first step, each with the step count that it had then. */
+  readonly #seenWaiting = new Map<PeerName, number>();
   #hasWarned = false;
 
   constructor(node: SwarmNode) {
@@ -24,10 +23,14 @@ export class LoopStatusBoard {
     return { isDone: this.isDone, sketch: this.sketch.values, final: this.final };
   }
 
-  /** Whether some live peer had taken steps when this one met it, and so had not waited for it. */
+  /** Whether some live peer was already running when this one met it, and so had not waited for it. */
   get hasMetRunningPeer(): boolean {
-    const firstStep = ({ name, status }: Member) => this.#firstSteps.get(name) ?? status?.samples ?? 0;
-    return this.#node.members.live().some((member) => firstStep(member) > 0);
+    return this.#node.members.live().some(({ name, status }) => status !== null && !this.#seenWaiting.has(name));
+  }
+
+  /** Whether some peer had a step count before it began to train, which it can only have from a checkpoint. */
+  get hasMetResumingPeer(): boolean {
+    return [...this.#seenWaiting.values()].some((steps) => steps > 0);
   }
 
   /** Asks all peers to end their loops. Each of them repeats the request, so that it outlives this peer. */
@@ -51,7 +54,8 @@ export class LoopStatusBoard {
     const member = this.#node.members.get(peer);
     const theirs = member?.status?.loop;
     if (member === undefined || theirs === undefined) return;
-    if (!this.#firstSteps.has(peer)) this.#firstSteps.set(peer, member.status!.samples);
+    const { state, samples } = member.status!;
+    if (samples === 0 || state === 'joining' || state === 'ready') this.#seenWaiting.set(peer, samples);
     if (theirs.isDone) this.stop();
     if (this.#hasWarned || theirs.sketch === null || !this.sketch.matches(theirs.sketch)) return;
     this.#hasWarned = true;

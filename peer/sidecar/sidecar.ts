@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { Network } from '../../protocols/network.ts';
-import type { Description, RegionName, RunNames } from '../../protocols/tensors/messages.ts';
+import type { Description, Launch, RegionName } from '../../protocols/tensors/messages.ts';
 import { serveTensors } from '../../protocols/tensors/tensor-source.ts';
 import type { Identity } from '../../src/sum/identity.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
@@ -13,22 +13,20 @@ import { RoundPlanner } from '../controller/round-planner.ts';
 import type { MemoryUse, OwnLoopRun, PeerEvent, PeerReport } from '../events/events.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
 import { progressIntervalMs, progressOf, reportOf } from '../metrics.ts';
-import { startUp } from '../startup.ts';
 import { SwarmNode } from '../swarm-node.ts';
 import { BackgroundExchange } from './background-exchange.ts';
 import { explainMismatch } from './explain-mismatch.ts';
 import { LoopCheckpointer } from './loop-checkpointer.ts';
 import { LoopCompletion, type Outcome } from './loop-completion.ts';
 import { LoopPriority } from './loop-priority.ts';
+import { type StartSource, startLoop } from './loop-startup.ts';
 import { LoopStatusBoard } from './loop-status.ts';
 import { LoopSync } from './loop-sync.ts';
 import { LoopWeights } from './loop-weights.ts';
 import type { ModelLayout, ModelTensor } from './model-layout.ts';
 import { RoundPublisher } from './round-publisher.ts';
 import { SendAllowance } from './send-allowance.ts';
-import { claimShard } from './shard-claim.ts';
 import { SharedTensors } from './shared-tensors.ts';
-import { agreeOnStart } from './start-agreement.ts';
 import { StreamedReplica } from './streamed-replica.ts';
 
 const CHECKPOINT_CHECK_MS = 1_000;
@@ -47,7 +45,7 @@ export interface SidecarInit {
   readonly run: OwnLoopRun;
   /** The name of the loop's framework, for the `ready` event. */
   readonly framework: string;
-  readonly names: RunNames;
+  readonly launch: Launch;
   /** False if the loop keeps its buffers local, and so has not listed them. */
   readonly broadcastsBuffers: boolean;
   readonly shard: OwnShard;
@@ -61,11 +59,6 @@ export interface SidecarInit {
   readonly state: string | null;
   readonly emit: (event: PeerEvent) => void;
 }
-
-/** Where the weights and the step count of a peer that has just joined came from. */
-export type StartSource =
-  | { readonly kind: 'own' | 'checkpoint' | 'swarm' }
-  | { readonly kind: 'shard'; readonly shard: number };
 
 export interface Activity {
   readonly step: number;
@@ -111,7 +104,7 @@ export class Sidecar {
   /** Registers protocol handlers on the network. Nothing starts until `join` is called. */
   constructor(components: SidecarComponents, init: SidecarInit) {
     const { network, clock, createSpool } = components;
-    const { config, model, identity, budget, logBytes, state, names } = init;
+    const { config, model, identity, budget, logBytes, state, launch } = init;
     const parameters = config.layout.size;
     const priority = new LoopPriority(clock);
     const { pause } = priority;
@@ -123,7 +116,7 @@ export class Sidecar {
         strategy: { isShared: true, isAdaptive: true },
         statePlace: state ?? undefined,
         progress: () => ({ confirmedAtSamples: null, isStopped: this.#completion.isStopped, loop: this.status.status }),
-        explainMismatch: (peer) => explainMismatch(components, peer, { name: names.name, layout: config.layout }),
+        explainMismatch: (peer) => explainMismatch(components, peer, { name: launch.name, layout: config.layout }),
         onStatus: (from) => this.status.check(from),
       },
     );
@@ -160,12 +153,12 @@ export class Sidecar {
     this.#checkpoints =
       state === null
         ? null
-        : new LoopCheckpointer({ ...components, node, replica, tensors, describe, pause }, state, names.name);
+        : new LoopCheckpointer({ ...components, node, replica, tensors, describe, pause }, state, launch.name);
     const contentOf = (name: RegionName, digest: string) =>
       tensors.regions[name]?.digest === digest ? tensors.regions[name].content : null;
     serveTensors(
       { network, clock },
-      { admits: (peer) => node.connector.admitsSoon(peer), describe: () => ({ ...describe(), names }), contentOf },
+      { admits: (peer) => node.connector.admitsSoon(peer), describe: () => ({ ...describe(), launch }), contentOf },
     );
   }
 
@@ -196,59 +189,23 @@ export class Sidecar {
    * CONFIG_INVALID, TENSORS_DIFFER, MANIFEST_MISMATCH or STATE_UNUSABLE.
    */
   async join(): Promise<StartSource> {
-    const { config, run, names, shard, join, state } = this.#init;
-    const { clock } = this.#components;
+    const { config, run } = this.#init;
     const node = this.#node;
-    const { members, metrics } = node;
-    let isLate = false;
-    let sourceShard: number | null = null;
-    await node.listen({ run });
     const checkpoints = this.#checkpoints;
-    const starting = startUp(
-      {
-        node,
-        clock,
-        checkpoints: {
-          load: async () => checkpoints?.load(shard),
-          get isRestoring() {
-            return checkpoints?.isRestoring ?? false;
-          },
-          startReplica: () => this.#startReplica(),
-        },
-      },
-      {
-        config,
-        join,
-        shard,
-        onReady: () => {
-          isLate = members.live().some(({ status }) => status?.state === 'training' || status?.state === 'finishing');
-        },
-        onMet: async () => {
-          await claimShard({ ...this.#components, node }, config.peers);
-          // A peer that has steps before it trains has resumed from a checkpoint.
-          isLate ||= members.live().some(({ status, samples }) => status?.state === 'ready' && samples > 0);
-          sourceShard = await agreeOnStart(
-            { ...this.#components, node, tensors: this.tensors },
-            names,
-            state ?? 'state',
-          );
-          isLate ||= this.status.hasMetRunningPeer;
-        },
-        absorb: () => this.#background.absorb(),
-        signal: this.#stop.signal,
-      },
+    const parts = { node, checkpoints, tensors: this.tensors, status: this.status, background: this.#background };
+    await node.listen({ run });
+    const source = await this.#guarded(
+      startLoop(
+        { ...this.#components, ...parts, startReplica: () => this.#startReplica() },
+        { ...this.#init, signal: this.#stop.signal },
+      ),
     );
-    await this.#guarded(starting);
-    const restoredStep = checkpoints?.isRestoring ? this.step : null;
-    if (isLate) metrics.swarm.recordOwn(Math.max(0, ...members.live().map(({ samples }) => samples)));
     node.tasks.every(progressIntervalMs(config.peers), () => {
-      node.reporter.emit({ type: 'progress', progress: progressOf(metrics, this.#scores) });
+      node.reporter.emit({ type: 'progress', progress: progressOf(node.metrics, this.#scores) });
     });
     if (checkpoints !== null) this.#keepCheckpoints(checkpoints);
-    if (this.step === restoredStep) return { kind: 'checkpoint' };
-    if (this.step > 0) return { kind: 'swarm' };
-    this.sync.beginAtStart();
-    return sourceShard === null ? { kind: 'own' } : { kind: 'shard', shard: sourceShard };
+    if (source.kind === 'own' || source.kind === 'shard') this.sync.beginAtStart();
+    return source;
   }
 
   /** Emits a `logged` event. `steps` is the number of steps since the last sync. */

@@ -1,5 +1,5 @@
 import type { Network } from '../../protocols/network.ts';
-import { type RunNames, type Standing, standings } from '../../protocols/tensors/messages.ts';
+import { type Launch, type Standing, standings } from '../../protocols/tensors/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { type Clock, sleep } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
@@ -25,11 +25,13 @@ interface Candidate {
   readonly name: PeerName;
   readonly shard: number | null;
   readonly standing: Standing;
+  readonly launch?: Launch | undefined;
 }
 
 /**
  * Makes this peer adopt the initial weights of the swarm. They are those of a peer that is already training, or else of
- * one that resumed from a checkpoint, or else of the lowest shard, as in DDP. Throws STATE_UNUSABLE if this peer's own
+ * one that resumed from a checkpoint, or else of the loop that has loaded the latest checkpoint of its own, or else of the
+ * lowest shard, as in DDP. Throws STATE_UNUSABLE if this peer's own
  * checkpoint began from other weights.
  *
  * @param statePlace The path of this peer's state, for use in messages.
@@ -37,7 +39,7 @@ interface Candidate {
  */
 export async function agreeOnStart(
   components: AgreementComponents,
-  names: RunNames,
+  launch: Launch,
   statePlace: string,
 ): Promise<number | null> {
   const { node, network, clock, tensors } = components;
@@ -49,7 +51,7 @@ export async function agreeOnStart(
       if (tensors.standing !== 'restored') await awaitConnection(components, deadlineMs);
       const connected = node.members.live().filter(({ name }) => network.connected.has(name));
       const holders = await Promise.all(connected.map(({ name }) => remoteHolder(components, name)));
-      const self = { name: network.self, shard, standing: tensors.standing };
+      const self = { name: network.self, shard, standing: tensors.standing, launch };
       const [leader] = holders.filter(({ regions }) => regions.start.digest !== null).sort(byPrecedence);
       if (leader === undefined || byPrecedence(self, leader) < 0) break;
       // Without a connection to every peer, the best neighbor may itself be about to adopt other weights.
@@ -62,7 +64,7 @@ export async function agreeOnStart(
         const problem = 'belongs to a run that began from other initial weights than this swarm';
         throw stateError(statePlace, problem, 'use an empty state folder to join as a new peer');
       }
-      warnOfOtherScript(node, names, leader.names);
+      warnOfOtherScript(node, launch, leader.launch);
       if (leader.regions.start.digest !== tensors.regions.start!.digest) source = leader.shard;
       tensors.differing = await tensors.adoptStart(leader);
       warnOfConstants(node, tensors.differing);
@@ -90,7 +92,7 @@ async function awaitConnection({ node, network, clock }: AgreementComponents, un
 }
 
 /** Peers may run different scripts. Without a name, though, nothing else distinguishes two experiments. */
-function warnOfOtherScript({ reporter }: SwarmNode, ours: RunNames, theirs: RunNames | undefined): void {
+function warnOfOtherScript({ reporter }: SwarmNode, ours: Launch, theirs: Launch | undefined): void {
   if (ours.name !== null || theirs === undefined || ours.script === theirs.script) return;
   const problem = `this peer runs ${JSON.stringify(ours.script)}, but the swarm runs ${JSON.stringify(theirs.script)}`;
   reporter.warn('SCRIPT_DIFFERS', `${problem}; give each run a name, so that different experiments cannot merge`);
@@ -109,5 +111,9 @@ export function warnOfConstants({ reporter }: SwarmNode, differing: readonly str
 function byPrecedence(a: Candidate, b: Candidate): number {
   const shardOf = ({ shard }: Candidate) => shard ?? Number.MAX_SAFE_INTEGER;
   const standingOf = ({ standing }: Candidate) => standings.indexOf(standing);
-  return standingOf(b) - standingOf(a) || shardOf(a) - shardOf(b) || (a.name < b.name ? -1 : 1);
+  const stepOf = ({ standing, launch }: Candidate) =>
+    standing === 'restored' || standing === 'settled' ? Number.MAX_SAFE_INTEGER : (launch?.step ?? 0);
+  return (
+    stepOf(b) - stepOf(a) || standingOf(b) - standingOf(a) || shardOf(a) - shardOf(b) || (a.name < b.name ? -1 : 1)
+  );
 }

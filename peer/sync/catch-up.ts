@@ -119,6 +119,11 @@ export class CatchUp {
     this.#isFromStart = this.#components.inbox.arrived.isEmpty();
   }
 
+  /** Called if the swarm turns out to be running. A restarted first peer's feeds catch up before it has met anybody. */
+  onJoinedLate(): void {
+    this.#isFromStart = false;
+  }
+
   /** Records a gap in the log of `source`, and returns whether it is the first. See `LogGaps.add`. */
   tooFarBehind(origin: OriginKey, source: PeerName, floor: number): boolean {
     this.#wake.notify();

@@ -37,10 +37,13 @@ export interface RegionDescription {
 export const standings = ['rounded', 'fresh', 'restored', 'settled'] as const;
 export type Standing = (typeof standings)[number];
 
-/** The `name` that the user gave the run, if any, and the name of the script that the peer serves. */
-export interface RunNames {
+/** How a peer was started. */
+export interface Launch {
+  /** The name that the user gave the run, if any. */
   readonly name: string | null;
   readonly script: string;
+  /** The step of the checkpoint that the loop loaded before it joined, or 0. */
+  readonly step: number;
 }
 
 /** What a peer holds. */
@@ -51,7 +54,7 @@ export interface Description {
   readonly standing: Standing;
   readonly regions: Readonly<Record<RegionName, RegionDescription>>;
   /** Omitted in checkpoints. */
-  readonly names?: RunNames | undefined;
+  readonly launch?: Launch | undefined;
 }
 
 export type TensorsRequest =
@@ -81,7 +84,7 @@ const descriptionSchema = z.tuple([
   ...regionFields,
   ...regionFields,
   ...regionFields,
-  z.tuple([nameField.nullable(), nameField]).optional(),
+  z.tuple([nameField.nullable(), nameField, countField]).optional(),
 ]);
 /** The values and lists of one tensor, for each region that it may appear in. */
 const MAX_DESCRIPTION_TOKENS = 2 * MAX_TENSORS * (3 + MAX_TENSOR_RANK + PROBE_VALUES);
@@ -98,7 +101,7 @@ export function decodeRequest(bytes: Uint8Array): TensorsRequest {
   return { kind: 'fetch', region: fields[1], digest: fields[2], offset: fields[3] };
 }
 
-export function encodeDescription({ peers, shard, standing, regions, names }: Description): Uint8Array {
+export function encodeDescription({ peers, shard, standing, regions, launch }: Description): Uint8Array {
   const packed = regionNames.flatMap((region) => {
     const { tensors, digest } = regions[region];
     return [
@@ -106,7 +109,7 @@ export function encodeDescription({ peers, shard, standing, regions, names }: De
       digest && Buffer.from(digest, 'hex'),
     ];
   });
-  return packTuple([peers, shard, standing, ...packed, ...(names ? [[names.name, names.script]] : [])]);
+  return packTuple([peers, shard, standing, ...packed, ...(launch ? [[launch.name, launch.script, launch.step]] : [])]);
 }
 
 /** Throws MESSAGE_INVALID. */
@@ -116,6 +119,6 @@ export function decodeDescription(bytes: Uint8Array): Description {
   const start = { tensors: fields[3], digest: fields[4] };
   const constants = { tensors: fields[5], digest: fields[6] };
   const buffers = { tensors: fields[7], digest: fields[8] };
-  const names = fields[9] && { name: fields[9][0], script: fields[9][1] };
-  return { peers, shard, standing, regions: { start, constants, buffers }, ...(names && { names }) };
+  const launch = fields[9] && { name: fields[9][0], script: fields[9][1], step: fields[9][2] };
+  return { peers, shard, standing, regions: { start, constants, buffers }, ...(launch && { launch }) };
 }

@@ -94,3 +94,26 @@ def test_a_peer_alone_resumes_from_its_checkpoint(tmp_path):
         assert swarm.steps == 10
     torch.testing.assert_close(restarted.state_dict(), model.state_dict(), rtol=0, atol=1e-3)
     assert len(events_in(tmp_path / "events.jsonl", "restored")) == 1
+
+
+def test_the_weights_of_the_latest_own_checkpoint_win():
+    models = [mlp(0), mlp(1)]
+    swarms = join_all(models, [None, None], [{**place, "step": step} for place, step in zip(places(2), (None, 300))])
+    assert [swarm.steps for swarm in swarms] == [300, 300]
+    finish_all(swarms)
+    assert_same_bits(models[0].state_dict(), mlp(1).state_dict())
+
+
+def test_the_first_peer_restarts_with_the_same_command_at_the_weights_of_the_swarm():
+    first_place, place = places(2)
+    model, restarted = mlp(0), mlp(1)
+    optimizer = sgd(model)
+    with in_process(train_and_crash, first_place) as (_, receive):
+        survivor = murmuration.join(model, optimizer, **place)
+        receive()
+    # With a learning rate of 0, the survivor only keeps up with the swarm.
+    train(model, sgd(model, lr=0), 128)
+    first = murmuration.join(restarted, **first_place)
+    assert first.steps > 20
+    torch.testing.assert_close(restarted.state_dict(), model.state_dict(), rtol=0, atol=1e-3)
+    finish_all([first, survivor])

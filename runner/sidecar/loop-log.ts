@@ -1,5 +1,6 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
-import type { Activity, SidecarResult, StartSource } from '../../peer/sidecar/sidecar.ts';
+import type { StartSource } from '../../peer/sidecar/loop-startup.ts';
+import type { Activity, SidecarResult } from '../../peer/sidecar/sidecar.ts';
 import { isExternallyReachable } from '../../protocols/transports/libp2p/own-addresses.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { formatBytes, formatCount, formatQuantity, formatSeconds } from '../../src/support/format.ts';
@@ -89,7 +90,7 @@ function sourceText({ source, state }: Joined, step: string): string {
     case 'shard':
       return `starting at step ${step} with the weights of shard ${source.shard}`;
     case 'swarm':
-      return `continuing at step ${step} with the weights of the running swarm`;
+      return `continuing at step ${step} with the weights of the swarm`;
     case 'checkpoint':
       return `resumed from ${state} at step ${step}`;
   }

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { MAX_RUN_NAME_LENGTH } from '../../protocols/tensors/messages.ts';
 import { hostAddress, toMultiaddr } from '../../protocols/transports/libp2p/host-port.ts';
+import { MAX_COUNT } from '../../protocols/tuples.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { MAX_PEERS, MIN_BUDGET_BYTES_PER_SECOND } from '../../src/swarm-config.ts';
 import type { Invitation } from '../invitation/invitation.ts';
@@ -17,6 +18,7 @@ export const loopOptionsSchema = z
     name: z.string().min(1).max(MAX_RUN_NAME_LENGTH),
     peers: z.int().min(1).max(MAX_PEERS),
     shard: z.int().min(0),
+    step: z.int().min(0).max(MAX_COUNT),
     listen: addresses,
     announce: addresses,
     join: addresses,

@@ -6,8 +6,9 @@ import type { PeerEvent } from '../../peer/events/events.ts';
 import { FileSpool } from '../../peer/machine/file-spool.ts';
 import { memoryOfProcess } from '../../peer/machine/process-memory.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
+import type { StartSource } from '../../peer/sidecar/loop-startup.ts';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
-import { Sidecar, type StartSource } from '../../peer/sidecar/sidecar.ts';
+import { Sidecar } from '../../peer/sidecar/sidecar.ts';
 import { sidecarConfigOf, sidecarLogBytes } from '../../peer/sidecar/sidecar-config.ts';
 import { fetchDescription } from '../../protocols/tensors/tensor-fetch.ts';
 import { identityKey } from '../../protocols/transports/libp2p/identity-key.ts';
@@ -59,9 +60,9 @@ export async function openSidecar(
     const privateKey = (await state?.key(identityKey)) ?? identityKey.read(await identityKey.draw());
     const access = { privateKey, sharedKey, allowed, relays: options.relay };
     const peers = options.peers ?? (await peersOfSwarm({ ...access, join: options.join, notify: log.warn }));
-    const names = { name: options.name ?? null, script };
-    const config = sidecarConfigOf(model, peers, names.name);
-    const run = { name: names.name ?? script, peers, parameters: config.layout.size };
+    const launch = { name: options.name ?? null, script, step: options.step ?? 0 };
+    const config = sidecarConfigOf(model, peers, launch.name);
+    const run = { name: launch.name ?? script, peers, parameters: config.layout.size };
     const eventsFile = options.events ?? (options.state === undefined ? null : join(options.state, 'events.jsonl'));
     const digest = manifestDigest(config.manifest);
     const sinks = await ownLoopSinks({ run, digest, eventsFile, metricsPort: options.metrics ?? null });
@@ -88,7 +89,7 @@ export async function openSidecar(
     };
     const sidecar = new Sidecar(
       { network, clock: systemClock, disk: nodeDisk, createSpool, memory: memoryOfProcess },
-      { ...settings, config, model, run, names, framework, broadcastsBuffers, shard, identity, emit },
+      { ...settings, config, model, run, launch, framework, broadcastsBuffers, shard, identity, emit },
     );
     const close = async () => {
       await sidecar.stop();

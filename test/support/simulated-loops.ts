@@ -26,6 +26,7 @@ export interface LoopInit {
   readonly join?: string | readonly string[];
   readonly name?: string;
   readonly script?: string;
+  readonly step?: number;
   readonly optimizer?: 'linear' | 'adaptive';
   readonly size?: number;
   /** The value of every initial weight and constant. Defaults to the shard. */
@@ -121,7 +122,7 @@ export class SimulatedLoop {
         model,
         run: { name: 'test', peers, parameters: size },
         framework: 'test',
-        names: { name: init.name ?? null, script: init.script ?? 'test' },
+        launch: { name: init.name ?? null, script: init.script ?? 'test', step: init.step ?? 0 },
         broadcastsBuffers: true,
         shard: new OwnShard(shard),
         identity: new Identity(name, () => 1000n * incarnation + origins++),

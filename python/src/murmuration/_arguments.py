@@ -85,7 +85,7 @@ def _seconds(value: Any) -> float | None:
 
 
 _OPTIONS: dict[str, tuple[Callable[[Any], object], str]] = {
-    **dict.fromkeys(["peers", "shard", "metrics", "seed"], (operator.index, "an integer")),
+    **dict.fromkeys(["peers", "shard", "metrics", "seed", "step"], (operator.index, "an integer")),
     **dict.fromkeys(
         ["listen", "announce", "join", "relay"], (_addresses, "a string such as 'node0:4001', or a list of them")
     ),

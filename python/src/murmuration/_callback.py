@@ -25,17 +25,17 @@ class JoiningCallback:
     def __init__(self, *, split: bool | None = None, **options: Any) -> None:
         # Report a misspelled option now, not after the model and the data have loaded.
         inspect.signature(join).bind(None, None, **options)
-        for name in options.keys() & {"scheduler", "loader"}:
+        for name in options.keys() & {"scheduler", "loader", "step"}:
             raise TypeError(f"the callback takes the {name} from the trainer, so it has no option {name!r}")
         self._split = split
         self._options = options
 
-    def _join(self, model: nn.Module, optimizers: Sequence[Optimizer]) -> Swarm:
+    def _join(self, model: nn.Module, optimizers: Sequence[Optimizer], step: int) -> Swarm:
         if self.swarm is not None:
             # A trainer begins again after an error, for example to try a smaller batch size.
             self.swarm.leave()
         self.summary = None
-        self.swarm = join(model, optimizers, **self._options)
+        self.swarm = join(model, optimizers, step=step, **self._options)
         # The trainer knows best what a step is. Some of its optimizers update the weights in the backward pass.
         self.swarm._counter.is_manual = True
         return self.swarm

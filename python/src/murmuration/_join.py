@@ -33,6 +33,7 @@ def join(
     budget: float | None = None,
     *,
     name: str | None = None,
+    step: int | None = None,
     loader: DataLoader[Any] | None = None,
     seed: int | None = None,
     scheduler: LRScheduler | None = None,
@@ -63,6 +64,7 @@ def join(
         state: The folder for the peer's identity, checkpoints and events, from which it resumes after a crash.
         budget: The limit on the average rate of all that this peer uploads, in bytes per second.
         name: The name of the run. Peers with different names refuse each other.
+        step: The step of the checkpoint that the script has loaded. The weights of the peer with the highest one win.
         loader: A data loader to split in place, as `Swarm.split` would.
         seed: Reseeds PyTorch, NumPy and `random` differently on each peer, for a loop that draws its batches at random.
         scheduler: A scheduler that steps once per optimizer step. If this peer joins late, it is advanced to the swarm.
@@ -81,6 +83,7 @@ def join(
     """
     options = options_of(
         name=name,
+        step=step,
         peers=peers,
         shard=shard,
         listen=listen,

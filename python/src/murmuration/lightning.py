@@ -43,15 +43,16 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
 
     Args:
         split: Whether to deal the samples to the peers. By default, that is done for all but iterable datasets.
-        **options: The arguments of `murmuration.join`, except for the model, the optimizer, scheduler and loader.
+        **options: The arguments of `murmuration.join`, except for those that the trainer supplies.
     """
 
     def on_train_start(self, trainer: Any, module: Any) -> None:
         _require_supported(trainer)
-        swarm = self._join(module, trainer.optimizers)
         self._global_step = trainer.global_step
         # With several optimizers, `global_step` counts the steps of each.
-        self._missed_steps = max(0, swarm.steps - trainer.global_step // max(1, len(trainer.optimizers)))
+        step = trainer.global_step // max(1, len(trainer.optimizers))
+        swarm = self._join(module, trainer.optimizers, step)
+        self._missed_steps = max(0, swarm.steps - step)
         self._last_step = trainer.estimated_stepping_batches if self._missed_steps > 0 else -1
         if self._missed_steps > 0:
             _advance_schedulers(trainer, swarm.steps)

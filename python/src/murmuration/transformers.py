@@ -40,7 +40,7 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
 
     Args:
         split: Whether to deal the samples to the peers. By default, that is done for all but iterable datasets.
-        **options: The arguments of `murmuration.join`, except for the model, the optimizer, scheduler and loader.
+        **options: The arguments of `murmuration.join`, except for those that the trainer supplies.
     """
 
     def on_train_begin(
@@ -48,7 +48,7 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
     ) -> None:
         _require_supported(args)
         # The Trainer has already loaded any checkpoint, so the swarm never takes that for a step.
-        swarm = self._join(kwargs["model"], [kwargs["optimizer"]])
+        swarm = self._join(kwargs["model"], [kwargs["optimizer"]], state.global_step)
         if (frame := _trainer_frame()) is not None:
             _leave_when_abandoned(swarm, frame)
             # This callback has to see the decisions of all others, such as early stopping, before the Trainer saves.

@@ -68,6 +68,37 @@ describe('a joiner', () => {
   }
 });
 
+describe('resuming', () => {
+  scenario('the weights of the furthest loop win, and each goes on from its own step', async (world) => {
+    const loops = await world.joinAll(3, (shard) => ({ step: [0, 300, 50][shard]! }));
+    expect(loops.map(({ weights }) => weights[0])).toEqual([1, 1, 1]);
+    expect(loops.map(({ steps }) => steps)).toEqual([300, 300, 50]);
+    expect(loops.map(({ warnings }) => warnings)).toEqual([[], [], ['WEIGHTS_REPLACED']]);
+  });
+
+  scenario('a slow peer resumes at its own step, and a state folder wins over loaded weights', async (world) => {
+    const initOf = (shard: number) => ({ state: `state${shard}` });
+    const [fast, slow] = await world.joinAll(2, initOf);
+    await Promise.all([fast!.train(64), slow!.train(8)]);
+    await Promise.all([fast!, slow!].map(({ sidecar }) => sidecar.leave().then(() => sidecar.stop())));
+    const loops = await world.joinAll(2, (shard) => ({ ...initOf(shard), step: 4 * shard }));
+    expect(loops.map(({ steps }) => steps)).toEqual([64, 8]);
+    expect(loops.map(({ warnings }) => warnings)).toEqual([[], ['WEIGHTS_REPLACED']]);
+  });
+
+  scenario('the first peer restarts with the same command at the step and weights of the swarm', async (world) => {
+    const [crashed, other] = await world.joinAll(2);
+    await trainAll([crashed!, other!], 100);
+    await crashed!.crash();
+    const training = other!.train(40);
+    await world.pass(2_000);
+    const restarted = await world.join('p0', { peers: 2, shard: 0, initial: 9 });
+    expect(restarted.steps).toBeGreaterThanOrEqual(100);
+    expect(restarted.error).toBeLessThan(0.01);
+    await training;
+  });
+});
+
 describe('runs stay apart', () => {
   scenario('a peer with another name is refused, and one with another script is warned', async (world) => {
     const first = await world.join('p0', { peers: 1, shard: 0 });

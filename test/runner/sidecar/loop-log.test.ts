@@ -17,7 +17,7 @@ test('progress lines give the rates of their own interval, and say if the peer i
   };
   await clock.run(run(), 100_000);
   expect(lines).toEqual([
-    'info joined "gpt" as shard 2 of 4, 3 of 4 peers in reach; continuing at step 40 with the weights of the running swarm',
+    'info joined "gpt" as shard 2 of 4, 3 of 4 peers in reach; continuing at step 40 with the weights of the swarm',
     expect.stringMatching(/^info step 40: 3 of 4 peers in reach, uploading 200 B\/s, .*; no step has been counted/),
     'info step 1,040: training alone, uploading 1.5 MB/s, blocked 5% of the time',
   ]);
