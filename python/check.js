@@ -37,7 +37,8 @@ if (problem !== null) {
     passes(root, 'ruff', 'check', '--quiet'),
     passes(root, 'ruff', 'format', '--check', '--quiet'),
     passes(folder, 'mypy', '--no-error-summary'),
-    passes(folder, 'pytest', ...process.argv.slice(2)),
+    // The tests spend much of their time waiting for peers. Those in one file may share a port.
+    passes(folder, 'pytest', '--numprocesses=2', '--dist=loadfile', ...process.argv.slice(2)),
   ]);
   const failed = ['ruff check', 'ruff format', 'mypy', 'pytest'].filter((_, index) => !results[index]);
   console.log(failed.length === 0 ? 'ruff, mypy and pytest passed.' : `Failed: ${failed.join(', ')}.`);
