@@ -3,6 +3,10 @@ import { type TensorLayout, tensorSlices } from '../../src/sum/tensor-layout.ts'
 
 /** Momentum and warm-up let steps grow, but not by this factor from one sync to the next. */
 const JUMP_FACTOR = 10;
+/** Scripts often load their best weights just before they finish, so a smaller change counts as a jump then. */
+const LAST_JUMP_FACTOR = 3;
+/** A change is compared with those of this many syncs. */
+const RECENT_SYNCS = 16;
 /** Entries of each tensor that are compared per chunk. */
 const SAMPLES = 64;
 const GOLDEN_RATIO = (Math.sqrt(5) - 1) / 2;
@@ -19,8 +23,8 @@ export function sampleIndex(k: number, length: number): number {
  */
 export class JumpDetector {
   readonly #layout: TensorLayout;
-  /** The largest change per step of a sampled entry, in all earlier syncs and in the current one. */
-  #baseline = 0;
+  /** The largest change per step of a sampled entry, in each recent sync that had any, and in the current one. */
+  #recent: number[] = [];
   #current = 0;
   /** The number of syncs in which a sampled entry has changed. */
   #changes = 0;
@@ -40,7 +44,8 @@ export class JumpDetector {
   }
 
   /** Returns the parts of a chunk that have jumped in `steps` steps. */
-  jumpsIn(before: Float32Array, after: Float32Array, offset: number, steps: number): Range[] {
+  jumpsIn(before: Float32Array, after: Float32Array, offset: number, steps: number, isLast: boolean): Range[] {
+    const baseline = Math.max(...this.#recent);
     const jumps: Range[] = [];
     for (const { low, high } of tensorSlices(this.#layout, { low: offset, high: offset + after.length })) {
       let change = 0;
@@ -48,10 +53,10 @@ export class JumpDetector {
         const at = low - offset + sampleIndex(k, high - low);
         change = Math.max(change, Math.abs(after[at]! - before[at]!) / Math.max(1, steps));
       }
-      const isJump = this.hasBaseline && change > JUMP_FACTOR * this.#baseline;
+      const isJump = this.hasBaseline && change > (isLast ? LAST_JUMP_FACTOR : JUMP_FACTOR) * baseline;
       if (isJump) jumps.push({ low, high });
       // Each jump doubles the baseline, so that steps that have become larger for good soon count as steps again.
-      this.#current = Math.max(this.#current, isJump ? 2 * this.#baseline : change);
+      this.#current = Math.max(this.#current, isJump ? 2 * baseline : change);
     }
     return jumps;
   }
@@ -61,8 +66,8 @@ export class JumpDetector {
     const current = this.#current;
     this.#current = 0;
     if (!(current > 0)) return false;
-    const wasJump = ++this.#changes === 2 && this.#baseline > JUMP_FACTOR * current;
-    this.#baseline = wasJump ? current : Math.max(this.#baseline, current);
+    const wasJump = ++this.#changes === 2 && this.#recent[0]! > JUMP_FACTOR * current;
+    this.#recent = wasJump ? [current] : [...this.#recent, current].slice(-RECENT_SYNCS);
     return wasJump;
   }
 }

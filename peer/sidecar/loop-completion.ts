@@ -8,6 +8,7 @@ import { drainTimeoutMs, shutDownGracefully } from '../graceful-shutdown.ts';
 import type { Member } from '../membership/member.ts';
 import type { Completeness } from '../membership/split-watch.ts';
 import type { BackgroundExchange } from './background-exchange.ts';
+import type { FinalAverage } from './final-average.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
 import { remoteHolder } from './shared-tensors.ts';
 import type { AgreementComponents } from './start-agreement.ts';
@@ -24,6 +25,7 @@ const isFinishing = ({ status }: Member) => status?.state === 'finishing';
 export interface LoopCompletionComponents extends AgreementComponents {
   readonly background: BackgroundExchange;
   readonly status: LoopStatusBoard;
+  readonly average: FinalAverage;
 }
 
 export interface Outcome extends Completeness {
@@ -50,13 +52,17 @@ export class LoopCompletion {
    * whether all of those peers now hold the same model. Throws the reason of `signal` at the next wait after it aborts.
    */
   async finish(digests: FinalDigests, signal: AbortSignal): Promise<Outcome> {
-    const { node, background, status } = this.#components;
+    const { node, background, status, average } = this.#components;
     const { members } = node;
     await waitUntil(() => background.isIdle, background.changes, signal);
     this.#beginShutdown('done');
-    status.final = digests;
+    status.final = { ...digests, averages: average.isPending };
     node.enter('finishing');
     await this.#waitForTrainers(signal);
+    if (average.isPending) {
+      await average.takeTurn(this.#planned, signal);
+      await waitUntil(() => background.isIdle, background.changes, signal);
+    }
     const companions = members.live();
     this.isStopped = true;
     node.announce();

@@ -1,4 +1,4 @@
-import type { FinalDigests, LoopStatus } from '../../protocols/status/messages.ts';
+import type { LoopStatus } from '../../protocols/status/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { SwarmNode } from '../swarm-node.ts';
 import { BatchSketch } from './batch-sketch.ts';
@@ -9,7 +9,7 @@ export class LoopStatusBoard {
   /** Whether any peer has stopped the run. */
   isDone = false;
   /** Set while this peer finishes together with the others. */
-  final: FinalDigests | null = null;
+  final: LoopStatus['final'] = null;
   readonly #node: SwarmNode;
   /** The peers that were seen before their first step, each with the step count that it had then. */
   readonly #seenWaiting = new Map<PeerName, number>();

@@ -11,10 +11,12 @@ import { normalizedContribution, pendingFactors, type StepScaling } from '../rep
 import type { StepHistory } from '../replica/step-history.ts';
 import type { SwarmNode } from '../swarm-node.ts';
 import type { BackgroundExchange } from './background-exchange.ts';
+import type { FinalAverage } from './final-average.ts';
 import { JumpDetector } from './jump-detector.ts';
 import type { LoopPriority } from './loop-priority.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
 import type { LoopWeights } from './loop-weights.ts';
+import { bytesOf } from './region.ts';
 
 /** Larger models never wait for the other peers, so that a sync costs only the copies. */
 const MAX_WAITING_PARAMETERS = 2 ** 22;
@@ -29,6 +31,7 @@ export interface LoopSyncComponents {
   readonly planner: RoundPlanner;
   readonly priority: LoopPriority;
   readonly status: LoopStatusBoard;
+  readonly average: FinalAverage;
 }
 
 /** What the loop reports about the steps in a sync. */
@@ -60,6 +63,7 @@ export class LoopSync {
   #lastSteps: number | null = null;
   #members = 1;
   #beginsAtStart = false;
+  #hasChanged = false;
   #contribution = 1;
   /** The history that records the step of the current sync, or null if it is not recorded. */
   #history: StepHistory | null = null;
@@ -107,9 +111,11 @@ export class LoopSync {
 
   /** Takes a chunk of the loop's weights. Throws TRAINING_DIVERGED. */
   upload(values: Float32Array, offset: number): void {
+    const { weights } = this.#components;
     this.#beginChunk(offset, false);
     this.#inspect(values, offset);
-    this.#components.weights.takeSteps(values, offset, this.#contribution);
+    weights.takeSteps(values, offset, this.#contribution);
+    if (this.#lastSteps !== null) weights.keepLast(values, offset);
   }
 
   /** Returns a chunk of the weights to train on next. */
@@ -129,16 +135,21 @@ export class LoopSync {
 
   /** Concludes the last upload, and schedules the closing rounds. */
   commitLast(loss: number): void {
-    const { node, background } = this.#components;
-    const hadChanged = this.#jumps.hasBaseline;
+    const { node, background, average } = this.#components;
+    const hadBaseline = this.#jumps.hasBaseline;
     this.commit({ steps: this.#lastSteps ?? 0, optimizer: this.#optimizer, gradient: [] }, loss);
+    average.withhold();
     if (!this.#jumps.hasClassifiedFirst) background.addJump({ low: 0, high: this.#parameters });
-    if (this.#lastSteps === 0 && !hadChanged && this.#jumps.hasBaseline && this.#members > 1) {
+    background.close();
+    if (this.#members === 1) return;
+    if (this.#lastSteps === 0 && !hadBaseline && this.#jumps.hasBaseline) {
       const problem =
         'the weights changed without a counted step, so the peers trained apart and are only averaged now';
       node.reporter.warn('STEPS_UNCOUNTED', `${problem}; call swarm.step() after each update of the weights`);
+    } else if (!this.#hasChanged && this.#beginsAtStart) {
+      const problem = 'the loop never changed the weights that it passed to join, so this peer has shared no training';
+      node.reporter.warn('WEIGHTS_UNCHANGED', `${problem}; train that model itself, not a copy or a new one`);
     }
-    background.close();
   }
 
   /** Records the steps in the weights that were just taken. `loss` is for the progress events. */
@@ -195,12 +206,17 @@ export class LoopSync {
 
   /** Sketches the first step, and takes any jumps out of a chunk before the rest is taken as steps. */
   #inspect(values: Float32Array, offset: number): void {
-    const { weights, background, status } = this.#components;
+    const { weights, background, status, average } = this.#components;
     const before = weights.handedOut(offset, values.length);
+    const isLast = this.#lastSteps !== null;
+    this.#hasChanged ||= Buffer.compare(bytesOf(before), bytesOf(values)) !== 0;
     status.sketch.addStep(before, values);
-    for (const jump of this.#jumps.jumpsIn(before, values, offset, this.#lastSteps ?? this.plan.steps)) {
-      weights.takeJump(values.subarray(jump.low - offset, jump.high - offset), jump.low, 1 / this.#members);
-      background.addJump(jump);
+    for (const jump of this.#jumps.jumpsIn(before, values, offset, this.#lastSteps ?? this.plan.steps, isLast)) {
+      if (isLast) average.add(jump);
+      else {
+        weights.takeJump(values.subarray(jump.low - offset, jump.high - offset), jump.low, 1 / this.#members);
+        background.addJump(jump);
+      }
     }
   }
 

@@ -7,6 +7,7 @@ import {
   takeSteps,
   type WeightParts,
 } from '../../src/compute/simd/simd.ts';
+import type { Range } from '../../src/sum/delta.ts';
 import { type TensorLayout, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -69,6 +70,25 @@ export class LoopWeights {
   takeJump(weights: Float32Array, offset: number, contribution: number): void {
     this.takeSteps(weights, offset, contribution);
     this.#handedOut.set(weights, offset);
+  }
+
+  /** Keeps a chunk of the last upload for `moveTowardLast`. Nothing is handed out after it. */
+  keepLast(weights: Float32Array, offset: number): void {
+    this.#handedOut.set(weights, offset);
+  }
+
+  clearResidual({ low, high }: Range): void {
+    this.#replica.residual.fill(0, low, high);
+  }
+
+  /** Sets the residual to a fraction of the way from the shared weights to those of the last upload. */
+  moveTowardLast({ low, high }: Range, fraction: number): void {
+    const { residual } = this.#replica;
+    for (let offset = low; offset < high; offset += CHUNK_VALUES) {
+      const shared = this.shared(offset, Math.min(CHUNK_VALUES, high - offset));
+      for (let k = 0; k < shared.length; k++)
+        residual[offset + k] = fraction * (this.#handedOut[offset + k]! - shared[k]!);
+    }
   }
 
   /** Returns a view of the weights that were last handed out. */

@@ -16,6 +16,7 @@ import { progressIntervalMs, progressOf, reportOf } from '../metrics.ts';
 import { SwarmNode } from '../swarm-node.ts';
 import { BackgroundExchange } from './background-exchange.ts';
 import { explainMismatch } from './explain-mismatch.ts';
+import { FinalAverage } from './final-average.ts';
 import { LoopCheckpointer } from './loop-checkpointer.ts';
 import { LoopCompletion, type Outcome } from './loop-completion.ts';
 import { LoopPriority } from './loop-priority.ts';
@@ -136,6 +137,7 @@ export class Sidecar {
       config,
     );
     const weights = new LoopWeights(model.trainable, replica.replica, () => tensors.regions.start!);
+    const average = new FinalAverage({ node, clock, weights, background }, parameters);
     const describe = () => this.#describe();
     this.#components = components;
     this.#init = init;
@@ -146,10 +148,10 @@ export class Sidecar {
     this.weights = weights;
     this.status = status;
     this.sync = new LoopSync(
-      { node, clock, weights, history: replica.history, background, planner, priority, status },
+      { node, clock, weights, history: replica.history, background, planner, priority, status, average },
       config.layout,
     );
-    this.#completion = new LoopCompletion({ ...components, node, tensors, background, status }, config.peers);
+    this.#completion = new LoopCompletion({ ...components, node, tensors, background, status, average }, config.peers);
     this.#checkpoints =
       state === null
         ? null
@@ -230,8 +232,8 @@ export class Sidecar {
   end(steps: number, untrained: readonly ModelTensor[], changed: ReadonlySet<string>): TensorLayout {
     const frozen = untrained.find(({ name, role }) => role === 'frozen' && changed.has(name));
     if (frozen !== undefined && this.#node.members.live().length > 0) {
-      const problem = `frozen tensors such as ${frozen.name} have changed, so they are copied from one peer like buffers`;
-      this.#node.reporter.warn('FROZEN_TENSORS_CHANGED', `${problem}; to train them together, unfreeze them first`);
+      const problem = `frozen tensors such as ${frozen.name} have changed, as a moving average does`;
+      this.#node.reporter.warn('FROZEN_TENSORS_CHANGED', `${problem}, so all peers take those of one peer`);
     }
     this.sync.beginLast(steps);
     return this.tensors.offer(untrained, changed);

@@ -27,8 +27,8 @@ export interface LoopStatus {
   readonly isDone: boolean;
   /** A sketch of the peer's first gradient, once it has one. */
   readonly sketch: readonly number[] | null;
-  /** Null unless the peer is finishing together with the others, or has done so. */
-  readonly final: FinalDigests | null;
+  /** Null unless the peer is finishing together with the others, or has done so. See also `FinalAverage`. */
+  readonly final: (FinalDigests & { readonly averages: boolean }) | null;
 }
 
 /** The status message that each peer broadcasts about itself. */
@@ -71,10 +71,15 @@ const loopField = z
     hexField(FLOAT_BYTES * SKETCH_VALUES).nullable(),
     hexField(8).nullable(),
     hexField(8).nullable(),
+    z.int().min(0).max(1),
   ])
-  .transform(([done, sketch, start, changed]): LoopStatus => {
+  .transform(([done, sketch, start, changed, averages]): LoopStatus => {
     const floats = sketch === null ? null : new Float32Array(Uint8Array.from(Buffer.from(sketch, 'hex')).buffer);
-    return { isDone: done === 1, sketch: floats && [...floats], final: start === null ? null : { start, changed } };
+    return {
+      isDone: done === 1,
+      sketch: floats && [...floats],
+      final: start === null ? null : { start, changed, averages: averages === 1 },
+    };
   });
 const schema = z.tuple([
   z.literal(VERSION),
@@ -127,7 +132,8 @@ export function encodeStatus(status: Status): Uint8Array {
 
 function encodeLoop({ isDone, sketch, final }: LoopStatus): unknown[] {
   const floats = sketch && Buffer.from(Float32Array.from(sketch).buffer);
-  return [Number(isDone), floats, bytesOfHex(final?.start ?? null), bytesOfHex(final?.changed ?? null)];
+  const { start = null, changed = null, averages = false } = final ?? {};
+  return [Number(isDone), floats, bytesOfHex(start), bytesOfHex(changed), Number(averages)];
 }
 
 function bytesOfHex(hex: string | null): Uint8Array | null {

@@ -5,7 +5,7 @@ import psutil
 import pytest
 import pytorch_lightning
 import torch
-from lightning.pytorch.callbacks import EarlyStopping, ModelCheckpoint
+from lightning.pytorch.callbacks import BaseFinetuning, EarlyStopping, EMAWeightAveraging, ModelCheckpoint
 from torch.utils.data import DataLoader
 
 import murmuration
@@ -73,6 +73,32 @@ def test_early_stopping_stops_all_peers(tmp_path):
     assert_agree(summaries)
     assert summaries[0]["steps"] == 80
     assert states[0] == states[1]
+
+
+class UnfreezeLater(BaseFinetuning):
+    def freeze_before_training(self, module):
+        self.freeze(module.net[0])
+
+    def finetune_function(self, module, epoch, optimizer):
+        if epoch == 1:
+            self.make_trainable(module.net[0])
+
+
+def fit_with_other_callbacks(send, place, folder):
+    module, callback = module_of(), SwarmCallback(**place)
+    # This hook runs after those of all callbacks.
+    module.on_train_end = lambda: module.net[2].bias.data.add_(place.get("shard", 0))
+    callbacks = [callback, EMAWeightAveraging(decay=0.9), UnfreezeLater(), ModelCheckpoint(folder, save_last=True)]
+    lightning.Trainer(max_epochs=2, callbacks=callbacks, **QUIET).fit(module, loader())
+    assert_same_bits(torch.load(folder / "last.ckpt")["state_dict"], module.state_dict())
+    send((callback.summary, module.net[0].weight.tolist(), module.net[2].bias.item()))
+
+
+def test_weight_averaging_finetuning_and_the_modules_own_hook_end_with_one_model(tmp_path):
+    first, second = in_two_processes(fit_with_other_callbacks, tmp_path)
+    assert_agree([first[0], second[0]])
+    assert first[1:] == second[1:]
+    assert first[1] != mlp()[0].weight.tolist()
 
 
 def test_a_restarted_peer_takes_the_remaining_steps_under_the_other_package_name(tmp_path):

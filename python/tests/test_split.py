@@ -21,7 +21,7 @@ from torch.utils.data import (
 import murmuration
 from murmuration._sampler import CyclingShardSampler
 from murmuration._split import cycle_loader, split
-from support import finish_all, in_threads, mlp, places
+from support import finish_all, in_threads, mlp, places, sgd
 
 SIZE = 50
 
@@ -47,7 +47,29 @@ class PairBatches(Sampler):
         return ([2 * pair, 2 * pair + 1] for pair in torch.randperm(SIZE // 2).tolist())
 
 
+class Repeated:
+    def __init__(self, sampler):
+        self.sampler = sampler
+
+    def __iter__(self):
+        while True:
+            yield from self.sampler
+
+
+class MultiEpochLoader(DataLoader):
+    """Keeps one iterator for all epochs, as timm's does."""
+
+    def __init__(self):
+        super().__init__(range(SIZE), 4, shuffle=True)
+        vars(self).update(batch_sampler=Repeated(self.batch_sampler), iterator=None)
+
+    def __iter__(self):
+        self.iterator = super().__iter__() if self.iterator is None else self.iterator
+        return (next(self.iterator) for _ in range(len(self.batch_sampler.sampler)))
+
+
 DATA = {
+    "one iterator": MultiEpochLoader,
     "list": lambda: list(range(SIZE)),
     "tensor": lambda: torch.arange(SIZE),
     "stream": Stream,
@@ -112,19 +134,57 @@ def test_batches_of_a_custom_sampler_stay_whole_and_leave_the_global_generators_
     assert random.getstate() == before
 
 
+@pytest.mark.parametrize("kind", ["shuffled loader", "no batches", "custom batch sampler", "stream with workers"])
+def test_a_second_split_replaces_the_first(kind):
+    once = split(DATA[kind](), 1, 3, seed=0)
+    assert samples_of(split(split(DATA[kind](), 0, 2, seed=0), 1, 3, seed=0)) == samples_of(once)
+
+
+def test_a_loader_that_the_loop_has_split_is_left_alone():
+    loader = DataLoader(range(SIZE), 4, sampler=DistributedSampler(range(SIZE), num_replicas=2, rank=1))
+    assert samples_of(split(loader, 1, 2, seed=0)) == samples_of(loader)
+
+
+def test_set_epoch_works_on_the_share_and_on_the_original_sampler():
+    def epochs(set_epoch):
+        sampler = shuffled(SIZE)
+        share = split(DataLoader(range(SIZE), 4, sampler=sampler), 1, 2, seed=0)
+        set_epoch(sampler, share.sampler)
+        return [samples_of(share) for _ in range(3)]
+
+    expected = epochs(lambda *_: None)[2]
+    assert epochs(lambda original, _: original.set_epoch(2))[0] == expected
+    assert epochs(lambda _, share: share.set_epoch(2))[0] == expected
+
+
+def test_a_share_of_a_tensor_can_be_indexed_in_batches():
+    share = split(torch.arange(SIZE), 1, 3, seed=0)
+    assert share[torch.tensor([2, 0])].tolist() == [share[2], share[0]]
+    assert split(list(range(SIZE)), 1, 3, seed=0)[:2] == share[:2].tolist()
+
+
+def test_a_loader_with_an_iterator_of_its_own_is_refused():
+    loader = DATA["loader"]()
+    loader.iterator = iter(loader)
+    with pytest.raises(TypeError, match=r"create it from swarm\.split\(dataset\)"):
+        split(loader, 0, 2, seed=0)
+
+
 def test_an_iterator_and_data_that_cannot_be_split():
     assert list(split((k for k in range(7)), 1, 3, seed=0)) == [1, 4]
     with pytest.raises(TypeError, match="but got dict"):
         split({"train": [1, 2]}, 0, 2, seed=0)
 
 
-def test_join_splits_a_loader_in_place():
+def test_join_splits_a_loader_in_place_and_warns_of_a_schedule_for_all_of_it(caplog):
     def peer(place):
-        loader = DataLoader(range(SIZE), 4, shuffle=True)
-        return murmuration.join(mlp(), loader=loader, **place), samples_of(loader)
+        model, loader = mlp(), DataLoader(range(SIZE), 4, shuffle=True)
+        scheduler = torch.optim.lr_scheduler.OneCycleLR(sgd(model), 0.1, epochs=2, steps_per_epoch=len(loader))
+        return murmuration.join(model, loader=loader, scheduler=scheduler, **place), samples_of(loader)
 
     swarms, shares = zip(*in_threads(peer, places(2)), strict=True)
     assert sorted(shares[0] + shares[1]) == list(range(SIZE))
+    assert "plans 26 steps, but an epoch now has 7 batches instead of 13" in caplog.text
     finish_all(swarms)
 
 

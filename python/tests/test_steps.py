@@ -9,6 +9,7 @@ from torch import nn
 import murmuration
 from murmuration import MurmurationError
 from support import (
+    assert_agree,
     assert_same_bits,
     finish_all,
     in_threads,
@@ -109,6 +110,19 @@ def test_replaced_parameters_are_followed():
     assert [summary["steps"] for summary in finish_all(swarms)] == [5, 5]
     assert_same_bits(models[0].state_dict(), models[1].state_dict())
     torch.testing.assert_close(models[0][2].state_dict(), head.state_dict(), rtol=0, atol=1e-3)
+
+
+def test_peers_that_load_the_same_weights_at_different_times_end_with_them():
+    models, best = [mlp(), mlp()], mlp(seed=5).state_dict()
+    optimizers = [adam(model, lr=0.002) for model in models]
+
+    def loop(model, optimizer, swarm):
+        train(model, optimizer, 50 + 500 * swarm.shard, swarm.shard)
+        model.load_state_dict(best)
+        return swarm.finish()
+
+    assert_agree(in_threads(loop, models, optimizers, join_all(models, optimizers)))
+    torch.testing.assert_close(models[1].state_dict(), best, rtol=0, atol=1e-3)
 
 
 def unfreeze(model):

@@ -2,7 +2,7 @@
 
 import pytest
 import torch
-from schedulefree import AdamWScheduleFree
+from schedulefree import AdamWScheduleFree, ScheduleFreeWrapper
 
 import murmuration
 from murmuration._tracked_model import TrackedModel
@@ -62,7 +62,33 @@ def schedule_free(parameters, lr):
     return optimizer
 
 
-KINDS = [MasterList, MasterFlat, DualAveraging, schedule_free]
+def schedule_free_wrapper(parameters, lr):
+    optimizer = ScheduleFreeWrapper(torch.optim.SGD(parameters, 5 * lr), momentum=0.9)
+    optimizer.train()
+    return optimizer
+
+
+class Lookahead:
+    """Keeps its slow weights in the state of the optimizer that it wraps, as timm's does."""
+
+    def __init__(self, parameters, lr):
+        self.base = torch.optim.SGD(parameters, lr)
+
+    @property
+    def param_groups(self):
+        return self.base.param_groups
+
+    def zero_grad(self):
+        self.base.zero_grad()
+
+    def step(self):
+        self.base.step()
+        for weight in self.param_groups[0]["params"]:
+            slow = self.base.state[weight].setdefault("slow", weight.detach().clone())
+            weight.data.copy_(slow.lerp_(weight.data, 0.5))
+
+
+KINDS = [MasterList, MasterFlat, DualAveraging, Lookahead, schedule_free]
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -109,13 +135,14 @@ def test_master_weights_outside_the_optimizer_are_refused_before_anything_is_pub
     torch.testing.assert_close(model.state_dict(), trained, rtol=0, atol=1e-3)
 
 
-def test_schedule_free_peers_are_equal_in_eval_mode():
+@pytest.mark.parametrize("kind", [schedule_free, schedule_free_wrapper])
+def test_schedule_free_peers_are_equal_in_eval_mode(kind):
     models = [mlp(), mlp()]
     before = loss_of(models[0], 0).item()
-    optimizers = [schedule_free(model.parameters(), lr=0.03) for model in models]
+    optimizers = [kind(model.parameters(), lr=0.03) for model in models]
     swarms = join_all(models, optimizers)
     in_threads(lambda model, optimizer, swarm: train(model, optimizer, 80, swarm.shard), models, optimizers, swarms)
-    finish_all(swarms)
+    assert [summary["steps"] for summary in finish_all(swarms)] == [80, 80]
     for optimizer in optimizers:
         optimizer.eval()
     assert_same_bits(models[0].state_dict(), models[1].state_dict())

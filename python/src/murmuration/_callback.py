@@ -12,7 +12,8 @@ from torch.optim import Optimizer
 from torch.utils.data import DataLoader
 
 from ._join import join
-from ._split import cycle_loader, is_stream, split_stream
+from ._sampler import length_of
+from ._split import cycle_loader, is_splittable, is_stream, split_stream
 from ._swarm import Summary, Swarm
 
 
@@ -43,21 +44,14 @@ class JoiningCallback:
     def _split_loader(self, loader: Any, swarm: Swarm, seed: int, skipped_batches: int, stream_unit: int = 1) -> None:
         if self._split is False:
             return
-        if isinstance(loader, DataLoader) and not is_stream(loader) and _has_length(loader):
+        is_supported = isinstance(loader, DataLoader) and is_splittable(loader)
+        if is_supported and not is_stream(loader) and length_of(loader) > 0:
             cycle_loader(loader, swarm.shard, swarm.peers, seed, skipped_batches)
-        elif self._split and isinstance(loader, DataLoader) and is_stream(loader):
+        elif is_supported and is_stream(loader) and self._split:
             split_stream(loader, swarm.shard, swarm.peers, stream_unit)
         elif swarm.peers > 1:
             warnings.warn(
-                "SwarmCallback has not split the training data, because it has no sampler with a length. Pass "
+                "SwarmCallback has not split the training data, because it has no sampler that can be replaced. Pass "
                 "split=True if all peers read the same iterable dataset, or split=False if each reads its own data.",
                 stacklevel=1,
             )
-
-
-def _has_length(loader: DataLoader[Any]) -> bool:
-    try:
-        len(loader)
-    except (TypeError, NotImplementedError):
-        return False
-    return True

@@ -13,8 +13,9 @@ from torch.utils.data import DataLoader
 
 from ._arguments import checked, options_of
 from ._group import Group
-from ._sampler import seed_host_generators
-from ._scheduler import advance
+from ._model import is_optimizer
+from ._sampler import length_of, seed_host_generators
+from ._scheduler import advance, warn_if_sized_for
 from ._split import split_loader
 from ._swarm import Swarm
 
@@ -108,7 +109,9 @@ def join(
     if scheduler is not None:
         advance(scheduler, swarm.steps)
     if loader is not None:
+        batches = length_of(loader)
         split_loader(loader, swarm.shard, swarm.peers, seed or 0)
+        warn_if_sized_for(scheduler, batches, length_of(loader))
     if seed is not None:
         # A peer that restarts must not draw its first batches again.
         own_seed = random.Random(f"{seed}/{swarm.shard}/{Group().rank}/{swarm.steps}").getrandbits(32)
@@ -122,6 +125,6 @@ def _unwrap(optimizer: Optimizer) -> Optimizer:
     inner = getattr(optimizer, "optimizer", None)
     if isinstance(inner, Optimizer) and not getattr(optimizer.step, "hooked", False):
         return _unwrap(inner)
-    if not isinstance(optimizer, Optimizer):
+    if not is_optimizer(optimizer):
         raise TypeError(f"optimizer must be a torch.optim.Optimizer, but got {type(optimizer).__name__}")
     return optimizer

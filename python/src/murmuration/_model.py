@@ -81,6 +81,11 @@ def extra_tensors(tensors: Sequence[ModelTensor], optimizers: Sequence[Optimizer
     return [ModelTensor(f"optimizer.{index}", "trainable", parameter) for index, parameter in enumerate(extra)]
 
 
+def is_optimizer(value: object) -> bool:
+    """Some wrappers, such as `ScheduleFreeWrapper`, act as an optimizer without being a subclass."""
+    return isinstance(value, Optimizer) or all(hasattr(type(value), name) for name in ("step", "param_groups"))
+
+
 def parameters_of(optimizer: Optimizer) -> list[Tensor]:
     return [parameter for group in optimizer.param_groups for parameter in group["params"]]
 

@@ -27,28 +27,36 @@ class ShardSampler(Sampler[Any]):
     """
 
     def __init__(self, sampler: Any, shard: int, peers: int, seed: int = 0, unit: int = 1) -> None:
-        self._sampler = sampler
+        self.sampler = sampler
         self._shard = shard
         self._peers = peers
         self._seed = seed
         self._unit = unit
         self._epoch = 0
+        self._inner_epoch = 0
+        self._is_epoch_set = False
 
     def __len__(self) -> int:
-        units, rest = divmod(len(self._sampler), self._unit)
+        units, rest = divmod(len(self.sampler), self._unit)
         own_units = len(range(self._shard, units, self._peers))
         return own_units * self._unit + (rest if units % self._peers == self._shard else 0)
 
     def __iter__(self) -> Iterator[Any]:
+        # The loop may still call `set_epoch` on the sampler that it created.
+        inner_epoch = getattr(self.sampler, "epoch", None)
+        if isinstance(inner_epoch, int) and inner_epoch != self._inner_epoch and not self._is_epoch_set:
+            self._epoch = inner_epoch
+        self._inner_epoch, self._is_epoch_set = self._epoch, False
         self._epoch += 1
         yield from self._share(self._epoch - 1)
 
     def set_epoch(self, epoch: int) -> None:
         self._epoch = epoch
+        self._is_epoch_set = True
 
     def _share(self, epoch: int) -> Iterator[Any]:
-        units = _length_of(self._sampler) // self._unit
-        for position, index in enumerate(_shared_order(self._sampler, self._seed, epoch)):
+        units = length_of(self.sampler) // self._unit
+        for position, index in enumerate(_shared_order(self.sampler, self._seed, epoch)):
             unit = position // self._unit
             # Rotating the complete units among themselves keeps the length of each share.
             if ((unit - epoch) % units if unit < units else unit) % self._peers == self._shard:
@@ -67,7 +75,7 @@ class CyclingShardSampler(ShardSampler):
         self._skip = skip
 
     def __len__(self) -> int:
-        return len(self._sampler)
+        return len(self.sampler)
 
     def __iter__(self) -> Iterator[Any]:
         self._epoch += 1
@@ -78,13 +86,13 @@ class CyclingShardSampler(ShardSampler):
 
     def _share(self, epoch: int) -> Iterator[Any]:
         # An incomplete unit would shift all that follow it.
-        order = itertools.islice(_shared_order(self._sampler, self._seed, epoch), len(self) - len(self) % self._unit)
+        order = itertools.islice(_shared_order(self.sampler, self._seed, epoch), len(self) - len(self) % self._unit)
         own = (self._shard + epoch) % self._peers
         return (index for position, index in enumerate(order) if position // self._unit % self._peers == own)
 
 
-def _length_of(sampler: Any) -> int:
-    """Returns 0 for a sampler without a length."""
+def length_of(sampler: Any) -> int:
+    """Returns 0 for a sampler or a loader without a length."""
     try:
         return len(sampler)
     except (TypeError, NotImplementedError):

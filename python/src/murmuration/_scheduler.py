@@ -6,6 +6,8 @@ import warnings
 
 from torch.optim.lr_scheduler import LRScheduler, ReduceLROnPlateau
 
+from ._logging import warn
+
 
 def advance(scheduler: object, steps: int) -> None:
     """Steps a scheduler until it has counted `steps` steps. One that follows a metric instead is left alone."""
@@ -20,3 +22,14 @@ def advance(scheduler: object, steps: int) -> None:
         warnings.simplefilter("ignore", UserWarning)
         for _ in range(steps - counter.last_epoch):
             scheduler.step()
+
+
+def warn_if_sized_for(scheduler: object, whole_epoch: int, own_epoch: int) -> None:
+    """Warns if a schedule lasts a number of epochs of the unsplit loader, because it would then never reach its end."""
+    scheduler = getattr(scheduler, "scheduler", scheduler)
+    total = getattr(scheduler, "total_steps", None) or getattr(scheduler, "T_max", None)
+    if isinstance(total, int) and own_epoch < whole_epoch and total % whole_epoch == 0:
+        warn(
+            f"the scheduler plans {total} steps, but an epoch now has {own_epoch} batches instead of {whole_epoch}; "
+            "if its length comes from len(loader), create it after join"
+        )

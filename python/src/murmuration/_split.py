@@ -5,13 +5,23 @@ from __future__ import annotations
 import copy
 import importlib
 import itertools
+import numbers
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sized
 from typing import Any
 
 import torch
-from torch.utils.data import BatchSampler, DataLoader, Dataset, IterableDataset, RandomSampler, get_worker_info
+from torch.utils.data import (
+    BatchSampler,
+    DataLoader,
+    Dataset,
+    DistributedSampler,
+    IterableDataset,
+    RandomSampler,
+    get_worker_info,
+)
 
+from ._group import Group
 from ._sampler import CyclingShardSampler, ShardSampler, is_builtin
 
 MAX_WORKERS = 1024
@@ -36,8 +46,10 @@ def split(data: Any, shard: int, peers: int, seed: int) -> Any:
 
 def split_loader(loader: Any, shard: int, peers: int, seed: int) -> None:
     """Makes a loader yield only this peer's share of each epoch."""
-    if peers == 1:
+    if peers == 1 or _is_split_by_hand(loader):
         return
+    if not is_splittable(loader):
+        raise TypeError(f"{type(loader).__name__} has started iterating; create it from swarm.split(dataset) instead")
     if is_stream(loader):
         split_stream(loader, shard, peers)
     else:
@@ -52,6 +64,12 @@ def cycle_loader(loader: Any, shard: int, peers: int, seed: int, skipped_batches
 
     if peers > 1 or skipped_batches > 0:
         _replace_sampler(loader, wrap)
+
+
+def is_splittable(loader: Any) -> bool:
+    """A loader that has started an iterator of its own would keep using it."""
+    attributes = vars(_base_of(loader)).items()
+    return not any(isinstance(value, Iterator) for name, value in attributes if name not in ("_iterator", "dataset"))
 
 
 def is_stream(loader: Any) -> bool:
@@ -77,8 +95,12 @@ class DatasetShare(Dataset[Any]):
     def __len__(self) -> int:
         return len(self._indices)
 
-    def __getitem__(self, index: int) -> Any:
-        return self.dataset[self._indices[index]]
+    def __getitem__(self, index: Any) -> Any:
+        if isinstance(index, numbers.Integral):
+            return self.dataset[self._indices[int(index)]]
+        indices = torch.tensor(self._indices, dtype=torch.int64)[index].tolist()
+        is_python_sequence = isinstance(indices, list) and isinstance(self.dataset, (list, tuple, range))
+        return [self.dataset[each] for each in indices] if is_python_sequence else self.dataset[indices]
 
     def __iter__(self) -> Iterator[Any]:
         if self._is_iterated:
@@ -96,7 +118,7 @@ class StreamShare(IterableDataset[Any]):
     """One peer's share of a stream. Each iteration rotates the shares, and passes the epoch on to `set_epoch`."""
 
     def __init__(self, stream: Any, shard: int, peers: int, unit: int) -> None:
-        self.stream = stream
+        self.whole = self.stream = stream
         self._shard = shard
         self._peers = peers
         self._unit = unit
@@ -125,12 +147,25 @@ class _SizedStreamShare(StreamShare):
 
 
 def _share_of_stream(stream: Any, shard: int, peers: int, unit: int = 1) -> StreamShare:
+    stream = stream.whole if isinstance(stream, StreamShare) else stream
     datasets = sys.modules.get("datasets")
     if datasets is not None and isinstance(stream, datasets.IterableDataset) and unit == 1:
         # It gives whole files to each peer if it can, which saves downloading the others.
-        share = importlib.import_module("datasets.distributed").split_dataset_by_node(stream, shard, peers)
-        return StreamShare(share, 0, 1, unit)
+        share = StreamShare(stream, 0, 1, unit)
+        share.stream = importlib.import_module("datasets.distributed").split_dataset_by_node(stream, shard, peers)
+        return share
     return (_SizedStreamShare if isinstance(stream, Sized) else StreamShare)(stream, shard, peers, unit)
+
+
+def _is_split_by_hand(loader: Any) -> bool:
+    """Without a process group, a `DistributedSampler` with several replicas can only be dealing to the peers."""
+    sampler = loader.sampler
+    return isinstance(sampler, DistributedSampler) and sampler.num_replicas > 1 and not Group().is_distributed
+
+
+def _unsplit(sampler: Any) -> Any:
+    """Splitting again, as after a second `join`, replaces the first split."""
+    return sampler.sampler if isinstance(sampler, ShardSampler) else sampler
 
 
 def _base_of(loader: Any) -> Any:
@@ -144,28 +179,35 @@ def _replace_sampler(loader: Any, wrap: Callable[[Any, int, int], ShardSampler])
     attributes = vars(_base_of(loader))
     attributes["_iterator"] = None
     if attributes["batch_sampler"] is None:
-        attributes["sampler"] = wrap(attributes["sampler"], 1, 1)
+        attributes["sampler"] = wrap(_unsplit(attributes["sampler"]), 1, 1)
         return
-    holder = attributes
-    # In a process group, Accelerate wraps the batch sampler to deal its batches to the ranks.
-    while type(holder["batch_sampler"]).__module__.startswith("accelerate"):
-        holder["batch_sampler"] = copy.copy(holder["batch_sampler"])
-        holder = vars(holder["batch_sampler"])
-    batches = holder["batch_sampler"]
+    holder, key = attributes, "batch_sampler"
+    while (inner_key := _wrapped_key(holder[key])) is not None:
+        holder[key] = copy.copy(holder[key])
+        holder, key = vars(holder[key]), inner_key
+    batches = holder[key]
     if type(batches) is not BatchSampler:
-        holder["batch_sampler"] = wrap(batches, 1, 1)
+        holder[key] = wrap(_unsplit(batches), 1, 1)
         return
-    sampler = wrap(batches.sampler, _unit_of(batches), batches.batch_size)
-    holder["batch_sampler"] = BatchSampler(sampler, batches.batch_size, batches.drop_last)
+    inner = _unsplit(batches.sampler)
+    sampler = wrap(inner, _unit_of(inner, batches.batch_size), batches.batch_size)
+    holder[key] = BatchSampler(sampler, batches.batch_size, batches.drop_last)
     attributes["sampler"] = sampler
 
 
-def _unit_of(batches: BatchSampler) -> int:
+def _wrapped_key(batches: Any) -> str | None:
+    """Returns the attribute that holds the real batch sampler, if this one only deals or repeats its batches."""
+    if type(batches).__module__.startswith("accelerate"):
+        return "batch_sampler"
+    is_endless = not isinstance(batches, Sized)
+    return "sampler" if is_endless and isinstance(getattr(batches, "sampler", None), BatchSampler) else None
+
+
+def _unit_of(sampler: Any, batch_size: int) -> int:
     """Returns how many consecutive indices must stay together. A custom sampler may have composed each batch."""
-    sampler: Any = batches.sampler
     if is_builtin(sampler):
         return 1
     # TRL's RepeatSampler repeats each prompt for its group of completions, and each batch of prompts for several steps.
     if all(hasattr(sampler, name) for name in ("mini_repeat_count", "batch_size", "repeat_count")):
         return int(sampler.mini_repeat_count * sampler.batch_size * sampler.repeat_count)
-    return batches.batch_size
+    return batch_size

@@ -7,12 +7,15 @@ import functools
 import inspect
 import os
 import traceback
+import types
 from collections.abc import Callable, Sequence
+from typing import Any
 
 import torch
 from torch.optim import Optimizer
 from torch.optim.optimizer import register_optimizer_step_post_hook
 
+from ._logging import warn
 from ._model import parameters_of
 from ._tracked_model import TrackedModel
 
@@ -40,6 +43,7 @@ class StepCounter:
         """Whether the loop counts its steps itself."""
         self.has_counted = False
         self._model = model
+        self._given = optimizers
         self._counted = optimizers[-1] if optimizers else None
         self._on_optimizer = on_optimizer
         self._on_steps = on_steps
@@ -50,11 +54,15 @@ class StepCounter:
 
     def start(self) -> None:
         _install_hook()
+        for optimizer in self._given:
+            _add_hook_to_wrapper(optimizer)
         _listeners.append(self._after_step)
 
     def stop(self) -> None:
         if self._after_step in _listeners:
             _listeners.remove(self._after_step)
+            for optimizer in self._given:
+                _remove_hook_from_wrapper(optimizer)
 
     def take_kind(self) -> str:
         """Returns `linear` if all steps since the last call were proportional to the gradient, or else `adaptive`."""
@@ -84,6 +92,8 @@ class StepCounter:
             is_replacement = not parameters or not parameters.isdisjoint(map(id, parameters_of(self._counted)))
             if self._uncounted[parameters] < (REPLACEMENT_STEPS if is_replacement else OTHER_PARAMETERS_STEPS):
                 return 0
+        if self._counted is None and len(parameters) < len(parameters_of(optimizer)):
+            warn("the optimizer also updates parameters outside the model; to share those, pass it to join")
         self._counted = optimizer
         return self._uncounted.pop(parameters)
 
@@ -94,6 +104,23 @@ def _install_hook() -> None:
     register_optimizer_step_post_hook(torch.compiler.disable(_dispatch))  # type: ignore[no-untyped-call]
     if hasattr(os, "register_at_fork"):
         os.register_at_fork(after_in_child=_listeners.clear)
+
+
+def _add_hook_to_wrapper(optimizer: Any) -> None:
+    """A wrapper that runs no hooks may change the weights after its inner step, so the sync has to wait for it."""
+    if not getattr(optimizer.step, "hooked", False) and "step" not in vars(optimizer):
+        optimizer.step = types.MethodType(_step_with_hook, optimizer)
+
+
+def _remove_hook_from_wrapper(optimizer: Any) -> None:
+    if getattr(vars(optimizer).get("step"), "__func__", None) is _step_with_hook:
+        del optimizer.step
+
+
+def _step_with_hook(optimizer: Any, *args: Any, **kwargs: Any) -> Any:
+    result = type(optimizer).step(optimizer, *args, **kwargs)
+    _dispatch(optimizer)
+    return result
 
 
 def _dispatch(optimizer: Optimizer, *_: object) -> None:
@@ -111,7 +138,7 @@ def _is_capturing() -> bool:
 def _is_nested() -> bool:
     """Returns whether the current step runs inside that of another optimizer, which has yet to write the weights."""
     codes = (frame.f_code for frame, _ in traceback.walk_stack(inspect.currentframe()))
-    return sum(code is _hook_runner() for code in codes) > 1
+    return sum(code is _hook_runner() or code is _step_with_hook.__code__ for code in codes) > 1
 
 
 @functools.cache

@@ -11,7 +11,7 @@ import torch
 from torch import Tensor, nn
 from torch.optim import Optimizer
 
-from ._model import parameters_of
+from ._model import is_optimizer, parameters_of
 from ._samples import sample
 from ._tracked_model import TrackedModel
 
@@ -20,6 +20,11 @@ MAX_RELATIVE_DISTANCE = 0.7
 # Optimizers create their state lazily. One without a copy after this many syncs is not searched again.
 SEARCHED_SYNCS = 32
 MAX_DEPTH = 8
+# The state of PyTorch's own optimizers. While the weights are near zero, a step or a moment can look like a copy.
+STANDARD_STATE = {
+    *("acc_delta", "ax", "d", "exp_avg", "exp_avg_sq", "exp_inf", "grad_avg", "max_exp_avg_sq", "momentum_buffer"),
+    *("old_dirs", "old_stps", "prev", "prev_flat_grad", "square_avg", "step_size", "sum", "variance"),
+}
 
 Path = tuple[Hashable, ...]
 Pairs = list[tuple[Tensor, Tensor]]
@@ -78,7 +83,7 @@ class _Search:
 
     def pairs(self, optimizer: Optimizer, model: TrackedModel) -> Pairs:
         self._count += 1
-        if _is_builtin(optimizer) or (self._count > SEARCHED_SYNCS and not any(self._is_copy.values())):
+        if self._count > SEARCHED_SYNCS and not any(self._is_copy.values()):
             return []
         parameters = [each for each in parameters_of(optimizer) if id(each) in model.parameter_ids]
         storages = {each.untyped_storage().data_ptr() for each in parameters}
@@ -116,12 +121,10 @@ def _walk(
 
 def _children(value: object) -> Sequence[tuple[object, object]]:
     if isinstance(value, Mapping):
-        return list(value.items())
+        return [(key, child) for key, child in value.items() if not (isinstance(key, str) and key in STANDARD_STATE)]
     if isinstance(value, (list, tuple)):
         return list(enumerate(value))
-    if isinstance(value, Optimizer):
-        return [("param_groups", value.param_groups)] if _is_builtin(value) else list(vars(value).items())
-    return []
+    return list(vars(value).items()) if is_optimizer(value) else []
 
 
 def _match(group: Sequence[tuple[Tensor | None, Tensor]], parameters: Sequence[Tensor]) -> Pairs:
@@ -158,10 +161,6 @@ def _covered_by(tensor: Tensor, parameters: Sequence[Tensor], position: int) -> 
         if parameters[index].shape == tensor.shape:
             return range(index, index + 1)
     return range(position, position)
-
-
-def _is_builtin(optimizer: Optimizer) -> bool:
-    return type(optimizer).__module__.startswith("torch.optim")
 
 
 def _is_in_train_mode(optimizer: Optimizer) -> bool:

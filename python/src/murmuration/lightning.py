@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import importlib
 import importlib.util
 import os
 import weakref
+from collections.abc import Iterator
 from typing import Any
 
 from torch.utils.data import DataLoader
@@ -28,6 +30,7 @@ if not _PACKAGES:
     raise ImportError("murmuration.lightning needs Lightning; install it with pip install lightning")
 _Callback: Any = type("Callback", tuple(package.Callback for package in _PACKAGES), {})
 _EARLY_STOPPING = tuple(package.callbacks.EarlyStopping for package in _PACKAGES)
+_FINETUNING = tuple(package.callbacks.BaseFinetuning for package in _PACKAGES)
 _MODEL_CHECKPOINT = tuple(package.callbacks.ModelCheckpoint for package in _PACKAGES)
 
 
@@ -51,7 +54,10 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
         self._global_step = trainer.global_step
         # With several optimizers, `global_step` counts the steps of each.
         step = trainer.global_step // max(1, len(trainer.optimizers))
-        swarm = self._join(module, trainer.optimizers, step)
+        with _unfrozen_for_finetuning(trainer, module):
+            swarm = self._join(module, trainer.optimizers, step)
+        # Other callbacks may replace the weights in a checkpoint, so this one has to come after them.
+        trainer.callbacks = sorted(trainer.callbacks, key=lambda callback: callback is self)
         self._missed_steps = max(0, swarm.steps - step)
         self._last_step = trainer.estimated_stepping_batches if self._missed_steps > 0 else -1
         if self._missed_steps > 0:
@@ -79,6 +85,7 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
             swarm.log(**trainer.callback_metrics)
         if swarm.done or 0 <= self._last_step <= swarm.steps:
             trainer.should_stop = True
+            trainer.fit_loop.min_epochs = trainer.fit_loop.epoch_loop.min_steps = 0
 
     def on_validation_end(self, trainer: Any, module: Any) -> None:
         if self.swarm is not None and self.summary is None and trainer.state.fn == "fit":
@@ -90,15 +97,32 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
         self.swarm.log(**trainer.callback_metrics)
         if trainer.should_stop and any(map(_has_stopped_early, trainer.callbacks)):
             self.swarm.stop()
-        self.summary = self.swarm._finish(None)
-        _rewrite_last_checkpoints(trainer)
-        self.swarm.leave()
-        for folder in self._folders.values():
-            folder.wait_for_owner()
+        # The module's own hook, which may load its best weights, runs between this one and that of the strategy.
+        strategy, swarm = trainer.strategy, self.swarm
+
+        def finish_last() -> None:
+            del strategy.on_train_end
+            strategy.on_train_end()
+            self._finish(trainer, swarm)
+
+        strategy.on_train_end = finish_last
+
+    def on_save_checkpoint(self, trainer: Any, module: Any, checkpoint: dict[str, Any]) -> None:
+        # `WeightAveraging` saves this peer's own average, which the final model has replaced.
+        if self.summary is not None and "current_model_state" in checkpoint:
+            checkpoint["state_dict"] = module.state_dict()
 
     def on_exception(self, trainer: Any, module: Any, exception: BaseException) -> None:
+        vars(trainer.strategy).pop("on_train_end", None)
         if self.swarm is not None:
             self.swarm.leave()
+
+    def _finish(self, trainer: Any, swarm: Swarm) -> None:
+        self.summary = swarm._finish(None)
+        _rewrite_last_checkpoints(trainer)
+        swarm.leave()
+        for folder in self._folders.values():
+            folder.wait_for_owner()
 
     def _split_new_loaders(self, trainer: Any, swarm: Swarm) -> None:
         loop = trainer.fit_loop
@@ -118,6 +142,22 @@ def _require_supported(trainer: Any) -> None:
     for name, system in {"FSDP": "FSDP", "DeepSpeed": "DeepSpeed", "ModelParallel": "tensor parallelism"}.items():
         if name in strategy:
             raise unsupported(system)
+
+
+@contextlib.contextmanager
+def _unfrozen_for_finetuning(trainer: Any, module: Any) -> Iterator[None]:
+    """A fine-tuning callback will unfreeze the layers that it has frozen, so they must join as trainable."""
+    is_finetuning = any(isinstance(each, _FINETUNING) for each in trainer.callbacks)
+    frozen = [
+        each for each in module.parameters() if is_finetuning and each.is_floating_point() and not each.requires_grad
+    ]
+    for parameter in frozen:
+        parameter.requires_grad_(True)
+    try:
+        yield
+    finally:
+        for parameter in frozen:
+            parameter.requires_grad_(False)
 
 
 def _advance_schedulers(trainer: Any, steps: int) -> None:

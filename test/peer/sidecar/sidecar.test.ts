@@ -4,7 +4,7 @@ import { PARTITION_PARAMETERS } from '../../../peer/sidecar/round-publisher.ts';
 import type { SidecarResult } from '../../../peer/sidecar/sidecar.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { failureOf } from '../../support/failures.ts';
-import { LoopWorld, type SimulatedLoop } from '../../support/simulated-loops.ts';
+import { LoopWorld, SimulatedLoop } from '../../support/simulated-loops.ts';
 
 function scenario(name: string, body: (world: LoopWorld) => Promise<void>): void {
   test(name, () => {
@@ -17,8 +17,8 @@ const trainAll = (loops: readonly SimulatedLoop[], steps: number) =>
   Promise.all(loops.map((loop) => loop.train(steps)));
 
 function expectOneModel(loops: readonly SimulatedLoop[], results: readonly SidecarResult[]): void {
-  // The simulated loops all take the same steps.
-  const harmless = ['PEER_LATE', 'TOO_FAR_BEHIND', 'SAME_BATCHES'];
+  // The simulated loops all take the same steps, and some tests take none.
+  const harmless = ['PEER_LATE', 'TOO_FAR_BEHIND', 'SAME_BATCHES', 'WEIGHTS_UNCHANGED'];
   expect(loops.flatMap(({ warnings }) => warnings).filter((code) => !harmless.includes(code))).toEqual([]);
   expect(results.map(({ isComplete }) => isComplete)).not.toContain(false);
   expect(new Set(results.map(({ report }) => report.fingerprint)).size).toBe(1);
@@ -169,6 +169,42 @@ describe('changes outside the counted steps', () => {
       expect(loops[0]!.warnings.includes('STEPS_UNCOUNTED')).toBe(before + after === 0);
     });
   }
+});
+
+describe('weights that are loaded just before finishing', () => {
+  const loaded = (index: number) => 3 + Math.sin(index);
+  const load = ({ weights }: SimulatedLoop, shift: number) =>
+    weights.set(weights.map((_, index) => loaded(index) + shift));
+
+  scenario('are averaged, whenever each peer loads them', async (world) => {
+    const loops = await world.joinAll(3, () => ({ optimizer: 'adaptive' }));
+    const results = await Promise.all(
+      loops.map(async (loop, shard) => {
+        await loop.train(20 + 30 * shard);
+        // A peer that still trains is not disturbed by those that have loaded theirs.
+        expect(loop.error).toBeLessThan(0.05);
+        load(loop, shard - 1);
+        return loop.finish();
+      }),
+    );
+    expectOneModel(loops, results);
+    for (const [index, value] of loops[0]!.weights.entries()) expect(value).toBeCloseTo(loaded(index), 2);
+  });
+
+  scenario('on one peer are averaged with the training of the other', async (world) => {
+    const loops = await world.joinAll(2);
+    await trainAll(loops, 60);
+    load(loops[0]!, 0);
+    await finishAll(loops);
+    expect(loops[1]!.weights[5]).toBeCloseTo((loaded(5) + SimulatedLoop.targetAt(5)) / 2, 2);
+  });
+});
+
+scenario('a loop that trains a copy of its weights is warned', async (world) => {
+  const loops = await world.joinAll(2);
+  await Promise.all([loops[0]!.train(10, () => {}), loops[1]!.train(10)]);
+  await finishAll(loops);
+  expect(loops.map(({ warnings }) => warnings)).toEqual([['WEIGHTS_UNCHANGED'], []]);
 });
 
 describe('during training', () => {

@@ -1,0 +1,81 @@
+import type { Range } from '../../src/sum/delta.ts';
+import { type Clock, sleep } from '../../src/support/clock.ts';
+import { drainTimeoutMs } from '../graceful-shutdown.ts';
+import type { Member } from '../membership/member.ts';
+import type { SwarmNode } from '../swarm-node.ts';
+import type { BackgroundExchange } from './background-exchange.ts';
+import type { LoopWeights } from './loop-weights.ts';
+
+const POLL_MS = 100;
+/** If this fraction of the entries has jumped, the rest was probably loaded too, and only changed less. */
+const WHOLE_MODEL_SHARE = 0.25;
+
+export interface FinalAverageComponents {
+  readonly node: SwarmNode;
+  readonly clock: Clock;
+  readonly weights: LoopWeights;
+  readonly background: BackgroundExchange;
+}
+
+/**
+ * Publishes the jumps in a loop's last upload as values instead of changes. A change would depend on what else had
+ * arrived by then, so peers that all load the same weights would not end with them.
+ *
+ * Once nobody trains, the peers with such jumps take turns. Each moves the shared weights toward its own by the fraction
+ * that makes them the mean over all peers so far. Those without jumps count as holding the shared weights.
+ */
+export class FinalAverage {
+  readonly #components: FinalAverageComponents;
+  readonly #parameters: number;
+  #ranges: Range[] = [];
+
+  constructor(components: FinalAverageComponents, parameters: number) {
+    this.#components = components;
+    this.#parameters = parameters;
+  }
+
+  /** Whether this peer will take a turn. */
+  get isPending(): boolean {
+    return this.#ranges.length > 0;
+  }
+
+  add(jump: Range): void {
+    this.#ranges.push(jump);
+  }
+
+  /** Call after the last upload. It takes the jumps out of the residual, so that peers that still train never see them. */
+  withhold(): void {
+    const jumped = this.#ranges.reduce((sum, { low, high }) => sum + high - low, 0);
+    if (jumped >= WHOLE_MODEL_SHARE * this.#parameters) this.#ranges = [{ low: 0, high: this.#parameters }];
+    for (const range of this.#ranges) this.#components.weights.clearResidual(range);
+  }
+
+  /** Waits for this peer's turn, and schedules its updates. Call it once all live peers are finishing. */
+  async takeTurn(planned: number, signal: AbortSignal): Promise<void> {
+    const { node, clock, weights, background } = this.#components;
+    const { members, exchange } = node;
+    const precedes = ({ name, status }: Member) => {
+      const order = (status?.shard ?? 0) - node.shard.number;
+      return !status?.loop?.final?.averages || order < 0 || (order === 0 && name < node.metrics.network.self);
+    };
+    const hasPublished = (member: Member) => !precedes(member) || Boolean(member.status?.applied);
+    const hasArrived = ({ status }: Member) =>
+      status === null || exchange.inbox.taken.get(status.origin) >= status.published;
+    while (!signal.aborted && !members.everyLive(hasPublished)) await members.changes.wait(signal);
+    // As in the final drain, the wait for updates times out only if none moves.
+    for (let idleMs = 0; !signal.aborted && idleMs < drainTimeoutMs(planned) && !members.everyLive(hasArrived); ) {
+      const { activity } = exchange;
+      await sleep(clock, POLL_MS, signal);
+      idleMs = exchange.activity === activity ? idleMs + POLL_MS : 0;
+    }
+    signal.throwIfAborted();
+    await background.absorb();
+    // Peers that have left since this one finished are not counted, but their training is in the shared weights.
+    const fraction = 1 / (1 + members.live().filter(precedes).length);
+    for (const range of this.#ranges) {
+      weights.moveTowardLast(range, fraction);
+      background.addJump(range);
+    }
+    background.close();
+  }
+}
