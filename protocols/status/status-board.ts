@@ -42,6 +42,7 @@ export class StatusBoard {
   readonly #phase: number;
   #cancel: (() => void) | null = null;
   #announcing = false;
+  #isStarted = false;
   #stopped = false;
   #startMs = 0;
   #startBytes = 0;
@@ -56,6 +57,7 @@ export class StatusBoard {
   }
 
   start(): void {
+    this.#isStarted = true;
     this.#startMs = this.#clock.nowMs();
     this.#startBytes = this.#network.traffic().bytesSent;
     this.#send();
@@ -77,7 +79,7 @@ export class StatusBoard {
    */
   stop(sendFinal = true): void {
     if (this.#stopped) return;
-    if (sendFinal && this.#startMs > 0) this.#send();
+    if (sendFinal && this.#isStarted) this.#send();
     this.#stopped = true;
     this.#cancel?.();
   }

@@ -7,7 +7,7 @@ import { syntheticWorkload } from '../campaign/synthetic-workload.ts';
 /** A small part of what `npm run simulate` does. */
 const SYNTHETIC_SEEDS = 40;
 const REAL_SEEDS = 2;
-/** These seeds found faults: a joiner that lost the swarm, a stale checkpoint, and a lost last status. */
+/** These seeds found faults: a joiner that lost the swarm, a stale checkpoint, and a missing last status. */
 const OWN_LOOP_SEEDS = [190, 388, 221, 273, 430];
 
 test('the invariants hold under random faults with synthetic gradients', async () => {
