@@ -3,14 +3,12 @@ import os
 import pytest
 import torch
 
-from murmuration import _live_swarms, _sidecar
+from murmuration import _live_swarms
 
 os.environ["HF_HUB_OFFLINE"] = "1"
 os.environ["CUDA_VISIBLE_DEVICES"] = ""
 os.environ["OMP_NUM_THREADS"] = "1"
 torch.set_num_threads(1)
-
-LOOP_SEEDS = int(os.environ.get("MURMUR_LOOP_SEEDS", "10"))
 
 # The tests must not join the run of a launcher that started them.
 for name in list(os.environ):
@@ -24,4 +22,3 @@ def _close_sidecars():
     yield
     for swarm in list(_live_swarms._live):
         swarm.leave()
-    _sidecar._close_all()

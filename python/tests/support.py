@@ -1,8 +1,10 @@
 """Tiny models, and peers that run in threads or processes on loopback."""
 
 import contextlib
+import itertools
 import json
 import multiprocessing
+import os
 import queue
 import socket
 import threading
@@ -18,6 +20,8 @@ ROOT = Path(__file__).parents[2]
 ANY_PORT = "127.0.0.1:0"
 # Only a test that hangs takes this long.
 TIMEOUT = 120
+# Each pytest worker has its own ports, below those that the system hands out to other sockets.
+_ports = itertools.count(12_000 + 1_000 * int(os.environ.get("PYTEST_XDIST_WORKER", "gw0")[2:]))
 
 # New processes are forked from one that has imported PyTorch, which takes seconds.
 processes = multiprocessing.get_context("forkserver")
@@ -66,8 +70,9 @@ def assert_agree(summaries):
 
 
 def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return server.getsockname()[1]
+    for port in _ports:
+        with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)):
+            return port
 
 
 def places(peers):

@@ -1,8 +1,9 @@
 """Loops drawn at random end with equal models that hold their training, or with an error and the model untouched.
 
-For a longer campaign, set MURMUR_LOOP_SEEDS to the number of seeds.
+For a longer campaign, set LOOP_SEEDS to the number of seeds.
 """
 
+import os
 import random
 
 import pytest
@@ -10,9 +11,9 @@ import torch
 from torch import nn
 
 import murmuration
-from conftest import LOOP_SEEDS
 from support import assert_same_bits, in_threads, loss_of, mlp, places, state_of
 
+SEEDS = int(os.environ.get("LOOP_SEEDS", "10"))
 EDIT = 3.0
 ACTIONS = ["optimizer", "new optimizer", "swarm.step", "uncounted", "edit", "replace parameters", "unfreeze"]
 
@@ -91,7 +92,7 @@ def draw(seed):
     return {"actions": actions, **{flag: draws.random() < 0.5 for flag in ("adam", "given", "joins twice")}}
 
 
-@pytest.mark.parametrize("seed", range(LOOP_SEEDS))
+@pytest.mark.parametrize("seed", range(SEEDS))
 def test_a_random_loop(seed):
     plan = draw(seed)
     loops = [Loop(plan, place) for place in places(2)]

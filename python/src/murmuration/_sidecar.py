@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import atexit
 import collections
 import contextlib
 import json
@@ -127,12 +126,6 @@ class Sidecar:
         if self._last_lines:
             message += ". Its last output was:\n" + "\n".join(self._last_lines)
         return MurmurationError("PEER_FAILED", message)
-
-
-@atexit.register
-def _close_all() -> None:
-    for sidecar in list(_running):
-        sidecar.close()
 
 
 def _disown_all() -> None:
