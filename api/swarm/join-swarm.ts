@@ -120,7 +120,10 @@ export async function joinSwarm(options: JoinOptions): Promise<Swarm> {
     const stopFitting = () => {
       if (model !== undefined) model.stopTraining = true;
     };
-    const swarm = new Swarm({ ...parts, stopFitting, optimizer: () => optimizer ?? optimizerOf(model) }, joined);
+    const swarm = new Swarm(
+      { ...parts, stopFitting, warn: log.warning, optimizer: () => optimizer ?? optimizerOf(model) },
+      joined,
+    );
     register(swarm, resources);
     return swarm;
   } catch (error) {

@@ -1,8 +1,7 @@
-import { sampleIndex } from '../../peer/sidecar/jump-detector.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { type LoopTensor, sizeOf } from './loop-tensors.ts';
+import type { LoopTensor } from './loop-tensors.ts';
+import { sampleOf } from './weight-sample.ts';
 
-const SAMPLES = 256;
 /** With fewer entries, a step can undo a sync by chance. */
 const MIN_MOVED = 32;
 /** A step has undone a sync if it ends this many times closer to the weights before it than the sync moved them. */
@@ -39,11 +38,4 @@ export class OverwriteCheck {
       hint: 'if the optimizer keeps its own copy of the weights, pass that copy as tensors',
     });
   }
-}
-
-/** Samples the smallest tensor that is large enough, because reading one may copy all of it from a GPU. */
-async function sampleOf(weights: readonly LoopTensor[]): Promise<number[]> {
-  const bySize = weights.toSorted((a, b) => sizeOf(a) - sizeOf(b));
-  const values = await (bySize.find((tensor) => sizeOf(tensor) >= SAMPLES) ?? bySize.at(-1)!).read();
-  return Array.from({ length: Math.min(SAMPLES, values.length) }, (_, k) => values[sampleIndex(k, values.length)]!);
 }

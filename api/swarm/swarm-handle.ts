@@ -8,6 +8,7 @@ import type { OverwriteCheck } from './overwrite-check.ts';
 import type { SidecarClient } from './sidecar-client.ts';
 import { type Share, splitArray, splitAsyncStream, splitStream } from './split.ts';
 import type { TensorTransfer } from './tensor-transfer.ts';
+import { hasUncountedSteps } from './uncounted-steps.ts';
 
 interface SwarmParts {
   readonly client: SidecarClient;
@@ -19,6 +20,7 @@ interface SwarmParts {
   readonly optimizer: () => 'linear' | 'adaptive';
   /** Ends `model.fit` after the current batch. */
   readonly stopFitting: () => void;
+  readonly warn: (message: string) => void;
 }
 
 export interface FinishOptions {
@@ -59,6 +61,7 @@ export class Swarm {
     this.#next = next;
     this.#isDone = done;
     this.#isMain = shard === 0;
+    void this.#warnOfUncountedSteps();
   }
 
   /** The number of optimizer steps so far. A peer that joins late or restarts begins at the swarm's count. */
@@ -174,6 +177,17 @@ export class Swarm {
       unregister(this);
     });
     return this.#closed;
+  }
+
+  async #warnOfUncountedSteps(): Promise<void> {
+    const { model, warn } = this.#parts;
+    const first = this.#steps;
+    const isOver = () => this.#steps > first || this.#finished !== null || this.#closed !== null;
+    // Reading fails if the loop has disposed of a variable. Its next step or finish reports that.
+    if (!(await hasUncountedSteps(model.trainable, isOver).catch(() => false))) return;
+    const problem =
+      'the weights are changing, but no step is being counted, so this peer does not sync with the others';
+    warn(`${problem}; call swarm.step() after each update of the weights`);
   }
 
   #open(): SwarmParts {

@@ -5,6 +5,7 @@ import '@tensorflow/tfjs-backend-cpu';
 import { layers, sequential } from '@tensorflow/tfjs-layers';
 import { expect, onTestFinished, test } from 'vitest';
 import type { JoinOptions, Swarm } from '../../api/swarm.ts';
+import { until } from './built-murmur.ts';
 import { freePort } from './severable-wire.ts';
 import { Workplace } from './workplace.ts';
 
@@ -163,6 +164,13 @@ test('a change without a step is kept, and so is a tensor that the loop has repl
   expect(summaries).toMatchObject(Array(2).fill({ complete: true, warnings: ['STEPS_UNCOUNTED'] }));
   expect(models[1]!.w).toEqual(models[0]!.w);
   expect(models[0]!.w[7]).toBeCloseTo(2, 2);
+});
+
+test('uncounted steps are reported while the loop runs', async () => {
+  const [options, warnings] = [small(), [] as string[]];
+  await join({ ...options, onWarning: (message) => warnings.push(message) });
+  await until(() => ++options.tensors.w[0]! > 0 && warnings.length > 0);
+  expect(warnings).toEqual([expect.stringContaining('call swarm.step()')]);
 });
 
 test('a variable that is unfrozen and trained is refused, and keeps its values', async () => {

@@ -25,7 +25,7 @@ test.each(Object.entries(outputs))('%s runs in an empty folder', { timeout: 600_
   onTestFinished(() => rm(cwd, { recursive: true }));
   const { stdout, stderr } = await exec(process.execPath, ['--import', tsx, join(examples, name)], { cwd });
   expect(stdout).toMatch(output);
-  expect(stderr).toBe('');
+  expect(stderr).toMatch(name === 'own-loop.ts' ? /^murmuration: joined .*\nmurmuration: finished .*\n$/ : /^$/);
 });
 
 test('every example is tested and listed in the README', async () => {

@@ -15,6 +15,8 @@ from ._tracked_model import TrackedModel
 MIN_MOVED = 32
 # A step has undone a sync if it ends this many times closer to the weights before it than the sync moved them.
 FACTOR = 8
+# A copy drifts further from the swarm with every sync, so checking the join and then a few syncs is enough.
+CHECK_EVERY = 8
 
 
 class OverwriteCheck:
@@ -23,12 +25,14 @@ class OverwriteCheck:
         # A sample of the weights before and after the last sync, until the next step has been checked.
         self._sync: tuple[Tensor, Tensor] | None = None
         self._furthest = 0.0
+        self._syncs = 0
 
     @contextlib.contextmanager
     def syncing(self) -> Iterator[None]:
-        before = self._sample()
+        before = self._sample() if self._syncs % CHECK_EVERY == 0 else None
+        self._syncs += 1
         yield
-        self._sync = before, self._sample()
+        self._sync = None if before is None else (before, self._sample())
 
     def check(self) -> None:
         """Call after each step, and before anything is published."""

@@ -106,8 +106,8 @@ def _shared_order(sampler: Any, seed: int, epoch: int) -> Iterator[Any]:
     while part is not None:
         if hasattr(part, "set_epoch"):
             part.set_epoch(epoch)
-        if isinstance(getattr(part, "generator", ...), (torch.Generator, type(None))):
-            part.generator = torch.Generator().manual_seed(number)
+        if isinstance(generator := getattr(part, "generator", ...), (torch.Generator, type(None))):
+            part.generator = torch.Generator("cpu" if generator is None else generator.device).manual_seed(number)
         part = getattr(part, "sampler", None)
     if isinstance(sampler, (list, tuple, range)) or is_builtin(sampler):
         yield from sampler

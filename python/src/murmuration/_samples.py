@@ -24,7 +24,7 @@ def spread(items: Sequence[Tensor]) -> Sequence[Tensor]:
 
 def sample(tensors: Sequence[Tensor]) -> Tensor:
     """Returns some values of each tensor, as one vector on the host. Tensors of one shape give the same positions."""
-    parts = [each.detach().take(_positions(each.numel(), each.device)).float() for each in tensors]
+    parts = [each.detach().reshape(-1)[_positions(each.numel(), each.device)].float() for each in tensors]
     return torch.cat([part.to(parts[0].device) for part in parts]).cpu()
 
 

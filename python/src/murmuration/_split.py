@@ -123,7 +123,7 @@ class StreamShare(IterableDataset[Any]):
         self._peers = peers
         self._unit = unit
         # A loader's workers are new processes in each epoch, so each counts its epochs in shared memory.
-        self._epochs = torch.zeros(MAX_WORKERS, dtype=torch.int64).share_memory_()  # type: ignore[no-untyped-call]
+        self._epochs = torch.zeros(MAX_WORKERS, dtype=torch.int64, device="cpu").share_memory_()  # type: ignore[no-untyped-call]
 
     def __iter__(self) -> Iterator[Any]:
         worker = get_worker_info()

@@ -125,6 +125,8 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
             folder.wait_for_owner()
 
     def _split_new_loaders(self, trainer: Any, swarm: Swarm) -> None:
+        if swarm.peers == 1 and self._missed_steps == 0:
+            return
         loop = trainer.fit_loop
         for loader in loop._combined_loader.flattened:
             if not isinstance(loader, DataLoader) or loader not in self._split_loaders:

@@ -145,6 +145,6 @@ def _require_supported(args: TrainingArguments) -> None:
     if args.load_best_model_at_end:
         raise MurmurationError(
             "CONFIG_INVALID",
-            "load_best_model_at_end: each peer would publish the jump to its own best checkpoint as if it had learned "
-            "it; turn this off, and load trainer.state.best_model_checkpoint after training",
+            "load_best_model_at_end: each peer would end with its own best checkpoint instead of the shared model; "
+            "turn this off, and load trainer.state.best_model_checkpoint after training",
         )
