@@ -1,5 +1,6 @@
 import { MAX_RATE, MIN_DENSE_RATE } from '../../src/codecs/rate-encoder.ts';
 import { partitionRange, type Range } from '../../src/sum/delta.ts';
+import { MAX_MAGNITUDE } from '../../src/sum/fixed-point.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { firstNotified, Notifier, Timeout } from '../../src/support/notifier.ts';
@@ -105,10 +106,8 @@ export class BackgroundExchange {
 
   /** Schedules the rest of all jumps and then the closing rounds, if this peer has changed the weights at all. */
   close(): void {
-    const { residual } = this.#components.replica.replica;
     for (const partition of this.#jumpBits.keys()) {
-      const { low, high } = this.#rangeOf(partition);
-      if (isZero(residual.subarray(low, high))) this.#jumpBits.delete(partition);
+      if (this.#largestIn(partition) === 0) this.#jumpBits.delete(partition);
     }
     if (this.#pendingSteps + this.#publishedStep + this.#jumpBits.size > 0) this.#closingRounds = CLOSING_ROUNDS;
     this.#isClosing = true;
@@ -164,10 +163,21 @@ export class BackgroundExchange {
   /** Publishes a partition at the highest rate, however slow the link is. */
   async #flush(partition: number): Promise<void> {
     const { replica, publisher, allowance, pause } = this.#components;
+    // An update carries values of limited size, so a very large jump takes several.
+    const isClipped = this.#largestIn(partition) > (MAX_MAGNITUDE / 2) * replica.replica.unit;
     allowance.spend(await replica.exclusively(() => publisher.publish(partition, MAX_RATE, this.#publishedStep)));
-    this.#jumpBits.delete(partition);
+    if (!isClipped) this.#jumpBits.delete(partition);
     await pause();
     if (this.hasUnapplied) await this.absorb();
+  }
+
+  /** Returns the largest magnitude in a partition of the residual. */
+  #largestIn(partition: number): number {
+    const { residual } = this.#components.replica.replica;
+    const { low, high } = this.#rangeOf(partition);
+    let largest = 0;
+    for (let i = low; i < high; i++) largest = Math.max(largest, Math.abs(residual[i]!));
+    return largest;
   }
 
   #rangeOf(partition: number): Range {
@@ -236,9 +246,4 @@ export class BackgroundExchange {
     node.metrics.counters.codecMs += tookMs;
     return result;
   }
-}
-
-function isZero(values: Float32Array): boolean {
-  for (let i = 0; i < values.length; i++) if (values[i] !== 0) return false;
-  return true;
 }

@@ -16,6 +16,12 @@ export function sampleIndex(k: number, length: number): number {
   return Math.floor((((k + 1) * GOLDEN_RATIO) % 1) * length);
 }
 
+/** The largest change of a sampled entry in one sync, and the number of steps that it took. */
+interface Change {
+  readonly largest: number;
+  readonly steps: number;
+}
+
 /**
  * Finds *jumps*: changes of the weights that are far larger than the counted steps explain. They come from steps that
  * nobody counted, or from an edit such as `load_state_dict`. Unlike a step, a jump is averaged over the peers whatever
@@ -23,9 +29,9 @@ export function sampleIndex(k: number, length: number): number {
  */
 export class JumpDetector {
   readonly #layout: TensorLayout;
-  /** The largest change per step of a sampled entry, in each recent sync that had any, and in the current one. */
-  #recent: number[] = [];
-  #current = 0;
+  /** The recent syncs in which a sampled entry has changed, and the current one. */
+  #recent: Change[] = [];
+  #current: Change = { largest: 0, steps: 1 };
   /** The number of syncs in which a sampled entry has changed. */
   #changes = 0;
 
@@ -45,18 +51,21 @@ export class JumpDetector {
 
   /** Returns the parts of a chunk that have jumped in `steps` steps. */
   jumpsIn(before: Float32Array, after: Float32Array, offset: number, steps: number, isLast: boolean): Range[] {
-    const baseline = Math.max(...this.#recent);
+    // Steps partly cancel each other, so a few of them may move an entry as far as many do.
+    const scaleOf = (change: Change) => (steps === 0 ? 1 / change.steps : Math.max(1, steps / change.steps));
+    const baseline = Math.max(...this.#recent.map((change) => change.largest * scaleOf(change)));
     const jumps: Range[] = [];
     for (const { low, high } of tensorSlices(this.#layout, { low: offset, high: offset + after.length })) {
       let change = 0;
       for (let k = Math.min(SAMPLES, high - low) - 1; k >= 0; k--) {
         const at = low - offset + sampleIndex(k, high - low);
-        change = Math.max(change, Math.abs(after[at]! - before[at]!) / Math.max(1, steps));
+        change = Math.max(change, Math.abs(after[at]! - before[at]!));
       }
       const isJump = this.hasBaseline && change > (isLast ? LAST_JUMP_FACTOR : JUMP_FACTOR) * baseline;
       if (isJump) jumps.push({ low, high });
       // Each jump doubles the baseline, so that steps that have become larger for good soon count as steps again.
-      this.#current = Math.max(this.#current, isJump ? 2 * baseline : change);
+      const largest = Math.max(this.#current.largest, isJump ? 2 * baseline : change);
+      this.#current = { largest, steps: Math.max(1, steps) };
     }
     return jumps;
   }
@@ -64,9 +73,9 @@ export class JumpDetector {
   /** Concludes a sync. Returns true if it shows that the first change was a jump. */
   endSync(): boolean {
     const current = this.#current;
-    this.#current = 0;
-    if (!(current > 0)) return false;
-    const wasJump = ++this.#changes === 2 && this.#recent[0]! > JUMP_FACTOR * current;
+    this.#current = { largest: 0, steps: 1 };
+    if (!(current.largest > 0)) return false;
+    const wasJump = ++this.#changes === 2 && this.#recent[0]!.largest > JUMP_FACTOR * current.largest;
     this.#recent = wasJump ? [current] : [...this.#recent, current].slice(-RECENT_SYNCS);
     return wasJump;
   }

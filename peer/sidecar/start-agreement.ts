@@ -30,9 +30,8 @@ interface Candidate {
 
 /**
  * Makes this peer adopt the initial weights of the swarm. They are those of a peer that is already training, or else of
- * one that resumed from a checkpoint, or else of the loop that has loaded the latest checkpoint of its own, or else of the
- * lowest shard, as in DDP. Throws STATE_UNUSABLE if this peer's own
- * checkpoint began from other weights.
+ * one that resumed from its state folder, or else of the loop with the latest checkpoint of its own, or else of the
+ * lowest shard, as in DDP. Throws STATE_UNUSABLE if this peer's state folder began from other weights.
  *
  * @param statePlace The path of this peer's state, for use in messages.
  * @returns The shard whose weights were adopted, or null if this peer has kept its own.

@@ -14,7 +14,9 @@ import murmuration
 from support import assert_same_bits, in_threads, loss_of, mlp, places, state_of
 
 SEEDS = int(os.environ.get("LOOP_SEEDS", "10"))
-EDIT = 3.0
+# Far more than the longest round moves a weight. A smaller edit may be scaled like a step, depending on the timing.
+EDIT = 40.0
+MAX_ACTIONS = 4
 ACTIONS = ["optimizer", "new optimizer", "swarm.step", "uncounted", "edit", "replace parameters", "unfreeze"]
 
 
@@ -23,8 +25,8 @@ class Model(nn.Module):
         super().__init__()
         self.net = mlp()
         self.scale = nn.Parameter(torch.ones(8), requires_grad=False)
-        # The loss does not depend on this, so only edits change it.
-        self.edited = nn.Parameter(torch.zeros(40))
+        # The loss does not depend on these, so only edits change them.
+        self.edited = nn.ParameterList(torch.zeros(40) for _ in range(MAX_ACTIONS))
 
     def forward(self, inputs):
         return self.net(inputs * self.scale)
@@ -37,6 +39,7 @@ class Loop:
         self.plan, self.place = plan, place
         self.model = Model()
         self.optimizer = self.new_optimizer()
+        self.unedited = iter(self.model.edited)
         self.batches = iter(range(1000 * place.get("shard", 0), 10**6))
         # The model as the loop last left it.
         self.held = None
@@ -64,7 +67,7 @@ class Loop:
 
     def act(self, action):
         if action == "edit":
-            self.model.edited.data += EDIT
+            next(self.unedited).data += EDIT
             return
         if action == "replace parameters":
             self.model.net.load_state_dict(state_of(self.model.net), assign=True)
@@ -87,7 +90,7 @@ class Loop:
 
 def draw(seed):
     draws = random.Random(seed)
-    actions = draws.choices(ACTIONS, [2, 2, 2, 2, 3, 2, 1], k=draws.randint(1, 4))
+    actions = draws.choices(ACTIONS, [2, 2, 2, 2, 3, 2, 1], k=draws.randint(1, MAX_ACTIONS))
     actions.insert(draws.randint(0, len(actions)), draws.choice(ACTIONS[:4]))
     return {"actions": actions, **{flag: draws.random() < 0.5 for flag in ("adam", "given", "joins twice")}}
 
@@ -110,5 +113,6 @@ def test_a_random_loop(seed):
     model = loops[0].model
     assert_same_bits(model.state_dict(), loops[1].model.state_dict())
     assert loss_of(model, -1) < untrained / 3, plan
-    edited = torch.full((40,), EDIT * plan["actions"].count("edit"))
-    torch.testing.assert_close(model.edited.data, edited, rtol=0.02, atol=1e-3, msg=lambda text: f"{plan}: {text}")
+    for index, parameter in enumerate(model.edited):
+        expected = EDIT if index < plan["actions"].count("edit") else 0
+        assert parameter.tolist() == pytest.approx([expected] * 40, rel=0.02), plan

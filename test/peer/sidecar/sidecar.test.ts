@@ -191,6 +191,14 @@ describe('weights that are loaded just before finishing', () => {
     for (const [index, value] of loops[0]!.weights.entries()) expect(value).toBeCloseTo(loaded(index), 2);
   });
 
+  scenario('arrive in full even if one update cannot carry them', async (world) => {
+    const loops = await world.joinAll(2);
+    await trainAll(loops, 20);
+    for (const loop of loops) load(loop, 50);
+    await finishAll(loops);
+    expect(loops[0]!.weights[5]).toBeCloseTo(loaded(5) + 50, 2);
+  });
+
   scenario('on one peer are averaged with the training of the other', async (world) => {
     const loops = await world.joinAll(2);
     await trainAll(loops, 60);

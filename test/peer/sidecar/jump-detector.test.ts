@@ -1,0 +1,35 @@
+import { expect, test } from 'vitest';
+import { JumpDetector } from '../../../peer/sidecar/jump-detector.ts';
+import { concatenate } from '../../../src/sum/tensor-layout.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+
+const SIZE = 1000;
+
+/** Returns a function that syncs a random walk, as SGD without momentum takes, and returns whether it saw a jump. */
+function randomWalk() {
+  const detector = new JumpDetector(concatenate([{ name: 'weight', shape: [SIZE] }]));
+  const random = seededRandom('walk');
+  return (steps: number, { isLast = false, edit = 0 } = {}) => {
+    const after = Float32Array.from({ length: SIZE }, () => edit + Math.sqrt(steps) * random.normal());
+    const jumps = detector.jumpsIn(new Float32Array(SIZE), after, 0, steps, isLast);
+    return detector.endSync() || jumps.length > 0;
+  };
+}
+
+test('steps are no jumps, however the length of the rounds changes', () => {
+  const sync = randomWalk();
+  const rounds = [1, 63, ...Array(20).fill(64), 1, 64, ...Array(20).fill(64)];
+  expect(rounds.filter((steps) => sync(steps))).toEqual([]);
+  expect(sync(1, { isLast: true })).toBe(false);
+});
+
+test('an edit is a jump, and a smaller one is enough after the last step', () => {
+  const sync = randomWalk();
+  for (let round = 0; round < 20; round++) sync(4);
+  expect([sync(4, { edit: 100 }), sync(4), sync(0, { isLast: true, edit: 20 })]).toEqual([true, false, true]);
+});
+
+test('the second change shows that the first was a jump', () => {
+  const sync = randomWalk();
+  expect([sync(1, { edit: 100 }), sync(1)]).toEqual([false, true]);
+});
