@@ -6,6 +6,7 @@ import { stateError } from '../checkpoint/checkpoint-format.ts';
 import { withStateErrors } from '../checkpoint/state-folder.ts';
 
 const FILE = 'run.json';
+/** Enough for the longest name, even if all of it is escaped. */
 const MAX_BYTES = 4096;
 
 const schema = z.object({

@@ -10,8 +10,10 @@ from torch import Tensor
 
 from ._views import views
 
+# About a thousand values show how a model has moved, and cost little next to a sync.
 SAMPLED_TENSORS = 8
 SAMPLED_VALUES = 128
+# A chunk is widened to 64 bits, which takes 2 MiB.
 CHECKSUM_CHUNK = 2**18
 _GOLDEN_RATIO = (5**0.5 - 1) / 2
 _INTEGERS = {1: torch.uint8, 2: torch.int16, 4: torch.int32, 8: torch.int64}

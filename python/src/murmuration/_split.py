@@ -24,6 +24,7 @@ from torch.utils.data import (
 from ._group import Group
 from ._sampler import CyclingShardSampler, ShardSampler, is_builtin
 
+# Far more than any loader has. Each worker takes one counter.
 MAX_WORKERS = 1024
 
 

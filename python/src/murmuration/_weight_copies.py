@@ -19,6 +19,7 @@ from ._tracked_model import TrackedModel
 MAX_RELATIVE_DISTANCE = 0.7
 # Optimizers create their state lazily. One without a copy after this many syncs is not searched again.
 SEARCHED_SYNCS = 32
+# Deep enough for the state of an optimizer inside several wrappers.
 MAX_DEPTH = 8
 # The state of PyTorch's own optimizers. While the weights are near zero, a step or a moment can look like a copy.
 STANDARD_STATE = {
