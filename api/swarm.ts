@@ -5,22 +5,17 @@
 import '../src/support/polyfill.ts';
 
 export type { PeerEvent, PeerReport } from '../peer/events/events.ts';
-export type {
-  BatchLosses,
-  CreateLearner,
-  EvaluationScope,
-  Learner,
-  LearnerInfo,
-  LearnerScores,
-  LocalRound,
-  LossProbe,
-} from '../peer/replica/learner.ts';
-export type { LocalWeights } from '../peer/replica/local-weights.ts';
+export type { CreateLearner, EvaluationScope, Learner, LearnerScores, LocalRound } from '../peer/learner/learner.ts';
+export type { LocalWeights } from '../peer/learner/local-weights.ts';
+export type { BatchLosses, LossProbe } from '../peer/replica/guards/loss-probe.ts';
+export type { LearnerInfo } from '../peer/replica/replica-host.ts';
 export type { LoopSummary } from '../runner/sidecar/messages.ts';
 export { MurmurError } from '../src/support/errors.ts';
 export type { PeerResult, SwarmDefinition } from './swarm/definition.ts';
 export { type JoinOptions, joinSwarm } from './swarm/join-swarm.ts';
+export type { LossProbeOptions } from './swarm/loss-probe.ts';
 export { type RunPeerOptions, runPeer } from './swarm/run-peer.ts';
 export { type SimulateOptions, simulate } from './swarm/simulate.ts';
+export { type SimulatedJoin, type SimulateLoopOptions, simulateLoop } from './swarm/simulate-loop.ts';
 export type { Share } from './swarm/split.ts';
 export type { FinishOptions, FitCallback, Swarm } from './swarm/swarm-handle.ts';

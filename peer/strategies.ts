@@ -4,7 +4,7 @@ import { adPsgd, conSgd, divShare, dynSgd } from './baselines/asynchronous.ts';
 import { ako, dense, none } from './baselines/dense.ts';
 import { dgc, sparseLoCo } from './baselines/sparse.ts';
 import { allReduce, diLoCo, localSgd, parameterServer } from './baselines/synchronous.ts';
-import type { Strategy } from './exchange/strategy.ts';
+import type { Strategy } from './learner/strategy.ts';
 import { adaptive } from './strategies/adaptive.ts';
 import { partial } from './strategies/partial.ts';
 import { trellis } from './strategies/trellis.ts';

@@ -1,6 +1,7 @@
-import { decodeCheckpoint, maxCheckpointBytes } from '../peer/checkpoint/checkpoint-format.ts';
+import type { Checkpoint } from '../peer/checkpoint/checkpoint.ts';
+import { invalidCheckpoint, maxCheckpointBytes } from '../peer/checkpoint/checkpoint.ts';
+import { openCheckpoint, verifyCheckpoint } from '../peer/checkpoint/checkpoint-format.ts';
 import { parseSavedManifest } from '../peer/checkpoint/saved-manifest.ts';
-import { decodeSharedSum } from '../peer/replica/runner-state.ts';
 import { type InitialWeights, readStart, startValues } from '../peer/trainer/start-values.ts';
 import type { Container } from '../src/formats/mur/container.ts';
 import { manifestSchema } from '../src/manifest.ts';
@@ -10,6 +11,7 @@ import { formatFingerprint, zeroFingerprint } from '../src/sum/fingerprint.ts';
 import { fixedPointUnit } from '../src/sum/fixed-point.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { isFailure, MurmurError } from '../src/support/errors.ts';
+import { runAtOnce } from '../src/support/sliced-task.ts';
 import { check } from './check.ts';
 
 /**
@@ -21,12 +23,16 @@ export async function readCheckpointAsStart(path: string, assumed: InitialWeight
   const naming = { name: 'its manifest', hint: () => 'it was not written by the built-in trainer' };
   try {
     const parameters = modelSpecOf(assumed.model.topology).layout.size;
-    const bytes = await nodeDisk.read(path, maxCheckpointBytes(parameters));
-    const { manifestJson, replica } = decodeCheckpoint(bytes ?? new Uint8Array(), parameters);
-    const origin = manifestJson === null ? assumed : check(manifestSchema, parseSavedManifest(manifestJson), naming);
+    const bytes = (await nodeDisk.read(path, maxCheckpointBytes(parameters))) ?? new Uint8Array();
+    runAtOnce(verifyCheckpoint(bytes));
+    const checkpoint = openCheckpoint(bytes, parameters);
+    const { run } = checkpoint.head;
+    if (run.kind === 'loop')
+      throw invalidCheckpoint('manifest', "is missing, because a user's own loop wrote the file");
+    const origin = run.json === null ? assumed : check(manifestSchema, parseSavedManifest(run.json), naming);
     const fingerprint = formatFingerprint(zeroFingerprint);
     const { topology } = modelSpecOf(origin.model.topology);
-    return { model: { name: origin.model.name, topology }, fingerprint, tensors: await tensorsOf(replica, origin) };
+    return { model: { name: origin.model.name, topology }, fingerprint, tensors: await tensorsOf(checkpoint, origin) };
   } catch (error) {
     if (!isFailure(error)) throw error;
     const problem = `cannot use the checkpoint ${path} (${error.message})`;
@@ -36,7 +42,7 @@ export async function readCheckpointAsStart(path: string, assumed: InitialWeight
 }
 
 /** A checkpoint stores only the change since the initial weights, and only for trainable tensors. */
-async function tensorsOf(state: Uint8Array, origin: InitialWeights): Promise<Float32Array[]> {
+async function tensorsOf(checkpoint: Checkpoint, origin: InitialWeights): Promise<Float32Array[]> {
   const { layout } = modelSpecOf(origin.model.topology);
   const initial = startValues(origin, layout, await readStart(origin));
   const tensors = layout.tensors.map(({ offset, size }) => initial.subarray(offset, offset + size));
@@ -44,7 +50,9 @@ async function tensorsOf(state: Uint8Array, origin: InitialWeights): Promise<Flo
   const { tensors: slots, size } = trainableLayout(layout);
   const start = new Int32Array(size);
   for (const [index, { offset }] of slots.entries()) start.set(trained[index]!, offset);
-  const { values } = decodeSharedSum(state, { start, hashSeed: origin.seed });
+  const values = new Int32Array(size);
+  const sum = checkpoint.openSum({ parameters: size, hashSeed: origin.seed, start });
+  for (const block of sum.blocks()) values.set(block.values, block.offset);
   for (const [index, slot] of slots.entries())
     trained[index]!.set(values.subarray(slot.offset, slot.offset + slot.size));
   const unit = fixedPointUnit(origin.exchange.latticeBits);

@@ -11,7 +11,6 @@ import { check } from './check.ts';
 import { openAt, privateDataPaths, resolveDataPaths } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
 import { withEpochsAsSamples } from './epochs.ts';
-import { requireAdaptable } from './exchange-defaults.ts';
 import { modelOf } from './model.ts';
 import { easyTargetWarning } from './target-warning.ts';
 import { targetOfRun, taskOfRun } from './task.ts';
@@ -87,9 +86,8 @@ function trainingOf({
   };
 }
 
-function exchangeOf({ exchange: { untrusted, ...exchange }, peers }: Scenario): Manifest['exchange'] {
-  const { fixed, isAdaptive } = strategyOf(exchange);
-  if (isAdaptive) requireAdaptable({ peers, exchange: { ...exchange, untrusted } });
+function exchangeOf({ exchange: { untrusted, ...exchange } }: Scenario): Manifest['exchange'] {
+  const { fixed } = strategyOf(exchange);
   return { ...exchange, ...fixed, ...(untrusted && { untrusted }) };
 }
 

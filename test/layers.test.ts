@@ -10,13 +10,15 @@ const layers = ['src', 'protocols', 'peer', 'scenarios', 'runner', 'api', 'bin']
 const peerLayers = [
   'events',
   'membership',
+  'checkpoint',
   'replica',
   'progress',
   'feeds',
-  'sync',
+  'catch-up',
   'exchange',
-  'controller',
-  'checkpoint',
+  'planner',
+  'engine',
+  'learner',
   'strategies',
   'baselines',
   '.',
@@ -108,7 +110,7 @@ describe('layers', () => {
     const byPath = new Map(sources.map((source) => [source.path, source]));
     const reached = new Set(['api/swarm.ts']);
     for (const path of reached) for (const name of byPath.get(path)?.imports ?? []) reached.add(name);
-    expect(reached).toContain('peer/peer.ts');
+    expect(reached).toContain('peer/learner/peer.ts');
     const foreign = /^(@tensorflow|peer\/trainer|src\/(manifest|models|data|optimizers|compression|formats|inference))/;
     expect([...reached].filter((name) => foreign.test(name))).toEqual([]);
   });

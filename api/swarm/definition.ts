@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import * as z from 'zod';
 import type { PeerReport } from '../../peer/events/events.ts';
-import type { CreateLearner } from '../../peer/replica/learner.ts';
-import type { RoundRunnerComponents } from '../../peer/replica/round-runner.ts';
+import type { CreateLearner } from '../../peer/learner/learner.ts';
+import type { RoundRunnerComponents } from '../../peer/learner/round-runner.ts';
 import { strategyOf } from '../../peer/strategies.ts';
 import { check } from '../../scenarios/check.ts';
-import { requireAdaptable, withExchangeDefaults } from '../../scenarios/exchange-defaults.ts';
+import { withExchangeDefaults } from '../../scenarios/exchange-defaults.ts';
 import { fixedPointUnit, MAX_FIXED_POINT_VALUE, toFixedPoint } from '../../src/sum/fixed-point.ts';
 import { concatenate } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
@@ -78,7 +78,7 @@ export function resolveSwarm({ tensors, createLearner, ...given }: SwarmDefiniti
   const naming = { name: 'the swarm definition', hint: (field: string) => `set ${field} in the swarm definition` };
   const { batchSize, ...settings } = check(settingsSchema, withDefaults, naming);
   const strategy = strategyOf(settings.exchange);
-  if (strategy.isAdaptive) requireAdaptable(settings);
+
   const layout = concatenate(Object.entries(tensors).map(([name, { length }]) => ({ name, shape: [length] })));
   const exchange = { ...settings.exchange, ...strategy.fixed };
   const start = initialSum(tensors, layout, fixedPointUnit(exchange.latticeBits));

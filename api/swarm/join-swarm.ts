@@ -1,11 +1,17 @@
 import { basename, extname } from 'node:path';
 import type { LogLevel } from '../../runner/sidecar/loop-log.ts';
+import type { Responses } from '../../runner/sidecar/messages.ts';
 import { SIDECAR_PROTOCOL_VERSION } from '../../runner/sidecar/messages.ts';
+import type { ChunkSlots } from '../../runner/sidecar/transfer-buffer.ts';
+import { TransferBuffer } from '../../runner/sidecar/transfer-buffer.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { register, releaseResources, resourcesOf } from './live-swarms.ts';
 import { describeTensor, LoopModel } from './loop-model.ts';
 import { type LayersModelLike, tensorsOfModel, tensorsOfRecord, type VariableLike } from './loop-tensors.ts';
+import type { LossProbeOptions } from './loss-probe.ts';
+import { ClientProbe } from './loss-probe.ts';
 import { OverwriteCheck } from './overwrite-check.ts';
+import type { SidecarLink } from './sidecar-client.ts';
 import { SidecarClient } from './sidecar-client.ts';
 import { Swarm } from './swarm-handle.ts';
 import { TensorTransfer } from './tensor-transfer.ts';
@@ -14,7 +20,7 @@ import { TensorTransfer } from './tensor-transfer.ts';
  * The options of `joinSwarm`. Pass either `model` or `tensors`. An omitted option comes from the variable
  * `MURMUR_<OPTION>`, which `murmur exec` sets, or else from the ranks of torchrun, Slurm or MPI.
  */
-export interface JoinOptions {
+export interface JoinOptions<Batch = unknown> {
   /** A `tf.LayersModel`. Compile it first, so that the swarm knows its optimizer. */
   readonly model?: LayersModelLike | undefined;
   /** The weights by name. Each sync overwrites them in place. */
@@ -52,6 +58,8 @@ export interface JoinOptions {
   readonly state?: string | undefined;
   /** The limit on the average rate of all that this peer uploads, in bytes per second. */
   readonly budget?: number | undefined;
+  /** Set this on every peer if some may be malicious. Peers whose updates raise this loss are expelled by majority. */
+  readonly untrusted?: LossProbeOptions<Batch> | undefined;
   /** The JSON Lines file to append events to, for `murmur report`. The default is `events.jsonl` in `state`. */
   readonly events?: string | undefined;
   /** The port on which to serve Prometheus metrics and `murmur watch`. */
@@ -72,8 +80,25 @@ const LINEAR_OPTIMIZERS = ['SGD', 'Momentum'];
  *
  * @throws MurmurError with the code CONFIG_INVALID, ADDRESS_UNAVAILABLE, JOIN_FAILED, TENSORS_DIFFER or STATE_UNUSABLE
  */
-export async function joinSwarm(options: JoinOptions): Promise<Swarm> {
-  const { model, tensors, optimizer, broadcastBuffers = true, onWarning, onInfo, ...place } = options;
+export function joinSwarm<Batch>(options: JoinOptions<Batch>): Promise<Swarm> {
+  return joinThrough(childProcess, options);
+}
+
+/** Where a loop's sidecar runs. */
+export interface SidecarHost {
+  connect(log: Readonly<Record<LogLevel, (line: string) => void>>): SidecarLink;
+  openSlots(opening: Responses['open']): ChunkSlots;
+  /** See `SwarmParts`. */
+  readonly passStep?: () => Promise<void>;
+}
+
+const childProcess: SidecarHost = {
+  connect: (log) => new SidecarClient(log),
+  openSlots: ({ buffer, chunkValues }) => new TransferBuffer(buffer, chunkValues),
+};
+
+export async function joinThrough(host: SidecarHost, options: JoinOptions): Promise<Swarm> {
+  const { model, tensors, optimizer, broadcastBuffers = true, untrusted, onWarning, onInfo, ...place } = options;
   if ((model === undefined) === (tensors === undefined)) {
     const hint = 'pass either a tf.LayersModel as model, or named weights as tensors';
     throw new MurmurError({
@@ -83,17 +108,29 @@ export async function joinSwarm(options: JoinOptions): Promise<Swarm> {
       hint,
     });
   }
+  if (
+    untrusted !== undefined &&
+    (typeof untrusted.loss !== 'function' || untrusted.batches?.[Symbol.iterator] === undefined)
+  ) {
+    const hint = 'pass { batches, loss }, so that this peer can test the updates of the others';
+    throw new MurmurError({
+      code: 'CONFIG_INVALID',
+      field: 'untrusted',
+      problem: 'needs data and a loss function',
+      hint,
+    });
+  }
   const loopModel = new LoopModel(() => {
     const all = model === undefined ? tensorsOfRecord(tensors!) : tensorsOfModel(model);
     return all.filter(({ role }) => broadcastBuffers || role !== 'buffer');
   });
   const { listen, announce, join, relay } = place;
   const lists = { listen: listOf(listen), announce: listOf(announce), join: listOf(join), relay: listOf(relay) };
-  const loopOptions = { ...place, ...lists };
+  const loopOptions = { ...place, ...lists, untrusted: untrusted !== undefined };
   const log = { info: onInfo ?? consoleLog('info'), warning: onWarning ?? consoleLog('warning') };
   const resources = resourcesOf(loopModel.all, loopOptions);
   if (await releaseResources(resources)) log.warning('this process had joined already, so its earlier peer has left');
-  const client = new SidecarClient(log);
+  const client = host.connect(log);
   let transfer: TensorTransfer | undefined;
   try {
     const opening = await client.request({
@@ -108,7 +145,7 @@ export async function joinSwarm(options: JoinOptions): Promise<Swarm> {
     });
     const weights = loopModel.named(opening.regions.weights);
     const constants = loopModel.named(opening.regions.constants);
-    transfer = new TensorTransfer(client, opening);
+    transfer = new TensorTransfer(client, host.openSlots(opening), opening);
     await transfer.upload('start', weights);
     await transfer.upload('constants', constants);
     const joined = await client.request({ op: 'join' });
@@ -121,7 +158,14 @@ export async function joinSwarm(options: JoinOptions): Promise<Swarm> {
       if (model !== undefined) model.stopTraining = true;
     };
     const swarm = new Swarm(
-      { ...parts, stopFitting, warn: log.warning, optimizer: () => optimizer ?? optimizerOf(model) },
+      {
+        ...parts,
+        probe: untrusted ? new ClientProbe(untrusted) : null,
+        passStep: host.passStep,
+        stopFitting,
+        warn: log.warning,
+        optimizer: () => optimizer ?? optimizerOf(model),
+      },
       joined,
     );
     register(swarm, resources);

@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
-import { uploadBudgetOf } from '../../peer/controller/create-control.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
+import { InlineHost } from '../../peer/learner/inline-host.ts';
+import { Peer } from '../../peer/learner/peer.ts';
+import { RoundRunner } from '../../peer/learner/round-runner.ts';
+import { uploadBudgetOf } from '../../peer/learner/strategy.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
-import { Peer } from '../../peer/peer.ts';
-import { InlineHost } from '../../peer/replica/hosts/inline-host.ts';
-import { RoundRunner } from '../../peer/replica/round-runner.ts';
 import { strategyOf } from '../../peer/strategies.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { MurmurError } from '../../src/support/errors.ts';
@@ -37,7 +37,8 @@ export async function runPeer(definition: SwarmDefinition, options: RunPeerOptio
   checkOptions(options, swarm.config.peers);
   // Simulations do not need libp2p, which takes a while to load.
   const { createLibp2pNetwork } = await import('../../protocols/transports/libp2p/network.ts');
-  const budget = uploadBudgetOf(swarm.config.exchange, strategyOf(swarm.config.exchange));
+  const strategy = strategyOf(swarm.config.exchange);
+  const budget = uploadBudgetOf(swarm.config.exchange, strategy);
   const network = await createLibp2pNetwork({ listen, announce: [], sharedKey: key, allowed: null, budget });
   const identity = new Identity(network.self, () => randomBytes(8).readBigUInt64BE());
   const shard = new OwnShard(options.shard ?? null);
@@ -47,7 +48,7 @@ export async function runPeer(definition: SwarmDefinition, options: RunPeerOptio
   );
   const peer = new Peer(
     { network, clock: systemClock, replica },
-    { config: swarm.config, shard, identity, join, emit: onEvent, signal },
+    { config: swarm.config, strategy, shard, identity, join, emit: onEvent, signal },
   );
   const report = await peer.run();
   const { values } = await replica.sumState();

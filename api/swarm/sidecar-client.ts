@@ -8,6 +8,9 @@ import { MurmurError } from '../../src/support/errors.ts';
 /** Number of lines of the sidecar's standard error that an exception quotes. */
 const QUOTED_LINES = 10;
 
+/** A connection to a sidecar, which may be a child process or simulated. */
+export type SidecarLink = Pick<SidecarClient, 'request' | 'close'>;
+
 interface Pending {
   readonly resolve: (response: never) => void;
   readonly reject: (error: Error) => void;

@@ -1,5 +1,6 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
-import { RoundRunner } from '../../peer/replica/round-runner.ts';
+import { RoundRunner } from '../../peer/learner/round-runner.ts';
+import type { LinkSettings } from '../../protocols/transports/simulated/link-settings.ts';
 import { runVirtualPeers } from '../../runner/simulator/virtual-swarm.ts';
 import { type PeerResult, resolveSwarm, type SwarmDefinition, tensorsOf } from './definition.ts';
 
@@ -22,17 +23,26 @@ export interface SimulateOptions {
  * bits for the same seed. Returns the result of each peer that finished. Throws CONFIG_INVALID, TRAINING_DIVERGED.
  */
 export async function simulate(definition: SwarmDefinition, options: SimulateOptions = {}): Promise<PeerResult[]> {
-  const { stepMs = 5, uplinkMbits = 1000, latencyMs = 0.5, ...observers } = options;
+  const { stepMs, link, observers } = resolveSimulation(options);
   const swarm = resolveSwarm(definition);
   const { reports, replicas } = await runVirtualPeers(
     (init, environment) => new RoundRunner({ ...swarm, ...environment }, init),
     {
       ...observers,
       config: swarm.config,
-      link: { latencyMs, bytesPerSecond: BYTES_PER_MBIT * uplinkMbits },
+      link,
       model: { stepMs, evaluationMs: stepMs },
       keepsEvents: false,
     },
   );
   return reports.map((report, index) => ({ report, tensors: tensorsOf(replicas[index]!, swarm.config) }));
+}
+
+/** Fills in the defaults of a simulation. */
+export function resolveSimulation({ stepMs = 5, uplinkMbits = 1000, latencyMs = 0.5, ...observers }: SimulateOptions): {
+  stepMs: number;
+  link: LinkSettings;
+  observers: Pick<SimulateOptions, 'onEvent' | 'signal'>;
+} {
+  return { stepMs, link: { latencyMs, bytesPerSecond: BYTES_PER_MBIT * uplinkMbits }, observers };
 }

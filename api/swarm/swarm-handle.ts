@@ -4,14 +4,15 @@ import { MurmurError } from '../../src/support/errors.ts';
 import { unregister } from './live-swarms.ts';
 import { describeTensor, type LoopModel } from './loop-model.ts';
 import type { LoopTensor } from './loop-tensors.ts';
+import type { ClientProbe } from './loss-probe.ts';
 import type { OverwriteCheck } from './overwrite-check.ts';
-import type { SidecarClient } from './sidecar-client.ts';
+import type { SidecarLink } from './sidecar-client.ts';
 import { type Share, splitArray, splitAsyncStream, splitStream } from './split.ts';
 import type { TensorTransfer } from './tensor-transfer.ts';
 import { hasUncountedSteps } from './uncounted-steps.ts';
 
 interface SwarmParts {
-  readonly client: SidecarClient;
+  readonly client: SidecarLink;
   readonly transfer: TensorTransfer;
   readonly overwrites: OverwriteCheck;
   readonly model: LoopModel;
@@ -21,6 +22,10 @@ interface SwarmParts {
   /** Ends `model.fit` after the current batch. */
   readonly stopFitting: () => void;
   readonly warn: (message: string) => void;
+  /** Null if peers trust each other. */
+  readonly probe: ClientProbe | null;
+  /** Lets the virtual time of one step pass, if the loop is simulated. */
+  readonly passStep: (() => Promise<void>) | undefined;
 }
 
 export interface FinishOptions {
@@ -101,7 +106,8 @@ export class Swarm {
    * @throws MurmurError with the code CONFIG_INVALID, TRAINING_DIVERGED or PEER_FAILED
    */
   async step(): Promise<void> {
-    const { client, transfer, overwrites, optimizer } = this.#open();
+    const { client, transfer, overwrites, optimizer, probe, passStep } = this.#open();
+    if (passStep !== undefined) await passStep();
     this.#steps++;
     const steps = ++this.#unsyncedSteps;
     const { waits } = this.#next;
@@ -111,11 +117,18 @@ export class Swarm {
       if (steps < this.#next.steps) return;
       await overwrites.around(weights, async () => {
         await (waits ? transfer.upload('weights', weights) : transfer.exchange(weights));
-        const { next, done } = await client.request({ op: 'sync', steps, waits, optimizer: optimizer(), gradient: [] });
+        const { next, done, probes } = await client.request({
+          op: 'sync',
+          steps,
+          waits,
+          optimizer: optimizer(),
+          gradient: [],
+        });
         this.#next = next;
         this.#isDone ||= done;
         this.#unsyncedSteps = 0;
         if (waits) await transfer.download('weights', weights);
+        if (probes) await probe!.run(client, transfer, weights);
       });
     });
   }

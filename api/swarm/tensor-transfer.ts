@@ -1,20 +1,20 @@
 import type { Request, Responses } from '../../runner/sidecar/messages.ts';
-import { TransferBuffer } from '../../runner/sidecar/transfer-buffer.ts';
+import type { ChunkSlots } from '../../runner/sidecar/transfer-buffer.ts';
 import { type LoopTensor, sizeOf } from './loop-tensors.ts';
-import type { SidecarClient } from './sidecar-client.ts';
+import type { SidecarLink } from './sidecar-client.ts';
 
 type RegionOf<Op> = Extract<Request, { op: Op; region: string }>['region'];
 
 /** Copies lists of tensors to and from a sidecar, in chunks. Several chunks are in flight, so both processes work. */
 export class TensorTransfer {
-  readonly #client: SidecarClient;
-  readonly #buffer: TransferBuffer;
+  readonly #client: SidecarLink;
+  readonly #buffer: ChunkSlots;
   readonly #slots: number;
   readonly #chunkValues: number;
 
-  constructor(client: SidecarClient, { buffer, slots, chunkValues }: Responses['open']) {
+  constructor(client: SidecarLink, buffer: ChunkSlots, { slots, chunkValues }: Responses['open']) {
     this.#client = client;
-    this.#buffer = new TransferBuffer(buffer, chunkValues);
+    this.#buffer = buffer;
     this.#slots = slots;
     this.#chunkValues = chunkValues;
   }

@@ -1,4 +1,4 @@
-import type { Strategy } from '../exchange/strategy.ts';
+import type { Strategy } from '../learner/strategy.ts';
 import { none } from './dense.ts';
 import { mixingBy } from './mixing/mixing.ts';
 

@@ -12,9 +12,9 @@ import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
-import type { CreateCoordinator } from '../exchange/coordinator.ts';
 import type { Feeds } from '../feeds/feeds.ts';
 import type { Inbox } from '../feeds/inbox.ts';
+import type { CreateCoordinator } from '../learner/coordinator.ts';
 import type { Member } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';
 import { framesOfSum } from './local-frames.ts';
@@ -27,13 +27,13 @@ export type OuterStep = (sum: Int32Array) => void;
 
 /** Returns a coordinator that sums the updates of all peers after each round, with the algorithm `sum`. */
 export function reducingBy(sum: AllReduceAlgorithm, createOuterStep?: (size: number) => OuterStep): CreateCoordinator {
-  return ({ config, feeds: direct, admits, onInvalid, ...components }) => {
+  return ({ config, createFeeds, admits, onInvalid, ...components }) => {
     const { layout, peers, exchange } = config;
     // This reader decodes only this peer's own frames, so caching would not help.
     const reader = new FrameReader(layout, fixedPointUnit(exchange.latticeBits));
     const outerStep = createOuterStep?.(layout.size) ?? null;
     const feeds = new Collective(
-      { ...components, reader, direct: direct! },
+      { ...components, reader, direct: createFeeds() },
       { sum, planned: peers, size: layout.size, outerStep, admits, onInvalid },
     );
     return {

@@ -1,8 +1,9 @@
 import { denseFp32Codec } from '../../src/codecs/dense.ts';
 import type { UpdateCodec } from '../../src/codecs/update-codec.ts';
-import type { Strategy } from '../exchange/strategy.ts';
+import type { Strategy } from '../learner/strategy.ts';
+import { type PartEncoder, PartitionPublisher } from '../replica/publishing/partition-publisher.ts';
 import type { PublisherComponents } from '../replica/publishing/publisher.ts';
-import { type PartEncoder, PartitionPublisher } from '../strategies/partition-publisher.ts';
+import { AssumedSwarmClock, withoutUpdates } from './isolation.ts';
 
 /** Synchronous SGD without compression: every peer sends every step to every other peer in float32. */
 export const dense: Strategy = {
@@ -41,6 +42,8 @@ export const ako: Strategy = {
 export const none: Strategy = {
   isShared: false,
   isIsolated: true,
+  createCoordinator: withoutUpdates,
+  createSwarmClock: (members, config) => new AssumedSwarmClock(members, config),
   isAdjustable: false,
   fixed: {},
   settings:

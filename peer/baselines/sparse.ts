@@ -1,4 +1,4 @@
-import type { Strategy } from '../exchange/strategy.ts';
+import type { Strategy } from '../learner/strategy.ts';
 import { partial } from '../strategies/partial.ts';
 
 const DGC_DENSITY = 0.001;

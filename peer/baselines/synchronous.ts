@@ -1,6 +1,6 @@
 import { denseInt32Codec } from '../../src/codecs/dense.ts';
-import type { Strategy } from '../exchange/strategy.ts';
-import { PartitionPublisher } from '../strategies/partition-publisher.ts';
+import type { Strategy } from '../learner/strategy.ts';
+import { PartitionPublisher } from '../replica/publishing/partition-publisher.ts';
 import { type OuterStep, reducingBy } from './collective.ts';
 import { allEntries, dense } from './dense.ts';
 

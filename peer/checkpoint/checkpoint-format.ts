@@ -2,113 +2,147 @@ import { createHash } from 'node:crypto';
 import * as z from 'zod';
 import { packTuple } from '../../protocols/flat-tuple.ts';
 import { MAX_SAMPLES_PEERS } from '../../protocols/snapshot/constants.ts';
-import { countField, decodeTuple, peerNameField } from '../../protocols/tuples.ts';
-import type { PeerName } from '../../src/sum/origin.ts';
-import { MurmurError } from '../../src/support/errors.ts';
-import { invalidCheckpoint, maxStateBytes } from '../replica/runner-state.ts';
-
-/** Everything that a peer needs to resume after a restart. */
-export interface Checkpoint {
-  /** The digest of the run's manifest. */
-  readonly manifest: string;
-  /** The manifest itself, to compare field by field on resume. Version 2 checkpoints lack it. */
-  readonly manifestJson: string | null;
-  readonly shard: number;
-  readonly rounds: number;
-  /** The number of samples that this peer has trained on, including those before any restart. */
-  readonly samples: number;
-  /** The last known sample counts of the other peers. */
-  readonly samplesOfOthers: readonly (readonly [PeerName, number])[];
-  /** The replica's encoded state, to be passed to `ReplicaHost.start`. */
-  readonly replica: Uint8Array;
-}
-
-/** Storage for a peer's latest checkpoint. */
-export interface CheckpointStore {
-  /** The path of the checkpoint, for use in messages. */
-  readonly place: string;
-  /** Returns the latest checkpoint, or null if there is none. Throws if it is larger than `maxBytes`. */
-  load(maxBytes: number): Promise<Uint8Array | null>;
-  /** Atomically replaces the previous checkpoint. */
-  save(checkpoint: Uint8Array): Promise<void>;
-}
+import { decodeDescription, encodeDescription } from '../../protocols/tensors/messages.ts';
+import { countField, hexField } from '../../protocols/tuples.ts';
+import type { SlicedTask } from '../../src/support/sliced-task.ts';
+import type { ReadableBytes } from '../../src/support/spool.ts';
+import { PIECE_BYTES, piecesOf, sectionOf } from '../../src/support/spool.ts';
+import type { Checkpoint, CheckpointHead, SavedRun } from './checkpoint.ts';
+import { invalidCheckpoint, MAX_FORMER } from './checkpoint.ts';
+import {
+  bytesField,
+  formerOriginsField,
+  HASH_BYTES,
+  LENGTH_BYTES,
+  MAGIC_BYTES,
+  samplesField,
+  splitBody,
+  splitHead,
+} from './checkpoint-fields.ts';
+import { openLoopCheckpoint, openTupleCheckpoint } from './released-formats.ts';
 
 /** The first eight bytes of a checkpoint, which identify the format and its version. */
-const MAGIC = Buffer.from('MURMURC3', 'latin1');
-const VERSION_2_MAGIC = Buffer.from('MURMURC1', 'latin1');
-const HASH_BYTES = 32;
-/** Space for everything but the replica: 2 MiB for sample counts (140 bytes per peer) and 4 MiB for the manifest. */
-const MAX_HEAD_BYTES = 6 * 2 ** 20;
+const MAGIC = 'MURMURC4';
 
-const digestField = z.instanceof(Uint8Array).refine(({ length }) => length === HASH_BYTES, 'has the wrong length');
-const version2Fields = [
-  digestField,
-  countField,
-  countField,
-  countField,
-  z.array(z.tuple([peerNameField, countField])).max(MAX_SAMPLES_PEERS),
-  z.instanceof(Uint8Array),
-] as const;
-const version2Schema = z.tuple(version2Fields);
-const schema = z.tuple([...version2Fields, z.instanceof(Uint8Array)]);
-
-/** Returns the maximum size of a checkpoint for a model with this many parameters. */
-export function maxCheckpointBytes(parameters: number): number {
-  return MAGIC.length + HASH_BYTES + MAX_HEAD_BYTES + maxStateBytes(parameters);
+interface Format {
+  /** Whether the SHA-256 follows the magic bytes and covers the rest. Otherwise it ends the file and covers all of it. */
+  readonly hasLeadingHash: boolean;
+  open(file: ReadableBytes, parameters: number): Checkpoint;
 }
 
-/** Whether a file that begins with these bytes is a checkpoint of any version. */
+const formats = new Map<string, Format>([
+  [MAGIC, { hasLeadingHash: false, open: openCurrent }],
+  ['MURMURC3', { hasLeadingHash: true, open: (file, parameters) => openTupleCheckpoint(file, parameters, 3) }],
+  ['MURMURC1', { hasLeadingHash: true, open: (file, parameters) => openTupleCheckpoint(file, parameters, 2) }],
+  ['MURMURL1', { hasLeadingHash: false, open: openLoopCheckpoint }],
+]);
+
+const headSchema = z.tuple([
+  // The manifest's digest and its JSON, or else null and the description of an own loop.
+  hexField(HASH_BYTES).nullable(),
+  bytesField,
+  countField,
+  countField,
+  countField,
+  samplesField,
+  z.tuple([countField, countField, z.number().min(0)]),
+  formerOriginsField,
+  formerOriginsField,
+  countField,
+  countField,
+]);
+
+/** The part of a checkpoint that the replica provides. */
+export interface CheckpointContent extends Pick<Checkpoint, 'progress' | 'abandoned' | 'returned'> {
+  readonly residual: Float32Array;
+  readonly optimizer: readonly Float32Array[];
+  /** The pieces of a block snapshot of the shared sum. */
+  readonly snapshot: Iterable<Uint8Array>;
+}
+
+/**
+ * Encodes a checkpoint piece by piece: the magic bytes, the head and its length, the residual, the optimizer state, the
+ * snapshot, and the SHA-256 of all that. The residual may change between two pieces, but the shared sum must not.
+ */
+export function* encodeCheckpoint(head: CheckpointHead, content: CheckpointContent): Generator<Uint8Array> {
+  const hash = createHash('sha256');
+  for (const piece of piecesOfCheckpoint(head, content)) {
+    hash.update(piece);
+    yield piece;
+  }
+  yield hash.digest();
+}
+
+/** Whether a file that begins with these bytes is a learner's checkpoint, or one of the current format. */
 export function isCheckpoint(head: Uint8Array): boolean {
-  return MAGIC.subarray(0, -1).equals(head.subarray(0, MAGIC.length - 1));
+  return Buffer.from(head.subarray(0, MAGIC_BYTES - 1)).toString('latin1') === MAGIC.slice(0, -1);
 }
 
-/** Encodes a checkpoint as the magic bytes, the SHA-256 hash of the body, and the body, which is a packed tuple. */
-export function encodeCheckpoint(checkpoint: Checkpoint & { readonly manifestJson: string }): Uint8Array {
-  const { manifest, manifestJson, shard, rounds, samples, samplesOfOthers, replica } = checkpoint;
-  const others = samplesOfOthers.slice(0, MAX_SAMPLES_PEERS);
-  const body = packTuple([
-    Buffer.from(manifest, 'hex'),
-    shard,
-    rounds,
-    samples,
-    others,
-    replica,
-    Buffer.from(manifestJson),
-  ]);
-  const hash = createHash('sha256').update(body).digest();
-  return Buffer.concat([MAGIC, hash, body]);
-}
-
-/** Throws MESSAGE_INVALID if the checkpoint is truncated, corrupt, or in an unknown format. */
-export function decodeCheckpoint(bytes: Uint8Array, parameters: number): Checkpoint {
-  const bodyAt = MAGIC.length + HASH_BYTES;
-  if (bytes.length < bodyAt) throw invalidCheckpoint('length', 'the file is truncated');
-  const magic = bytes.subarray(0, MAGIC.length);
-  const isVersion2 = VERSION_2_MAGIC.equals(magic);
-  if (!isVersion2 && !MAGIC.equals(magic))
-    throw invalidCheckpoint('version', 'this release cannot read the file format');
-  const body = bytes.subarray(bodyAt);
-  const hash = createHash('sha256').update(body).digest();
-  if (!hash.equals(bytes.subarray(MAGIC.length, bodyAt))) {
+/** Throws MESSAGE_INVALID if a checkpoint is truncated, corrupt, or in an unknown format. */
+export function* verifyCheckpoint(file: ReadableBytes): SlicedTask {
+  const { hasLeadingHash } = formatOf(file);
+  const hashAt = hasLeadingHash ? MAGIC_BYTES : file.length - HASH_BYTES;
+  const covered = hasLeadingHash ? sectionOf(file, hashAt + HASH_BYTES, file.length) : sectionOf(file, 0, hashAt);
+  const hash = createHash('sha256');
+  for (const piece of piecesOf(covered)) {
+    hash.update(piece);
+    yield;
+  }
+  if (!hash.digest().equals(file.subarray(hashAt, hashAt + HASH_BYTES))) {
     throw invalidCheckpoint('checksum', 'does not match, so the file is corrupt');
   }
-  const maxBytes = maxCheckpointBytes(parameters);
-  const [manifest, shard, rounds, samples, samplesOfOthers, replica, json] = isVersion2
-    ? decodeTuple('checkpoint', body, version2Schema, maxBytes)
-    : decodeTuple('checkpoint', body, schema, maxBytes);
-  const manifestJson = json === undefined ? null : Buffer.from(json).toString();
-  return {
-    manifest: Buffer.from(manifest).toString('hex'),
-    manifestJson,
-    shard,
-    rounds,
-    samples,
-    samplesOfOthers,
-    replica,
-  };
 }
 
-/** Creates the error for a state folder or file that cannot be used. */
-export function stateError(path: string, problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'STATE_UNUSABLE', path, problem, hint });
+/**
+ * Opens a verified checkpoint of any version. Throws MESSAGE_INVALID.
+ *
+ * @param parameters The size of this peer's model, which bounds what is read into memory.
+ */
+export function openCheckpoint(file: ReadableBytes, parameters: number): Checkpoint {
+  return formatOf(file).open(file, parameters);
+}
+
+function formatOf(file: ReadableBytes): Format {
+  if (file.length < MAGIC_BYTES + LENGTH_BYTES + HASH_BYTES) throw invalidCheckpoint('length', 'the file is truncated');
+  const format = formats.get(Buffer.from(file.subarray(0, MAGIC_BYTES)).toString('latin1'));
+  if (format !== undefined) return format;
+  throw invalidCheckpoint('version', 'the file is not a checkpoint, or was written by a later release');
+}
+
+function* piecesOfCheckpoint({ run, ...head }: CheckpointHead, content: CheckpointContent): Generator<Uint8Array> {
+  const { progress, residual, optimizer } = content;
+  const packed = packTuple([
+    run.kind === 'manifest' ? Buffer.from(run.digest, 'hex') : null,
+    run.kind === 'manifest' ? Buffer.from(run.json!) : encodeDescription(run.description),
+    head.shard,
+    head.rounds,
+    head.samples,
+    head.samplesOfOthers.slice(0, MAX_SAMPLES_PEERS),
+    [progress.round, progress.drawn, progress.atMs],
+    content.abandoned.slice(-MAX_FORMER),
+    content.returned.slice(-MAX_FORMER),
+    residual.length,
+    optimizer.reduce((sum, { length }) => sum + length, 0),
+  ]);
+  const length = Buffer.alloc(LENGTH_BYTES);
+  length.writeUInt32BE(packed.length);
+  yield Buffer.concat([Buffer.from(MAGIC, 'latin1'), length, packed]);
+  const floats = PIECE_BYTES / Float32Array.BYTES_PER_ELEMENT;
+  for (const vector of [residual, ...optimizer]) {
+    // Copy each piece, because an own loop may change the residual while the piece is being written.
+    for (let at = 0; at < vector.length; at += floats) yield new Uint8Array(vector.slice(at, at + floats).buffer);
+  }
+  yield* content.snapshot;
+}
+
+function openCurrent(file: ReadableBytes): Checkpoint {
+  const { fields, body } = splitHead(file, headSchema);
+  const [digest, described, shard, rounds, samples, samplesOfOthers, [round, drawn, atMs], ...rest] = fields;
+  const [abandoned, returned, parameters, optimizerSize] = rest;
+  const run: SavedRun =
+    digest === null
+      ? { kind: 'loop', description: decodeDescription(described) }
+      : { kind: 'manifest', digest, json: Buffer.from(described).toString() };
+  const head = { run, shard, rounds, samples, samplesOfOthers };
+  return { head, progress: { round, drawn, atMs }, abandoned, returned, ...splitBody(body, parameters, optimizerSize) };
 }

@@ -2,11 +2,14 @@ import { withCurrentNames } from '../../src/former-names.ts';
 import {
   canonicalJson,
   type ManifestSection,
+  manifestDigest,
   manifestDigests,
   manifestSections,
   type RunDescription,
 } from '../../src/run-identity.ts';
-import { invalidCheckpoint } from '../replica/runner-state.ts';
+import type { SavedRun } from './checkpoint.ts';
+import { invalidCheckpoint } from './checkpoint.ts';
+import { stateError } from './checkpoint-store.ts';
 
 /** These sections determine only when a run evaluates and stops, so they may change on resume. */
 const CHANGEABLE: readonly ManifestSection[] = ['limits', 'target', 'evaluation'];
@@ -26,8 +29,26 @@ export function parseSavedManifest(json: string): RunDescription {
   }
 }
 
+/** Throws STATE_UNUSABLE unless a run with this manifest may resume from the checkpoint at `place`. */
+export function requireSameRun(run: SavedRun, manifest: RunDescription, place: string): void {
+  if (run.kind === 'loop')
+    throw stateError(place, "was written by a user's own loop", 'use a different --state folder');
+  if (run.digest === manifestDigest(manifest)) return;
+  if (run.json === null) {
+    const problem = 'was written with a different manifest, and its older format does not record which field differs';
+    const hint = 'resume once with the original manifest to upgrade it; limits and target may change after that';
+    throw stateError(place, problem, formerDefaultHint(null, manifest) ?? hint);
+  }
+  const saved = parseSavedManifest(run.json);
+  const conflict = resumeConflict(saved, manifest);
+  if (conflict === null) return;
+  const newRun = `for a new run from these weights, set start=${place} and use an empty --state folder`;
+  const hint = `only limits, target and evaluation may change on resume; ${newRun}`;
+  throw stateError(place, conflict, formerDefaultHint(saved, manifest) ?? hint);
+}
+
 /** Describes the first difference between two manifests that prevents resuming, or returns null if there is none. */
-export function resumeConflict(saved: RunDescription, current: RunDescription): string | null {
+function resumeConflict(saved: RunDescription, current: RunDescription): string | null {
   const savedDigests = manifestDigests(saved);
   const digests = manifestDigests(current);
   const section = manifestSections.find((each) => !CHANGEABLE.includes(each) && savedDigests[each] !== digests[each]);
@@ -44,7 +65,7 @@ export function resumeConflict(saved: RunDescription, current: RunDescription): 
  *
  * @param saved null if the checkpoint does not record its manifest
  */
-export function formerDefaultHint(saved: RunDescription | null, current: RunDescription): string | null {
+function formerDefaultHint(saved: RunDescription | null, current: RunDescription): string | null {
   const strategyIn = ({ exchange }: RunDescription) => (isSection(exchange) ? exchange['strategy'] : undefined);
   if (strategyIn(current) !== 'adaptive' || (saved !== null && strategyIn(saved) !== 'partial')) return null;
   return 'the default strategy is now adaptive, so plan the run with --set exchange.strategy=partial to resume it';

@@ -5,7 +5,8 @@ import { setTimeout } from 'node:timers/promises';
 import { type Disk, DRAFT_PREFIX } from '../../src/support/disk.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { explainWriteError } from '../../src/support/write-errors.ts';
-import { type CheckpointStore, stateError } from './checkpoint-format.ts';
+import type { CheckpointStore } from './checkpoint-store.ts';
+import { checkpointFile, stateError, withStateErrors } from './checkpoint-store.ts';
 
 /** A generous limit. A private key takes about 70 bytes. */
 const MAX_KEY_BYTES = 4096;
@@ -66,28 +67,6 @@ export class StateFolder {
 
   async close(): Promise<void> {
     await rm(lockIn(this.#folder), { force: true });
-  }
-}
-
-/** Creates a store that keeps a peer's latest checkpoint in its state folder. */
-function checkpointFile(disk: Disk, folder: string): CheckpointStore {
-  const place = join(folder, 'checkpoint');
-  return {
-    place,
-    load: (maxBytes) => withStateErrors(place, disk.read(place, maxBytes)),
-    save: (checkpoint) => withStateErrors(place, disk.replace(place, checkpoint)),
-  };
-}
-
-/** Converts a disk error from `action` to STATE_UNUSABLE, because the original error is worded for data sets. */
-export async function withStateErrors<T>(path: string, action: Promise<T>): Promise<T> {
-  try {
-    return await action;
-  } catch (error) {
-    if (!isFailure(error)) throw error;
-    const { failure } = error;
-    const problem = failure.code === 'DATA_CORRUPT' ? failure.problem : 'cannot be read or written';
-    throw stateError(path, problem, failure.code === 'DATA_MISSING' ? failure.hint : 'use a different --state folder');
   }
 }
 

@@ -91,6 +91,12 @@ export class EventReporter {
     this.warn('SAME_BATCHES', `${problem}; use swarm.split, or a different seed for each swarm.shard`);
   }
 
+  /** Warns that another peer's steps are `ratio` times as large as this peer's. */
+  largerSteps(member: Member, ratio: number): void {
+    const problem = `${describeMember(member)} takes steps about ${Math.round(ratio)} times as large as this peer's`;
+    this.warn('STEP_SIZE_DIFFERS', `${problem}; use the same learning rate and schedule on every peer`);
+  }
+
   /** Warns that another peer is alive but cannot be dialed. */
   unreachable(member: Member): void {
     const problem = `cannot reach ${describeMember(member)}, so other peers will relay its updates`;
@@ -98,9 +104,12 @@ export class EventReporter {
   }
 
   /** Warns that a round diverged and was not published. Only the first few such rounds are reported. */
-  discarded(problem: string): void {
+  discarded(shard: number, problem: string): void {
     if (this.#discardedRounds++ >= MAX_DISCARD_WARNINGS) return;
-    this.warn('UPDATE_DISCARDED', `discarded the steps of a round instead of publishing them: ${problem}`);
+    this.warn(
+      'UPDATE_DISCARDED',
+      `shard ${shard} discarded the steps of a round instead of publishing them: ${problem}`,
+    );
   }
 
   /** Warns about updates whose fingerprint differs from the one that their publisher sent. */

@@ -231,23 +231,23 @@ export type PeerEvent = { readonly atMs: number; readonly peer: PeerName } & (
       /** The number of other peers' updates that were dropped. Their publishers put them back into their residuals. */
       readonly othersGivenUp: number;
     }
-  /** The controller changed the local steps, partitions or density. */
+  /** The planner changed the local steps or the size of the updates. */
   | {
       readonly type: 'tuned';
       readonly localSteps: number;
       readonly partitions: number;
       readonly density: number;
-      /** The size of an update, and whether the peer waits for the others after each round. Only for `adaptive`. */
+      /** The size of an update, and whether the peer waits for the others after each round.  */
       readonly bitsPerParameter?: number | undefined;
       readonly waits?: boolean | undefined;
-      /** `egress` if the change tracks the bandwidth limit, or `queue` if it drains a backlog on the outgoing link. */
+      /** Always `egress`. Stored event logs may also have `queue`. */
       readonly reason: 'egress' | 'queue';
       /** The allowed and the recently measured outgoing rate, over all protocols. */
       readonly allowedBytesPerSecond: number;
       readonly sentBytesPerSecond: number;
       /** The mean age of updates when they are applied, including their time in the residual. */
       readonly ageSeconds: number;
-      /** The mean fraction of a partition's residual, by L1 norm, that an update leaves unpublished. Not for `adaptive`. */
+      /** The mean fraction of a partition's residual, by L1 norm, that an update leaves unpublished.  Not for own loops. */
       readonly residueShare?: number | undefined;
     }
   /** A majority of the peers' final models meet the target. `atMs` is the time at which this peer stopped training. */

@@ -15,6 +15,7 @@ import type { Clock } from '../../src/support/clock.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { isGossip } from '../../src/swarm-config.ts';
+import { CatchUp, type CatchUpComponents } from '../catch-up/catch-up.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import { DirectFeeds } from '../feeds/direct-feeds.ts';
 import type { FeedRunnerInit } from '../feeds/feed-runner.ts';
@@ -27,9 +28,8 @@ import { FingerTable } from '../membership/finger-table.ts';
 import type { Members } from '../membership/members.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
-import type { ArrivedFrame, ReplicaHost, RoundOutput } from '../replica/hosts/replica-host.ts';
-import { CatchUp, type CatchUpComponents } from '../sync/catch-up.ts';
-import type { Coordinator, CoordinatorComponents } from './coordinator.ts';
+import type { ArrivedFrame, PublishedUpdate, ReplicaHost } from '../replica/replica-host.ts';
+import type { CatchingUp, Delivery, DeliveryComponents } from './delivery.ts';
 import { DuplicateDetector } from './duplicate-identity.ts';
 
 /**
@@ -66,11 +66,10 @@ export interface ExchangeComponents {
 
 export interface ExchangeInit {
   readonly config: SwarmConfig;
-  readonly strategy: {
-    readonly isShared: boolean;
-    readonly isAdaptive?: boolean;
-    readonly createCoordinator?: (components: Omit<CoordinatorComponents, 'replica'>) => Coordinator;
-  };
+  /** Whether to confirm the arrival of each update, from which its publisher measures the link. */
+  readonly sendsReceipts: boolean;
+  /** Called before the network starts, so that it can register protocols. */
+  readonly createDelivery?: ((components: DeliveryComponents) => Delivery) | undefined;
   /** The memory limit of the update log. Defaults to `defaultLogBytes`. */
   readonly logBytes: number | undefined;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
@@ -88,19 +87,17 @@ export class Exchange {
   readonly log: UpdateLog;
   readonly inbox: Inbox;
   readonly source: UpdateSource;
-  /** `feeds` and `catchUp` are null if the strategy shares no updates. */
-  readonly feeds: Feeds | null = null;
-  readonly catchUp: CatchUp | null = null;
-  /** The strategy's hooks, or an empty object if it has none. */
-  readonly coordinator: Coordinator;
+  readonly feeds: Feeds;
+  readonly catchUp: CatchingUp;
   /** Null if peers trust each other. */
   readonly expulsions: Expulsions | null = null;
   /** The neighbors to subscribe to in the gossip topology. Null in the direct topology. */
   readonly fingerTable: FingerTable | null;
   readonly #components: ExchangeComponents;
+  readonly #delivery: Delivery;
   readonly #replicaSource: SnapshotSource;
   /** Lets the feeds open. They are held until this peer's version vector is known. */
-  #releaseFeeds = () => {};
+  readonly #releaseFeeds: () => void;
   /** Whether the last snapshot hit a disk error. The requester retries, so only the first one is reported. */
   #isSnapshotUnwritable = false;
   #replicaRuns = false;
@@ -109,7 +106,7 @@ export class Exchange {
 
   /** Registers protocol handlers, so it must be called before the network starts. */
   constructor(components: ExchangeComponents, init: ExchangeInit) {
-    const { config, strategy, logBytes, onInvalid, onDuplicate, announce } = init;
+    const { config, sendsReceipts, logBytes, onInvalid, onDuplicate, announce } = init;
     const { network, clock, identity, members, connector, swarm, reporter } = components;
     const { exchange, layout, maxUpdateNorm: maxNorm } = config;
     const unit = fixedPointUnit(exchange.latticeBits);
@@ -156,7 +153,7 @@ export class Exchange {
     }
     this.inbox = new Inbox({ clock, log, identity, reader }, { onArrival });
     const onTooFarBehind = (origin: OriginKey, source: PeerName, floor: number) => {
-      if (!this.catchUp?.tooFarBehind(origin, source, floor)) return;
+      if (!this.catchUp.tooFarBehind(origin, source, floor)) return;
       // A peer that has not published yet is joining, for which a snapshot is the normal way to catch up.
       if (this.inbox.taken.get(identity.origin) === 0) return;
       reporter.warn(
@@ -164,37 +161,29 @@ export class Exchange {
         `this peer is too far behind to catch up from the log of ${source}, which has dropped updates from ${origin}`,
       );
     };
-    const sendsReceipts = strategy.isAdaptive ?? false;
+
     const ackEvery = sendsReceipts ? 1 : Math.max(1, Math.floor(exchange.staleness / 4));
-    const standard = strategy.isShared
-      ? this.#feeds({ layout, ackEvery, sendsReceipts, pause: components.pause, onInvalid, onTooFarBehind }, admits)
-      : null;
-    this.coordinator =
-      strategy.createCoordinator?.({
-        ...components,
-        config,
-        inbox: this.inbox,
-        source: this.source,
-        feeds: standard,
-        admits: (peer) => connector.admitsSoon(peer),
-        onInvalid,
-      }) ?? {};
-    const feeds = this.coordinator.feeds ?? standard;
-    if (feeds === null) return;
+    const createFeeds = () =>
+      this.#feeds({ layout, ackEvery, sendsReceipts, pause: components.pause, onInvalid, onTooFarBehind }, admits);
+    const parts = { ...components, config, inbox: this.inbox, source: this.source, createFeeds, onInvalid };
+    this.#delivery = init.createDelivery?.({ ...parts, admits: (peer) => connector.admitsSoon(peer) }) ?? {};
+    const feeds = this.#delivery.feeds ?? createFeeds();
     this.#releaseFeeds = feeds.hold();
     this.feeds = feeds;
-    this.catchUp = new CatchUp(
-      { ...components, inbox: this.inbox, log, feeds },
-      {
-        parameters: layout.size,
-        onMentioned: onRemoteCount,
-        onInvalid,
-        onMoved: () => {
-          this.#replicaSource.invalidate();
-          this.source.logChanged();
+    this.catchUp =
+      this.#delivery.catchUp ??
+      new CatchUp(
+        { ...components, inbox: this.inbox, log, feeds },
+        {
+          parameters: layout.size,
+          onMentioned: onRemoteCount,
+          onInvalid,
+          onMoved: () => {
+            this.#replicaSource.invalidate();
+            this.source.logChanged();
+          },
         },
-      },
-    );
+      );
   }
 
   /** The peers that this peer accuses of poisoning, or undefined if peers trust each other. */
@@ -204,7 +193,7 @@ export class Exchange {
 
   /** Whether a feed is open between this peer and `peer`, in either direction. */
   isInUse(peer: PeerName): boolean {
-    return this.source.feeds(peer) || (this.feeds?.uses(peer) ?? false);
+    return this.source.feeds(peer) || this.feeds.uses(peer);
   }
 
   /** The number of updates published under the current origin. */
@@ -216,14 +205,14 @@ export class Exchange {
   get activity(): number {
     const acknowledged = this.source.acknowledgedCounts(() => true).reduce((sum, count) => sum + count, 0);
     const { sentByKind, bulkBytesMoved = 0 } = this.#components.network.traffic();
-    const pieces = Math.floor(sentByKind.replica / PIECE_BYTES) + (this.catchUp?.downloadedPieces ?? 0);
+    const pieces = Math.floor(sentByKind.replica / PIECE_BYTES) + this.catchUp.downloadedPieces;
     return this.inbox.taken.total() + acknowledged + pieces + Math.floor(bulkBytesMoved / MIN_PROGRESS_BYTES);
   }
 
   /** Logs the update of a finished round, if it has one, and sends it to the subscribers. */
-  endRound(frame: RoundOutput['frame']): void {
+  endRound(frame: PublishedUpdate['frame']): void {
     const update = frame === null ? null : this.#publish(frame.sequence, frame.bytes);
-    this.coordinator.roundEnded?.(update);
+    this.#delivery.roundEnded?.(update);
   }
 
   #publish(sequence: number, frame: Uint8Array): ArrivedFrame {
@@ -245,8 +234,8 @@ export class Exchange {
    */
   onMissing(origin: OriginKey, sequence: number): void {
     const { identity } = this.#components;
-    if (identity.isFormer(origin)) this.feeds?.follow(identity.peer);
-    this.feeds?.onMissing(origin, sequence);
+    if (identity.isFormer(origin)) this.feeds.follow(identity.peer);
+    this.feeds.onMissing(origin, sequence);
   }
 
   /** Starts receiving updates. `vector` is the version vector that the replica starts from. */
@@ -256,22 +245,22 @@ export class Exchange {
     // Existing subscribers may now be behind the start of the log.
     this.source.logChanged();
     // Other peers' logs hold the updates that an earlier process published after its last checkpoint.
-    if (vector.some(([origin]) => identity.isFormer(origin))) this.feeds?.follow(identity.peer);
+    if (vector.some(([origin]) => identity.isFormer(origin))) this.feeds.follow(identity.peer);
     this.#releaseFeeds();
   }
 
   /** Starts serving and fetching snapshots. Call it once the replica has started. */
   begin(): void {
     this.#replicaRuns = true;
-    this.catchUp?.start();
+    this.catchUp.start();
   }
 
   async stop(): Promise<void> {
     this.#replicaRuns = false;
-    this.coordinator.stop?.();
+    this.#delivery.stop?.();
     this.#replicaSource.stop();
     this.source.stop();
-    await Promise.all([this.catchUp?.stop(), this.feeds?.stop()]);
+    await Promise.all([this.catchUp.stop(), this.feeds.stop()]);
   }
 
   #feeds(init: FeedRunnerInit, admits: (peer: PeerName) => boolean): Feeds {

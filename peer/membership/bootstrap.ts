@@ -38,7 +38,7 @@ export interface BootstrapComponents {
   readonly connector: Connector;
   readonly reporter: EventReporter;
   /** Reports whether this peer has caught up on another peer's updates. Null if no updates are exchanged. */
-  readonly feeds: { isCaughtUp(owner: PeerName): boolean } | null;
+  readonly feeds: { isCaughtUp(owner: PeerName): boolean };
 }
 
 export interface BootstrapInit {
@@ -199,6 +199,6 @@ export class Bootstrap {
 
   #reachesAll(): boolean {
     const { members, feeds } = this.#components;
-    return members.everyLive(({ name }) => feeds?.isCaughtUp(name) ?? true);
+    return members.everyLive(({ name }) => feeds.isCaughtUp(name));
   }
 }

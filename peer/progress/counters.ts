@@ -1,13 +1,8 @@
 import { payloadBytes } from '../../protocols/updates/frame.ts';
-import type { RoundOutput } from '../replica/hosts/replica-host.ts';
+import type { TrainedRound } from '../replica/replica-host.ts';
 
 /** The window over which throughput is measured. */
 const RATE_SPAN_MS = 5_000;
-
-type CountedRound = Pick<
-  RoundOutput,
-  'frame' | 'samples' | 'localSteps' | 'loss' | 'lookahead' | 'computeMs' | 'codecMs'
->;
 
 /** A peer's running totals of rounds, bytes and time. */
 export class Counters {
@@ -25,15 +20,15 @@ export class Counters {
   readonly #marks: { atMs: number; samples: number }[] = [];
   #samples = 0;
 
-  round(output: CountedRound, nowMs: number): void {
+  round(output: TrainedRound, nowMs: number): void {
     this.rounds++;
     this.localSteps += output.localSteps;
     this.computeMs += output.computeMs;
     this.codecMs += output.codecMs;
-    if (output.localSteps > 0) this.loss = output.loss;
+    this.loss = output.loss;
     this.lookahead = output.lookahead;
     this.#samples += output.samples;
-    if (output.frame !== null) this.published(output.frame.bytes);
+
     this.#marks.push({ atMs: nowMs, samples: this.#samples });
     // Always keep two marks, so that there is a rate even if a round takes longer than the window.
     while (this.#marks.length > 2 && this.#marks[0]!.atMs < nowMs - RATE_SPAN_MS) this.#marks.shift();

@@ -13,7 +13,7 @@ const MAX_LEAD = 16;
 /** Estimates how many samples all peers together have trained on. Schedules and limits follow this count. */
 export class SwarmClock {
   readonly #members: Members;
-  readonly #alonePeers: number | null;
+
   readonly #limitSamples: number;
   /** Sample counts from the frames of peers that are not members. */
   readonly #nonMembers = new Map<PeerName, number>();
@@ -26,14 +26,10 @@ export class SwarmClock {
   #cache = { own: -1, statuses: -1, generation: -1, standings: { count: 0, sum: 0, best: 0, next: 0 } };
   #isCacheStale = false;
 
-  /**
-   * @param alonePeers If the strategy shares no updates, the number of peers, each of which is assumed to progress as
-   * fast as this one. Otherwise null.
-   * @param limitSamples The run's sample limit, which caps the count that any peer reports.
-   */
-  constructor(members: Members, alonePeers: number | null, limitSamples: number) {
+  /** @param limitSamples The run's sample limit, which caps the count that any peer reports. */
+  constructor(members: Members, limitSamples: number) {
     this.#members = members;
-    this.#alonePeers = alonePeers;
+
     this.#limitSamples = limitSamples;
   }
 
@@ -74,7 +70,6 @@ export class SwarmClock {
   }
 
   samples(): number {
-    if (this.#alonePeers !== null) return this.#own * this.#alonePeers;
     const { count, sum, best, next } = this.#standings();
     const most = capOf(count, next);
     // Only the highest count can exceed the cap.

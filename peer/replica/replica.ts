@@ -1,6 +1,5 @@
 import type { UnprunedIndices } from '../../src/compute/vectors.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
-import { formatFingerprint } from '../../src/sum/fingerprint.ts';
 import { writeFloats } from '../../src/sum/fixed-point.ts';
 import { isOf, type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import { ReplicatedSum, type SumSnapshot, type Update } from '../../src/sum/replicated-sum.ts';
@@ -23,6 +22,8 @@ export interface ReplicaInit {
   readonly origin: OriginKey;
   /** The seed of the fingerprint hash. It must be the same on all peers of a run. */
   readonly hashSeed: number;
+  /** Whether the shared sum may leave the 32-bit range. See `Carries`. Defaults to false. */
+  readonly hasCarries?: boolean;
   /** Called for each received update that is added to the shared sum. */
   readonly onApplied?: (origin: OriginKey, delta: Delta) => void;
 }
@@ -60,7 +61,7 @@ export class Replica {
 
   /** Takes ownership of `start`, the initial weights in fixed point. */
   constructor(start: Int32Array, init: ReplicaInit) {
-    this.sum = new ReplicatedSum(start, init.hashSeed);
+    this.sum = new ReplicatedSum(start, init.hashSeed, init.hasCarries);
     this.residual = new Float32Array(start.length);
     this.unit = init.unit;
     this.#origin = init.origin;
@@ -136,18 +137,6 @@ export class Replica {
     for (const delta of deltas) addInUnits(this.residual, delta, this.unit);
     this.#history.recordAbandoned(this.#origin, above);
     this.#origin = next;
-  }
-
-  /** Returns a copy of the shared sum, with its version vector and fingerprint. */
-  sumState() {
-    const { sum } = this;
-    const fingerprint = sum.fingerprint();
-    return {
-      values: sum.values.slice(),
-      vector: [...sum.vector.entries()],
-      fingerprint: formatFingerprint(fingerprint),
-      fingerprintHolds: sum.isConsistent(fingerprint),
-    };
   }
 
   get size(): number {

@@ -1,9 +1,9 @@
 import type { Range } from '../../src/sum/delta.ts';
 import { type Clock, sleep } from '../../src/support/clock.ts';
-import { drainTimeoutMs } from '../graceful-shutdown.ts';
+import { drainTimeoutMs } from '../engine/graceful-shutdown.ts';
+import type { RoundDriver } from '../engine/round-driver.ts';
+import type { SwarmNode } from '../engine/swarm-node.ts';
 import type { Member } from '../membership/member.ts';
-import type { SwarmNode } from '../swarm-node.ts';
-import type { BackgroundExchange } from './background-exchange.ts';
 import type { LoopWeights } from './loop-weights.ts';
 
 const POLL_MS = 100;
@@ -14,7 +14,7 @@ export interface FinalAverageComponents {
   readonly node: SwarmNode;
   readonly clock: Clock;
   readonly weights: LoopWeights;
-  readonly background: BackgroundExchange;
+  readonly rounds: RoundDriver;
 }
 
 /**
@@ -50,9 +50,9 @@ export class FinalAverage {
     for (const range of this.#ranges) this.#components.weights.clearResidual(range);
   }
 
-  /** Waits for this peer's turn, and schedules its updates. Call it once all live peers are finishing. */
+  /** Waits for this peer's turn, and publishes its updates. Call it once all live peers are finishing. */
   async takeTurn(planned: number, signal: AbortSignal): Promise<void> {
-    const { node, clock, weights, background } = this.#components;
+    const { node, clock, weights, rounds } = this.#components;
     const { members, exchange } = node;
     const precedes = ({ name, status }: Member) => {
       const order = (status?.shard ?? 0) - node.shard.number;
@@ -69,13 +69,13 @@ export class FinalAverage {
       idleMs = exchange.activity === activity ? idleMs + POLL_MS : 0;
     }
     signal.throwIfAborted();
-    await background.absorb();
+    await rounds.absorb();
     // Peers that have left since this one finished are not counted, but their training is in the shared weights.
     const fraction = 1 / (1 + members.live().filter(precedes).length);
     for (const range of this.#ranges) {
       weights.moveTowardLast(range, fraction);
-      background.addJump(range);
+      rounds.addJump(range);
     }
-    background.close();
+    await rounds.close(signal);
   }
 }

@@ -1,5 +1,6 @@
 import type { Range } from '../../src/sum/delta.ts';
 import { type TensorLayout, tensorSlices } from '../../src/sum/tensor-layout.ts';
+import { sampleIndex } from '../replica/guards/step-size.ts';
 
 /** Momentum and warm-up let steps grow, but not by this factor from one sync to the next. */
 const JUMP_FACTOR = 10;
@@ -9,12 +10,6 @@ const LAST_JUMP_FACTOR = 3;
 const RECENT_SYNCS = 16;
 /** Entries of each tensor that are compared per chunk. */
 const SAMPLES = 64;
-const GOLDEN_RATIO = (Math.sqrt(5) - 1) / 2;
-
-/** Returns the index of the `k`th sample among `length` entries. A fixed stride could stay in one column of a matrix. */
-export function sampleIndex(k: number, length: number): number {
-  return Math.floor((((k + 1) * GOLDEN_RATIO) % 1) * length);
-}
 
 /** The largest change of a sampled entry in one sync, and the number of steps that it took. */
 interface Change {

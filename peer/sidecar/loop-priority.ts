@@ -8,9 +8,11 @@ const IDLE_MS = 200;
 export class LoopPriority {
   readonly #clock: Clock;
   readonly #released = new Notifier();
+  readonly #yieldToIo: () => Promise<void>;
   #untilMs = 0;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, yieldToIo: () => Promise<void>) {
+    this.#yieldToIo = yieldToIo;
     this.#clock = clock;
   }
 
@@ -26,7 +28,7 @@ export class LoopPriority {
 
   /** Lets pending I/O run, and then waits for the sync that is in progress, if any. */
   readonly pause = async (): Promise<void> => {
-    await new Promise(setImmediate);
+    await this.#yieldToIo();
     await this.afterSync();
   };
 

@@ -1,10 +1,8 @@
 import type { Launch } from '../../protocols/tensors/messages.ts';
 import { formatCount } from '../../src/support/format.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
-import type { ReplicaInfo } from '../replica/hosts/replica-host.ts';
-import { startUp } from '../startup.ts';
-import type { BackgroundExchange } from './background-exchange.ts';
-import type { LoopCheckpointer } from './loop-checkpointer.ts';
+import type { Engine } from '../engine/engine.ts';
+import type { OwnLoopRun } from '../events/events.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
 import { claimShard } from './shard-claim.ts';
 import { type AgreementComponents, agreeOnStart } from './start-agreement.ts';
@@ -18,46 +16,35 @@ export type StartSource =
   | { readonly kind: 'shard'; readonly shard: number };
 
 export interface LoopStartupComponents extends AgreementComponents {
-  readonly background: BackgroundExchange;
+  readonly engine: Engine;
   readonly status: LoopStatusBoard;
-  readonly checkpoints: LoopCheckpointer | null;
-  /** Restores the checkpoint, if there is one, and starts the background exchange. */
-  readonly startReplica: () => Promise<ReplicaInfo>;
+  /** Starts the background exchange. */
+  readonly onStarted: () => void;
 }
 
 export interface LoopStartupInit {
   readonly config: SwarmConfig;
   readonly launch: Launch;
-  readonly join: readonly string[];
+  readonly run: OwnLoopRun;
   readonly state: string | null;
   readonly signal: AbortSignal;
 }
 
 /** Joins the swarm, agrees on the initial weights, catches up, and sets the step count at which the loop begins. */
 export async function startLoop(components: LoopStartupComponents, init: LoopStartupInit): Promise<StartSource> {
-  const { node, clock, background, status, checkpoints, startReplica } = components;
-  const { members, shard, metrics } = node;
+  const { node, engine, status, onStarted } = components;
+  const { members, metrics } = node;
   const { config, launch, state } = init;
   let isLate = false;
   let sourceShard: number | null = null;
-  await startUp(
+  let isRestoring = false;
+  await engine.join(
     {
-      node,
-      clock,
-      checkpoints: {
-        load: async () => {
-          await checkpoints?.load(shard);
-          if (!checkpoints?.isRestoring) metrics.swarm.recordOwn(launch.step);
-        },
-        get isRestoring() {
-          return checkpoints?.isRestoring ?? false;
-        },
-        startReplica,
+      onLoaded: (hasCheckpoint) => {
+        isRestoring = hasCheckpoint;
+        if (!isRestoring) metrics.swarm.recordOwn(launch.step);
       },
-    },
-    {
-      ...init,
-      shard,
+      onStarted,
       onReady: () => {
         isLate = members.live().some(({ status }) => status?.state === 'training' || status?.state === 'finishing');
       },
@@ -65,29 +52,35 @@ export async function startLoop(components: LoopStartupComponents, init: LoopSta
         await claimShard(components, config.peers);
         sourceShard = await agreeOnStart(components, launch, state ?? 'state');
         isLate ||= status.hasMetRunningPeer;
-        if (isLate) node.exchange.catchUp!.onJoinedLate();
+        if (isLate) node.exchange.catchUp.onJoinedLate();
       },
-      absorb: () => background.absorb(),
     },
+    init.signal,
+    { run: init.run },
   );
   // Updates that have arrived may not have been applied yet.
-  await background.absorb();
+  await engine.rounds.absorb();
   const ownStep = metrics.swarm.own;
   // Peers that resume together each go on from their own checkpoint, so that a slow one skips none of its steps.
   if (isLate || (ownStep === 0 && status.hasMetResumingPeer)) {
     metrics.swarm.recordOwn(Math.max(0, ...members.live().map(({ samples }) => samples)));
   }
-  const source = sourceOf(components, { isLate, sourceShard, ownStep });
+  const source = sourceOf(components, { isLate, isRestoring, sourceShard, ownStep });
   warnOfReplacedWeights(components, init, source);
   return source;
 }
 
 function sourceOf(
-  { node, checkpoints }: LoopStartupComponents,
-  { isLate, sourceShard, ownStep }: { isLate: boolean; sourceShard: number | null; ownStep: number },
+  { node }: LoopStartupComponents,
+  {
+    isLate,
+    isRestoring,
+    sourceShard,
+    ownStep,
+  }: { isLate: boolean; isRestoring: boolean; sourceShard: number | null; ownStep: number },
 ): StartSource {
   const step = node.metrics.swarm.own;
-  if (checkpoints?.isRestoring && step === ownStep) return { kind: 'checkpoint' };
+  if (isRestoring && step === ownStep) return { kind: 'checkpoint' };
   if (step > 0 && (isLate || !node.exchange.inbox.taken.isEmpty())) return { kind: 'swarm' };
   return sourceShard === null ? { kind: 'own' } : { kind: 'shard', shard: sourceShard };
 }

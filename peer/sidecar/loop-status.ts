@@ -1,7 +1,8 @@
 import type { LoopStatus } from '../../protocols/status/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { SwarmNode } from '../swarm-node.ts';
+import type { SwarmNode } from '../engine/swarm-node.ts';
 import { BatchSketch } from './batch-sketch.ts';
+import type { StepMonitor } from './step-monitor.ts';
 
 /** The part of the status message that only own loops send, and this peer's reaction to that of the others. */
 export class LoopStatusBoard {
@@ -11,16 +12,18 @@ export class LoopStatusBoard {
   /** Set while this peer finishes together with the others. */
   final: LoopStatus['final'] = null;
   readonly #node: SwarmNode;
+  readonly #monitor: StepMonitor;
   /** The peers that were seen before their first step, each with the step count that it had then. */
   readonly #seenWaiting = new Map<PeerName, number>();
   #hasWarned = false;
 
-  constructor(node: SwarmNode) {
+  constructor(node: SwarmNode, monitor: StepMonitor) {
+    this.#monitor = monitor;
     this.#node = node;
   }
 
   get status(): LoopStatus {
-    return { isDone: this.isDone, sketch: this.sketch.values, final: this.final };
+    return { isDone: this.isDone, sketch: this.sketch.values, final: this.final, stepSize: this.#monitor.stepSize };
   }
 
   /** Whether some live peer was already running when this one met it, and so had not waited for it. */
@@ -57,6 +60,7 @@ export class LoopStatusBoard {
     const { state, samples } = member.status!;
     if (samples === 0 || state === 'joining' || state === 'ready') this.#seenWaiting.set(peer, samples);
     if (theirs.isDone) this.stop();
+    this.#monitor.compareWith(member);
     if (this.#hasWarned || theirs.sketch === null || !this.sketch.matches(theirs.sketch)) return;
     this.#hasWarned = true;
     this.#node.reporter.sameBatches(member);

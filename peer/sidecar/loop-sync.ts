@@ -1,37 +1,35 @@
 import type { LookaheadFactors } from '../../src/compute/simd/simd.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { Clock } from '../../src/support/clock.ts';
-import { firstNotified, Timeout } from '../../src/support/notifier.ts';
-import { contributionFactor } from '../../src/swarm-config.ts';
-import { isUpdateDue } from '../controller/round-barrier.ts';
-import type { RoundPlan } from '../controller/round-plan.ts';
-import type { RoundPlanner } from '../controller/round-planner.ts';
+import type { Engine } from '../engine/engine.ts';
 import type { Member } from '../membership/member.ts';
-import { normalizedContribution, pendingFactors, type StepScaling } from '../replica/step-factors.ts';
+import type { StepScaling } from '../replica/contribution.ts';
+import { contributionOf } from '../replica/contribution.ts';
+import { lookaheadOf } from '../replica/lookahead.ts';
 import type { StepHistory } from '../replica/step-history.ts';
-import type { SwarmNode } from '../swarm-node.ts';
-import type { BackgroundExchange } from './background-exchange.ts';
 import type { FinalAverage } from './final-average.ts';
 import { JumpDetector } from './jump-detector.ts';
 import type { LoopPriority } from './loop-priority.ts';
+import type { LoopProbe } from './loop-probe.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
 import type { LoopWeights } from './loop-weights.ts';
 import { bytesOf } from './region.ts';
-
-/** Larger models never wait for the other peers, so that a sync costs only the copies. */
-const MAX_WAITING_PARAMETERS = 2 ** 22;
+import type { StepMonitor } from './step-monitor.ts';
 
 export interface LoopSyncComponents {
-  readonly node: SwarmNode;
+  readonly engine: Engine;
   readonly clock: Clock;
   readonly weights: LoopWeights;
   /** Null if the model is too large for one. */
   readonly history: StepHistory | null;
-  readonly background: BackgroundExchange;
-  readonly planner: RoundPlanner;
+  readonly monitor: StepMonitor;
+  /** Null if peers trust each other. */
+  readonly probe: LoopProbe | null;
   readonly priority: LoopPriority;
   readonly status: LoopStatusBoard;
   readonly average: FinalAverage;
+  /** Reports the failure of a task that runs in the background. */
+  readonly supervise: (task: Promise<void>) => void;
 }
 
 /** What the loop reports about the steps in a sync. */
@@ -68,8 +66,7 @@ export class LoopSync {
   /** The history that records the step of the current sync, or null if it is not recorded. */
   #history: StepHistory | null = null;
   #lookahead: LookaheadFactors = { residual: 1, steps: 0 };
-  /** The plan of the round that the loop is training. */
-  #round: RoundPlan = { steps: 1, rate: 0, waits: false };
+
   /** The times at which the current or last sync began, and at which the last one ended. */
   #beganMs: number | null = null;
   #endedMs = 0;
@@ -86,8 +83,9 @@ export class LoopSync {
   }
 
   get plan(): SyncPlan {
-    const { steps, waits } = this.#round;
-    return { steps: steps - (this.#components.node.metrics.swarm.own % steps), waits };
+    const { rounds, node } = this.#components.engine;
+    const { localSteps, waits } = rounds.plan;
+    return { steps: localSteps - (node.metrics.swarm.own % localSteps), waits };
   }
 
   /**
@@ -98,10 +96,14 @@ export class LoopSync {
     this.#beginsAtStart = true;
   }
 
-  /** Takes a chunk of the loop's weights, and returns those to train on next. Throws TRAINING_DIVERGED. */
-  exchange(values: Float32Array, offset: number): Float32Array {
-    const { weights } = this.#components;
-    this.#beginChunk(offset, this.#round.steps === 1);
+  /**
+   * Takes a chunk of the loop's weights, and returns those to train on next. Throws TRAINING_DIVERGED.
+   *
+   * @param stepSize See `StepMonitor.beginSync`. It is read with the first chunk.
+   */
+  exchange(values: Float32Array, offset: number, stepSize: number | null): Float32Array {
+    const { weights, engine } = this.#components;
+    this.#beginChunk(offset, engine.rounds.plan.localSteps === 1, stepSize);
     this.#inspect(values, offset);
     this.#history?.record(weights.handedOut(offset, values.length), values, offset, this.#contribution);
     const next = weights.exchange(values, offset, this.#contribution, this.#lookahead);
@@ -110,9 +112,9 @@ export class LoopSync {
   }
 
   /** Takes a chunk of the loop's weights. Throws TRAINING_DIVERGED. */
-  upload(values: Float32Array, offset: number): void {
+  upload(values: Float32Array, offset: number, stepSize: number | null): void {
     const { weights } = this.#components;
-    this.#beginChunk(offset, false);
+    this.#beginChunk(offset, false, stepSize);
     this.#inspect(values, offset);
     weights.takeSteps(values, offset, this.#contribution);
     if (this.#lastSteps !== null) weights.keepLast(values, offset);
@@ -133,14 +135,13 @@ export class LoopSync {
     this.#lastSteps = steps;
   }
 
-  /** Concludes the last upload, and schedules the closing rounds. */
+  /** Concludes the last upload. */
   commitLast(loss: number): void {
-    const { node, background, average } = this.#components;
+    const { node, rounds } = this.#components.engine;
     const hadBaseline = this.#jumps.hasBaseline;
     this.commit({ steps: this.#lastSteps ?? 0, optimizer: this.#optimizer, gradient: [] }, loss);
-    average.withhold();
-    if (!this.#jumps.hasClassifiedFirst) background.addJump({ low: 0, high: this.#parameters });
-    background.close();
+    this.#components.average.withhold();
+    if (this.#hasChanged && !this.#jumps.hasClassifiedFirst) rounds.addJump({ low: 0, high: this.#parameters });
     if (this.#members === 1) return;
     if (this.#lastSteps === 0 && !hadBaseline && this.#jumps.hasBaseline) {
       const problem =
@@ -152,107 +153,98 @@ export class LoopSync {
     }
   }
 
-  /** Records the steps in the weights that were just taken. `loss` is for the progress events. */
-  commit({ steps, optimizer, gradient }: SyncedSteps, loss: number): void {
-    const { node, clock, background, planner, status } = this.#components;
-    const computeMs = this.#computeMs;
+  /**
+   * Records the steps in the weights that were just taken, and returns whether they were discarded. `loss` is for the
+   * progress events. Throws TRAINING_DIVERGED.
+   */
+  commit({ steps, optimizer, gradient }: SyncedSteps, loss: number): boolean {
+    const { engine, status, monitor, probe, supervise } = this.#components;
+    const discarded = monitor.endSync();
     this.#optimizer = optimizer;
-    if (this.#jumps.endSync()) background.addJump({ low: 0, high: this.#parameters });
+    if (this.#jumps.endSync()) engine.rounds.addJump({ low: 0, high: this.#parameters });
     status.endSync(gradient, optimizer === 'adaptive');
-    if (steps === 0) return;
-    planner.recordSteps(computeMs / steps, this.#copyMs);
-    this.#round = planner.plan(this.#parameters <= MAX_WAITING_PARAMETERS);
-    node.metrics.swarm.trained(steps);
-    const round = { frame: null, samples: steps, localSteps: steps, loss, computeMs, codecMs: 0 };
-    node.metrics.counters.round(
-      { ...round, lookahead: `${Number(this.#lookahead.residual.toFixed(1))} x residual` },
-      clock.nowMs(),
-    );
-    background.addSteps(steps, this.#round.rate);
+    if (steps > 0) {
+      const lookahead = `${Number(this.#lookahead.residual.toFixed(1))} x residual`;
+      const times = { computeMs: this.#computeMs, codecMs: 0, pausedMs: this.#copyMs };
+      const round = { samples: steps, localSteps: steps, loss, lookahead, drifts: [], ...(discarded && { discarded }) };
+      supervise(engine.sync({ ...round, ...times }));
+      const conditions = engine.rounds.begin();
+      probe?.onSync(steps, loss, conditions);
+    } else if (discarded !== undefined) engine.node.reporter.discarded(engine.node.shard.number, discarded);
+    return discarded !== undefined;
   }
 
-  /** Waits briefly for the other peers' updates of this round. Peers that are far behind are not waited for. */
-  async waitForPeers(steps: number): Promise<void> {
-    const { node, clock, background, planner, priority } = this.#components;
-    const { members } = node;
-    const step = node.metrics.swarm.own;
-    const isDue = (member: Member) => isUpdateDue(member, step, steps);
-    const startMs = clock.nowMs();
+  /** Waits briefly for the other peers' updates of this round. */
+  async waitForPeers(): Promise<void> {
+    const { engine, priority } = this.#components;
+    const step = engine.node.metrics.swarm.own;
     priority.release();
-    const timeout = new Timeout(clock, steps * planner.stepMs);
-    while (!timeout.hasElapsed && (members.live().some(isDue) || background.hasUnapplied || !background.isIdle)) {
-      await firstNotified([background.changes, members.changes, timeout]);
-    }
-    timeout.cancel();
-    this.#waitedMs = clock.nowMs() - startMs;
+    this.#waitedMs = await engine.rounds.wait();
     this.#setLookahead(({ samples }) => samples !== step);
   }
 
-  #beginChunk(offset: number, isSingleStep: boolean): void {
-    const { node, clock, history, priority } = this.#components;
+  #beginChunk(offset: number, isSingleStep: boolean, stepSize: number | null): void {
+    const { engine, clock, history, priority, monitor } = this.#components;
     priority.extend();
     if (offset > 0) return;
+    const { localSteps, rate = 0, waits } = engine.rounds.plan;
+    const members = engine.node.split.contributing();
     this.#beganMs = clock.nowMs();
     this.#computeMs = this.#beganMs - this.#endedMs;
     this.#waitedMs = 0;
-    const members = node.split.contributing();
     this.#members = members;
-    if (isSingleStep) history?.beginStep(members, this.#round.rate);
+    monitor.beginSync(stepSize);
+    if (isSingleStep) history?.beginStep(members, rate);
     else history?.retract();
     this.#history = isSingleStep ? history : null;
-    this.#contribution = this.#contributionAmong(members);
+    // The first change may turn out to be a jump, so it is averaged.
+    const scaling = this.#jumps.hasBaseline ? this.#optimizer : 'linear';
+    const rule = scaling === 'linear' ? 'mean' : 'sqrt';
+    this.#contribution = contributionOf({ rule, scaling, members, localSteps, waits, history: this.#history });
     this.#setLookahead(() => true);
   }
 
-  /** Sketches the first step, and takes any jumps out of a chunk before the rest is taken as steps. */
+  /** Applies the guard, sketches the first step, and takes any jumps out of a chunk before the rest is taken as steps. */
   #inspect(values: Float32Array, offset: number): void {
-    const { weights, background, status, average } = this.#components;
+    const { weights, engine, status, average, monitor } = this.#components;
     const before = weights.handedOut(offset, values.length);
     const isLast = this.#lastSteps !== null;
     this.#hasChanged ||= Buffer.compare(bytesOf(before), bytesOf(values)) !== 0;
+    monitor.correct(before, values);
     status.sketch.addStep(before, values);
     for (const jump of this.#jumps.jumpsIn(before, values, offset, this.#lastSteps ?? this.plan.steps, isLast)) {
       if (isLast) average.add(jump);
       else {
         weights.takeJump(values.subarray(jump.low - offset, jump.high - offset), jump.low, 1 / this.#members);
-        background.addJump(jump);
+        engine.rounds.addJump(jump);
       }
     }
   }
 
-  #contributionAmong(members: number): number {
-    // The first change may turn out to be a jump.
-    if (this.#optimizer === 'linear' || !this.#jumps.hasBaseline)
-      return contributionFactor('mean', members, this.#round);
-    if (this.#history === null) return contributionFactor('sqrt', members, this.#round);
-    return normalizedContribution(members, this.#history.agreement);
-  }
-
   #endChunk(end: number): void {
-    const { node, clock, priority } = this.#components;
+    const { engine, clock, priority } = this.#components;
     if (end < this.#parameters) return;
     priority.release();
     this.#endedMs = clock.nowMs();
     if (this.#beganMs === null) return;
     this.#copyMs = this.#endedMs - this.#beganMs - this.#waitedMs;
-    node.metrics.counters.blocked(this.#endedMs - this.#beganMs);
+    engine.node.metrics.counters.blocked(this.#endedMs - this.#beganMs);
   }
 
   /** Lets this peer's residual and latest steps stand in for those of the other peers that are training. */
   #setLookahead(isMissing: (member: Member) => boolean): void {
-    const others = this.#components.node.members.live().filter(({ status }) => status?.state === 'training');
+    const { node, rounds } = this.#components.engine;
+    const others = node.members.live().filter(({ status }) => status?.state === 'training');
     const contribution = this.#contribution;
-    const { residual, inFlight, step } = pendingFactors({
-      others: others.length,
-      missing: others.filter(isMissing).length,
-      contribution,
-      labelSkew: 0,
-      history: this.#history,
-    });
+    const { localSteps } = rounds.plan;
+    const peers = { members: others.length + 1, missing: others.filter(isMissing).length };
+    // There is no memory for earlier updates, so the delay counts as one round. Labels are unknown.
+    const conditions = { ...peers, localSteps, contribution, delayRounds: 1, labelSkew: 0 };
+    const { residual, inFlight, step } = lookaheadOf('in-flight', conditions, this.#history);
     // The latest steps are part of the residual already. Those of a long round say less about the next one.
     this.#lookahead = {
       residual,
-      steps: (contribution * (Math.max(0, inFlight - residual) + step)) / this.#round.steps,
+      steps: (contribution * (Math.max(0, inFlight - residual) + step)) / localSteps,
     };
   }
 }

@@ -7,6 +7,7 @@ import {
   takeSteps,
   type WeightParts,
 } from '../../src/compute/simd/simd.ts';
+import { addScaled } from '../../src/compute/vectors.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import { type TensorLayout, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
@@ -123,8 +124,15 @@ export class LoopWeights {
   /** Returns the shared weights, which are the same bits on all peers that have applied the same updates. */
   shared(offset: number, count: number): Float32Array {
     const { sum, unit } = this.#replica;
-    const weights = this.#readStart(offset, count);
+    const weights = this.#readBase(offset, count);
     sharedWeights(weights, sum.values.subarray(offset, offset + count), unit);
+    return weights;
+  }
+
+  /** Returns the initial weights plus a chunk of a `change` that is relative to the shared sum's low words. */
+  startPlus(change: Float32Array, offset: number, count: number): Float32Array {
+    const weights = this.#readBase(offset, count);
+    addScaled(weights, change.subarray(offset, offset + count), 1);
     return weights;
   }
 
@@ -138,7 +146,7 @@ export class LoopWeights {
     const { sum, residual } = this.#replica;
     const end = offset + count;
     return {
-      start: this.#readStart(offset, count),
+      start: this.#readBase(offset, count),
       sum: sum.values.subarray(offset, end),
       residual: residual.subarray(offset, end),
     };
@@ -151,6 +159,13 @@ export class LoopWeights {
       if (precision === 'bfloat16' || precision === 'float16') roundTo(precision, this.#handedOut.subarray(low, high));
     }
     return this.#handedOut.subarray(offset, offset + count);
+  }
+
+  /** Returns the initial weights plus the carries of the shared sum, so that only its low words remain to be added. */
+  #readBase(offset: number, count: number): Float32Array {
+    const chunk = this.#readStart(offset, count);
+    this.#replica.sum.carries!.addTo(chunk, offset, this.#replica.unit);
+    return chunk;
   }
 
   #readStart(offset: number, count: number): Float32Array {

@@ -2,8 +2,7 @@ import { join } from 'node:path';
 import * as z from 'zod';
 import { MAX_RUN_NAME_LENGTH } from '../../protocols/tensors/messages.ts';
 import type { Disk } from '../../src/support/disk.ts';
-import { stateError } from '../checkpoint/checkpoint-format.ts';
-import { withStateErrors } from '../checkpoint/state-folder.ts';
+import { stateError, withStateErrors } from '../checkpoint/checkpoint-store.ts';
 
 const FILE = 'run.json';
 /** Enough for the longest name, even if all of it is escaped. */

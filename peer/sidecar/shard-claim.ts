@@ -4,8 +4,8 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
+import type { SwarmNode } from '../engine/swarm-node.ts';
 import type { Member } from '../membership/member.ts';
-import type { SwarmNode } from '../swarm-node.ts';
 
 /** A live member connects to a new peer and sends its status within this time, even if the first dial fails. */
 const DISCOVERY_MS = 8_000;

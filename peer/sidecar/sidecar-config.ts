@@ -1,29 +1,45 @@
 import { MAX_COUNT } from '../../protocols/tuples.ts';
+import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
+import { MurmurError } from '../../src/support/errors.ts';
 import { defaultExchange, isGossip, type SwarmConfig } from '../../src/swarm-config.ts';
+import { MAX_WATCHED } from '../replica/guards/poisoning-detector.ts';
 import type { ModelLayout } from './model-layout.ts';
-import { PARTITION_PARAMETERS } from './round-publisher.ts';
 
+/** A round is sent as one update per partition of at most this size, so that no update takes long to encode. */
+export const PARTITION_PARAMETERS = 2 ** 20;
+/**
+ * The limit on the root mean square of an untrusted peer's update. All peers must agree on it, so it cannot depend on
+ * their optimizers. It allows several steps of Adam at a learning rate of 0.001.
+ */
+const MAX_UNTRUSTED_RMS = 2 ** -10;
 /** The update log may take this many bytes per parameter, which holds a few rounds of a large model. */
 const LOG_BYTES_PER_PARAMETER = 0.375;
 const MIN_LOG_BYTES = 16 * 2 ** 20;
 
 /**
  * Returns the configuration of a sidecar. One sample is one optimizer step, and the loop decides when the run ends.
- * Peers must agree only on the run's name, the trainable tensors and the topology, so a late joiner may expect more peers.
+ * Peers must agree only on the run's name, the trainable tensors, the topology and `untrusted`, so a late joiner may expect more peers.
  */
 export function sidecarConfigOf(
   { trainable, constants }: ModelLayout,
   peers: number,
   name: string | null,
+  untrusted = false,
 ): SwarmConfig {
+  if (untrusted && peers > MAX_WATCHED) {
+    const problem = `supports at most ${MAX_WATCHED} peers, because each peer monitors all others`;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'untrusted', problem, hint: 'use fewer peers' });
+  }
   const exchange = { ...defaultExchange, partitions: Math.ceil(trainable.size / PARTITION_PARAMETERS) };
+  const largestPartition = Math.ceil(trainable.size / exchange.partitions);
+  const maxNorm = (MAX_UNTRUSTED_RMS * Math.sqrt(largestPartition)) / fixedPointUnit(exchange.latticeBits);
   const unused = { seed: null, peers: null, start: null, data: null, training: null };
   const manifest = {
     ...unused,
     murmuration: 'sidecar',
     name,
     model: trainable.tensors.map((tensor) => [tensor.name, tensor.shape]),
-    exchange: { isGossip: isGossip({ peers, exchange }) },
+    exchange: { isGossip: isGossip({ peers, exchange }), ...(untrusted && { untrusted }) },
     evaluation: null,
     target: null,
     limits: null,
@@ -39,7 +55,7 @@ export function sidecarConfigOf(
     target: { metric: 'loss', value: 0, replicaBytes: null },
     targetMargin: 0,
     limits: { samples: MAX_COUNT, seconds: Number.POSITIVE_INFINITY },
-    maxUpdateNorm: null,
+    maxUpdateNorm: untrusted ? maxNorm : null,
     manifest,
   };
 }

@@ -2,41 +2,55 @@ import { createHash } from 'node:crypto';
 import type { Network } from '../../protocols/network.ts';
 import type { Description, Launch, RegionName } from '../../protocols/tensors/messages.ts';
 import { serveTensors } from '../../protocols/tensors/tensor-source.ts';
+import { MAX_RATE, MAX_SPARSE_RATE } from '../../src/codecs/rate-encoder.ts';
 import type { Identity } from '../../src/sum/identity.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import type { Disk } from '../../src/support/disk.ts';
+import { isFailure } from '../../src/support/errors.ts';
 import { linkedAbort, rejectOnAbort } from '../../src/support/linked-abort.ts';
 import type { CreateSpool } from '../../src/support/spool.ts';
 import { peerRandom, type SwarmConfig } from '../../src/swarm-config.ts';
-import { RoundPlanner } from '../controller/round-planner.ts';
+import type { SavedRun } from '../checkpoint/checkpoint.ts';
+import { Engine } from '../engine/engine.ts';
+import { progressIntervalMs, progressOf, reportOf } from '../engine/metrics.ts';
+import type { SwarmNode } from '../engine/swarm-node.ts';
 import type { MemoryUse, OwnLoopRun, PeerEvent, PeerReport } from '../events/events.ts';
+import type { Member } from '../membership/member.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
-import { progressIntervalMs, progressOf, reportOf } from '../metrics.ts';
-import { SwarmNode } from '../swarm-node.ts';
-import { BackgroundExchange } from './background-exchange.ts';
 import { explainMismatch } from './explain-mismatch.ts';
 import { FinalAverage } from './final-average.ts';
-import { LoopCheckpointer } from './loop-checkpointer.ts';
-import { LoopCompletion, type Outcome } from './loop-completion.ts';
+import type { Outcome } from './final-model.ts';
+import { FinalModel } from './final-model.ts';
 import { LoopPriority } from './loop-priority.ts';
+import { LoopProbe } from './loop-probe.ts';
 import { type StartSource, startLoop } from './loop-startup.ts';
+import { LoopState } from './loop-state.ts';
 import { LoopStatusBoard } from './loop-status.ts';
+import type { SyncedSteps } from './loop-sync.ts';
 import { LoopSync } from './loop-sync.ts';
 import { LoopWeights } from './loop-weights.ts';
 import type { ModelLayout, ModelTensor } from './model-layout.ts';
-import { RoundPublisher } from './round-publisher.ts';
-import { SendAllowance } from './send-allowance.ts';
 import { SharedTensors } from './shared-tensors.ts';
+import { warnOfConstants } from './start-agreement.ts';
+import { StepMonitor } from './step-monitor.ts';
 import { StreamedReplica } from './streamed-replica.ts';
 
-const CHECKPOINT_CHECK_MS = 1_000;
+/** Larger models never wait for the other peers, so that a sync costs only the copies. */
+const MAX_WAITING_PARAMETERS = 2 ** 22;
+const CHECKPOINT_POLL_MS = 1_000;
+/** The fingerprint is checked at this interval, plus a time per parameter that keeps its cost near 1%. */
+const CHECK_MS = 30_000;
+const CHECK_MS_PER_PARAMETER = 2e-4;
 
 export interface SidecarComponents {
   readonly network: Network;
   readonly clock: Clock;
-  readonly disk: Disk;
+  /** Required for a state folder. */
+  readonly disk?: Disk;
   readonly createSpool: CreateSpool;
+  /** Lets pending I/O and timers run. */
+  readonly yieldToIo: () => Promise<void>;
   readonly memory?: () => MemoryUse;
 }
 
@@ -81,7 +95,7 @@ export interface SidecarResult {
 }
 
 /**
- * A peer that serves a user's own training loop. The loop drives it: it uploads its initial tensors, calls `join`, syncs
+ * The engine's client for a user's own training loop. The loop drives it: it uploads its initial tensors, calls `join`, syncs
  * every few steps, and ends with `finish` or `leave`. In between, the sidecar exchanges updates on its own.
  */
 export class Sidecar {
@@ -89,13 +103,16 @@ export class Sidecar {
   readonly weights: LoopWeights;
   readonly sync: LoopSync;
   readonly status: LoopStatusBoard;
+  /** Null if peers trust each other. */
+  readonly probe: LoopProbe | null;
   readonly #components: SidecarComponents;
   readonly #init: SidecarInit;
+  readonly #engine: Engine;
   readonly #node: SwarmNode;
   readonly #replica: StreamedReplica;
-  readonly #background: BackgroundExchange;
-  readonly #completion: LoopCompletion;
-  readonly #checkpoints: LoopCheckpointer | null;
+  readonly #monitor: StepMonitor;
+  readonly #average: FinalAverage;
+  readonly #state: LoopState | null;
   /** Aborts with the first error of a background task. */
   readonly #failure = new AbortController();
   readonly #stop = new AbortController();
@@ -104,58 +121,76 @@ export class Sidecar {
 
   /** Registers protocol handlers on the network. Nothing starts until `join` is called. */
   constructor(components: SidecarComponents, init: SidecarInit) {
-    const { network, clock, createSpool } = components;
-    const { config, model, identity, budget, logBytes, state, launch } = init;
+    const { network, clock, createSpool, yieldToIo } = components;
+    const { config, model, identity, budget, launch, framework } = init;
     const parameters = config.layout.size;
-    const priority = new LoopPriority(clock);
+    const isTrusted = config.maxUpdateNorm === null;
+    const priority = new LoopPriority(clock, yieldToIo);
     const { pause } = priority;
-    const replica = new StreamedReplica({ clock, createSpool, pause }, config, identity.origin);
-    const node = new SwarmNode(
-      { ...components, replica, reader: replica, allocate: createSpool, pause: priority.afterSync },
+    const tensors = new SharedTensors(model, createSpool);
+    const state =
+      init.state === null
+        ? null
+        : new LoopState({ disk: components.disk!, createSpool, tensors, pause }, init.state, launch.name);
+    const restoreTensors = async (run: SavedRun) => warnOfConstants(this.#node, await state!.restoreTensors(run));
+    const random = peerRandom(config.seed, init.shard.known ?? 0).fork('selection');
+    const replica = new StreamedReplica(
+      { clock, createSpool, pause, restoreTensors },
+      { config, origin: identity.origin, random, framework },
+    );
+    const describe = () => this.#describe();
+    const engine = new Engine(
+      {
+        ...components,
+        replica,
+        reader: replica,
+        allocate: createSpool,
+        pause: priority.afterSync,
+        yieldThread: pause,
+        checkpoints: state ?? undefined,
+      },
       {
         ...init,
-        strategy: { isShared: true, isAdaptive: true },
-        statePlace: state ?? undefined,
-        progress: () => ({ confirmedAtSamples: null, isStopped: this.#completion.isStopped, loop: this.status.status }),
+        run: {
+          describe: () => ({ kind: 'loop', description: describe() }),
+          requireSame: (saved) => void state!.requireSameModel(saved),
+        },
+        planning: {
+          pinned: null,
+          partitions: config.exchange.partitions,
+          maxRate: isTrusted ? MAX_RATE : MAX_SPARSE_RATE,
+          budget,
+          isCodingBlocking: false,
+          mayWait: parameters <= MAX_WAITING_PARAMETERS,
+        },
+        status: () => ({ confirmedAtSamples: null, loop: this.status.status }),
         explainMismatch: (peer) => explainMismatch(components, peer, { name: launch.name, layout: config.layout }),
         onStatus: (from) => this.status.check(from),
       },
     );
-    const tensors = new SharedTensors(model, createSpool);
-    const status = new LoopStatusBoard(node);
-    const { members, split, reporter, exchange, metrics } = node;
-    const planner = new RoundPlanner(
-      { clock, members, split, reporter, source: exchange.source, delays: metrics.delays },
-      { parameters, budget, logBytes, isCodingBlocking: false },
-    );
-    const random = peerRandom(config.seed, init.shard.known ?? 0).fork('selection');
-    const publisher = new RoundPublisher({ node, clock, replica: replica.replica }, config, random);
-    const allowance = new SendAllowance(clock, { budget, logBytes });
-    const checkpoint = async () => this.#checkpoints?.save(false);
-    const background = new BackgroundExchange(
-      { node, clock, replica, publisher, planner, allowance, pause, checkpoint },
-      config,
-    );
-    const weights = new LoopWeights(model.trainable, replica.replica, () => tensors.regions.start!);
-    const average = new FinalAverage({ node, clock, weights, background }, parameters);
-    const describe = () => this.#describe();
+    const { node, rounds } = engine;
+    const weights = new LoopWeights(model.trainable, replica.core.replica, () => tensors.regions.start!);
+    const monitor = new StepMonitor(node, replica.core.replica);
+    const status = new LoopStatusBoard(node, monitor);
+    const average = new FinalAverage({ node, clock, weights, rounds }, parameters);
+    const probe = isTrusted ? null : new LoopProbe(replica, (harmful) => node.exchange.expulsions!.accuse(harmful));
+    const supervise = (task: Promise<void>) => this.#supervise(task);
     this.#components = components;
     this.#init = init;
+    this.#engine = engine;
     this.#node = node;
     this.#replica = replica;
-    this.#background = background;
+    this.#monitor = monitor;
+    this.#average = average;
+    this.#state = state;
     this.tensors = tensors;
     this.weights = weights;
     this.status = status;
+    this.probe = probe;
     this.sync = new LoopSync(
-      { node, clock, weights, history: replica.history, background, planner, priority, status, average },
+      { engine, clock, weights, history: replica.core.history, monitor, probe, priority, status, average, supervise },
       config.layout,
     );
-    this.#completion = new LoopCompletion({ ...components, node, tensors, background, status, average }, config.peers);
-    this.#checkpoints =
-      state === null
-        ? null
-        : new LoopCheckpointer({ ...components, node, replica, tensors, describe, pause }, state, launch.name);
     const contentOf = (name: RegionName, digest: string) =>
       tensors.regions[name]?.digest === digest ? tensors.regions[name].content : null;
     serveTensors(
@@ -177,10 +212,6 @@ export class Sidecar {
     return { step: this.step, localSteps, blockedMs, bytesSent, peersInReach: members.contributing() };
   }
 
-  get loss(): number {
-    return this.#scores.loss ?? 0;
-  }
-
   /** Throws the error of a background task, if one has failed. */
   check(): void {
     this.#failure.signal.throwIfAborted();
@@ -191,23 +222,37 @@ export class Sidecar {
    * CONFIG_INVALID, TENSORS_DIFFER, MANIFEST_MISMATCH or STATE_UNUSABLE.
    */
   async join(): Promise<StartSource> {
-    const { config, run } = this.#init;
+    const { config } = this.#init;
+    const engine = this.#engine;
     const node = this.#node;
-    const checkpoints = this.#checkpoints;
-    const parts = { node, checkpoints, tensors: this.tensors, status: this.status, background: this.#background };
-    await node.listen({ run });
-    const source = await this.#guarded(
-      startLoop(
-        { ...this.#components, ...parts, startReplica: () => this.#startReplica() },
-        { ...this.#init, signal: this.#stop.signal },
-      ),
-    );
+    const onStarted = () => this.#supervise(node.unlessDuplicate(engine.rounds.run()));
+    const parts = { ...this.#components, engine, node, tensors: this.tensors, status: this.status, onStarted };
+    const source = await this.#guarded(startLoop(parts, { ...this.#init, signal: this.#stop.signal }));
     node.tasks.every(progressIntervalMs(config.peers), () => {
       node.reporter.emit({ type: 'progress', progress: progressOf(node.metrics, this.#scores) });
     });
-    if (checkpoints !== null) this.#keepCheckpoints(checkpoints);
+    node.tasks.every(CHECK_MS + CHECK_MS_PER_PARAMETER * config.layout.size, () => {
+      this.#supervise(this.#replica.check().then((check) => engine.heal(check)));
+    });
+    // A loop may pause, or wait in `finish`, for much longer than the interval between checkpoints.
+    node.tasks.every(CHECKPOINT_POLL_MS, () => {
+      if (!this.#failure.signal.aborted) this.#supervise(engine.checkpoints.saveIfDue());
+    });
+    if (this.#state?.isFinished) {
+      const problem = `${this.#init.state} holds a finished run, whose weights and step count replace those of the script`;
+      node.reporter.warn('RUN_FINISHED', `${problem}; to start a new run, use an empty state folder`);
+    }
+    this.#monitor.isLate = source.kind === 'swarm';
     if (source.kind === 'own' || source.kind === 'shard') this.sync.beginAtStart();
     return source;
+  }
+
+  /** Concludes a sync after its chunks, and returns whether its steps were discarded. Throws TRAINING_DIVERGED. */
+  async commit(synced: SyncedSteps, waits: boolean): Promise<boolean> {
+    if (this.#state !== null) this.#state.isFinished = false;
+    const isDiscarded = this.sync.commit(synced, this.#scores.loss ?? 0);
+    if (waits) await this.sync.waitForPeers();
+    return isDiscarded;
   }
 
   /** Emits a `logged` event. `steps` is the number of steps since the last sync. */
@@ -244,16 +289,13 @@ export class Sidecar {
    * `timeoutMs`, it leaves instead.
    */
   async finish(timeoutMs: number | null): Promise<SidecarResult> {
-    const { network, clock } = this.#components;
-    const digests = this.tensors.finalDigests(network.self, this.#init.broadcastsBuffers);
+    const { clock } = this.#components;
     const wait = linkedAbort(this.#stop.signal);
     const cancel = timeoutMs === null ? null : clock.after(timeoutMs, () => wait.abort());
-    this.sync.commitLast(this.loss);
+    this.sync.commitLast(this.#scores.loss ?? 0);
     let outcome: Outcome;
     try {
-      outcome = await this.#guarded(
-        Promise.race([this.#completion.finish(digests, wait.signal), rejectOnAbort(wait.signal)]),
-      );
+      outcome = await this.#guarded(Promise.race([this.#finishTogether(wait.signal), rejectOnAbort(wait.signal)]));
     } catch (error) {
       if (error !== wait.signal.reason || this.#stop.signal.aborted) throw error;
       const problem = 'timed out waiting for the other peers to finish, so this peer leaves with its own replica';
@@ -267,49 +309,51 @@ export class Sidecar {
 
   /** Leaves while the other peers keep training. */
   async leave(): Promise<SidecarResult> {
-    return this.#report(await this.#guarded(this.#completion.leave()));
+    this.status.final = null;
+    await this.probe?.cancel();
+    // After a divergence, the shared sum is still good, and worth a last checkpoint.
+    const hasDiverged = isFailure(this.#failure.signal.reason, 'TRAINING_DIVERGED');
+    if (hasDiverged) this.#replica.core.discardResidual();
+    const leaving = this.#engine.leave('asked', false);
+    const completeness = await (hasDiverged ? leaving : this.#guarded(leaving));
+    return this.#report({ ...completeness, model: 'own', isMain: this.#node.shard.number === 0 });
   }
 
   /** Stops all tasks and closes all connections. */
   async stop(): Promise<void> {
     this.#stop.abort();
-    this.#background.stop();
-    try {
-      await this.#node.stop();
-    } finally {
-      await this.#components.network.stop();
-    }
+    await this.probe?.cancel();
+    await this.#engine.stop();
   }
 
-  async #startReplica() {
-    await this.#replica.exclusively(async () => this.#checkpoints?.restore());
-    this.#supervise(this.#node.unlessDuplicate(this.#background.run()));
-    const vector = [...this.#replica.replica.sum.vector.entries()];
-    return { backend: this.#init.framework, shardSamples: 0, testSamples: 0, dataDigest: null, vector };
-  }
-
-  #keepCheckpoints(checkpoints: LoopCheckpointer): void {
-    const { tasks, reporter } = this.#node;
-    if (checkpoints.wasFinished) {
-      const problem = `${this.#init.state} holds a finished run, whose weights and step count replace those of the script`;
-      reporter.warn('RUN_FINISHED', `${problem}; to start a new run, use an empty state folder`);
-    }
-    tasks.every(CHECKPOINT_CHECK_MS, () => {
-      if (!this.#failure.signal.aborted) this.#supervise(checkpoints.saveIfDue());
-    });
+  async #finishTogether(signal: AbortSignal): Promise<Outcome> {
+    const { config, broadcastsBuffers } = this.#init;
+    const { tensors } = this;
+    const node = this.#node;
+    const average = this.#average;
+    const digests = tensors.finalDigests(this.#components.network.self, broadcastsBuffers);
+    let companions: readonly Member[] = [];
+    this.status.final = { ...digests, averages: average.isPending };
+    const afterTraining = async () => {
+      if (average.isPending) await average.takeTurn(config.peers, signal);
+      companions = node.members.live();
+    };
+    const completeness = await this.#engine.finish({ reason: 'done', signal, afterTraining });
+    return new FinalModel({ ...this.#components, node, tensors }, config.peers).agree(
+      digests,
+      companions,
+      completeness,
+    );
   }
 
   /** Announces the departure, writes the last checkpoint, and emits the final report. */
   async #report({ isMain, ...outcome }: Outcome): Promise<SidecarResult> {
     const { metrics, reporter } = this.#node;
     this.#node.leave();
-    const sumState = await this.#replica.exclusively(() => this.#replica.sumState());
-    if (sumState.fingerprintHolds) await this.#checkpoints?.save(outcome.model !== 'own');
-    else
-      reporter.warn(
-        'REPLICA_DRIFTED',
-        'the shared weights are corrupt: their fingerprint does not match the applied updates',
-      );
+    const sumState = await this.#replica.check();
+    if (this.#state !== null && outcome.model !== 'own') this.#state.isFinished = true;
+    if (sumState.fingerprintHolds) await this.#engine.checkpoints.saveNow();
+    else this.#engine.heal(sumState);
     // The shared sum holds only the change, so the model's fingerprint also covers the initial weights.
     const model = createHash('sha256').update(this.tensors.regions.start!.digest).update(sumState.fingerprint);
     const fingerprint = model.digest('hex').slice(0, sumState.fingerprint.length);

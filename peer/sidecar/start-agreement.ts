@@ -4,10 +4,10 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import { type Clock, sleep } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import type { CreateSpool } from '../../src/support/spool.ts';
-import { stateError } from '../checkpoint/checkpoint-format.ts';
+import { stateError } from '../checkpoint/checkpoint-store.ts';
+import type { SwarmNode } from '../engine/swarm-node.ts';
 import { startupTimeoutMs } from '../membership/bootstrap.ts';
 import type { Member } from '../membership/member.ts';
-import type { SwarmNode } from '../swarm-node.ts';
 import { remoteHolder, type SharedTensors } from './shared-tensors.ts';
 
 const RETRY_MS = 200;

@@ -1,23 +1,37 @@
-import { BlockSnapshotReader, encodeBlockSnapshot } from '../../protocols/snapshot/block-snapshot.ts';
-import { invalidSnapshot } from '../../protocols/snapshot/byte-planes.ts';
 import type { EncodedSnapshot } from '../../protocols/snapshot/recent-snapshots.ts';
-import { type DecodedUpdate, FrameReader, type UpdateReader } from '../../protocols/updates/update-reader.ts';
-import type { Delta } from '../../src/sum/delta.ts';
-import { addFingerprints, formatFingerprint, LinearHash, zeroFingerprint } from '../../src/sum/fingerprint.ts';
-import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
+import type { DecodedUpdate, UpdateReader } from '../../protocols/updates/update-reader.ts';
+import { FrameReader } from '../../protocols/updates/update-reader.ts';
+import { partitionRange } from '../../src/sum/delta.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
-import { VersionVector } from '../../src/sum/version-vector.ts';
 import type { Clock } from '../../src/support/clock.ts';
+import { Mutex } from '../../src/support/mutex.ts';
+import type { Random } from '../../src/support/random.ts';
+import type { SlicedTask } from '../../src/support/sliced-task.ts';
+import { runInSlices } from '../../src/support/sliced-task.ts';
 import type { CreateSpool, ReadableBytes } from '../../src/support/spool.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
-import type { Adoption, ArrivedFrame, Drift, SumState } from '../replica/hosts/replica-host.ts';
-import { applyFrames } from '../replica/publishing/update-frames.ts';
-import { Replica } from '../replica/replica.ts';
-import { StepHistory } from '../replica/step-history.ts';
+import type { CheckpointHead, SavedRun } from '../checkpoint/checkpoint.ts';
+import { NO_PROGRESS } from '../checkpoint/checkpoint.ts';
+import { openCheckpoint } from '../checkpoint/checkpoint-format.ts';
+import type { EncodedCheckpoint } from '../checkpoint/checkpoint-store.ts';
+import { PartitionPublisher } from '../replica/publishing/partition-publisher.ts';
+import type { Publisher } from '../replica/publishing/publisher.ts';
+import { atPlannedRate } from '../replica/publishing/rate-codec.ts';
+import { HostEntries } from '../replica/publishing/residual-entries.ts';
+import { ReplicaCore } from '../replica/replica-core.ts';
+import type {
+  Adoption,
+  ArrivedFrame,
+  Drift,
+  PublishedUpdate,
+  ReplicaHost,
+  ReplicaInfo,
+  RoundConditions,
+  SumCheck,
+} from '../replica/replica-host.ts';
 import { RegionWriter } from './region.ts';
+import { isClipped, requireRoom } from './weight-range.ts';
 
-/** Number of entries that are hashed between two pauses. */
-const HASHED_AT_ONCE = 2 ** 20;
 /** Number of decoded updates that are kept between their validation in the inbox and their application. */
 const KEPT_UPDATES = 4;
 /** A step history takes 4 bytes per parameter and lengthens each sync, so larger models do without one. */
@@ -28,40 +42,54 @@ export interface StreamedReplicaComponents {
   readonly createSpool: CreateSpool;
   /** Lets the network and the user's loop run. Long operations call it every few milliseconds. */
   readonly pause: () => Promise<void>;
+  /** Restores the tensors that are stored next to a checkpoint. */
+  readonly restoreTensors: (run: SavedRun) => Promise<void>;
+}
+
+export interface StreamedReplicaInit {
+  readonly config: SwarmConfig;
+  readonly origin: OriginKey;
+  /** Seeds top-k sampling. */
+  readonly random: Random;
+  /** The name of the loop's framework, for the `ready` event. */
+  readonly framework: string;
 }
 
 /**
- * A replica of any size that lives on the network thread. Every operation works in small steps, and none needs a second
- * copy of the model in memory. The shared sum holds the change since the initial weights.
+ * Hosts a replica of any size on the network thread, by running every operation in small slices. Syncs with the user's
+ * loop do not wait for these operations, because they can use the shared sum in any state.
  */
-export class StreamedReplica implements UpdateReader {
-  readonly replica: Replica;
-  /** Null if the model is too large for one. */
-  readonly history: StepHistory | null;
+export class StreamedReplica implements ReplicaHost, UpdateReader {
+  readonly core: ReplicaCore;
+  /** Held by everything that changes the shared sum or reads all of it. */
+  readonly mutex = new Mutex();
   readonly #components: StreamedReplicaComponents;
-  readonly #hashSeed: number;
+  readonly #init: StreamedReplicaInit;
   readonly #reader: FrameReader;
+  readonly #publisher: Publisher;
   readonly #decoded = new Map<Uint8Array, DecodedUpdate>();
-  #lastTask: Promise<unknown> = Promise.resolve();
 
-  constructor(components: StreamedReplicaComponents, { layout, exchange, seed }: SwarmConfig, origin: OriginKey) {
-    const unit = fixedPointUnit(exchange.latticeBits);
-    const onApplied = (_: OriginKey, delta: Delta) => this.history?.received(delta);
-    this.replica = new Replica(new Int32Array(layout.size), { unit, origin, hashSeed: seed, onApplied });
-    this.history = layout.size <= MAX_HISTORY_PARAMETERS ? new StepHistory(this.replica) : null;
+  constructor(components: StreamedReplicaComponents, init: StreamedReplicaInit) {
+    const { config, origin, random } = init;
+    const hasHistory = config.layout.size <= MAX_HISTORY_PARAMETERS;
+    this.core = new ReplicaCore({ config, hasHistory, read: (frame) => this.#decode(frame) }, origin);
+    const { replica } = this.core;
+    const entries = new HostEntries(replica, random, config.exchange);
+    const parts = { config, replica, entries, phase: 0, sinceMs: null, measuresResidual: false };
     this.#components = components;
-    this.#hashSeed = seed;
-    this.#reader = new FrameReader(layout, unit);
+    this.#init = init;
+    this.#reader = new FrameReader(config.layout, replica.unit);
+    this.#publisher = new PartitionPublisher(parts, atPlannedRate(parts));
   }
 
-  /**
-   * Runs `task` once all earlier tasks have ended. Everything that changes the shared sum, or reads all of it, must run
-   * inside such a task. Syncs with the user's loop do not, because they can use the sum in any state.
-   */
-  exclusively<T>(task: () => Promise<T>): Promise<T> {
-    const result = this.#lastTask.then(task);
-    this.#lastTask = result.catch(() => {});
-    return result;
+  async start(file: ReadableBytes | null): Promise<ReplicaInfo> {
+    const { config, framework } = this.#init;
+    if (file !== null) {
+      const checkpoint = openCheckpoint(file, config.layout.size);
+      await this.#components.restoreTensors(checkpoint.head.run);
+      await this.#run(this.core.restore(checkpoint));
+    }
+    return { backend: framework, shardSamples: 0, testSamples: 0, dataDigest: null, vector: this.core.vector };
   }
 
   /** Decodes a frame for the inbox, and keeps the result for `absorb`. */
@@ -72,79 +100,64 @@ export class StreamedReplica implements UpdateReader {
     return update;
   }
 
-  /** Adds updates to the shared sum. */
-  async absorb(arrived: readonly ArrivedFrame[]): Promise<readonly Drift[]> {
-    const drifts: Drift[] = [];
-    for (const [index, frame] of arrived.entries()) {
-      if (index > 0) await this.#components.pause();
-      drifts.push(...applyFrames(this.replica, [frame], (each) => this.#decode(each)));
-    }
-    return drifts;
+  absorb(arrived: readonly ArrivedFrame[]): Promise<readonly Drift[]> {
+    return this.#run(this.core.absorb(arrived));
   }
 
-  /** Writes a snapshot to a spool. This method starts its own exclusive task. */
+  publish({ setting, ownSamples }: RoundConditions, partition: number): Promise<PublishedUpdate> {
+    return this.mutex.run(async () => {
+      const { layout } = this.#init.config;
+      const nowMs = this.#components.clock.nowMs();
+      const moment = { round: 0, partition, setting, mask: null, beganMs: nowMs, nowMs };
+      const publication = await this.#publisher.publication(moment);
+      const isLarge = isClipped(publication.delta);
+      const { replica } = this.core;
+      if (isLarge || replica.sum.carries!.size > 0)
+        requireRoom(replica, layout, partitionRange(partition, setting.partitions, layout.size));
+      const header = { samples: ownSamples, publishedAtMs: this.#components.clock.nowMs(), isTraceable: true };
+      return { frame: this.core.publish(publication, header), isClipped: isLarge };
+    });
+  }
+
+  /** Writes the snapshot to a spool. */
   snapshot(): Promise<EncodedSnapshot> {
-    return this.exclusively(async () => {
-      const snapshot = this.replica.sum.snapshot();
+    return this.mutex.run(async () => {
       const writer = new RegionWriter(this.#components.createSpool());
-      for (const piece of encodeBlockSnapshot(snapshot)) {
+      for (const piece of this.core.snapshot()) {
         writer.append(piece);
         await this.#components.pause();
       }
       const { content, digest } = writer.finish();
-      return { bytes: content, hash: digest, vector: snapshot.vector };
+      return { bytes: content, hash: digest, vector: this.core.vector };
     });
   }
 
-  /** See `ReplicaHost.adopt`. The snapshot is decoded twice: first to validate it, and then into the shared sum. */
-  async adopt({ snapshot, vector, replay, abandoned }: Adoption): Promise<readonly Drift[]> {
-    const { replica } = this;
-    const reader = this.snapshotReader(snapshot);
-    if (!new VersionVector(reader.origins.vector).equals(new VersionVector(vector))) {
-      throw invalidSnapshot('vector', 'differs from the version vector announced before the transfer');
-    }
-    for (const _ of reader.blocks()) await this.#components.pause();
-    await this.loadValues(reader);
-    replica.adopt({ ...reader.origins, values: replica.sum.values });
-    if (abandoned !== null) {
-      replica.abandonOrigin(abandoned.above, this.#deltasOf(abandoned.updates), abandoned.next);
-    }
-    return this.absorb(replay);
+  adopt(adoption: Adoption): Promise<readonly Drift[]> {
+    return this.#run(this.core.adopt(adoption));
   }
 
-  /** Opens a snapshot of this model. Throws MESSAGE_INVALID. */
-  snapshotReader(bytes: ReadableBytes): BlockSnapshotReader {
-    return new BlockSnapshotReader(bytes, { parameters: this.replica.size, hashSeed: this.#hashSeed });
+  async checkpoint(head: CheckpointHead): Promise<EncodedCheckpoint> {
+    return this.#streamCheckpoint(head);
   }
 
-  /** Overwrites the values of the shared sum. The caller must then pass the snapshot's origins to the replica. */
-  async loadValues(reader: BlockSnapshotReader): Promise<void> {
-    for (const { offset, values } of reader.blocks()) {
-      this.replica.sum.values.set(values, offset);
-      await this.#components.pause();
+  check(): Promise<SumCheck> {
+    return this.#run(this.core.check());
+  }
+
+  async *#streamCheckpoint(head: CheckpointHead): AsyncGenerator<Uint8Array> {
+    const release = await this.mutex.acquire();
+    try {
+      for (const piece of this.core.checkpoint(head, { optimizer: [], progress: NO_PROGRESS })) {
+        yield piece;
+        await this.#components.pause();
+      }
+    } finally {
+      release();
     }
   }
 
-  /** Computes the fingerprint of the shared sum, and checks it against the applied updates. */
-  async sumState(): Promise<Omit<SumState, 'values'>> {
-    const { sum } = this.replica;
-    const hash = new LinearHash(this.#hashSeed);
-    let fingerprint = zeroFingerprint;
-    for (let offset = 0; offset < sum.values.length; offset += HASHED_AT_ONCE) {
-      const values = sum.values.subarray(offset, offset + HASHED_AT_ONCE);
-      fingerprint = addFingerprints(fingerprint, hash.ofDelta({ positions: null, offset, values }));
-      await this.#components.pause();
-    }
-    return {
-      vector: [...sum.vector.entries()],
-      fingerprint: formatFingerprint(fingerprint),
-      fingerprintHolds: sum.isConsistent(fingerprint),
-    };
-  }
-
-  /** Decodes the frames one at a time, because all of their deltas together could be larger than the model. */
-  *#deltasOf(frames: readonly ArrivedFrame[]): Generator<Delta> {
-    for (const frame of frames) yield this.#decode(frame).delta;
+  #run<T>(task: SlicedTask<T>): Promise<T> {
+    return this.mutex.run(() => runInSlices(task, this.#components.pause));
   }
 
   #decode({ origin, bytes }: ArrivedFrame): DecodedUpdate {

@@ -1,7 +1,7 @@
-import { encodeAtRate, MAX_SPARSE_RATE } from '../../src/codecs/rate-encoder.ts';
-import type { Strategy } from '../exchange/strategy.ts';
+import type { Strategy } from '../learner/strategy.ts';
+import { PartitionPublisher } from '../replica/publishing/partition-publisher.ts';
+import { atPlannedRate } from '../replica/publishing/rate-codec.ts';
 import { partial } from './partial.ts';
-import { PartitionPublisher } from './partition-publisher.ts';
 
 /**
  * The default strategy. Each peer measures its link and publishes as much as it carries: every entry after every step on
@@ -10,17 +10,9 @@ import { PartitionPublisher } from './partition-publisher.ts';
 export const adaptive: Strategy = {
   isShared: true,
   isAdjustable: true,
-  isAdaptive: true,
   fixed: { control: 'auto', partitions: 1, warmup: [], staleness: 8 },
   lookahead: 'in-flight',
+  hasDenseCodec: true,
   settings: partial.settings,
-  createPublisher: (components) => {
-    const { config, replica, entries } = components;
-    return new PartitionPublisher(components, ({ range, rate = MAX_SPARSE_RATE, mask }) => {
-      const context = { layout: config.layout, range, unit: replica.unit };
-      // Top-k selection skips pruned weights, but a dense update would not.
-      const usable = mask === null ? rate : Math.min(rate, MAX_SPARSE_RATE);
-      return encodeAtRate(replica.residual, usable, context, (slice, wanted) => entries.topK(slice, wanted, mask));
-    });
-  },
+  createPublisher: (components) => new PartitionPublisher(components, atPlannedRate(components)),
 };

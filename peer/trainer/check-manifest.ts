@@ -37,7 +37,7 @@ export function requireKnownParts({
   if (!exchange.untrusted) return;
   const field = 'exchange.untrusted';
   if (!isAdjustable) {
-    const hint = 'set exchange.strategy to partial or trellis';
+    const hint = 'set exchange.strategy to adaptive, partial or trellis';
     const problem = `is not supported by the ${exchange.strategy} strategy`;
     throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
   }

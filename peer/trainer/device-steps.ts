@@ -1,7 +1,7 @@
 import type { DeviceLearner } from '../../src/compute/device-learner.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import type { Random } from '../../src/support/random.ts';
-import type { DeviceResidual } from '../replica/learner.ts';
+import type { DeviceResidual } from '../learner/learner.ts';
 import type { HostEntries, ResidualEntries } from '../replica/publishing/residual-entries.ts';
 import { DeviceEntries, floatsOf } from './device-entries.ts';
 import { LocalSteps, type LocalStepsComponents, type LocalStepsInit } from './local-steps.ts';

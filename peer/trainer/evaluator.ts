@@ -1,7 +1,7 @@
 import type { Minibatch } from '../../src/data/dataset.ts';
 import { type EvaluationSamples, pickSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { type Goal, reaches, type Scores } from '../../src/tasks/metrics.ts';
-import type { EvaluationScope } from '../replica/learner.ts';
+import type { EvaluationScope } from '../learner/learner.ts';
 import type { SharedModel } from './shared-model.ts';
 
 /** Number of hard samples to keep per misclassified sample. */

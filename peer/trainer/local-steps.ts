@@ -6,7 +6,8 @@ import type { Minibatches } from '../../src/data/sampling/minibatches.ts';
 import type { Optimizer } from '../../src/optimizers/optimizer.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { MovingAverage } from '../../src/support/moving-average.ts';
-import { type Lookahead, writeLocalWeights } from '../replica/lookahead.ts';
+import type { LookaheadBuffer } from '../learner/lookahead-buffer.ts';
+import { writeLocalWeights } from '../learner/lookahead-buffer.ts';
 import type { Replica } from '../replica/replica.ts';
 
 export interface LocalStepsComponents {
@@ -15,7 +16,7 @@ export interface LocalStepsComponents {
   readonly replica: Replica;
   readonly compressor: ModelCompressor;
   readonly optimizer: Optimizer;
-  readonly lookahead: Lookahead;
+  readonly lookahead: LookaheadBuffer;
 }
 
 export interface LocalStepsInit {

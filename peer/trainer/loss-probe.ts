@@ -4,7 +4,7 @@ import { Minibatches, type Source } from '../../src/data/sampling/minibatches.ts
 import type { Manifest } from '../../src/manifest.ts';
 import type { Random } from '../../src/support/random.ts';
 import { peerRandom } from '../../src/swarm-config.ts';
-import type { BatchLosses, LossProbe } from '../replica/learner.ts';
+import type { BatchLosses, LossProbe } from '../replica/guards/loss-probe.ts';
 import { sampleRandom } from './peer-shard.ts';
 import type { SharedModel } from './shared-model.ts';
 

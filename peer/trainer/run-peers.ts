@@ -14,13 +14,13 @@ import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 import { StateFolder } from '../checkpoint/state-folder.ts';
-import { uploadBudgetOf } from '../controller/create-control.ts';
 import type { MemoryUse, PeerEvent } from '../events/events.ts';
+import { Peer } from '../learner/peer.ts';
+import { uploadBudgetOf } from '../learner/strategy.ts';
 import { dataCacheFolder } from '../machine/cache-folder.ts';
 import { memoryOfProcess } from '../machine/process-memory.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../machine/tensorflow-home.ts';
 import { OwnShard } from '../membership/shard-assignment.ts';
-import { Peer } from '../peer.ts';
 import { strategyOf } from '../strategies.ts';
 import { readRunFile } from './run-files.ts';
 import { swarmConfigOf } from './swarm-config-of.ts';
@@ -175,7 +175,17 @@ async function runPeer(
       ...(memory && { memory }),
       ...(state && { checkpoints: state.checkpoints }),
     },
-    { config: swarmConfigOf(manifest), shard, identity, join, emit, signal, logBytes, checkpointSeconds },
+    {
+      config: swarmConfigOf(manifest),
+      strategy: strategyOf(manifest.exchange),
+      shard,
+      identity,
+      join,
+      emit,
+      signal,
+      logBytes,
+      checkpointSeconds,
+    },
   );
   await peer.run();
 }

@@ -11,17 +11,12 @@ import { optimizerOf } from '../../src/optimizers/optimizers.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import type {
-  EvaluationScope,
-  Learner,
-  LearnerInfo,
-  LearnerScores,
-  LocalRound,
-  LossProbe,
-} from '../replica/learner.ts';
-import type { LocalWeights } from '../replica/local-weights.ts';
-import { RoundRunner, type RoundRunnerInit, type RunnerEnvironment } from '../replica/round-runner.ts';
-import type { StepScaling } from '../replica/step-factors.ts';
+import type { EvaluationScope, Learner, LearnerScores, LocalRound } from '../learner/learner.ts';
+import type { LocalWeights } from '../learner/local-weights.ts';
+import { RoundRunner, type RoundRunnerInit, type RunnerEnvironment } from '../learner/round-runner.ts';
+import type { StepScaling } from '../replica/contribution.ts';
+import type { LossProbe } from '../replica/guards/loss-probe.ts';
+import type { LearnerInfo } from '../replica/replica-host.ts';
 import { strategyOf } from '../strategies.ts';
 import { DeviceSteps } from './device-steps.ts';
 import { Evaluator } from './evaluator.ts';
@@ -104,10 +99,10 @@ class Trainer implements Learner {
     const optimizer = optimizerOf(training).create(model.layout, training);
     const minibatches = new Minibatches(dataset, indices, training.batchSize, sampleRandom(seed, shard));
     const stepParts = { model, replica, lookahead, compressor, optimizer, minibatches };
-    // Pruning, the poisoning detector and the adaptive strategy work on the residual in host memory.
+    // Pruning, the poisoning detector and the default lookahead work on the residual in host memory.
     const { untrusted } = manifest.exchange;
     const isOnDevice =
-      parts.isOnDevice && !compresses(budget) && !untrusted && !strategyOf(manifest.exchange).isAdaptive;
+      parts.isOnDevice && !compresses(budget) && !untrusted && strategyOf(manifest.exchange).lookahead !== 'in-flight';
     const deviceLearner = isOnDevice ? model.deviceLearner(manifest) : null;
 
     this.info = describe(parts, manifest, shard, indices.length);

@@ -1,5 +1,4 @@
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
-import { MAX_FIXED_POINT_VALUE } from '../../src/sum/fixed-point.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 
 const BYTES_PER_ENTRY = 4;
@@ -41,11 +40,7 @@ export function decompress(body: Uint8Array, start: Int32Array): Int32Array {
   for (let i = 0; i < size; i++) {
     const low = planes[i]! | (planes[size + i]! << 8);
     const zigzag = low | (planes[2 * size + i]! << 16) | (planes[3 * size + i]! << 24);
-    const value = (start[i]! + ((zigzag >>> 1) ^ -(zigzag & 1))) | 0;
-    if (value > MAX_FIXED_POINT_VALUE || value < -MAX_FIXED_POINT_VALUE) {
-      throw invalidSnapshot('values', 'a weight is out of range');
-    }
-    values[i] = value;
+    values[i] = start[i]! + ((zigzag >>> 1) ^ -(zigzag & 1));
   }
   return values;
 }

@@ -1,9 +1,6 @@
 /** The snapshot transfer protocol (see README.md). The receiver opens one stream per attempt. */
 export const SNAPSHOT_PROTOCOL = '/murmuration/replica/1';
 
-/** Version of the snapshot format, stored as the first field of the header. */
-export const SNAPSHOT_VERSION = 1;
-
 /**
  * Maximum number of origins in a snapshot: 4,096 peers with 16 origins each, which is also the longest list that a
  * message allows.

@@ -29,6 +29,8 @@ export interface LoopStatus {
   readonly sketch: readonly number[] | null;
   /** Null unless the peer is finishing together with the others, or has done so. See also `FinalAverage`. */
   readonly final: (FinalDigests & { readonly averages: boolean }) | null;
+  /** The recent peak size of the optimizer steps, relative to the weights. Null if it is not known. */
+  readonly stepSize: number | null;
 }
 
 /** The status message that each peer broadcasts about itself. */
@@ -72,13 +74,15 @@ const loopField = z
     hexField(8).nullable(),
     hexField(8).nullable(),
     z.int().min(0).max(1),
+    z.number().positive().nullable(),
   ])
-  .transform(([done, sketch, start, changed, averages]): LoopStatus => {
+  .transform(([done, sketch, start, changed, averages, stepSize]): LoopStatus => {
     const floats = sketch === null ? null : new Float32Array(Uint8Array.from(Buffer.from(sketch, 'hex')).buffer);
     return {
       isDone: done === 1,
       sketch: floats && [...floats],
       final: start === null ? null : { start, changed, averages: averages === 1 },
+      stepSize,
     };
   });
 const schema = z.tuple([
@@ -130,10 +134,10 @@ export function encodeStatus(status: Status): Uint8Array {
   ]);
 }
 
-function encodeLoop({ isDone, sketch, final }: LoopStatus): unknown[] {
+function encodeLoop({ isDone, sketch, final, stepSize }: LoopStatus): unknown[] {
   const floats = sketch && Buffer.from(Float32Array.from(sketch).buffer);
   const { start = null, changed = null, averages = false } = final ?? {};
-  return [Number(isDone), floats, bytesOfHex(start), bytesOfHex(changed), Number(averages)];
+  return [Number(isDone), floats, bytesOfHex(start), bytesOfHex(changed), Number(averages), stepSize];
 }
 
 function bytesOfHex(hex: string | null): Uint8Array | null {

@@ -29,6 +29,7 @@ export const loopOptionsSchema = z
     state: path,
     budget: z.number().min(MIN_BUDGET_BYTES_PER_SECOND),
     events: path,
+    untrusted: z.boolean(),
     metrics: z.int().min(0).max(65_535),
   })
   .partial();

@@ -1,21 +1,29 @@
 import * as z from 'zod';
 import { MAX_LOGGED_NAME_LENGTH, MAX_LOGGED_NAMES } from '../../peer/events/events.ts';
+import type { ProbeRequest } from '../../peer/sidecar/loop-probe.ts';
 import type { SyncPlan } from '../../peer/sidecar/loop-sync.ts';
 import { CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
 import { tensorsSchema } from '../../peer/sidecar/model-layout.ts';
 import { MAX_RUN_NAME_LENGTH, MAX_TENSORS } from '../../protocols/tensors/messages.ts';
+import { check } from '../../scenarios/check.ts';
 import type { Failure } from '../../src/support/errors.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 
 /** The version of the protocol between a client and its sidecar. See README.md. */
-export const SIDECAR_PROTOCOL_VERSION = 2;
+export const SIDECAR_PROTOCOL_VERSION = 3;
 /** The number of chunks in the transfer buffer, and thus in flight. */
 export const BUFFER_SLOTS = 4;
 /** The most entries of a gradient that a client may send for the batch sketch. */
 const MAX_GRADIENT_ENTRIES = 4096;
 
+/** The number of minibatches on which a loop tests the updates of untrusted peers. */
+export const PROBE_BATCHES = 16;
+
 const count = z.int().min(0);
 const chunk = { slot: count.max(BUFFER_SLOTS - 1), offset: count, count: count.max(CHUNK_VALUES) };
+
+/** The largest optimizer step since the last sync, if the client can measure it. See `relativeStep`. */
+const stepSize = z.number().min(0).nullable().optional();
 
 export const requestSchema = z.discriminatedUnion('op', [
   z.strictObject({
@@ -30,13 +38,18 @@ export const requestSchema = z.discriminatedUnion('op', [
     options: loopOptionsSchema,
     tensors: tensorsSchema,
   }),
-  z.strictObject({ op: z.literal('upload'), region: z.enum(['start', 'constants', 'weights', 'buffers']), ...chunk }),
+  z.strictObject({
+    op: z.literal('upload'),
+    region: z.enum(['start', 'constants', 'weights', 'buffers']),
+    ...chunk,
+    stepSize,
+  }),
   z.strictObject({
     op: z.literal('download'),
-    region: z.enum(['constants', 'weights', 'shared', 'buffers']),
+    region: z.enum(['constants', 'weights', 'shared', 'buffers', 'probe', 'current']),
     ...chunk,
   }),
-  z.strictObject({ op: z.literal('exchange'), region: z.literal('weights'), ...chunk }),
+  z.strictObject({ op: z.literal('exchange'), region: z.literal('weights'), ...chunk, stepSize }),
   z.strictObject({ op: z.literal('join') }),
   z.strictObject({
     op: z.literal('sync'),
@@ -52,6 +65,7 @@ export const requestSchema = z.discriminatedUnion('op', [
       .record(z.string().max(MAX_LOGGED_NAME_LENGTH), z.number())
       .refine((values) => Object.keys(values).length <= MAX_LOGGED_NAMES, `at most ${MAX_LOGGED_NAMES} values`),
   }),
+  z.strictObject({ op: z.literal('probe'), losses: z.array(z.number()).max(PROBE_BATCHES) }),
   z.strictObject({ op: z.literal('stop') }),
   z.strictObject({
     op: z.literal('end'),
@@ -105,8 +119,17 @@ export interface Responses {
     readonly next: SyncPlan;
     readonly done: boolean;
   };
-  /** `done` is whether some peer has stopped the run. */
-  readonly sync: { readonly next: SyncPlan; readonly done: boolean };
+  readonly sync: {
+    readonly next: SyncPlan;
+    /** Whether some peer has stopped the run. */
+    readonly done: boolean;
+    /** Whether the steps were discarded. The optimizer's momentum should then be cleared. */
+    readonly discarded: boolean;
+    /** Whether to send `probe` requests before training on. */
+    readonly probes: boolean;
+  };
+  /** `next` is null after the last request. */
+  readonly probe: { readonly next: ProbeRequest | null; readonly batches: number };
   readonly log: object;
   readonly stop: object;
   /** `buffers` names the tensors to upload as that region. */
@@ -127,4 +150,10 @@ export const HEARTBEAT = { waiting: true };
 /** The response to a request that failed. The sidecar exits after sending it. */
 export interface FailureResponse {
   readonly error: { readonly message: string; readonly failure: Failure };
+}
+
+/** Throws CONFIG_INVALID, naming the option of `join` if one is at fault. */
+export function parseRequest(value: unknown): z.output<typeof requestSchema> {
+  const hint = (field: string) => `check the value of ${field.replace(/^options\./, '')}`;
+  return check(requestSchema, value, { name: 'the request', hint });
 }

@@ -6,7 +6,6 @@ import type { PeerEvent } from '../../peer/events/events.ts';
 import { FileSpool } from '../../peer/machine/file-spool.ts';
 import { memoryOfProcess } from '../../peer/machine/process-memory.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
-import type { StartSource } from '../../peer/sidecar/loop-startup.ts';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
 import { Sidecar } from '../../peer/sidecar/sidecar.ts';
 import { sidecarConfigOf, sidecarLogBytes } from '../../peer/sidecar/sidecar-config.ts';
@@ -16,7 +15,6 @@ import { createLibp2pNetwork } from '../../protocols/transports/libp2p/network.t
 import { manifestDigest } from '../../src/run-identity.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
-import type { CreateSpool } from '../../src/support/spool.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 import { allowedPeers } from '../allowed-peers.ts';
 import { INVITATION_VARIABLE, readInvitation } from '../invitation/invitation.ts';
@@ -25,24 +23,12 @@ import { readRunKey } from '../run-key.ts';
 import { ownLoopSinks } from '../sinks/own-loop-sinks.ts';
 import { type VisitInit, visitSwarm } from '../visit-swarm.ts';
 import type { LoopLog } from './loop-log.ts';
-import { type ResolvedOptions, resolveLoopOptions } from './loop-options.ts';
+import { resolveLoopOptions } from './loop-options.ts';
 import type { Request } from './messages.ts';
+import type { OpenedSidecar } from './session.ts';
 
 /** The sidecar of a loop that was just killed holds the state folder until it has left the swarm. */
 const LOCK_WAIT_MS = 10_000;
-
-export interface OpenedSidecar {
-  readonly sidecar: Sidecar;
-  readonly options: ResolvedOptions;
-  readonly peers: number;
-  readonly shard: OwnShard;
-  readonly addresses: () => readonly string[];
-  readonly createSpool: CreateSpool;
-  /** Calls `Sidecar.join`, but fails early if the swarm has another key. */
-  join(): Promise<StartSource>;
-  /** Stops the sidecar, and releases the state folder and the event sinks. */
-  close(): Promise<void>;
-}
 
 /** Creates a sidecar on the real network, clock and disk. Throws CONFIG_INVALID, STATE_UNUSABLE or JOIN_FAILED. */
 export async function openSidecar(
@@ -61,7 +47,7 @@ export async function openSidecar(
     const access = { privateKey, sharedKey, allowed, relays: options.relay };
     const peers = options.peers ?? (await peersOfSwarm({ ...access, join: options.join, notify: log.warn }));
     const launch = { name: options.name ?? null, script, step: options.step ?? 0 };
-    const config = sidecarConfigOf(model, peers, launch.name);
+    const config = sidecarConfigOf(model, peers, launch.name, options.untrusted);
     const run = { name: launch.name ?? script, peers, parameters: config.layout.size };
     const eventsFile = options.events ?? (options.state === undefined ? null : join(options.state, 'events.jsonl'));
     const digest = manifestDigest(config.manifest);
@@ -88,7 +74,14 @@ export async function openSidecar(
       state: options.state ?? null,
     };
     const sidecar = new Sidecar(
-      { network, clock: systemClock, disk: nodeDisk, createSpool, memory: memoryOfProcess },
+      {
+        network,
+        clock: systemClock,
+        disk: nodeDisk,
+        createSpool,
+        yieldToIo: () => new Promise(setImmediate),
+        memory: memoryOfProcess,
+      },
       { ...settings, config, model, run, launch, framework, broadcastsBuffers, shard, identity, emit },
     );
     const close = async () => {

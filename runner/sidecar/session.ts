@@ -1,12 +1,30 @@
+import type { OwnShard } from '../../peer/membership/shard-assignment.ts';
+import type { StartSource } from '../../peer/sidecar/loop-startup.ts';
 import { CHUNK_VALUES, createChunk, requireFiniteWeights } from '../../peer/sidecar/loop-weights.ts';
-import { type ModelLayout, modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
+import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
 import { bytesOf, RegionWriter } from '../../peer/sidecar/region.ts';
+import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
+import type { CreateSpool } from '../../src/support/spool.ts';
 import type { LoopLog } from './loop-log.ts';
-import { BUFFER_SLOTS, type Request, type Responses } from './messages.ts';
-import { type OpenedSidecar, openSidecar } from './open-sidecar.ts';
-import { TransferBuffer } from './transfer-buffer.ts';
+import type { LoopOptions } from './loop-options.ts';
+import { BUFFER_SLOTS, PROBE_BATCHES, type Request, type Responses } from './messages.ts';
+import type { ChunkSlots } from './transfer-buffer.ts';
+
+/** A sidecar together with the network and the files that it runs on. */
+export interface OpenedSidecar {
+  readonly sidecar: Sidecar;
+  readonly options: Pick<LoopOptions, 'name' | 'state'>;
+  readonly peers: number;
+  readonly shard: OwnShard;
+  readonly addresses: () => readonly string[];
+  readonly createSpool: CreateSpool;
+  /** Calls `Sidecar.join`. It may fail earlier, for example if the swarm has another key. */
+  join(): Promise<StartSource>;
+  /** Stops the sidecar, and releases the state folder and the event sinks. */
+  close(): Promise<void>;
+}
 
 type RequestOf<Op> = Extract<Request, { op: Op }>;
 
@@ -20,22 +38,17 @@ export class Session {
   readonly #model: ModelLayout;
   readonly #opened: OpenedSidecar;
   readonly #log: LoopLog;
-  readonly #buffer = TransferBuffer.create(BUFFER_SLOTS, CHUNK_VALUES);
+  readonly #buffer: ChunkSlots;
   readonly #chunk = createChunk();
   /** The region that is being uploaded. */
   #writer: RegionWriter | null = null;
   #phase: 'opened' | 'uploading' | 'training' | 'finished' = 'opened';
 
-  private constructor(model: ModelLayout, opened: OpenedSidecar, log: LoopLog) {
+  constructor(model: ModelLayout, opened: OpenedSidecar, log: LoopLog, buffer: ChunkSlots) {
+    this.#buffer = buffer;
     this.#log = log;
     this.#model = model;
     this.#opened = opened;
-  }
-
-  /** Throws CONFIG_INVALID, STATE_UNUSABLE or JOIN_FAILED. */
-  static async open(request: RequestOf<'open'>, log: LoopLog): Promise<Session> {
-    const model = modelLayoutOf(request.tensors);
-    return new Session(model, await openSidecar(request, model, log), log);
   }
 
   /** The response to the `open` request. */
@@ -64,14 +77,20 @@ export class Session {
         this.#buffer.write(request.slot, this.#download(request));
         return {};
       case 'exchange':
-        this.#buffer.write(request.slot, sidecar.sync.exchange(this.#read(request), request.offset));
+        this.#buffer.write(
+          request.slot,
+          sidecar.sync.exchange(this.#read(request), request.offset, request.stepSize ?? null),
+        );
         return {};
       case 'join':
         return this.#join();
-      case 'sync':
-        sidecar.sync.commit(request, sidecar.loss);
-        if (request.waits) await sidecar.sync.waitForPeers(request.steps);
-        return { next: sidecar.sync.plan, done: sidecar.status.isDone } satisfies Responses['sync'];
+      case 'sync': {
+        const discarded = await sidecar.commit(request, request.waits);
+        const probes = sidecar.probe?.isDue ?? false;
+        return { next: sidecar.sync.plan, done: sidecar.status.isDone, discarded, probes } satisfies Responses['sync'];
+      }
+      case 'probe':
+        return { next: await sidecar.probe!.next(request.losses), batches: PROBE_BATCHES } satisfies Responses['probe'];
       case 'log':
         sidecar.log(request.values, request.steps);
         return {};
@@ -103,11 +122,11 @@ export class Session {
     return values;
   }
 
-  #upload({ region, slot, offset, count }: RequestOf<'upload'>): void {
+  #upload({ region, slot, offset, count, stepSize = null }: RequestOf<'upload'>): void {
     const { sidecar, createSpool } = this.#opened;
     const values = this.#read({ slot, count });
     if (region === 'weights') {
-      sidecar.sync.upload(values, offset);
+      sidecar.sync.upload(values, offset, stepSize);
       return;
     }
     const layout = sidecar.tensors.layouts[region];
@@ -120,6 +139,8 @@ export class Session {
   #download({ region, offset, count }: RequestOf<'download'>): Float32Array {
     const { sidecar } = this.#opened;
     if (region === 'weights') return sidecar.sync.download(offset, count);
+    if (region === 'current') return sidecar.weights.handedOut(offset, count);
+    if (region === 'probe') return sidecar.weights.startPlus(sidecar.probe!.change, offset, count);
     if (region === 'shared') return sidecar.weights.shared(offset, count);
     return this.#readRegion(region, offset, count);
   }

@@ -5,13 +5,16 @@
 import '../../src/support/polyfill.ts';
 import { createInterface } from 'node:readline';
 import { setFlagsFromString } from 'node:v8';
-import { check } from '../../scenarios/check.ts';
+import { CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
+import { modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { printable } from '../../src/support/printable.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 import { LoopLog } from './loop-log.ts';
-import { type FailureResponse, HEARTBEAT, requestSchema } from './messages.ts';
+import { BUFFER_SLOTS, type FailureResponse, HEARTBEAT, parseRequest } from './messages.ts';
+import { openSidecar } from './open-sidecar.ts';
 import { Session } from './session.ts';
+import { TransferBuffer } from './transfer-buffer.ts';
 
 /** Time for the other side of a failed handshake to ask for this peer's description, so that both can name the difference. */
 const LINGER_MS = 500;
@@ -38,14 +41,12 @@ function sendHeartbeat(): void {
 }
 
 async function respond(line: string): Promise<object> {
-  const naming = {
-    name: 'the request',
-    hint: (field: string) => `check the value of ${field.replace(/^options\./, '')}`,
-  };
-  const request = check(requestSchema, JSON.parse(line), naming);
+  const request = parseRequest(JSON.parse(line));
   if (request.op !== 'open') return session!.handle(request);
   if (request.inGroup) setInterval(sendHeartbeat, HEARTBEAT_MS);
-  session = await Session.open(request, log);
+  const model = modelLayoutOf(request.tensors);
+  const opened = await openSidecar(request, model, log);
+  session = new Session(model, opened, log, TransferBuffer.create(BUFFER_SLOTS, CHUNK_VALUES));
   return session.opening;
 }
 

@@ -7,6 +7,9 @@ import { temporaryFileError } from '../../peer/machine/temporary-file-error.ts';
 const FLOAT_BYTES = Float32Array.BYTES_PER_ELEMENT;
 const SHARED_MEMORY_FOLDER = '/dev/shm';
 
+/** The slots through which a client and its sidecar pass chunks of tensors. */
+export type ChunkSlots = Pick<TransferBuffer, 'path' | 'write' | 'read' | 'unlink' | 'close'>;
+
 /**
  * A small file through which a client and its sidecar pass chunks of tensors. Where the system has shared memory, the
  * file lives there. Copying through it is several times faster than a pipe. Opening and writing throw STATE_UNUSABLE on a

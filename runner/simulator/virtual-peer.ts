@@ -1,10 +1,11 @@
-import type { CheckpointStore } from '../../peer/checkpoint/checkpoint-format.ts';
+import type { CheckpointStore } from '../../peer/checkpoint/checkpoint-store.ts';
 import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
+import { Peer } from '../../peer/learner/peer.ts';
+import type { RoundRunnerInit, RunnerEnvironment } from '../../peer/learner/round-runner.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
-import { Peer } from '../../peer/peer.ts';
-import type { ArrivedFrame } from '../../peer/replica/hosts/replica-host.ts';
 import { Replica, type ReplicaInit } from '../../peer/replica/replica.ts';
-import type { RoundRunnerInit, RunnerEnvironment } from '../../peer/replica/round-runner.ts';
+import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
+import { strategyOf } from '../../peer/strategies.ts';
 import type { Network } from '../../protocols/network.ts';
 import type { decodeStatus } from '../../protocols/status/messages.ts';
 import { addressOf } from '../../protocols/transports/simulated/addresses.ts';
@@ -137,6 +138,7 @@ export class VirtualPeer {
       { network, clock, replica, reader, readStatus, ...(keepsCheckpoints && { checkpoints: this.#store(signal) }) },
       {
         config,
+        strategy: strategyOf(config.exchange),
         shard: new OwnShard(shard),
         identity,
         join: this.#others(),
@@ -186,7 +188,9 @@ export class VirtualPeer {
       place: `the disk of ${this.name}`,
       load: async () => this.#disk?.slice() ?? null,
       save: async (checkpoint) => {
-        if (!power.aborted && !this.#diskFrozen) this.#disk = checkpoint;
+        const bytes = checkpoint as Uint8Array;
+        if (!power.aborted && !this.#diskFrozen) this.#disk = bytes;
+        return bytes.length;
       },
     };
   }

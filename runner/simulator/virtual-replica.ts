@@ -1,6 +1,6 @@
-import { type HostedRunner, QueuedHost, type StoreModel } from '../../peer/replica/hosts/inline-host.ts';
-import type { ReplicaScores, RoundInput, RoundOutput } from '../../peer/replica/hosts/replica-host.ts';
-import type { EvaluationScope } from '../../peer/replica/learner.ts';
+import { type HostedRunner, QueuedHost, type StoreModel } from '../../peer/learner/inline-host.ts';
+import type { EvaluationScope } from '../../peer/learner/learner.ts';
+import type { ReplicaScores, RoundInput, RoundOutput } from '../../peer/learner/learner-host.ts';
 import { type Clock, sleep } from '../../src/support/clock.ts';
 
 /** The virtual time that computations take. The computations themselves are real. */

@@ -1,3 +1,4 @@
+import { Carries } from './carries.ts';
 import { addTo, type Delta } from './delta.ts';
 import { addFingerprints, type Fingerprint, LinearHash, sameFingerprint, zeroFingerprint } from './fingerprint.ts';
 import type { OriginKey } from './origin.ts';
@@ -21,6 +22,8 @@ export interface SumSnapshot {
   readonly vector: readonly (readonly [OriginKey, number])[];
   /** For each origin, the hash of the sum of its applied updates. */
   readonly fingerprints: readonly (readonly [OriginKey, Fingerprint])[];
+  /** See `Carries.entries`. Omitted if there are none. */
+  readonly carries?: readonly (readonly [number, number])[];
 }
 
 /**
@@ -31,12 +34,15 @@ export class ReplicatedSum {
   /** The shared weights, one fixed-point integer per parameter. Only this class may modify them. */
   readonly values: Int32Array;
   readonly vector = new VersionVector();
+  /** Null if the values wrap around at 32 bits. */
+  readonly carries: Carries | null;
   readonly #hash: LinearHash;
   readonly #start: Fingerprint;
   readonly #origins = new Map<OriginKey, Fingerprint>();
 
   /** Takes ownership of `start`, the initial weights. `hashSeed` must be the same on all peers of a run. */
-  constructor(start: Int32Array, hashSeed: number) {
+  constructor(start: Int32Array, hashSeed: number, hasCarries = false) {
+    this.carries = hasCarries ? new Carries() : null;
     this.values = start;
     this.#hash = new LinearHash(hashSeed);
     this.#start = this.#hash.ofVector(start);
@@ -46,6 +52,7 @@ export class ReplicatedSum {
   apply(update: Update): UpdateOrder {
     const order = this.vector.classify(update.origin, update.from, update.to);
     if (order !== 'next') return order;
+    this.carries?.add(this.values, update.delta);
     addDelta(this.values, update.delta);
     this.#origins.set(
       update.origin,
@@ -56,9 +63,10 @@ export class ReplicatedSum {
   }
 
   /** Replaces this sum with another peer's snapshot. Both must have the same initial weights. */
-  adopt({ values, vector, fingerprints }: SumSnapshot): void {
+  adopt({ values, vector, fingerprints, carries = [] }: SumSnapshot): void {
     // A large snapshot is decoded in place.
     if (values !== this.values) this.values.set(values);
+    this.carries?.replace(carries);
     this.vector.replace(vector);
     this.#origins.clear();
     for (const [origin, fingerprint] of fingerprints) this.#origins.set(origin, fingerprint);
@@ -66,7 +74,9 @@ export class ReplicatedSum {
 
   /** Returns a snapshot for another peer to adopt. The values are not copied. */
   snapshot(): SumSnapshot {
-    return { values: this.values, vector: [...this.vector.entries()], fingerprints: [...this.#origins] };
+    const carries = this.carries?.entries() ?? [];
+    const origins = { vector: [...this.vector.entries()], fingerprints: [...this.#origins] };
+    return { values: this.values, ...origins, ...(carries.length > 0 && { carries }) };
   }
 
   /** Returns the hash of the sum of all applied updates from one origin. */

@@ -64,3 +64,8 @@ export class Timeout extends Notifier {
     this.#cancel = this.#schedule();
   }
 }
+
+/** Waits until a condition holds or `signal` aborts. `changes` must be notified whenever the condition may change. */
+export async function waitUntil(condition: () => boolean, changes: Notifier, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted && !condition()) await changes.wait(signal);
+}

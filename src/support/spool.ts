@@ -1,3 +1,5 @@
+import type { LargeFile } from './disk.ts';
+
 /** Bytes with random access. A `Uint8Array` is one implementation, and a temporary file is another. */
 export interface ByteStore {
   readonly length: number;
@@ -22,4 +24,30 @@ export const PIECE_BYTES = 2 ** 20;
 /** Yields the content of a store piece by piece. */
 export function* piecesOf(store: ReadableBytes): Generator<Uint8Array> {
   for (let at = 0; at < store.length; at += PIECE_BYTES) yield store.subarray(at, at + PIECE_BYTES);
+}
+
+/** Returns a view of the bytes in `[start, end)`. It reads nothing in advance. */
+export function sectionOf(bytes: ReadableBytes, start: number, end: number): ReadableBytes {
+  const length = end - start;
+  return {
+    length,
+    subarray: (from, to) => bytes.subarray(start + Math.min(from, length), start + Math.min(to, length)),
+  };
+}
+
+/** Returns a view of a file's content. */
+export function contentOfFile(file: LargeFile): ReadableBytes {
+  return { length: file.size, subarray: (from, to) => file.read(from, Math.max(0, Math.min(to, file.size) - from)) };
+}
+
+/** Concatenates pieces into an array that owns its buffer, so that it can be transferred to another thread. */
+export function joinPieces(pieces: Iterable<Uint8Array>): Uint8Array {
+  const all = [...pieces];
+  const bytes = new Uint8Array(all.reduce((total, { length }) => total + length, 0));
+  let at = 0;
+  for (const piece of all) {
+    bytes.set(piece, at);
+    at += piece.length;
+  }
+  return bytes;
 }

@@ -100,7 +100,8 @@ export class AuditedReplica extends Replica {
     return isDropped;
   }
 
-  override abandonOrigin(above: number, deltas: readonly Delta[], next: OriginKey): void {
+  override abandonOrigin(above: number, putBack: Iterable<Delta>, next: OriginKey): void {
+    const deltas = [...putBack];
     const { origin } = this;
     super.abandonOrigin(above, deltas, next);
     for (const delta of deltas) this.ledger.addDelta(delta, this.unit);

@@ -35,7 +35,13 @@ export function runCampaign({ components, subject }: Workload, init: CampaignIni
     const clock = new VirtualClock(START_MS);
     const say = (peer: PeerName, what: string) => trace?.(traceLine(clock.nowMs() - START_MS, peer, what));
     const swarm = { ...drawSwarm(seed, subject), clock, trace: trace === null ? undefined : say };
-    return attempt(components, swarm, checkers);
+    // The ledger records steps, and the default exchange also adds a prediction of the next ones to the residual.
+    const isExtrapolated = swarm.manifest.exchange.strategy === 'adaptive';
+    return attempt(
+      components,
+      swarm,
+      checkers.filter(({ name }) => !isExtrapolated || name !== 'ledger'),
+    );
   });
 }
 

@@ -1,7 +1,9 @@
+import { strategyOf } from '../../peer/strategies.ts';
 import type { TrainerSwarmInit } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import { MANIFEST_VERSION, type Manifest, manifestSchema } from '../../src/manifest.ts';
 import { ENTRY_OVERHEAD_BYTES } from '../../src/sum/update-log.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
+import { defaultExchange } from '../../src/swarm-config.ts';
 import { drawFaults, upTimeMs } from './random-faults.ts';
 import type { Subject } from './workload.ts';
 
@@ -93,6 +95,10 @@ function drawExchange(random: Random): Manifest['exchange'] {
   };
   if (random.below(8) === 0) {
     return { ...shared, strategy: 'dense', localSteps: 1, partitions: 1, density: 1, staleness: 1 };
+  }
+  if (random.below(3) === 0) {
+    const strategy = 'adaptive';
+    return { ...defaultExchange, ...shared, strategy, localSteps: 1, ...strategyOf({ strategy }).fixed };
   }
   return {
     ...shared,

@@ -1,4 +1,4 @@
-import type { ArrivedFrame } from '../../peer/replica/hosts/replica-host.ts';
+import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
 import { decodeFrame, decodeUpdate } from '../../protocols/updates/frame.ts';
 import type { Layout } from '../../src/models/layout.ts';
 import type { Delta } from '../../src/sum/delta.ts';

@@ -1,6 +1,6 @@
 import * as core from '@tensorflow/tfjs-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { joinVectors, MAX_STATE_PER_PARAMETER, splitInto } from '../../peer/replica/runner-state.ts';
+import { MAX_STATE_PER_PARAMETER } from '../../peer/checkpoint/checkpoint.ts';
 import { chooseBackend } from '../../src/compute/backends.ts';
 import type { Optimizer } from '../../src/optimizers/optimizer.ts';
 import { optimizers } from '../../src/optimizers/optimizers.ts';
@@ -102,9 +102,9 @@ describe.each([...optimizers])('optimizer contract: %s', (_name, { create, onDev
     const former = fresh();
     const latter = fresh();
     walk(former, 10);
-    expect(joinVectors(former.state).length).toBeLessThanOrEqual(MAX_STATE_PER_PARAMETER * SIZE);
-    splitInto(latter.state, joinVectors(former.state));
-    expect(joinVectors(latter.state)).toEqual(joinVectors(former.state));
+    const floats = former.state.reduce((sum, { length }) => sum + length, 0);
+    expect(floats).toBeLessThanOrEqual(MAX_STATE_PER_PARAMETER * SIZE);
+    for (const [index, vector] of former.state.entries()) latter.state[index]!.set(vector);
     expect(walk(latter, 10, 2)).toEqual(walk(former, 10, 2));
   });
 
@@ -177,7 +177,7 @@ describe.each([...optimizers])('optimizer contract: %s', (_name, { create, onDev
     const optimizer = fresh();
     walk(optimizer, 10);
     optimizer.reset();
-    expect(joinVectors(optimizer.state)).toEqual(joinVectors(fresh().state));
+    expect(optimizer.state).toEqual(joinVectors(fresh().state));
     expect(walk(optimizer, 10, 2)).toEqual(walk(fresh(), 10, 2));
   });
 });

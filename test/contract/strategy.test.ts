@@ -1,7 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Publication, Publisher } from '../../peer/replica/publishing/publisher.ts';
-import { contributionOf } from '../../peer/replica/publishing/publisher.ts';
 import { HostEntries } from '../../peer/replica/publishing/residual-entries.ts';
 import { Replica } from '../../peer/replica/replica.ts';
 import { strategies, strategyOf } from '../../peer/strategies.ts';
@@ -109,17 +108,6 @@ describe.each([...strategies])('strategy contract: %s', (name, strategy) => {
     });
     expect(replica.residual).toEqual(before);
     expect(replica.sum.vector.isEmpty()).toBe(true);
-  });
-
-  test('shared steps are weighted by the number of peers', () => {
-    const weights = (['mean', 'sum'] as const).map((contribution) =>
-      contributionOf(strategy, testManifest({ exchange: { strategy: name, contribution } }).exchange, 4, {
-        localSteps: 1,
-        partitions: 1,
-        density: 1,
-      }),
-    );
-    expect(weights).toEqual((strategy.addsUp ?? strategy.isShared) ? [0.25, 1] : [1, 1]);
   });
 
   test('its fixed settings make a valid manifest with the declared rounds', () => {

@@ -1,7 +1,8 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { RoundInput, RoundOutput } from '../../peer/learner/learner-host.ts';
+import { Peer } from '../../peer/learner/peer.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
-import { Peer } from '../../peer/peer.ts';
-import type { RoundInput, RoundOutput } from '../../peer/replica/hosts/replica-host.ts';
+import { strategyOf } from '../../peer/strategies.ts';
 import { swarmConfigOf } from '../../peer/trainer/swarm-config-of.ts';
 import { createTrainerRunner } from '../../peer/trainer/trainer.ts';
 import { VirtualReplica } from '../../runner/simulator/virtual-replica.ts';
@@ -33,7 +34,7 @@ class BreakingReplica extends VirtualReplica {
   }
 }
 
-test('a failing peer finishes writing its checkpoint before it stops', async () => {
+test('a failing peer finishes writing its checkpoint, and writes a last one, before it stops', async () => {
   const world = new SimulatedWorld();
   const { clock } = world;
   const identity = new Identity('a', () => 1n);
@@ -50,11 +51,13 @@ test('a failing peer finishes writing its checkpoint before it stops', async () 
     const at = written.push(false) - 1;
     await sleep(clock, 60_000);
     written[at] = true;
+    return 0;
   };
   const checkpoints = { place: 'a slow disk', load: async () => null, save };
   const shard = new OwnShard(0);
   const init = {
     config: swarmConfigOf(manifest),
+    strategy: strategyOf(manifest.exchange),
     shard,
     identity,
     join: [],
@@ -66,5 +69,5 @@ test('a failing peer finishes writing its checkpoint before it stops', async () 
     { ...init, checkpointSeconds: 0 },
   );
   await expect(world.run(() => peer.run())).rejects.toThrow('the replica broke');
-  expect(written).toEqual([true]);
+  expect(written).toEqual([true, true]);
 });

@@ -1,6 +1,6 @@
+import { PartitionPublisher } from '../../peer/replica/publishing/partition-publisher.ts';
 import type { PublisherComponents } from '../../peer/replica/publishing/publisher.ts';
 import { partial, topKEntries } from '../../peer/strategies/partial.ts';
-import { PartitionPublisher } from '../../peer/strategies/partition-publisher.ts';
 import { strategies } from '../../peer/strategies.ts';
 import { runVirtualSwarm } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';

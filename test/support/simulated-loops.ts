@@ -1,5 +1,6 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
+import { relativeStep, sampleEntries } from '../../peer/replica/guards/step-size.ts';
 import { CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
 import { type ModelTensor, modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
 import { bytesOf, RegionWriter } from '../../peer/sidecar/region.ts';
@@ -8,13 +9,13 @@ import { sidecarConfigOf, sidecarLogBytes } from '../../peer/sidecar/sidecar-con
 import type { RegionName } from '../../protocols/tensors/messages.ts';
 import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import type { LinkSettings } from '../../protocols/transports/simulated/link-settings.ts';
+import { MemorySpool } from '../../runner/simulator/memory-spool.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { sleep } from '../../src/support/clock.ts';
 import type { Disk } from '../../src/support/disk.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { VirtualClock } from '../../src/support/virtual-clock.ts';
 import { memoryDisk } from './memory-disk.ts';
-import { MemorySpool } from './memory-spool.ts';
 
 export const STEP_MS = 500;
 const LIMIT_MS = 3_600_000;
@@ -28,6 +29,8 @@ export interface LoopInit {
   readonly script?: string;
   readonly step?: number;
   readonly optimizer?: 'linear' | 'adaptive';
+  /** Whether the loop reports the size of its steps, as the PyTorch client does. Defaults to true. */
+  readonly measuresSteps?: boolean;
   readonly size?: number;
   /** The value of every initial weight and constant. Defaults to the shard. */
   readonly initial?: number;
@@ -40,9 +43,7 @@ export interface LoopInit {
 
 /** A simulated network, clock and disk for training loops and their sidecars. */
 export class LoopWorld {
-  #wallMs = 0;
-  /** A sidecar yields to Node's event loop in long tasks. This wall clock makes the simulation yield after each event. */
-  readonly clock = new VirtualClock(0, { nowMs: () => (this.#wallMs += 1000) });
+  readonly clock = new VirtualClock();
   readonly hub: SimulatedHub;
   /** The files by their path under `/data`. */
   readonly files: Record<string, Uint8Array> = {};
@@ -96,12 +97,17 @@ export class SimulatedLoop {
   readonly #world: LoopWorld;
   readonly #tensors: readonly ModelTensor[];
   readonly #optimizer: 'linear' | 'adaptive';
+  readonly #measuresSteps: boolean;
+  /** Called after a sync whose steps were discarded. */
+  onDiscarded = () => {};
+  #largestStep = 0;
   #unsyncedSteps = 0;
   #next = { steps: 1, waits: false };
 
   constructor(world: LoopWorld, name: string, init: LoopInit) {
     const { peers, shard, size = 64, initial = shard, precision = 'float32' } = init;
     this.#optimizer = init.optimizer ?? 'linear';
+    this.#measuresSteps = init.measuresSteps ?? true;
     this.#tensors = [
       { name: 'weight', shape: [size], role: 'trainable', precision, probe: [] },
       { name: 'count', shape: [1], role: 'buffer', precision: 'integer', probe: [] },
@@ -116,7 +122,13 @@ export class SimulatedLoop {
     this.hasState = init.state !== undefined;
     this.weights = new Float32Array(size).fill(initial);
     this.sidecar = new Sidecar(
-      { network: hub.network(name), clock, disk, createSpool: () => new MemorySpool() },
+      {
+        network: hub.network(name),
+        clock,
+        disk,
+        createSpool: () => new MemorySpool(),
+        yieldToIo: () => sleep(clock, 0),
+      },
       {
         config: sidecarConfigOf(model, peers, init.name ?? null),
         model,
@@ -174,7 +186,10 @@ export class SimulatedLoop {
   async train(steps: number, update = () => this.#descend()): Promise<void> {
     for (let step = 0; step < steps; step++) {
       await this.#world.pass(STEP_MS);
+      const before = sampleEntries(this.weights);
       update();
+      const size = relativeStep(before, sampleEntries(this.weights));
+      if (Number.isFinite(size)) this.#largestStep = Math.max(this.#largestStep, size);
       this.buffer[0]!++;
       if (++this.#unsyncedSteps < this.#next.steps) continue;
       await this.#sync();
@@ -208,28 +223,34 @@ export class SimulatedLoop {
     const { sync } = this.sidecar;
     if (this.#next.waits) {
       this.#upload();
-      await sync.waitForPeers(this.#commit());
+      await this.#commit();
       this.#download((offset, count) => sync.download(offset, count));
     } else {
-      this.#download((offset, count) => sync.exchange(this.weights.subarray(offset, offset + count), offset));
-      this.#commit();
+      const stepSize = this.#takeStepSize();
+      this.#download((offset, count) => sync.exchange(this.weights.subarray(offset, offset + count), offset, stepSize));
+      await this.#commit();
     }
     this.#next = sync.plan;
   }
 
+  #takeStepSize(): number | null {
+    const size = this.#largestStep;
+    this.#largestStep = 0;
+    return this.#measuresSteps ? size : null;
+  }
+
   #upload(): void {
+    const stepSize = this.#takeStepSize();
     for (let at = 0; at < this.weights.length; at += CHUNK_VALUES) {
-      this.sidecar.sync.upload(this.weights.subarray(at, at + CHUNK_VALUES), at);
+      this.sidecar.sync.upload(this.weights.subarray(at, at + CHUNK_VALUES), at, stepSize);
     }
   }
 
-  /** Commits the steps since the last sync, and returns their number. */
-  #commit(): number {
-    const steps = this.#unsyncedSteps;
+  async #commit(): Promise<void> {
+    const synced = { steps: this.#unsyncedSteps, optimizer: this.#optimizer, gradient: [] };
     this.sidecar.check();
-    this.sidecar.sync.commit({ steps, optimizer: this.#optimizer, gradient: [] }, 0);
     this.#unsyncedSteps = 0;
-    return steps;
+    if (await this.sidecar.commit(synced, this.#next.waits)) this.onDiscarded();
   }
 
   #download(read: (offset: number, count: number) => Float32Array): void {

@@ -1,6 +1,11 @@
 import { createHash } from 'node:crypto';
+import { packTuple } from '../../protocols/flat-tuple.ts';
+import { hashOfStart } from '../../protocols/snapshot/block-snapshot.ts';
+import { compress } from '../../protocols/snapshot/byte-planes.ts';
+import { zeroFingerprint } from '../../src/sum/fingerprint.ts';
 import { ReplicatedSum, type SumSnapshot } from '../../src/sum/replicated-sum.ts';
 import type { Random } from '../../src/support/random.ts';
+import { joinPieces } from '../../src/support/spool.ts';
 
 export const snapshotHashSeed = 11;
 
@@ -38,4 +43,14 @@ export function snapshotFromZero(size: number): SumSnapshot {
   const values = Int32Array.from({ length: size }, (_, i) => ((i * 7919) % 2001) - 1000);
   sum.apply({ origin: 'p/0000000000000001', from: 0, to: 1, delta: { positions: null, offset: 0, values } });
   return sum.snapshot();
+}
+
+/** Encodes a snapshot of version 1, as the releases with checkpoints of versions 2 and 3 did. */
+export function encodeVersion1Snapshot({ values, vector, fingerprints }: SumSnapshot, start: Int32Array): Uint8Array {
+  const hashes = new Map(fingerprints);
+  const origins = vector.map(([origin, sequence]) => [origin, sequence, ...(hashes.get(origin) ?? zeroFingerprint)]);
+  const head = packTuple([1, values.length, hashOfStart(start), origins]);
+  const front = new Uint8Array(12);
+  new DataView(front.buffer).setUint32(8, head.length);
+  return sealSnapshot(joinPieces([front, head, compress(values, start)]));
 }

@@ -3,9 +3,12 @@ import { type Network, streamClosed } from '../../../protocols/network.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import type { Notifier } from '../../../src/support/notifier.ts';
 import { type Random, seededRandom } from '../../../src/support/random.ts';
-import type { Coordinator, CreateCoordinator } from '../../exchange/coordinator.ts';
+import type { CatchingUp } from '../../exchange/delivery.ts';
+import type { Feeds } from '../../feeds/feeds.ts';
 import type { Inbox } from '../../feeds/inbox.ts';
+import type { Coordinator, CreateCoordinator } from '../../learner/coordinator.ts';
 import type { Members } from '../../membership/members.ts';
+import { withoutUpdates } from '../isolation.ts';
 import { AsynchronousServer } from './asynchronous-server.ts';
 import { FragmentAverages } from './fragment-averages.ts';
 import type { Mixer, MixerComponents } from './mixer.ts';
@@ -41,6 +44,8 @@ export interface MixingComponents extends OwnModelComponents {
 
 /** Runs a `Mixer` alongside training, for baselines in which each peer has its own model. */
 class Mixing implements Coordinator {
+  readonly feeds: Feeds;
+  readonly catchUp: CatchingUp;
   readonly #channels: ModelChannels;
   readonly #mixer: Mixer;
   readonly #arrivals: Notifier;
@@ -50,6 +55,7 @@ class Mixing implements Coordinator {
   /** Registers a protocol handler, so it must be called before the network starts. */
   constructor(name: MixingName, components: MixingComponents, init: Omit<ModelChannelsInit, 'receive'>) {
     const { network, members, random, inbox } = components;
+    ({ feeds: this.feeds, catchUp: this.catchUp } = withoutUpdates());
     this.#arrivals = inbox.arrivals;
     this.#channels = new ModelChannels(network, {
       ...init,

@@ -1,7 +1,7 @@
 import { addInUnits, type Delta } from '../../../src/sum/delta.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../../src/sum/origin.ts';
-import type { BatchLosses } from '../learner.ts';
 import type { Replica } from '../replica.ts';
+import type { BatchLosses } from './loss-probe.ts';
 
 /**
  * The number of training samples between checks, per monitored peer. Checking one peer costs forward passes over a
@@ -87,15 +87,20 @@ export class PoisoningDetector {
     }
   }
 
-  /** Called after each round. If a check is due, runs it and returns all harmful peers. Otherwise returns null. */
-  async onRoundEnd(round: { readonly loss: number; readonly samples: number }): Promise<readonly PeerName[] | null> {
+  /** Records a round, and returns whether a check is due. */
+  onRoundEnd(round: { readonly loss: number; readonly samples: number }): boolean {
     const usual = this.#usualLoss ?? round.loss;
     const isSpike = round.loss > LOSS_SPIKE.factor * usual + LOSS_SPIKE.margin;
     this.#usualLoss = 0.9 * usual + 0.1 * round.loss;
     this.#samples += round.samples;
     this.#rounds++;
-    const isDue = this.#samples >= SAMPLES_PER_PEER * (1 + this.#records.size);
-    if (!isDue && !(isSpike && this.#rounds >= LOSS_SPIKE.rounds)) return null;
+    return (
+      this.#samples >= SAMPLES_PER_PEER * (1 + this.#records.size) || (isSpike && this.#rounds >= LOSS_SPIKE.rounds)
+    );
+  }
+
+  /** Tests the updates since the last check, and returns all harmful peers. */
+  async findHarmful(): Promise<readonly PeerName[]> {
     this.#samples = 0;
     this.#rounds = 0;
     await this.#check();

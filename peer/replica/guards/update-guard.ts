@@ -1,8 +1,10 @@
 import { addInUnits, type Delta, deltaNorm } from '../../../src/sum/delta.ts';
 import { diverged, isWithin, MAX_FIXED_POINT_VALUE, MAX_MAGNITUDE } from '../../../src/sum/fixed-point.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
-import type { BatchLosses, LossProbe } from '../learner.ts';
+import { formatCount } from '../../../src/support/format.ts';
 import type { Replica } from '../replica.ts';
+import type { BatchLosses, LossProbe } from './loss-probe.ts';
+import { Probation } from './probation.ts';
 
 /** An update is probed (its effect on the loss is measured) if its norm exceeds the recent peak norm by this factor. */
 const SPIKE_FACTOR = 5;
@@ -27,12 +29,12 @@ const LOSS_MARGIN = 0.1;
  */
 const LOSS_EXPLOSION = { factor: 10, sum: 1000 };
 const LOSS_SMOOTHING = 0.9;
-/** The number of rounds after a divergence during which every update is probed. */
-const PROBATION_ROUNDS = 16;
-/** A peer stops training after this many divergences without completing a probation in between. */
-const MAX_DIVERGENCES = 8;
+
+/** Without a probe, a step is discarded if it exceeds the recent peak by this factor. The peak decays with each check. */
+const STEP_SPIKE_FACTOR = 10;
+const STEP_PEAK_DECAY = 0.99;
 /** A peer's own update may not push a weight beyond this. The headroom is for concurrent updates from other peers. */
-export const MAX_OWN_WEIGHT = (15 / 16) * MAX_FIXED_POINT_VALUE;
+const MAX_OWN_WEIGHT = (15 / 16) * MAX_FIXED_POINT_VALUE;
 
 /** Rejects an update whose harm is within the noise of healthy training. It does not count as a divergence. */
 class MildRejection extends MurmurError {}
@@ -54,14 +56,17 @@ export class UpdateGuard {
   #meanLoss = 0;
   /** The log ratio by which the latest consecutive probed updates raised the validation loss. */
   #harm = 0;
-  #probationLeft = 0;
-  #divergences = 0;
+  readonly #probation = new Probation();
+  /** The recent peak of the step sizes, or null before the first step. */
+  #peakStep: number | null = null;
+  /** The number of consecutive rounds whose steps were too large. */
+  #spikes = 0;
 
-  /** Without a probe, only non-finite numbers and overflow are caught. */
+  /** Without a probe, the client should measure its steps for `checkStep`. */
   constructor(replica: Replica, lossProbe: LossProbe | null) {
     this.#replica = replica;
     this.#lossProbe = lossProbe;
-    this.#largeNorm = LARGE_FRACTION * deltaNorm(replica.sum);
+    this.#largeNorm = lossProbe === null ? 0 : LARGE_FRACTION * deltaNorm(replica.sum);
   }
 
   /** Throws TRAINING_DIVERGED if a round's mean training loss shows that its steps must be discarded. */
@@ -77,6 +82,27 @@ export class UpdateGuard {
     this.#meanLoss = mean === 0 ? loss : LOSS_SMOOTHING * mean + (1 - LOSS_SMOOTHING) * loss;
   }
 
+  /** The recent peak of the accepted step sizes, or null before the first step. */
+  get peakStep(): number | null {
+    return this.#peakStep;
+  }
+
+  /**
+   * Throws TRAINING_DIVERGED if a step is far larger than the recent ones, and large enough to do harm. The limit doubles
+   * with each consecutive spike, so that steps that have become larger for good are soon accepted.
+   *
+   * @param size The largest step of the round. See `relativeStep`.
+   * @param harmless The size up to which any step is accepted.
+   */
+  checkStep(size: number, harmless = LARGE_FRACTION): void {
+    const peak = this.#peakStep;
+    if (peak !== null && size > Math.max(STEP_SPIKE_FACTOR * peak, harmless) * 2 ** this.#spikes) {
+      this.#spikes++;
+      throw diverged(`a step was ${formatCount(rounded(size / peak))} times as large as the recent ones`);
+    }
+    if (size > 0) this.#peakStep = Math.max(size, STEP_PEAK_DECAY * (peak ?? 0));
+  }
+
   /** Throws TRAINING_DIVERGED if the update must not be published. */
   async check(delta: Delta, partitions: number): Promise<void> {
     const norm = deltaNorm(delta);
@@ -85,7 +111,7 @@ export class UpdateGuard {
       throw diverged('an update would push a weight out of the fixed-point range');
     }
     if (norm === 0) return;
-    const isSuspect = this.#probationLeft > 0 || (peak !== null && norm > SPIKE_FACTOR * peak);
+    const isSuspect = this.#probation.isActive || (peak !== null && norm > SPIKE_FACTOR * peak);
     if (isSuspect) await this.#probe(delta, MAX_SUSPECT_HARM);
     else if (norm > this.#largeNorm) await this.#probe(delta, MAX_HARM);
     else this.#harm = 0;
@@ -95,15 +121,15 @@ export class UpdateGuard {
 
   /** Records a round that did not diverge. */
   accepted(): void {
-    if (this.#probationLeft > 0 && --this.#probationLeft === 0) this.#divergences = 0;
+    this.#probation.accepted();
+    this.#spikes = 0;
   }
 
   /** Records a discarded round. Returns whether the peer may keep training. */
   rejected(reason: MurmurError): boolean {
     this.#harm = 0;
     if (reason instanceof MildRejection) return true;
-    this.#probationLeft = PROBATION_ROUNDS;
-    return ++this.#divergences < MAX_DIVERGENCES;
+    return this.#probation.rejected();
   }
 
   async #probe(delta: Delta, maxHarm: number): Promise<void> {
@@ -156,7 +182,7 @@ function fitsSkewedShard(own: LossChange, validationLoss: number): boolean {
 }
 
 /** Returns whether a peer's own update would push an entry of the shared sum too close to the fixed-point limit. */
-export function overflows(sum: Int32Array, { positions, offset, values }: Delta): boolean {
+function overflows(sum: Int32Array, { positions, offset, values }: Delta): boolean {
   // A native scan rules out overflow for nearly every dense update, because its entries are bounded.
   const isFarFromLimit = () => isWithin(sum.subarray(offset, offset + values.length), MAX_OWN_WEIGHT - MAX_MAGNITUDE);
   if (positions === null && isFarFromLimit()) return false;

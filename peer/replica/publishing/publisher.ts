@@ -1,36 +1,10 @@
 import type { EncodedDelta } from '../../../src/codecs/update-codec.ts';
 import type { Delta } from '../../../src/sum/delta.ts';
-import { contributionFactor, type ExchangeConfig, type SwarmConfig } from '../../../src/swarm-config.ts';
+import type { SwarmConfig } from '../../../src/swarm-config.ts';
 import type { UpdateGuard } from '../guards/update-guard.ts';
 import type { Replica } from '../replica.ts';
 import type { RoundTimes } from './residual-age.ts';
 import type { ResidualEntries } from './residual-entries.ts';
-
-/** The part of a strategy that runs on the replica thread. */
-export interface PublishingPolicy {
-  /** Whether updates are sent to other peers. */
-  readonly isShared: boolean;
-  /** Whether each peer trains entirely on its own, so that its weights never affect another peer. */
-  readonly isIsolated?: boolean;
-  /** Whether the steps of all peers are added to one model, so that they may be averaged. Defaults to `isShared`. */
-  readonly addsUp?: boolean;
-  /** Whether peers reduce their updates to one sum after every round. If so, updates carry no fingerprint. */
-  readonly isCollective?: boolean;
-  /** Overrides `exchange.lookahead`. */
-  readonly lookahead?: ExchangeConfig['lookahead'] | 'in-flight';
-  createPublisher(components: PublisherComponents): Publisher;
-}
-
-/** Returns the factor that scales each optimizer step of one of `members` contributing peers. */
-export function contributionOf(
-  policy: PublishingPolicy,
-  exchange: ExchangeConfig,
-  members: number,
-  { localSteps, isAfterWait = false }: ExchangeSetting,
-): number {
-  const { isShared, addsUp = isShared } = policy;
-  return addsUp ? contributionFactor(exchange.contribution, members, { steps: localSteps, waits: isAfterWait }) : 1;
-}
 
 /** The local steps, partitions and density of one round. */
 export interface ExchangeSetting {
@@ -40,9 +14,9 @@ export interface ExchangeSetting {
   readonly partitions: number;
   /** The fraction of the slice's entries that is sent (d). */
   readonly density: number;
-  /** The size of the update in bits per parameter. Set only for the `adaptive` strategy, which chooses the codec by it. */
+  /** The size of the update in bits per parameter, or infinity to empty the residual. Omitted in a pinned plan. */
   readonly rate?: number | undefined;
-  /** Whether this peer has waited for the others' updates of the last round. Set only for the `adaptive` strategy. */
+  /** Whether this peer has waited for the others' updates of the last round. */
   readonly isAfterWait?: boolean | undefined;
 }
 
@@ -66,11 +40,15 @@ export interface PublisherComponents {
   readonly phase: number;
   /** The time of the checkpoint that the residual was restored from, or null if the residual starts empty. */
   readonly sinceMs: number | null;
+  /** Whether to measure the age and the mass of the residual, which takes two more passes over it. Defaults to true. */
+  readonly measuresResidual?: boolean;
 }
 
 /** The round for which a publication is made. */
 export interface PublicationMoment extends RoundTimes {
   readonly round: number;
+  /** Defaults to the next one in this peer's `PartitionSchedule`. */
+  readonly partition?: number;
   readonly setting: ExchangeSetting;
   /** Contains 0 for each pruned entry, which is never selected. Null if nothing is pruned. */
   readonly mask: Uint8Array | null;
@@ -89,5 +67,5 @@ export interface Publication {
   /** The mean time that the published values waited in the residual. */
   readonly residualMs: number;
   /** The fraction of the partition's residual, by L1 norm, that was not published. */
-  readonly residualShare: number;
+  readonly residualShare?: number;
 }

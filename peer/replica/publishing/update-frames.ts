@@ -1,9 +1,10 @@
 import { encodeFrame } from '../../../protocols/updates/frame.ts';
 import type { DecodedUpdate } from '../../../protocols/updates/update-reader.ts';
 import { sameFingerprint } from '../../../src/sum/fingerprint.ts';
+import type { OriginKey } from '../../../src/sum/origin.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
-import type { ArrivedFrame, Drift } from '../hosts/replica-host.ts';
 import type { Replica } from '../replica.ts';
+import type { Drift } from '../replica-host.ts';
 import type { Publication } from './publisher.ts';
 
 /** Every 16th frame carries a fingerprint of all updates from its origin, so that receivers can verify their sums. */
@@ -46,27 +47,16 @@ export function frameOf(
 }
 
 /**
- * Adds frames to the shared sum and returns any fingerprint mismatches. The caller must pass the frames in order.
- * Throws MESSAGE_INVALID if a frame is malformed, and REPLICA_DRIFTED if one is out of order.
+ * Adds an update to the shared sum, and returns its fingerprint mismatch, if any. Throws REPLICA_DRIFTED if the update is
+ * not the next one of its origin.
  */
-export function applyFrames(
-  replica: Replica,
-  arrived: readonly ArrivedFrame[],
-  read: (frame: ArrivedFrame) => DecodedUpdate,
-): readonly Drift[] {
-  const drifts: Drift[] = [];
-  for (const each of arrived) {
-    const { origin } = each;
-    const { frame, delta } = read(each);
-    const { from, to, fingerprint } = frame;
-    const standing = replica.apply({ origin, from, to, delta });
-    if (standing !== 'next') {
-      const problem = `the update arrived out of order (${standing})`;
-      throw new MurmurError({ code: 'REPLICA_DRIFTED', origin, sequence: to, problem });
-    }
-    if (fingerprint !== null && !sameFingerprint(fingerprint, replica.sum.originFingerprint(origin))) {
-      drifts.push({ origin, sequence: to });
-    }
+export function applyFrame(replica: Replica, origin: OriginKey, { frame, delta }: DecodedUpdate): Drift | null {
+  const { from, to, fingerprint } = frame;
+  const order = replica.apply({ origin, from, to, delta });
+  if (order !== 'next') {
+    const problem = `the update arrived out of order (${order})`;
+    throw new MurmurError({ code: 'REPLICA_DRIFTED', origin, sequence: to, problem });
   }
-  return drifts;
+  const isSame = fingerprint === null || sameFingerprint(fingerprint, replica.sum.originFingerprint(origin));
+  return isSame ? null : { origin, sequence: to };
 }

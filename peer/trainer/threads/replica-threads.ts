@@ -2,20 +2,27 @@ import { SHARE_ENV, Worker } from 'node:worker_threads';
 import type { EncodedSnapshot } from '../../../protocols/snapshot/recent-snapshots.ts';
 import { type BackendName, computesInThreads } from '../../../src/compute/compute.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
-import type { OwnShard } from '../../membership/shard-assignment.ts';
+import type { ReadableBytes } from '../../../src/support/spool.ts';
+import type { CheckpointHead } from '../../checkpoint/checkpoint.ts';
+import type { EvaluationScope } from '../../learner/learner.ts';
 import type {
-  Adoption,
-  ArrivedFrame,
-  Drift,
-  ReplicaHost,
-  ReplicaInfo,
+  LearnerHost,
   ReplicaScores,
   RoundInput,
   RoundOutput,
   SavedModel,
   SumState,
-} from '../../replica/hosts/replica-host.ts';
-import type { EvaluationScope } from '../../replica/learner.ts';
+} from '../../learner/learner-host.ts';
+import { withoutSteps } from '../../learner/learner-host.ts';
+import type { OwnShard } from '../../membership/shard-assignment.ts';
+import type {
+  Adoption,
+  ArrivedFrame,
+  Drift,
+  PublishedUpdate,
+  ReplicaInfo,
+  RoundConditions,
+} from '../../replica/replica-host.ts';
 import type { ReplicaCall, ReplicaStart, ReplicaThreadInit } from './replica-worker.ts';
 import { ThreadCalls } from './thread-calls.ts';
 
@@ -56,7 +63,7 @@ export class ReplicaThreads {
   }
 
   /** Adds a replica, which shares the data set and backend of its thread. Threads start on first use. */
-  host(init: HostedInit): ReplicaHost {
+  host(init: HostedInit): LearnerHost {
     const replica = this.#hosted++;
     return new ThreadReplica(replica, () => this.#threadOf(replica), init);
   }
@@ -118,8 +125,8 @@ class ReplicaThread {
   }
 }
 
-/** A proxy that forwards `ReplicaHost` calls to a worker thread. */
-class ThreadReplica implements ReplicaHost {
+/** A proxy that forwards `LearnerHost` calls to a worker thread. */
+class ThreadReplica implements LearnerHost {
   readonly #replica: number;
   readonly #placed: () => Promise<ReplicaThread>;
   readonly #init: HostedInit;
@@ -137,14 +144,19 @@ class ThreadReplica implements ReplicaHost {
     await thread.prepare();
   }
 
-  async start(checkpoint: Uint8Array | null): Promise<ReplicaInfo> {
+  async start(file: ReadableBytes | null): Promise<ReplicaInfo> {
     this.#thread = await this.#placed();
     const { origin, shard } = this.#init;
+    const checkpoint = file?.subarray(0, file.length) ?? null;
     return this.#call('start', { origin, shard: shard.number, checkpoint } satisfies ReplicaStart);
   }
 
   round(input: RoundInput): Promise<RoundOutput> {
     return this.#call('round', input);
+  }
+
+  publish(conditions: RoundConditions): Promise<PublishedUpdate> {
+    return this.round(withoutSteps(conditions));
   }
 
   absorb(arrived: readonly ArrivedFrame[]): Promise<readonly Drift[]> {
@@ -175,8 +187,8 @@ class ThreadReplica implements ReplicaHost {
     return this.#call('adopt', adoption);
   }
 
-  checkpoint(): Promise<Uint8Array> {
-    return this.#call('checkpoint');
+  checkpoint(head: CheckpointHead): Promise<Uint8Array> {
+    return this.#call('checkpoint', head);
   }
 
   /** Rejects further calls. The replica's memory is freed when its thread exits, after the process's last peer. */

@@ -16,10 +16,12 @@ import { nodeDisk } from '../../../src/support/disk.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { systemClock } from '../../../src/support/system-clock.ts';
+import type { CheckpointHead } from '../../checkpoint/checkpoint.ts';
+import type { EvaluationScope } from '../../learner/learner.ts';
+import type { RoundInput, SavedModel } from '../../learner/learner-host.ts';
+import type { RoundRunner } from '../../learner/round-runner.ts';
 import { probeBackend } from '../../machine/tensorflow-home.ts';
-import type { Adoption, ArrivedFrame, ReplicaInfo, RoundInput, SavedModel } from '../../replica/hosts/replica-host.ts';
-import type { EvaluationScope } from '../../replica/learner.ts';
-import type { RoundRunner } from '../../replica/round-runner.ts';
+import type { Adoption, ArrivedFrame, ReplicaInfo } from '../../replica/replica-host.ts';
 import { readStart, startValues } from '../start-values.ts';
 import { swarmConfigOf } from '../swarm-config-of.ts';
 import { createTrainerRunner, type TrainerComponents } from '../trainer.ts';
@@ -166,8 +168,8 @@ serve(parentPort!, {
     return withTransfer(snapshot, snapshot.bytes);
   }),
   adopt: forSettledReplica((trainer, adoption: Adoption) => trainer.adopt(adoption)),
-  checkpoint: forSettledReplica((trainer) => {
-    const checkpoint = trainer.checkpoint();
+  checkpoint: forSettledReplica((trainer, head: CheckpointHead) => {
+    const checkpoint = trainer.checkpoint(head);
     return withTransfer(checkpoint, checkpoint);
   }),
 });

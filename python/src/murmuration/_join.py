@@ -13,6 +13,7 @@ from torch.utils.data import DataLoader
 
 from ._arguments import checked, options_of
 from ._group import Group
+from ._loss_probe import LossProbe, Untrusted
 from ._model import is_optimizer
 from ._sampler import length_of, seed_host_generators
 from ._scheduler import advance, warn_if_sized_for
@@ -46,6 +47,7 @@ def join(
     allow: PathLike | None = None,
     events: PathLike | None = None,
     metrics: int | None = None,
+    untrusted: Untrusted | None = None,
 ) -> Swarm:
     """Joins a swarm, waits for the other peers, and overwrites the model with the swarm's weights.
 
@@ -77,6 +79,8 @@ def join(
         allow: A file that lists the allowed peer IDs, one per line.
         events: The JSON Lines file to append events to, for `murmur report`. Defaults to `events.jsonl` in `state`.
         metrics: The port on which to serve Prometheus metrics and `murmur watch`.
+        untrusted: Set this on every peer if some may be malicious: a pair of batches and a function that returns the
+            loss on one. Peers whose updates raise that loss are expelled by majority.
 
     Raises:
         MurmurationError: If the model is not supported, or the peer cannot start or join.
@@ -105,7 +109,9 @@ def join(
         raise TypeError(f"loader must be a DataLoader, but got {type(loader).__name__}; use swarm.split for other data")
     seed = None if seed is None else checked("seed", seed)
     optimizers = list(optimizer) if isinstance(optimizer, Sequence) else [] if optimizer is None else [optimizer]
-    swarm = Swarm(model, [_unwrap(each) for each in optimizers], options, bool(broadcast_buffers))
+    probe = None if untrusted is None else LossProbe(model, untrusted)
+    options["untrusted"] = probe is not None
+    swarm = Swarm(model, [_unwrap(each) for each in optimizers], options, bool(broadcast_buffers), probe)
     if scheduler is not None:
         advance(scheduler, swarm.steps)
     if loader is not None:

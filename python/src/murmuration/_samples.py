@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Sequence
+from typing import TypeVar
 
 import torch
 from torch import Tensor
 
 from ._views import views
+
+T = TypeVar("T")
 
 # About a thousand values show how a model has moved, and cost little next to a sync.
 SAMPLED_TENSORS = 8
@@ -19,21 +22,27 @@ _GOLDEN_RATIO = (5**0.5 - 1) / 2
 _INTEGERS = {1: torch.uint8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
 
 
-def spread(items: Sequence[Tensor]) -> Sequence[Tensor]:
+def spread(items: Sequence[T], count: int = SAMPLED_TENSORS) -> Sequence[T]:
     """Returns a few of the tensors, from the first to the last."""
-    return items[:: -(-len(items) // SAMPLED_TENSORS) or 1]
+    return items[:: -(-len(items) // count) or 1]
 
 
 def sample(tensors: Sequence[Tensor]) -> Tensor:
     """Returns some values of each tensor, as one vector on the host. Tensors of one shape give the same positions."""
-    parts = [each.detach().reshape(-1)[_positions(each.numel(), each.device)].float() for each in tensors]
+    parts = [each.detach().reshape(-1)[_distinct_positions(each.numel(), each.device)].float() for each in tensors]
     return torch.cat([part.to(parts[0].device) for part in parts]).cpu()
 
 
 @functools.lru_cache(maxsize=256)
-def _positions(length: int, device: torch.device) -> Tensor:
+def _distinct_positions(length: int, device: torch.device) -> Tensor:
     if length <= SAMPLED_VALUES:
         return torch.arange(length, device=device)
+    return positions(length, device)
+
+
+@functools.lru_cache(maxsize=256)
+def positions(length: int, device: torch.device) -> Tensor:
+    """Returns `SAMPLED_VALUES` indices, which repeat in a short tensor."""
     # A fixed stride could stay in one column of a matrix.
     return torch.tensor([int(k * _GOLDEN_RATIO % 1 * length) for k in range(SAMPLED_VALUES)], device=device)
 

@@ -13,10 +13,11 @@ from typing import Any
 
 import torch
 from torch.optim import Optimizer
-from torch.optim.optimizer import register_optimizer_step_post_hook
+from torch.optim.optimizer import register_optimizer_step_post_hook, register_optimizer_step_pre_hook
 
 from ._logging import warn
 from ._model import parameters_of
+from ._step_size import StepSize
 from ._tracked_model import TrackedModel
 
 # Another optimizer is counted instead once it has taken this many steps in a row. One that trains other parameters
@@ -25,7 +26,7 @@ REPLACEMENT_STEPS = 2
 OTHER_PARAMETERS_STEPS = 128
 
 _LINEAR = (torch.optim.SGD, torch.optim.ASGD)
-_listeners: list[Callable[[Optimizer], None]] = []
+_listeners: list[StepCounter] = []
 
 
 class StepCounter:
@@ -42,6 +43,7 @@ class StepCounter:
         self.is_manual = False
         """Whether the loop counts its steps itself."""
         self.has_counted = False
+        self.step_size = StepSize(model)
         self._model = model
         self._given = optimizers
         self._counted = optimizers[-1] if optimizers else None
@@ -56,11 +58,11 @@ class StepCounter:
         _install_hook()
         for optimizer in self._given:
             _add_hook_to_wrapper(optimizer)
-        _listeners.append(self._after_step)
+        _listeners.append(self)
 
     def stop(self) -> None:
-        if self._after_step in _listeners:
-            _listeners.remove(self._after_step)
+        if self in _listeners:
+            _listeners.remove(self)
             for optimizer in self._given:
                 _remove_hook_from_wrapper(optimizer)
 
@@ -71,13 +73,14 @@ class StepCounter:
             self._recent_kinds.clear()
         return "linear" if self._is_linear else "adaptive"
 
-    def _after_step(self, optimizer: Optimizer) -> None:
+    def after_step(self, optimizer: Optimizer) -> None:
         steps = 1
         if optimizer is not self._counted:
             parameters = self._model.parameter_ids.intersection(map(id, parameters_of(optimizer)))
             if not parameters and not self._model.owns_any(parameters_of(optimizer)):
                 return
             steps = self._consider(optimizer, parameters)
+        self.step_size.after_step()
         self._recent_kinds.add(isinstance(optimizer, _LINEAR))
         self._on_optimizer(optimizer)
         if steps > 0 and not self.is_manual:
@@ -100,8 +103,9 @@ class StepCounter:
 
 @functools.cache
 def _install_hook() -> None:
-    """Registers one hook for good, because PyTorch fails if a hook is removed while another thread is stepping."""
+    """Registers the hooks for good, because PyTorch fails if a hook is removed while another thread is stepping."""
     register_optimizer_step_post_hook(torch.compiler.disable(_dispatch))  # type: ignore[no-untyped-call]
+    register_optimizer_step_pre_hook(torch.compiler.disable(_dispatch_before))  # type: ignore[no-untyped-call]
     if hasattr(os, "register_at_fork"):
         os.register_at_fork(after_in_child=_listeners.clear)
 
@@ -118,16 +122,23 @@ def _remove_hook_from_wrapper(optimizer: Any) -> None:
 
 
 def _step_with_hook(optimizer: Any, *args: Any, **kwargs: Any) -> Any:
+    _dispatch_before()
     result = type(optimizer).step(optimizer, *args, **kwargs)
     _dispatch(optimizer)
     return result
+
+
+def _dispatch_before(*_: object) -> None:
+    if _listeners and not _is_nested() and not _is_capturing():
+        for listener in tuple(_listeners):
+            listener.step_size.before_step()
 
 
 def _dispatch(optimizer: Optimizer, *_: object) -> None:
     if not _listeners or _is_nested() or _is_capturing():
         return
     for listener in tuple(_listeners):
-        listener(optimizer)
+        listener.after_step(optimizer)
 
 
 def _is_capturing() -> bool:

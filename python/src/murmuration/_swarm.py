@@ -19,10 +19,12 @@ from ._arguments import checked, score_batches
 from ._errors import MurmurationError
 from ._group import Group
 from ._logging import warn
+from ._loss_probe import LossProbe
 from ._overwrite_check import OverwriteCheck
 from ._peer import Peer
 from ._split import split
 from ._step_counter import StepCounter
+from ._step_size import clear_momentum
 from ._tracked_model import TrackedModel
 from ._uncounted_steps import watch_for_uncounted_steps
 from ._weight_copies import WeightCopies
@@ -68,8 +70,14 @@ class Swarm:
     """True in the one process that should save: on shard 0, or after `finish` on the lowest shard that finished."""
 
     def __init__(
-        self, model: nn.Module, optimizers: Sequence[Optimizer], options: dict[str, Any], broadcast_buffers: bool
+        self,
+        model: nn.Module,
+        optimizers: Sequence[Optimizer],
+        options: dict[str, Any],
+        broadcast_buffers: bool,
+        probe: LossProbe | None,
     ) -> None:
+        self._probe = probe
         self._model = TrackedModel(model, optimizers, broadcast_buffers)
         self._copies = WeightCopies(self._model, optimizers)
         self._overwrites = OverwriteCheck(self._model)
@@ -187,9 +195,12 @@ class Swarm:
 
     def _sync(self) -> None:
         steps, waits, kind = self._unsynced_steps, self._next_sync["waits"], self._counter.take_kind()
+        step_size = self._counter.step_size.take()
         with self._overwrites.syncing(), self._copies.following():
-            response = self._lead(lambda peer: peer.sync(steps, waits, kind))
+            response = self._lead(lambda peer: peer.sync(steps, waits, kind, step_size))
             self._group.broadcast(self._model.trainable)
+        if response["discarded"]:
+            clear_momentum(self._copies.optimizers)
         self._next_sync = response["next"]
         self.done = self.done or response["done"]
         self._unsynced_steps = 0
@@ -202,8 +213,9 @@ class Swarm:
             self._end_training()
             self._model.refresh(is_last=True)
             self._overwrites.check()
+            step_size = self._counter.step_size.take()
             with self._copies.averaged(), self._copies.following():
-                result = self._lead(lambda peer: peer.finish(self._unsynced_steps, timeout))
+                result = self._lead(lambda peer: peer.finish(self._unsynced_steps, timeout, step_size))
                 self._group.broadcast([*self._model.trainable, *self._model.named(result["buffers"])])
         self._unsynced_steps = 0
         self.is_main = result["isMain"] and self._group.is_leader
@@ -248,7 +260,7 @@ class Swarm:
         """Runs an action on the group's peer, and returns its result on every rank."""
 
         def on_leader() -> dict[str, Any]:
-            peer = self._peer = self._peer or Peer(self._model)
+            peer = self._peer = self._peer or Peer(self._model, self._probe)
             peer.sidecar.on_heartbeat = self._group.keep_waiting
             try:
                 return action(peer)

@@ -73,14 +73,14 @@ class Transfer:
             memory = mmap.mmap(file.fileno(), 0)
         self._slots = torch.frombuffer(memory, dtype=torch.float32).view(-1, self._chunk)
 
-    def upload(self, region: str, tensors: Sequence[ModelTensor]) -> None:
+    def upload(self, region: str, tensors: Sequence[ModelTensor], **fields: Any) -> None:
         chunks = list(self._chunks(tensors))
         for index, pieces in enumerate(chunks):
             if index >= len(self._slots):
                 self._sidecar.receive()
             for staged, piece in self._staged(index, pieces):
                 piece.read(staged)
-            self._send("upload", region, index, pieces)
+            self._send("upload", region, index, pieces, **fields)
         for _ in chunks[: len(self._slots)]:
             self._sidecar.receive()
 
@@ -96,7 +96,7 @@ class Transfer:
             if index + ahead < len(chunks):
                 self._send("download", region, index + ahead, chunks[index + ahead])
 
-    def exchange(self, tensors: Sequence[ModelTensor]) -> None:
+    def exchange(self, tensors: Sequence[ModelTensor], **fields: Any) -> None:
         """Uploads the trainable tensors and downloads their next values, in one pass."""
         chunks = list(self._chunks(tensors))
         ahead = len(self._slots)
@@ -108,7 +108,7 @@ class Transfer:
             if index < len(chunks):
                 for staged, piece in self._staged(index, chunks[index]):
                     piece.read(staged)
-                self._send("exchange", "weights", index, chunks[index])
+                self._send("exchange", "weights", index, chunks[index], **fields)
 
     def _chunks(self, tensors: Sequence[ModelTensor]) -> Iterator[list[_Piece]]:
         """Splits the concatenation of the tensors into chunks."""
@@ -139,6 +139,7 @@ class Transfer:
             yield slot[at : at + piece.size], piece
             at += piece.size
 
-    def _send(self, op: str, region: str, index: int, pieces: Sequence[_Piece]) -> None:
+    def _send(self, op: str, region: str, index: int, pieces: Sequence[_Piece], **fields: Any) -> None:
         count = sum(piece.size for piece in pieces)
-        self._sidecar.send(op, region=region, slot=index % len(self._slots), offset=index * self._chunk, count=count)
+        slot = index % len(self._slots)
+        self._sidecar.send(op, region=region, slot=slot, offset=index * self._chunk, count=count, **fields)

@@ -38,6 +38,11 @@ class WeightCopies:
         self._model = model
         self._searches = weakref.WeakKeyDictionary({each: _Search() for each in optimizers})
 
+    @property
+    def optimizers(self) -> list[Optimizer]:
+        """All optimizers that have updated the model and still exist."""
+        return list(self._searches)
+
     def watch(self, optimizer: Optimizer) -> None:
         if optimizer not in self._searches:
             self._searches[optimizer] = _Search()

@@ -1,4 +1,4 @@
-import type { ArrivedFrame } from '../../../peer/replica/hosts/replica-host.ts';
+import type { ArrivedFrame } from '../../../peer/replica/replica-host.ts';
 import { interned, type OriginKey } from '../../../src/sum/origin.ts';
 
 /** Frames packed into one buffer. A large swarm passes tens of thousands of frames per second between threads. */

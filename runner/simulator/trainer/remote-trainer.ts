@@ -1,14 +1,7 @@
-import type {
-  Adoption,
-  ArrivedFrame,
-  Drift,
-  ReplicaInfo,
-  ReplicaScores,
-  RoundInput,
-  RoundOutput,
-  SumState,
-} from '../../../peer/replica/hosts/replica-host.ts';
-import type { EvaluationScope } from '../../../peer/replica/learner.ts';
+import type { CheckpointHead } from '../../../peer/checkpoint/checkpoint.ts';
+import type { EvaluationScope } from '../../../peer/learner/learner.ts';
+import type { ReplicaScores, RoundInput, RoundOutput, SumState } from '../../../peer/learner/learner-host.ts';
+import type { Adoption, ArrivedFrame, Drift, ReplicaInfo } from '../../../peer/replica/replica-host.ts';
 import type { EncodedSnapshot } from '../../../protocols/snapshot/recent-snapshots.ts';
 import type { Clock } from '../../../src/support/clock.ts';
 import type { VirtualTrainer } from '../virtual-replica.ts';
@@ -93,8 +86,8 @@ export class RemoteTrainer implements VirtualTrainer {
     return this.#answer('adopt', adoption);
   }
 
-  checkpoint(): Uint8Array {
-    return this.#answer('checkpoint');
+  checkpoint(head: CheckpointHead): Uint8Array {
+    return this.#answer('checkpoint', head);
   }
 
   #answer<T>(method: string, argument?: unknown): T {

@@ -1,10 +1,12 @@
 import '../../../src/support/polyfill.ts';
 import { workerData } from 'node:worker_threads';
+import type { CheckpointHead } from '../../../peer/checkpoint/checkpoint.ts';
+import type { EvaluationScope } from '../../../peer/learner/learner.ts';
+import type { RoundInput } from '../../../peer/learner/learner-host.ts';
+import type { RoundRunner } from '../../../peer/learner/round-runner.ts';
 import { dataCacheFolder } from '../../../peer/machine/cache-folder.ts';
 import { tensorflowFolder } from '../../../peer/machine/tensorflow-home.ts';
-import type { Adoption, RoundInput } from '../../../peer/replica/hosts/replica-host.ts';
-import type { EvaluationScope } from '../../../peer/replica/learner.ts';
-import type { RoundRunner } from '../../../peer/replica/round-runner.ts';
+import type { Adoption } from '../../../peer/replica/replica-host.ts';
 import { readStart, startValues } from '../../../peer/trainer/start-values.ts';
 import { swarmConfigOf } from '../../../peer/trainer/swarm-config-of.ts';
 import { withTransfer } from '../../../peer/trainer/threads/thread-calls.ts';
@@ -129,5 +131,5 @@ await answerCalls(workerData as CallChannel, {
   rollBack: of((trainer) => trainer.rollBack()),
   snapshot: of((trainer) => trainer.snapshot()),
   adopt: of((trainer, adoption: Adoption) => trainer.adopt(adoption)),
-  checkpoint: of((trainer) => trainer.checkpoint()),
+  checkpoint: of((trainer, head: CheckpointHead) => trainer.checkpoint(head)),
 });

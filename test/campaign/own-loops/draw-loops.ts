@@ -7,20 +7,24 @@ const FAULTY_STEPS = 50;
 export const STEPS = 180;
 const SIZES = [2, 2, 3, 3, 3, 4, 5];
 /** Small logs overflow during a fault, so that peers have to catch up from snapshots. */
-const LOG_BYTES = [40_000, 40_000, 100_000, 2 ** 24];
+const LOG_BYTES = [30_000, 30_000, 100_000, 2 ** 24];
 
-/** `crash` kills a peer, `leave` preempts it, and `nan` makes its weights diverge. All three restart it afterward. */
+/** The factors by which a `bad batch` scales the inputs, and a `bad rate` the learning rate, for one step. */
+const HOSTILE_NUMBERS = [1e3, 1e4, 1e8, 1e20, 1e38, -1e4, Number.POSITIVE_INFINITY, Number.NaN];
+
+/** `crash` kills a peer, and `leave` preempts it. A peer restarts after either, and after it has diverged. */
 export interface LoopFault {
-  readonly kind: 'crash' | 'leave' | 'nan' | 'partition' | 'disconnect';
+  readonly kind: 'crash' | 'leave' | 'bad batch' | 'bad rate' | 'partition' | 'disconnect';
   readonly shard: number;
   readonly atMs: number;
   readonly forMs: number;
+  readonly factor: number;
 }
 
 export interface DrawnLoops {
   readonly peers: number;
   readonly link: LinkSettings;
-  readonly loop: Pick<LoopInit, 'size' | 'optimizer' | 'logBytes'>;
+  readonly loop: Required<Pick<LoopInit, 'size' | 'optimizer' | 'logBytes' | 'measuresSteps'>>;
   /** Which shards have a state folder. */
   readonly hasState: readonly boolean[];
   /** The time at which one more peer joins, or null if none does. */
@@ -34,10 +38,21 @@ export function drawLoops(seed: number): DrawnLoops {
   const peers = pick(random, SIZES);
   const time = () => random.below(FAULTY_STEPS * STEP_MS);
   const fault = (): LoopFault => ({
-    kind: pick(random, ['crash', 'crash', 'leave', 'nan', 'partition', 'partition', 'disconnect'] as const),
+    kind: pick(random, [
+      'crash',
+      'crash',
+      'leave',
+      'bad batch',
+      'bad batch',
+      'bad rate',
+      'partition',
+      'partition',
+      'disconnect',
+    ] as const),
     shard: random.below(peers),
     atMs: time(),
     forMs: 100 + time(),
+    factor: pick(random, HOSTILE_NUMBERS),
   });
   return {
     peers,
@@ -47,9 +62,10 @@ export function drawLoops(seed: number): DrawnLoops {
       ...(random.below(4) === 0 && { bytesPerSecond: 10_000 + random.below(50_000) }),
     },
     loop: {
-      size: pick(random, [64, 500]),
+      size: pick(random, [64, 200]),
       optimizer: pick(random, ['linear', 'adaptive'] as const),
       logBytes: pick(random, LOG_BYTES),
+      measuresSteps: random.below(3) > 0,
     },
     hasState: Array.from({ length: peers + 1 }, () => random.below(3) > 0),
     lateMs: random.below(3) === 0 ? time() : null,
@@ -59,4 +75,10 @@ export function drawLoops(seed: number): DrawnLoops {
 
 function pick<T>(random: Random, from: readonly T[]): T {
   return from[random.below(from.length)]!;
+}
+
+/** Returns the same swarm without its faults, and without the peers that they strike. One peer always remains. */
+export function withoutFaultyPeers(drawn: DrawnLoops): DrawnLoops {
+  const faulty = new Set(drawn.faults.map(({ shard }) => shard));
+  return { ...drawn, peers: Math.max(1, drawn.peers - faulty.size), lateMs: null, faults: [] };
 }

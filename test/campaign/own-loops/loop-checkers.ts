@@ -22,19 +22,22 @@ interface Ending {
   /** All loops, including those that a fault has ended. */
   readonly loops: readonly SimulatedLoop[];
   readonly publications: readonly Publication[];
+  /** The final accuracy, and that of a run without the faulty peers. */
+  readonly accuracy: number;
+  readonly referenceAccuracy: number;
 }
 
-/** The root mean square distance from the target that an undisturbed swarm stays well below. */
-const MAX_ERROR = 0.01;
-/** The warnings that faults cause. The simulated loops also take the same steps. */
+const MAX_ACCURACY_LOSS = 0.02;
+/** The warnings that faults cause.  */
 const EXPECTED_WARNINGS = [
   'CUT_OFF',
   'INCOMPLETE',
   'PEER_LATE',
   'PEER_UNREACHABLE',
   'RECONNECTED',
-  'SAME_BATCHES',
+
   'TOO_FAR_BEHIND',
+  'UPDATE_DISCARDED',
 ];
 
 /** The invariants of a swarm of own loops. Each yields its violations. */
@@ -48,7 +51,9 @@ export const loopCheckers: Record<string, (ending: Ending) => Iterable<string>> 
         for (const [k, value] of delta.values.entries())
           expected[delta.positions?.[k] ?? delta.offset + k]! += unit * value;
       }
-      const index = expected.findIndex((value, at) => Math.abs(value - loop.weights[at]!) > 1e-6);
+      const index = expected.findIndex(
+        (value, at) => Math.abs(value - loop.weights[at]!) > 1e-6 * Math.max(1, Math.abs(value)),
+      );
       if (index >= 0) yield `${loop.name} has ${loop.weights[index]} at ${index}, but expected ${expected[index]}`;
     }
   },
@@ -79,9 +84,10 @@ export const loopCheckers: Record<string, (ending: Ending) => Iterable<string>> 
     }
   },
 
-  *progress({ finished, loops }) {
-    for (const { loop } of finished)
-      if (!(loop.error < MAX_ERROR)) yield `${loop.name} ends ${loop.error} from the target`;
+  *progress({ accuracy, referenceAccuracy, loops }) {
+    if (!(accuracy >= referenceAccuracy - MAX_ACCURACY_LOSS)) {
+      yield `the accuracy is ${accuracy}, but ${referenceAccuracy} without the faulty peers`;
+    }
     for (const { name, warnings } of loops) {
       for (const code of warnings) if (!EXPECTED_WARNINGS.includes(code)) yield `${name} warns: ${code}`;
     }

@@ -1,70 +1,65 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
-import { decodeCheckpoint, encodeCheckpoint } from '../../../peer/checkpoint/checkpoint-format.ts';
-import { decodeRunnerState, encodeRunnerState } from '../../../peer/replica/runner-state.ts';
 import { packTuple, unpackTuple } from '../../../protocols/flat-tuple.ts';
-import { type Random, seededRandom } from '../../../src/support/random.ts';
-import { snapshotHashSeed as hashSeed, randomReplica } from '../../support/snapshots.ts';
+import type { Random } from '../../../src/support/random.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+import { joinPieces } from '../../../src/support/spool.ts';
+import { checkpointOf, readCheckpoint } from '../../support/checkpoints.ts';
+import { encodeVersion1Snapshot, snapshotHashSeed as hashSeed, randomReplica } from '../../support/snapshots.ts';
 import type { FuzzTarget } from '../fuzz.ts';
 import { hostileTuple, mutatedBytes } from '../mutations.ts';
 
 const SIZE = 20;
-/** Magic and hash come before the tuple. */
-const BODY_AT = 40;
-const REPLICA = 5;
-
 const { start, snapshot } = randomReplica(seededRandom('checkpoint'), { size: SIZE, origins: 2, updates: 3 });
-const floats = () => new Float32Array(SIZE).fill(0.25);
-const state = encodeRunnerState(
-  {
-    replica: { sum: snapshot, residual: floats(), abandoned: [], returned: [] },
-    optimizer: floats(),
-    round: 9,
-    drawn: 70,
-    atMs: 1e12,
-  },
-  start,
-);
-const sample = encodeCheckpoint({
-  manifest: 'ab'.repeat(32),
-  manifestJson: '{}',
-  shard: 1,
-  rounds: 9,
-  samples: 640,
-  samplesOfOthers: [['peer-2', 320]],
-  replica: state,
-});
-const fields = unpackTuple(sample.subarray(BODY_AT), 1000)!;
-const stateFields = unpackTuple(state, 1000)!;
+const sha256 = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest();
 
-/** As a disk may garble it, or with a checksum that is right: whoever writes one must not reach past what it holds. */
+const sample = checkpointOf(snapshot, start);
+const bodyAt = 12 + Buffer.from(sample).readUInt32BE(8);
+const headFields = unpackTuple(sample.subarray(12, bodyAt), 1000)!;
+const floats = new Uint8Array(new Float32Array(SIZE).fill(0.25).buffer);
+const version3State = [2, 9, 70, 1e12, [], [], floats, floats, encodeVersion1Snapshot(snapshot, start)];
+const version3Fields = [new Uint8Array(32), 1, 9, 640, [['peer-2', 320]], packTuple(version3State), Buffer.from('{}')];
+
+/** Most files have a correct checksum, so that the parsers behind it are reached. */
 function hostileCheckpoint(random: Random): Uint8Array {
-  switch (random.below(3)) {
+  const body = sample.subarray(bodyAt, -32);
+  switch (random.below(5)) {
     case 0:
       return mutatedBytes(random, sample, [sample]);
     case 1:
-      return sealed(hostileTuple(random, [fields]));
+      return current(hostileTuple(random, [headFields]), body);
+    case 2:
+      return current(packTuple(headFields), mutatedBytes(random, body, [body]));
+    case 3:
+      return version3(hostileTuple(random, [version3Fields]));
     default:
-      return sealed(packTuple(fields.with(REPLICA, hostileTuple(random, [stateFields]))));
+      return version3(packTuple(version3Fields.with(5, hostileTuple(random, [version3State]))));
   }
 }
 
-function sealed(body: Uint8Array): Uint8Array {
-  return new Uint8Array(Buffer.concat([sample.subarray(0, 8), createHash('sha256').update(body).digest(), body]));
+function current(head: Uint8Array, body: Uint8Array): Uint8Array {
+  const length = Buffer.alloc(4);
+  length.writeUInt32BE(head.length);
+  const bytes = joinPieces([sample.subarray(0, 8), length, head, body]);
+  return joinPieces([bytes, sha256(bytes)]);
 }
 
-/** What a peer goes on from, both of its layers. */
+function version3(body: Uint8Array): Uint8Array {
+  return joinPieces([Buffer.from('MURMURC3'), sha256(body), body]);
+}
+
 export const checkpoints: FuzzTarget = {
   name: 'checkpoint',
   perMille: 40,
   codes: ['MESSAGE_INVALID'],
   attempt(random) {
-    const read = decodeCheckpoint(hostileCheckpoint(random), SIZE);
-    assert.match(read.manifest, /^[0-9a-f]{64}$/);
-    const { replica, optimizer, atMs } = decodeRunnerState(read.replica, { start, hashSeed, optimizerSize: SIZE });
-    assert.ok(Number.isFinite(atMs));
-    assert.ok(replica.residual.length === SIZE && replica.residual.every(Number.isFinite));
-    assert.ok(optimizer.length === SIZE && optimizer.every(Number.isFinite));
-    assert.equal(replica.sum.values.length, SIZE);
+    const { progress, sum, residual, optimizer } = readCheckpoint(hostileCheckpoint(random), {
+      parameters: SIZE,
+      start,
+      hashSeed,
+    });
+    assert.ok(Number.isFinite(progress.atMs));
+    assert.ok(residual.every(Number.isFinite) && optimizer.every(Number.isFinite));
+    assert.deepEqual(sum.values, snapshot.values);
   },
 };

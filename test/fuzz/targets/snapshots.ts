@@ -6,14 +6,19 @@ import {
   encodeReceiverMessage,
   encodeSourceMessage,
 } from '../../../protocols/snapshot/messages.ts';
-import { decodeSnapshot, encodeSnapshot } from '../../../protocols/snapshot/snapshot.ts';
+import { decodeVersion1Snapshot } from '../../../protocols/snapshot/version-1.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { snapshotHashSeed as hashSeed, randomReplica, sealSnapshot } from '../../support/snapshots.ts';
+import {
+  encodeVersion1Snapshot,
+  snapshotHashSeed as hashSeed,
+  randomReplica,
+  sealSnapshot,
+} from '../../support/snapshots.ts';
 import type { FuzzTarget } from '../fuzz.ts';
 import { hostileTuple, mutatedBytes } from '../mutations.ts';
 
 const { start, snapshot } = randomReplica(seededRandom('snapshot'), { size: 44, origins: 3, updates: 5 });
-const sample = encodeSnapshot(snapshot, start);
+const sample = encodeVersion1Snapshot(snapshot, start);
 const snapshotHash = '0123456789abcdef'.repeat(4);
 const { vector } = snapshot;
 
@@ -25,7 +30,7 @@ export const snapshots: FuzzTarget = {
   attempt(random) {
     const changed = random.below(20) === 0 ? sample.slice() : mutatedBytes(random, sample, [sample]);
     const bytes = random.below(2) === 0 ? sealSnapshot(changed) : changed;
-    const read = decodeSnapshot(bytes, { start, hashSeed });
+    const read = decodeVersion1Snapshot(bytes, { start, hashSeed });
     // Whatever was changed in what is said of S, it is S, or its fingerprint would be another.
     assert.deepEqual(read.values, snapshot.values);
     assert.equal(new Set(read.vector.map(([origin]) => origin)).size, read.fingerprints.length);

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createLookahead } from '../../../peer/replica/create-lookahead.ts';
+import { LookaheadBuffer } from '../../../peer/learner/lookahead-buffer.ts';
 import { HostEntries } from '../../../peer/replica/publishing/residual-entries.ts';
 import { Replica } from '../../../peer/replica/replica.ts';
 import { strategyOf } from '../../../peer/strategies.ts';
@@ -24,7 +24,7 @@ function peerOf(strategy: string, gradient: readonly number[], partitions = 1) {
   const { createPublisher, settings, lookahead: kind = manifest.exchange.lookahead } = strategyOf(manifest.exchange);
   const publisher = createPublisher({ config, replica, entries, phase: 0, sinceMs: null });
   const optimizer = optimizerOf(manifest.training).create(layout, manifest.training);
-  const lookahead = createLookahead(kind, replica);
+  const lookahead = new LookaheadBuffer(kind, replica);
   const setting = settings(config)(manifest.limits.samples);
   let round = 0;
   return {

@@ -24,7 +24,7 @@ const open = () => StateFolder.open(nodeDisk, folder);
 test('a peer keeps its key and its latest checkpoint', async () => {
   const first = await open();
   const key = await first.key(identityKey);
-  expect(await first.checkpoints.load(100)).toBe(null);
+  expect(await first.checkpoints.load()).toBe(null);
   await first.checkpoints.save(Uint8Array.of(1, 2, 3));
   await first.checkpoints.save(Uint8Array.of(4));
   await first.close();
@@ -32,7 +32,7 @@ test('a peer keeps its key and its latest checkpoint', async () => {
   expect((await stat(join(folder, 'identity.key'))).mode & 0o777).toBe(0o600);
   const second = await open();
   expect((await second.key(identityKey)).publicKey.toString()).toBe(key.publicKey.toString());
-  expect([...(await second.checkpoints.load(100))!]).toEqual([4]);
+  expect([...(await second.checkpoints.load())!.subarray(0, 100)]).toEqual([4]);
 });
 
 test('only one process can lock a folder, and a stale lock is taken over and its drafts removed', async () => {
@@ -108,10 +108,7 @@ test('an unusable folder or file is reported with a hint', async () => {
   expect((await failureOf(state.key(identityKey), 'STATE_UNUSABLE')).failure).toMatchObject({
     path: join(folder, 'identity.key'),
   });
-  await writeFile(join(folder, 'checkpoint'), 'too long');
-  expect((await failureOf(state.checkpoints.load(4), 'STATE_UNUSABLE')).failure).toMatchObject({
-    path: join(folder, 'checkpoint'),
-  });
+
   await writeFile(join(root, 'file'), '');
   folder = join(root, 'file', 'state');
   await failureOf(open(), 'STATE_UNUSABLE');
@@ -127,7 +124,7 @@ test('a full disk is reported, and the existing files are kept', async ({ skip }
     expect(failure).toMatchObject({
       hint: `free up disk space in ${folder}, or use another folder (ENOSPC: the disk is full)`,
     });
-    expect(await state.checkpoints.load(10_000)).toHaveLength(5000);
+    expect(await state.checkpoints.load()).toHaveLength(5000);
     expect((await readdir(folder)).sort()).toEqual(['checkpoint', 'lock']);
 
     const other = join(disk.path, 'other');

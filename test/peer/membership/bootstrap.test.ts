@@ -16,7 +16,7 @@ const bootstrapOf = (
   { byGossip = false, emit = (_event: PeerEvent) => {} } = {},
 ) => {
   const reporter = new EventReporter(world.clock, { self: guest.network.self, emit });
-  const components = { ...guest, clock: world.clock, reporter, feeds: null };
+  const components = { ...guest, clock: world.clock, reporter, feeds: { isCaughtUp: () => true } };
   return new Bootstrap(components, { planned, shard: () => 0, byGossip, signal: never });
 };
 

@@ -1,14 +1,12 @@
 import { expect, test } from 'vitest';
 import { Counters } from '../../../peer/progress/counters.ts';
-import type { RoundOutput } from '../../../peer/replica/hosts/replica-host.ts';
+import type { TrainedRound } from '../../../peer/replica/replica-host.ts';
 import { encodeFrame } from '../../../protocols/updates/frame.ts';
 
-const output = (fields: Partial<RoundOutput> = {}): RoundOutput => ({
-  frame: null,
+const output = (fields: Partial<TrainedRound> = {}): TrainedRound => ({
   samples: 100,
   localSteps: 4,
-  residualShare: 0.5,
-  residualMs: 20,
+
   loss: 0.5,
   lookahead: '2 x residual',
   computeMs: 30,
@@ -33,7 +31,8 @@ test('counters accumulate totals and keep the latest value of each gauge', () =>
     fingerprint: null,
     signature: null,
   });
-  counters.round(output({ frame: { sequence: 1, bytes: frame } }), 0);
+  counters.round(output(), 0);
+  counters.published(frame);
   counters.round(output({ loss: 0.25, lookahead: '3 x residual' }), 100);
   expect(counters).toMatchObject({ rounds: 2, localSteps: 8, computeMs: 60, codecMs: 4 });
   expect(counters).toMatchObject({ publishedBytes: frame.length, publishedPayloadBytes: 321 });

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { AssumedSwarmClock } from '../../../peer/baselines/isolation.ts';
 import { Members } from '../../../peer/membership/members.ts';
 import { SwarmClock } from '../../../peer/progress/swarm-clock.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';
@@ -6,7 +7,7 @@ import { statusOf } from '../../support/status.ts';
 
 test('the swarm count is the sum over all peers, including those that have left', () => {
   const members = new Members(new VirtualClock(), () => {});
-  const swarm = new SwarmClock(members, null, 1_000_000);
+  const swarm = new SwarmClock(members, 1_000_000);
   expect(swarm.samples()).toBe(0);
   swarm.trained(10);
   swarm.trained(5);
@@ -22,7 +23,7 @@ test('the swarm count is the sum over all peers, including those that have left'
 
 test('without an exchange, the other peers are assumed to match this peer', () => {
   const members = new Members(new VirtualClock(), () => {});
-  const swarm = new SwarmClock(members, 4, 1_000_000);
+  const swarm = new AssumedSwarmClock(members, { peers: 4, limits: { samples: 1_000_000, seconds: 1 } });
   swarm.trained(25);
   members.admit('a');
   members.onStatus('a', statusOf('a', { samples: 7 }));
@@ -31,7 +32,7 @@ test('without an exchange, the other peers are assumed to match this peer', () =
 
 test('a false sample count is capped at a multiple of the second-highest count', () => {
   const members = new Members(new VirtualClock(), () => {});
-  const swarm = new SwarmClock(members, null, 1_000_000);
+  const swarm = new SwarmClock(members, 1_000_000);
   for (const [name, samples] of [
     ['a', 100],
     ['b', 90],
@@ -43,14 +44,14 @@ test('a false sample count is capped at a multiple of the second-highest count',
   swarm.trained(80);
   expect(swarm.samples()).toBe(80 + 100 + 90 + 16 * 100);
   // A late joiner that has not trained yet has the same swarm count as the others.
-  const late = new SwarmClock(members, null, 1_000_000);
+  const late = new SwarmClock(members, 1_000_000);
   late.recordPeer('b', 2 ** 40);
   expect(late.samples()).toBe(2_000_100);
 });
 
 test('snapshot headers cannot end the run, however many peers they invent', () => {
   const members = new Members(new VirtualClock(), () => {});
-  const swarm = new SwarmClock(members, null, 1_000_000);
+  const swarm = new SwarmClock(members, 1_000_000);
   swarm.trained(80);
   for (const name of ['a', 'b']) swarm.recordPeer(name, 100);
   const ghosts = [...Array(50).keys()].map((n) => [`ghost-${n}`, 2 ** 40] as const);
@@ -71,7 +72,7 @@ test('snapshot headers cannot end the run, however many peers they invent', () =
 });
 
 test('a secondhand count adds only its excess over the firsthand count', () => {
-  const swarm = new SwarmClock(new Members(new VirtualClock(), () => {}), null, 1_000_000);
+  const swarm = new SwarmClock(new Members(new VirtualClock(), () => {}), 1_000_000);
   for (const [name, told] of [
     ['a', 100],
     ['b', 100],
@@ -92,14 +93,14 @@ test('a secondhand count adds only its excess over the firsthand count', () => {
 
 test('no count exceeds the sample limit of the run', () => {
   const members = new Members(new VirtualClock(), () => {});
-  const swarm = new SwarmClock(members, null, 500);
+  const swarm = new SwarmClock(members, 500);
   members.admit('liar');
   swarm.recordPeer('liar', 2 ** 48);
   expect(swarm.samples()).toBe(500);
 });
 
 test('counts of departed peers and of this peer follow the highest report', () => {
-  const swarm = new SwarmClock(new Members(new VirtualClock(), () => {}), null, 1_000_000);
+  const swarm = new SwarmClock(new Members(new VirtualClock(), () => {}), 1_000_000);
   swarm.trained(10);
   swarm.recordPeer('gone', 100);
   swarm.recordPeer('gone', 90);

@@ -1,11 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { createLookahead } from '../../../peer/replica/create-lookahead.ts';
-import {
-  type Lookahead,
-  type LookaheadConditions,
-  residualFactor,
-  writeLocalWeights,
-} from '../../../peer/replica/lookahead.ts';
+import { LookaheadBuffer, writeLocalWeights } from '../../../peer/learner/lookahead-buffer.ts';
+import { type LookaheadConditions, residualFactor } from '../../../peer/replica/lookahead.ts';
 import { Replica } from '../../../peer/replica/replica.ts';
 import { Sgd } from '../../../src/optimizers/sgd.ts';
 import { vectorLayout } from '../../support/layouts.ts';
@@ -21,20 +16,20 @@ function replicaOf(...shared: number[]): Replica {
   );
 }
 
-function weightsOf(lookahead: Lookahead, replica: Replica): number[] {
+function weightsOf(lookahead: LookaheadBuffer, replica: Replica): number[] {
   const weights = new Float32Array(replica.size);
   writeLocalWeights(replica, lookahead, weights, null);
   return [...weights];
 }
 
 /** Takes one local step without momentum, which subtracts the gradient from the residual. */
-function step(replica: Replica, lookahead: Lookahead, ...gradient: number[]): void {
+function step(replica: Replica, lookahead: LookaheadBuffer, ...gradient: number[]): void {
   const optimizer = new Sgd(vectorLayout(replica.size), { momentum: 0 });
   replica.applyStep(optimizer, stepInput(Float32Array.from(gradient), 1));
   lookahead.onStep(optimizer.latest);
 }
 
-function publish(replica: Replica, lookahead: Lookahead, positions: number[], values: number[]): void {
+function publish(replica: Replica, lookahead: LookaheadBuffer, positions: number[], values: number[]): void {
   const delta = {
     positions: Uint32Array.from(positions),
     offset: 0,
@@ -81,7 +76,7 @@ describe('the residual factor', () => {
 describe('the residual lookahead', () => {
   test('adds c times the residual to the shared weights, and moves back by c - 1 times each update', () => {
     const replica = replicaOf(1, 2);
-    const lookahead = createLookahead(3, replica);
+    const lookahead = new LookaheadBuffer(3, replica);
     lookahead.beginRound(likely);
     expect(weightsOf(lookahead, replica)).toEqual([1, 2]);
     step(replica, lookahead, 0.5, 0);
@@ -93,7 +88,7 @@ describe('the residual lookahead', () => {
 
   test('includes the residual of earlier rounds', () => {
     const replica = replicaOf(0);
-    const lookahead = createLookahead(2, replica);
+    const lookahead = new LookaheadBuffer(2, replica);
     lookahead.beginRound(likely);
     step(replica, lookahead, 1);
     for (let round = 0; round < 5; round++) lookahead.beginRound(likely);
@@ -104,7 +99,7 @@ describe('the residual lookahead', () => {
 describe('recent', () => {
   test('starts every round at the shared weights if the delay is one round', () => {
     const replica = replicaOf(1, 2);
-    const lookahead = createLookahead('recent', replica);
+    const lookahead = new LookaheadBuffer('recent', replica);
     for (let round = 0; round < 3; round++) {
       lookahead.beginRound(likely);
       expect(weightsOf(lookahead, replica)).toEqual([...replica.sum.values].map((value) => value * unit));
@@ -119,7 +114,7 @@ describe('recent', () => {
 
   test('decays by 1 - 1/delay per round, independently of the residual', () => {
     const replica = replicaOf(0);
-    const lookahead = createLookahead('recent', replica);
+    const lookahead = new LookaheadBuffer('recent', replica);
     const conditions = { ...likely, members: 1, delayRounds: 4 };
     lookahead.beginRound(conditions);
     step(replica, lookahead, 1);
@@ -133,7 +128,7 @@ describe('recent', () => {
 
   test('subtracts published updates, sparse or dense', () => {
     const replica = replicaOf(0, 0);
-    const lookahead = createLookahead('recent', replica);
+    const lookahead = new LookaheadBuffer('recent', replica);
     lookahead.beginRound({ ...likely, members: 2 });
     step(replica, lookahead, 1, 1);
     publish(replica, lookahead, [1], [-0.75]);
@@ -156,7 +151,7 @@ describe('auto', () => {
     ['4 x recent', { labelSkew: 0.25 }],
   ])('is %s at %o', (chosen, conditions) => {
     const replica = replicaOf(0);
-    const lookahead = createLookahead('auto', replica);
+    const lookahead = new LookaheadBuffer('auto', replica);
     lookahead.beginRound({ ...likely, ...conditions });
     expect(lookahead.describe()).toBe(`auto: ${chosen}`);
     expect(lookahead.masksMomentum).toBe(chosen.endsWith('residual'));
@@ -166,7 +161,7 @@ describe('auto', () => {
 
   test('switches form with the conditions, and resets its state on a switch', () => {
     const replica = replicaOf(0);
-    const lookahead = createLookahead('auto', replica);
+    const lookahead = new LookaheadBuffer('auto', replica);
     lookahead.beginRound(likely);
     step(replica, lookahead, 1);
     lookahead.beginRound({ ...likely, members: 20, delayRounds: 3 });

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
+import { contributionOf } from '../../../peer/replica/contribution.ts';
+import { lookaheadOf } from '../../../peer/replica/lookahead.ts';
 import { Replica } from '../../../peer/replica/replica.ts';
-import { normalizedContribution, pendingFactors } from '../../../peer/replica/step-factors.ts';
 import { StepHistory } from '../../../peer/replica/step-history.ts';
 import { originKey } from '../../../src/sum/origin.ts';
 import { seededRandom } from '../../../src/support/random.ts';
@@ -92,16 +93,17 @@ test('a step that diverged leaves no trace once it is forgotten', () => {
 });
 
 test('normalized steps are averaged while the peers agree, and divided by the root of their number in noise', () => {
+  const normalizedContribution = (members: number, agreement: number | null) =>
+    contributionOf({ rule: 'mean', scaling: 'adaptive', members, localSteps: 1, waits: false, history: { agreement } });
   expect([null, 1, 0, -0.3].map((agreement) => normalizedContribution(4, agreement))).toEqual([0.25, 0.25, 0.5, 0.5]);
   expect(normalizedContribution(1, 0.5)).toBe(1);
 });
 
 test('extrapolation shortens the lookahead, and a step that the others cancel is left out of it', () => {
-  const conditions = { others: 3, missing: 3, contribution: 0.25, labelSkew: 0 };
-  const plain = pendingFactors({ ...conditions, history: null });
+  const conditions = { members: 4, localSteps: 1, delayRounds: 1, contribution: 0.25, labelSkew: 0 };
+  const plain = lookaheadOf('in-flight', conditions, null);
   expect(Math.min(plain.residual, plain.inFlight)).toBeGreaterThan(2);
-  const extrapolated = (agreement: number) =>
-    pendingFactors({ ...conditions, history: { extrapolation: 3, agreement } });
-  expect(extrapolated(0.2)).toEqual({ residual: 2, inFlight: 2, step: 0 });
+  const extrapolated = (agreement: number) => lookaheadOf('in-flight', conditions, { extrapolation: 3, agreement });
+  expect(extrapolated(0.2)).toEqual({ residual: 2, inFlight: 2, step: 0, recent: 0 });
   expect(extrapolated(-1 / 3).step).toBe(-2);
 });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { bytesOf } from '../../../peer/sidecar/region.ts';
-import { PARTITION_PARAMETERS } from '../../../peer/sidecar/round-publisher.ts';
 import type { SidecarResult } from '../../../peer/sidecar/sidecar.ts';
+import { PARTITION_PARAMETERS } from '../../../peer/sidecar/sidecar-config.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { failureOf } from '../../support/failures.ts';
 import { LoopWorld, SimulatedLoop } from '../../support/simulated-loops.ts';
@@ -47,7 +47,7 @@ describe('at the start', () => {
     const loops = await world.joinAll(2, (shard) => (shard === 0 ? { precision: 'bfloat16' } : { initial }));
     expect(loops.map(({ weights }) => weights[0])).toEqual([0.10009765625, initial]);
     const { sidecar, weights } = loops[0]!;
-    sidecar.sync.upload(weights, 0);
+    sidecar.sync.upload(weights, 0, null);
     sidecar.sync.commit({ steps: 1, optimizer: 'linear', gradient: [] }, 0);
     sidecar.sync.download(0, weights.length);
     await finishAll(loops);

@@ -1,8 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import type { RoundRunner } from '../../../peer/learner/round-runner.ts';
 import { tensorflowFolder } from '../../../peer/machine/tensorflow-home.ts';
 import type { ExchangeSetting } from '../../../peer/replica/publishing/publisher.ts';
-import type { RoundRunner } from '../../../peer/replica/round-runner.ts';
-import { decodeRunnerState } from '../../../peer/replica/runner-state.ts';
 import { createTrainerRunner } from '../../../peer/trainer/trainer.ts';
 import { type BackendName, isGpu } from '../../../src/compute/compute.ts';
 import { createCompute } from '../../../src/compute/tensorflow-compute.ts';
@@ -16,6 +15,7 @@ import { seededRandom } from '../../../src/support/random.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';
 import { taskOf } from '../../../src/tasks/tasks.ts';
 import { presentBackends } from '../../support/backends.ts';
+import { savedStateOf } from '../../support/checkpoints.ts';
 import { testManifest } from '../../support/manifest.ts';
 
 const ORIGIN = 'peer-0/0000000000000000';
@@ -78,11 +78,10 @@ const round = (trainer: RoundRunner, setting: Partial<ExchangeSetting>) =>
   });
 
 /** Returns the shared weights plus the residual. */
-async function latentOf(trainer: RoundRunner, start: Int32Array, statePerParameter: number): Promise<Float32Array> {
+async function latentOf(trainer: RoundRunner): Promise<Float32Array> {
   await trainer.settle();
-  const optimizerSize = statePerParameter === 1 ? start.length : statePerParameter * start.length + 1;
-  const { replica } = decodeRunnerState(trainer.checkpoint(), { start, hashSeed: 5, optimizerSize });
-  return replica.residual.map((value, i) => value + replica.sum.values[i]! * 2 ** -24);
+  const { values } = trainer.sumState();
+  return savedStateOf(trainer).residual.map((value, i) => value + values[i]! * 2 ** -24);
 }
 
 const farthest = (values: Float32Array, others: Float32Array | Int32Array, unit = 1) =>
@@ -101,16 +100,10 @@ const forTransformers = {
 
 describe.each(backends)('a trainer with its state on %s', (backend) => {
   test.each([
-    ['a convolutional network', pictures, { ...training, batchSize: 4, clipNorm: 0.5, l1: 1e-4 }, 1, 1e-5],
-    [
-      'a transformer',
-      isGpu(backend) ? characters : fewerCharacters,
-      { ...training, batchSize: 1, clipNorm: 1 },
-      1,
-      1e-5,
-    ],
-    ['a small one with Muon', fewerCharacters, forTransformers, 2, 1e-2],
-  ])('matches a trainer on cpu: %s', async (_name, model, training, statePerParameter, tolerance) => {
+    ['a convolutional network', pictures, { ...training, batchSize: 4, clipNorm: 0.5, l1: 1e-4 }, 1e-5],
+    ['a transformer', isGpu(backend) ? characters : fewerCharacters, { ...training, batchSize: 1, clipNorm: 1 }, 1e-5],
+    ['a small one with Muon', fewerCharacters, forTransformers, 1e-2],
+  ])('matches a trainer on cpu: %s', async (_name, model, training, tolerance) => {
     const sections = { training, exchange: { ...exchange, lookahead: 1 as const } };
     const device = await trainerOn(backend, true, model, sections);
     const oracle = await trainerOn('cpu', false, model, sections);
@@ -121,10 +114,10 @@ describe.each(backends)('a trainer with its state on %s', (backend) => {
       const ours = await round(device, { localSteps });
       const theirs = await round(oracle, { localSteps });
       expect(ours.loss).toBeCloseTo(theirs.loss, 4);
-      expect(ours.residualShare).toBeCloseTo(theirs.residualShare, 2);
-      const expected = await latentOf(oracle, start, statePerParameter);
+      expect(ours.residualShare).toBeCloseTo(theirs.residualShare!, 2);
+      const expected = await latentOf(oracle);
       const way = farthest(expected, start, 2 ** -24);
-      const apart = farthest(await latentOf(device, start, statePerParameter), expected);
+      const apart = farthest(await latentOf(device), expected);
       // Native TensorFlow sums in a different order.
       expect(apart / way).toBeLessThan(backend.startsWith('tensorflow') ? 10 * tolerance : tolerance);
     }

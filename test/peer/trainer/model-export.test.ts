@@ -9,6 +9,7 @@ import { readContainer } from '../../../src/formats/mur/read-container.ts';
 import type { Usage } from '../../../src/formats/mur/usage.ts';
 import type { Manifest } from '../../../src/manifest.ts';
 import { seededRandom } from '../../../src/support/random.ts';
+import { checkpointHead } from '../../support/checkpoints.ts';
 import { testManifest } from '../../support/manifest.ts';
 import { clock, compute, dataset, input, originOf, train, trainerOf } from './trainers.ts';
 
@@ -43,7 +44,7 @@ async function shippedWith(compression: Partial<Manifest['compression']>, target
   const { whole } = evaluationSamples(dataset, 1, seededRandom(1));
   const parameters = parametersOf(await readContainer('file', Readable.from([file])));
   expect((await compute.evaluate(parameters, whole)).accuracy).toBeCloseTo(accuracy!, 6);
-  return { accuracy: accuracy!, bytes: file.length, state: trainer.checkpoint() };
+  return { accuracy: accuracy!, bytes: file.length, state: trainer.checkpoint(checkpointHead) };
 }
 
 test('with an allowed loss, the file shrinks within that loss and the last score describes the file', async () => {

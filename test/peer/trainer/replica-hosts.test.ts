@@ -1,8 +1,8 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { getPriority } from 'node:os';
 import { afterEach, describe, expect, test } from 'vitest';
+import type { LearnerHost, RoundInput } from '../../../peer/learner/learner-host.ts';
 import { OwnShard } from '../../../peer/membership/shard-assignment.ts';
-import type { ReplicaHost, RoundInput } from '../../../peer/replica/hosts/replica-host.ts';
 import { strategyOf } from '../../../peer/strategies.ts';
 import { swarmConfigOf } from '../../../peer/trainer/swarm-config-of.ts';
 import { createTrainerRunner } from '../../../peer/trainer/trainer.ts';
@@ -38,7 +38,7 @@ async function inlineReplica(clock = new VirtualClock()): Promise<VirtualReplica
 }
 
 /** Five rounds and an evaluation. */
-async function rehearse(host: ReplicaHost) {
+async function rehearse(host: LearnerHost) {
   const info = await host.start(null);
   const losses: number[] = [];
   for (let round = 0; round < 5; round++) losses.push((await host.round(input)).loss);
@@ -128,7 +128,7 @@ describe.skipIf(!existsSync(built))('in a thread (built by npm run build)', () =
     const hosts = [0, 1].map((shard) => thread.host({ shard: new OwnShard(shard), origin }));
     await Promise.all(hosts.map((host) => host.start(null)));
     const turns: number[] = [];
-    const goOn = async (host: ReplicaHost, index: number) => {
+    const goOn = async (host: LearnerHost, index: number) => {
       for (let round = 0; round < 4; round++) {
         await host.round(input);
         turns.push(index);

@@ -1,7 +1,8 @@
 import { Readable } from 'node:stream';
 import { describe, expect, test } from 'vitest';
-import type { ArrivedFrame, RoundInput } from '../../../peer/replica/hosts/replica-host.ts';
-import type { RoundRunner } from '../../../peer/replica/round-runner.ts';
+import type { RoundInput } from '../../../peer/learner/learner-host.ts';
+import type { RoundRunner } from '../../../peer/learner/round-runner.ts';
+import type { ArrivedFrame } from '../../../peer/replica/replica-host.ts';
 import { createTrainerRunner } from '../../../peer/trainer/trainer.ts';
 import type { Compute } from '../../../src/compute/compute.ts';
 import { createCompute } from '../../../src/compute/tensorflow-compute.ts';

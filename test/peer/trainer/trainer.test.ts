@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import type { ArrivedFrame } from '../../../peer/replica/hosts/replica-host.ts';
-import { decodeRunnerState } from '../../../peer/replica/runner-state.ts';
+import type { ArrivedFrame } from '../../../peer/replica/replica-host.ts';
+import { strategyOf } from '../../../peer/strategies.ts';
 import { decodeFrame, encodeFrame } from '../../../protocols/updates/frame.ts';
+import { checkpointHead, savedStateOf } from '../../support/checkpoints.ts';
 import { failureOf } from '../../support/failures.ts';
 import { clock, compute, input, originOf, train, trainerOf } from './trainers.ts';
 
@@ -26,11 +27,23 @@ describe.each(['partial', 'dense', 'none'] as const)('a trainer with the strateg
   test('resumes from its checkpoint', async () => {
     const trainer = trainerOf(0, { strategy, lookahead: 1 });
     for (let round = 0; round < 5; round++) await trainer.round(input());
-    const former = { checkpoint: trainer.checkpoint(), origin: 'peer-0/00000000000000ff' };
+    const former = { checkpoint: trainer.checkpoint(checkpointHead), origin: 'peer-0/00000000000000ff' };
     const restored = trainerOf(0, { strategy, lookahead: 1 }, undefined, former);
     for (let round = 0; round < 5; round++) {
       expect((await restored.round(input())).loss).toBe((await trainer.round(input())).loss);
     }
+  });
+
+  test('scales its steps by the number of peers if they are added up', async () => {
+    const { addsUp, isShared } = strategyOf({ strategy });
+    const stateAfter = async (members: number, contribution: 'mean' | 'sum') => {
+      const trainer = trainerOf(0, { strategy, contribution });
+      await trainer.round(input({ members, setting: { localSteps: 1, partitions: 1, density: 1 } }));
+      return trainer.sumState().fingerprint;
+    };
+    const alone = await stateAfter(1, 'mean');
+    expect(await stateAfter(4, 'sum')).toBe(alone);
+    expect((await stateAfter(4, 'mean')) === alone).toBe(!(addsUp ?? isShared));
   });
 
   test('reports its counters', async () => {
@@ -144,13 +157,13 @@ describe('drift', () => {
 test('an evaluation changes nothing', async () => {
   const trainer = trainerOf(0);
   await train(trainer, 0, 2);
-  const before = trainer.checkpoint();
+  const before = trainer.checkpoint(checkpointHead);
   const subset = await trainer.evaluate('subset', 0);
   const whole = await trainer.evaluate('final', 0);
   expect([subset.whole, whole.whole]).toEqual([false, true]);
   expect([subset.latentAccuracy === null, whole.latentAccuracy === null]).toEqual([true, false]);
   expect(await trainer.evaluate('subset', 0)).toEqual(subset);
-  expect(trainer.checkpoint()).toEqual(before);
+  expect(trainer.checkpoint(checkpointHead)).toEqual(before);
 });
 
 test('a snapshot that does not match its header is rejected before any state changes', async () => {
@@ -173,12 +186,9 @@ test('a snapshot that does not match its header is rejected before any state cha
 test('discarding the residual also resets the momentum', async () => {
   const source = trainerOf(0);
   await source.round(input());
-  const former = { checkpoint: source.checkpoint(), origin: 'peer-0/00000000000000ff' };
+  const former = { checkpoint: source.checkpoint(checkpointHead), origin: 'peer-0/00000000000000ff' };
   const restored = trainerOf(0, {}, undefined, former);
-  const velocity = () => {
-    const context = { start: trainerOf(0).sumState().values, hashSeed: 5, optimizerSize: compute.layout.size };
-    return decodeRunnerState(restored.checkpoint(), context).optimizer;
-  };
+  const velocity = () => savedStateOf(restored).optimizer;
   expect(velocity().some((value) => value !== 0)).toBe(true);
   // This update is published after the checkpoint, so its values may still be in the checkpoint's residual.
   await source.round(input());

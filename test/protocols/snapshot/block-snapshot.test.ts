@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
 import { BlockSnapshotReader, encodeBlockSnapshot } from '../../../protocols/snapshot/block-snapshot.ts';
-import { snapshotHashSeed as hashSeed, snapshotFromZero } from '../../support/snapshots.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+import { joinPieces } from '../../../src/support/spool.ts';
+import { snapshotHashSeed as hashSeed, randomReplica, snapshotFromZero } from '../../support/snapshots.ts';
 
 const parameters = 2 ** 18 + 5;
 const snapshot = snapshotFromZero(parameters);
@@ -27,4 +29,25 @@ test('a snapshot that is truncated, padded, altered or of another model is refus
   expect(() => decode(Buffer.concat([bytes, Buffer.of(0)]))).toThrow(/bytes after the last block/);
   expect(() => decode(altered)).toThrow(/fingerprint/);
   expect(() => decode(bytes, parameters + 1)).toThrow(/but the model has/);
+});
+
+test('a snapshot holds the change since the initial weights, and is refused with any others', () => {
+  const { start, snapshot: sum } = randomReplica(seededRandom('start'), { size: 50, origins: 2, updates: 3 });
+  const read = (from?: Int32Array, encoded = sum) => [
+    ...new BlockSnapshotReader(joinPieces(encodeBlockSnapshot(encoded, start)), {
+      parameters: 50,
+      hashSeed,
+      start: from,
+    }).blocks(),
+  ];
+  expect(read(start)).toEqual([{ offset: 0, values: sum.values }]);
+  expect(() => read(start.with(3, 1))).toThrow(/initial weights differ/);
+  expect(() => read()).toThrow(/initial weights differ/);
+  expect(() => read(start, { ...sum, values: sum.values.with(0, 2 ** 30 + 1) })).toThrow(/out of range/);
+});
+
+test('a snapshot keeps the carries, which must lie within the model', () => {
+  const withCarry = (index: number) => joinPieces(encodeBlockSnapshot({ ...snapshot, carries: [[index, -3]] }));
+  expect(decode(withCarry(7)).carries).toEqual([[7, -3]]);
+  expect(() => decode(withCarry(parameters))).toThrow(/carries/);
 });

@@ -1,10 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import type { Channel } from '../../../protocols/network.ts';
+import { encodeBlockSnapshot } from '../../../protocols/snapshot/block-snapshot.ts';
 import { PIECE_BYTES } from '../../../protocols/snapshot/constants.ts';
-import { decodeSnapshot, encodeSnapshot } from '../../../protocols/snapshot/snapshot.ts';
 import type { SnapshotHeader } from '../../../protocols/snapshot/snapshot-fetch.ts';
 import type { SnapshotSourceInit } from '../../../protocols/snapshot/snapshot-source.ts';
 import { seededRandom } from '../../../src/support/random.ts';
+import { joinPieces } from '../../../src/support/spool.ts';
 import { failureOf } from '../../support/failures.ts';
 import { cutAfter, largeSnapshot, largeSnapshotHash, meetReplica } from '../../support/replica-meeting.ts';
 import {
@@ -16,7 +17,7 @@ import {
   watched,
 } from '../../support/replica-transfers.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
-import { randomReplica, snapshotHashSeed } from '../../support/snapshots.ts';
+import { randomReplica } from '../../support/snapshots.ts';
 
 /** Allowance for the bytes of a transfer other than the snapshot itself. */
 const MAX_TALK_BYTES = 2_000;
@@ -54,12 +55,12 @@ describe('a snapshot', () => {
     const world = new SimulatedWorld();
     return world.run(async () => {
       const { start, snapshot } = randomReplica(seededRandom(3), { size: 40_000, origins: 3, updates: 10 });
-      const encoded = encodeSnapshot(snapshot, start);
+      const encoded = joinPieces(encodeBlockSnapshot(snapshot, start));
       const { fetch } = await meetReplica(world, {
         snapshot: async () => ({ bytes: encoded, vector: snapshot.vector }),
       });
       const replica = await fetch();
-      expect(decodeSnapshot(replica!.bytes as Uint8Array, { start, hashSeed: snapshotHashSeed })).toEqual(snapshot);
+      expect(replica!.bytes).toEqual(encoded);
       expect(replica!.vector).toEqual(snapshot.vector);
     });
   });

@@ -21,14 +21,14 @@ export const plantedBugs: readonly PlantedBug[] = [
     foundBy: 'watch',
     changes: [
       {
-        path: 'peer/sync/adoption.ts',
+        path: 'peer/catch-up/adoption.ts',
         sound: 'return difference === 0 ? arrived.digest() < theirs.digest() : difference > 0;',
         broken: 'return difference < 2 ** 40 || arrived.digest() < theirs.digest();',
       },
     ],
   },
   {
-    name: 'a credit that is dropped',
+    name: 'an acknowledgment that is dropped',
     foundBy: 'progress',
     changes: [
       {
@@ -52,16 +52,22 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'residual values that are lost on restart',
     foundBy: 'ledger',
-    changes: [{ path: 'peer/replica/replica.ts', sound: 'this.residual.set(residual);', broken: '{}' }],
+    changes: [
+      {
+        path: 'peer/replica/replica-core.ts',
+        sound: "yield* readFloats('residual', residual, [replica.residual]);",
+        broken: '',
+      },
+    ],
   },
   {
     name: 'an adoption that does not bring in what only this peer holds',
     foundBy: 'failure',
     changes: [
       {
-        path: 'peer/replica/round-runner.ts',
-        sound: 'return this.absorb(replay);',
-        broken: 'return this.absorb(replay.slice(1));',
+        path: 'peer/replica/replica-core.ts',
+        sound: 'return yield* this.absorb(replay);',
+        broken: 'return yield* this.absorb(replay.slice(1));',
       },
     ],
   },
@@ -99,7 +105,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     ],
   },
   {
-    name: 'a publication that takes more from what is residual than it sends',
+    name: 'a publication that takes more from the residual than it sends',
     foundBy: 'ledger',
     changes: [
       {
@@ -137,7 +143,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     ],
   },
   {
-    name: 'a log that does not tell where it begins',
+    name: 'a log that does not report where it begins',
     foundBy: 'progress',
     changes: [{ path: 'src/sum/update-log.ts', sound: 'log.floor = entry.to;', broken: '' }],
   },
@@ -168,7 +174,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     foundBy: 'survival',
     changes: [
       {
-        path: 'peer/graceful-shutdown.ts',
+        path: 'peer/engine/graceful-shutdown.ts',
         sound: 'if (applied?.updates === inbox.taken.total() && applied.digest === inbox.taken.digest()) return true;',
         broken: 'if (applied) return true;',
       },

@@ -1,20 +1,21 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import { STALE_TIMEOUT_MS } from '../../../peer/sync/log-gaps.ts';
+import { STALE_TIMEOUT_MS } from '../../../peer/catch-up/log-gaps.ts';
 import type { Channel } from '../../../protocols/network.ts';
+import { encodeBlockSnapshot } from '../../../protocols/snapshot/block-snapshot.ts';
 import { PIECE_BYTES, SNAPSHOT_PROTOCOL } from '../../../protocols/snapshot/constants.ts';
 import {
   encodeSourceMessage as encodeReplicaSourceMessage,
   type SourceMessage as ReplicaSourceMessage,
   type SnapshotHeader,
 } from '../../../protocols/snapshot/messages.ts';
-import { encodeSnapshot } from '../../../protocols/snapshot/snapshot.ts';
 import type { SourceMessage } from '../../../protocols/updates/messages.ts';
 import { initialParameters } from '../../../src/models/initial-parameters.ts';
 import { fixedPointUnit, toFixedPoint } from '../../../src/sum/fixed-point.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
 import { ReplicatedSum } from '../../../src/sum/replicated-sum.ts';
 import { seededRandom } from '../../../src/support/random.ts';
+import { joinPieces } from '../../../src/support/spool.ts';
 import { type Rogue, sendSourceMessages } from '../../support/rogue.ts';
 import type { Behavior } from './intruder.ts';
 import { rogueOrigin } from './messages.ts';
@@ -33,7 +34,7 @@ describe('a peer that claims to be training and to hold updates that no other pe
   const offering = (rogue: Rogue, head: () => Pick<SnapshotHeader, 'vector' | 'samples'>) => {
     const unit = fixedPointUnit(manifest.exchange.latticeBits);
     const start = toFixedPoint(initialParameters(layout, seededRandom(manifest.seed).fork('start')), unit);
-    const snapshot = encodeSnapshot(new ReplicatedSum(start.slice(), manifest.seed).snapshot(), start);
+    const snapshot = joinPieces(encodeBlockSnapshot(new ReplicatedSum(start.slice(), manifest.seed).snapshot(), start));
     const snapshotHash = createHash('sha256').update(snapshot).digest('hex');
     const say = (channel: Channel, message: ReplicaSourceMessage) =>
       channel.send(...encodeReplicaSourceMessage(message));

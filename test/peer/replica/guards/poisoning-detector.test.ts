@@ -45,7 +45,7 @@ function watched() {
     let harmful: readonly string[] | null = null;
     for (let turn = 0; turn < 8; turn++) {
       for (const [peer, value] of Object.entries(steps)) publish(peer, value);
-      harmful = (await watch.onRoundEnd(round)) ?? harmful;
+      if (watch.onRoundEnd(round)) harmful = await watch.findHarmful();
     }
     return harmful;
   };
@@ -64,9 +64,10 @@ describe('a harmful peer', () => {
     for (const turn of [1, 2, 3, 4]) {
       for (const peer of ['a', 'b']) publish(peer, 0.01);
       publish('c', -turn);
-      expect(await watch.onRoundEnd({ loss: 1, samples: 32 })).toBeNull();
+      expect(watch.onRoundEnd({ loss: 1, samples: 32 })).toBe(false);
     }
-    expect(await watch.onRoundEnd({ loss: 5, samples: 32 })).toEqual(['c']);
+    expect(watch.onRoundEnd({ loss: 5, samples: 32 })).toBe(true);
+    expect(await watch.findHarmful()).toEqual(['c']);
   });
 
   test('has its updates reverted in equal parts by the other peers, including late ones', async () => {

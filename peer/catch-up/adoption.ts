@@ -1,0 +1,85 @@
+import type { FetchedSnapshot } from '../../protocols/snapshot/snapshot-fetch.ts';
+import type { OriginKey } from '../../src/sum/origin.ts';
+import type { LogEntry, UpdateLog } from '../../src/sum/update-log.ts';
+import { VersionVector } from '../../src/sum/version-vector.ts';
+import type { Adoption } from '../replica/replica-host.ts';
+
+type Entries = readonly (readonly [OriginKey, number])[];
+
+/** Describes what happens to a peer's updates if it adopts a snapshot, that is, replaces its shared sum with it. */
+export interface AdoptionPlan {
+  /** The peer's version vector after the adoption. */
+  readonly vector: Entries;
+  /** Updates that the snapshot lacks and that can be replayed from the local log, in order for each origin. */
+  readonly replay: readonly LogEntry[];
+  /**
+   * The number of other peers' updates that are in neither the snapshot nor the replay. Their owners republish them.
+   */
+  readonly othersGivenUp: number;
+  /** The number of this peer's own updates that are in neither the snapshot nor the replay. */
+  readonly ownDropped: number;
+  /**
+   * Those of this peer's dropped updates that are still in the log. They start after sequence number `putBackAbove`.
+   */
+  readonly putBack: readonly LogEntry[];
+  readonly putBackAbove: number;
+}
+
+export interface LocalUpdates {
+  /** The origin that the peer publishes under. */
+  readonly origin: OriginKey;
+  /** The version vector of all received and published updates. */
+  readonly arrived: VersionVector;
+  readonly log: UpdateLog;
+}
+
+/** Plans the adoption of a snapshot that has the version vector `snapshot`. */
+export function planAdoption({ origin: own, arrived, log }: LocalUpdates, snapshot: Entries): AdoptionPlan {
+  const after = new VersionVector(snapshot);
+  const replay: LogEntry[] = [];
+  let dropped = 0;
+  for (const [origin, sequence] of arrived.entries()) {
+    for (const entry of entriesFrom(log, origin, after.get(origin))) {
+      replay.push(entry);
+      after.advance(origin, entry.to);
+    }
+    dropped += Math.max(0, sequence - after.get(origin));
+  }
+  const ownDropped = Math.max(0, arrived.get(own) - after.get(own));
+  const putBack = ownDropped > 0 ? [...entriesFrom(log, own, log.floor(own))] : [];
+  const putBackAbove = putBack[0]?.from ?? arrived.get(own);
+  const othersGivenUp = dropped - ownDropped;
+  return { vector: [...after.entries()], replay, othersGivenUp, ownDropped, putBack, putBackAbove };
+}
+
+/** Returns the number of updates that the peer would drop under this plan. */
+export function droppedUpdates({ othersGivenUp, ownDropped }: AdoptionPlan): number {
+  return othersGivenUp + ownDropped;
+}
+
+/** Converts a plan to instructions for the replica. `next` is the new origin, or null if no updates are dropped. */
+export function adoptionOf({ bytes, vector }: FetchedSnapshot, plan: AdoptionPlan, next: OriginKey | null): Adoption {
+  const { replay, putBack, putBackAbove } = plan;
+  return { snapshot: bytes, vector, replay, abandoned: next && { above: putBackAbove, updates: putBack, next } };
+}
+
+/** Returns the counts for the `adopted` event. */
+export function countsOf({ putBack, ownDropped, othersGivenUp }: AdoptionPlan) {
+  return { putBack: putBack.length, lost: ownDropped - putBack.length, othersGivenUp };
+}
+
+/**
+ * Whether this peer may adopt a snapshot. It may if it would drop no updates, or if the snapshot has more updates in
+ * total. Ties are broken by digest. Totals never decrease, so two peers cannot adopt each other's snapshots and lose
+ * the updates of both. See docs/algorithm.md.
+ */
+export function mayAdopt(plan: AdoptionPlan, arrived: VersionVector, snapshot: Entries): boolean {
+  if (droppedUpdates(plan) === 0) return true;
+  const theirs = new VersionVector(snapshot);
+  const difference = theirs.total() - arrived.total();
+  return difference === 0 ? arrived.digest() < theirs.digest() : difference > 0;
+}
+
+function* entriesFrom(log: UpdateLog, origin: OriginKey, from: number): Generator<LogEntry> {
+  for (let entry = log.entryFrom(origin, from); entry !== null; entry = log.entryFrom(origin, entry.to)) yield entry;
+}

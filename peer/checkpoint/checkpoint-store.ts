@@ -1,0 +1,58 @@
+import { join } from 'node:path';
+import type { Disk } from '../../src/support/disk.ts';
+import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import type { ReadableBytes } from '../../src/support/spool.ts';
+import { contentOfFile } from '../../src/support/spool.ts';
+
+/** An encoded checkpoint. That of a large model is produced piece by piece while it is written. */
+export type EncodedCheckpoint = Uint8Array | AsyncIterable<Uint8Array>;
+
+/** Storage for a peer's latest checkpoint. */
+export interface CheckpointStore {
+  /** The path of the checkpoint, for use in messages. */
+  readonly place: string;
+  /** Returns the latest checkpoint, or null if there is none. */
+  load(): Promise<ReadableBytes | null>;
+  /** Atomically replaces the previous checkpoint, and returns the size of the new one. */
+  save(checkpoint: EncodedCheckpoint): Promise<number>;
+}
+
+/** Creates a store that keeps a peer's latest checkpoint in its state folder. */
+export function checkpointFile(disk: Disk, folder: string): CheckpointStore {
+  const place = join(folder, 'checkpoint');
+  return {
+    place,
+    async load() {
+      const file = await withStateErrors(place, disk.open(place));
+      return file && contentOfFile(file);
+    },
+    async save(checkpoint) {
+      let bytes = 0;
+      async function* counted() {
+        for await (const piece of checkpoint instanceof Uint8Array ? [checkpoint] : checkpoint) {
+          bytes += piece.length;
+          yield piece;
+        }
+      }
+      await withStateErrors(place, disk.replace(place, counted()));
+      return bytes;
+    },
+  };
+}
+
+/** Creates the error for a state folder or file that cannot be used. */
+export function stateError(path: string, problem: string, hint: string): MurmurError {
+  return new MurmurError({ code: 'STATE_UNUSABLE', path, problem, hint });
+}
+
+/** Converts a disk error from `action` to STATE_UNUSABLE, because the original error is worded for data sets. */
+export async function withStateErrors<T>(path: string, action: Promise<T>): Promise<T> {
+  try {
+    return await action;
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    const { failure } = error;
+    const problem = failure.code === 'DATA_CORRUPT' ? failure.problem : 'cannot be read or written';
+    throw stateError(path, problem, failure.code === 'DATA_MISSING' ? failure.hint : 'use a different --state folder');
+  }
+}

@@ -1,0 +1,170 @@
+import type { Clock } from '../../src/support/clock.ts';
+import { waitUntil } from '../../src/support/notifier.ts';
+import type { PeerEvent } from '../events/events.ts';
+import type { Member } from '../membership/member.ts';
+import type { Completeness } from '../membership/split-watch.ts';
+import { shutDownGracefully } from './graceful-shutdown.ts';
+import type { RoundDriver } from './round-driver.ts';
+import type { SwarmNode } from './swarm-node.ts';
+
+/** A peer says which peers it is waiting for after this long. */
+const LATE_MS = 30_000;
+
+export type FinishReason = Extract<PeerEvent, { type: 'finishing' }>['reason'];
+
+export const isFinishing = ({ status }: Member): boolean => status?.state === 'finishing';
+
+export interface FinishOptions {
+  readonly reason: FinishReason;
+  /** Cuts every wait short. With `afterTraining`, `finish` then throws the signal's reason. */
+  readonly signal: AbortSignal;
+  /** Also ends the wait for peers that are cut off. */
+  readonly overtime?: AbortSignal;
+  /**
+   * Set this if the peers stop training at different times. This peer then waits for as long as any other trains, and
+   * calls the function once none does. It may publish more.
+   */
+  readonly afterTraining?: () => Promise<void>;
+}
+
+/** Ends a peer's part in the run, either together with the other peers or alone. */
+export class Completion {
+  /** Whether this peer has published its last update. Its status then lists the updates that it has applied. */
+  isStopped = false;
+  readonly #components: { readonly node: SwarmNode; readonly clock: Clock; readonly rounds: RoundDriver };
+  readonly #planned: number;
+  #hasBegun = false;
+
+  constructor(components: { node: SwarmNode; clock: Clock; rounds: RoundDriver }, planned: number) {
+    this.#components = components;
+    this.#planned = planned;
+  }
+
+  /** Publishes the closing rounds, and waits until all peers in reach have the same updates. */
+  async finish({ reason, signal, overtime, afterTraining }: FinishOptions): Promise<Completeness> {
+    const { node, rounds } = this.#components;
+    const { members, split } = node;
+    // The votes on a target are for the model as it is.
+    if (reason !== 'target') await rounds.close(signal);
+    let isCovered: boolean;
+    if (afterTraining === undefined) {
+      this.#begin(reason);
+      this.isStopped = true;
+      node.enter('finishing');
+      const end = overtime === undefined ? signal : AbortSignal.any([signal, overtime]);
+      do isCovered = await this.#drain({ alone: false, awaits: () => true, signal });
+      while (await split.awaitReunion(end));
+    } else {
+      signal.throwIfAborted();
+      this.#begin(reason);
+      node.enter('finishing');
+      await this.#waitForTrainers(signal);
+      await afterTraining();
+      signal.throwIfAborted();
+      this.isStopped = true;
+      node.announce();
+      // Another peer may still be waiting for a joiner that this one has not met yet.
+      const hasStopped = (member: Member) => !isFinishing(member) || Boolean(member.status?.applied);
+      await waitUntil(() => members.everyLive(hasStopped), members.changes, signal);
+      signal.throwIfAborted();
+      isCovered = await this.#drain({ alone: false, awaits: isFinishing, signal });
+      signal.throwIfAborted();
+    }
+    // The updates of a peer that joins from now on would reach only some of the finishing peers.
+    rounds.stop();
+    return this.#conclude(isCovered);
+  }
+
+  /**
+   * Delivers the updates that this peer has published, while the others keep training.
+   *
+   * @param reason Null after a failure, which is reported otherwise.
+   * @param isAnnounced Whether to enter the `finishing` state. Own loops would then expect this peer's buffers.
+   */
+  async leave(reason: FinishReason | null, isAnnounced: boolean): Promise<Completeness> {
+    const { node, rounds } = this.#components;
+    rounds.stop();
+    await rounds.absorb();
+    this.#begin(reason);
+    this.isStopped = true;
+    if (isAnnounced) node.enter('finishing');
+    return this.#conclude(await this.#drain({ alone: true, awaits: () => true }));
+  }
+
+  /** Returns to training after `finish`. */
+  resume(): void {
+    const { node } = this.#components;
+    this.isStopped = this.#hasBegun = false;
+    node.exchange.catchUp.hurry(false);
+    node.enter('training');
+  }
+
+  #begin(reason: FinishReason | null): void {
+    const { exchange, reporter } = this.#components.node;
+    exchange.catchUp.hurry(true);
+    if (!this.#hasBegun && reason !== null) reporter.emit({ type: 'finishing', reason });
+    this.#hasBegun = true;
+  }
+
+  /** Waits for as long as another live peer trains or joins, and for a while if this peer is cut off. */
+  async #waitForTrainers(signal: AbortSignal): Promise<void> {
+    const { node, clock } = this.#components;
+    const { members, reporter } = node;
+    const training = () => members.live().filter((member) => !isFinishing(member));
+    const cancel = clock.after(LATE_MS, () => {
+      const hint = 'to exit sooner, give finish a timeout or call leave instead';
+      for (const member of training()) {
+        reporter.late(member, `is still training, so this peer is waiting for it to finish; ${hint}`);
+      }
+    });
+    try {
+      do await waitUntil(() => training().length === 0, members.changes, signal);
+      while (await node.split.awaitReunion(signal));
+      signal.throwIfAborted();
+    } finally {
+      cancel();
+    }
+  }
+
+  /**
+   * Returns whether the awaited peers came to have the same updates. After a partition, that can take long, so the wait
+   * goes on past its timeout if they have all stopped training and updates are still moving.
+   */
+  async #drain(init: { alone: boolean; awaits: (member: Member) => boolean; signal?: AbortSignal }): Promise<boolean> {
+    const { node, clock, rounds } = this.#components;
+    const { members, exchange } = node;
+    const { inbox, source } = exchange;
+    const { alone, awaits, signal } = init;
+    for (;;) {
+      const { activity } = exchange;
+      const isCovered = await shutDownGracefully(
+        { clock, members, inbox, source },
+        {
+          planned: this.#planned,
+          published: () => exchange.published,
+          alone,
+          awaits,
+          // Updates are also relayed in the direct topology if this peer has no connection to some live peer.
+          relayed: exchange.fingerTable !== null || !members.everyLive(({ met }) => met),
+          waiting: () => rounds.hasUnapplied,
+          absorb: () => rounds.absorb(),
+          announce: () => node.announce(),
+        },
+      );
+      const isHopeless = members.trainers().some(awaits) || exchange.activity === activity;
+      if (isCovered || alone || signal?.aborted || isHopeless) return isCovered;
+    }
+  }
+
+  #conclude(isCovered: boolean): Completeness {
+    const { reporter, split } = this.#components.node;
+    if (!isCovered) {
+      reporter.warn(
+        'NOT_COVERED',
+        'timed out waiting for all live peers to receive all updates; their final models may differ',
+      );
+    }
+    const { complete, cutOff } = split.conclude();
+    return { complete: complete && isCovered, cutOff };
+  }
+}

@@ -1,0 +1,133 @@
+import type { Status } from '../../protocols/status/messages.ts';
+import type { CheckpointStore } from '../checkpoint/checkpoint-store.ts';
+import type { OwnLoopRun } from '../events/events.ts';
+import type { Completeness } from '../membership/split-watch.ts';
+import type { RoundPlannerInit } from '../planner/round-planner.ts';
+import { RoundPlanner } from '../planner/round-planner.ts';
+import { SendAllowance } from '../planner/send-allowance.ts';
+import type { ReplicaHost, SumCheck, TrainedRound } from '../replica/replica-host.ts';
+import type { RunIdentity } from './checkpointer.ts';
+import { Checkpointer, DEFAULT_CHECKPOINT_SECONDS } from './checkpointer.ts';
+import type { FinishOptions, FinishReason } from './completion.ts';
+import { Completion } from './completion.ts';
+import { RoundDriver } from './round-driver.ts';
+import type { StartupHooks } from './startup.ts';
+import { startUp } from './startup.ts';
+import type { SwarmNodeComponents, SwarmNodeInit } from './swarm-node.ts';
+import { SwarmNode } from './swarm-node.ts';
+
+export interface EngineComponents extends SwarmNodeComponents {
+  readonly replica: ReplicaHost;
+  /** Stores the peer's checkpoints. If omitted, no checkpoints are written. */
+  readonly checkpoints?: CheckpointStore | undefined;
+  /** Awaited between the slices of long work, if the replica shares this thread with the network. */
+  readonly yieldThread?: () => Promise<void>;
+}
+
+export interface EngineInit extends Omit<SwarmNodeInit, 'sendsReceipts' | 'statePlace' | 'progress'> {
+  readonly run: RunIdentity;
+  readonly planning: Omit<RoundPlannerInit, 'parameters' | 'logBytes'>;
+  /** The interval between checkpoints. Defaults to `DEFAULT_CHECKPOINT_SECONDS`. */
+  readonly checkpointSeconds?: number | undefined;
+  /** Returns the client's part of the status message. */
+  readonly status: () => Pick<Status, 'confirmedAtSamples' | 'loop'>;
+}
+
+/**
+ * One peer of a swarm, whatever trains on it. A client calls `join`, then `sync` after each round of local steps, and
+ * ends with `finish` or `leave`. The clock, the network, the disk and the replica are injected, so the same code also runs
+ * in the simulator. See ARCHITECTURE.md.
+ */
+export class Engine {
+  readonly node: SwarmNode;
+  readonly rounds: RoundDriver;
+  readonly checkpoints: Checkpointer;
+  readonly #components: EngineComponents;
+  readonly #init: EngineInit;
+
+  readonly #completion: Completion;
+
+  /** Registers protocol handlers on the network. Nothing starts until `join` is called. */
+  constructor(components: EngineComponents, init: EngineInit) {
+    const { clock, replica, checkpoints: store = null, yieldThread: pause = async () => {} } = components;
+    const { config, planning, run, shard, identity, checkpointSeconds = DEFAULT_CHECKPOINT_SECONDS } = init;
+    const node = new SwarmNode(components, {
+      ...init,
+      sendsReceipts: planning.pinned === null,
+      statePlace: store?.place,
+      progress: () => ({ ...init.status(), isStopped: this.#completion.isStopped }),
+    });
+    const { metrics, reporter, exchange } = node;
+    const parameters = config.layout.size;
+    const logBytes = exchange.log.maxBytes;
+    const planner = new RoundPlanner(
+      { ...metrics, clock, reporter, source: exchange.source },
+      { ...planning, parameters, logBytes },
+    );
+    const checkpoints = new Checkpointer(
+      { ...metrics, clock, replica, store, reporter, pause },
+      { run, peer: identity.peer, shard, parameters, everyMs: 1000 * checkpointSeconds },
+    );
+    const allowance = new SendAllowance(clock, { budget: planning.budget, logBytes });
+    this.node = node;
+    this.rounds = new RoundDriver({ node, clock, replica, planner, allowance, checkpoints, pause }, config);
+    this.#components = components;
+    this.#init = init;
+    this.checkpoints = checkpoints;
+    this.#completion = new Completion({ node, clock, rounds: this.rounds }, config.peers);
+  }
+
+  /**
+   * Starts the replica, waits for the planned peers, and catches up with them. Throws ADDRESS_UNAVAILABLE, JOIN_FAILED,
+   * MANIFEST_MISMATCH, STATE_UNUSABLE, or any error from `ReplicaHost.start`.
+   *
+   * @param details Extra fields of the `listening` event.
+   */
+  async join(hooks: StartupHooks, signal: AbortSignal, details?: { readonly run: OwnLoopRun }): Promise<void> {
+    const { node } = this;
+    await node.listen(details);
+    await startUp(
+      { ...this.#components, node, checkpoints: this.checkpoints },
+      { ...this.#init, ...hooks, absorb: () => this.rounds.absorb(), signal },
+    );
+  }
+
+  /** Ends a round of local steps, and writes a checkpoint if one is due. `rounds.begin` plans the next round. */
+  sync(round: TrainedRound): Promise<void> {
+    this.rounds.end(round);
+    return this.checkpoints.saveIfDue();
+  }
+
+  /** Takes the result of a fingerprint check. If the shared sum is corrupt, replaces it with another peer's snapshot. */
+  heal({ fingerprintHolds }: Pick<SumCheck, 'fingerprintHolds'>): void {
+    if (fingerprintHolds) return;
+    const problem = 'the shared weights are corrupt: their fingerprint does not match the applied updates';
+    this.node.reporter.warn('REPLICA_DRIFTED', problem);
+    this.node.exchange.catchUp.heal();
+  }
+
+  /** Ends the run together with the other peers. See `Completion.finish`. */
+  finish(options: FinishOptions): Promise<Completeness> {
+    return this.#completion.finish(options);
+  }
+
+  /** Returns to training after `finish`. */
+  resume(): void {
+    this.#completion.resume();
+  }
+
+  /** Leaves while the other peers keep training. See `Completion.leave`. */
+  leave(reason: FinishReason | null, isAnnounced: boolean): Promise<Completeness> {
+    return this.#completion.leave(reason, isAnnounced);
+  }
+
+  /** Stops all tasks, closes all connections, and waits until the last checkpoint is written. */
+  async stop(): Promise<void> {
+    this.rounds.stop();
+    try {
+      await this.node.stop();
+    } finally {
+      await Promise.all([this.#components.network.stop(), this.checkpoints.written()]);
+    }
+  }
+}

@@ -1,0 +1,246 @@
+import type { Range } from '../../src/sum/delta.ts';
+import { partitionRange } from '../../src/sum/delta.ts';
+import type { PeerName } from '../../src/sum/origin.ts';
+import { Mutex } from '../../src/support/mutex.ts';
+import { firstNotified, Notifier, Timeout, waitUntil } from '../../src/support/notifier.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
+import type { Member } from '../membership/member.ts';
+import type { PlannedRound } from '../planner/round-planner.ts';
+import type { ArrivedFrame, RoundConditions, TrainedRound } from '../replica/replica-host.ts';
+import type { Checkpointer } from './checkpointer.ts';
+import type { RoundPublisherComponents } from './round-publisher.ts';
+import { RoundPublisher } from './round-publisher.ts';
+
+/** The interval at which a round that is held back checks its allowance again. */
+const RECHECK_MS = 250;
+/** A synchronous round waits only for peers that are at most this many rounds behind. */
+const AWAITED_ROUNDS = 2;
+/** After waiting this long for a slow peer, the driver warns about it. */
+const LATE_MS = 10_000;
+
+export interface RoundDriverComponents extends Omit<RoundPublisherComponents, 'mutex' | 'betweenPartitions'> {
+  readonly checkpoints: Checkpointer;
+  /** Awaited between two updates that are coded in the background. */
+  readonly pause: () => Promise<void>;
+}
+
+/** What else holds up a client's next round, and when it no longer cares. */
+export interface WaitOptions {
+  readonly isBlocked: () => boolean;
+  readonly isOver: () => boolean;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Drives the rounds of every kind of peer. A client calls `begin`, takes the planned steps, calls `end`, and then `wait`.
+ * The replica either publishes the steps with the round, or leaves them for `run` to publish while the client trains on.
+ */
+export class RoundDriver {
+  /** Notified after updates have been applied, and after each round that is published in the background. */
+  readonly changes = new Notifier();
+  readonly #components: RoundDriverComponents;
+  readonly #config: SwarmConfig;
+  readonly #publisher: RoundPublisher;
+  readonly #mutex = new Mutex();
+  readonly #wake = new Notifier();
+  /** Set while `run` is active. */
+  #background: AbortController | null = null;
+  /** The plans of the round that is being trained, and of the one before it. */
+  #plan: PlannedRound;
+  #endedPlan: PlannedRound;
+  #isAfterWait = false;
+  #beganMs = 0;
+  #waitedMs = 0;
+  /** Slow peers that have already been reported. */
+  readonly #late = new Set<PeerName>();
+
+  constructor(components: RoundDriverComponents, config: SwarmConfig) {
+    const betweenPartitions = async () => {
+      await components.pause();
+      if (this.hasUnapplied) await this.absorb();
+      return !this.#background?.signal.aborted;
+    };
+    this.#components = components;
+    this.#config = config;
+    this.#publisher = new RoundPublisher({ ...components, mutex: this.#mutex, betweenPartitions }, config.layout);
+    this.#plan = { localSteps: 1, partitions: config.exchange.partitions, density: 1, waits: false };
+    this.#endedPlan = this.#plan;
+  }
+
+  /** The plan of the current round. */
+  get plan(): PlannedRound {
+    return this.#plan;
+  }
+
+  /** Whether there is nothing left to publish. */
+  get isIdle(): boolean {
+    return this.#publisher.isIdle;
+  }
+
+  /** Whether any received update or snapshot has not been applied yet. */
+  get hasUnapplied(): boolean {
+    const { inbox, catchUp } = this.#components.node.exchange;
+    return inbox.waiting > 0 || catchUp.ready;
+  }
+
+  /** Plans the next round. */
+  begin(): RoundConditions {
+    const { node, clock, planner } = this.#components;
+    const { swarm } = node.metrics;
+    const expelled = node.exchange.expulsions?.decide();
+    this.#isAfterWait = this.#plan.waits && node.members.trainers().every(({ samples }) => samples >= swarm.own);
+    this.#plan = planner.plan(swarm.samples());
+    this.#beganMs = clock.nowMs();
+    return { ...this.#conditions(), ...(expelled && { expelled }) };
+  }
+
+  /** Records the steps of the current round, and sends their update or schedules it. */
+  end(round: TrainedRound): void {
+    const { node, clock, planner } = this.#components;
+    const { swarm, delays, counters } = node.metrics;
+    const { published, localSteps, computeMs } = round;
+    if (round.harmful !== undefined) node.exchange.expulsions?.accuse(round.harmful);
+    if (round.discarded !== undefined) node.reporter.discarded(node.shard.number, round.discarded);
+    node.reporter.drifted(round.drifts);
+    delays.round(clock.nowMs() - this.#beganMs);
+    counters.round(round, clock.nowMs());
+    swarm.trained(round.samples);
+    planner.recordSteps(computeMs / localSteps, round.pausedMs ?? 0);
+    planner.recordWait(this.#plan.waits ? this.#waitedMs / Math.max(1, computeMs) : null);
+    this.#waitedMs = 0;
+    this.#endedPlan = this.#plan;
+    this.#publisher.work.addSteps(published !== undefined);
+    if (published === undefined) this.#wake.notify();
+    else this.#publisher.sendRound(published, this.#plan, round.codecMs);
+  }
+
+  /**
+   * Waits between two rounds, applies updates meanwhile, and returns the time that it took. If the plan says so, it waits
+   * briefly for the other peers' updates of the last round.
+   *
+   * @param bound If set, it also enforces the staleness bound: it waits while a live subscriber has too many
+   *   unacknowledged updates, and while this peer is too far behind another.
+   */
+  async wait(bound?: WaitOptions): Promise<number> {
+    const { node, clock, planner } = this.#components;
+    const { inbox, source, catchUp } = node.exchange;
+    const startMs = clock.nowMs();
+    const patience = this.#endedPlan.waits ? [new Timeout(clock, this.#endedPlan.localSteps * planner.stepMs)] : [];
+    const isPatient = () => patience[0]?.hasElapsed === false && this.#expectsUpdates();
+    const isHeld = () =>
+      bound !== undefined && (bound.isBlocked() || this.#publisher.backlog() >= this.#config.exchange.staleness);
+    // Acknowledge before waiting. Otherwise two peers could wait for each other's acknowledgments.
+    if (isHeld()) inbox.acknowledge();
+    const late = new Timeout(clock, LATE_MS);
+    const changes = [inbox.arrivals, source.progress, node.members.changes, catchUp.changes, this.changes, late];
+    while ((isHeld() || isPatient() || (bound !== undefined && catchUp.isStale)) && !bound?.isOver()) {
+      if (late.hasElapsed && bound !== undefined) this.#warnOfSlowPeers();
+      if (this.#background === null && this.hasUnapplied) await this.absorb();
+      else await firstNotified([...changes, ...patience], bound?.signal);
+    }
+    for (const timeout of [late, ...patience]) timeout.cancel();
+    this.#waitedMs += clock.nowMs() - startMs;
+    return clock.nowMs() - startMs;
+  }
+
+  /** Publishes and applies updates in the background until `stop` is called. Throws TRAINING_DIVERGED. */
+  run(): Promise<void> {
+    this.#background = new AbortController();
+    return this.#exchangeUntil(() => false, this.#background.signal);
+  }
+
+  stop(): void {
+    this.#background?.abort();
+  }
+
+  /** Records that a range of the residual holds a jump, which must be published in full before the peer finishes. */
+  addJump({ low, high }: Range): void {
+    const { partitions } = this.#plan;
+    for (let partition = 0; partition < partitions; partition++) {
+      const range = partitionRange(partition, partitions, this.#config.layout.size);
+      if (range.low < high && low < range.high) this.#publisher.work.addJump(partition);
+    }
+  }
+
+  /** Publishes the closing rounds, or as many as it can before `signal` aborts. A pinned plan has none. */
+  async close(signal: AbortSignal): Promise<void> {
+    if (this.#components.planner.isPinned) return;
+    this.#publisher.work.close();
+    this.#wake.notify();
+    if (this.#background === null) await this.#exchangeUntil(() => this.isIdle, signal);
+    else await waitUntil(() => this.isIdle, this.changes, signal);
+  }
+
+  /** Removes the received updates from the inbox, for a replica that applies them at the start of its round. */
+  takeArrived(): readonly ArrivedFrame[] {
+    const { node, clock } = this.#components;
+    const nowMs = clock.nowMs();
+    return node.exchange.inbox.take((times) => node.metrics.delays.applied(times, nowMs));
+  }
+
+  /** Applies the downloaded snapshot, if there is one, and then the received updates. */
+  async absorb(): Promise<void> {
+    const { node, replica, checkpoints } = this.#components;
+    const { exchange, reporter, identity } = node;
+    await this.#mutex.run(async () => {
+      const { origin } = identity;
+      if (exchange.catchUp.ready) reporter.drifted(await exchange.catchUp.adopt());
+      // The last checkpoint's shared sum has updates that will now be published again, so a resume would add them twice.
+      if (identity.origin !== origin) await checkpoints.saveNow();
+      const arrived = this.takeArrived();
+      exchange.inbox.acknowledge();
+      reporter.drifted(await this.#publisher.timed(() => replica.absorb(arrived)));
+    });
+    this.changes.notify();
+  }
+
+  #conditions(): RoundConditions {
+    const { split, metrics } = this.#components.node;
+    return {
+      members: split.contributing(),
+      swarmSamples: metrics.swarm.samples(),
+      ownSamples: metrics.swarm.own,
+      delayRounds: metrics.delays.delayRounds(),
+      setting: { ...this.#plan, isAfterWait: this.#isAfterWait },
+    };
+  }
+
+  async #exchangeUntil(isDone: () => boolean, signal: AbortSignal): Promise<void> {
+    const { node, clock } = this.#components;
+    const { inbox, source } = node.exchange;
+    while (!signal.aborted && !isDone()) {
+      const publishing = this.#publisher.publishNext(() => this.#conditions());
+      if (publishing !== null) {
+        await publishing;
+        this.changes.notify();
+      } else if (this.hasUnapplied) await this.absorb();
+      else {
+        const recheck = this.isIdle ? [] : [new Timeout(clock, RECHECK_MS)];
+        await firstNotified([this.#wake, inbox.arrivals, source.progress, ...recheck], signal);
+        recheck[0]?.cancel();
+      }
+    }
+  }
+
+  /** Whether an update of the last round is still on its way, from another peer or through the background task. */
+  #expectsUpdates(): boolean {
+    const { members, metrics } = this.#components.node;
+    const { own } = metrics.swarm;
+    const awaited = AWAITED_ROUNDS * this.#endedPlan.localSteps * this.#config.batchSize;
+    const isDue = ({ status, samples }: Member) =>
+      (status?.state === 'ready' || status?.state === 'training') && samples < own && samples >= own - awaited;
+    return members.live().some(isDue) || (this.#background !== null && (this.hasUnapplied || !this.isIdle));
+  }
+
+  /** Warns once about each peer that is blocking this round. */
+  #warnOfSlowPeers(): void {
+    const { members, reporter } = this.#components.node;
+    for (const member of members.live()) {
+      const backlog = this.#publisher.backlog((peer) => peer === member.name && members.isAwaited(peer));
+      if (this.#late.has(member.name) || backlog < this.#config.exchange.staleness) continue;
+      this.#late.add(member.name);
+      const problem = `has not yet applied ${backlog} updates from this peer, so training is paused`;
+      reporter.late(member, `${problem}; check whether that machine or its link is overloaded`);
+    }
+  }
+}

@@ -1,0 +1,163 @@
+import { densityAtRate, MAX_RATE, MIN_DENSE_RATE } from '../../src/codecs/rate-encoder.ts';
+import type { PeerName } from '../../src/sum/origin.ts';
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
+import type { Clock } from '../../src/support/clock.ts';
+import type { Mutex } from '../../src/support/mutex.ts';
+import type { RoundPlanner } from '../planner/round-planner.ts';
+import type { SendAllowance } from '../planner/send-allowance.ts';
+import type { ExchangeSetting } from '../replica/publishing/publisher.ts';
+import type { PublishedUpdate, ReplicaHost, RoundConditions } from '../replica/replica-host.ts';
+import type { SwarmNode } from './swarm-node.ts';
+import { UnpublishedWork } from './unpublished-work.ts';
+
+/** A round waits until it may use this many bytes per tensor and partition, so that it is not mostly headers. */
+const MIN_BYTES_PER_SLICE = 32;
+
+export interface RoundPublisherComponents {
+  readonly node: SwarmNode;
+  readonly clock: Clock;
+  readonly replica: ReplicaHost;
+  readonly planner: RoundPlanner;
+  readonly allowance: SendAllowance;
+  /** Held while the shared sum and the inbox must agree. */
+  readonly mutex: Mutex;
+  /** Awaited after each partition. Returns false to abandon the round. */
+  readonly betweenPartitions: () => Promise<boolean>;
+}
+
+/**
+ * Publishes the residual, one partition per update, at the pace that the link, the budget and the receivers allow. If
+ * they cannot keep up, rounds are skipped and their steps accumulate in the residual.
+ */
+export class RoundPublisher {
+  readonly work = new UnpublishedWork();
+  readonly #components: RoundPublisherComponents;
+  readonly #layout: TensorLayout;
+  #isPublishing = false;
+  /** The sample count that the last complete round has announced. */
+  #publishedSamples = 0;
+  /** The time spent on encoding and decoding since the last round. */
+  #codingMs = 0;
+
+  constructor(components: RoundPublisherComponents, layout: TensorLayout) {
+    this.#components = components;
+    this.#layout = layout;
+  }
+
+  get isIdle(): boolean {
+    return this.work.isEmpty && !this.#isPublishing;
+  }
+
+  /** The number of updates that the slowest active subscriber has not acknowledged. */
+  backlog(isAwaited = (peer: PeerName) => this.#components.node.members.isAwaited(peer)): number {
+    const { node, clock } = this.#components;
+    return node.exchange.source.backlog(node.exchange.published, isAwaited, clock.nowMs());
+  }
+
+  /** Sends the update of a round that the replica has published together with its steps. */
+  sendRound(update: PublishedUpdate, { rate = 0 }: ExchangeSetting, codingMs: number): void {
+    const { node, clock, planner } = this.#components;
+    const bytes = this.#send(update);
+    this.#publishedSamples = node.metrics.swarm.own;
+    if (planner.isPinned) return;
+    planner.link.sent(node.exchange.published, bytes, clock.nowMs());
+    planner.recordCoding(codingMs, rate);
+  }
+
+  /** Starts to publish a round or to flush a partition. Returns null if neither is due or allowed now. */
+  publishNext(conditions: () => RoundConditions): Promise<void> | null {
+    const { members, exchange } = this.#components.node;
+    if (this.work.isEmpty || exchange.catchUp.isStale) return null;
+    const receivers = members.live().length;
+    const round = conditions();
+    const flushed = this.work.nextFlush(receivers > 0);
+    if (flushed !== undefined) return this.#mayFlush(round.setting, receivers) ? this.#flush(round, flushed) : null;
+    const rate = this.#allowedRate(round.setting, receivers);
+    return rate === null ? null : this.#publishRound(round, rate);
+  }
+
+  /** Runs an action that encodes or decodes, and counts its time. */
+  async timed<T>(coding: () => Promise<T>): Promise<T> {
+    const { node, clock } = this.#components;
+    const startMs = clock.nowMs();
+    const result = await coding();
+    const tookMs = clock.nowMs() - startMs;
+    this.#codingMs += tookMs;
+    node.metrics.counters.codecMs += tookMs;
+    return result;
+  }
+
+  #mayFlush({ partitions }: ExchangeSetting, receivers: number): boolean {
+    const { node, allowance } = this.#components;
+    const wanted = (MAX_RATE * this.#layout.size) / partitions / 8;
+    return (
+      this.backlog() <= 1 && allowance.available(wanted, receivers, node.exchange.source.hasLaggingSubscriber) >= wanted
+    );
+  }
+
+  /** Publishes a partition at the highest rate, however slow the link is. */
+  async #flush(conditions: RoundConditions, partition: number): Promise<void> {
+    const { allowance, betweenPartitions } = this.#components;
+    this.#isPublishing = true;
+    allowance.spend(await this.#publish({ ...conditions, ownSamples: this.#publishedSamples }, partition, MAX_RATE));
+    await betweenPartitions();
+    this.#isPublishing = false;
+  }
+
+  /** Returns the bits per parameter of the next round, or null if no round should start now. */
+  #allowedRate({ rate = MIN_DENSE_RATE, partitions }: ExchangeSetting, receivers: number): number | null {
+    const { node, allowance } = this.#components;
+    const { size, tensors } = this.#layout;
+    if (receivers === 0 && !this.work.hasSteps) return Number.POSITIVE_INFINITY;
+    // One round may be in flight while the next is encoded.
+    if (this.backlog() > partitions) return null;
+    const wanted = (rate * size) / 8;
+    const bytes = allowance.available(wanted, receivers, node.exchange.source.hasLaggingSubscriber);
+    const least = MIN_BYTES_PER_SLICE * (tensors.length + partitions);
+    return bytes < Math.min(wanted, least) ? null : (rate * bytes) / wanted;
+  }
+
+  async #publishRound(conditions: RoundConditions, rate: number): Promise<void> {
+    const { node, clock, planner, allowance, betweenPartitions } = this.#components;
+    const { partitions } = conditions.setting;
+    this.work.beginRound();
+    this.#isPublishing = true;
+    let bytes = 0;
+    let sentMs: number | null = null;
+    for (let partition = 0; partition < partitions; partition++) {
+      const isLast = partition === partitions - 1;
+      // Only the last frame carries the new sample count, so that it tells receivers when they have the whole round.
+      const ownSamples = isLast ? conditions.ownSamples : this.#publishedSamples;
+      bytes += await this.#publish({ ...conditions, ownSamples }, partition, rate);
+      sentMs ??= clock.nowMs();
+      if (isLast) planner.link.sent(node.exchange.published, bytes, sentMs);
+      if (!(await betweenPartitions())) break;
+    }
+    this.#isPublishing = false;
+    this.#publishedSamples = conditions.ownSamples;
+    allowance.spend(bytes);
+    if (Number.isFinite(rate)) planner.recordCoding(this.#codingMs, rate);
+    this.#codingMs = 0;
+  }
+
+  #publish(conditions: RoundConditions, partition: number, rate: number): Promise<number> {
+    const { replica, mutex } = this.#components;
+    const setting = { ...conditions.setting, rate, density: densityAtRate(rate) };
+    // Record the update first, because a jump may be added to the partition while it is encoded.
+    this.work.published(partition, rate);
+    return mutex.run(async () => {
+      const update = await this.timed(() => replica.publish({ ...conditions, setting }, partition));
+      if (update.isClipped) this.work.addClipped(partition);
+      return this.#send(update);
+    });
+  }
+
+  /** Logs an update and sends it to the subscribers. Returns its size. */
+  #send({ frame, residualShare }: PublishedUpdate): number {
+    const { node, planner } = this.#components;
+    node.exchange.endRound(frame);
+    planner.residualShare = residualShare;
+    if (frame !== null) node.metrics.counters.published(frame.bytes);
+    return frame?.bytes.length ?? 0;
+  }
+}

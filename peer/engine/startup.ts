@@ -1,0 +1,98 @@
+import type { Clock } from '../../src/support/clock.ts';
+import { isGossip, type SwarmConfig } from '../../src/swarm-config.ts';
+import { Bootstrap } from '../membership/bootstrap.ts';
+import { agreeOnShard, type OwnShard } from '../membership/shard-assignment.ts';
+import type { ReplicaHost, ReplicaInfo } from '../replica/replica-host.ts';
+import type { Checkpointer } from './checkpointer.ts';
+import type { SwarmNode } from './swarm-node.ts';
+
+export interface StartupComponents {
+  readonly node: SwarmNode;
+  readonly clock: Clock;
+  readonly checkpoints: Checkpointer;
+  readonly replica: ReplicaHost;
+}
+
+/** The points at which a client takes part in the startup. */
+export interface StartupHooks {
+  /** Called once it is known whether the peer resumes from a checkpoint. */
+  readonly onLoaded?: (isRestoring: boolean) => void;
+  /** Called once the peer's shard is known. */
+  readonly onSettled?: (shard: number) => void;
+  /** Called once the replica has started. */
+  readonly onStarted?: () => void;
+  /** Called when the peer announces that it is ready to train. */
+  readonly onReady?: () => void;
+  /** Called after the wait for the other peers, and before catching up with them. */
+  readonly onMet?: () => Promise<void>;
+}
+
+export interface StartupInit extends StartupHooks {
+  readonly config: SwarmConfig;
+  readonly join: readonly string[];
+  readonly shard: OwnShard;
+
+  /** Applies the received updates. */
+  readonly absorb: () => Promise<void>;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Prepares a peer for its first round. Loads the replica while joining the swarm, waits for the planned peers, and
+ * catches up with them. Throws JOIN_FAILED, MANIFEST_MISMATCH, STATE_UNUSABLE, or any error from `ReplicaHost.start`.
+ */
+export async function startUp(components: StartupComponents, init: StartupInit): Promise<void> {
+  const { node, clock, checkpoints, replica } = components;
+  const { members, connector, exchange, reporter } = node;
+  const { network } = node.metrics;
+  const { config, shard, signal, absorb } = init;
+  const { feeds, catchUp } = exchange;
+  const bootstrap = new Bootstrap(
+    { network, clock, members, connector, reporter, feeds },
+    { planned: config.peers, shard: () => shard.known, byGossip: isGossip(config), signal },
+  );
+  await checkpoints.load();
+  init.onLoaded?.(checkpoints.isRestoring);
+  const joined = bootstrap.join(init.join);
+  if (shard.known === null) {
+    const agreed = joined.then(() =>
+      agreeOnShard({ clock, members }, { self: network.self, planned: config.peers, signal }),
+    );
+    [shard.known] = await Promise.all([agreed, replica.prepare?.()]);
+  }
+  const [{ backend, shardSamples, testSamples }] = await Promise.all([startReplica(components, init), joined]);
+  const parameters = config.totalParameters;
+  reporter.emit({ type: 'ready', shard: shard.number, parameters, backend, shardSamples, testSamples });
+  const ready = (isCaughtUp: boolean) => {
+    if (isCaughtUp) catchUp.onFeedsCaughtUp();
+    init.onReady?.();
+    node.enter('ready');
+  };
+  if (!(await bootstrap.waitForPeers(ready))) {
+    const count = `only ${members.contributing()} of ${config.peers} planned peers joined`;
+    reporter.warn('PEERS_MISSING', `${count}; starting without shard ${bootstrap.missingShards().join(', ')}`);
+  }
+  if (init.onMet !== undefined) await init.onMet();
+  if (!(await catchUp.reachSwarm(absorb, signal))) {
+    reporter.warn('TOO_FAR_BEHIND', 'timed out while catching up with the other peers; starting to train anyway');
+  }
+  reporter.emit({ type: 'started', members: members.contributing() });
+  node.enter('training');
+}
+
+async function startReplica(
+  { checkpoints, node: { exchange, conflicts, reporter } }: StartupComponents,
+  { shard, onSettled, onStarted }: StartupInit,
+): Promise<ReplicaInfo> {
+  onSettled?.(shard.number);
+  // Without a checkpoint the version vector is empty, so the feeds can open before the data has loaded.
+  const { isRestoring } = checkpoints;
+  if (!isRestoring) exchange.open([]);
+  const info = await checkpoints.startReplica();
+  if (isRestoring) exchange.open(info.vector);
+  exchange.begin();
+  onStarted?.();
+  conflicts.dataDigest = info.dataDigest;
+  for (const { code, message } of info.warnings ?? []) reporter.warn(code, message);
+  return info;
+}

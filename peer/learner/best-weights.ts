@@ -1,0 +1,32 @@
+import { isWithin, MAX_FIXED_POINT_VALUE } from '../../src/sum/fixed-point.ts';
+import type { ReplicatedSum, SumSnapshot } from '../../src/sum/replicated-sum.ts';
+
+/** Keeps the shared sum that had the lowest validation loss. A failed run saves it if the latest weights are worse. */
+export class BestWeights {
+  readonly #sum: ReplicatedSum;
+  /** The swarm's sample count at the latest evaluation. */
+  swarmSamples = 0;
+  #best: SumSnapshot | null = null;
+  #loss = Number.POSITIVE_INFINITY;
+
+  constructor(sum: ReplicatedSum) {
+    this.#sum = sum;
+  }
+
+  /** Keeps a copy of the current shared sum if its validation loss is the lowest so far. */
+  offer(loss: number, swarmSamples: number): void {
+    this.swarmSamples = swarmSamples;
+    if (!(loss < this.#loss)) return;
+    const current = this.#sum.snapshot();
+    const values = this.#best?.values ?? new Int32Array(current.values.length);
+    values.set(current.values);
+    this.#best = { ...current, values };
+    this.#loss = loss;
+  }
+
+  /** Restores the best shared sum if its validation loss is lower than `loss`, or if the current sum has overflowed. */
+  restoreIfBetterThan(loss: number): void {
+    const isCurrentGood = loss <= this.#loss && isWithin(this.#sum.values, MAX_FIXED_POINT_VALUE);
+    if (this.#best !== null && !isCurrentGood) this.#sum.adopt(this.#best);
+  }
+}

@@ -1,0 +1,187 @@
+import type { SwarmConfig } from '../../src/swarm-config.ts';
+import { type Goal, merit, reaches, type Scores } from '../../src/tasks/metrics.ts';
+import type { Member } from '../membership/member.ts';
+import type { Members } from '../membership/members.ts';
+import type { EvaluationScope } from './learner.ts';
+import type { ReplicaScores } from './learner-host.ts';
+
+/** If another peer confirms the target, this peer evaluates early, once this fraction of the interval has passed. */
+const EAGER_SHARE = 0.25;
+
+/** The first full evaluation runs once the subset's score is within this many standard deviations of the target. */
+const FIRST_DEVIATIONS = 2;
+/**
+ * Later full evaluations use this margin, after correcting for the last observed gap between the subset and the whole
+ * test set. That gap drifts by about half a standard deviation during training.
+ */
+const LATER_DEVIATIONS = 1;
+/** A confirmation stays valid for this many intervals, so that peers confirm roughly the same model. */
+const FRESH_INTERVALS = 1;
+/** Confirmations stay valid longer once a peer has stopped because of them, so that the other peers stop too. */
+const STOPPING_INTERVALS = 2;
+/**
+ * After this many final evaluations that miss the target, a peer trains until it reaches a limit. Each miss uses up an
+ * origin, and other peers accept only a limited number of origins per peer.
+ */
+const MAX_MISSES = 8;
+
+/**
+ * Decides when this peer evaluates, and when the swarm has converged.
+ *
+ * Peers evaluate a subset of the test set at fixed intervals of swarm samples, staggered unless the peers run in
+ * lockstep. If the subset comes close to the target, the whole test set is evaluated to confirm it. Training stops once
+ * a majority of peers have recently confirmed. Each peer then evaluates its final model, and the run ends if a majority
+ * of those models meet the target. See docs/algorithm.md.
+ */
+export class EvaluationPlan {
+  readonly #config: SwarmConfig;
+  /**
+   * The score at which training stops, signed so that higher is better: the target plus a margin for what the saved
+   * model may lose.
+   */
+  readonly #stopThreshold: number;
+  readonly #isLockstep: boolean;
+  #nextSamples: number;
+  #lastSamples = 0;
+  /** The standard deviation of the subset's score when the model is at the target. */
+  readonly #deviation: number;
+  /** An optimistic estimate of how much better the whole test set scores than the subset. */
+  #wholeOverSubset: number;
+  /**
+   * The swarm's sample count when the whole test set last confirmed the target, or null if there is no confirmation.
+   */
+  confirmedAtSamples: number | null = null;
+  #misses = 0;
+
+  /** @param isLockstep Whether peers wait for each other after every round. */
+  constructor(config: SwarmConfig, isLockstep: boolean) {
+    this.#isLockstep = isLockstep;
+    this.#config = config;
+    this.#stopThreshold = merit(config.target.value, config.target.metric) + config.targetMargin;
+    this.#nextSamples = config.evaluation.everySamples;
+    this.#deviation = deviationOfOne(config.target) / Math.sqrt(config.evaluation.samples);
+    this.#wholeOverSubset = FIRST_DEVIATIONS * this.#deviation;
+  }
+
+  /** Staggers this peer's evaluations by its shard. Peers in lockstep evaluate together, to avoid waiting in turn. */
+  begin(shard: number): void {
+    const { evaluation, peers } = this.#config;
+    if (this.#isLockstep) return;
+    this.#nextSamples = (evaluation.everySamples * (shard + 1)) / peers;
+  }
+
+  isDue(swarmSamples: number, members: Members): boolean {
+    if (swarmSamples >= this.#nextSamples) return true;
+    const eager = swarmSamples - this.#lastSamples >= EAGER_SHARE * this.#config.evaluation.everySamples;
+    if (!eager || this.#counts(this.confirmedAtSamples, swarmSamples, FRESH_INTERVALS)) return false;
+    return some(members.all(), (member) => this.#confirms(member, swarmSamples, FRESH_INTERVALS));
+  }
+
+  /**
+   * Evaluates the subset, and then the whole test set if the target may have been reached. The subset is fixed, so its
+   * bias is consistent, and the last gap between the two scores predicts the next.
+   */
+  async evaluate(
+    swarmSamples: number,
+    score: (scope: EvaluationScope) => Promise<ReplicaScores>,
+  ): Promise<readonly ReplicaScores[]> {
+    const { target, evaluation } = this.#config;
+    this.#lastSamples = swarmSamples;
+    const missed = Math.max(0, Math.floor((swarmSamples - this.#nextSamples) / evaluation.everySamples) + 1);
+    this.#nextSamples += missed * evaluation.everySamples;
+    const subset = await score('subset');
+    const meritOf = (scores: Scores) => merit(scores[target.metric] ?? Number.NaN, target.metric);
+    const mayReach = meritOf(subset) + this.#wholeOverSubset >= this.#stopThreshold;
+    if (this.#misses >= MAX_MISSES || !mayReach) return [subset];
+    const whole = await score('whole');
+    // The evaluation stopped early because it had ruled out the target.
+    if (!whole.whole) return [{ ...subset, tookMs: subset.tookMs + whole.tookMs }];
+    this.#wholeOverSubset = meritOf(whole) - meritOf(subset) + LATER_DEVIATIONS * this.#deviation;
+    if (this.#holds(whole) && meritOf(whole) >= this.#stopThreshold) this.confirmedAtSamples = swarmSamples;
+    return [subset, whole];
+  }
+
+  /**
+   * Records the scores of the final model and returns whether they meet the target. If they do not, any earlier
+   * confirmation is withdrawn.
+   */
+  recordFinalScores(scores: ReplicaScores, swarmSamples: number): boolean {
+    const holds = this.#holds(scores);
+    this.confirmedAtSamples = holds ? swarmSamples : null;
+    if (!holds) this.#misses++;
+    return holds;
+  }
+
+  /**
+   * Returns whether a majority of the peers' final models meet the target, or null if outstanding votes could change
+   * the result. A vote is outstanding if its peer is finishing or has recently confirmed the target. A peer that has
+   * left with the same updates as this one has voted.
+   *
+   * @param applied The digest of this peer's version vector.
+   */
+  verdict(members: Members, applied: string, swarmSamples: number): boolean | null {
+    let holding = this.confirmedAtSamples === null ? 0 : 1;
+    let missing = 1 - holding;
+    let open = 0;
+    for (const member of members.all()) {
+      const { live, status } = member;
+      if (live) {
+        const isOpen = status?.state === 'finishing' || this.#confirms(member, swarmSamples, STOPPING_INTERVALS);
+        if (!isOpen) missing++;
+        else if (!members.isOverdue(member)) open++;
+      } else if (status?.state === 'left' && status.applied?.digest === applied) {
+        if (status.confirmedAtSamples === null) missing++;
+        else holding++;
+      }
+    }
+    if (holding > missing + open) return true;
+    return holding + open <= missing ? false : null;
+  }
+
+  /** Whether a majority of peers have recently confirmed the target. Peers that left gracefully still count. */
+  converged(members: Members, swarmSamples: number): boolean {
+    const isStopping = ({ status }: Member) =>
+      status !== null &&
+      status.confirmedAtSamples !== null &&
+      (status.state === 'finishing' || status.state === 'left');
+    const intervals = some(members.all(), isStopping) ? STOPPING_INTERVALS : FRESH_INTERVALS;
+    let confirming = 0;
+    let without = 0;
+    for (const member of members.all()) {
+      if (this.#confirms(member, swarmSamples, intervals)) confirming++;
+      else if (member.live) without++;
+    }
+    const own = this.#counts(this.confirmedAtSamples, swarmSamples, intervals) ? 1 : 0;
+    return own + confirming > 1 - own + without;
+  }
+
+  #holds(scores: ReplicaScores): boolean {
+    const { target } = this.#config;
+    return reaches(scores, target) && (target.replicaBytes === null || scores.replicaBytes! <= target.replicaBytes);
+  }
+
+  #confirms({ live, status }: Member, swarmSamples: number, intervals: number): boolean {
+    const canVote = live || status?.state === 'left';
+    return canVote && this.#counts(status?.confirmedAtSamples ?? null, swarmSamples, intervals);
+  }
+
+  #counts(confirmedAtSamples: number | null, swarmSamples: number, intervals: number): boolean {
+    if (confirmedAtSamples === null) return false;
+    // Also reject confirmations dated far in the future, which would otherwise never expire.
+    return Math.abs(swarmSamples - confirmedAtSamples) <= intervals * this.#config.evaluation.everySamples;
+  }
+}
+
+/**
+ * Estimates the standard deviation of one sample's score when the mean is at the goal. Accuracy is a Bernoulli
+ * variable. The standard deviation of a loss or an error is about as large as its mean.
+ */
+function deviationOfOne({ metric, value }: Goal): number {
+  const ofShare = Math.sqrt(Math.max(0, value * (1 - value)));
+  return metric === 'accuracy' ? ofShare : Math.max(value, ofShare);
+}
+
+function some(members: Iterable<Member>, test: (member: Member) => boolean): boolean {
+  for (const member of members) if (test(member)) return true;
+  return false;
+}

@@ -1,0 +1,63 @@
+import type { Scores } from '../../src/tasks/metrics.ts';
+import type {
+  ArrivedFrame,
+  PublishedUpdate,
+  ReplicaHost,
+  RoundConditions,
+  SumCheck,
+  TrainedRound,
+} from '../replica/replica-host.ts';
+import type { EvaluationScope } from './learner.ts';
+
+export interface RoundInput extends RoundConditions {
+  readonly arrived: readonly ArrivedFrame[];
+}
+
+/** A learner publishes the steps of a round in the same call, so that its thread is asked only once. */
+export type RoundOutput = Omit<TrainedRound, 'published'> & PublishedUpdate;
+
+/** The result of evaluating the shared weights in the form in which they would be saved. */
+export interface ReplicaScores extends Scores {
+  /** The accuracy of the local weights. Null except in the final evaluation of a task that has an accuracy. */
+  readonly latentAccuracy: number | null;
+  /** The size that the model file would have, or null if the target does not limit it. */
+  readonly replicaBytes: number | null;
+  /** Whether the whole test set was used. */
+  readonly whole: boolean;
+  readonly tookMs: number;
+  /** Whether the fingerprint of the shared sum matches the updates that were applied to it. */
+  readonly fingerprintHolds: boolean;
+}
+
+/** The result of saving a peer's `.mur` model file. */
+export interface SavedModel {
+  /** The path of the file, or null if no file was requested or writing failed. */
+  readonly file: string | null;
+  readonly replicaBytes: number;
+  /** The reason why writing failed. */
+  readonly problem?: string;
+}
+
+/** A copy of the shared sum, with its version vector and fingerprint. */
+export interface SumState extends SumCheck {
+  readonly values: Int32Array;
+}
+
+/** The host of a replica that has a learner beside it. With the built-in trainer, both run in a worker thread. */
+export interface LearnerHost extends ReplicaHost {
+  /** Applies the received updates, trains, and encodes one update. */
+  round(input: RoundInput): Promise<RoundOutput>;
+  /** Evaluates the shared weights, after bringing pruning masks and codebooks up to date for `swarmSamples`. */
+  evaluate(scope: EvaluationScope, swarmSamples: number): Promise<ReplicaScores>;
+  sumState(): Promise<SumState>;
+  /** Saves the model file. */
+  saveModel(): Promise<SavedModel>;
+  /** Restores the best evaluated weights if the current ones are worse. Call it after a failure, just before saving. */
+  rollBack(): Promise<void>;
+  stop(): Promise<void>;
+}
+
+/** Returns the input of a round that only publishes. */
+export function withoutSteps(conditions: RoundConditions): RoundInput {
+  return { ...conditions, arrived: [], setting: { ...conditions.setting, localSteps: 0 } };
+}

@@ -1,0 +1,105 @@
+import type { Delta } from '../../src/sum/delta.ts';
+import type { Random } from '../../src/support/random.ts';
+import type { Scores } from '../../src/tasks/metrics.ts';
+import type { StepScaling } from '../replica/contribution.ts';
+import type { LossProbe } from '../replica/guards/loss-probe.ts';
+import type { HostEntries, ResidualEntries } from '../replica/publishing/residual-entries.ts';
+import type { LearnerInfo } from '../replica/replica-host.ts';
+import type { LocalWeights } from './local-weights.ts';
+
+/**
+ * The training side of a peer: its model, data and optimizer. Implement this interface to train a model of your own.
+ *
+ * In each round, the peer applies the updates that it has received, calls `train`, and publishes part of the result.
+ * The peer sees only the optimizer steps that the learner passes to `LocalWeights.applyStep`. Only `train` and
+ * `evaluate` are required.
+ */
+export interface Learner {
+  /** Takes `round.steps` optimizer steps and returns their mean training loss. */
+  train(round: LocalRound): Promise<number> | number;
+  /**
+   * Evaluates the shared weights (`LocalWeights.readShared`) on held-out data.
+   *
+   * @param swarmSamples The number of samples that all peers together have trained on.
+   */
+  evaluate(scope: EvaluationScope, swarmSamples: number): Promise<LearnerScores> | LearnerScores;
+  /** Returns the contents of the model file that the peer saves when it stops. */
+  save?(): Promise<Uint8Array>;
+  /** Describes the backend and the data for the `ready` event. */
+  readonly info?: LearnerInfo;
+
+  /** `adaptive` if the length of a step does not depend on the gradient's, as with Adam. Defaults to `linear`. */
+  readonly stepScaling?: StepScaling;
+  /** The optimizer's buffers, such as momentum. Checkpoints save them, and resuming overwrites them in place. */
+  readonly optimizerState?: readonly Float32Array[];
+  /** Called on resume to skip the `count` samples that this peer has already trained on. */
+  skipSamples?(count: number): void;
+  /** Clears the optimizer state. Called after the peer discards unpublished steps, for example if they diverged. */
+  resetOptimizer?(): void;
+
+  /**
+   * The total variation distance, in [0, 1], between the label distributions of this peer's shard and of the whole
+   * training set. It is used to choose the lookahead. Defaults to 0.
+   */
+  readonly labelSkew?: number;
+  /** Returns a mask with 0 for each pruned weight, or null if none is pruned. Top-k selection skips pruned weights. */
+  pruningMask?(): Uint8Array | null;
+  /**
+   * Called after this peer publishes an update.
+   *
+   * @param delta The values that moved from the residual to the shared sum.
+   * @param isSparse Whether the update is a top-k update with a density of at most 0.5.
+   */
+  onPublished?(delta: Delta, isSparse: boolean): Promise<void>;
+  /** Measures losses so that the peer can detect harmful updates. Required if `exchange.untrusted` is set. */
+  readonly lossProbe?: LossProbe;
+  /** Set this if the learner keeps the residual in GPU memory during training. */
+  readonly deviceResidual?: DeviceResidual | undefined;
+}
+
+/** Creates the learner of one peer. `shard` is the index of the data shard that the peer trains on. */
+export type CreateLearner = (weights: LocalWeights, shard: number) => Learner;
+
+/** The parameters of one call to `Learner.train`. */
+export interface LocalRound {
+  /** The number of optimizer steps to take. */
+  readonly steps: number;
+  /** The factor to multiply the learning rate by. It is 1/n if n peers average their steps. */
+  readonly learningRateScale: number;
+  /**
+   * The number of samples that all peers together have trained on. Base learning rate schedules on this number, so that
+   * a peer that joins late uses the same learning rate as the others.
+   */
+  readonly swarmSamples: number;
+}
+
+/**
+ * What an evaluation covers.
+ *
+ * - `subset`: a fixed subset of the test set, evaluated periodically during training.
+ * - `whole`: the whole test set, to confirm the target. It may stop early once the target is ruled out.
+ * - `final`: the whole test set after training. It also evaluates the local weights, which doubles the cost.
+ */
+export type EvaluationScope = 'subset' | 'whole' | 'final';
+
+/** The result of `Learner.evaluate`. */
+export interface LearnerScores extends Scores {
+  /** Whether the whole test set was used. Defaults to false for the `subset` scope, and to true otherwise. */
+  readonly whole?: boolean;
+  /** The accuracy of the local weights, which include the lookahead. */
+  readonly latentAccuracy?: number | null;
+  /** The size of the model file in bytes. Required only if `target.replicaBytes` is set. */
+  readonly replicaBytes?: number | null;
+}
+
+/** Gives the peer access to a residual that is kept in GPU memory. */
+export interface DeviceResidual {
+  /** Returns top-k selection that runs on the device. Use `fallback` for anything that the device cannot do. */
+  entries(fallback: HostEntries, random: Random): ResidualEntries;
+  /** Copies the residual and the optimizer state from the device to host memory. */
+  syncToHost(): Promise<void>;
+  /** Throws if the copies in host memory are out of date. */
+  assertSynced(): void;
+  /** Copies the residual and the optimizer state from host memory to the device. */
+  syncToDevice(): Promise<void>;
+}

@@ -1,0 +1,38 @@
+import { addScaled } from '../../src/compute/vectors.ts';
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { LookaheadBuffer } from './lookahead-buffer.ts';
+import { writeLocalWeights } from './lookahead-buffer.ts';
+
+/** A learner's access to the weights of its peer. Every array is a flat vector of `layout.size` elements. */
+export class LocalWeights {
+  readonly layout: TensorLayout;
+  /** Low-level access for learners that fuse the optimizer step with the residual update. */
+  readonly replica: Replica;
+  readonly lookahead: LookaheadBuffer;
+
+  constructor(layout: TensorLayout, replica: Replica, lookahead: LookaheadBuffer) {
+    this.layout = layout;
+    this.replica = replica;
+    this.lookahead = lookahead;
+  }
+
+  /** Writes the local weights to `into`: the shared weights plus the lookahead. Compute gradients at these weights. */
+  readLocal(into: Float32Array): void {
+    writeLocalWeights(this.replica, this.lookahead, into, null);
+  }
+
+  /** Writes the shared weights to `into`. They are identical on all peers that have applied the same updates. */
+  readShared(into: Float32Array): void {
+    this.replica.readShared(into);
+  }
+
+  /**
+   * Subtracts one optimizer step, such as `learningRate * gradient`. The step is accumulated in the residual, and
+   * reaches the shared weights when it is published.
+   */
+  applyStep(step: Float32Array): void {
+    this.replica.applyStep({ latest: step, step: (_, residual) => addScaled(residual, step, -1) }, null);
+    this.lookahead.onStep(step);
+  }
+}

@@ -1,0 +1,220 @@
+import { MAX_RATE, MAX_SPARSE_RATE } from '../../src/codecs/rate-encoder.ts';
+import { manifestDigest } from '../../src/run-identity.ts';
+import { isFailure } from '../../src/support/errors.ts';
+import { isGossip } from '../../src/swarm-config.ts';
+import { requireSameRun } from '../checkpoint/saved-manifest.ts';
+import type { EngineComponents, EngineInit } from '../engine/engine.ts';
+import { Engine } from '../engine/engine.ts';
+import type { Metrics } from '../engine/metrics.ts';
+import { progressIntervalMs, reportOf } from '../engine/metrics.ts';
+import type { PeerReport } from '../events/events.ts';
+import type { Completeness } from '../membership/split-watch.ts';
+import type { Coordinator } from './coordinator.ts';
+import { EvaluationPlan } from './evaluation-plan.ts';
+import type { LearnerHost, ReplicaScores, SavedModel } from './learner-host.ts';
+import { Scoreboard } from './scoreboard.ts';
+import type { Strategy } from './strategy.ts';
+import { isPlanned, isSynchronous } from './strategy.ts';
+import { collectVotes } from './target-vote.ts';
+import { TrainingLoop } from './training-loop.ts';
+
+export interface PeerComponents extends Omit<EngineComponents, 'allocate' | 'pause' | 'yieldThread'> {
+  readonly replica: LearnerHost;
+}
+
+export interface PeerInit
+  extends Pick<EngineInit, 'config' | 'shard' | 'identity' | 'join' | 'emit' | 'logBytes' | 'checkpointSeconds'> {
+  readonly strategy: Strategy;
+  /** Abort this signal to stop the peer early. */
+  readonly signal: AbortSignal;
+}
+
+/** A peer's saved model and its final scores. */
+interface Outcome {
+  readonly scores: ReplicaScores;
+  readonly saved: SavedModel;
+  readonly completeness: Completeness;
+}
+
+/** The engine's client for a `Learner`. It adds the training loop, evaluation, the vote on the target and the model file. */
+export class Peer {
+  readonly #components: PeerComponents;
+  readonly #init: PeerInit;
+  readonly #engine: Engine;
+  readonly #loop: TrainingLoop;
+  readonly #plan: EvaluationPlan;
+  readonly #scoreboard: Scoreboard;
+  readonly #overtime = new AbortController();
+  #coordinator: Coordinator = {};
+
+  /** Registers protocol handlers on the network. Nothing starts until `run` is called. */
+  constructor(components: PeerComponents, init: PeerInit) {
+    const { replica } = components;
+    const { config, strategy, signal } = init;
+    const { exchange, manifest } = config;
+    const engine = new Engine(components, {
+      ...init,
+      run: {
+        describe: () => ({ kind: 'manifest', digest: manifestDigest(manifest), json: JSON.stringify(manifest) }),
+        requireSame: (saved, place) => requireSameRun(saved, manifest, place),
+      },
+      planning: {
+        pinned: isPlanned(strategy, exchange) ? null : strategy.settings(config),
+        partitions: 1,
+        maxRate: strategy.hasDenseCodec && config.maxUpdateNorm === null ? MAX_RATE : MAX_SPARSE_RATE,
+        budget: exchange.budgetBytesPerSecond,
+        isCodingBlocking: true,
+        mayWait: !isGossip(config),
+      },
+      createDelivery: (parts) => (this.#coordinator = strategy.createCoordinator?.({ ...parts, replica }) ?? {}),
+      createSwarmClock: strategy.createSwarmClock,
+      status: () => ({ confirmedAtSamples: this.#plan.confirmedAtSamples }),
+    });
+    this.#components = components;
+    this.#init = init;
+    this.#engine = engine;
+    this.#plan = new EvaluationPlan(config, isSynchronous(strategy, exchange));
+    this.#scoreboard = new Scoreboard(engine.node.metrics, engine.node.reporter, config.target);
+    this.#loop = new TrainingLoop(
+      { engine, replica, plan: this.#plan, coordinator: this.#coordinator },
+      { config, strategy, overtime: this.#overtime.signal, signal, onScores: (...args) => this.#scored(...args) },
+    );
+  }
+
+  /** The components that hold the peer's counters and progress. */
+  get metrics(): Metrics {
+    return this.#engine.node.metrics;
+  }
+
+  /**
+   * Joins the swarm, trains until the run ends, and returns the final report. All components are stopped before this
+   * method returns or throws. Throws TRAINING_DIVERGED and the errors of `Engine.join`.
+   */
+  async run(): Promise<PeerReport> {
+    const { clock, replica } = this.#components;
+    const cancel = clock.after(this.#init.config.limits.seconds * 1000, () => this.#overtime.abort());
+    try {
+      return await this.#engine.node.unlessDuplicate(this.#live());
+    } finally {
+      cancel();
+      await this.#engine.stop().finally(() => replica.stop());
+    }
+  }
+
+  async #live(): Promise<PeerReport> {
+    const { config, signal } = this.#init;
+    const { metrics, reporter, tasks } = this.#engine.node;
+    const end = AbortSignal.any([signal, this.#overtime.signal]);
+    await this.#engine.join({ onSettled: (shard) => this.#plan.begin(shard) }, end);
+    tasks.every(progressIntervalMs(config.peers), () => this.#scoreboard.progress());
+    const { scores, saved, completeness } = await this.#train().catch((error) => this.#fail(error));
+    const { file, replicaBytes } = saved;
+    const denseBytes = 4 * config.totalParameters;
+    const rest = { ...completeness, file, replicaBytes, denseBytes, invalidMessages: reporter.invalidMessages };
+    const report = reportOf(metrics, scores, await this.#components.replica.sumState(), rest);
+    reporter.emit({ type: 'finished', report });
+    return report;
+  }
+
+  /** The target applies to the saved model, so all peers resume training if the last updates made the model miss it. */
+  async #train(): Promise<Outcome> {
+    const engine = this.#engine;
+    const { signal } = this.#init;
+    while (true) {
+      const reason = await this.#loop.run();
+      const stopped = this.#scoreboard.milestone(this.#components.clock.nowMs());
+      await this.#coordinator.pause?.();
+      if (reason === 'asked') {
+        const completeness = await engine.leave(reason, true);
+        // Save before evaluating, because the process may be killed soon after a stop request.
+        return { completeness, saved: await this.#save(), scores: await this.#evaluateFinal() };
+      }
+      const completeness = await engine.finish({ reason, signal, overtime: this.#overtime.signal });
+      const scores = await this.#evaluateFinal();
+      // Other peers may hold a different model, so this one cannot speak for the swarm.
+      if (completeness.cutOff) return { scores, completeness, saved: await this.#save() };
+      const holds = this.#plan.recordFinalScores(scores, this.metrics.swarm.samples());
+      const isReached = await this.#vote(holds, reason === 'target');
+      if (isReached) this.#scoreboard.converged(stopped);
+      if (isReached || reason !== 'target') return { scores, completeness, saved: await this.#save() };
+      const problem = 'the model no longer meets the target after the final updates; resuming training';
+      engine.node.reporter.warn('TARGET_LOST', problem);
+      // A peer that voted yes has announced the `left` state, so it needs a new origin to resume.
+      if (holds) await this.#renewOrigin();
+      this.#coordinator.resume?.();
+      engine.resume();
+    }
+  }
+
+  /** Evaluates the model in the form in which it would be saved. */
+  async #evaluateFinal(): Promise<ReplicaScores> {
+    const swarmSamples = this.metrics.swarm.samples();
+    const scores = await this.#components.replica.evaluate('final', swarmSamples);
+    this.#scored(scores, swarmSamples);
+    return scores;
+  }
+
+  /** Announces this peer's vote on the target, and returns the majority's result. */
+  async #vote(holds: boolean, mayGoOn: boolean): Promise<boolean> {
+    const { node } = this.#engine;
+    const { members, inbox, swarm } = node.metrics;
+    const { config, signal } = this.#init;
+    const goesOn = !holds && mayGoOn;
+    if (goesOn) await this.#renewOrigin();
+    node.enter(goesOn ? 'ready' : 'left');
+    const verdict = () => this.#plan.verdict(members, inbox.taken.digest(), swarm.samples());
+    const vote = { planned: config.peers, verdict, announce: () => node.announce(), signal };
+    return (await collectVotes({ clock: this.#components.clock, members }, vote)) ?? holds;
+  }
+
+  /**
+   * Switches to a new origin and keeps all updates. This is required before returning to an earlier `PeerState`,
+   * because other peers ignore a backward state change within one origin.
+   */
+  async #renewOrigin(): Promise<void> {
+    const { replica } = this.#components;
+    const { identity } = this.#init;
+    const next = identity.drawOrigin();
+    const { bytes: snapshot, vector } = await replica.snapshot();
+    const abandoned = { above: this.metrics.inbox.taken.get(identity.origin), updates: [], next };
+    await replica.adopt({ snapshot, vector, replay: [], abandoned });
+    identity.become(next);
+  }
+
+  /** Delivers the remaining valid updates, saves the last good state, and rethrows the error. The others keep training. */
+  async #fail(error: unknown): Promise<never> {
+    const { replica } = this.#components;
+    const { isDuplicate, reporter } = this.#engine.node;
+    // After an identity clash, the components have already stopped and the model file belongs to the other process.
+    if (isDuplicate) throw error;
+    if (isFailure(error, 'TRAINING_DIVERGED')) reporter.warn(error.code, `stopped training: ${error.message}`);
+    // The failure may have broken the compute backend. Whatever else fails now, the first error is the one to report.
+    const steps = [
+      () => this.#coordinator.pause?.(),
+      () => this.#engine.leave(null, true),
+      () => this.#engine.checkpoints.saveNow(),
+      () => replica.rollBack(),
+    ];
+    for (const step of steps) await Promise.resolve(step()).catch(() => {});
+    const saved = await replica.saveModel().catch(() => null);
+    if (saved?.file) reporter.warn('LAST_GOOD_MODEL', `saved the last good model to ${saved.file}`);
+    throw error;
+  }
+
+  /** Announces the departure, and writes the final checkpoint and the model file. */
+  async #save(): Promise<SavedModel> {
+    const { node } = this.#engine;
+    node.leave();
+    await this.#engine.checkpoints.saveNow();
+    const saved = await this.#components.replica.saveModel();
+    if (saved.problem !== undefined) node.reporter.warn('REPLICA_NOT_WRITTEN', saved.problem);
+    return saved;
+  }
+
+  #scored(scores: ReplicaScores, swarmSamples: number): void {
+    this.#scoreboard.scored(scores, swarmSamples);
+    this.#engine.heal(scores);
+    // Announce the result now, because other peers are waiting for confirmation of the target.
+    if (scores.whole) this.#engine.node.announce();
+  }
+}

@@ -1,0 +1,125 @@
+import { MAX_RATE, MAX_SPARSE_RATE, MIN_DENSE_RATE } from '../../src/codecs/rate-encoder.ts';
+import type { Link } from './link-estimate.ts';
+
+/** Updates may use this fraction of the link. The rest lets queues drain, and leaves room for other traffic. */
+const LINK_SHARE = 0.75;
+/** The fraction of a budget that goes to updates. The rest covers framing, acknowledgments and status messages. */
+export const BUDGET_SHARE = 0.9;
+/** A peer waits for the others after each round only if delivering the round takes at most this fraction of its time. */
+const WAITING_SHARE = 0.09;
+/** A round that waits must be dense. Link estimates are noisy, so it may need this many times the estimated time. */
+const WAITING_TOLERANCE = 1.3;
+/** Rounds of fewer steps than this learn best. Beyond it, a lower rate costs less accuracy than a longer round. */
+const FEW_STEPS = 4;
+const MAX_STEPS = 64;
+/** Rounds are lengthened to keep this many bits per parameter: up to `FEW_STEPS` for the first, and beyond for the second. */
+const GOOD_RATE = 0.05;
+const LEAST_RATE = 0.02;
+/** What a round costs per receiver besides its payload: the frame's header, a receipt and an acknowledgment. */
+const ROUND_OVERHEAD_BYTES = 96;
+/** Smaller rounds would be mostly headers. */
+const LEAST_BYTES = 200;
+/** The fraction of the time that the work between steps may take, with up to `FEW_STEPS` and with more. */
+const SMALL_OVERHEAD = 0.04;
+const LARGE_OVERHEAD = 0.25;
+/** Updates may be in flight for this many rounds. */
+const MAX_ROUNDS_IN_FLIGHT = 2;
+/** However slow the coding is, a round keeps this many bits per parameter, which is about 1% of the entries. */
+const LEAST_CODED_RATE = 0.08;
+
+/** The measurements and limits from which a round is planned. */
+export interface PlanningConditions {
+  readonly parameters: number;
+  /** The number of peers that get a copy of each update. */
+  readonly receivers: number;
+  readonly link: Link;
+  /** The limit on the average upload rate in bytes per second, or null for none. */
+  readonly budget: number | null;
+  /** The memory limit of the update log, which must hold a round of every peer. */
+  readonly logBytes: number;
+  readonly stepMs: number;
+  /** The time per round for which training stops, whatever the rate. */
+  readonly fixedMs: number;
+  /** The time to encode a dense round and to decode one from each other peer. See `relativeCodingCost`. */
+  readonly denseCodingMs: number;
+  /** Whether the coding stops training. Otherwise it runs beside it. */
+  readonly isCodingBlocking: boolean;
+  readonly mayWait: boolean;
+  /** The highest rate of the codec. Defaults to `MAX_RATE`. */
+  readonly maxRate?: number;
+}
+
+export interface RoundPlan {
+  /** The number of local steps. It is a power of two, so that peers with similar conditions end their rounds together. */
+  readonly steps: number;
+  /** The size of the update in bits per parameter. */
+  readonly rate: number;
+  /** Whether the peer waits for the others' updates of this round before it trains on. */
+  readonly waits: boolean;
+}
+
+/** Chooses the fewest local steps and the largest updates that the link, the budget and the processor allow. */
+export function planRound(conditions: PlanningConditions): RoundPlan {
+  const { parameters, link, stepMs, mayWait } = conditions;
+  let steps = 1;
+  while (steps < MAX_STEPS && !isLongEnough(steps, conditions)) steps *= 2;
+  const overlapped = linkRate(steps, conditions);
+  const delivered = rateOf(link.bytesPerMs * (WAITING_SHARE * steps * stepMs - link.latencyMs), parameters);
+  const waiting = Math.min(overlapped, delivered);
+  // Single steps are extrapolated, which hides their delay at no cost in time.
+  const waits = mayWait && steps > 1 && overlapped >= MIN_DENSE_RATE && WAITING_TOLERANCE * waiting >= MIN_DENSE_RATE;
+  const measured = Math.min(
+    waits ? Math.max(waiting, MIN_DENSE_RATE) : overlapped,
+    rateOf(link.maxRoundBytes, parameters),
+  );
+  return { steps, rate: affordableRate(measured, steps, conditions), waits };
+}
+
+/** Returns the cost of encoding and decoding at a rate, relative to a dense update. Top-k is slow at high densities. */
+export function relativeCodingCost(rate: number): number {
+  return rate >= MIN_DENSE_RATE ? 1 : 0.2 + 2.5 * Math.min(rate, MAX_SPARSE_RATE);
+}
+
+function isLongEnough(steps: number, conditions: PlanningConditions): boolean {
+  const { parameters, link, stepMs, fixedMs, denseCodingMs, isCodingBlocking, maxRate = MAX_RATE } = conditions;
+  const rate = linkRate(steps, conditions);
+  const roundMs = steps * stepMs;
+  const isShort = steps < FEW_STEPS;
+  if (rate < Math.max(isShort ? GOOD_RATE : LEAST_RATE, Math.min(maxRate, rateOf(LEAST_BYTES, parameters))))
+    return false;
+  if (link.latencyMs > MAX_ROUNDS_IN_FLIGHT * roundMs && steps < 2 * FEW_STEPS) return false;
+  // Short rounds must afford the whole rate. Longer ones lower the rate first.
+  const codingMs = denseCodingMs * Math.min(1, relativeCodingCost(isShort ? rate : LEAST_CODED_RATE));
+  const overheadMs = (isShort ? SMALL_OVERHEAD : LARGE_OVERHEAD) * roundMs;
+  if (isCodingBlocking) return fixedMs + codingMs <= (isShort ? overheadMs : 2 * overheadMs);
+  return fixedMs <= overheadMs && codingMs <= codingLimitMs(steps, conditions);
+}
+
+/** Returns the rate that the link, the budget and the log allow for a round of this many steps. */
+function linkRate(
+  steps: number,
+  { parameters, receivers, link, budget, logBytes, stepMs, fixedMs, maxRate = MAX_RATE }: PlanningConditions,
+): number {
+  const budgetPerMs =
+    budget === null ? Number.POSITIVE_INFINITY : (BUDGET_SHARE * budget) / 1000 / Math.max(1, receivers);
+  const allowed = Math.min(LINK_SHARE * link.bytesPerMs, budgetPerMs) * Math.max(1, steps * stepMs + fixedMs);
+  const bytes = Math.max(1, allowed - ROUND_OVERHEAD_BYTES);
+  return Math.min(maxRate, rateOf(Math.min(bytes, logBytes / (receivers + 2)), parameters));
+}
+
+/** Lowers a rate until its coding fits in the round. */
+function affordableRate(wanted: number, steps: number, conditions: PlanningConditions): number {
+  const limitMs = codingLimitMs(steps, conditions);
+  let rate = wanted;
+  while (rate > LEAST_CODED_RATE && conditions.denseCodingMs * relativeCodingCost(rate) > limitMs) rate *= 0.9;
+  return rate >= MIN_DENSE_RATE ? rate : Math.min(rate, MAX_SPARSE_RATE);
+}
+
+/** Coding beside the training may take longer, but is not free either, because the two may share processor cores. */
+function codingLimitMs(steps: number, { stepMs, isCodingBlocking }: PlanningConditions): number {
+  return (isCodingBlocking ? 1 : 2) * (steps < FEW_STEPS ? SMALL_OVERHEAD : LARGE_OVERHEAD) * steps * stepMs;
+}
+
+function rateOf(bytes: number, parameters: number): number {
+  return (8 * bytes) / parameters;
+}

@@ -1,0 +1,143 @@
+import type { UpdateSource } from '../../protocols/updates/update-source.ts';
+import { densityAtRate } from '../../src/codecs/rate-encoder.ts';
+import type { Clock } from '../../src/support/clock.ts';
+import { MovingAverage } from '../../src/support/moving-average.ts';
+import type { EventReporter } from '../events/event-reporter.ts';
+import type { Members } from '../membership/members.ts';
+import type { SplitWatch } from '../membership/split-watch.ts';
+import type { DelayMeter } from '../progress/delay-meter.ts';
+import type { ExchangeSetting } from '../replica/publishing/publisher.ts';
+import { LinkEstimate } from './link-estimate.ts';
+import { type PlanningConditions, planRound, type RoundPlan, relativeCodingCost } from './round-plan.ts';
+import { WaitingLimit } from './waiting-limit.ts';
+
+/** Weight of the latest measurement in the moving averages. */
+const SMOOTHING = 0.25;
+/** A `tuned` event is emitted at most this often, and only if the steps change or the rate changes by this factor. */
+const EVENT_MS = 1_000;
+const NOTICED_FACTOR = 1.25;
+/** The step time that is assumed until one has been measured. It is long, so that the first round has one step. */
+const FIRST_STEP_MS = 60_000;
+
+export interface RoundPlannerComponents {
+  readonly clock: Clock;
+  readonly source: UpdateSource;
+  readonly members: Members;
+  readonly split: Pick<SplitWatch, 'contributing'>;
+  readonly delays: DelayMeter;
+  readonly reporter: EventReporter;
+}
+
+export interface RoundPlannerInit
+  extends Pick<PlanningConditions, 'parameters' | 'budget' | 'logBytes' | 'isCodingBlocking'> {
+  /** Returns a round's settings from the swarm's sample count. If set, nothing is measured. */
+  readonly pinned: ((swarmSamples: number) => ExchangeSetting) | null;
+  /** The number of updates that a planned round is split into. */
+  readonly partitions: number;
+  /** The highest rate of the codec, in bits per parameter. */
+  readonly maxRate: number;
+  /** Whether a peer may ever wait for the others between rounds. */
+  readonly mayWait: boolean;
+}
+
+/** The settings of a round, and whether the peer then waits for the others' updates of that round. */
+export interface PlannedRound extends ExchangeSetting {
+  readonly waits: boolean;
+}
+
+/** Measures the link, the step time and the coding cost, and plans each round from them. See docs/algorithm.md. */
+export class RoundPlanner {
+  readonly link: LinkEstimate;
+  readonly #components: RoundPlannerComponents;
+  readonly #init: RoundPlannerInit;
+  readonly #stepMs = new MovingAverage(SMOOTHING);
+  readonly #fixedMs = new MovingAverage(SMOOTHING);
+  readonly #denseCodingMs = new MovingAverage(SMOOTHING);
+  readonly #waitingLimit = new WaitingLimit();
+  #reported: (RoundPlan & { readonly atMs: number }) | null = null;
+
+  /** The fraction of the residual that the latest update left unpublished, if the replica measures it. */
+  residualShare: number | undefined;
+
+  constructor(components: RoundPlannerComponents, init: RoundPlannerInit) {
+    this.link = new LinkEstimate(components);
+    this.#components = components;
+    this.#init = init;
+  }
+
+  get isPinned(): boolean {
+    return this.#init.pinned !== null;
+  }
+
+  get stepMs(): number {
+    return this.#stepMs.value ?? FIRST_STEP_MS;
+  }
+
+  /** Records the time per step of a round, and the time for which training stopped apart from coding and waiting. */
+  recordSteps(stepMs: number, fixedMs: number): void {
+    // One long pause, such as an evaluation, says little about the next round.
+    this.#stepMs.add(Math.min(stepMs, 4 * (this.#stepMs.value ?? stepMs)));
+    this.#fixedMs.add(fixedMs);
+  }
+
+  /** Records the time spent on encoding a round at this rate, and on decoding the updates that arrived meanwhile. */
+  recordCoding(codingMs: number, rate: number): void {
+    this.#denseCodingMs.add(codingMs / relativeCodingCost(rate));
+  }
+
+  /** See `WaitingLimit.recordRound`. Where coding runs beside the training, the wait includes it and says little. */
+  recordWait(waitedShare: number | null): void {
+    if (this.#init.isCodingBlocking) this.#waitingLimit.recordRound(waitedShare);
+  }
+
+  plan(swarmSamples: number): PlannedRound {
+    const { pinned, partitions } = this.#init;
+    if (pinned !== null) return { ...pinned(swarmSamples), waits: false };
+    const { steps, rate, waits } = this.#measuredPlan();
+    return { localSteps: steps, partitions, density: densityAtRate(rate), rate, waits };
+  }
+
+  #measuredPlan(): RoundPlan {
+    const mayWait = this.#init.mayWait && this.#waitingLimit.allowsWaiting;
+    const receivers = this.#components.split.contributing() - 1;
+    // Without receivers there is no link to measure or to spare.
+    const link = receivers === 0 ? NO_LINK : this.link;
+    const times = {
+      stepMs: this.stepMs,
+      fixedMs: this.#fixedMs.value ?? 0,
+      denseCodingMs: this.#denseCodingMs.value ?? 0,
+    };
+    const budget = receivers === 0 ? null : this.#init.budget;
+    const plan = planRound({ ...this.#init, ...times, receivers, link, budget, mayWait: mayWait && receivers > 0 });
+    if (receivers > 0) this.#report(plan, receivers);
+    return plan;
+  }
+
+  #report(plan: RoundPlan, receivers: number): void {
+    const { clock, delays, reporter } = this.#components;
+    const last = this.#reported;
+    const atMs = clock.nowMs();
+    const isSame = plan.steps === last?.steps && Math.abs(Math.log(plan.rate / last.rate)) < Math.log(NOTICED_FACTOR);
+    if (this.link.bytesPerMs === Number.POSITIVE_INFINITY || isSame || atMs - (last?.atMs ?? 0) < EVENT_MS) return;
+    this.#reported = { ...plan, atMs };
+    const bytesPerRound = (plan.rate * this.#init.parameters) / 8;
+    reporter.emit({
+      type: 'tuned',
+      localSteps: plan.steps,
+      partitions: this.#init.partitions,
+      density: densityAtRate(plan.rate),
+      bitsPerParameter: plan.rate,
+      waits: plan.waits,
+      reason: 'egress',
+      allowedBytesPerSecond: Math.min(
+        this.#init.budget ?? Number.POSITIVE_INFINITY,
+        1000 * receivers * this.link.bytesPerMs,
+      ),
+      sentBytesPerSecond: (1000 * receivers * bytesPerRound) / Math.max(1, plan.steps * this.stepMs),
+      ageSeconds: delays.delayMs / 1000,
+      residueShare: this.residualShare,
+    });
+  }
+}
+
+const NO_LINK = { latencyMs: 0, bytesPerMs: Number.POSITIVE_INFINITY, maxRoundBytes: Number.POSITIVE_INFINITY };

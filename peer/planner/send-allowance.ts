@@ -1,0 +1,67 @@
+import type { Clock } from '../../src/support/clock.ts';
+import { BUDGET_SHARE } from './round-plan.ts';
+
+/** A peer counts as catching up for this long after it was last seen behind, since it closes its feeds at times. */
+const CATCH_UP_GRACE_MS = 3_000;
+
+export interface SendAllowanceInit {
+  /** The limit on the average upload rate in bytes per second, or null for none. */
+  readonly budget: number | null;
+  /** The memory limit of the update log. */
+  readonly logBytes: number;
+}
+
+/**
+ * A token bucket that limits how many bytes a peer publishes. Two rates apply: the user's budget, and a falling rate
+ * while another peer catches up. That peer needs every update since its snapshot was taken, so the log must not wrap
+ * around before its download ends.
+ */
+export class SendAllowance {
+  readonly #clock: Clock;
+  readonly #init: SendAllowanceInit;
+  #bytes = 0;
+  #updatedMs: number;
+  #catchUp: { readonly sinceMs: number; lastMs: number } | null = null;
+
+  constructor(clock: Clock, init: SendAllowanceInit) {
+    this.#clock = clock;
+    this.#init = init;
+    this.#updatedMs = clock.nowMs();
+  }
+
+  /**
+   * Returns how many of the `wanted` bytes may be published now.
+   *
+   * @param receivers The number of peers that get a copy of each update.
+   * @param isAnyBehind Whether some peer is catching up.
+   */
+  available(wanted: number, receivers: number, isAnyBehind: boolean): number {
+    const nowMs = this.#clock.nowMs();
+    const bytesPerSecond = Math.min(this.#budgetRate(receivers), this.#catchUpRate(receivers, isAnyBehind, nowMs));
+    const isUnlimited = bytesPerSecond === Number.POSITIVE_INFINITY;
+    this.#bytes = isUnlimited
+      ? wanted
+      : Math.min(wanted, this.#bytes + (bytesPerSecond * (nowMs - this.#updatedMs)) / 1000);
+    this.#updatedMs = nowMs;
+    return this.#bytes;
+  }
+
+  spend(bytes: number): void {
+    this.#bytes -= bytes;
+  }
+
+  #budgetRate(receivers: number): number {
+    const { budget } = this.#init;
+    return budget === null || receivers === 0 ? Number.POSITIVE_INFINITY : (BUDGET_SHARE * budget) / receivers;
+  }
+
+  /** At this rate, all peers together fill at most the log while the time since the start of the catch-up doubles. */
+  #catchUpRate(receivers: number, isAnyBehind: boolean, nowMs: number): number {
+    if (isAnyBehind) {
+      this.#catchUp ??= { sinceMs: nowMs, lastMs: nowMs };
+      this.#catchUp.lastMs = nowMs;
+    } else if (this.#catchUp !== null && nowMs - this.#catchUp.lastMs > CATCH_UP_GRACE_MS) this.#catchUp = null;
+    if (this.#catchUp === null) return Number.POSITIVE_INFINITY;
+    return this.#init.logBytes / (receivers + 1) / (1 + (nowMs - this.#catchUp.sinceMs) / 1000);
+  }
+}

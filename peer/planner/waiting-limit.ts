@@ -1,0 +1,30 @@
+/** If waiting for the other peers takes more than this fraction of the rounds, some peer is slow, so the waiting stops. */
+const MAX_WAITED_SHARE = 0.1;
+/** One wait counts for at most this fraction of a round, because peers that are out of phase need one long wait. */
+const MAX_COUNTED_SHARE = 0.5;
+const SMOOTHING = 0.1;
+/** The waiting is tried again after this many rounds, and after twice as many each further time. */
+const FIRST_PAUSE_ROUNDS = 32;
+
+/** Suspends the wait for other peers between rounds while it costs too much time. */
+export class WaitingLimit {
+  #waitedShare = 0;
+  #pauseRounds = FIRST_PAUSE_ROUNDS;
+  /** The number of rounds until waiting is allowed again. */
+  #roundsLeft = 0;
+
+  get allowsWaiting(): boolean {
+    return this.#roundsLeft === 0;
+  }
+
+  /** @param waitedShare The wait before a round as a fraction of its training time, or null if the plan has no wait. */
+  recordRound(waitedShare: number | null): void {
+    if (this.#roundsLeft > 0) this.#roundsLeft--;
+    if (waitedShare === null) return;
+    this.#waitedShare += SMOOTHING * (Math.min(waitedShare, MAX_COUNTED_SHARE) - this.#waitedShare);
+    if (this.#waitedShare <= MAX_WAITED_SHARE) return;
+    this.#roundsLeft = this.#pauseRounds;
+    this.#pauseRounds *= 2;
+    this.#waitedShare = 0;
+  }
+}

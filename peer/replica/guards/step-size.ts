@@ -1,0 +1,20 @@
+/** Weights that start at zero count as having this root mean square. python/src/murmuration/_step_size.py agrees. */
+const MIN_WEIGHT_SCALE = 0.01;
+const SAMPLES = 256;
+const GOLDEN_RATIO = (Math.sqrt(5) - 1) / 2;
+
+/** Returns the index of the `k`th sample among `length` entries. A fixed stride could stay in one column of a matrix. */
+export function sampleIndex(k: number, length: number): number {
+  return Math.floor((((k + 1) * GOLDEN_RATIO) % 1) * length);
+}
+
+/** Returns evenly spread entries of a vector. Vectors of one length give the same positions. */
+export function sampleEntries(values: Float32Array | Int32Array): number[] {
+  return Array.from({ length: Math.min(SAMPLES, values.length) }, (_, k) => values[sampleIndex(k, values.length)]!);
+}
+
+/** Returns the norm of the step from `before` to `after`, as a fraction of the norm of `weights`. */
+export function relativeStep(before: readonly number[], after: readonly number[], weights = before): number {
+  const step = Math.hypot(...after.map((value, k) => value - before[k]!));
+  return step / Math.max(Math.hypot(...weights), MIN_WEIGHT_SCALE * Math.sqrt(weights.length));
+}

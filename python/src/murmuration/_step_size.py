@@ -1,0 +1,68 @@
+"""Measures how far each optimizer step moves the weights, so that the peer can tell a bad step from an edit."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+import torch
+from torch import Tensor
+from torch.optim import Optimizer
+
+from ._model import ModelTensor, is_optimizer
+from ._samples import SAMPLED_VALUES, positions, spread
+from ._tracked_model import TrackedModel
+
+# Weights that start at zero count as having this root mean square. peer/replica/guards/step-size.ts agrees.
+MIN_WEIGHT_SCALE = 0.01
+# A bad batch reaches nearly all tensors, and each one costs two small kernels per step.
+MEASURED_TENSORS = 4
+MOMENTUM_KEYS = ("momentum_buffer", "exp_avg")
+
+
+class StepSize:
+    """Samples a few tensors around each step. It never waits for the device, except in `take`."""
+
+    def __init__(self, model: TrackedModel) -> None:
+        self._model = model
+        self._trainable: Sequence[ModelTensor] = ()
+        self._chosen: Sequence[ModelTensor] = ()
+        self._before: Tensor | None = None
+        self._largest: Tensor | None = None
+
+    def before_step(self) -> None:
+        self._before = self._sample()
+
+    def after_step(self) -> None:
+        before, self._before = self._before, None
+        if before is None:
+            return
+        weights = before.norm(dim=1).clamp_min_(MIN_WEIGHT_SCALE * SAMPLED_VALUES**0.5)
+        # The peer finds weights that are not finite by itself, and names their tensor.
+        size = ((self._sample() - before).norm(dim=1) / weights).nan_to_num_(0).max()
+        self._largest = size if self._largest is None else torch.maximum(self._largest, size)
+
+    def take(self) -> float | None:
+        """Returns the largest step since the last call, relative to the weights, or None if no optimizer took one."""
+        largest, self._largest = self._largest, None
+        return None if largest is None else float(largest)
+
+    def _sample(self) -> Tensor:
+        if self._trainable is not self._model.trainable:
+            self._trainable = self._model.trainable
+            tensors = [each for each in self._trainable if each.tensor.numel() > 0]
+            # A bias hardly reacts to the scale of the inputs.
+            self._chosen = spread([each for each in tensors if each.tensor.dim() > 1] or tensors, MEASURED_TENSORS)
+        parts = [data.take(positions(data.numel(), data.device)) for data in (each.data for each in self._chosen)]
+        return torch.stack([part.to(parts[0].device, torch.float32) for part in parts])
+
+
+def clear_momentum(optimizers: Iterable[Optimizer]) -> None:
+    """Keeps a discarded step from being repeated by the next ones."""
+    for optimizer in optimizers:
+        for state in getattr(optimizer, "state", {}).values():
+            for key, value in state.items() if isinstance(state, dict) else ():
+                if isinstance(value, Tensor) and value.is_floating_point():
+                    value.nan_to_num_(0, 0, 0)
+                    if key in MOMENTUM_KEYS:
+                        value.zero_()
+        clear_momentum(each for each in vars(optimizer).values() if is_optimizer(each) and each is not optimizer)

@@ -1,0 +1,95 @@
+import type { StepScaling } from '../../../peer/replica/contribution.ts';
+import type { Random } from '../../../src/support/random.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+
+const BATCH = 16;
+const TEST_SAMPLES = 2_000;
+/** The classes overlap, so that accuracy ends near 80% and shows any harm to the model. */
+const SEPARATION = 2.6;
+const RATES = { linear: 0.03, adaptive: 0.05 };
+const MOMENTUM = 0.8;
+const BETA2 = 0.99;
+
+/** Softmax regression on Gaussian clusters, with one weight per class and feature. */
+export class Classifier {
+  readonly #classes = 4;
+  readonly #features: number;
+  readonly #centers: Float32Array;
+
+  constructor(size: number) {
+    const random = seededRandom('centers');
+    this.#features = size / this.#classes;
+    this.#centers = Float32Array.from(
+      { length: size },
+      () => (SEPARATION * random.normal()) / Math.sqrt(2 * this.#features),
+    );
+  }
+
+  accuracy(weights: Float32Array): number {
+    const random = seededRandom('test');
+    let correct = 0;
+    for (let k = 0; k < TEST_SAMPLES; k++) {
+      const { input, label } = this.#draw(random);
+      const logits = this.#logits(weights, input);
+      if (logits.indexOf(Math.max(...logits)) === label) correct++;
+    }
+    return correct / TEST_SAMPLES;
+  }
+
+  /** Returns the gradient on a new minibatch, whose inputs are multiplied by `scale`. */
+  gradient(weights: Float32Array, random: Random, scale: number): Float32Array {
+    const gradient = new Float32Array(weights.length);
+    for (let k = 0; k < BATCH; k++) {
+      const { input, label } = this.#draw(random, scale);
+      const logits = this.#logits(weights, input);
+      const odds = logits.map((logit) => Math.exp(logit - Math.max(...logits)));
+      const total = odds.reduce((sum, each) => sum + each);
+      for (let i = 0; i < gradient.length; i++) {
+        const row = Math.floor(i / this.#features);
+        gradient[i]! += ((odds[row]! / total - Number(row === label)) * input[i % this.#features]!) / BATCH;
+      }
+    }
+    return gradient;
+  }
+
+  #draw(random: Random, scale = 1): { input: number[]; label: number } {
+    const label = random.below(this.#classes);
+    const center = this.#centers.subarray(label * this.#features, (label + 1) * this.#features);
+    return { label, input: Array.from(center, (mean) => scale * (mean + random.normal())) };
+  }
+
+  #logits(weights: Float32Array, input: readonly number[]): number[] {
+    return Array.from({ length: this.#classes }, (_, row) =>
+      input.reduce((sum, value, i) => sum + value * weights[row * this.#features + i]!, 0),
+    );
+  }
+}
+
+/** SGD with momentum, or Adam. */
+export class LoopOptimizer {
+  readonly #kind: StepScaling;
+  readonly #momentum: Float64Array;
+  readonly #squares: Float64Array;
+  #steps = 0;
+
+  constructor(kind: StepScaling, size: number) {
+    this.#kind = kind;
+    this.#momentum = new Float64Array(size);
+    this.#squares = new Float64Array(size);
+  }
+
+  /** @param factor Multiplies the learning rate. */
+  step(weights: Float32Array, gradient: Float32Array, factor: number): void {
+    const correction = 1 - BETA2 ** ++this.#steps;
+    for (const [i, entry] of gradient.entries()) {
+      this.#momentum[i] = MOMENTUM * this.#momentum[i]! + entry;
+      this.#squares[i] = BETA2 * this.#squares[i]! + (1 - BETA2) * entry ** 2;
+      const scale = this.#kind === 'linear' ? 1 : (1 - MOMENTUM) / (Math.sqrt(this.#squares[i]! / correction) + 1e-8);
+      weights[i]! -= RATES[this.#kind] * factor * scale * this.#momentum[i]!;
+    }
+  }
+
+  clearMomentum(): void {
+    this.#momentum.fill(0);
+  }
+}

@@ -1,0 +1,104 @@
+import { isFailure } from '../../../src/support/errors.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+import type { LoopWorld, SimulatedLoop } from '../../support/simulated-loops.ts';
+import type { Classifier } from './classifier.ts';
+import { LoopOptimizer } from './classifier.ts';
+import type { DrawnLoops, LoopFault } from './draw-loops.ts';
+import { STEPS } from './draw-loops.ts';
+import type { FinishedLoop } from './loop-checkers.ts';
+
+/** Runs one script per shard, and starts it again after each fault that ends it, as Slurm or systemd would. */
+export class FaultyRun {
+  readonly #world: LoopWorld;
+  readonly #drawn: DrawnLoops;
+  readonly #classifier: Classifier;
+  /** The fault that will strike each shard's script at its next step. */
+  readonly #pending = new Map<number, LoopFault>();
+  readonly #training = new Set<number>();
+  readonly #partitioned = new Set<LoopFault>();
+
+  constructor(world: LoopWorld, drawn: DrawnLoops, classifier: Classifier) {
+    this.#classifier = classifier;
+    this.#world = world;
+    this.#drawn = drawn;
+  }
+
+  async run(): Promise<FinishedLoop[]> {
+    const { peers, lateMs, faults } = this.#drawn;
+    const first = await Promise.all(Array.from({ length: peers }, (_, shard) => this.#join(shard)));
+    const scripts = first.map((loop, shard) => this.#script(shard, loop));
+    if (lateMs !== null) {
+      scripts.push(this.#world.pass(lateMs).then(async () => this.#script(peers, await this.#join(peers))));
+    }
+    for (const fault of faults) this.#world.clock.after(fault.atMs, () => this.#inject(fault));
+    return Promise.all(scripts);
+  }
+
+  #join(shard: number): Promise<SimulatedLoop> {
+    const { peers, loop, hasState } = this.#drawn;
+    // As in the manual, everybody joins the first peer, which has to wait until the others dial it.
+    const place = { peers: Math.max(peers, shard + 1), shard, join: shard === 0 ? [] : 'p0' };
+    return this.#world.join(`p${shard}`, {
+      ...loop,
+      ...place,
+      initial: shard / 20,
+      ...(hasState[shard] && { state: `state${shard}` }),
+    });
+  }
+
+  async #script(shard: number, first: SimulatedLoop): Promise<FinishedLoop> {
+    for (let loop = first; ; loop = await this.#join(shard)) {
+      const fault = await this.#train(shard, loop);
+      if (fault === null) return { loop, result: await loop.finish() };
+      if (fault.kind === 'crash') await loop.crash();
+      else await loop.sidecar.leave().then(() => loop.sidecar.stop());
+      await this.#world.pass(fault.forMs);
+    }
+  }
+
+  /** Trains to the last step, and returns null. If a fault ends the script earlier, returns that fault. */
+  async #train(shard: number, loop: SimulatedLoop): Promise<LoopFault | null> {
+    const { size, optimizer: kind } = this.#drawn.loop;
+    const optimizer = new LoopOptimizer(kind, size);
+    const random = seededRandom(`batches ${shard} ${loop.steps}`);
+    let last: LoopFault | undefined;
+    loop.onDiscarded = () => optimizer.clearMomentum();
+    this.#training.add(shard);
+    while (loop.steps < STEPS) {
+      const fault = this.#pending.get(shard);
+      this.#pending.delete(shard);
+      if (fault?.kind === 'crash' || fault?.kind === 'leave') return fault;
+      last = fault ?? last;
+      const factorOf = (wanted: LoopFault['kind']) => (fault?.kind === wanted ? fault.factor : 1);
+      try {
+        await loop.train(1, () => {
+          const gradient = this.#classifier.gradient(loop.weights, random, factorOf('bad batch'));
+          optimizer.step(loop.weights, gradient, (1 - loop.steps / STEPS) * factorOf('bad rate'));
+        });
+      } catch (error) {
+        // Only a peer that was given a hostile number may fail.
+        if (last === undefined || !isFailure(error, 'TRAINING_DIVERGED')) throw error;
+        return last;
+      }
+    }
+    return null;
+  }
+
+  #inject(fault: LoopFault): void {
+    const { hub, clock } = this.#world;
+    const { kind, shard, forMs } = fault;
+    if (kind === 'disconnect') hub.disconnect(`p${shard}`, `p${(shard + 1) % this.#drawn.peers}`);
+    else if (kind === 'partition') {
+      const apply = () => hub.partition(...[...this.#partitioned].map((each) => `p${each.shard}`));
+      this.#partitioned.add(fault);
+      apply();
+      clock.after(forMs, () => {
+        this.#partitioned.delete(fault);
+        apply();
+      });
+    } else if (this.#training.size > 1 && this.#training.delete(shard)) {
+      // One peer is always spared, because a swarm without state folders cannot survive the loss of all.
+      this.#pending.set(shard, fault);
+    }
+  }
+}

@@ -1,0 +1,75 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { type PlanningConditions, planRound } from '../../../peer/planner/round-plan.ts';
+import { MIN_DENSE_RATE } from '../../../src/codecs/rate-encoder.ts';
+
+const PARAMETERS = 100_000;
+const RECEIVERS = 3;
+const STEP_MS = 100;
+const BYTES_PER_MBIT = 125_000;
+
+/** Plans a round for one of four peers with this uplink. */
+function planOn(mbits: number, latencyMs = 1, more: Partial<PlanningConditions> = {}) {
+  const bytesPerMs = (BYTES_PER_MBIT * mbits) / 1000 / RECEIVERS;
+  const plan = planRound({
+    parameters: PARAMETERS,
+    receivers: RECEIVERS,
+    link: { latencyMs, bytesPerMs, maxRoundBytes: Number.POSITIVE_INFINITY },
+    budget: null,
+    logBytes: 2 ** 30,
+    stepMs: STEP_MS,
+    fixedMs: 0,
+    denseCodingMs: 0,
+    isCodingBlocking: true,
+    mayWait: true,
+    ...more,
+  });
+  const bytes = (plan.rate * PARAMETERS) / 8;
+  return { ...plan, bytes, bytesPerSecond: (1000 * RECEIVERS * bytes) / (plan.steps * STEP_MS) };
+}
+
+test('on a fast link, a peer sends every entry after every step and does not wait', () => {
+  const plan = planOn(1000);
+  expect(plan).toMatchObject({ steps: 1, waits: false });
+  expect(plan.rate).toBeGreaterThanOrEqual(MIN_DENSE_RATE);
+});
+
+test('on a fast link, a peer waits for the others after a round of several steps', () => {
+  const slowSync = { fixedMs: STEP_MS };
+  expect(planOn(1000, 1, slowSync)).toMatchObject({ steps: 4, waits: true });
+  expect(planOn(1000, 1, { ...slowSync, mayWait: false }).waits).toBe(false);
+});
+
+test('on a slow link, a peer sends few entries after several steps and does not wait', () => {
+  const { steps, rate, waits } = planOn(0.05);
+  expect(steps).toBeGreaterThan(1);
+  expect(rate).toBeLessThan(MIN_DENSE_RATE);
+  expect(waits).toBe(false);
+});
+
+test('with high latency, a peer takes more steps and does not wait', () => {
+  const { steps, waits } = planOn(1000, 1000);
+  expect(steps).toBeGreaterThan(1);
+  expect(waits).toBe(false);
+});
+
+test('costly coding makes the rounds longer', () => {
+  expect(planOn(1000, 1, { denseCodingMs: STEP_MS }).steps).toBeGreaterThan(1);
+});
+
+test('a round is no larger than the measurements justify', () => {
+  const link = { latencyMs: 0, bytesPerMs: Number.POSITIVE_INFINITY, maxRoundBytes: 1000 };
+  expect(planOn(1000, 0, { link }).bytes).toBeLessThanOrEqual(1000);
+});
+
+test('every plan sends something, and stays below the link and the budget', () => {
+  const mbits = fc.double({ min: 0.01, max: 10_000, noNaN: true });
+  const budgets = fc.option(fc.integer({ min: 100, max: 1e7 }));
+  fc.assert(
+    fc.property(mbits, fc.nat(2000), budgets, (mbits, latencyMs, budget) => {
+      const { bytesPerSecond } = planOn(mbits, latencyMs, { budget });
+      expect(bytesPerSecond).toBeGreaterThan(0);
+      expect(bytesPerSecond).toBeLessThan(Math.min(BYTES_PER_MBIT * mbits, budget ?? Number.POSITIVE_INFINITY));
+    }),
+  );
+});

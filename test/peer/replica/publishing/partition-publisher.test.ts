@@ -1,0 +1,37 @@
+import { describe, expect, test } from 'vitest';
+import { clipUpdate } from '../../../../peer/replica/publishing/partition-publisher.ts';
+import { updateNormLimit } from '../../../../peer/trainer/swarm-config-of.ts';
+import { signMagnitudeCodec } from '../../../../src/codecs/sign-magnitude.ts';
+import { deltaNorm } from '../../../../src/sum/delta.ts';
+import { vectorLayout } from '../../../support/layouts.ts';
+import { testManifest } from '../../../support/manifest.ts';
+
+const layout = vectorLayout(100);
+const unit = 2 ** -24;
+
+describe('the norm of an update', () => {
+  test('is limited to twice the largest possible step if peers are untrusted', () => {
+    const base = testManifest({ peers: 4 });
+    const training = { ...base.training, learningRate: 0.1, momentum: 0.9, clipNorm: 1 };
+    const manifest = { ...base, training, exchange: { ...base.exchange, localSteps: 4, partitions: 4 } };
+    expect(updateNormLimit(manifest, layout)).toBeNull();
+    const untrusted = { ...manifest, exchange: { ...manifest.exchange, untrusted: true } };
+    // 0.1 / 4 / (1 - 0.9), twice.
+    expect(updateNormLimit(untrusted, layout)! * unit).toBeCloseTo(0.5, 12);
+    const adamw = { ...untrusted, training: { ...training, optimizer: 'adamw' } };
+    expect(updateNormLimit(adamw, layout)! * unit).toBeCloseTo(0.5, 12);
+  });
+
+  test('is scaled down if it exceeds the limit, and unchanged otherwise', () => {
+    const residual = new Float32Array(100).fill(1, 0, 4);
+    const context = { layout, range: { low: 0, high: 100 }, unit };
+    const positions = Uint32Array.of(0, 1, 2, 3);
+    const coded = signMagnitudeCodec.encode(residual, positions, context);
+    const publication = { partition: 0, partitions: 1, code: signMagnitudeCodec.id, ...coded };
+    expect(clipUpdate(2 / unit, publication, context)).toBe(publication);
+    const short = clipUpdate(0.5 / unit, publication, context);
+    expect(deltaNorm(short.delta) * unit).toBeCloseTo(0.5, 6);
+    expect(deltaNorm(short.delta)).toBeLessThanOrEqual(0.5 / unit);
+    expect(signMagnitudeCodec.decode(short.encoded, context)).toEqual(short.delta);
+  });
+});
