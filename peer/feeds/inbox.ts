@@ -81,7 +81,7 @@ export class Inbox {
     const { frame, entry } = this.#reader.read(origin, message, this.#clock.nowMs());
     const standing = this.arrived.classify(origin, frame.from, frame.to);
     if (standing === 'covered' || this.#isBeyondIncarnations(origin)) {
-      feed.consumed(message.length);
+      feed.consumed(origin, message.length);
       return false;
     }
     if (standing !== 'next') throw outOfOrder(`is out of order (${standing})`);
@@ -150,7 +150,7 @@ export class Inbox {
     for (const { entry, times, feed, isPrivate } of taken) {
       if (!isPrivate) this.taken.advance(entry.origin, entry.to);
       if (feed !== null) this.#feeds.add(feed);
-      feed?.consumed(entry.bytes.length);
+      feed?.consumed(entry.origin, entry.bytes.length);
       onTaken(times);
     }
     return taken.map(({ entry }) => entry);

@@ -21,8 +21,8 @@ export interface UpdateFeedInit {
   readonly windowBytes: number;
   readonly maxMessageBytes: number;
   /**
-   * Send an acknowledgment after this many updates per origin, or after half a window of bytes. This must be frequent
-   * enough that the source never stalls merely for lack of an acknowledgment.
+   * Send an acknowledgment after this many of the source's own updates, after this many updates per origin, or after
+   * half a window of bytes. This must be frequent enough that the source never stalls merely for lack of one.
    */
   readonly ackEvery: number;
   /** Whether to confirm the arrival of each message, so that the source can measure the link. */
@@ -57,6 +57,8 @@ export class UpdateFeed {
   /** Updates and bytes consumed since the last acknowledgment. */
   #unackedUpdates = 0;
   #unackedBytes = 0;
+  /** How many of those updates the source published itself. */
+  #unackedOwnUpdates = 0;
   /** True while an acknowledgment is being sent. Sending one at a time bounds the queue if the source stops reading. */
   #isSendingAck = false;
   /** True if another acknowledgment is due once the current one has been sent. */
@@ -118,13 +120,17 @@ export class UpdateFeed {
   }
 
   /** Records that an update of the given size was consumed, and sends an acknowledgment if one is due. */
-  consumed(bytes: number): void {
+  consumed(origin: OriginKey, bytes: number): void {
     this.#heldBytes -= bytes;
     this.#unackedUpdates++;
     this.#unackedBytes += bytes;
-    const { ackEvery, windowBytes } = this.#init;
+    const { source, ackEvery, windowBytes } = this.#init;
+    if (peerOf(origin) === source) this.#unackedOwnUpdates++;
+    // The source's staleness bound counts its own updates. `limit` can exceed that bound, because it grows with origins
+    // that no longer publish. The source would then pause while this peer trains on.
     const limit = ackEvery * Math.max(1, this.#origins.length);
-    if (this.#unackedUpdates >= limit || 2 * this.#unackedBytes >= windowBytes) this.acknowledge();
+    const isDue = this.#unackedOwnUpdates >= ackEvery || this.#unackedUpdates >= limit;
+    if (isDue || 2 * this.#unackedBytes >= windowBytes) this.acknowledge();
   }
 
   /** Acknowledges all consumed updates. Does nothing if the feed is closed. */
@@ -134,6 +140,7 @@ export class UpdateFeed {
     if (this.#isSendingAck) return;
     const updates = this.#unackedUpdates;
     this.#unackedUpdates = 0;
+    this.#unackedOwnUpdates = 0;
     this.#unackedBytes = 0;
     this.#isSendingAck = true;
     void this.#send({ kind: 'taken', updates }).then(() => {

@@ -9,8 +9,7 @@ beforeAll(() => writeOwnShards(workplace.folder, 1));
 
 test('peers with two labels each learn all of them', async () => {
   // A model trained on two of the eight labels cannot reach this target.
-  // On a busy machine, one peer may train alone for a while. At the default rate, that can kill the hidden units.
-  const sets = setFlags({ ...ownShards, 'target.value': 0.6, 'training.learningRate': 0.02 });
+  const sets = setFlags({ ...ownShards, 'target.value': 0.6 });
   const ended = await workplace.run('run', 'small.mjs', '--json', '--out', 'runs', ...sets);
   expect(ended.status, ended.stderr).toBe(0);
   const summary: Summary = JSON.parse(ended.stdout.trimEnd().split('\n').at(-1)!);

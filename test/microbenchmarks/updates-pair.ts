@@ -38,8 +38,8 @@ export async function updatesPair(frameBytes: number, frames: number): Promise<P
       maxMessageBytes: Math.max(MAX_BATCH_BYTES, frameBytes + MAX_UPDATE_ENVELOPE_BYTES),
       ackEvery: Number.POSITIVE_INFINITY,
       arrived: new VersionVector(),
-      receive: (_origin, { length }, from) => {
-        from.consumed(length);
+      receive: (origin, { length }, from) => {
+        from.consumed(origin, length);
         received.pass(length);
       },
       onTooFarBehind: unexpected,

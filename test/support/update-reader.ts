@@ -33,7 +33,7 @@ export class UpdateReader {
         arrived: new VersionVector(),
         receive: (origin, frame, feed) => {
           this.received.push(labelOf(origin, frame));
-          if (init.takes ?? true) feed.consumed(frame.length);
+          if (init.takes ?? true) feed.consumed(origin, frame.length);
         },
         onCaughtUp: () => this.levels++,
         onTooFarBehind: (origin, floor) => this.tooFarBehind.push([origin, floor]),

@@ -29,7 +29,7 @@ beforeEach(() => {
   arrivals = [];
   // The only parts of a feed that the inbox uses.
   feed = {
-    consumed: (bytes: number) => taken.push(bytes),
+    consumed: (_origin: string, bytes: number) => taken.push(bytes),
     acknowledge: () => acknowledgments++,
   } as unknown as UpdateFeed;
 });

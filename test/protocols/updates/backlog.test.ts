@@ -33,7 +33,7 @@ describe('a feed', () => {
         true,
         false,
       ]);
-      for (let n = 0; n < 5; n++) slow.feed.consumed(100);
+      for (let n = 0; n < 5; n++) slow.feed.consumed(originOf('s'), 100);
       await world.pass(100);
       expect(server.source.backlog(200, () => true, world.clock.nowMs())).toBe(195);
       slow.end.abort();
@@ -61,7 +61,7 @@ describe('a feed', () => {
       expect(backlog()).toBe(50);
       await world.pass(1);
       expect(backlog()).toBe(0);
-      stalled.feed.consumed(100);
+      stalled.feed.consumed(originOf('s'), 100);
       stalled.feed.acknowledge();
       await world.pass(100);
       expect(backlog()).toBe(49);
@@ -93,12 +93,31 @@ describe('a feed', () => {
       await world.until(() => reader.received.length === 5);
       expect(backlog()).toBe(0);
       while (reader.levels === 0) {
-        reader.feed.consumed(100);
+        reader.feed.consumed(originOf('s'), 100);
         await world.pass(30);
       }
       server.publish(originOf('s'), 210);
       await world.pass(100);
       expect(backlog()).toBeGreaterThanOrEqual(10);
+    });
+  });
+
+  test.each([
+    ['earlier origins of the source', [originOf('s', 2), originOf('s', 3)]],
+    ['origins of other peers', [originOf('a'), originOf('b')]],
+  ])("acknowledges the source's own updates on time, despite idle %s", (_, idle) => {
+    const world = new SimulatedWorld();
+    return world.run(async () => {
+      const server = await UpdateServer.start(world, 's');
+      for (const origin of idle) server.publish(origin, 3);
+      const client = await world.connected('r', server.network);
+      const reader = new UpdateReader(world, client, 's', { scope: ['a', 'b', 's'], ackEvery: 1 });
+      await world.until(() => reader.levels > 0);
+      for (let published = 1; published <= 3; published++) {
+        server.publish(originOf('s'), published);
+        await world.pass(100);
+        expect(server.source.backlog(published, () => true, world.clock.nowMs())).toBe(0);
+      }
     });
   });
 

@@ -11,6 +11,7 @@ import { decodeReceiverMessage, encodeSourceMessage, type SourceMessage } from '
 import { UpdateFeed } from '../../../protocols/updates/update-feed.ts';
 import { VersionVector } from '../../../src/sum/version-vector.ts';
 import { failureOf } from '../../support/failures.ts';
+import { originOf } from '../../support/labeled-frames.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 import { UpdateReader } from '../../support/update-reader.ts';
 
@@ -169,7 +170,7 @@ test('an update that the inbox rejects ends the feed the same way', async () => 
     expect(received).toBe(1);
     expect(feed.source).toBe('s');
     // A closed feed sends no acknowledgments.
-    feed.consumed(1);
+    feed.consumed(originOf('s'), 1);
   });
 });
 
@@ -198,7 +199,7 @@ test('a source that does not read gets one acknowledgment, and a combined one on
     };
     const { feed } = new UpdateReader(world, receiver, 's');
     await world.pass(100);
-    for (let n = 0; n < 10; n++) feed.consumed(1);
+    for (let n = 0; n < 10; n++) feed.consumed(originOf('s'), 1);
     expect(told).toEqual([1]);
     read();
     await world.pass(1);

@@ -40,7 +40,7 @@ describe('a feed', () => {
       server.publish(originOf('s'), 3);
       await world.until(() => reader.received.length === 2);
       server.publish(originOf('s'), 20);
-      for (let n = reader.received.length; n > 0; n--) reader.feed.consumed(100);
+      for (let n = reader.received.length; n > 0; n--) reader.feed.consumed(originOf('s'), 100);
       await world.until(() => reader.tooFarBehind.length > 0);
       expect(reader.tooFarBehind).toEqual([[originOf('s'), 15]]);
     });

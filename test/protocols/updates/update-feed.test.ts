@@ -150,7 +150,7 @@ describe('a feed', () => {
         await world.pass(60_000);
         expect(reader.received).toEqual(labels(originOf('s'), 0, updates));
         expect(reader.levels).toBe(0);
-        reader.feed.consumed(100);
+        reader.feed.consumed(originOf('s'), 100);
         await world.pass(60_000);
         expect(reader.received).toHaveLength(updates + 1);
         reader.end.abort();
@@ -190,7 +190,7 @@ describe('a feed', () => {
         const sequence = Number(labelOf(origin, frame).split('#')[1]);
         expect(arrived.classify(origin, sequence - 1, sequence)).toBe('next');
         arrived.advance(origin, sequence);
-        feed.consumed(frame.length);
+        feed.consumed(origin, frame.length);
       };
       for (let hand = 0; arrived.get(originOf('s')) < 50; hand++) {
         if (hand === 40) expect.fail('the feeds bring nothing');
