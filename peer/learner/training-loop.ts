@@ -58,7 +58,7 @@ export class TrainingLoop {
       if (reason !== null) return reason;
       counters.blocked(await rounds.wait(this.#waitOptions));
       if (node.exchange.catchUp.ready) await rounds.absorb();
-      const output = await replica.round({ ...rounds.begin(), arrived: rounds.takeArrived() });
+      const output = await replica.round({ arrived: rounds.takeArrived(), ...rounds.begin() });
       await engine.sync({ ...output, published: output });
       if (this.#init.strategy.isCollective) counters.blocked(await rounds.wait(this.#waitOptions));
       if (plan.isDue(swarm.samples(), members)) await this.#evaluate();

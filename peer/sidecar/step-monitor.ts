@@ -8,8 +8,8 @@ import type { Replica } from '../replica/replica.ts';
 
 /** Steps that are this many times as large as another peer's come from another learning rate, not from other data. */
 const MISMATCH_FACTOR = 20;
-/** A peer announces its step size after this many syncs, because the first steps of a warm-up say little. */
-const SETTLING_SYNCS = 5;
+/** A peer's step size is the median over this many syncs. A late joiner is checked for as long. */
+const RECENT_SYNCS = 5;
 /** Peers further apart than this may be in different phases of their schedule, so their steps are not compared. */
 const NEARBY = { share: 0.1, steps: 32 };
 /**
@@ -31,25 +31,26 @@ export class StepMonitor {
   #scale = 1;
   #isScaling = false;
   #largestWeight = 1;
-  #syncs = 0;
-  readonly #reported = new Set<PeerName>();
+  /** The measured steps of the latest syncs that were not discarded. */
+  #recent: number[] = [];
+  readonly #compared = new Set<PeerName>();
 
   constructor(node: SwarmNode, replica: Replica) {
     this.#node = node;
     this.#guard = new UpdateGuard(replica, null);
   }
 
-  /** The recent peak of this peer's measured steps, for its status message. */
+  /** The typical size of this peer's measured steps, for its status message. */
   get stepSize(): number | null {
-    return this.#measured !== null && this.#syncs >= SETTLING_SYNCS ? this.#guard.peakStep : null;
+    return this.#recent.length === RECENT_SYNCS ? lowerMedian(this.#recent)! : null;
   }
 
   /** @param measured The largest optimizer step since the last sync. See `relativeStep`. */
   beginSync(measured: number | null): void {
     this.#measured = measured;
     this.#rejection = null;
-    this.#scale = measured === null ? 1 : this.#scaleFor(measured);
     if (measured !== null) this.#check(measured);
+    this.#scale = measured === null || this.#rejection !== null ? 1 : this.#scaleFor(measured);
   }
 
   /** Takes the rejected part of the steps out of a chunk. `before` is the chunk as it was handed out. */
@@ -64,9 +65,10 @@ export class StepMonitor {
   /** Returns why the steps of this sync were discarded, if they were. Throws TRAINING_DIVERGED if that keeps happening. */
   endSync(): string | undefined {
     const rejection = this.#rejection;
-    if (++this.#syncs === SETTLING_SYNCS) this.#node.announce();
+
     if (rejection === null) {
       this.#guard.accepted();
+      this.#record(this.#measured ?? 0);
       return undefined;
     }
     const { problem } = rejection.failure as { problem: string };
@@ -76,20 +78,31 @@ export class StepMonitor {
     throw new MurmurError({ code: 'TRAINING_DIVERGED', field, problem: `${problem}, and this keeps happening`, hint });
   }
 
-  /** Warns once if a member's steps are far larger than this peer's. Call it after each status message. */
+  /** Warns if a member's steps are far larger than this peer's. It compares them once, when both are first known. */
   compareWith(member: Member): void {
-    const ratio = (member.status?.loop?.stepSize ?? 0) / (this.stepSize ?? Number.POSITIVE_INFINITY);
-    if (ratio <= MISMATCH_FACTOR || !this.#isNearby(member) || this.#reported.has(member.name)) return;
-    this.#reported.add(member.name);
-    this.#node.reporter.largerSteps(member, ratio);
+    const theirs = member.status?.loop?.stepSize ?? null;
+    const { stepSize } = this;
+    if (theirs === null || stepSize === null || this.#compared.has(member.name)) return;
+    this.#compared.add(member.name);
+    if (theirs > MISMATCH_FACTOR * stepSize && this.#isNearby(member))
+      this.#node.reporter.largerSteps(member, theirs / stepSize);
+  }
+
+  #record(size: number): void {
+    if (size === 0) return;
+    const isFirst = this.#recent.length === RECENT_SYNCS - 1;
+    this.#recent = [...this.#recent, size].slice(-RECENT_SYNCS);
+    if (!isFirst) return;
+    this.#node.announce();
+    for (const member of this.#node.members.live()) this.compareWith(member);
   }
 
   #scaleFor(measured: number): number {
     const { members, reporter, shard } = this.#node;
-    if (!this.isLate) return 1;
+    if (!this.isLate || (this.stepSize !== null && !this.#isScaling)) return 1;
     const others = members.live().filter((member) => this.#isScaling || this.#isNearby(member));
-    const sizes = others.flatMap(({ status }) => status?.loop?.stepSize ?? []).sort((a, b) => a - b);
-    const ratio = measured / (sizes[(sizes.length - 1) >> 1] ?? Number.POSITIVE_INFINITY);
+    const sizes = others.flatMap(({ status }) => status?.loop?.stepSize ?? []);
+    const ratio = measured / (lowerMedian(sizes) ?? Number.POSITIVE_INFINITY);
     // Once the learning rate is known to be wrong, the steps are scaled even if they happen to be smaller.
     if (ratio <= (this.#isScaling ? 1 : MISMATCH_FACTOR)) return 1;
     if (!this.#isScaling) {
@@ -125,4 +138,8 @@ export class StepMonitor {
       this.#rejection = error;
     }
   }
+}
+
+function lowerMedian(values: readonly number[]): number | undefined {
+  return values.toSorted((a, b) => a - b)[(values.length - 1) >> 1];
 }

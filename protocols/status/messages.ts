@@ -29,7 +29,7 @@ export interface LoopStatus {
   readonly sketch: readonly number[] | null;
   /** Null unless the peer is finishing together with the others, or has done so. See also `FinalAverage`. */
   readonly final: (FinalDigests & { readonly averages: boolean }) | null;
-  /** The recent peak size of the optimizer steps, relative to the weights. Null if it is not known. */
+  /** The typical size of the optimizer steps, relative to the weights. Null if it is not known. */
   readonly stepSize: number | null;
 }
 

@@ -95,7 +95,6 @@ test.each([
   [{ peers: 0 }, 'peers'],
   [{ exchange: { density: 2 } }, 'exchange.density'],
   [{ exchange: { strategy: 'other' } }, 'exchange.strategy'],
-  [{ exchange: { strategy: 'adaptive', topology: 'gossip' as const } }, 'exchange.strategy'],
 ])('an invalid definition %j is refused by field', async (change, field) => {
   await expect(simulate({ ...definition, ...change })).rejects.toMatchObject({
     failure: { code: 'CONFIG_INVALID', field },

@@ -2,7 +2,7 @@ import { traceLine } from '../../protocols/transports/simulated/trace.ts';
 import { START_MS } from '../../scenarios/simulation.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { VirtualClock } from '../../src/support/virtual-clock.ts';
-import { checkers } from './checkers.ts';
+import { applicableTo, checkers } from './checkers.ts';
 import { drawSwarm } from './draw-swarm.ts';
 import { attemptLoops } from './own-loops/loop-trial.ts';
 import { attempt, type Violation } from './trial.ts';
@@ -35,13 +35,7 @@ export function runCampaign({ components, subject }: Workload, init: CampaignIni
     const clock = new VirtualClock(START_MS);
     const say = (peer: PeerName, what: string) => trace?.(traceLine(clock.nowMs() - START_MS, peer, what));
     const swarm = { ...drawSwarm(seed, subject), clock, trace: trace === null ? undefined : say };
-    // The ledger records steps, and the default exchange also adds a prediction of the next ones to the residual.
-    const isExtrapolated = swarm.manifest.exchange.strategy === 'adaptive';
-    return attempt(
-      components,
-      swarm,
-      checkers.filter(({ name }) => !isExtrapolated || name !== 'ledger'),
-    );
+    return attempt(components, swarm, applicableTo(swarm.manifest, checkers));
   });
 }
 

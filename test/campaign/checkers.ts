@@ -1,3 +1,4 @@
+import type { Manifest } from '../../src/manifest.ts';
 import { addFingerprints, type Fingerprint, LinearHash, sameFingerprint } from '../../src/sum/fingerprint.ts';
 import type { Checker, Ending, SwarmState } from './checker.ts';
 
@@ -143,3 +144,8 @@ function sorted(vector: Readonly<Record<string, number>>): string {
 
 /** All invariants that the fault campaign checks. */
 export const checkers: readonly Checker[] = [law, fingerprints, ledger, once, survival, memory, progress];
+
+/** The ledger records steps, but the default exchange also adds a prediction of the next ones to the residual. */
+export function applicableTo({ exchange }: Manifest, all: readonly Checker[]): readonly Checker[] {
+  return exchange.strategy === 'adaptive' ? all.filter((each) => each !== ledger) : all;
+}

@@ -124,7 +124,7 @@ describe('a scenario', () => {
       'a strategy for peers that trust each other',
       { exchange: { strategy: 'dense', untrusted: true } },
       'exchange.untrusted',
-      /is not supported by the dense strategy; set exchange.strategy to partial or trellis/,
+      /is not supported by the dense strategy; set exchange.strategy to adaptive, partial or trellis/,
     ],
     [
       'more untrusted peers than one can watch',

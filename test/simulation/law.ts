@@ -6,14 +6,17 @@ import {
 } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import type { VirtualPeer } from '../../runner/simulator/virtual-peer.ts';
 import type { VirtualSwarmResult } from '../../runner/simulator/virtual-swarm.ts';
+import type { Manifest } from '../../src/manifest.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { SwarmState } from '../campaign/checker.ts';
-import { fingerprints, law, ledger, once } from '../campaign/checkers.ts';
+import { applicableTo, fingerprints, law, ledger, once } from '../campaign/checkers.ts';
 import { Instrumentation } from '../campaign/instrumentation.ts';
 import { PublishedUpdates } from '../campaign/published-updates.ts';
 
 /** The result of a simulated swarm, and the final state of its peers. */
-export interface Outcome extends VirtualSwarmResult, SwarmState {}
+export interface Outcome extends VirtualSwarmResult, SwarmState {
+  readonly manifest: Manifest;
+}
 
 export async function witness(components: VirtualSwarmComponents, init: TrainerSwarmInit): Promise<Outcome> {
   const published = new PublishedUpdates(components.compute.layout, fixedPointUnit(init.manifest.exchange.latticeBits));
@@ -28,13 +31,14 @@ export async function witness(components: VirtualSwarmComponents, init: TrainerS
     },
     onPublished: (update) => published.add(update),
   });
-  return { ...result, published, peers: all.flatMap((peer) => watch.sightOf(peer)) };
+  return { ...result, manifest: init.manifest, published, peers: all.flatMap((peer) => watch.sightOf(peer)) };
 }
 
 /** Checks that each shared sum is the initial weights plus every update in its version vector, exactly once. */
 export function expectLaw(outcome: Outcome): void {
   const { reports, replicas, peers } = outcome;
-  for (const { checkRunning } of [law, fingerprints, ledger, once]) expect([...checkRunning!(outcome)]).toEqual([]);
+  for (const { checkRunning } of applicableTo(outcome.manifest, [law, fingerprints, ledger, once]))
+    expect([...checkRunning!(outcome)]).toEqual([]);
   for (const [index, { vector, fingerprintHolds, invalidMessages }] of reports.entries()) {
     const { sum } = peers[index]!.replica;
     expect(Object.fromEntries(sum.vector.entries())).toEqual(vector);

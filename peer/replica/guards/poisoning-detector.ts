@@ -8,6 +8,8 @@ import type { BatchLosses } from './loss-probe.ts';
  * quarter of that number.
  */
 const SAMPLES_PER_PEER = 1024;
+/** The first interval is this fraction of the usual one, and doubles from there, because early harm lasts the longest. */
+const FIRST_INTERVAL_SHARE = 1 / 8;
 /** A loss above `factor * average + margin` triggers an early check, at least `rounds` rounds after the last one. */
 const LOSS_SPIKE = { factor: 1.5, margin: 0.1, rounds: 5 };
 /** The threshold of the cumulative sum (CUSUM) test, in standard errors. */
@@ -41,6 +43,7 @@ export class PoisoningDetector {
   readonly #weights: Float32Array;
   #samples = 0;
   #rounds = 0;
+  #intervalShare = FIRST_INTERVAL_SHARE;
   #usualLoss: number | null = null;
   /** The number of contributing peers, including this one. */
   #members = 1;
@@ -94,15 +97,15 @@ export class PoisoningDetector {
     this.#usualLoss = 0.9 * usual + 0.1 * round.loss;
     this.#samples += round.samples;
     this.#rounds++;
-    return (
-      this.#samples >= SAMPLES_PER_PEER * (1 + this.#records.size) || (isSpike && this.#rounds >= LOSS_SPIKE.rounds)
-    );
+    const interval = this.#intervalShare * SAMPLES_PER_PEER * (1 + this.#records.size);
+    return this.#samples >= interval || (isSpike && this.#rounds >= LOSS_SPIKE.rounds);
   }
 
   /** Tests the updates since the last check, and returns all harmful peers. */
   async findHarmful(): Promise<readonly PeerName[]> {
     this.#samples = 0;
     this.#rounds = 0;
+    this.#intervalShare = Math.min(1, 2 * this.#intervalShare);
     await this.#check();
     return [...this.#records].flatMap(([peer, { evidence }]) => (evidence > EVIDENCE_THRESHOLD ? [peer] : []));
   }

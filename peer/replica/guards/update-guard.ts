@@ -82,11 +82,6 @@ export class UpdateGuard {
     this.#meanLoss = mean === 0 ? loss : LOSS_SMOOTHING * mean + (1 - LOSS_SMOOTHING) * loss;
   }
 
-  /** The recent peak of the accepted step sizes, or null before the first step. */
-  get peakStep(): number | null {
-    return this.#peakStep;
-  }
-
   /**
    * Throws TRAINING_DIVERGED if a step is far larger than the recent ones, and large enough to do harm. The limit doubles
    * with each consecutive spike, so that steps that have become larger for good are soon accepted.

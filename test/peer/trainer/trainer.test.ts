@@ -38,7 +38,7 @@ describe.each(['partial', 'dense', 'none'] as const)('a trainer with the strateg
     const { addsUp, isShared } = strategyOf({ strategy });
     const stateAfter = async (members: number, contribution: 'mean' | 'sum') => {
       const trainer = trainerOf(0, { strategy, contribution });
-      await trainer.round(input({ members, setting: { localSteps: 1, partitions: 1, density: 1 } }));
+      await trainer.round(input({ members, setting: { localSteps: 1, partitions: 4, density: 1 } }));
       return trainer.sumState().fingerprint;
     };
     const alone = await stateAfter(1, 'mean');

@@ -1,0 +1,86 @@
+"""No peer can ruin the model of the others by accident, and with `untrusted` not on purpose either."""
+
+import time
+
+import pytest
+import torch
+from torch import nn
+
+import murmuration
+from support import ANY_PORT, finish_all, in_threads, join_all, loss_of, mlp, places, train
+
+
+def train_slowly(model, optimizer, steps, shard, scale_of=lambda _: 1):
+    """Trains with pauses, so that the peers overlap and sync often."""
+    for step in range(steps):
+        optimizer.zero_grad()
+        (scale_of(step) * loss_of(model, 1000 * shard + step)).backward()
+        optimizer.step()
+        time.sleep(0.005)
+
+
+def test_one_bad_batch_is_discarded_with_its_momentum(caplog):
+    models = [mlp(), mlp()]
+    optimizers = [torch.optim.SGD(model.parameters(), lr=0.02, momentum=0.9) for model in models]
+    swarms = join_all(models, optimizers)
+
+    def run(model, optimizer, shard):
+        train_slowly(model, optimizer, 100, shard, lambda step: 1e4 if (shard, step) == (1, 70) else 1)
+
+    in_threads(run, models, optimizers, range(2))
+    assert [summary["warnings"] for summary in finish_all(swarms)] == [[], ["UPDATE_DISCARDED"]]
+    assert caplog.text.count("shard 1 discarded") == 1
+    assert loss_of(models[0], 99_999) < 0.05
+
+
+def test_a_joiner_with_a_far_higher_learning_rate_does_no_harm(caplog):
+    models = [mlp(), mlp()]
+    train(models[0], torch.optim.Adam(models[0].parameters(), lr=0.01), 300)
+    optimizers = [torch.optim.Adam(model.parameters(), lr=lr) for model, lr in zip(models, (1e-4, 0.1), strict=True)]
+    first = murmuration.join(models[0], optimizers[0])
+    train_slowly(models[0], optimizers[0], 400, 0)
+    before = loss_of(models[0], 99_999).item()
+    late = murmuration.join(models[1], optimizers[1], peers=2, listen=ANY_PORT, join=first.addresses)
+    in_threads(train_slowly, models, optimizers, [20, 20], range(2))
+    assert "STEP_SIZE_DIFFERS" in finish_all([first, late])[1]["warnings"]
+    assert "shard 1 takes steps about" in caplog.text
+    assert loss_of(models[0], 99_999) < 2 * before
+
+
+def test_a_regression_reaches_a_large_intercept():
+    models = [nn.Linear(4, 1) for _ in range(2)]
+    optimizers = [torch.optim.SGD(model.parameters(), lr=0.05) for model in models]
+    swarms = join_all(models, optimizers)
+
+    def run(model, optimizer):
+        for _ in range(200):
+            inputs = torch.randn(32, 4)
+            optimizer.zero_grad()
+            nn.functional.mse_loss(model(inputs), 10 * inputs[:, :1] + 500).backward()
+            optimizer.step()
+            time.sleep(0.005)
+
+    in_threads(run, models, optimizers)
+    assert [summary["warnings"] for summary in finish_all(swarms)] == [[], []]
+    assert models[0].bias.item() == pytest.approx(500, abs=0.5)
+
+
+def test_untrusted_peers_expel_one_that_climbs_the_loss():
+    models = [mlp() for _ in range(4)]
+    optimizers = [torch.optim.Adam(model.parameters(), lr=3e-3, maximize=model is models[3]) for model in models]
+    options = [
+        {**place, "untrusted": (range(50_000, 50_100), lambda seed, model=model: loss_of(model, seed))}
+        for model, place in zip(models, places(4), strict=True)
+    ]
+    swarms = join_all(models, optimizers, options)
+    in_threads(train_slowly, models, optimizers, [700] * 4, range(4))
+    swarms[3].leave()
+    assert all("PEER_EXPELLED" in summary["warnings"] for summary in finish_all(swarms[:3]))
+    assert loss_of(models[0], 99_999) < 0.05
+    assert all(model.training for model in models)
+
+
+@pytest.mark.parametrize("untrusted", [True, ([], None), "yes"])
+def test_untrusted_needs_batches_and_a_loss(untrusted):
+    with pytest.raises(TypeError, match=r"untrusted must be a pair \(batches, loss\)"):
+        murmuration.join(mlp(), untrusted=untrusted)

@@ -1,0 +1,65 @@
+import { expect, test } from 'vitest';
+import { type SimulatedJoin, simulateLoop } from '../../api/swarm.ts';
+import { seededRandom } from '../../src/support/random.ts';
+import { failureOf } from '../support/failures.ts';
+
+const SIZE = 200;
+const targetAt = (index: number) => 0.1 * Math.sin(index);
+const errorOf = (w: Float32Array) => Math.sqrt(w.reduce((sum, value, i) => sum + (value - targetAt(i)) ** 2, 0) / SIZE);
+
+/** Noisy gradient descent on a quadratic. A negative `gain` climbs instead. */
+function descent(steps: number, { gainOf = (_shard: number): number => 1, isUntrusted = false } = {}) {
+  return async (join: SimulatedJoin, shard: number) => {
+    const w = new Float32Array(SIZE);
+    const random = seededRandom(`loop ${shard}`);
+    const warnings: string[] = [];
+    const batches = Array.from({ length: 40 }, () => w.map((_, i) => targetAt(i) + 0.02 * random.normal()));
+    const loss = (batch: Float32Array) => w.reduce((sum, value, i) => sum + (value - batch[i]!) ** 2, 0);
+    const swarm = await join({
+      tensors: { w },
+      onWarning: (line) => warnings.push(line),
+      untrusted: isUntrusted ? { batches, loss } : undefined,
+    });
+    while (swarm.steps < steps) {
+      w.set(w.map((value, i) => value + 0.02 * gainOf(shard) * (targetAt(i) - value + 0.02 * random.normal())));
+      await swarm.step();
+    }
+    return { summary: await swarm.finish(), w, warnings };
+  };
+}
+
+test('copies of a loop train to one model, and give the same bits every time', async () => {
+  const run = () => simulateLoop(descent(300), { peers: 3, stepMs: 100, latencyMs: 20 });
+  const results = await run();
+  expect(errorOf(results[0]!.w)).toBeLessThan(0.005);
+  for (const { summary, w, warnings } of results)
+    expect([summary.complete, w, warnings]).toEqual([true, results[0]!.w, []]);
+  expect(await run()).toEqual(results);
+});
+
+test('a slower link carries fewer bytes', async () => {
+  const bytesOver = async (uplinkMbits: number) =>
+    (await simulateLoop(descent(200), { peers: 3, stepMs: 50, uplinkMbits }))[0]!.summary.bytesSent;
+  expect(await bytesOver(0.02)).toBeLessThan(0.5 * (await bytesOver(100)));
+});
+
+test('an error of the loop and a wrong option are passed on', async () => {
+  await expect(simulateLoop(() => Promise.reject(new Error('broken')), { peers: 2 })).rejects.toThrow('broken');
+  await failureOf(simulateLoop(descent(1), { peers: 0 }), 'CONFIG_INVALID');
+  await failureOf(
+    simulateLoop((join) => join({ tensors: { w: new Float32Array(2) }, budget: 1 }), { peers: 1 }),
+    'CONFIG_INVALID',
+  );
+});
+
+test('untrusted loops expel a peer that climbs the loss', async () => {
+  const gainOf = (shard: number) => (shard === 4 ? -4 : 1);
+  const run = (isUntrusted: boolean) => simulateLoop(descent(800, { gainOf, isUntrusted }), { peers: 5, stepMs: 100 });
+  expect(errorOf((await run(false))[0]!.w)).toBeGreaterThan(0.02);
+  const honest = (await run(true)).slice(0, 4);
+  for (const { summary, w } of honest) {
+    expect(summary.warnings).toContain('PEER_EXPELLED');
+    expect(w).toEqual(honest[0]!.w);
+    expect(errorOf(w)).toBeLessThan(0.005);
+  }
+});

@@ -1,0 +1,116 @@
+import { describe, expect, test, vi } from 'vitest';
+import { ReplicatedSum } from '../../../src/sum/replicated-sum.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+import { failureOf } from '../../support/failures.ts';
+import { LoopWorld, SimulatedLoop } from '../../support/simulated-loops.ts';
+
+function scenario(name: string, body: (world: LoopWorld) => Promise<void>): void {
+  test(name, () => {
+    const world = new LoopWorld();
+    return world.run(() => body(world));
+  });
+}
+
+const trainAll = (loops: readonly SimulatedLoop[], steps: number) =>
+  Promise.all(loops.map((loop) => loop.train(steps)));
+const messagesOf = ({ events }: SimulatedLoop, code: string) =>
+  events.flatMap((event) => (event.type === 'warning' && event.code === code ? [event.message] : []));
+
+/** Returns a step that moves a fraction of the way to the target, with noise. */
+function noisyStep({ weights, name }: SimulatedLoop, rate: number, shift = 0): () => void {
+  const random = seededRandom(name);
+  return () =>
+    weights.set(
+      weights.map((value, i) => value + rate * (SimulatedLoop.targetAt(i) + shift - value + 0.1 * random.normal())),
+    );
+}
+
+describe.each([true, false])('a bad step of a loop that measures its steps: %s', (measuresSteps) => {
+  const spike =
+    ({ weights }: SimulatedLoop) =>
+    () =>
+      weights.set(weights.map((value, i) => value + 1e3 * Math.sin(i)));
+
+  scenario('is discarded, and the warning names the shard', async (world) => {
+    const loops = await world.joinAll(3, () => ({ measuresSteps }));
+    await trainAll(loops, 40);
+    await Promise.all([loops[2]!.train(1, spike(loops[2]!)), trainAll(loops.slice(0, 2), 1)]);
+    await trainAll(loops, 3);
+    for (const loop of loops) expect(loop.error).toBeLessThan(0.01);
+    expect(messagesOf(loops[2]!, 'UPDATE_DISCARDED')).toEqual([expect.stringMatching(/^shard 2 discarded/)]);
+  });
+
+  scenario('that keeps happening stops that peer alone, with a checkpoint', async (world) => {
+    const place = { peers: 2, shard: 1, join: 'p0', state: 'state' };
+    const [healthy, failing] = await world.joinAll(2, (shard) => ({ measuresSteps, ...(shard === 1 && place) }));
+    await trainAll([healthy!, failing!], 16);
+    const explode = () => failing!.weights.fill(1e9);
+    const { message } = await failureOf(failing!.train(100, explode), 'TRAINING_DIVERGED');
+    expect(message).toMatch(/^shard 1: a step was/);
+    await failing!.sidecar.leave();
+    await failing!.sidecar.stop();
+    await healthy!.finish(20);
+    expect(healthy!.error).toBeLessThan(0.01);
+    const resumed = await world.join('alone', { ...place, peers: 1, join: [] });
+    expect([resumed.steps > 16, resumed.error < 0.05]).toEqual([true, true]);
+  });
+});
+
+scenario('steps that become far larger for good are soon accepted', async (world) => {
+  const loops = await world.joinAll(2);
+  await Promise.all(loops.map((loop) => loop.train(8, noisyStep(loop, 1e-6))));
+  await trainAll(loops, 40);
+  await Promise.all(loops.map((loop) => loop.finish()));
+  expect(loops[0]!.error).toBeLessThan(0.01);
+});
+
+scenario('a late joiner with a far higher learning rate is named, and its steps are scaled down', async (world) => {
+  const first = await world.join('p0', { peers: 1, shard: 0 });
+  await first.train(40);
+  const step = noisyStep(first, 0.01);
+  await first.train(20, step);
+  const late = await world.join('p1', { peers: 2, shard: 1, join: 'p0' });
+  await Promise.all([first.train(20, step), late.train(20, noisyStep(late, 1))]);
+  await Promise.all([first.finish(), late.finish()]);
+  expect(first.error).toBeLessThan(0.01);
+  for (const loop of [first, late]) {
+    expect(messagesOf(loop, 'STEP_SIZE_DIFFERS')).toEqual([
+      expect.stringMatching(/^shard 1 .*takes steps about \d+ times/),
+    ]);
+  }
+});
+
+describe('weights that move far', () => {
+  for (const shift of [152, -20_000]) {
+    scenario(`reach ${shift}, also through a checkpoint and a snapshot`, async (world) => {
+      const initOf = (shard: number) => ({ state: `state${shard}` });
+      const loops = await world.joinAll(3, initOf);
+      await Promise.all(loops.map((loop) => loop.train(250, noisyStep(loop, 0.1, shift)).then(() => loop.finish())));
+      const resumed = await world.join('p0', { peers: 1, shard: 0, ...initOf(0) });
+      await resumed.train(1, () => {});
+      const late = await world.join('late', { peers: 2, shard: 1, join: 'p0' });
+      for (const { weights } of [...loops, resumed, late])
+        expect(weights[5]).toBeCloseTo(shift + SimulatedLoop.targetAt(5), 0);
+    });
+  }
+
+  scenario('beyond the limit stop the peer, which still leaves a checkpoint', async (world) => {
+    const loop = await world.join('p0', { peers: 1, shard: 0, state: 'state' });
+    const { message } = await failureOf(loop.train(5, noisyStep(loop, 0.5, 1e7)), 'TRAINING_DIVERGED');
+    expect(message).toMatch(/^weight: a weight has moved by more than 1,048,576/);
+    await loop.sidecar.leave();
+    expect(loop.events.map(({ type }) => type)).toContain('checkpointed');
+  });
+});
+
+scenario('a corrupt shared sum is replaced with a snapshot', async (world) => {
+  const apply = vi.spyOn(ReplicatedSum.prototype, 'apply');
+  const loops = await world.joinAll(3);
+  await trainAll(loops, 10);
+  (apply.mock.contexts[0] as ReplicatedSum).values[3]! += 2 ** 20;
+  apply.mockRestore();
+  const results = await Promise.all(loops.map((loop) => loop.finish(100)));
+  expect(loops.flatMap(({ warnings }) => warnings)).toContain('REPLICA_DRIFTED');
+  expect(results.map(({ isComplete }) => isComplete)).toEqual([true, true, true]);
+  expect(new Set(results.map(({ report }) => report.fingerprint)).size).toBe(1);
+});
