@@ -21,7 +21,7 @@ const count = z.number().int().positive().max(1e12);
 export const exchangeSchema = z.strictObject({
   /** Name of the strategy that peers use to exchange updates. */
   strategy: z.string().min(1).max(64),
-  /** `auto` starts from the settings below and adapts them to measurements. It skips the density warm-up. */
+  /** With `auto`, the planner chooses the local steps and the density, and the settings below for them are ignored. */
   control: z.enum(['fixed', 'auto']),
   /** Average upload limit per peer across all protocols if `control` is `auto`. Null means the link's capacity. */
   budgetBytesPerSecond: z.number().min(MIN_BUDGET_BYTES_PER_SECOND).max(1e12).nullable(),

@@ -72,6 +72,11 @@ export class RoundDriver {
     return this.#plan;
   }
 
+  /** The number of rounds of steps that are waiting for the background task. */
+  get unpublishedRounds(): number {
+    return this.#publisher.work.rounds;
+  }
+
   /** Whether there is nothing left to publish. */
   get isIdle(): boolean {
     return this.#publisher.isIdle;
@@ -85,11 +90,16 @@ export class RoundDriver {
 
   /** Plans the next round. */
   begin(): RoundConditions {
-    const { node, clock, planner } = this.#components;
+    const { node, clock, planner, allowance } = this.#components;
     const { swarm } = node.metrics;
     const expelled = node.exchange.expulsions?.decide();
     this.#isAfterWait = this.#plan.waits && node.members.trainers().every(({ samples }) => samples >= swarm.own);
-    this.#plan = planner.plan(swarm.samples());
+    // The background task skips rounds while a peer catches up. A replica that publishes every round has to shrink them.
+    const limit =
+      this.#background === null
+        ? allowance.catchUpRate(node.split.contributing() - 1, node.exchange.source.hasLaggingSubscriber)
+        : Number.POSITIVE_INFINITY;
+    this.#plan = planner.plan(swarm.samples(), limit);
     this.#beganMs = clock.nowMs();
     return { ...this.#conditions(), ...(expelled && { expelled }) };
   }

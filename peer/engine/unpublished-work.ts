@@ -5,8 +5,8 @@ const JUMP_BITS = 8;
 
 /** Keeps track of what a peer's residual holds that still has to be published. */
 export class UnpublishedWork {
-  /** Whether there are steps that no round has covered yet. */
-  hasSteps = false;
+  /** The number of rounds of steps that no update has covered yet. */
+  rounds = 0;
   #hasChanged = false;
   #isClosing = false;
   #closingRounds = 0;
@@ -14,6 +14,10 @@ export class UnpublishedWork {
   readonly #jumpBits = new Map<number, number>();
   /** The partitions whose last update could not carry their largest values. */
   readonly #clipped = new Set<number>();
+
+  get hasSteps(): boolean {
+    return this.rounds > 0;
+  }
 
   get hasRound(): boolean {
     return this.hasSteps || this.#closingRounds > 0;
@@ -24,7 +28,7 @@ export class UnpublishedWork {
   }
 
   addSteps(isPublished: boolean): void {
-    this.hasSteps ||= !isPublished;
+    if (!isPublished) this.rounds++;
     this.#hasChanged = true;
     this.#isClosing = false;
   }
@@ -49,7 +53,7 @@ export class UnpublishedWork {
 
   beginRound(): void {
     if (!this.hasSteps) this.#closingRounds--;
-    this.hasSteps = false;
+    this.rounds = 0;
   }
 
   /** Records an update of a partition with `rate` bits per parameter. */

@@ -90,14 +90,15 @@ export class RoundPlanner {
     if (this.#init.isCodingBlocking) this.#waitingLimit.recordRound(waitedShare);
   }
 
-  plan(swarmSamples: number): PlannedRound {
+  /** @param limit A temporary limit on the published bytes per second, apart from the budget. */
+  plan(swarmSamples: number, limit: number): PlannedRound {
     const { pinned, partitions } = this.#init;
     if (pinned !== null) return { ...pinned(swarmSamples), waits: false };
-    const { steps, rate, waits } = this.#measuredPlan();
+    const { steps, rate, waits } = this.#measuredPlan(limit);
     return { localSteps: steps, partitions, density: densityAtRate(rate), rate, waits };
   }
 
-  #measuredPlan(): RoundPlan {
+  #measuredPlan(limit: number): RoundPlan {
     const mayWait = this.#init.mayWait && this.#waitingLimit.allowsWaiting;
     const receivers = this.#components.split.contributing() - 1;
     // Without receivers there is no link to measure or to spare.
@@ -107,7 +108,7 @@ export class RoundPlanner {
       fixedMs: this.#fixedMs.value ?? 0,
       denseCodingMs: this.#denseCodingMs.value ?? 0,
     };
-    const budget = receivers === 0 ? null : this.#init.budget;
+    const budget = receivers === 0 ? null : Math.min(this.#init.budget ?? Number.POSITIVE_INFINITY, receivers * limit);
     const plan = planRound({ ...this.#init, ...times, receivers, link, budget, mayWait: mayWait && receivers > 0 });
     if (receivers > 0) this.#report(plan, receivers);
     return plan;

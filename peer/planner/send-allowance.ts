@@ -37,7 +37,7 @@ export class SendAllowance {
    */
   available(wanted: number, receivers: number, isAnyBehind: boolean): number {
     const nowMs = this.#clock.nowMs();
-    const bytesPerSecond = Math.min(this.#budgetRate(receivers), this.#catchUpRate(receivers, isAnyBehind, nowMs));
+    const bytesPerSecond = Math.min(this.#budgetRate(receivers), this.catchUpRate(receivers, isAnyBehind));
     const isUnlimited = bytesPerSecond === Number.POSITIVE_INFINITY;
     this.#bytes = isUnlimited
       ? wanted
@@ -55,8 +55,12 @@ export class SendAllowance {
     return budget === null || receivers === 0 ? Number.POSITIVE_INFINITY : (BUDGET_SHARE * budget) / receivers;
   }
 
-  /** At this rate, all peers together fill at most the log while the time since the start of the catch-up doubles. */
-  #catchUpRate(receivers: number, isAnyBehind: boolean, nowMs: number): number {
+  /**
+   * Returns the bytes per second that may be published. At this rate, all peers together fill at most the log while the
+   * time since the start of the catch-up doubles.
+   */
+  catchUpRate(receivers: number, isAnyBehind: boolean): number {
+    const nowMs = this.#clock.nowMs();
     if (isAnyBehind) {
       this.#catchUp ??= { sinceMs: nowMs, lastMs: nowMs };
       this.#catchUp.lastMs = nowMs;

@@ -239,7 +239,14 @@ export class LoopSync {
     const { localSteps } = rounds.plan;
     const peers = { members: others.length + 1, missing: others.filter(isMissing).length };
     // There is no memory for earlier updates, so the delay counts as one round. Labels are unknown.
-    const conditions = { ...peers, localSteps, contribution, delayRounds: 1, labelSkew: 0 };
+    const conditions = {
+      ...peers,
+      localSteps,
+      contribution,
+      unpublishedRounds: rounds.unpublishedRounds,
+      delayRounds: 1,
+      labelSkew: 0,
+    };
     const { residual, inFlight, step } = lookaheadOf('in-flight', conditions, this.#history);
     // The latest steps are part of the residual already. Those of a long round say less about the next one.
     this.#lookahead = {

@@ -96,7 +96,7 @@ export interface PeerMetrics {
   /** What a user's own training loop logged, by name. */
   readonly logged: Map<string, LoggedCurve>;
   readonly history: Series<ProgressPoint>;
-  /** The settings chosen by the bandwidth controller. Empty unless `exchange.control` is `auto`. */
+  /** The settings chosen by the planner. Empty unless `exchange.control` is `auto`. */
   readonly settings: Series<ExchangeSetting & { readonly atMs: number }>;
 }
 

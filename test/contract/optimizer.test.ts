@@ -177,7 +177,7 @@ describe.each([...optimizers])('optimizer contract: %s', (_name, { create, onDev
     const optimizer = fresh();
     walk(optimizer, 10);
     optimizer.reset();
-    expect(optimizer.state).toEqual(joinVectors(fresh().state));
+    expect(optimizer.state).toEqual(fresh().state);
     expect(walk(optimizer, 10, 2)).toEqual(walk(fresh(), 10, 2));
   });
 });

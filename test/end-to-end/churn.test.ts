@@ -3,6 +3,7 @@ import { hostname } from 'node:os';
 import { join as joinPath } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
+import { adaptive } from '../../peer/strategies/adaptive.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { testManifest } from '../support/manifest.ts';
 import { type BuiltMurmur, until } from './built-murmur.ts';
@@ -30,6 +31,10 @@ const endlessRun = (learningRate: number) =>
     limits: { samples: 1e9, seconds: 3_600 },
   });
 const endless = endlessRun(0.05);
+const withDefaultExchange: Manifest = {
+  ...endless,
+  exchange: { ...endless.exchange, strategy: 'adaptive', ...adaptive.fixed },
+};
 /** The learning rate is low enough that the shared weights stay stable even if peers compete for the CPU. */
 const calm = endlessRun(0.003);
 
@@ -115,12 +120,12 @@ const positionOf = (peer: BuiltMurmur, type: PeerEvent['type']) =>
   peer.events().findIndex((event) => event.type === type);
 
 test('when one of four peers is killed permanently, the others keep training and finish with equal weights', async () => {
-  const peers = await startFour('lost', endless);
+  const peers = await startFour('lost', withDefaultExchange);
   const survivors = peers.slice(0, 3);
   peers[3]!.kill('SIGKILL');
   await peers[3]!.ended;
   // More rounds than the staleness bound would allow if they were still waiting for the killed peer.
-  await gains(survivors, 10 * endless.exchange.staleness!);
+  await gains(survivors, 10 * withDefaultExchange.exchange.staleness);
   await endEqual(survivors);
 });
 

@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, readFile } from 'node:fs/promises';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, describe, type TestContext, test } from 'vitest';
 import { HOME_ADDRESS, Homes, type Nat, whyHomesUnavailable } from '../support/homes.ts';
@@ -17,6 +17,24 @@ const PLANS = {
   // A peer that is cut off reaches this limit alone within seconds, and then waits for the others.
   short: [...PACED, 'limits.samples=40000', 'limits.seconds=600', 'evaluation.everySamples=100000000'],
 };
+
+/** An own loop that trains until the file `stop` exists, and then prints its summary and its error. */
+const OWN_LOOP = `
+import { existsSync } from 'node:fs';
+import { setTimeout } from 'node:timers/promises';
+import { joinSwarm } from '${new URL('../../dist/api/swarm.js', import.meta.url).href}';
+
+const w = new Float32Array(1000);
+const swarm = await joinSwarm({ tensors: { w }, peers: 3, shard: Number(process.argv[2]), relay: '${RELAYS[0]}', key: '../swarm.key' });
+console.log('training');
+while (!existsSync('stop')) {
+  w.set(w.map((value, i) => value + 0.05 * (Math.sin(i) - value + 0.01 * (Math.random() - 0.5))));
+  await swarm.step();
+  await setTimeout(50);
+}
+const { complete, fingerprint } = await swarm.finish();
+console.log(JSON.stringify({ complete, fingerprint, hasLearned: w.every((value, i) => Math.abs(value - Math.sin(i)) < 0.05) }));
+`;
 
 const workplace = new Workplace();
 const lack = whyHomesUnavailable() ?? (spawnSync('tcpdump', ['--version']).error ? 'tcpdump is not installed' : null);
@@ -49,6 +67,20 @@ class Lab {
     const started = new BuiltMurmur(args, this.#folder, this.homes.hosts.on(host), env);
     this.#started.push(started);
     return started;
+  }
+
+  /** Starts `OWN_LOOP` in a home. */
+  async ownLoop(home: number): Promise<{ readonly output: () => string; readonly ended: Promise<unknown> }> {
+    const script = `${this.#folder}/loop${home}.mjs`;
+    await writeFile(script, `process.chdir(${JSON.stringify(this.#folder)});${OWN_LOOP}`);
+    const child = this.homes.hosts.spawn(`home${home}`, [process.execPath, script, `${home}`]);
+    let output = '';
+    for (const stream of [child.stdout!, child.stderr!]) stream.on('data', (chunk) => (output += chunk));
+    return { output: () => output, ended: once(child, 'close') };
+  }
+
+  stopOwnLoops(): Promise<void> {
+    return writeFile(`${this.#folder}/stop`, '');
   }
 
   async relay(index: number): Promise<BuiltMurmur> {
@@ -205,6 +237,23 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
       lab.stop();
       expect(await lab.outcome()).toEqual({ statuses: [4, 4, 4], complete: [false, false, false], models: 3 });
       expect(lab.peers.some((peer) => peer.event('converged'))).toBe(false);
+    });
+
+    test('run own loops through a relay, and end with one model after it restarts', async (context) => {
+      const lab = await Lab.start('random-port', context);
+      const relay = await lab.relay(0);
+      const loops = await Promise.all([0, 1, 2].map((home) => lab.ownLoop(home)));
+      const allPrint = (text: string) => until(() => loops.every(({ output }) => output().includes(text)));
+      await allPrint('training\n');
+      await relay.destroy();
+      await allPrint('cut off from the swarm');
+      await lab.relay(0);
+      await allPrint('no longer cut off');
+      await sleep(5_000);
+      await lab.stopOwnLoops();
+      await Promise.all(loops.map(({ ended }) => ended));
+      const summaries = loops.map(({ output }) => JSON.parse(/^\{.*/m.exec(output())![0]));
+      context.expect(summaries).toEqual(Array(3).fill({ ...summaries[0], complete: true, hasLearned: true }));
     });
 
     test('use a public peer as their relay, and go on when it dies', async (context) => {

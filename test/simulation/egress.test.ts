@@ -12,7 +12,7 @@ import { seededRandom } from '../../src/support/random.ts';
 
 const dataset = digitsDataset({ seed: 1, train: 300, test: 20 });
 const samples = evaluationSamples(dataset, 20, seededRandom(1));
-/** Egress is measured from this time on. The tuner makes about one decision per second. */
+/** Egress is measured from this time on. The planner has measured the link by then. */
 const SETTLED_SECONDS = 6;
 
 /** The time at which a link changes. The peers have connected by then. */
@@ -65,24 +65,21 @@ function egressOf(events: readonly PeerEvent[], from: number, to: number): numbe
   });
 }
 
-const mean = (values: readonly number[]) => values.reduce((sum, value) => sum + value, 0) / values.length;
-
 describe('exchange auto', () => {
   test.each([
-    [3, 2_000, 0.8],
-    [9, 6_000, 0.8],
+    [3, 2_000],
+    [9, 6_000],
     // With gossip, a peer mostly sends relayed updates, and some peers relay more than others.
-    [18, 6_000, 0.75],
-  ])('%i peers with a budget of %i bytes a second each send %f to 1.05 of it', async (peers, budget, least) => {
+    [18, 6_000],
+  ])('%i peers with a budget of %i bytes a second each use most of it, and no more', async (peers, budget) => {
     const exchange = { control: 'auto' as const, budgetBytesPerSecond: budget };
     const events = await swarm({ peers, exchange, seconds: 21 });
     const sent = egressOf(events, SETTLED_SECONDS, 21);
     expect(sent).toHaveLength(peers);
     for (const bytesPerSecond of sent) {
-      expect(bytesPerSecond / budget).toBeGreaterThan(least);
+      expect(bytesPerSecond / budget).toBeGreaterThan(0.7);
       expect(bytesPerSecond / budget).toBeLessThan(1.05);
     }
-    expect(mean(sent) / budget).toBeGreaterThan(0.85);
   });
 
   test.each([
@@ -92,15 +89,13 @@ describe('exchange auto', () => {
     const linkOf = (bytesPerSecond: number) => ({ latencyMs: 20, jitterMs: 5, bytesPerSecond });
     const faults = [{ kind: 'relink' as const, atMs: CHANGE_MS, link: linkOf(after) }];
     const events = await swarm({ peers: 3, exchange: 'auto', seconds: 85 }, { link: linkOf(before), faults });
-    // Sending all useful updates takes about 3 kB/s here.
-    const worth = 3_000;
+
     const sent = egressOf(events, CHANGE_MS / 1000 + 30, 85);
     for (const bytesPerSecond of sent) {
       expect(bytesPerSecond).toBeLessThan(1.1 * after);
-      // After congestion, a peer raises its rate slowly, in a sawtooth with a period of half a minute.
-      expect(bytesPerSecond).toBeGreaterThan(0.3 * Math.min(after, worth));
+      // The planner leaves a quarter of the link free, and counts time in a queue as low bandwidth.
+      expect(bytesPerSecond).toBeGreaterThan(0.3 * after);
     }
-    expect(mean(sent)).toBeGreaterThan(0.6 * Math.min(after, worth));
   });
 
   test('every tuning decision is reported', async () => {

@@ -1,4 +1,5 @@
 import { layers, sequential } from '@tensorflow/tfjs-layers';
+import { strategyOf } from '../../peer/strategies.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
 import { chooseBackend } from '../../src/compute/backends.ts';
@@ -22,6 +23,16 @@ export const fourPeers = {
   // Never reached, so the peers train until the sample limit.
   target: { value: 1 },
 } satisfies Partial<ScenarioDefinition>;
+
+/** Returns a manifest with its pinned plan, and the same with the default exchange, each under a name for test titles. */
+export function withBothExchanges(pinned: Manifest): [string, Manifest][] {
+  const strategy = 'adaptive';
+  const exchange = { ...pinned.exchange, strategy, ...strategyOf({ strategy }).fixed };
+  return [
+    ['a pinned plan', pinned],
+    ['the default exchange', { ...pinned, exchange }],
+  ];
+}
 
 /** The number of samples that four such peers train on in the given number of rounds. */
 export const samplesOf = (rounds: number): number => 16 * 2 * 4 * rounds;

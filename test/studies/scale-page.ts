@@ -69,7 +69,7 @@ export function scalePage(rows: readonly ScaleRow[], command: string, machine: s
   return `# Scale
 
 \`gossip-scale\` simulated with ${rows.map(({ peers }) => formatCount(peers)).join(', ')} peers. Each peer may send
-30 kB/s, and its controller sets local steps, partitions and density. A step takes 250 ms and latency is 20 to 40 ms.
+30 kB/s, and its planner sets the local steps and the density. A step takes 250 ms and latency is 20 to 40 ms.
 Up to 16 peers connect directly; larger swarms use gossip. ${machine}. To reproduce:
 
 \`\`\`

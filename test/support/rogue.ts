@@ -5,7 +5,7 @@ import { statusTopic } from '../../protocols/status/constants.ts';
 import { encodeStatus, type Status } from '../../protocols/status/messages.ts';
 import { UPDATES_PROTOCOL } from '../../protocols/updates/constants.ts';
 import { encodeReceiverMessage, encodeSourceMessage, type SourceMessage } from '../../protocols/updates/messages.ts';
-import type { Manifest } from '../../src/manifest.ts';
+import type { RunDescription } from '../../src/run-identity.ts';
 import { manifestDigest, manifestDigests } from '../../src/run-identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { type Clock, sleep } from '../../src/support/clock.ts';
@@ -16,14 +16,14 @@ const MAX_MESSAGE_BYTES = 2 ** 24;
 export interface RogueInit {
   readonly network: Network;
   readonly clock: Clock;
-  readonly manifest: Manifest;
-  /** Feeds that others open to it; left out, it answers nothing and reads nothing. */
+  readonly manifest: RunDescription;
+  /** Serves the feeds that other peers open. By default, it neither reads nor answers. */
   readonly serve?: (channel: Channel) => Promise<void>;
   /** Answers no hello. */
   readonly mute?: boolean;
 }
 
-/** A peer that says the right hello and then whatever it likes. */
+/** A peer that completes the handshake and then sends arbitrary messages. */
 export class Rogue {
   readonly network: Network;
   readonly clock: Clock;

@@ -15,6 +15,7 @@ import { sleep } from '../../src/support/clock.ts';
 import type { Disk } from '../../src/support/disk.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { VirtualClock } from '../../src/support/virtual-clock.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { memoryDisk } from './memory-disk.ts';
 
 export const STEP_MS = 500;
@@ -89,6 +90,7 @@ export class LoopWorld {
 export class SimulatedLoop {
   readonly name: string;
   readonly hasState: boolean;
+  readonly config: SwarmConfig;
   readonly sidecar: Sidecar;
   readonly weights: Float32Array;
   /** One buffer, which counts the steps of this process. */
@@ -121,6 +123,7 @@ export class SimulatedLoop {
     this.name = name;
     this.hasState = init.state !== undefined;
     this.weights = new Float32Array(size).fill(initial);
+    this.config = sidecarConfigOf(model, peers, init.name ?? null);
     this.sidecar = new Sidecar(
       {
         network: hub.network(name),
@@ -130,7 +133,7 @@ export class SimulatedLoop {
         yieldToIo: () => sleep(clock, 0),
       },
       {
-        config: sidecarConfigOf(model, peers, init.name ?? null),
+        config: this.config,
         model,
         run: { name: 'test', peers, parameters: size },
         framework: 'test',

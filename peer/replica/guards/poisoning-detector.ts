@@ -8,7 +8,7 @@ import type { BatchLosses } from './loss-probe.ts';
  * quarter of that number.
  */
 const SAMPLES_PER_PEER = 1024;
-/** The first interval is this fraction of the usual one, and doubles from there, because early harm lasts the longest. */
+/** After a new peer's first update, the interval falls to this fraction of the usual one, and doubles with each check. */
 const FIRST_INTERVAL_SHARE = 1 / 8;
 /** A loss above `factor * average + margin` triggers an early check, at least `rounds` rounds after the last one. */
 const LOSS_SPIKE = { factor: 1.5, margin: 0.1, rounds: 5 };
@@ -105,8 +105,8 @@ export class PoisoningDetector {
   async findHarmful(): Promise<readonly PeerName[]> {
     this.#samples = 0;
     this.#rounds = 0;
-    this.#intervalShare = Math.min(1, 2 * this.#intervalShare);
     await this.#check();
+    this.#intervalShare = Math.min(1, 2 * this.#intervalShare);
     return [...this.#records].flatMap(([peer, { evidence }]) => (evidence > EVIDENCE_THRESHOLD ? [peer] : []));
   }
 
@@ -131,7 +131,9 @@ export class PoisoningDetector {
     const usual = median([...gains.values()]);
     // The threshold is relative to the median peer's gain. Late in a run, every peer's updates may raise the loss
     // slightly, and that must not count as evidence.
-    const least = Math.max(Math.min(0, usual - 1), usual / 4 - 1);
+    const harmless = Math.min(0, usual - 1);
+    // In a short interval, a peer that has only just started has contributed too little to match the others.
+    const least = this.#intervalShare < 1 ? harmless : Math.max(harmless, usual / 4 - 1);
     for (const [peer, gain] of gains) {
       const record = this.#records.get(peer)!;
       record.evidence = Math.max(0, record.evidence + least - gain);
@@ -158,6 +160,7 @@ export class PoisoningDetector {
     if (record === undefined) {
       record = { recent: new Int32Array(this.#base.length), suspect: null, evidence: 0 };
       this.#records.set(peer, record);
+      this.#intervalShare = FIRST_INTERVAL_SHARE;
     }
     return record;
   }

@@ -38,7 +38,7 @@ export class HostEntries implements ResidualEntries {
   constructor(replica: Replica, random: Random, { control, partitions }: ExchangeConfig) {
     this.#replica = replica;
     this.#random = random;
-    // The controller may reduce the number of partitions to one.
+    // The planner gives a learner one partition.
     this.#longest = Math.ceil(replica.size / (control === 'fixed' ? partitions : 1));
   }
 

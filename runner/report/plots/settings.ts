@@ -3,7 +3,7 @@ import type { Figure } from '../figure.ts';
 import { type PlottedRun, peerCurves, peerLegend, secondsInto } from '../finished-run.ts';
 import { runTime, sentFraction } from '../quantity.ts';
 
-/** Plots the settings chosen by each peer's bandwidth controller. */
+/** Plots the settings chosen by each peer's planner. */
 export function settingsFigure(run: PlottedRun): Figure {
   return curvesFigure({
     title: 'Adaptive compression over time',

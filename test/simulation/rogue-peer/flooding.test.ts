@@ -5,7 +5,7 @@ import { denseFp32Codec } from '../../../src/codecs/dense.ts';
 import { sleep } from '../../../src/support/clock.ts';
 import { type Rogue, sendSourceMessages } from '../../support/rogue.ts';
 import { named, rogueFrame, update } from './messages.ts';
-import { expectUnharmed, layout, PEERS, ROUNDS, tellers } from './swarm.ts';
+import { expectUnharmed, layout, PEERS, ROUNDS, SWARMS, tellers } from './swarm.ts';
 
 describe('a peer that floods', () => {
   test('with thousands of status messages per second is read at a bounded rate', async () => {
@@ -54,7 +54,7 @@ describe('a peer that floods', () => {
       }
     };
     await expectUnharmed({ act });
-    expect(answers).toBeLessThan(20 * PEERS);
+    expect(answers).toBeLessThan(20 * PEERS * SWARMS);
     expect(answers).toBeGreaterThan(0);
   });
 

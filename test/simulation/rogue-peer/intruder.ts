@@ -1,7 +1,7 @@
 import type { TrainerSwarmInit } from '../../../runner/simulator/trainer/trainer-swarm.ts';
-import type { Manifest } from '../../../src/manifest.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
 import { sleep } from '../../../src/support/clock.ts';
+import type { SwarmConfig } from '../../../src/swarm-config.ts';
 import { Rogue, type RogueInit } from '../../support/rogue.ts';
 
 const ROGUE_STARTS_MS = 300;
@@ -13,7 +13,7 @@ export interface Behavior extends Pick<RogueInit, 'serve' | 'mute'> {
 
 /** Adds a rogue peer with the given behavior to a run, shortly after the start. */
 export function intruder(
-  manifest: Manifest,
+  { manifest, peers }: Pick<SwarmConfig, 'manifest' | 'peers'>,
   { act, ...behavior }: Behavior,
   published: ReadonlyMap<OriginKey, number> = new Map(),
 ): NonNullable<TrainerSwarmInit['accompany']> {
@@ -22,7 +22,7 @@ export function intruder(
       const network = hub.network('rogue');
       const rogue = new Rogue({ network, clock, manifest, ...behavior });
       await network.start();
-      for (let peer = 0; peer < manifest.peers; peer++) await network.dial(`/simulated/peer-${peer}`);
+      for (let peer = 0; peer < peers; peer++) await network.dial(`/simulated/peer-${peer}`);
       await sleep(clock, 50);
       // The rogue's actions fail once it is disconnected or the run is over.
       void rogue.keepSaying().catch(() => {});

@@ -27,7 +27,7 @@ async function besideMute(topology: 'direct' | 'gossip', faults: readonly Fault[
     model: { stepMs: 200, evaluationMs: 5 },
     faults,
     checkpointSeconds: 1,
-    accompany: intruder(manifest, {}),
+    accompany: intruder({ manifest, peers: manifest.peers }, {}),
   });
   expectLaw(outcome);
   return new Set(outcome.reports.map(({ vector }) => JSON.stringify(Object.entries(vector).sort()))).size;

@@ -1,13 +1,17 @@
 import { afterAll, expect } from 'vitest';
 import { runVirtualSwarm } from '../../../runner/simulator/trainer/trainer-swarm.ts';
 import type { VirtualSwarmResult } from '../../../runner/simulator/virtual-swarm.ts';
+import type { Manifest } from '../../../src/manifest.ts';
 import { modelSpecOf } from '../../../src/models/model-spec.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
-import { digits, fourPeers, prepared, samplesOf } from '../small-swarm.ts';
+import { LoopWorld } from '../../support/simulated-loops.ts';
+import { digits, fourPeers, prepared, samplesOf, withBothExchanges } from '../small-swarm.ts';
 import { type Behavior, intruder } from './intruder.ts';
 
 export const PEERS = fourPeers.peers;
 export const ROUNDS = 40;
+/** The number of swarms that `expectUnharmed` runs a behavior in. */
+export const SWARMS = 3;
 /** Maximum number of warnings about one rogue before it is banned: a few of each kind. */
 const MAX_WARNINGS = 12;
 /** Windows and rate limits bound the memory that a rogue can use. The swarm and TensorFlow.js use most of this. */
@@ -26,7 +30,7 @@ export { manifest };
 export const { layout } = modelSpecOf(manifest.model.topology);
 
 /** Runs four honest peers and one rogue with the given behavior. */
-function swarmWith(behavior: Behavior): Promise<VirtualSwarmResult> {
+function swarmWith(behavior: Behavior, manifest: Manifest): Promise<VirtualSwarmResult> {
   const published = new Map<OriginKey, number>();
   return runVirtualSwarm(
     { compute, dataset, samples },
@@ -35,22 +39,52 @@ function swarmWith(behavior: Behavior): Promise<VirtualSwarmResult> {
       link: { latencyMs: 5, jitterMs: 5 },
       model: { stepMs: 10, evaluationMs: 5 },
       onPublished: ({ origin }) => published.set(origin, (published.get(origin) ?? 0) + 1),
-      accompany: intruder(manifest, behavior, published),
+      accompany: intruder({ manifest, peers: PEERS }, behavior, published),
     },
   );
 }
 
-/** Checks that the honest peers finish training, agree bit for bit, and print few warnings about the rogue. */
+/**
+ * Checks that the rogue harms neither own loops, nor the built-in trainer with the default exchange or a pinned plan.
+ * Returns the last of these runs.
+ */
 export async function expectUnharmed(behavior: Behavior, { leastRounds = 0.75 * ROUNDS } = {}) {
+  await expectLoopsUnharmed(behavior);
+  const leastSteps = leastRounds * manifest.exchange.localSteps;
+  const [[, pinned], [, planned]] = withBothExchanges(manifest) as [[string, Manifest], [string, Manifest]];
+  await expectTrainersUnharmed(behavior, planned, leastSteps);
+  return expectTrainersUnharmed(behavior, pinned, leastSteps);
+}
+
+/** Own loops wait in `finish` for every live peer that trains, so the rogue is cut off once they have taken their steps. */
+async function expectLoopsUnharmed(behavior: Behavior): Promise<void> {
+  const world = new LoopWorld();
+  await world.run(async () => {
+    const join = (shard: number) => world.join(`peer-${shard}`, { peers: PEERS, shard, join: 'peer-0', size: 500 });
+    const loops = await Promise.all(Array.from({ length: PEERS }, (_, shard) => join(shard)));
+    intruder(loops[0]!.config, behavior)([], world.clock, world.hub);
+    await Promise.all(loops.map((loop) => loop.train(ROUNDS)));
+    world.hub.cut('rogue');
+    const results = await Promise.all(loops.map((loop) => loop.finish()));
+    expect(new Set(results.map(({ report }) => report.fingerprint)).size).toBe(1);
+    for (const loop of loops) {
+      expect(loop.error).toBeLessThan(0.01);
+      expect(loop.warnings.length).toBeLessThanOrEqual(MAX_WARNINGS);
+    }
+  });
+}
+
+/** Checks that the honest peers finish training, agree bit for bit, and print few warnings about the rogue. */
+async function expectTrainersUnharmed(behavior: Behavior, manifest: Manifest, leastSteps: number) {
   const before = process.memoryUsage();
-  const result = await swarmWith(behavior);
+  const result = await swarmWith(behavior, manifest);
   const after = process.memoryUsage();
   const { events, reports, replicas } = result;
   expect(reports).toHaveLength(PEERS);
   const honest = (vector: Readonly<Record<string, number>>) =>
     Object.fromEntries(Object.entries(vector).filter(([origin]) => origin.startsWith('peer-')));
   for (const [k, report] of reports.entries()) {
-    expect(report.rounds).toBeGreaterThanOrEqual(leastRounds);
+    expect(report.localSteps).toBeGreaterThanOrEqual(leastSteps);
     expect(report.fingerprintHolds).toBe(true);
     expect(honest(report.vector)).toEqual(honest(reports[0]!.vector));
     expect(Object.keys(honest(report.vector))).toHaveLength(PEERS);
