@@ -193,7 +193,7 @@ export class LoopSync {
     this.#computeMs = this.#beganMs - this.#endedMs;
     this.#waitedMs = 0;
     this.#members = members;
-    monitor.beginSync(stepSize);
+    monitor.beginSync(stepSize, this.#lastSteps !== 0);
     if (isSingleStep) history?.beginStep(members, rate);
     else history?.retract();
     this.#history = isSingleStep ? history : null;
@@ -210,7 +210,7 @@ export class LoopSync {
     const before = weights.handedOut(offset, values.length);
     const isLast = this.#lastSteps !== null;
     this.#hasChanged ||= Buffer.compare(bytesOf(before), bytesOf(values)) !== 0;
-    monitor.correct(before, values);
+    monitor.correct(before, values, offset);
     status.sketch.addStep(before, values);
     for (const jump of this.#jumps.jumpsIn(before, values, offset, this.#lastSteps ?? this.plan.steps, isLast)) {
       if (isLast) average.add(jump);

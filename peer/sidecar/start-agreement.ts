@@ -84,7 +84,8 @@ export async function agreeOnStart(
  */
 async function awaitConnection({ node, network, clock }: AgreementComponents, untilMs: number): Promise<void> {
   const { members } = node;
-  const mayReturn = ({ name, status }: Member) => status?.state !== 'left' && !network.hasExited(name);
+  // Even if the only peer that this one has met has crashed, others may be training, and will dial this one.
+  const mayReturn = ({ status }: Member) => status?.state !== 'left';
   const isCutOff = () =>
     [...members.all()].some(mayReturn) && members.everyLive(({ name }) => !network.connected.has(name));
   while (clock.nowMs() < untilMs && isCutOff()) await sleep(clock, RETRY_MS);

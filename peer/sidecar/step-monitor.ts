@@ -7,16 +7,23 @@ import { UpdateGuard } from '../replica/guards/update-guard.ts';
 import type { Replica } from '../replica/replica.ts';
 
 /** Steps that are this many times as large as another peer's come from another learning rate, not from other data. */
-const MISMATCH_FACTOR = 20;
+const MISMATCH_FACTOR = 40;
 /** A peer's step size is the median over this many syncs. A late joiner is checked for as long. */
 const RECENT_SYNCS = 5;
+/**
+ * A peer never announces less than this fraction of its largest step size so far. One bad batch can freeze Adam for
+ * thousands of steps, and a healthy joiner must not be scaled down to match.
+ */
+const MIN_SHARE_OF_PEAK = 0.01;
 /** Peers further apart than this may be in different phases of their schedule, so their steps are not compared. */
 const NEARBY = { share: 0.1, steps: 32 };
 /**
- * A client that cannot measure single steps may have edited the weights. Such a change counts as a bad step only if it
- * makes a weight this many times as large as any so far, and as 1.
+ * A client that cannot measure single steps may have edited the weights. Pruning them or loading a checkpoint hardly
+ * raises their norm, so a spike counts as a bad step only if it does so by this factor.
  */
-const EXPLOSION_FACTOR = 4;
+const GROWTH_FACTOR = 1.5;
+/** Tensors that start at zero count as having this root mean square. */
+const MIN_WEIGHT_SCALE = 0.05;
 
 /** Keeps the steps of an own loop from ruining the swarm's model. It corrects the uploaded weights in place. */
 export class StepMonitor {
@@ -30,9 +37,14 @@ export class StepMonitor {
   /** The factor by which the steps of the current sync are scaled down. */
   #scale = 1;
   #isScaling = false;
-  #largestWeight = 1;
+  #hasSteps = false;
+  /** For each chunk, by its offset and length, the sampled norm before the last sync that was not a spike. */
+  readonly #calmNorms = new Map<string, number>();
   /** The measured steps of the latest syncs that were not discarded. */
   #recent: number[] = [];
+  /** The typical size of the measured steps, for the status message. Null during the first syncs. */
+  stepSize: number | null = null;
+  #peakSize = 0;
   readonly #compared = new Set<PeerName>();
 
   constructor(node: SwarmNode, replica: Replica) {
@@ -40,13 +52,9 @@ export class StepMonitor {
     this.#guard = new UpdateGuard(replica, null);
   }
 
-  /** The typical size of this peer's measured steps, for its status message. */
-  get stepSize(): number | null {
-    return this.#recent.length === RECENT_SYNCS ? lowerMedian(this.#recent)! : null;
-  }
-
   /** @param measured The largest optimizer step since the last sync. See `relativeStep`. */
-  beginSync(measured: number | null): void {
+  beginSync(measured: number | null, hasSteps: boolean): void {
+    this.#hasSteps = hasSteps;
     this.#measured = measured;
     this.#rejection = null;
     if (measured !== null) this.#check(measured);
@@ -54,8 +62,9 @@ export class StepMonitor {
   }
 
   /** Takes the rejected part of the steps out of a chunk. `before` is the chunk as it was handed out. */
-  correct(before: Float32Array, after: Float32Array): void {
-    if (this.#measured === null && this.#rejection === null) this.#checkUnmeasured(before, after);
+  correct(before: Float32Array, after: Float32Array, offset: number): void {
+    if (this.#measured === null && this.#hasSteps && this.#rejection === null)
+      this.#checkUnmeasured(before, after, offset);
     if (this.#rejection !== null) after.set(before);
     else if (this.#scale < 1) {
       for (let i = 0; i < after.length; i++) after[i] = before[i]! + this.#scale * (after[i]! - before[i]!);
@@ -65,7 +74,6 @@ export class StepMonitor {
   /** Returns why the steps of this sync were discarded, if they were. Throws TRAINING_DIVERGED if that keeps happening. */
   endSync(): string | undefined {
     const rejection = this.#rejection;
-
     if (rejection === null) {
       this.#guard.accepted();
       this.#record(this.#measured ?? 0);
@@ -78,11 +86,14 @@ export class StepMonitor {
     throw new MurmurError({ code: 'TRAINING_DIVERGED', field, problem: `${problem}, and this keeps happening`, hint });
   }
 
-  /** Warns if a member's steps are far larger than this peer's. It compares them once, when both are first known. */
+  /**
+   * Warns if a member's steps are far larger than this peer's. It compares them once, when both are first known. A late
+   * joiner has not seen the larger steps of early training, on which the member's figure may rest.
+   */
   compareWith(member: Member): void {
     const theirs = member.status?.loop?.stepSize ?? null;
     const { stepSize } = this;
-    if (theirs === null || stepSize === null || this.#compared.has(member.name)) return;
+    if (this.isLate || theirs === null || stepSize === null || this.#compared.has(member.name)) return;
     this.#compared.add(member.name);
     if (theirs > MISMATCH_FACTOR * stepSize && this.#isNearby(member))
       this.#node.reporter.largerSteps(member, theirs / stepSize);
@@ -90,8 +101,12 @@ export class StepMonitor {
 
   #record(size: number): void {
     if (size === 0) return;
-    const isFirst = this.#recent.length === RECENT_SYNCS - 1;
     this.#recent = [...this.#recent, size].slice(-RECENT_SYNCS);
+    if (this.#recent.length < RECENT_SYNCS) return;
+    const isFirst = this.stepSize === null;
+    const median = this.#recent.toSorted((a, b) => a - b)[RECENT_SYNCS >> 1]!;
+    this.#peakSize = Math.max(this.#peakSize, median);
+    this.stepSize = Math.max(median, MIN_SHARE_OF_PEAK * this.#peakSize);
     if (!isFirst) return;
     this.#node.announce();
     for (const member of this.#node.members.live()) this.compareWith(member);
@@ -102,7 +117,7 @@ export class StepMonitor {
     if (!this.isLate || (this.stepSize !== null && !this.#isScaling)) return 1;
     const others = members.live().filter((member) => this.#isScaling || this.#isNearby(member));
     const sizes = others.flatMap(({ status }) => status?.loop?.stepSize ?? []);
-    const ratio = measured / (lowerMedian(sizes) ?? Number.POSITIVE_INFINITY);
+    const ratio = sizes.length === 0 ? 0 : measured / Math.max(...sizes);
     // Once the learning rate is known to be wrong, the steps are scaled even if they happen to be smaller.
     if (ratio <= (this.#isScaling ? 1 : MISMATCH_FACTOR)) return 1;
     if (!this.#isScaling) {
@@ -116,18 +131,21 @@ export class StepMonitor {
     return 1 / ratio;
   }
 
-  #isNearby({ samples }: Member): boolean {
+  #isNearby({ status }: Member): boolean {
     const { own } = this.#node.metrics.swarm;
-    return Math.abs(samples - own) <= NEARBY.share * own + NEARBY.steps;
+    return Math.abs((status?.samples ?? 0) - own) <= NEARBY.share * own + NEARBY.steps;
   }
 
-  #checkUnmeasured(before: Float32Array, after: Float32Array): void {
+  #checkUnmeasured(before: Float32Array, after: Float32Array, offset: number): void {
     const [from, to] = [sampleEntries(before), sampleEntries(after)];
-    const largestOf = (values: number[]) => Math.max(...values.map(Math.abs));
-    this.#largestWeight = Math.max(this.#largestWeight, largestOf(from));
-    const change = largestOf(to.map((value, k) => value - from[k]!));
+    const change = Math.max(...to.map((value, k) => Math.abs(value - from[k]!)));
     // Weights that are not finite end the loop with an error that names the tensor.
-    if (Number.isFinite(change)) this.#check(change, EXPLOSION_FACTOR * this.#largestWeight);
+    if (!Number.isFinite(change)) return;
+    const key = `${offset}+${after.length}`;
+    const calm = (this.#guard.isSpike(change) ? this.#calmNorms.get(key) : undefined) ?? Math.hypot(...from);
+    this.#calmNorms.set(key, calm);
+    const hasGrown = Math.hypot(...to) > GROWTH_FACTOR * Math.max(calm, MIN_WEIGHT_SCALE * Math.sqrt(to.length));
+    this.#check(change, hasGrown ? 0 : Number.POSITIVE_INFINITY);
   }
 
   #check(size: number, harmless?: number): void {
@@ -138,8 +156,4 @@ export class StepMonitor {
       this.#rejection = error;
     }
   }
-}
-
-function lowerMedian(values: readonly number[]): number | undefined {
-  return values.toSorted((a, b) => a - b)[(values.length - 1) >> 1];
 }

@@ -33,10 +33,12 @@ const LOSS_SMOOTHING = 0.9;
 /** Without a probe, a step is discarded if it exceeds the recent peak by this factor. The peak decays with each check. */
 const STEP_SPIKE_FACTOR = 10;
 const STEP_PEAK_DECAY = 0.99;
+/** One accepted step can raise the peak by at most this factor, so that a harmless spike does not hide the next. */
+const STEP_PEAK_GROWTH = 2;
 /** A peer's own update may not push a weight beyond this. The headroom is for concurrent updates from other peers. */
 const MAX_OWN_WEIGHT = (15 / 16) * MAX_FIXED_POINT_VALUE;
 
-/** Rejects an update whose harm is within the noise of healthy training. It does not count as a divergence. */
+/** A rejection that does not count as a divergence, for example because the harm is within the noise of training. */
 class MildRejection extends MurmurError {}
 
 interface LossChange {
@@ -59,8 +61,9 @@ export class UpdateGuard {
   readonly #probation = new Probation();
   /** The recent peak of the step sizes, or null before the first step. */
   #peakStep: number | null = null;
-  /** The number of consecutive rounds whose steps were too large. */
-  #spikes = 0;
+  /** How often the limit has been doubled since the last accepted round, and the size of the latest rejected step. */
+  #doublings = 0;
+  #lastSpike = 0;
 
   /** Without a probe, the client should measure its steps for `checkStep`. */
   constructor(replica: Replica, lossProbe: LossProbe | null) {
@@ -82,20 +85,33 @@ export class UpdateGuard {
     this.#meanLoss = mean === 0 ? loss : LOSS_SMOOTHING * mean + (1 - LOSS_SMOOTHING) * loss;
   }
 
+  /** Whether a step of this size would be far larger than the recent ones. */
+  isSpike(size: number): boolean {
+    return this.#peakStep !== null && size > STEP_SPIKE_FACTOR * this.#peakStep;
+  }
+
   /**
    * Throws TRAINING_DIVERGED if a step is far larger than the recent ones, and large enough to do harm. The limit doubles
-   * with each consecutive spike, so that steps that have become larger for good are soon accepted.
+   * with each consecutive spike, so that steps that have become larger for good are soon accepted. Steps that shrink after
+   * a spike are its momentum. They are discarded until they are back to normal, but do not count as divergences.
    *
    * @param size The largest step of the round. See `relativeStep`.
    * @param harmless The size up to which any step is accepted.
    */
   checkStep(size: number, harmless = LARGE_FRACTION): void {
-    const peak = this.#peakStep;
-    if (peak !== null && size > Math.max(STEP_SPIKE_FACTOR * peak, harmless) * 2 ** this.#spikes) {
-      this.#spikes++;
-      throw diverged(`a step was ${formatCount(rounded(size / peak))} times as large as the recent ones`);
+    if (size === 0) return;
+    const peak = this.#peakStep ?? size;
+    const limited = size / 2 ** this.#doublings;
+    const isMomentum = size < this.#lastSpike && size > STEP_PEAK_GROWTH * peak;
+    if (isMomentum || (this.isSpike(limited) && limited > harmless)) {
+      const error = diverged(`a step was ${formatCount(rounded(size / peak))} times as large as the recent ones`);
+      this.#lastSpike = size;
+      if (isMomentum) throw new MildRejection(error.failure);
+      this.#doublings++;
+      throw error;
     }
-    if (size > 0) this.#peakStep = Math.max(size, STEP_PEAK_DECAY * (peak ?? 0));
+    const grown = this.#doublings > 0 ? size : Math.min(size, STEP_PEAK_GROWTH * peak);
+    this.#peakStep = Math.max(grown, STEP_PEAK_DECAY * peak);
   }
 
   /** Throws TRAINING_DIVERGED if the update must not be published. */
@@ -117,7 +133,7 @@ export class UpdateGuard {
   /** Records a round that did not diverge. */
   accepted(): void {
     this.#probation.accepted();
-    this.#spikes = 0;
+    this.#doublings = this.#lastSpike = 0;
   }
 
   /** Records a discarded round. Returns whether the peer may keep training. */

@@ -2,9 +2,9 @@ import type { StepScaling } from '../../../peer/replica/contribution.ts';
 import type { Random } from '../../../src/support/random.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 
-const BATCH = 16;
+const BATCH = 32;
 const TEST_SAMPLES = 2_000;
-/** The classes overlap, so that accuracy ends near 80% and shows any harm to the model. */
+/** The classes overlap, so that accuracy ends near 75% and shows any harm to the model. */
 const SEPARATION = 2.6;
 const RATES = { linear: 0.03, adaptive: 0.05 };
 const MOMENTUM = 0.8;

@@ -58,11 +58,12 @@ export class FaultyRun {
 
   /** Trains to the last step, and returns null. If a fault ends the script earlier, returns that fault. */
   async #train(shard: number, loop: SimulatedLoop): Promise<LoopFault | null> {
-    const { size, optimizer: kind } = this.#drawn.loop;
+    const { size, optimizer: kind, measuresSteps } = this.#drawn.loop;
     const optimizer = new LoopOptimizer(kind, size);
     const random = seededRandom(`batches ${shard} ${loop.steps}`);
     let last: LoopFault | undefined;
-    loop.onDiscarded = () => optimizer.clearMomentum();
+    // Only the PyTorch client measures steps, and only it can clear the momentum.
+    if (measuresSteps) loop.onDiscarded = () => optimizer.clearMomentum();
     this.#training.add(shard);
     while (loop.steps < STEPS) {
       const fault = this.#pending.get(shard);

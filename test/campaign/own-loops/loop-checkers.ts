@@ -3,6 +3,7 @@ import type { SidecarResult } from '../../../peer/sidecar/sidecar.ts';
 import type { Delta } from '../../../src/sum/delta.ts';
 import { type OriginKey, peerOf } from '../../../src/sum/origin.ts';
 import type { SimulatedLoop } from '../../support/simulated-loops.ts';
+import type { DrawnLoops } from './draw-loops.ts';
 
 export interface Publication {
   readonly origin: OriginKey;
@@ -18,6 +19,7 @@ export interface FinishedLoop {
 }
 
 interface Ending {
+  readonly drawn: DrawnLoops;
   readonly finished: readonly FinishedLoop[];
   /** All loops, including those that a fault has ended. */
   readonly loops: readonly SimulatedLoop[];
@@ -28,17 +30,8 @@ interface Ending {
 }
 
 const MAX_ACCURACY_LOSS = 0.02;
-/** The warnings that faults cause.  */
-const EXPECTED_WARNINGS = [
-  'CUT_OFF',
-  'INCOMPLETE',
-  'PEER_LATE',
-  'PEER_UNREACHABLE',
-  'RECONNECTED',
-
-  'TOO_FAR_BEHIND',
-  'UPDATE_DISCARDED',
-];
+/** The warnings that faults cause. */
+const EXPECTED_WARNINGS = ['CUT_OFF', 'INCOMPLETE', 'PEER_LATE', 'PEER_UNREACHABLE', 'RECONNECTED', 'TOO_FAR_BEHIND'];
 
 /** The invariants of a swarm of own loops. Each yields its violations. */
 export const loopCheckers: Record<string, (ending: Ending) => Iterable<string>> = {
@@ -84,12 +77,14 @@ export const loopCheckers: Record<string, (ending: Ending) => Iterable<string>> 
     }
   },
 
-  *progress({ accuracy, referenceAccuracy, loops }) {
+  *progress({ accuracy, referenceAccuracy, loops, drawn }) {
+    const isHostile = drawn.faults.some(({ kind }) => kind === 'bad batch' || kind === 'bad rate');
+    const expected = [...EXPECTED_WARNINGS, ...(isHostile ? ['UPDATE_DISCARDED', 'STEP_SIZE_DIFFERS'] : [])];
     if (!(accuracy >= referenceAccuracy - MAX_ACCURACY_LOSS)) {
       yield `the accuracy is ${accuracy}, but ${referenceAccuracy} without the faulty peers`;
     }
     for (const { name, warnings } of loops) {
-      for (const code of warnings) if (!EXPECTED_WARNINGS.includes(code)) yield `${name} warns: ${code}`;
+      for (const code of warnings) if (!expected.includes(code)) yield `${name} warns: ${code}`;
     }
   },
 };

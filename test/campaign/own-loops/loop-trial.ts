@@ -27,7 +27,7 @@ export async function attemptLoops(seed: number, trace: ((line: string) => void)
     });
     const accuracy = classifier.accuracy(finished[0]!.loop.weights);
     trace?.(`accuracy ${accuracy}, and ${referenceAccuracy} without the faulty peers`);
-    const ending = { finished, loops: world.loops, publications, accuracy, referenceAccuracy };
+    const ending = { drawn, finished, loops: world.loops, publications, accuracy, referenceAccuracy };
     return Object.entries(loopCheckers).flatMap(([checker, check]) => {
       const [problem] = check(ending);
       return problem === undefined ? [] : { checker, problem };

@@ -114,3 +114,22 @@ scenario('a corrupt shared sum is replaced with a snapshot', async (world) => {
   expect(results.map(({ isComplete }) => isComplete)).toEqual([true, true, true]);
   expect(new Set(results.map(({ report }) => report.fingerprint)).size).toBe(1);
 });
+
+scenario(
+  'a loop that cannot measure its steps loses neither its pruning nor the swarm to fading momentum',
+  async (world) => {
+    const [healthy, faulty] = await world.joinAll(2, () => ({ measuresSteps: false }));
+    await trainAll([healthy!, faulty!], 40);
+    const { weights } = faulty!;
+    await faulty!.train(1, () => weights.fill(0, 0, 32));
+    await trainAll([healthy!, faulty!], 40);
+    expect(faulty!.warnings).not.toContain('UPDATE_DISCARDED');
+    let momentum = 1e6;
+    const fade = () => {
+      momentum *= 0.8;
+      weights.set(weights.map((value) => value + momentum));
+    };
+    await Promise.all([faulty!.train(50, fade), healthy!.train(50)]);
+    expect(healthy!.error).toBeLessThan(0.01);
+  },
+);

@@ -56,6 +56,24 @@ describe('at the start', () => {
 });
 
 describe('a joiner', () => {
+  scenario(
+    'whose only contact crashes while it starts waits for it, and takes the initial weights of the swarm',
+    async (world) => {
+      const [contact, other] = await world.joinAll(2);
+      await trainAll([contact!, other!], 20);
+      world.hub.block(['p1', 'late'], ['p1', 'late']);
+      const joining = world.join('late', { peers: 3, shard: 2, join: 'p0' });
+      const hasMet = () => world.loops[2]!.events.some(({ type }) => type === 'member');
+      while (!hasMet()) await world.pass(1);
+      await world.pass(25);
+      await contact!.crash();
+      await world.pass(5_000);
+      world.hub.block([], []);
+      await world.join('p0', { peers: 2, shard: 0, initial: 9, join: 'p1' });
+      expect((await joining).initial).toBe(other!.initial);
+    },
+  );
+
   for (let delayMs = 40; delayMs <= 160; delayMs += 20) {
     scenario(`that loses the swarm after ${delayMs} ms still takes its initial weights`, async (world) => {
       const first = await world.join('p0', { peers: 1, shard: 0 });

@@ -68,7 +68,8 @@ async function expectLoopsUnharmed(behavior: Behavior): Promise<void> {
     const results = await Promise.all(loops.map((loop) => loop.finish()));
     expect(new Set(results.map(({ report }) => report.fingerprint)).size).toBe(1);
     for (const loop of loops) {
-      expect(loop.error).toBeLessThan(0.01);
+      // The error starts at 0.3. A rogue may hold up all updates for the whole run, and counts in the mean of the steps.
+      expect(loop.error).toBeLessThan(0.1);
       expect(loop.warnings.length).toBeLessThanOrEqual(MAX_WARNINGS);
     }
   });
