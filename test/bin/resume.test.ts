@@ -1,4 +1,5 @@
 import { cp } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { openContainer } from '../../peer/machine/container-file.ts';
@@ -62,8 +63,9 @@ test('a checkpoint of version 2 can start a run, and accepts higher limits once 
   expect((await train('old', 'longer.json')).peer.event('finished')).toMatchObject({ report: { samples: 4176 } });
 });
 
-test('the stored sample of checkpoint version 3 resumes', async () => {
-  await cp(released('checkpoint-3/state'), workplace.path('sample'), { recursive: true });
-  const { peer } = await train('sample', released('7f0b7f7/alone.json'));
+test.each(['checkpoint-3/state', 'checkpoint-4/learner'])('the stored sample %s resumes', async (folder) => {
+  const state = dirname(folder);
+  await cp(released(folder), workplace.path(state), { recursive: true });
+  const { peer } = await train(state, released('7f0b7f7/alone.json'));
   expect(peer.event('restored')).toMatchObject({ samples: 2000 });
 });

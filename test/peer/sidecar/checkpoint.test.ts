@@ -3,12 +3,12 @@ import { expect, test } from 'vitest';
 import { failureOf } from '../../support/failures.ts';
 import { type LoopInit, LoopWorld, type SimulatedLoop } from '../../support/simulated-loops.ts';
 
-const released = new URL('../../released/own-loop-1/state/', import.meta.url);
 const releasedRecord = await readFile(new URL('../../released/run-record-1/run.json', import.meta.url));
 const alone = { peers: 1, shard: 0, state: 'state' };
 
 /** Runs `body` in a world whose state folder holds the checkpoint of a loop that took 30 steps. */
-async function withReleased(body: (world: LoopWorld) => Promise<void>): Promise<void> {
+async function withReleased(body: (world: LoopWorld) => Promise<void>, folder = 'own-loop-1/state'): Promise<void> {
+  const released = new URL(`../../released/${folder}/`, import.meta.url);
   const world = new LoopWorld();
   for (const name of await readdir(released)) {
     world.files[`state/${name}`] = new Uint8Array(await readFile(new URL(name, released)));
@@ -19,13 +19,16 @@ async function withReleased(body: (world: LoopWorld) => Promise<void>): Promise<
 const problemOf = async (world: LoopWorld, init: Partial<LoopInit> = {}) =>
   (await failureOf(world.join('p0', { ...alone, ...init }), 'STATE_UNUSABLE')).message;
 
-test('a released checkpoint restores the weights, the frozen tensors and the step count', () =>
-  withReleased(async (world) => {
-    const loop = await world.join('p0', { ...alone, initial: 9 });
-    expect([loop.sidecar.step, loop.constant]).toEqual([30, 1]);
-    expect(loop.error).toBeLessThan(0.01);
-    expect(await loop.finish(1)).toMatchObject({ isComplete: true });
-  }));
+test.each(['own-loop-1/state', 'checkpoint-4/own-loop'])(
+  '%s restores the weights, the frozen tensors and the step count',
+  (folder) =>
+    withReleased(async (world) => {
+      const loop = await world.join('p0', { ...alone, initial: 9 });
+      expect([loop.sidecar.step, loop.constant]).toEqual([30, 1]);
+      expect(loop.error).toBeLessThan(0.01);
+      expect(await loop.finish(1)).toMatchObject({ isComplete: true });
+    }, folder),
+);
 
 test.each<[string, Partial<LoopInit>, RegExp]>([
   ['model', { size: 65 }, /tensor weight has shape \[65\] here, but \[64\] in the checkpoint/],
