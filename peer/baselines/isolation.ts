@@ -28,7 +28,7 @@ export function withoutUpdates(): Required<Pick<Delivery, 'feeds' | 'catchUp'>> 
     onJoinedLate: () => {},
     tooFarBehind: () => false,
     heal: () => {},
-    hurry: () => {},
+    setShuttingDown: () => {},
     reachSwarm: async () => true,
     adopt: async () => [],
   };

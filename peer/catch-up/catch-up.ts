@@ -137,7 +137,7 @@ export class CatchUp {
   }
 
   /** Shortens the delays while the peer is shutting down. */
-  hurry(isLeaving: boolean): void {
+  setShuttingDown(isLeaving: boolean): void {
     this.#speedup = isLeaving ? SHUTDOWN_SPEEDUP : 1;
   }
 

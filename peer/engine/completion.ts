@@ -95,13 +95,13 @@ export class Completion {
   resume(): void {
     const { node } = this.#components;
     this.isStopped = this.#hasBegun = false;
-    node.exchange.catchUp.hurry(false);
+    node.exchange.catchUp.setShuttingDown(false);
     node.enter('training');
   }
 
   #begin(reason: FinishReason | null): void {
     const { exchange, reporter } = this.#components.node;
-    exchange.catchUp.hurry(true);
+    exchange.catchUp.setShuttingDown(true);
     if (!this.#hasBegun && reason !== null) reporter.emit({ type: 'finishing', reason });
     this.#hasBegun = true;
   }

@@ -79,12 +79,12 @@ export class Inbox {
    */
   accept(origin: OriginKey, message: Uint8Array, feed: UpdateFeed): boolean {
     const { frame, entry } = this.#reader.read(origin, message, this.#clock.nowMs());
-    const standing = this.arrived.classify(origin, frame.from, frame.to);
-    if (standing === 'covered' || this.#isBeyondIncarnations(origin)) {
+    const order = this.arrived.classify(origin, frame.from, frame.to);
+    if (order === 'covered' || this.#isBeyondIncarnations(origin)) {
       feed.consumed(origin, message.length);
       return false;
     }
-    if (standing !== 'next') throw outOfOrder(`is out of order (${standing})`);
+    if (order !== 'next') throw outOfOrder(`is out of order (${order})`);
     if (origin === this.#identity.origin) throw outOfOrder('is beyond what this peer itself has published');
     if (this.arrived.get(origin) === 0) this.#countOrigin(peerOf(origin));
     this.#keep(entry);

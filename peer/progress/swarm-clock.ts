@@ -23,7 +23,7 @@ export class SwarmClock {
   /**
    * Caches the totals and their inputs. They are read several times per round, and computing them visits every peer.
    */
-  #cache = { own: -1, statuses: -1, generation: -1, standings: { count: 0, sum: 0, best: 0, next: 0 } };
+  #cache = { own: -1, statuses: -1, generation: -1, totals: { count: 0, sum: 0, best: 0, next: 0 } };
   #isCacheStale = false;
 
   /** @param limitSamples The run's sample limit, which caps the count that any peer reports. */
@@ -70,7 +70,7 @@ export class SwarmClock {
   }
 
   samples(): number {
-    const { count, sum, best, next } = this.#standings();
+    const { count, sum, best, next } = this.#totals();
     const most = capOf(count, next);
     // Only the highest count can exceed the cap.
     const beyond = best > this.#own ? Math.max(0, best - most) : 0;
@@ -91,37 +91,37 @@ export class SwarmClock {
 
   /** Returns the cap on a single peer's count. */
   #cap(): number {
-    const { count, next } = this.#standings();
+    const { count, next } = this.#totals();
     return capOf(count, next);
   }
 
   /** Returns the number and sum of the other peers' firsthand counts, and the two highest counts including our own. */
-  #standings(): { readonly count: number; readonly sum: number; readonly best: number; readonly next: number } {
+  #totals(): { readonly count: number; readonly sum: number; readonly best: number; readonly next: number } {
     const { statuses, generation } = this.#members;
     const added = this.#cache;
     const stand = added.own === this.#own && added.statuses === statuses && added.generation === generation;
     if (!stand || this.#isCacheStale) {
-      this.#cache = { own: this.#own, statuses, generation, standings: this.#addUp() };
+      this.#cache = { own: this.#own, statuses, generation, totals: this.#addUp() };
       this.#isCacheStale = false;
     }
-    return this.#cache.standings;
+    return this.#cache.totals;
   }
 
   #addUp() {
-    const standings = { count: 0, sum: 0, best: this.#own, next: 0 };
+    const totals = { count: 0, sum: 0, best: this.#own, next: 0 };
     const enter = (samples: number) => {
-      standings.count++;
-      standings.sum += samples;
-      if (samples > standings.best) {
-        standings.next = standings.best;
-        standings.best = samples;
-      } else if (samples > standings.next) {
-        standings.next = samples;
+      totals.count++;
+      totals.sum += samples;
+      if (samples > totals.best) {
+        totals.next = totals.best;
+        totals.best = samples;
+      } else if (samples > totals.next) {
+        totals.next = samples;
       }
     };
     for (const member of this.#members.all()) enter(this.#firstHandOf(member.name, member));
     for (const [name, samples] of this.#nonMembers) if (this.#members.get(name) === undefined) enter(samples);
-    return standings;
+    return totals;
   }
 
   /** Returns the count that a peer itself reported in a frame or status message, or 0 if it has reported none. */

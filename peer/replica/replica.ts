@@ -97,12 +97,12 @@ export class Replica {
    */
   apply(update: Update): UpdateOrder {
     const { origin, to, delta } = update;
-    const standing = this.sum.apply(update);
-    if (standing === 'next') this.#onApplied(origin, delta);
-    if (standing === 'next' && this.isFormer(origin)) {
+    const order = this.sum.apply(update);
+    if (order === 'next') this.#onApplied(origin, delta);
+    if (order === 'next' && this.isFormer(origin)) {
       this.#history.onReturned(origin, to, delta, this.residual, this.unit);
     }
-    return standing;
+    return order;
   }
 
   /**

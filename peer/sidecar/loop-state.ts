@@ -79,7 +79,7 @@ export class LoopState implements CheckpointStore {
     const { regions } = this.requireSameModel(run);
     const fetch = (region: RegionName) => this.#loadRegion(region, regions[region].digest!);
     const differing = await tensors.adoptStart({ regions, fetch });
-    tensors.standing = 'restored';
+    tensors.precedence = 'restored';
     return differing;
   }
 

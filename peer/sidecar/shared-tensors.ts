@@ -4,9 +4,9 @@ import type { FinalDigests } from '../../protocols/status/messages.ts';
 import type {
   DescribedTensor,
   Description,
+  Precedence,
   RegionDescription,
   RegionName,
-  Standing,
 } from '../../protocols/tensors/messages.ts';
 import { fetchDescription, fetchRegion } from '../../protocols/tensors/tensor-fetch.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
@@ -51,7 +51,7 @@ export class SharedTensors {
   readonly regions: Partial<Record<RegionName, Region>> = {};
   /** The layout of `buffers` changes at the end: first to what this peer offers, and then to what it has copied. */
   readonly layouts: Record<RegionName, TensorLayout<ModelTensor>>;
-  standing: Standing;
+  precedence: Precedence;
   /** Whether the constants or the buffers were replaced, so that the client must download them. */
   hasNewConstants = false;
   hasNewBuffers = false;
@@ -69,7 +69,7 @@ export class SharedTensors {
     this.layouts = { start: trainable, constants, buffers };
     this.#smallBuffers = smallBuffers;
     this.#createSpool = createSpool;
-    this.standing = trainable.tensors.every(({ precision }) => precision === 'float32') ? 'fresh' : 'rounded';
+    this.precedence = trainable.tensors.every(({ precision }) => precision === 'float32') ? 'fresh' : 'rounded';
   }
 
   describe(): Description['regions'] {

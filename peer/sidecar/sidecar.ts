@@ -375,7 +375,7 @@ export class Sidecar {
     return {
       peers: config.peers,
       shard: shard.known,
-      standing: this.tensors.standing,
+      precedence: this.tensors.precedence,
       regions: this.tensors.describe(),
     };
   }

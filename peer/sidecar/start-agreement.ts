@@ -1,5 +1,5 @@
 import type { Network } from '../../protocols/network.ts';
-import { type Launch, type Standing, standings } from '../../protocols/tensors/messages.ts';
+import { type Launch, type Precedence, precedences } from '../../protocols/tensors/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { type Clock, sleep } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
@@ -24,7 +24,7 @@ export interface AgreementComponents {
 interface Candidate {
   readonly name: PeerName;
   readonly shard: number | null;
-  readonly standing: Standing;
+  readonly precedence: Precedence;
   readonly launch?: Launch | undefined;
 }
 
@@ -47,19 +47,19 @@ export async function agreeOnStart(
   const deadlineMs = clock.nowMs() + startupTimeoutMs(1);
   for (let tries = 1; ; tries++) {
     try {
-      if (tensors.standing !== 'restored') await awaitConnection(components, deadlineMs);
+      if (tensors.precedence !== 'restored') await awaitConnection(components, deadlineMs);
       const connected = node.members.live().filter(({ name }) => network.connected.has(name));
       const holders = await Promise.all(connected.map(({ name }) => remoteHolder(components, name)));
-      const self = { name: network.self, shard, standing: tensors.standing, launch };
+      const self = { name: network.self, shard, precedence: tensors.precedence, launch };
       const [leader] = holders.filter(({ regions }) => regions.start.digest !== null).sort(byPrecedence);
       if (leader === undefined || byPrecedence(self, leader) < 0) break;
       // Without a connection to every peer, the best neighbor may itself be about to adopt other weights.
       const seesAll = connected.length === node.members.live().length;
-      if (leader.standing !== 'settled' && !seesAll && tries < MAX_TRIES) {
+      if (leader.precedence !== 'settled' && !seesAll && tries < MAX_TRIES) {
         await sleep(clock, RETRY_MS);
         continue;
       }
-      if (tensors.standing === 'restored' && leader.regions.start.digest !== tensors.regions.start!.digest) {
+      if (tensors.precedence === 'restored' && leader.regions.start.digest !== tensors.regions.start!.digest) {
         const problem = 'belongs to a run that began from other initial weights than this swarm';
         throw stateError(statePlace, problem, 'use an empty state folder to join as a new peer');
       }
@@ -74,7 +74,7 @@ export async function agreeOnStart(
       await sleep(clock, RETRY_MS);
     }
   }
-  tensors.standing = 'settled';
+  tensors.precedence = 'settled';
   return source;
 }
 
@@ -110,10 +110,10 @@ export function warnOfConstants({ reporter }: SwarmNode, differing: readonly str
 /** Orders peers by whose initial weights take precedence. */
 function byPrecedence(a: Candidate, b: Candidate): number {
   const shardOf = ({ shard }: Candidate) => shard ?? Number.MAX_SAFE_INTEGER;
-  const standingOf = ({ standing }: Candidate) => standings.indexOf(standing);
-  const stepOf = ({ standing, launch }: Candidate) =>
-    standing === 'restored' || standing === 'settled' ? Number.MAX_SAFE_INTEGER : (launch?.step ?? 0);
+  const precedenceOf = ({ precedence }: Candidate) => precedences.indexOf(precedence);
+  const stepOf = ({ precedence, launch }: Candidate) =>
+    precedence === 'restored' || precedence === 'settled' ? Number.MAX_SAFE_INTEGER : (launch?.step ?? 0);
   return (
-    stepOf(b) - stepOf(a) || standingOf(b) - standingOf(a) || shardOf(a) - shardOf(b) || (a.name < b.name ? -1 : 1)
+    stepOf(b) - stepOf(a) || precedenceOf(b) - precedenceOf(a) || shardOf(a) - shardOf(b) || (a.name < b.name ? -1 : 1)
   );
 }

@@ -34,8 +34,8 @@ export interface RegionDescription {
 }
 
 /** How firmly a peer is committed to its initial weights, from the least to the most. */
-export const standings = ['rounded', 'fresh', 'restored', 'settled'] as const;
-export type Standing = (typeof standings)[number];
+export const precedences = ['rounded', 'fresh', 'restored', 'settled'] as const;
+export type Precedence = (typeof precedences)[number];
 
 /** How a peer was started. */
 export interface Launch {
@@ -51,7 +51,7 @@ export interface Description {
   /** The number of peers that it was started for. */
   readonly peers: number;
   readonly shard: number | null;
-  readonly standing: Standing;
+  readonly precedence: Precedence;
   readonly regions: Readonly<Record<RegionName, RegionDescription>>;
   /** Omitted in checkpoints. */
   readonly launch?: Launch | undefined;
@@ -80,7 +80,7 @@ const nameField = z.string().max(MAX_RUN_NAME_LENGTH);
 const descriptionSchema = z.tuple([
   z.int().min(1).max(MAX_PEERS),
   z.int().min(0).max(MAX_PEERS).nullable(),
-  z.enum(standings),
+  z.enum(precedences),
   ...regionFields,
   ...regionFields,
   ...regionFields,
@@ -101,7 +101,7 @@ export function decodeRequest(bytes: Uint8Array): TensorsRequest {
   return { kind: 'fetch', region: fields[1], digest: fields[2], offset: fields[3] };
 }
 
-export function encodeDescription({ peers, shard, standing, regions, launch }: Description): Uint8Array {
+export function encodeDescription({ peers, shard, precedence, regions, launch }: Description): Uint8Array {
   const packed = regionNames.flatMap((region) => {
     const { tensors, digest } = regions[region];
     return [
@@ -109,16 +109,22 @@ export function encodeDescription({ peers, shard, standing, regions, launch }: D
       digest && Buffer.from(digest, 'hex'),
     ];
   });
-  return packTuple([peers, shard, standing, ...packed, ...(launch ? [[launch.name, launch.script, launch.step]] : [])]);
+  return packTuple([
+    peers,
+    shard,
+    precedence,
+    ...packed,
+    ...(launch ? [[launch.name, launch.script, launch.step]] : []),
+  ]);
 }
 
 /** Throws MESSAGE_INVALID. */
 export function decodeDescription(bytes: Uint8Array): Description {
   const fields = decodeTuple('tensors', bytes, descriptionSchema, MAX_DESCRIPTION_BYTES, MAX_DESCRIPTION_TOKENS);
-  const [peers, shard, standing] = fields;
+  const [peers, shard, precedence] = fields;
   const start = { tensors: fields[3], digest: fields[4] };
   const constants = { tensors: fields[5], digest: fields[6] };
   const buffers = { tensors: fields[7], digest: fields[8] };
   const launch = fields[9] && { name: fields[9][0], script: fields[9][1], step: fields[9][2] };
-  return { peers, shard, standing, regions: { start, constants, buffers }, ...(launch && { launch }) };
+  return { peers, shard, precedence, regions: { start, constants, buffers }, ...(launch && { launch }) };
 }

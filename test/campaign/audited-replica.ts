@@ -78,11 +78,11 @@ export class AuditedReplica extends Replica {
   override apply(update: Update): UpdateOrder {
     const { origin, from, to, delta } = update;
     const before = this.#isReturnedUpdates(origin) ? this.residual.slice() : null;
-    const standing = super.apply(update);
-    if (standing !== 'next') return standing;
+    const order = super.apply(update);
+    if (order !== 'next') return order;
     this.appliedTotal += to - from;
     if (before !== null) this.#enterReturned(before, origin, to, delta);
-    return standing;
+    return order;
   }
 
   override adopt(snapshot: SumSnapshot): boolean {

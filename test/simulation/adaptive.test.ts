@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { PeerReport } from '../../peer/events/events.ts';
 import type { TrainerSwarmInit } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
-import { expectOneModel, type Outcome, witness } from './law.ts';
+import { expectOneModel, type Outcome, runAudited } from './law.ts';
 import { digits, perceptron, prepared } from './small-swarm.ts';
 
 const { dataset, samples } = digits({ train: 1000, test: 100 }, 100);
@@ -30,7 +30,7 @@ async function swarm(around: Partial<TrainerSwarmInit>, fields: Partial<Scenario
   expect(manifest.exchange.strategy).toBe('adaptive');
   try {
     const model = { stepMs: STEP_MS, evaluationMs: 5 };
-    return await witness({ compute, dataset, samples }, { manifest, link: linkOf(100), model, ...around });
+    return await runAudited({ compute, dataset, samples }, { manifest, link: linkOf(100), model, ...around });
   } finally {
     compute.dispose();
   }

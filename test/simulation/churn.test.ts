@@ -3,7 +3,7 @@ import type { PeerEvent } from '../../peer/events/events.ts';
 import type { Fault } from '../../runner/simulator/faults.ts';
 import type { TrainerSwarmInit } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import { ReplicatedSum } from '../../src/sum/replicated-sum.ts';
-import { expectLaw, expectOneModel, type Outcome, witness } from './law.ts';
+import { expectExactlyOnce, expectOneModel, type Outcome, runAudited } from './law.ts';
 import { digits, fourPeers, prepared, samplesOf, withBothExchanges } from './small-swarm.ts';
 
 const { dataset, samples } = digits({ train: 1_000, test: 500 }, 200);
@@ -36,7 +36,7 @@ function expectNoPause(reports: Outcome['reports']): void {
 
 describe.each(withBothExchanges(pinned))('with %s', (_, manifest) => {
   const swarm = (faults: readonly Fault[], init: Partial<TrainerSwarmInit> = {}): Promise<Outcome> =>
-    witness({ compute, dataset, samples }, { manifest, ...surroundings, faults, checkpointSeconds: 1, ...init });
+    runAudited({ compute, dataset, samples }, { manifest, ...surroundings, faults, checkpointSeconds: 1, ...init });
 
   test('when one of four peers crashes permanently, the others reach the target without pausing', async () => {
     const reachable = {
@@ -207,13 +207,13 @@ describe.each(withBothExchanges(pinned))('with %s', (_, manifest) => {
     const { apply } = ReplicatedSum.prototype;
     let applied = 0;
     const spy = vi.spyOn(ReplicatedSum.prototype, 'apply').mockImplementation(function (this: ReplicatedSum, update) {
-      const standing = apply.call(this, update);
+      const order = apply.call(this, update);
       if (++applied === 500) this.values[77]! ^= 1 << 20;
-      return standing;
+      return order;
     });
     const outcome = await swarm([]);
     spy.mockRestore();
-    expectLaw(outcome);
+    expectExactlyOnce(outcome);
     const warnings = ofType(outcome.events, 'warning');
     expect(new Set(warnings.map(({ code, peer }) => `${code} ${peer}`))).toEqual(
       new Set([`REPLICA_DRIFTED ${warnings[0]!.peer}`]),

@@ -8,7 +8,7 @@ import { digitsDataset } from '../../src/data/builtin/digits.ts';
 import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { testManifest } from '../support/manifest.ts';
-import { expectLaw, expectOneModel, type Outcome, witness } from './law.ts';
+import { expectExactlyOnce, expectOneModel, type Outcome, runAudited } from './law.ts';
 import { withBothExchanges } from './small-swarm.ts';
 
 const dataset = digitsDataset({ seed: 1, train: 400, test: 50 });
@@ -31,7 +31,7 @@ beforeAll(async () => {
 describe.each(withBothExchanges(pinned))('with %s', (_, manifest) => {
   function swarm(link: TrainerSwarmInit['link'], faults: readonly Fault[] = [], stepMs = 100): Promise<Outcome> {
     const model = { stepMs, evaluationMs: 5 };
-    return witness({ compute, dataset, samples }, { manifest, link, model, faults });
+    return runAudited({ compute, dataset, samples }, { manifest, link, model, faults });
   }
 
   test('repeated disconnections and reordering between channels do not change the model', async () => {
@@ -102,7 +102,7 @@ describe.each(withBothExchanges(pinned))('with %s', (_, manifest) => {
   test('two peers that cannot reach each other exchange updates through a third, and both warn', async () => {
     const outcome = await swarm({ latencyMs: 5 }, [{ kind: 'block', from: [1], to: [2], atMs: 0 }]);
     const { events, reports } = outcome;
-    expectLaw(outcome);
+    expectExactlyOnce(outcome);
     expect(new Set(reports.map(({ fingerprint }) => fingerprint)).size).toBe(1);
     // Relayed updates are as fresh as direct ones.
     for (const { updateAgeSeconds } of reports) expect(updateAgeSeconds!.p99).toBeLessThan(5);

@@ -10,7 +10,7 @@ import { digitsDataset } from '../../src/data/builtin/digits.ts';
 import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import type { Manifest } from '../../src/manifest.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { expectOneModel, witness } from './law.ts';
+import { expectOneModel, runAudited } from './law.ts';
 
 const PEERS = 12;
 const dataset = digitsDataset({ seed: 1, train: 1_200, test: 200 });
@@ -42,7 +42,7 @@ beforeAll(async () => {
 afterAll(() => compute.dispose());
 
 const swarm = (faults: readonly Fault[] = []) =>
-  witness({ compute, dataset, samples }, { manifest, ...surroundings, faults, checkpointSeconds: 1 });
+  runAudited({ compute, dataset, samples }, { manifest, ...surroundings, faults, checkpointSeconds: 1 });
 
 test('a gossiping swarm finishes with equal weights when one peer restarts, one leaves and one joins late', async () => {
   const outcome = await swarm([

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { Fault } from '../../runner/simulator/faults.ts';
 import { START_MS } from '../../scenarios/simulation.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { expectOneModel, witness } from './law.ts';
+import { expectOneModel, runAudited } from './law.ts';
 import { digits, fourPeers, prepared } from './small-swarm.ts';
 
 const PEERS = 8;
@@ -38,7 +38,7 @@ test('with four of eight peers killed every minute, the others keep training and
     ]),
   );
   const surroundings = { link: { latencyMs: 5, jitterMs: 20 }, model: { stepMs: STEP_MS, evaluationMs: 50 } };
-  const outcome = await witness(
+  const outcome = await runAudited(
     { compute, dataset, samples },
     { manifest, ...surroundings, faults, checkpointSeconds: 10 },
   );

@@ -18,7 +18,7 @@ export interface Outcome extends VirtualSwarmResult, SwarmState {
   readonly manifest: Manifest;
 }
 
-export async function witness(components: VirtualSwarmComponents, init: TrainerSwarmInit): Promise<Outcome> {
+export async function runAudited(components: VirtualSwarmComponents, init: TrainerSwarmInit): Promise<Outcome> {
   const published = new PublishedUpdates(components.compute.layout, fixedPointUnit(init.manifest.exchange.latticeBits));
   const watch = new Instrumentation();
   let all: readonly VirtualPeer[] = [];
@@ -35,7 +35,7 @@ export async function witness(components: VirtualSwarmComponents, init: TrainerS
 }
 
 /** Checks that each shared sum is the initial weights plus every update in its version vector, exactly once. */
-export function expectLaw(outcome: Outcome): void {
+export function expectExactlyOnce(outcome: Outcome): void {
   const { reports, replicas, peers } = outcome;
   for (const { checkRunning } of applicableTo(outcome.manifest, [law, fingerprints, ledger, once]))
     expect([...checkRunning!(outcome)]).toEqual([]);
@@ -52,7 +52,7 @@ export function expectLaw(outcome: Outcome): void {
  * and those of a partition that healed.
  */
 export function expectOneModel(outcome: Outcome, peers: number, expected = ['TOO_FAR_BEHIND']): void {
-  expectLaw(outcome);
+  expectExactlyOnce(outcome);
   const { reports, events } = outcome;
   expect(reports).toHaveLength(peers);
   for (const { vector, fingerprint } of reports) {

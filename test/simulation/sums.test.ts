@@ -3,7 +3,7 @@ import { allReduce } from '../../peer/baselines/synchronous.ts';
 import type { AllReduceResult } from '../../protocols/reduce/all-reduce.ts';
 import { allReduceAlgorithms } from '../../protocols/reduce/all-reduce.ts';
 import type { Fault } from '../../runner/simulator/faults.ts';
-import { expectOneModel, witness } from './law.ts';
+import { expectOneModel, runAudited } from './law.ts';
 import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';
 
 const { dataset, samples } = digits({ train: 1_000, test: 200 }, 100);
@@ -16,7 +16,7 @@ const { manifest, compute } = await prepared({
 afterAll(() => compute.dispose());
 
 const swarm = (faults: readonly Fault[], changed = manifest) =>
-  witness(
+  runAudited(
     { compute, dataset, samples },
     { manifest: changed, link: { latencyMs: 5 }, model: { stepMs: 20, evaluationMs: 5 }, faults, checkpointSeconds: 1 },
   );

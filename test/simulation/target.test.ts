@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { Manifest } from '../../src/manifest.ts';
 import { drawSwarm } from '../campaign/draw-swarm.ts';
 import { syntheticWorkload } from '../campaign/synthetic-workload.ts';
-import { expectLaw, type Outcome, witness } from './law.ts';
+import { expectExactlyOnce, type Outcome, runAudited } from './law.ts';
 import { swingingModel } from './swinging-model.ts';
 
 const TARGET = 0.5;
@@ -19,7 +19,7 @@ function swarm(seed: number, replaced: Partial<Manifest> = {}): Promise<Outcome>
     target: { ...target, value: TARGET },
     evaluation: { everySamples, samples: 1 },
   };
-  return witness(swingingModel, { ...drawn, manifest, faults: [] });
+  return runAudited(swingingModel, { ...drawn, manifest, faults: [] });
 }
 
 const reached = ({ events }: Outcome) => events.filter(({ type }) => type === 'converged').length;
@@ -32,7 +32,7 @@ test('a swarm that reports reaching its target never saves a model below it', as
   for (let seed = 1; seed <= SEEDS; seed++) {
     const outcome = await swarm(seed);
     const { reports } = outcome;
-    expectLaw(outcome);
+    expectExactlyOnce(outcome);
     for (const { vector } of reports) expect(vector).toEqual(reports[0]!.vector);
     const holds = reports[0]!.accuracy! >= TARGET;
     expect([seed, reached(outcome)]).toEqual([seed, holds ? reports.length : 0]);

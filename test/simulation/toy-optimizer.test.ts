@@ -2,7 +2,7 @@ import { afterAll, expect, test } from 'vitest';
 import type { Layout } from '../../src/models/layout.ts';
 import { optimizers } from '../../src/optimizers/optimizers.ts';
 import { ToyOptimizer } from '../support/toy-optimizer.ts';
-import { expectOneModel, witness } from './law.ts';
+import { expectOneModel, runAudited } from './law.ts';
 import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';
 
 const made: ToyOptimizer[] = [];
@@ -22,7 +22,7 @@ test('a toy optimizer is one file and one line', async () => {
   afterAll(() => compute.dispose());
   expect(manifest.training.optimizer).toBe('toy');
   const surroundings = { link: { latencyMs: 5 }, model: { stepMs: 40, evaluationMs: 5 }, checkpointSeconds: 1 };
-  const outcome = await witness(
+  const outcome = await runAudited(
     { compute, ...digits({ train: 1_000, test: 500 }, 200) },
     {
       manifest,

@@ -4,7 +4,7 @@ import type { Description } from '../../protocols/tensors/messages.ts';
 export const description: Description = {
   peers: 4,
   shard: 1,
-  standing: 'settled',
+  precedence: 'settled',
   regions: {
     start: { tensors: [{ name: 'head.weight', shape: [2, 3], probe: [] }], digest: '0123456789abcdef'.repeat(4) },
     constants: { tensors: [{ name: 'base.bias', shape: [2], probe: [0.5, -3] }], digest: null },

@@ -5,7 +5,7 @@ import { denseFp32Codec } from '../../../src/codecs/dense.ts';
 import { sleep } from '../../../src/support/clock.ts';
 import { type Rogue, sendSourceMessages } from '../../support/rogue.ts';
 import { named, rogueFrame, update } from './messages.ts';
-import { expectUnharmed, layout, PEERS, ROUNDS, SWARMS, tellers } from './swarm.ts';
+import { expectUnharmed, layout, PEERS, peersWarning, ROUNDS, SWARMS } from './swarm.ts';
 
 describe('a peer that floods', () => {
   test('with thousands of status messages per second is read at a bounded rate', async () => {
@@ -27,7 +27,7 @@ describe('a peer that floods', () => {
       }
     };
     const result = await expectUnharmed({ act });
-    expect(tellers(result, 'PEER_SHUNNED')).toBe(PEERS);
+    expect(peersWarning(result, 'PEER_SHUNNED')).toBe(PEERS);
     expect(result.events.some((event) => event.type === 'member' && event.state === 'left')).toBe(true);
   });
 
@@ -36,7 +36,7 @@ describe('a peer that floods', () => {
       for (let n = 0; n < 1000; n++) for (const peer of rogue.peers) void rogue.subscribe(peer).catch(() => {});
     };
     const result = await expectUnharmed({ act });
-    expect(tellers(result, 'PEER_SHUNNED')).toBe(PEERS);
+    expect(peersWarning(result, 'PEER_SHUNNED')).toBe(PEERS);
   });
 
   test('with hellos gets only a few answers', async () => {
@@ -69,7 +69,7 @@ describe('a peer that floods', () => {
       }
     };
     const result = await expectUnharmed({ act });
-    expect(tellers(result, 'PEER_SHUNNED')).toBe(PEERS);
+    expect(peersWarning(result, 'PEER_SHUNNED')).toBe(PEERS);
   });
 
   test('with updates beyond its window is disconnected, and all peers keep its earlier updates', async () => {
@@ -82,7 +82,7 @@ describe('a peer that floods', () => {
       await Promise.all(flood.map((message) => sendSourceMessages(channel, message)));
     };
     const result = await expectUnharmed({ serve }, { leastRounds: ROUNDS / 2 });
-    expect(tellers(result, 'MESSAGE_INVALID')).toBe(PEERS);
+    expect(peersWarning(result, 'MESSAGE_INVALID')).toBe(PEERS);
   });
 
   test('with connections that it keeps opening and closing is banned', async () => {

@@ -101,5 +101,5 @@ async function expectTrainersUnharmed(behavior: Behavior, manifest: Manifest, le
 }
 
 /** Counts the honest peers that issued a warning with this code. */
-export const tellers = ({ events }: VirtualSwarmResult, code: string) =>
+export const peersWarning = ({ events }: VirtualSwarmResult, code: string) =>
   new Set(events.flatMap((event) => (event.type === 'warning' && event.code === code ? event.peer : []))).size;

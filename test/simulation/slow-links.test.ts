@@ -6,7 +6,7 @@ import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';
 const { dataset, samples } = digits({ train: 1_000, test: 200 }, 100);
 const { manifest, compute } = await prepared({
   ...fourPeers,
-  name: 'slow-lines',
+  name: 'slow-links',
   peers: 8,
   exchange: { strategy: 'dense' },
   limits: { samples: samplesOf(25) },

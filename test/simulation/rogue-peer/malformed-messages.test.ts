@@ -5,7 +5,7 @@ import type { SourceMessage } from '../../../protocols/updates/messages.ts';
 import { sleep } from '../../../src/support/clock.ts';
 import { type Rogue, sendSourceMessages } from '../../support/rogue.ts';
 import { rogueFrame, rogueOrigin, serving, update } from './messages.ts';
-import { expectUnharmed, PEERS, ROUNDS, tellers } from './swarm.ts';
+import { expectUnharmed, PEERS, peersWarning, ROUNDS } from './swarm.ts';
 
 describe('well-formed messages with nonsensical content', () => {
   test.each<[string, () => SourceMessage[]]>([
@@ -17,7 +17,7 @@ describe('well-formed messages with nonsensical content', () => {
   ])('%s close the feed each time, and eventually get the sender banned', async (_what, messages) => {
     const result = await expectUnharmed({ serve: serving(2, ...messages()) });
     for (const { vector } of result.reports) expect(vector[rogueOrigin()]).toBe(2);
-    expect(tellers(result, 'MESSAGE_INVALID')).toBe(PEERS);
+    expect(peersWarning(result, 'MESSAGE_INVALID')).toBe(PEERS);
   });
 
   test('endlessly repeated sequence numbers are dropped', async () => {

@@ -19,7 +19,7 @@ import { joinPieces } from '../../../src/support/spool.ts';
 import { type Rogue, sendSourceMessages } from '../../support/rogue.ts';
 import type { Behavior } from './intruder.ts';
 import { rogueOrigin } from './messages.ts';
-import { expectUnharmed, layout, manifest, PEERS, tellers } from './swarm.ts';
+import { expectUnharmed, layout, manifest, PEERS, peersWarning } from './swarm.ts';
 
 describe('a peer that claims to be training and to hold updates that no other peer has', () => {
   const lacking: SourceMessage[] = [{ kind: 'too-far-behind', origin: rogueOrigin(), floor: 5 }, { kind: 'level' }];
@@ -73,7 +73,7 @@ describe('a peer that claims to be training and to hold updates that no other pe
       await rogue.keepSaying(training);
     };
     const result = await expectUnharmed({ serve, act });
-    expect(tellers(result, 'MESSAGE_INVALID')).toBe(PEERS);
+    expect(peersWarning(result, 'MESSAGE_INVALID')).toBe(PEERS);
     expect(result.events.filter(({ type }) => type === 'adopted')).toEqual([]);
   });
 

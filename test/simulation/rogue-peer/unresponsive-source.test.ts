@@ -3,7 +3,7 @@ import type { Fault } from '../../../runner/simulator/faults.ts';
 import type { Manifest } from '../../../src/manifest.ts';
 import { drawSwarm } from '../../campaign/draw-swarm.ts';
 import { syntheticWorkload } from '../../campaign/synthetic-workload.ts';
-import { expectLaw, witness } from '../law.ts';
+import { expectExactlyOnce, runAudited } from '../law.ts';
 import { intruder } from './intruder.ts';
 
 const { components, subject } = syntheticWorkload;
@@ -21,7 +21,7 @@ async function besideMute(topology: 'direct' | 'gossip', faults: readonly Fault[
     exchange: { ...drawn.exchange, strategy: 'partial', topology, feeds: 2, localSteps: 1, staleness: 8 },
     limits: { samples: (LAST + 1) * 100, seconds: 300 },
   };
-  const outcome = await witness(components, {
+  const outcome = await runAudited(components, {
     manifest,
     link: { latencyMs: 5, jitterMs: 5 },
     model: { stepMs: 200, evaluationMs: 5 },
@@ -29,7 +29,7 @@ async function besideMute(topology: 'direct' | 'gossip', faults: readonly Fault[
     checkpointSeconds: 1,
     accompany: intruder({ manifest, peers: manifest.peers }, {}),
   });
-  expectLaw(outcome);
+  expectExactlyOnce(outcome);
   return new Set(outcome.reports.map(({ vector }) => JSON.stringify(Object.entries(vector).sort()))).size;
 }
 
