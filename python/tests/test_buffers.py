@@ -38,9 +38,9 @@ def test_a_quantized_base_is_not_copied(monkeypatch):
     uploaded = []
     upload = Transfer.upload
 
-    def record(self, region, tensors):
+    def record(self, region, tensors, **fields):
         uploaded.extend(each.name for each in tensors)
-        upload(self, region, tensors)
+        upload(self, region, tensors, **fields)
 
     monkeypatch.setattr(Transfer, "upload", record)
     models = [quantized(), quantized()]
