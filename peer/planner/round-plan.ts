@@ -12,6 +12,11 @@ const WAITING_TOLERANCE = 1.3;
 /** Rounds of fewer steps than this learn best. Beyond it, a lower rate costs less accuracy than a longer round. */
 const FEW_STEPS = 4;
 const MAX_STEPS = 64;
+/**
+ * Rounds are not lengthened beyond this. An outage looks like a very slow link, and a learner neither serves nor adopts a
+ * snapshot until its round ends.
+ */
+export const MAX_ROUND_MS = 8_000;
 /** Rounds are lengthened to keep this many bits per parameter: up to `FEW_STEPS` for the first, and beyond for the second. */
 const GOOD_RATE = 0.05;
 const LEAST_RATE = 0.02;
@@ -62,7 +67,7 @@ export interface RoundPlan {
 export function planRound(conditions: PlanningConditions): RoundPlan {
   const { parameters, link, stepMs, mayWait } = conditions;
   let steps = 1;
-  while (steps < MAX_STEPS && !isLongEnough(steps, conditions)) steps *= 2;
+  while (steps < MAX_STEPS && 2 * steps * stepMs <= MAX_ROUND_MS && !isLongEnough(steps, conditions)) steps *= 2;
   const overlapped = linkRate(steps, conditions);
   const delivered = rateOf(link.bytesPerMs * (WAITING_SHARE * steps * stepMs - link.latencyMs), parameters);
   const waiting = Math.min(overlapped, delivered);

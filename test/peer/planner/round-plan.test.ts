@@ -73,3 +73,7 @@ test('every plan sends something, and stays below the link and the budget', () =
     }),
   );
 });
+
+test('an outage, which looks like a very slow link, does not make a round last a minute', () => {
+  expect(planOn(0.0001, 1, { stepMs: 1000 }).steps).toBe(8);
+});
