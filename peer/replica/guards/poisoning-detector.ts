@@ -14,6 +14,11 @@ const FIRST_INTERVAL_SHARE = 1 / 8;
 const LOSS_SPIKE = { factor: 1.5, margin: 0.1, rounds: 5 };
 /** The threshold of the cumulative sum (CUSUM) test, in standard errors. */
 const EVIDENCE_THRESHOLD = 4;
+/**
+ * After the first checks, one check adds at most this much evidence, and then brings the next one forward. An honest
+ * peer's updates sometimes do a little harm, which all other peers measure alike.
+ */
+const MAX_EVIDENCE_PER_CHECK = 2.5;
 /** The threshold, in standard errors, for a decision that rests on a single check. */
 const SINGLE_CHECK_THRESHOLD = 3;
 
@@ -63,9 +68,9 @@ export class PoisoningDetector {
       this.#revert(delta);
       return;
     }
-    const { recent: lately } = this.#recordOf(peer);
+    const { recent } = this.#recordOf(peer);
     const { positions, offset, values } = delta;
-    for (let k = 0; k < values.length; k++) lately[positions === null ? offset + k : positions[k]!]! += values[k]!;
+    for (let k = 0; k < values.length; k++) recent[positions === null ? offset + k : positions[k]!]! += values[k]!;
   }
 
   /** Makes the current shared sum the base of the next check. Call it after the shared sum is replaced. */
@@ -105,8 +110,8 @@ export class PoisoningDetector {
   async findHarmful(): Promise<readonly PeerName[]> {
     this.#samples = 0;
     this.#rounds = 0;
-    await this.#check();
-    this.#intervalShare = Math.min(1, 2 * this.#intervalShare);
+    const needsSecondCheck = await this.#check();
+    this.#intervalShare = needsSecondCheck ? FIRST_INTERVAL_SHARE : Math.min(1, 2 * this.#intervalShare);
     return [...this.#records].flatMap(([peer, { evidence }]) => (evidence > EVIDENCE_THRESHOLD ? [peer] : []));
   }
 
@@ -119,13 +124,14 @@ export class PoisoningDetector {
     return tStatistic(current.map((loss, trial) => loss - without[trial]!)) > SINGLE_CHECK_THRESHOLD;
   }
 
-  async #check(): Promise<void> {
+  /** Returns whether the evidence against some peer was capped. */
+  async #check(): Promise<boolean> {
     const trials = this.#drawTrials();
     const without = await this.#losses(trials, this.#base);
     const gains = new Map<PeerName, number>();
-    for (const [peer, { recent: lately }] of this.#records) {
-      if (lately.every((value) => value === 0)) continue;
-      const losses = await this.#losses(trials, this.#base, lately, 1);
+    for (const [peer, { recent }] of this.#records) {
+      if (recent.every((value) => value === 0)) continue;
+      const losses = await this.#losses(trials, this.#base, recent, 1);
       gains.set(peer, tStatistic(losses.map((loss, trial) => without[trial]! - loss)));
     }
     const usual = median([...gains.values()]);
@@ -134,13 +140,15 @@ export class PoisoningDetector {
     const harmless = Math.min(0, usual - 1);
     // In a short interval, a peer that has only just started has contributed too little to match the others.
     const least = this.#intervalShare < 1 ? harmless : Math.max(harmless, usual / 4 - 1);
+    const most = this.#intervalShare < 1 ? Number.POSITIVE_INFINITY : MAX_EVIDENCE_PER_CHECK;
     for (const [peer, gain] of gains) {
       const record = this.#records.get(peer)!;
-      record.evidence = Math.max(0, record.evidence + least - gain);
+      record.evidence = Math.max(0, record.evidence + Math.min(most, least - gain));
       if (record.evidence === 0) record.suspect = null;
       else record.suspect = record.suspect?.map((value, i) => value + record.recent[i]!) ?? record.recent.slice();
     }
     this.rebase();
+    return [...gains.values()].some((gain) => least - gain > most);
   }
 
   /** Returns the losses at the fixed-point weights `values + times * change`. */
