@@ -116,3 +116,12 @@ interface Engine {
 function engine(): Engine {
   return (globalThis as unknown as { _tfengine: Engine })._tfengine;
 }
+
+/** Returns a tensor's values for editing, in place if possible. Pass them to `store` afterward. */
+export async function editable(tensor: LoopTensor): Promise<Float32Array> {
+  return tensor.storage instanceof Float32Array ? tensor.storage : (await tensor.read()).slice();
+}
+
+export async function store(tensor: LoopTensor, values: Float32Array): Promise<void> {
+  if (values !== tensor.storage) await tensor.write(async (into) => into.set(values));
+}

@@ -106,30 +106,17 @@ export class Swarm {
    * @throws MurmurError with the code CONFIG_INVALID, TRAINING_DIVERGED or PEER_FAILED
    */
   async step(): Promise<void> {
-    const { client, transfer, overwrites, optimizer, probe, passStep } = this.#open();
+    const { transfer, overwrites, passStep } = this.#open();
     if (passStep !== undefined) await passStep();
     this.#steps++;
     const steps = ++this.#unsyncedSteps;
-    const { waits } = this.#next;
-    if (steps > 1 && steps < this.#next.steps) return;
+    const isDue = steps >= this.#next.steps;
+    const collects = this.#next.partition !== null && steps % this.#next.collectSteps === 0;
+    if (steps > 1 && !isDue && !collects) return;
     await this.#syncing(async () => {
       const weights = await this.#checkedWeights();
-      if (steps < this.#next.steps) return;
-      await overwrites.around(weights, async () => {
-        await (waits ? transfer.upload('weights', weights) : transfer.exchange(weights));
-        const { next, done, probes } = await client.request({
-          op: 'sync',
-          steps,
-          waits,
-          optimizer: optimizer(),
-          gradient: [],
-        });
-        this.#next = next;
-        this.#isDone ||= done;
-        this.#unsyncedSteps = 0;
-        if (waits) await transfer.download('weights', weights);
-        if (probes) await probe!.run(client, transfer, weights);
-      });
+      if (isDue) await overwrites.around(weights, () => this.#sync(weights));
+      else if (collects) await transfer.collect(weights);
     });
   }
 
@@ -190,6 +177,24 @@ export class Swarm {
       unregister(this);
     });
     return this.#closed;
+  }
+
+  async #sync(weights: readonly LoopTensor[]): Promise<void> {
+    const { client, transfer, optimizer, probe } = this.#parts;
+    const { waits, partition } = this.#next;
+    const commit = async () => {
+      const synced = { steps: this.#unsyncedSteps, waits, optimizer: optimizer(), gradient: [] };
+      const { next, done, probes } = await client.request({ op: 'sync', ...synced });
+      this.#next = next;
+      this.#isDone ||= done;
+      this.#unsyncedSteps = 0;
+      return probes;
+    };
+    if (partition !== null) return transfer.stream(weights, partition, commit);
+    await (waits ? transfer.upload('weights', weights) : transfer.exchange(weights));
+    const probes = await commit();
+    if (waits) await transfer.download('weights', weights);
+    if (probes) await probe!.run(client, transfer, weights);
   }
 
   async #warnOfUncountedSteps(): Promise<void> {

@@ -1,9 +1,12 @@
 import type { Request, Responses } from '../../runner/sidecar/messages.ts';
 import type { ChunkSlots } from '../../runner/sidecar/transfer-buffer.ts';
-import { type LoopTensor, sizeOf } from './loop-tensors.ts';
+import type { Range } from '../../src/sum/delta.ts';
+import { editable, type LoopTensor, sizeOf, store } from './loop-tensors.ts';
 import type { SidecarLink } from './sidecar-client.ts';
 
 type RegionOf<Op> = Extract<Request, { op: Op; region: string }>['region'];
+
+type Values = Pick<LoopTensor, 'shape' | 'read' | 'write'>;
 
 /** Copies lists of tensors to and from a sidecar, in chunks. Several chunks are in flight, so both processes work. */
 export class TensorTransfer {
@@ -19,7 +22,7 @@ export class TensorTransfer {
     this.#chunkValues = chunkValues;
   }
 
-  async upload(region: RegionOf<'upload'>, tensors: readonly LoopTensor[]): Promise<void> {
+  async upload(region: RegionOf<'upload'>, tensors: readonly Values[], first = 0): Promise<void> {
     const total = totalSize(tensors);
     const inFlight: Promise<unknown>[] = [];
     let position = 0;
@@ -32,18 +35,20 @@ export class TensorTransfer {
         this.#buffer.write(slot, piece, position - offset);
         done += piece.length;
         position += piece.length;
-        if (position === offset + count) inFlight[slot] = this.#send({ op: 'upload', region, slot, offset, count });
+        if (position < offset + count) continue;
+        inFlight[slot] = this.#send({ op: 'upload', region, slot, offset: first + offset, count });
       }
     }
     await Promise.all(inFlight);
   }
 
-  async download(region: RegionOf<'download'>, tensors: readonly LoopTensor[]): Promise<void> {
+  async download(region: RegionOf<'download'>, tensors: readonly Values[], first = 0): Promise<void> {
     const total = totalSize(tensors);
     const inFlight: Promise<unknown>[] = [];
     const prefetch = (position: number) => {
       const chunk = this.#chunkAt(position, total);
-      if (position < total) inFlight[chunk.slot] = this.#send({ op: 'download', region, ...chunk });
+      if (position < total)
+        inFlight[chunk.slot] = this.#send({ op: 'download', region, ...chunk, offset: first + chunk.offset });
     };
     for (let slot = 0; slot < this.#slots; slot++) prefetch(slot * this.#chunkValues);
     let position = 0;
@@ -84,6 +89,47 @@ export class TensorTransfer {
     }
   }
 
+  /** Collects the received updates, and syncs one partition. `commit` ends the upload. */
+  async stream(tensors: readonly LoopTensor[], partition: Range, commit: () => Promise<unknown>): Promise<void> {
+    await this.collect(tensors);
+    const edited = new Map<LoopTensor, Float32Array>();
+    const views: Values[] = [];
+    let offset = 0;
+    for (const tensor of tensors) {
+      const [low, high] = [Math.max(0, partition.low - offset), Math.min(sizeOf(tensor), partition.high - offset)];
+      offset += sizeOf(tensor);
+      if (low >= high) continue;
+      edited.set(tensor, await editable(tensor));
+      const view = edited.get(tensor)!.subarray(low, high);
+      views.push({ shape: [view.length], read: async () => view, write: (fill) => fill(view) });
+    }
+    await this.upload('weights', views, partition.low);
+    await commit();
+    await this.download('weights', views, partition.low);
+    for (const [tensor, values] of edited) await store(tensor, values);
+  }
+
+  /** Adds the received updates to the trainable tensors. */
+  async collect(tensors: readonly LoopTensor[]): Promise<void> {
+    const changed = new Map<LoopTensor, Float32Array>();
+    for (let more = true; more; ) {
+      const response = await this.#client.request({ op: 'collect', slot: 0 });
+      let at = 0;
+      for (const { tensor: index, count } of response.pieces) {
+        const tensor = tensors[index]!;
+        const values = changed.get(tensor) ?? (await editable(tensor));
+        const words = new Float32Array(2 * count);
+        this.#buffer.read(0, words, at);
+        const indices = new Uint32Array(words.buffer);
+        for (let k = 0; k < count; k++) values[indices[k]!]! += words[count + k]!;
+        changed.set(tensor, values);
+        at += 2 * count;
+      }
+      more = response.more;
+    }
+    for (const [tensor, values] of changed) await store(tensor, values);
+  }
+
   close(): void {
     this.#buffer.close();
   }
@@ -106,6 +152,6 @@ function handled<T>(response: Promise<T>): Promise<T> {
   return response;
 }
 
-function totalSize(tensors: readonly LoopTensor[]): number {
+function totalSize(tensors: readonly Values[]): number {
   return tensors.reduce((total, tensor) => total + sizeOf(tensor), 0);
 }

@@ -41,6 +41,7 @@ export interface EngineInit extends Omit<SwarmNodeInit, 'sendsReceipts' | 'state
 export class Engine {
   readonly node: SwarmNode;
   readonly rounds: RoundDriver;
+  readonly planner: RoundPlanner;
   readonly checkpoints: Checkpointer;
   readonly #components: EngineComponents;
   readonly #init: EngineInit;
@@ -70,6 +71,7 @@ export class Engine {
     );
     const allowance = new SendAllowance(clock, { budget: planning.budget, logBytes });
     this.node = node;
+    this.planner = planner;
     this.rounds = new RoundDriver({ node, clock, replica, planner, allowance, checkpoints, pause }, config);
     this.#components = components;
     this.#init = init;

@@ -1,5 +1,4 @@
 import type { Range } from '../../src/sum/delta.ts';
-import { partitionRange } from '../../src/sum/delta.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { Mutex } from '../../src/support/mutex.ts';
 import { firstNotified, Notifier, Timeout, waitUntil } from '../../src/support/notifier.ts';
@@ -62,8 +61,8 @@ export class RoundDriver {
     };
     this.#components = components;
     this.#config = config;
-    this.#publisher = new RoundPublisher({ ...components, mutex: this.#mutex, betweenPartitions }, config.layout);
-    this.#plan = { localSteps: 1, partitions: config.exchange.partitions, density: 1, waits: false };
+    this.#publisher = new RoundPublisher({ ...components, mutex: this.#mutex, betweenPartitions }, config);
+    this.#plan = { localSteps: 1, partitions: config.exchange.partitions, density: 1, waits: false, passRounds: 1 };
     this.#endedPlan = this.#plan;
   }
 
@@ -119,9 +118,15 @@ export class RoundDriver {
     planner.recordWait(this.#plan.waits ? this.#waitedMs / Math.max(1, computeMs) : null);
     this.#waitedMs = 0;
     this.#endedPlan = this.#plan;
-    this.#publisher.work.addSteps(published !== undefined);
+    const isStreamed = this.#plan.passRounds > 1;
+    this.#publisher.work.addSteps(published !== undefined || isStreamed);
     if (published === undefined) this.#wake.notify();
     else this.#publisher.sendRound(published, this.#plan, round.codecMs);
+  }
+
+  /** Publishes one of the `passRounds` partitions of a streamed round, after `end`. Throws TRAINING_DIVERGED. */
+  stream(partition: number): Promise<void> {
+    return this.#publisher.stream(this.#conditions(), partition, this.#plan.passRounds);
   }
 
   /**
@@ -164,18 +169,19 @@ export class RoundDriver {
   }
 
   /** Records that a range of the residual holds a jump, which must be published in full before the peer finishes. */
-  addJump({ low, high }: Range): void {
-    const { partitions } = this.#plan;
-    for (let partition = 0; partition < partitions; partition++) {
-      const range = partitionRange(partition, partitions, this.#config.layout.size);
-      if (range.low < high && low < range.high) this.#publisher.work.addJump(partition);
-    }
+  addJump(range: Range): void {
+    this.#publisher.work.addJump(range);
+  }
+
+  /** Whether a range of the residual holds a jump that has not been published yet. */
+  hasJump(range: Range): boolean {
+    return this.#publisher.work.hasJump(range);
   }
 
   /** Publishes the closing rounds, or as many as it can before `signal` aborts. A pinned plan has none. */
   async close(signal: AbortSignal): Promise<void> {
     if (this.#components.planner.isPinned) return;
-    this.#publisher.work.close();
+    this.#publisher.work.close(this.#plan.passRounds > 1);
     this.#wake.notify();
     if (this.#background === null) await this.#exchangeUntil(() => this.isIdle, signal);
     else await waitUntil(() => this.isIdle, this.changes, signal);
@@ -219,7 +225,7 @@ export class RoundDriver {
     const { node, clock } = this.#components;
     const { inbox, source } = node.exchange;
     while (!signal.aborted && !isDone()) {
-      const publishing = this.#publisher.publishNext(() => this.#conditions());
+      const publishing = this.#publisher.publishNext(() => this.#conditions(), this.#plan.passRounds);
       if (publishing !== null) {
         await publishing;
         this.changes.notify();

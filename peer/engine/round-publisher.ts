@@ -1,8 +1,10 @@
 import { densityAtRate, MAX_RATE, MIN_DENSE_RATE } from '../../src/codecs/rate-encoder.ts';
+import { partitionRange } from '../../src/sum/delta.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import type { Mutex } from '../../src/support/mutex.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { RoundPlanner } from '../planner/round-planner.ts';
 import type { SendAllowance } from '../planner/send-allowance.ts';
 import type { ExchangeSetting } from '../replica/publishing/publisher.ts';
@@ -12,6 +14,8 @@ import { UnpublishedWork } from './unpublished-work.ts';
 
 /** A round waits until it may use this many bytes per tensor and partition, so that it is not mostly headers. */
 const MIN_BYTES_PER_SLICE = 32;
+/** A streamed partition is skipped while a receiver has not acknowledged this many. */
+const MAX_STREAMED_BACKLOG = 16;
 
 export interface RoundPublisherComponents {
   readonly node: SwarmNode;
@@ -30,7 +34,7 @@ export interface RoundPublisherComponents {
  * they cannot keep up, rounds are skipped and their steps accumulate in the residual.
  */
 export class RoundPublisher {
-  readonly work = new UnpublishedWork();
+  readonly work: UnpublishedWork;
   readonly #components: RoundPublisherComponents;
   readonly #layout: TensorLayout;
   #isPublishing = false;
@@ -39,7 +43,8 @@ export class RoundPublisher {
   /** The time spent on encoding and decoding since the last round. */
   #codingMs = 0;
 
-  constructor(components: RoundPublisherComponents, layout: TensorLayout) {
+  constructor(components: RoundPublisherComponents, { layout, exchange }: SwarmConfig) {
+    this.work = new UnpublishedWork(layout.size, exchange.partitions);
     this.#components = components;
     this.#layout = layout;
   }
@@ -65,15 +70,44 @@ export class RoundPublisher {
   }
 
   /** Starts to publish a round or to flush a partition. Returns null if neither is due or allowed now. */
-  publishNext(conditions: () => RoundConditions): Promise<void> | null {
+  publishNext(conditions: () => RoundConditions, passRounds: number): Promise<void> | null {
     const { members, exchange } = this.#components.node;
     if (this.work.isEmpty || exchange.catchUp.isStale) return null;
     const receivers = members.live().length;
     const round = conditions();
     const flushed = this.work.nextFlush(receivers > 0);
     if (flushed !== undefined) return this.#mayFlush(round.setting, receivers) ? this.#flush(round, flushed) : null;
-    const rate = this.#allowedRate(round.setting, receivers);
+    const rate = this.#allowedRate(round.setting, receivers, this.work.hasSteps ? 1 : passRounds);
     return rate === null ? null : this.#publishRound(round, rate);
+  }
+
+  /**
+   * Publishes one of `passRounds` partitions now, in as many updates as its size takes. If the link or a receiver cannot
+   * keep up, or the replica is busy, it stays in the residual until the next pass, because the loop is waiting.
+   */
+  async stream(conditions: RoundConditions, partition: number, passRounds: number): Promise<void> {
+    const { node, clock, replica, planner, allowance, betweenPartitions } = this.#components;
+    const { members, exchange } = node;
+    const { size } = this.#layout;
+    const updates = Math.ceil(conditions.setting.partitions / passRounds);
+    const wanted = (conditions.setting.rate! * size) / 8;
+    const available = allowance.available(wanted, members.live().length, exchange.source.hasLaggingSubscriber);
+    if (exchange.catchUp.isStale || this.backlog() > MAX_STREAMED_BACKLOG * updates || available <= 0) return;
+    const rate = (8 * available * passRounds) / size;
+    const split = { ...conditions, setting: { ...conditions.setting, partitions: passRounds * updates } };
+    let bytes = 0;
+    let sentMs: number | null = null;
+    for (let index = 0; index < updates && !replica.isBusy; index++) {
+      bytes += await this.#publish(split, partition * updates + index, rate);
+      sentMs ??= clock.nowMs();
+      if (index < updates - 1) await betweenPartitions();
+    }
+    if (sentMs === null) return;
+    this.#publishedSamples = conditions.ownSamples;
+    planner.link.sent(exchange.published, bytes, sentMs);
+    allowance.spend(bytes);
+    planner.recordCoding(this.#codingMs, rate, 1 / passRounds);
+    this.#codingMs = 0;
   }
 
   /** Runs an action that encodes or decodes, and counts its time. */
@@ -104,17 +138,25 @@ export class RoundPublisher {
     this.#isPublishing = false;
   }
 
-  /** Returns the bits per parameter of the next round, or null if no round should start now. */
-  #allowedRate({ rate = MIN_DENSE_RATE, partitions }: ExchangeSetting, receivers: number): number | null {
+  /**
+   * Returns the bits per parameter of the next round, or null if no round should start now.
+   *
+   * @param passRounds The number of streamed rounds whose bytes this one takes.
+   */
+  #allowedRate(
+    { rate = MIN_DENSE_RATE, partitions }: ExchangeSetting,
+    receivers: number,
+    passRounds: number,
+  ): number | null {
     const { node, allowance } = this.#components;
     const { size, tensors } = this.#layout;
     if (receivers === 0 && !this.work.hasSteps) return Number.POSITIVE_INFINITY;
     // One round may be in flight while the next is encoded.
     if (this.backlog() > partitions) return null;
-    const wanted = (rate * size) / 8;
+    const wanted = (passRounds * rate * size) / 8;
     const bytes = allowance.available(wanted, receivers, node.exchange.source.hasLaggingSubscriber);
-    const least = MIN_BYTES_PER_SLICE * (tensors.length + partitions);
-    return bytes < Math.min(wanted, least) ? null : (rate * bytes) / wanted;
+    const least = passRounds > 1 ? wanted : MIN_BYTES_PER_SLICE * (tensors.length + partitions);
+    return bytes < Math.min(wanted, least) ? null : (passRounds * rate * bytes) / wanted;
   }
 
   async #publishRound(conditions: RoundConditions, rate: number): Promise<void> {
@@ -143,11 +185,12 @@ export class RoundPublisher {
   #publish(conditions: RoundConditions, partition: number, rate: number): Promise<number> {
     const { replica, mutex } = this.#components;
     const setting = { ...conditions.setting, rate, density: densityAtRate(rate) };
+    const range = partitionRange(partition, setting.partitions, this.#layout.size);
     // Record the update first, because a jump may be added to the partition while it is encoded.
-    this.work.published(partition, rate);
+    this.work.published(range, rate);
     return mutex.run(async () => {
       const update = await this.timed(() => replica.publish({ ...conditions, setting }, partition));
-      if (update.isClipped) this.work.addClipped(partition);
+      if (update.isClipped) this.work.addClipped(range);
       return this.#send(update);
     });
   }

@@ -64,6 +64,7 @@ export class Peer {
         maxRate: strategy.hasDenseCodec && config.maxUpdateNorm === null ? MAX_RATE : MAX_SPARSE_RATE,
         budget: exchange.budgetBytesPerSecond,
         isCodingBlocking: true,
+        streaming: 'never',
         mayWait: !isGossip(config),
       },
       createDelivery: (parts) => (this.#coordinator = strategy.createCoordinator?.({ ...parts, replica }) ?? {}),

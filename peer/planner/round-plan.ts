@@ -57,10 +57,14 @@ export interface PlanningConditions {
 export interface RoundPlan {
   /** The number of local steps. It is a power of two, so that peers with similar conditions end their rounds together. */
   readonly steps: number;
-  /** The size of the update in bits per parameter. */
+  /** The size of the update in bits per parameter of the whole model. */
   readonly rate: number;
   /** Whether the peer waits for the others' updates of this round before it trains on. */
   readonly waits: boolean;
+  /** The number of rounds in a pass over the model. If it is above 1, each round streams one partition. */
+  readonly passRounds: number;
+  /** The steps after which a streaming loop adds the updates that have arrived, even in the middle of a round. */
+  readonly collectSteps?: number | undefined;
 }
 
 /** Chooses the fewest local steps and the largest updates that the link, the budget and the processor allow. */
@@ -77,7 +81,7 @@ export function planRound(conditions: PlanningConditions): RoundPlan {
     waits ? Math.max(waiting, MIN_DENSE_RATE) : overlapped,
     rateOf(link.maxRoundBytes, parameters),
   );
-  return { steps, rate: affordableRate(measured, steps, conditions), waits };
+  return { steps, rate: affordableRate(measured, steps, conditions), waits, passRounds: 1 };
 }
 
 /** Returns the cost of encoding and decoding at a rate, relative to a dense update. Top-k is slow at high densities. */
@@ -101,7 +105,7 @@ function isLongEnough(steps: number, conditions: PlanningConditions): boolean {
 }
 
 /** Returns the rate that the link, the budget and the log allow for a round of this many steps. */
-function linkRate(
+export function linkRate(
   steps: number,
   { parameters, receivers, link, budget, logBytes, stepMs, fixedMs, maxRate = MAX_RATE }: PlanningConditions,
 ): number {

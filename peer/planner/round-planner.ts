@@ -7,8 +7,10 @@ import type { Members } from '../membership/members.ts';
 import type { SplitWatch } from '../membership/split-watch.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import type { ExchangeSetting } from '../replica/publishing/publisher.ts';
+import { type ExchangeEstimate, estimateOf } from './estimate.ts';
 import { LinkEstimate } from './link-estimate.ts';
-import { type PlanningConditions, planRound, type RoundPlan, relativeCodingCost } from './round-plan.ts';
+import { type PlanningConditions, type RoundPlan, relativeCodingCost } from './round-plan.ts';
+import { StreamChoice, type Streaming } from './stream-plan.ts';
 import { WaitingLimit } from './waiting-limit.ts';
 
 /** Weight of the latest measurement in the moving averages. */
@@ -38,12 +40,10 @@ export interface RoundPlannerInit
   readonly maxRate: number;
   /** Whether a peer may ever wait for the others between rounds. */
   readonly mayWait: boolean;
+  readonly streaming: Streaming;
 }
 
-/** The settings of a round, and whether the peer then waits for the others' updates of that round. */
-export interface PlannedRound extends ExchangeSetting {
-  readonly waits: boolean;
-}
+export interface PlannedRound extends ExchangeSetting, Pick<RoundPlan, 'waits' | 'passRounds' | 'collectSteps'> {}
 
 /** Measures the link, the step time and the coding cost, and plans each round from them. See docs/algorithm.md. */
 export class RoundPlanner {
@@ -53,16 +53,20 @@ export class RoundPlanner {
   readonly #stepMs = new MovingAverage(SMOOTHING);
   readonly #fixedMs = new MovingAverage(SMOOTHING);
   readonly #denseCodingMs = new MovingAverage(SMOOTHING);
+  readonly #choice: StreamChoice;
   readonly #waitingLimit = new WaitingLimit();
   #reported: (RoundPlan & { readonly atMs: number }) | null = null;
 
   /** The fraction of the residual that the latest update left unpublished, if the replica measures it. */
   residualShare: number | undefined;
+  /** The estimate for the latest plan, or null if there are no receivers or no measurements. */
+  estimate: ExchangeEstimate | null = null;
 
   constructor(components: RoundPlannerComponents, init: RoundPlannerInit) {
     this.link = new LinkEstimate(components);
     this.#components = components;
     this.#init = init;
+    this.#choice = new StreamChoice(init.streaming);
   }
 
   get isPinned(): boolean {
@@ -80,9 +84,13 @@ export class RoundPlanner {
     this.#fixedMs.add(fixedMs);
   }
 
-  /** Records the time spent on encoding a round at this rate, and on decoding the updates that arrived meanwhile. */
-  recordCoding(codingMs: number, rate: number): void {
-    this.#denseCodingMs.add(codingMs / relativeCodingCost(rate));
+  /**
+   * Records the time spent on encoding a round at this rate, and on decoding the updates that arrived meanwhile.
+   *
+   * @param share The fraction of the model that the round covered.
+   */
+  recordCoding(codingMs: number, rate: number, share = 1): void {
+    this.#denseCodingMs.add(codingMs / share / relativeCodingCost(rate));
   }
 
   /** See `WaitingLimit.recordRound`. Where coding runs beside the training, the wait includes it and says little. */
@@ -93,12 +101,12 @@ export class RoundPlanner {
   /** @param limit A temporary limit on the published bytes per second, apart from the budget. */
   plan(swarmSamples: number, limit: number): PlannedRound {
     const { pinned, partitions } = this.#init;
-    if (pinned !== null) return { ...pinned(swarmSamples), waits: false };
-    const { steps, rate, waits } = this.#measuredPlan(limit);
-    return { localSteps: steps, partitions, density: densityAtRate(rate), rate, waits };
+    if (pinned !== null) return { ...pinned(swarmSamples), waits: false, passRounds: 1 };
+    const { steps, ...plan } = this.#measuredPlan(swarmSamples, limit);
+    return { ...plan, localSteps: steps, partitions, density: densityAtRate(plan.rate * plan.passRounds) };
   }
 
-  #measuredPlan(limit: number): RoundPlan {
+  #measuredPlan(swarmSamples: number, limit: number): RoundPlan {
     const mayWait = this.#init.mayWait && this.#waitingLimit.allowsWaiting;
     const receivers = this.#components.split.contributing() - 1;
     // Without receivers there is no link to measure or to spare.
@@ -109,7 +117,9 @@ export class RoundPlanner {
       denseCodingMs: this.#denseCodingMs.value ?? 0,
     };
     const budget = receivers === 0 ? null : Math.min(this.#init.budget ?? Number.POSITIVE_INFINITY, receivers * limit);
-    const plan = planRound({ ...this.#init, ...times, receivers, link, budget, mayWait: mayWait && receivers > 0 });
+    const conditions = { ...this.#init, ...times, receivers, link, budget, mayWait: mayWait && receivers > 0 };
+    const plan = this.#choice.plan(conditions, swarmSamples / (receivers + 1));
+    this.estimate = receivers > 0 && this.#stepMs.value !== null ? estimateOf(conditions, plan) : null;
     if (receivers > 0) this.#report(plan, receivers);
     return plan;
   }
@@ -125,8 +135,8 @@ export class RoundPlanner {
     reporter.emit({
       type: 'tuned',
       localSteps: plan.steps,
-      partitions: this.#init.partitions,
-      density: densityAtRate(plan.rate),
+      partitions: plan.passRounds > 1 ? plan.passRounds : this.#init.partitions,
+      density: densityAtRate(plan.rate * plan.passRounds),
       bitsPerParameter: plan.rate,
       waits: plan.waits,
       reason: 'egress',

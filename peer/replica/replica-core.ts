@@ -47,6 +47,10 @@ export class ReplicaCore {
   readonly history: StepHistory | null;
   /** Null if peers trust each other. */
   detector: PoisoningDetector | null = null;
+  /** Called with each received update, after it has been added to the shared sum. */
+  onReceived: (delta: Delta) => void = () => {};
+  /** The number of snapshots that have replaced the shared sum. */
+  adoptions = 0;
   readonly #components: ReplicaCoreComponents;
   readonly #context: SnapshotContext;
 
@@ -56,6 +60,7 @@ export class ReplicaCore {
     const onApplied = (from: OriginKey, delta: Delta) => {
       this.detector?.applied(from, delta);
       this.history?.received(delta);
+      this.onReceived(delta);
     };
     const init = { unit: fixedPointUnit(exchange.latticeBits), origin, hashSeed, hasCarries: !start, onApplied };
     this.replica = createReplica(start?.slice() ?? new Int32Array(layout.size), init);
@@ -114,6 +119,7 @@ export class ReplicaCore {
     }
     if (abandoned !== null) replica.abandonOrigin(abandoned.above, this.#deltasOf(abandoned.updates), abandoned.next);
     this.detector?.rebase();
+    this.adoptions++;
     return yield* this.absorb(replay);
   }
 

@@ -107,6 +107,8 @@ export interface SumCheck {
  * Calls run one at a time, in the order they were made.
  */
 export interface ReplicaHost {
+  /** Whether a long operation would hold up `publish`. */
+  readonly isBusy?: boolean;
   /**
    * Loads everything that does not depend on the shard, so that a missing file is reported before the peer is assigned
    * a shard. Throws the same errors as `start`.

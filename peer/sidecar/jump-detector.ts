@@ -6,6 +6,8 @@ import { sampleIndex } from '../replica/guards/step-size.ts';
 const JUMP_FACTOR = 10;
 /** Scripts often load their best weights just before they finish, so a smaller change counts as a jump then. */
 const LAST_JUMP_FACTOR = 3;
+/** A sync that covers more than this many times all earlier steps may hold a warm-up, so its steps may grow as it does. */
+const WARM_UP_SPAN = 4;
 /** A change is compared with those of this many syncs. */
 const RECENT_SYNCS = 16;
 /** Entries of each tensor that are compared per chunk. */
@@ -27,8 +29,9 @@ export class JumpDetector {
   /** The recent syncs in which a sampled entry has changed, and the current one. */
   #recent: Change[] = [];
   #current: Change = { largest: 0, steps: 1 };
-  /** The number of syncs in which a sampled entry has changed. */
+  /** The number of syncs in which a sampled entry has changed, and their steps. */
   #changes = 0;
+  #steps = 0;
 
   constructor(layout: TensorLayout) {
     this.#layout = layout;
@@ -48,7 +51,8 @@ export class JumpDetector {
   jumpsIn(before: Float32Array, after: Float32Array, offset: number, steps: number, isLast: boolean): Range[] {
     // Steps partly cancel each other, so a few of them may move an entry as far as many do.
     const scaleOf = (change: Change) => (steps === 0 ? 1 / change.steps : Math.max(1, steps / change.steps));
-    const baseline = Math.max(...this.#recent.map((change) => change.largest * scaleOf(change)));
+    const warmUp = Math.max(1, steps / (WARM_UP_SPAN * Math.max(1, this.#steps)));
+    const baseline = warmUp * Math.max(...this.#recent.map((change) => change.largest * scaleOf(change)));
     const jumps: Range[] = [];
     for (const { low, high } of tensorSlices(this.#layout, { low: offset, high: offset + after.length })) {
       let change = 0;
@@ -70,6 +74,7 @@ export class JumpDetector {
     const current = this.#current;
     this.#current = { largest: 0, steps: 1 };
     if (!(current.largest > 0)) return false;
+    this.#steps += current.steps;
     const wasJump = ++this.#changes === 2 && this.#recent[0]!.largest > JUMP_FACTOR * current.largest;
     this.#recent = wasJump ? [current] : [...this.#recent, current].slice(-RECENT_SYNCS);
     return wasJump;

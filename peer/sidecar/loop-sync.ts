@@ -1,27 +1,29 @@
-import type { LookaheadFactors } from '../../src/compute/simd/simd.ts';
+import type { Range } from '../../src/sum/delta.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import type { Engine } from '../engine/engine.ts';
-import type { Member } from '../membership/member.ts';
 import type { StepScaling } from '../replica/contribution.ts';
-import { contributionOf } from '../replica/contribution.ts';
-import { lookaheadOf } from '../replica/lookahead.ts';
-import type { StepHistory } from '../replica/step-history.ts';
+import type { ReplicaCore } from '../replica/replica-core.ts';
+import type { RoundConditions } from '../replica/replica-host.ts';
 import type { FinalAverage } from './final-average.ts';
 import { JumpDetector } from './jump-detector.ts';
 import type { LoopPriority } from './loop-priority.ts';
 import type { LoopProbe } from './loop-probe.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
-import type { LoopWeights } from './loop-weights.ts';
+import type { LoopWeights, SparsePiece } from './loop-weights.ts';
+import { type Partition, PartitionCursor } from './partition-cursor.ts';
 import { bytesOf } from './region.ts';
 import type { StepMonitor } from './step-monitor.ts';
+import { SyncFactors } from './sync-factors.ts';
+import { SyncTimer } from './sync-timer.ts';
 
 export interface LoopSyncComponents {
   readonly engine: Engine;
   readonly clock: Clock;
+  /** The number of planned peers. */
+  readonly peers: number;
   readonly weights: LoopWeights;
-  /** Null if the model is too large for one. */
-  readonly history: StepHistory | null;
+  readonly core: ReplicaCore;
   readonly monitor: StepMonitor;
   /** Null if peers trust each other. */
   readonly probe: LoopProbe | null;
@@ -38,6 +40,8 @@ export interface SyncedSteps {
   readonly optimizer: StepScaling;
   /** Entries of the gradient of the loop's first step, if the client can read them. Otherwise empty. */
   readonly gradient: readonly number[];
+  /** The time for which the sync has blocked the loop, if the loop trains on while its chunks are transferred. */
+  readonly blockedMs?: number | undefined;
 }
 
 /** When and how the loop should sync next. */
@@ -45,47 +49,62 @@ export interface SyncPlan {
   readonly steps: number;
   /** Whether the sync waits for the other peers. If so, the loop uploads and downloads. If not, it exchanges. */
   readonly waits: boolean;
+  /** The only range to upload and download, after collecting the received updates. Null for the whole model. */
+  readonly partition: Range | null;
+  /** With a partition, the loop also collects the received updates at this interval of steps before the sync. */
+  readonly collectSteps: number;
 }
 
 /**
  * Runs the syncs of the user's loop, chunk by chunk. A sync usually exchanges the weights in one pass and then commits.
  * One that waits for the other peers uploads all weights, commits and waits, and then downloads the next ones.
+ * A streamed sync does the same with one partition, and waits only until that is published.
  */
 export class LoopSync {
   readonly #components: LoopSyncComponents;
   readonly #parameters: number;
   readonly #jumps: JumpDetector;
+  readonly #cursor: PartitionCursor;
+  readonly #factors: SyncFactors;
+  readonly #timer: SyncTimer;
+  /** The partitions of the next sync and of the current or last one. Null stands for the whole model. */
+  #nextPartition: Partition | null = null;
+  #partition: Partition | null = null;
+  /** The number of adopted snapshots when all weights were last handed out. */
+  #adoptions = 0;
   /** The kind of optimizer that took the latest steps. The first steps are averaged, whatever it is. */
   #optimizer: StepScaling = 'linear';
   /** The number of steps in the last upload of the run, once the loop has announced it. */
   #lastSteps: number | null = null;
-  #members = 1;
   #beginsAtStart = false;
   #hasChanged = false;
-  #contribution = 1;
-  /** The history that records the step of the current sync, or null if it is not recorded. */
-  #history: StepHistory | null = null;
-  #lookahead: LookaheadFactors = { residual: 1, steps: 0 };
-
-  /** The times at which the current or last sync began, and at which the last one ended. */
-  #beganMs: number | null = null;
-  #endedMs = 0;
-  /** The time that the loop spent on its steps before the current or last sync. */
-  #computeMs = 0;
-  /** How long the last sync blocked the loop, not counting the wait for other peers. */
-  #copyMs = 0;
-  #waitedMs = 0;
 
   constructor(components: LoopSyncComponents, layout: TensorLayout) {
     this.#components = components;
     this.#parameters = layout.size;
+    const { counters } = components.engine.node.metrics;
+    this.#timer = new SyncTimer(components.clock, (ms) => counters.blocked(ms));
+    this.#factors = new SyncFactors(components.engine, components.core);
     this.#jumps = new JumpDetector(layout);
+    this.#cursor = new PartitionCursor(layout.size);
+    components.core.onReceived = (delta) => {
+      if (components.engine.rounds.plan.passRounds === 1) return;
+      components.weights.queue.add(delta);
+      this.#factors.stream.received(delta, components.core.replica.residual, components.core.replica.unit);
+    };
   }
 
   get plan(): SyncPlan {
     const { rounds, node } = this.#components.engine;
-    const { localSteps, waits } = rounds.plan;
-    return { steps: localSteps - (node.metrics.swarm.own % localSteps), waits };
+    const { localSteps, waits, collectSteps = localSteps } = rounds.plan;
+    const partition = this.#nextPartition && { low: this.#nextPartition.low, high: this.#nextPartition.high };
+    return { steps: localSteps - (node.metrics.swarm.own % localSteps), waits, partition, collectSteps };
+  }
+
+  /** Plans the first sync. */
+  begin(): void {
+    this.#adoptions = this.#components.core.adoptions;
+    this.#planNext(false);
   }
 
   /**
@@ -103,20 +122,33 @@ export class LoopSync {
    */
   exchange(values: Float32Array, offset: number, stepSize: number | null): Float32Array {
     const { weights, engine } = this.#components;
-    this.#beginChunk(offset, engine.rounds.plan.localSteps === 1, stepSize);
+    const { localSteps, passRounds } = engine.rounds.plan;
+    this.#beginChunk(offset, localSteps === 1 && passRounds === 1, stepSize);
     this.#inspect(values, offset);
-    this.#history?.record(weights.handedOut(offset, values.length), values, offset, this.#contribution);
-    const next = weights.exchange(values, offset, this.#contribution, this.#lookahead);
+    this.#factors.history?.record(weights.handedOut(offset, values.length), values, offset, this.#factors.contribution);
+    const next = weights.exchange(values, offset, this.#factors.contribution, this.#factors.lookahead);
     this.#endChunk(offset + values.length);
     return next;
+  }
+
+  /** See `LoopWeights.collect`. */
+  collect(chunk: Float32Array): SparsePiece[] {
+    const { weights, priority, engine } = this.#components;
+    const { localSteps, collectSteps = localSteps } = engine.rounds.plan;
+    const pieces = weights.collect(chunk);
+    // If the loop also collects in the middle of a round, no sync may follow that would end its priority.
+    if (weights.queue.isEmpty && collectSteps < localSteps) priority.release();
+    else priority.extend();
+    return pieces;
   }
 
   /** Takes a chunk of the loop's weights. Throws TRAINING_DIVERGED. */
   upload(values: Float32Array, offset: number, stepSize: number | null): void {
     const { weights } = this.#components;
     this.#beginChunk(offset, false, stepSize);
+    if (this.#factors.decay < 1) weights.decayResidual(offset, values.length, this.#factors.decay);
     this.#inspect(values, offset);
-    weights.takeSteps(values, offset, this.#contribution);
+    weights.takeSteps(values, offset, this.#factors.contribution);
     if (this.#lastSteps !== null) weights.keepLast(values, offset);
   }
 
@@ -124,8 +156,10 @@ export class LoopSync {
   download(offset: number, count: number): Float32Array {
     const { weights, priority } = this.#components;
     priority.extend();
-    const isStart = this.#beginsAtStart && this.#beganMs === null;
-    const next = isStart ? weights.handOutStart(offset, count) : weights.handOut(offset, count, this.#lookahead);
+    const isStart = this.#beginsAtStart && !this.#timer.hasBegun;
+    const next = isStart
+      ? weights.handOutStart(offset, count)
+      : weights.handOut(offset, count, this.#factors.lookahead);
     this.#endChunk(offset + count);
     return next;
   }
@@ -133,6 +167,7 @@ export class LoopSync {
   /** Announces that the next upload is the last one, and contains this many counted steps. */
   beginLast(steps: number): void {
     this.#lastSteps = steps;
+    this.#nextPartition = null;
   }
 
   /** Concludes the last upload. */
@@ -141,8 +176,10 @@ export class LoopSync {
     const hadBaseline = this.#jumps.hasBaseline;
     this.commit({ steps: this.#lastSteps ?? 0, optimizer: this.#optimizer, gradient: [] }, loss);
     this.#components.average.withhold();
-    if (this.#hasChanged && !this.#jumps.hasClassifiedFirst) rounds.addJump({ low: 0, high: this.#parameters });
-    if (this.#members === 1) return;
+    const hasStreamed = rounds.plan.passRounds > 1 && node.metrics.counters.rounds > 1;
+    if (this.#hasChanged && !this.#jumps.hasClassifiedFirst && !hasStreamed)
+      rounds.addJump({ low: 0, high: this.#parameters });
+    if (this.#factors.members === 1) return;
     if (this.#lastSteps === 0 && !hadBaseline && this.#jumps.hasBaseline) {
       const problem =
         'the weights changed without a counted step, so the peers trained apart and are only averaged now';
@@ -157,21 +194,34 @@ export class LoopSync {
    * Records the steps in the weights that were just taken, and returns whether they were discarded. `loss` is for the
    * progress events. Throws TRAINING_DIVERGED.
    */
-  commit({ steps, optimizer, gradient }: SyncedSteps, loss: number): boolean {
-    const { engine, status, monitor, probe, supervise } = this.#components;
-    const discarded = monitor.endSync();
+  commit({ steps, optimizer, gradient, blockedMs }: SyncedSteps, loss: number): boolean {
+    const { engine, status, monitor, peers, supervise } = this.#components;
+    const { isDiscarded, problem: discarded } = monitor.endSync(this.#partition === null);
+    const endsPass = this.#cursor.advance(this.#range, steps, (engine.node.shard.number / peers) % 1);
+    if (blockedMs !== undefined) this.#timer.overlapped(blockedMs);
     this.#optimizer = optimizer;
-    if (this.#jumps.endSync()) engine.rounds.addJump({ low: 0, high: this.#parameters });
+    if (endsPass) this.#factors.stream.endPass();
+    if (endsPass && this.#jumps.endSync()) engine.rounds.addJump({ low: 0, high: this.#parameters });
     status.endSync(gradient, optimizer === 'adaptive');
     if (steps > 0) {
-      const lookahead = `${Number(this.#lookahead.residual.toFixed(1))} x residual`;
-      const times = { computeMs: this.#computeMs, codecMs: 0, pausedMs: this.#copyMs };
+      const lookahead = `${Number(this.#factors.lookahead.residual.toFixed(1))} x residual`;
+      const times = { ...this.#timer.times, codecMs: 0 };
       const round = { samples: steps, localSteps: steps, loss, lookahead, drifts: [], ...(discarded && { discarded }) };
       supervise(engine.sync({ ...round, ...times }));
-      const conditions = engine.rounds.begin();
-      probe?.onSync(steps, loss, conditions);
     } else if (discarded !== undefined) engine.node.reporter.discarded(engine.node.shard.number, discarded);
-    return discarded !== undefined;
+    return isDiscarded;
+  }
+
+  /** Call after `commit`, unless the sync is the last one. It publishes a streamed partition, and plans the next sync. */
+  async conclude(steps: number, loss: number, isDiscarded: boolean): Promise<void> {
+    const { engine, priority, probe } = this.#components;
+    if (this.#partition !== null) {
+      priority.release();
+      await engine.rounds.stream(this.#partition.index);
+    }
+    // The other partitions still hold the discarded steps, and their momentum is easier to follow in the whole model.
+    const conditions = this.#planNext(isDiscarded);
+    probe?.onSync(steps, loss, conditions);
   }
 
   /** Waits briefly for the other peers' updates of this round. */
@@ -179,29 +229,36 @@ export class LoopSync {
     const { engine, priority } = this.#components;
     const step = engine.node.metrics.swarm.own;
     priority.release();
-    this.#waitedMs = await engine.rounds.wait();
-    this.#setLookahead(({ samples }) => samples !== step);
+    this.#timer.waited(await engine.rounds.wait());
+    this.#factors.setLookahead(({ samples }) => samples !== step);
+  }
+
+  get #range(): Range {
+    return this.#partition ?? { low: 0, high: this.#parameters };
+  }
+
+  #planNext(needsWholeModel: boolean): RoundConditions {
+    const { engine, core } = this.#components;
+    const conditions = engine.rounds.begin();
+    const { passRounds } = engine.rounds.plan;
+    // After a snapshot, all weights have changed.
+    const isWhole = needsWholeModel || passRounds === 1 || core.adoptions !== this.#adoptions;
+    this.#nextPartition = isWhole ? null : this.#cursor.next(passRounds);
+    return conditions;
   }
 
   #beginChunk(offset: number, isSingleStep: boolean, stepSize: number | null): void {
-    const { engine, clock, history, priority, monitor } = this.#components;
+    const { engine, core, priority, monitor } = this.#components;
     priority.extend();
-    if (offset > 0) return;
-    const { localSteps, rate = 0, waits } = engine.rounds.plan;
-    const members = engine.node.split.contributing();
-    this.#beganMs = clock.nowMs();
-    this.#computeMs = this.#beganMs - this.#endedMs;
-    this.#waitedMs = 0;
-    this.#members = members;
-    monitor.beginSync(stepSize, this.#lastSteps !== 0);
-    if (isSingleStep) history?.beginStep(members, rate);
-    else history?.retract();
-    this.#history = isSingleStep ? history : null;
-    // The first change may turn out to be a jump, so it is averaged.
+    if (offset > (this.#nextPartition?.low ?? 0)) return;
+    this.#partition = this.#nextPartition;
+    if (this.#partition === null) this.#adoptions = core.adoptions;
+    this.#timer.begin();
+    monitor.beginSync(stepSize);
+    // The first change may turn out to be a jump, which is averaged, and has to be published in full.
     const scaling = this.#jumps.hasBaseline ? this.#optimizer : 'linear';
-    const rule = scaling === 'linear' ? 'mean' : 'sqrt';
-    this.#contribution = contributionOf({ rule, scaling, members, localSteps, waits, history: this.#history });
-    this.#setLookahead(() => true);
+    const mayDecay = this.#jumps.hasClassifiedFirst && !engine.rounds.hasJump(this.#range);
+    this.#factors.beginSync({ scaling, isSingleStep, mayDecay });
   }
 
   /** Applies the guard, sketches the first step, and takes any jumps out of a chunk before the rest is taken as steps. */
@@ -210,48 +267,23 @@ export class LoopSync {
     const before = weights.handedOut(offset, values.length);
     const isLast = this.#lastSteps !== null;
     this.#hasChanged ||= Buffer.compare(bytesOf(before), bytesOf(values)) !== 0;
-    monitor.correct(before, values, offset);
+    const steps =
+      this.#cursor.stepsSince({ low: offset, high: offset + values.length }) + (this.#lastSteps ?? this.plan.steps);
+    // An edit just before the end is no step.
+    monitor.correct(before, values, offset, this.#lastSteps === 0 ? 0 : steps);
     status.sketch.addStep(before, values);
-    for (const jump of this.#jumps.jumpsIn(before, values, offset, this.#lastSteps ?? this.plan.steps, isLast)) {
+    for (const jump of this.#jumps.jumpsIn(before, values, offset, steps, isLast)) {
       if (isLast) average.add(jump);
       else {
-        weights.takeJump(values.subarray(jump.low - offset, jump.high - offset), jump.low, 1 / this.#members);
+        weights.takeJump(values.subarray(jump.low - offset, jump.high - offset), jump.low, 1 / this.#factors.members);
         engine.rounds.addJump(jump);
       }
     }
   }
 
   #endChunk(end: number): void {
-    const { engine, clock, priority } = this.#components;
-    if (end < this.#parameters) return;
-    priority.release();
-    this.#endedMs = clock.nowMs();
-    if (this.#beganMs === null) return;
-    this.#copyMs = this.#endedMs - this.#beganMs - this.#waitedMs;
-    engine.node.metrics.counters.blocked(this.#endedMs - this.#beganMs);
-  }
-
-  /** Lets this peer's residual and latest steps stand in for those of the other peers that are training. */
-  #setLookahead(isMissing: (member: Member) => boolean): void {
-    const { node, rounds } = this.#components.engine;
-    const others = node.members.live().filter(({ status }) => status?.state === 'training');
-    const contribution = this.#contribution;
-    const { localSteps } = rounds.plan;
-    const peers = { members: others.length + 1, missing: others.filter(isMissing).length };
-    // There is no memory for earlier updates, so the delay counts as one round. Labels are unknown.
-    const conditions = {
-      ...peers,
-      localSteps,
-      contribution,
-      unpublishedRounds: rounds.unpublishedRounds,
-      delayRounds: 1,
-      labelSkew: 0,
-    };
-    const { residual, inFlight, step } = lookaheadOf('in-flight', conditions, this.#history);
-    // The latest steps are part of the residual already. Those of a long round say less about the next one.
-    this.#lookahead = {
-      residual,
-      steps: (contribution * (Math.max(0, inFlight - residual) + step)) / localSteps,
-    };
+    if (end < this.#range.high) return;
+    this.#components.priority.release();
+    this.#timer.end();
   }
 }

@@ -9,11 +9,12 @@ import {
 } from '../../src/compute/simd/simd.ts';
 import { addScaled } from '../../src/compute/vectors.ts';
 import type { Range } from '../../src/sum/delta.ts';
-import { type TensorLayout, tensorSlices } from '../../src/sum/tensor-layout.ts';
+import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { ModelTensor } from './model-layout.ts';
 import { bytesOf, type Region } from './region.ts';
+import { type SparseUpdate, UpdateQueue } from './update-queue.ts';
 
 /** The most values that the client and the sidecar transfer at once. */
 export const CHUNK_VALUES = 2 ** 18;
@@ -25,6 +26,13 @@ export const CHUNK_VALUES = 2 ** 18;
 export function createChunk(): Float32Array {
   const shift = 500;
   return new Float32Array(shift + CHUNK_VALUES).subarray(shift);
+}
+
+/** Entries of one tensor to add to the loop's weights. A chunk holds their indices in the tensor, and then their values. */
+export interface SparsePiece {
+  /** The index of the tensor among the trainable ones. */
+  readonly tensor: number;
+  readonly count: number;
 }
 
 /**
@@ -48,11 +56,14 @@ export class LoopWeights {
    */
   readonly #handedOut: Float32Array;
   readonly #startChunk = createChunk();
+  /** Received updates that a streaming loop has yet to collect. */
+  readonly queue: UpdateQueue;
 
   constructor(layout: TensorLayout<ModelTensor>, replica: Replica, start: () => Region) {
     this.#start = start;
     this.#layout = layout;
     this.#replica = replica;
+    this.queue = new UpdateQueue(layout.size);
     this.#handedOut = new Float32Array(layout.size);
     // Touch every page now, or else the first sync would block the loop for the page faults.
     replica.residual.fill(0);
@@ -71,6 +82,34 @@ export class LoopWeights {
   takeJump(weights: Float32Array, offset: number, contribution: number): void {
     this.takeSteps(weights, offset, contribution);
     this.#handedOut.set(weights, offset);
+  }
+
+  decayResidual(offset: number, count: number, factor: number): void {
+    const residual = this.#replica.residual.subarray(offset, offset + count);
+    addScaled(residual, residual, factor - 1);
+  }
+
+  /** Moves as many queued entries as fit into a chunk, and counts them as handed out. */
+  collect(chunk: Float32Array): SparsePiece[] {
+    const { tensors } = this.#layout;
+    const words = new Uint32Array(chunk.buffer, chunk.byteOffset, chunk.length);
+    const indexAt = (position: number) => tensorIndexAt(this.#layout, position);
+    const endOf = (position: number) => tensors[indexAt(position) + 1]?.offset ?? this.#layout.size;
+    const pieces: SparsePiece[] = [];
+    for (let at = 0; at < chunk.length && !this.queue.isEmpty; ) {
+      const update = this.queue.take((chunk.length - at) / 2, endOf);
+      const count = update.values.length;
+      const tensor = indexAt(update.positions[0]!);
+      this.#handOutEntries(update, tensors[tensor]!, words.subarray(at), chunk.subarray(at + count, at + 2 * count));
+      pieces.push({ tensor, count });
+      at += 2 * count;
+    }
+    return pieces;
+  }
+
+  /** Records that the loop has not added a change that was handed out. */
+  takeBack(change: Float32Array, offset: number): void {
+    addScaled(this.#handedOut.subarray(offset, offset + change.length), change, -1);
   }
 
   /** Keeps a chunk of the last upload for `moveTowardLast`. Nothing is handed out after it. */
@@ -136,6 +175,27 @@ export class LoopWeights {
     return weights;
   }
 
+  /** Each change leads to a value of the tensor's precision, so the loop rounds nothing unless it has moved that weight. */
+  #handOutEntries(
+    { positions, values }: SparseUpdate,
+    { offset, precision }: TensorLayout<ModelTensor>['tensors'][number],
+    indices: Uint32Array,
+    changes: Float32Array,
+  ): void {
+    const handedOut = this.#handedOut;
+    const { unit } = this.#replica;
+    for (let k = 0; k < values.length; k++) changes[k] = unit * values[k]!;
+    if (precision === 'bfloat16' || precision === 'float16') {
+      for (let k = 0; k < values.length; k++) changes[k]! += handedOut[positions[k]!]!;
+      roundTo(precision, changes);
+      for (let k = 0; k < values.length; k++) changes[k]! -= handedOut[positions[k]!]!;
+    }
+    for (let k = 0; k < values.length; k++) {
+      handedOut[positions[k]!]! += changes[k]!;
+      indices[k] = positions[k]! - offset;
+    }
+  }
+
   /** Throws TRAINING_DIVERGED. It clears the residual first, because a checkpoint could not be resumed with it. */
   #reject(weights: Float32Array, offset: number): void {
     this.#replica.discardResidual();
@@ -154,6 +214,7 @@ export class LoopWeights {
 
   /** Rounds a chunk of the weights to hand out to the loop's precision, and returns it. */
   #rounded(offset: number, count: number): Float32Array {
+    this.queue.drop({ low: offset, high: offset + count });
     for (const { tensor, low, high } of tensorSlices(this.#layout, { low: offset, high: offset + count })) {
       const { precision } = tensor;
       if (precision === 'bfloat16' || precision === 'float16') roundTo(precision, this.#handedOut.subarray(low, high));

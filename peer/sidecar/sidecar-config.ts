@@ -2,6 +2,7 @@ import { MAX_COUNT } from '../../protocols/tuples.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { defaultExchange, isGossip, type SwarmConfig } from '../../src/swarm-config.ts';
+import type { Streaming } from '../planner/stream-plan.ts';
 import { MAX_WATCHED } from '../replica/guards/poisoning-detector.ts';
 import type { ModelLayout } from './model-layout.ts';
 
@@ -15,6 +16,10 @@ const MAX_UNTRUSTED_RMS = 2 ** -10;
 /** The update log may take this many bytes per parameter, which holds a few rounds of a large model. */
 const LOG_BYTES_PER_PARAMETER = 0.375;
 const MIN_LOG_BYTES = 16 * 2 ** 20;
+/** Copying a larger model would hold up the loop, so it is streamed on any link. */
+export const MAX_WHOLE_PARAMETERS = 2 ** 23;
+/** The partitions of a smaller model would be mostly headers. */
+const MIN_STREAMED_PARAMETERS = 2 ** 17;
 
 /**
  * Returns the configuration of a sidecar. One sample is one optimizer step, and the loop decides when the run ends.
@@ -60,6 +65,10 @@ export function sidecarConfigOf(
   };
 }
 
-export function sidecarLogBytes(parameters: number): number {
-  return Math.max(MIN_LOG_BYTES, LOG_BYTES_PER_PARAMETER * parameters);
+/** Returns the settings of a sidecar that depend on the size of its model. */
+export function sidecarLimits(parameters: number): { logBytes: number; streaming: Streaming } {
+  return {
+    logBytes: Math.max(MIN_LOG_BYTES, LOG_BYTES_PER_PARAMETER * parameters),
+    streaming: parameters > MAX_WHOLE_PARAMETERS ? 'always' : parameters < MIN_STREAMED_PARAMETERS ? 'never' : 'auto',
+  };
 }

@@ -18,6 +18,8 @@ import type { SwarmNode } from '../engine/swarm-node.ts';
 import type { MemoryUse, OwnLoopRun, PeerEvent, PeerReport } from '../events/events.ts';
 import type { Member } from '../membership/member.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
+import { type ExchangeEstimate, TOO_SLOW_MESSAGE } from '../planner/estimate.ts';
+import type { Streaming } from '../planner/stream-plan.ts';
 import { explainMismatch } from './explain-mismatch.ts';
 import { FinalAverage } from './final-average.ts';
 import type { Outcome } from './final-model.ts';
@@ -39,6 +41,7 @@ import { StreamedReplica } from './streamed-replica.ts';
 /** Larger models never wait for the other peers, so that a sync costs only the copies. */
 const MAX_WAITING_PARAMETERS = 2 ** 22;
 const CHECKPOINT_POLL_MS = 1_000;
+const LINK_CHECK_MS = 60_000;
 /** The fingerprint is checked at this interval, plus a time per parameter that keeps its cost near 1%. */
 const CHECK_MS = 30_000;
 const CHECK_MS_PER_PARAMETER = 2e-4;
@@ -70,6 +73,7 @@ export interface SidecarInit {
   readonly budget: number | null;
   /** The memory limit of the update log. */
   readonly logBytes: number;
+  readonly streaming: Streaming;
   /** The folder for checkpoints, or null to write none. */
   readonly state: string | null;
   readonly emit: (event: PeerEvent) => void;
@@ -83,6 +87,7 @@ export interface Activity {
   readonly bytesSent: number;
   /** Includes this peer. */
   readonly peersInReach: number;
+  readonly estimate?: ExchangeEstimate | null;
 }
 
 /** How a run ended for one sidecar. */
@@ -116,6 +121,7 @@ export class Sidecar {
   /** Aborts with the first error of a background task. */
   readonly #failure = new AbortController();
   readonly #stop = new AbortController();
+  #hasWarnedOfLink = false;
   /** The latest values that the loop has logged under the standard names. */
   #scores: { loss?: number; accuracy?: number } = {};
 
@@ -162,6 +168,8 @@ export class Sidecar {
           budget,
           isCodingBlocking: false,
           mayWait: parameters <= MAX_WAITING_PARAMETERS,
+          // The limit on an untrusted update and the poisoning detector assume rounds over the whole model.
+          streaming: isTrusted ? init.streaming : 'never',
         },
         status: () => ({ confirmedAtSamples: null, loop: this.status.status }),
         explainMismatch: (peer) => explainMismatch(components, peer, { name: launch.name, layout: config.layout }),
@@ -188,7 +196,19 @@ export class Sidecar {
     this.status = status;
     this.probe = probe;
     this.sync = new LoopSync(
-      { engine, clock, weights, history: replica.core.history, monitor, probe, priority, status, average, supervise },
+      {
+        engine,
+        clock,
+        weights,
+        peers: config.peers,
+        core: replica.core,
+        monitor,
+        probe,
+        priority,
+        status,
+        average,
+        supervise,
+      },
       config.layout,
     );
     const contentOf = (name: RegionName, digest: string) =>
@@ -208,8 +228,9 @@ export class Sidecar {
   get activity(): Activity {
     const { network, members, counters } = this.#node.metrics;
     const { localSteps, blockedMs } = counters;
+    const { estimate } = this.#engine.planner;
     const { bytesSent } = network.traffic();
-    return { step: this.step, localSteps, blockedMs, bytesSent, peersInReach: members.contributing() };
+    return { step: this.step, localSteps, blockedMs, bytesSent, peersInReach: members.contributing(), estimate };
   }
 
   /** Throws the error of a background task, if one has failed. */
@@ -238,19 +259,23 @@ export class Sidecar {
     node.tasks.every(CHECKPOINT_POLL_MS, () => {
       if (!this.#failure.signal.aborted) this.#supervise(engine.checkpoints.saveIfDue());
     });
+    node.tasks.every(LINK_CHECK_MS, () => this.#warnOfSlowLink());
     if (this.#state?.isFinished) {
       const problem = `${this.#init.state} holds a finished run, whose weights and step count replace those of the script`;
       node.reporter.warn('RUN_FINISHED', `${problem}; to start a new run, use an empty state folder`);
     }
     this.#monitor.isLate = source.kind === 'swarm';
     if (source.kind === 'own' || source.kind === 'shard') this.sync.beginAtStart();
+    this.sync.begin();
     return source;
   }
 
   /** Concludes a sync after its chunks, and returns whether its steps were discarded. Throws TRAINING_DIVERGED. */
   async commit(synced: SyncedSteps, waits: boolean): Promise<boolean> {
     if (this.#state !== null) this.#state.isFinished = false;
-    const isDiscarded = this.sync.commit(synced, this.#scores.loss ?? 0);
+    const loss = this.#scores.loss ?? 0;
+    const isDiscarded = this.sync.commit(synced, loss);
+    await this.sync.conclude(synced.steps, loss, isDiscarded);
     if (waits) await this.sync.waitForPeers();
     return isDiscarded;
   }
@@ -368,6 +393,15 @@ export class Sidecar {
     const report = reportOf(metrics, this.#scores, { ...sumState, fingerprint }, rest);
     reporter.emit({ type: 'finished', report });
     return { report, isMain, isComplete: outcome.complete && outcome.model === 'shared' && report.fingerprintHolds };
+  }
+
+  /** Warns once. An outage also looks like a slow link, but has a warning of its own. */
+  #warnOfSlowLink(): void {
+    const { members, reporter } = this.#node;
+    const isReachable = members.everyLive(({ name }) => this.#components.network.connected.has(name));
+    if (this.#hasWarnedOfLink || !isReachable || !this.#engine.planner.estimate?.isTooSlow) return;
+    this.#hasWarnedOfLink = true;
+    reporter.warn('LINK_TOO_SLOW', TOO_SLOW_MESSAGE);
   }
 
   #describe(): Description {

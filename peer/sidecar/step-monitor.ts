@@ -34,10 +34,12 @@ export class StepMonitor {
   /** The largest optimizer step of the current sync, or null if the client cannot measure it. */
   #measured: number | null = null;
   #rejection: MurmurError | null = null;
+  /** Whether the rejected steps have been taken out of one partition only, so that the next sync has to drop the rest. */
+  #isRejectionPartial = false;
   /** The factor by which the steps of the current sync are scaled down. */
   #scale = 1;
   #isScaling = false;
-  #hasSteps = false;
+
   /** For each chunk, by its offset and length, the sampled norm before the last sync that was not a spike. */
   readonly #calmNorms = new Map<string, number>();
   /** The measured steps of the latest syncs that were not discarded. */
@@ -53,34 +55,36 @@ export class StepMonitor {
   }
 
   /** @param measured The largest optimizer step since the last sync. See `relativeStep`. */
-  beginSync(measured: number | null, hasSteps: boolean): void {
-    this.#hasSteps = hasSteps;
+  beginSync(measured: number | null): void {
     this.#measured = measured;
-    this.#rejection = null;
-    if (measured !== null) this.#check(measured);
+    this.#rejection = this.#isRejectionPartial ? this.#rejection : null;
+    if (measured !== null && this.#rejection === null) this.#check(measured);
     this.#scale = measured === null || this.#rejection !== null ? 1 : this.#scaleFor(measured);
   }
 
-  /** Takes the rejected part of the steps out of a chunk. `before` is the chunk as it was handed out. */
-  correct(before: Float32Array, after: Float32Array, offset: number): void {
-    if (this.#measured === null && this.#hasSteps && this.#rejection === null)
-      this.#checkUnmeasured(before, after, offset);
+  /** Takes the rejected part of the steps out of a chunk. `before` is the chunk as it was handed out, `steps` steps ago. */
+  correct(before: Float32Array, after: Float32Array, offset: number, steps: number): void {
+    if (this.#measured === null && steps > 0 && this.#rejection === null)
+      this.#checkUnmeasured(before, after, offset, steps);
     if (this.#rejection !== null) after.set(before);
     else if (this.#scale < 1) {
       for (let i = 0; i < after.length; i++) after[i] = before[i]! + this.#scale * (after[i]! - before[i]!);
     }
   }
 
-  /** Returns why the steps of this sync were discarded, if they were. Throws TRAINING_DIVERGED if that keeps happening. */
-  endSync(): string | undefined {
+  /** Returns whether the steps were discarded, and why unless that is known. Throws TRAINING_DIVERGED if that keeps happening. */
+  endSync(isWholeModel: boolean): { isDiscarded: boolean; problem?: string } {
     const rejection = this.#rejection;
+    const isCounted = this.#isRejectionPartial;
+    this.#isRejectionPartial = rejection !== null && !isWholeModel;
     if (rejection === null) {
       this.#guard.accepted();
       this.#record(this.#measured ?? 0);
-      return undefined;
+      return { isDiscarded: false };
     }
+    if (isCounted) return { isDiscarded: true };
     const { problem } = rejection.failure as { problem: string };
-    if (this.#guard.rejected(rejection)) return problem;
+    if (this.#guard.rejected(rejection)) return { isDiscarded: true, problem };
     const field = `shard ${this.#node.shard.number}`;
     const hint = "check this peer's data for extreme values, or clip its gradients";
     throw new MurmurError({ code: 'TRAINING_DIVERGED', field, problem: `${problem}, and this keeps happening`, hint });
@@ -136,9 +140,9 @@ export class StepMonitor {
     return Math.abs((status?.samples ?? 0) - own) <= NEARBY.share * own + NEARBY.steps;
   }
 
-  #checkUnmeasured(before: Float32Array, after: Float32Array, offset: number): void {
+  #checkUnmeasured(before: Float32Array, after: Float32Array, offset: number, steps: number): void {
     const [from, to] = [sampleEntries(before), sampleEntries(after)];
-    const change = Math.max(...to.map((value, k) => Math.abs(value - from[k]!)));
+    const change = Math.max(...to.map((value, k) => Math.abs(value - from[k]!))) / steps;
     // Weights that are not finite end the loop with an error that names the tensor.
     if (!Number.isFinite(change)) return;
     const key = `${offset}+${after.length}`;

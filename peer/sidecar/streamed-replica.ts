@@ -30,12 +30,11 @@ import type {
   SumCheck,
 } from '../replica/replica-host.ts';
 import { RegionWriter } from './region.ts';
+import { MAX_WHOLE_PARAMETERS } from './sidecar-config.ts';
 import { isClipped, requireRoom } from './weight-range.ts';
 
 /** Number of decoded updates that are kept between their validation in the inbox and their application. */
 const KEPT_UPDATES = 4;
-/** A step history takes 4 bytes per parameter and lengthens each sync, so larger models do without one. */
-const MAX_HISTORY_PARAMETERS = 2 ** 23;
 
 export interface StreamedReplicaComponents {
   readonly clock: Clock;
@@ -63,6 +62,8 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
   readonly core: ReplicaCore;
   /** Held by everything that changes the shared sum or reads all of it. */
   readonly mutex = new Mutex();
+  /** The number of operations over the whole model that hold the mutex or wait for it. */
+  #longOperations = 0;
   readonly #components: StreamedReplicaComponents;
   readonly #init: StreamedReplicaInit;
   readonly #reader: FrameReader;
@@ -71,7 +72,7 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
 
   constructor(components: StreamedReplicaComponents, init: StreamedReplicaInit) {
     const { config, origin, random } = init;
-    const hasHistory = config.layout.size <= MAX_HISTORY_PARAMETERS;
+    const hasHistory = config.layout.size <= MAX_WHOLE_PARAMETERS;
     this.core = new ReplicaCore({ config, hasHistory, read: (frame) => this.#decode(frame) }, origin);
     const { replica } = this.core;
     const entries = new HostEntries(replica, random, config.exchange);
@@ -80,6 +81,11 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
     this.#init = init;
     this.#reader = new FrameReader(config.layout, replica.unit);
     this.#publisher = new PartitionPublisher(parts, atPlannedRate(parts));
+  }
+
+  /** A snapshot, a checkpoint or a check of a large model may take many steps. */
+  get isBusy(): boolean {
+    return this.#longOperations > 0;
   }
 
   async start(file: ReadableBytes | null): Promise<ReplicaInfo> {
@@ -121,7 +127,7 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
 
   /** Writes the snapshot to a spool. */
   snapshot(): Promise<EncodedSnapshot> {
-    return this.mutex.run(async () => {
+    return this.#runLong(async () => {
       const writer = new RegionWriter(this.#components.createSpool());
       for (const piece of this.core.snapshot()) {
         writer.append(piece);
@@ -133,7 +139,7 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
   }
 
   adopt(adoption: Adoption): Promise<readonly Drift[]> {
-    return this.#run(this.core.adopt(adoption));
+    return this.#runLong(() => runInSlices(this.core.adopt(adoption), this.#components.pause));
   }
 
   async checkpoint(head: CheckpointHead): Promise<EncodedCheckpoint> {
@@ -141,10 +147,11 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
   }
 
   check(): Promise<SumCheck> {
-    return this.#run(this.core.check());
+    return this.#runLong(() => runInSlices(this.core.check(), this.#components.pause));
   }
 
   async *#streamCheckpoint(head: CheckpointHead): AsyncGenerator<Uint8Array> {
+    this.#longOperations++;
     const release = await this.mutex.acquire();
     try {
       for (const piece of this.core.checkpoint(head, { optimizer: [], progress: NO_PROGRESS })) {
@@ -153,11 +160,17 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
       }
     } finally {
       release();
+      this.#longOperations--;
     }
   }
 
   #run<T>(task: SlicedTask<T>): Promise<T> {
     return this.mutex.run(() => runInSlices(task, this.#components.pause));
+  }
+
+  #runLong<T>(operation: () => Promise<T>): Promise<T> {
+    this.#longOperations++;
+    return this.mutex.run(operation).finally(() => this.#longOperations--);
   }
 
   #decode({ origin, bytes }: ArrivedFrame): DecodedUpdate {

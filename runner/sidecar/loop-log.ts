@@ -1,4 +1,5 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
+import { describeEstimate } from '../../peer/planner/estimate.ts';
 import type { StartSource } from '../../peer/sidecar/loop-startup.ts';
 import type { Activity, SidecarResult } from '../../peer/sidecar/sidecar.ts';
 import { isExternallyReachable } from '../../protocols/transports/libp2p/own-addresses.ts';
@@ -27,6 +28,7 @@ export class LoopLog {
   readonly #clock: Clock;
   readonly #write: (level: LogLevel, line: string) => void;
   #joinedMs = 0;
+  #hasEstimated = false;
   #cancelProgress = () => {};
 
   constructor(clock: Clock, write: (level: LogLevel, line: string) => void) {
@@ -61,6 +63,7 @@ export class LoopLog {
       this.#cancelProgress = this.#clock.after(intervalMs, () => {
         const now = activity();
         this.#write('info', progressLine(before, now, intervalMs, peers));
+        if (intervalMs === PROGRESS_MS) this.#writeEstimate(now);
         schedule(now, PROGRESS_MS);
       });
     };
@@ -80,6 +83,13 @@ export class LoopLog {
     }
     const model = isComplete ? `shared model ${report.fingerprint}` : 'the models of the peers may differ';
     this.#write('info', `finished ${work}, ${costs}; ${model}${warnings}`);
+  }
+
+  #writeEstimate({ estimate }: Activity): void {
+    if (this.#hasEstimated || !estimate) return;
+    this.#hasEstimated = true;
+    const { bits, plan, gain } = describeEstimate(estimate);
+    this.#write('info', `the link allows ${bits}, so this peer sends ${plan}; the estimated gain is ${gain}`);
   }
 }
 

@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { MAX_LOGGED_NAME_LENGTH, MAX_LOGGED_NAMES } from '../../peer/events/events.ts';
 import type { ProbeRequest } from '../../peer/sidecar/loop-probe.ts';
 import type { SyncPlan } from '../../peer/sidecar/loop-sync.ts';
+import type { SparsePiece } from '../../peer/sidecar/loop-weights.ts';
 import { CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
 import { tensorsSchema } from '../../peer/sidecar/model-layout.ts';
 import { MAX_RUN_NAME_LENGTH, MAX_TENSORS } from '../../protocols/tensors/messages.ts';
@@ -10,7 +11,7 @@ import type { Failure } from '../../src/support/errors.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 
 /** The version of the protocol between a client and its sidecar. See README.md. */
-export const SIDECAR_PROTOCOL_VERSION = 3;
+export const SIDECAR_PROTOCOL_VERSION = 4;
 /** The number of chunks in the transfer buffer, and thus in flight. */
 export const BUFFER_SLOTS = 4;
 /** The most entries of a gradient that a client may send for the batch sketch. */
@@ -40,7 +41,7 @@ export const requestSchema = z.discriminatedUnion('op', [
   }),
   z.strictObject({
     op: z.literal('upload'),
-    region: z.enum(['start', 'constants', 'weights', 'buffers']),
+    region: z.enum(['start', 'constants', 'weights', 'declined', 'buffers']),
     ...chunk,
     stepSize,
   }),
@@ -50,6 +51,7 @@ export const requestSchema = z.discriminatedUnion('op', [
     ...chunk,
   }),
   z.strictObject({ op: z.literal('exchange'), region: z.literal('weights'), ...chunk, stepSize }),
+  z.strictObject({ op: z.literal('collect'), slot: chunk.slot }),
   z.strictObject({ op: z.literal('join') }),
   z.strictObject({
     op: z.literal('sync'),
@@ -57,6 +59,7 @@ export const requestSchema = z.discriminatedUnion('op', [
     waits: z.boolean(),
     optimizer: z.enum(['linear', 'adaptive']),
     gradient: z.array(z.number()).max(MAX_GRADIENT_ENTRIES),
+    blockedMs: z.number().min(0).optional(),
   }),
   z.strictObject({
     op: z.literal('log'),
@@ -110,6 +113,8 @@ export interface Responses {
   readonly upload: object;
   readonly download: object;
   readonly exchange: object;
+  /** `more` is true if the slot could not hold all received entries. */
+  readonly collect: { readonly pieces: readonly SparsePiece[]; readonly more: boolean };
   readonly join: {
     readonly shard: number;
     readonly peers: number;

@@ -8,7 +8,7 @@ import { memoryOfProcess } from '../../peer/machine/process-memory.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
 import { Sidecar } from '../../peer/sidecar/sidecar.ts';
-import { sidecarConfigOf, sidecarLogBytes } from '../../peer/sidecar/sidecar-config.ts';
+import { sidecarConfigOf, sidecarLimits } from '../../peer/sidecar/sidecar-config.ts';
 import { fetchDescription } from '../../protocols/tensors/tensor-fetch.ts';
 import { identityKey } from '../../protocols/transports/libp2p/identity-key.ts';
 import { createLibp2pNetwork } from '../../protocols/transports/libp2p/network.ts';
@@ -70,7 +70,7 @@ export async function openSidecar(
     const settings = {
       join: options.join,
       budget: options.budget ?? null,
-      logBytes: sidecarLogBytes(run.parameters),
+      ...sidecarLimits(run.parameters),
       state: options.state ?? null,
     };
     const sidecar = new Sidecar(

@@ -82,6 +82,8 @@ export class Session {
           sidecar.sync.exchange(this.#read(request), request.offset, request.stepSize ?? null),
         );
         return {};
+      case 'collect':
+        return this.#collect(request.slot);
       case 'join':
         return this.#join();
       case 'sync': {
@@ -122,11 +124,23 @@ export class Session {
     return values;
   }
 
+  #collect(slot: number): Responses['collect'] {
+    const { sync, weights } = this.#opened.sidecar;
+    const pieces = sync.collect(this.#chunk);
+    const entries = pieces.reduce((sum, { count }) => sum + count, 0);
+    this.#buffer.write(slot, this.#chunk.subarray(0, 2 * entries));
+    return { pieces, more: !weights.queue.isEmpty };
+  }
+
   #upload({ region, slot, offset, count, stepSize = null }: RequestOf<'upload'>): void {
     const { sidecar, createSpool } = this.#opened;
     const values = this.#read({ slot, count });
     if (region === 'weights') {
       sidecar.sync.upload(values, offset, stepSize);
+      return;
+    }
+    if (region === 'declined') {
+      sidecar.weights.takeBack(values, offset);
       return;
     }
     const layout = sidecar.tensors.layouts[region];

@@ -3,7 +3,7 @@ import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
 import { modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
 import { Sidecar } from '../../peer/sidecar/sidecar.ts';
-import { sidecarConfigOf, sidecarLogBytes } from '../../peer/sidecar/sidecar-config.ts';
+import { sidecarConfigOf, sidecarLimits } from '../../peer/sidecar/sidecar-config.ts';
 import { addressOf } from '../../protocols/transports/simulated/addresses.ts';
 import type { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import { Identity } from '../../src/sum/identity.ts';
@@ -96,7 +96,7 @@ export class VirtualSidecar {
         identity: new Identity(network.self, () => ++origins),
         join: index === 0 ? [] : [addressOf(peerName(0))],
         budget: options.budget ?? null,
-        logBytes: sidecarLogBytes(parameters),
+        ...sidecarLimits(parameters),
         state: null,
         emit: (event) => {
           emit(event);

@@ -30,6 +30,17 @@ export function concatenate<Spec extends TensorSpec>(specs: readonly Spec[]): Te
   return { size: offset, tensors };
 }
 
+/** Returns the index of the tensor that holds a position. */
+export function tensorIndexAt({ tensors }: TensorLayout, position: number): number {
+  let [low, high] = [0, tensors.length - 1];
+  while (low < high) {
+    const middle = (low + high + 1) >>> 1;
+    if (tensors[middle]!.offset <= position) low = middle;
+    else high = middle - 1;
+  }
+  return low;
+}
+
 /** Yields the part of each tensor that lies in `[low, high)`. */
 export function* tensorSlices<Spec extends TensorSpec>(
   { tensors }: TensorLayout<Spec>,

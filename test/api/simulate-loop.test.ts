@@ -63,3 +63,22 @@ test('untrusted loops expel a peer that climbs the loss', async () => {
     expect(errorOf(w)).toBeLessThan(0.005);
   }
 });
+
+test('on a slow link, loops stream partitions that span their tensors, and learn from each other', async () => {
+  const loop = async (join: SimulatedJoin, shard: number) => {
+    const tensors = { a: new Float32Array(50_001), b: new Float32Array(90_000) };
+    const swarm = await join({ tensors, budget: 10_000 });
+    // Each peer trains one tensor, and can get the other only from the swarm.
+    const [own, other] = shard === 0 ? [tensors.a, tensors.b] : [tensors.b, tensors.a];
+    while (swarm.steps < 150) {
+      for (let i = 0; i < own.length; i += 200) own[i]! += 0.1 * (1 - own[i]!);
+      await swarm.step();
+    }
+    const learned = other[50_000]!;
+    return { summary: await swarm.finish(), learned, untouched: other[1] };
+  };
+  for (const { summary, learned, untouched } of await simulateLoop(loop, { peers: 2, stepMs: 100 })) {
+    expect([summary.complete, untouched]).toEqual([true, 0]);
+    expect(learned).toBeCloseTo(1, 1);
+  }
+});

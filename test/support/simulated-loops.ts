@@ -1,15 +1,18 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
+import type { Streaming } from '../../peer/planner/stream-plan.ts';
 import { relativeStep, sampleEntries } from '../../peer/replica/guards/step-size.ts';
+import type { SyncPlan } from '../../peer/sidecar/loop-sync.ts';
 import { CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
 import { type ModelTensor, modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
 import { bytesOf, RegionWriter } from '../../peer/sidecar/region.ts';
 import { Sidecar, type SidecarResult } from '../../peer/sidecar/sidecar.ts';
-import { sidecarConfigOf, sidecarLogBytes } from '../../peer/sidecar/sidecar-config.ts';
+import { sidecarConfigOf, sidecarLimits } from '../../peer/sidecar/sidecar-config.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';
 import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import type { LinkSettings } from '../../protocols/transports/simulated/link-settings.ts';
 import { MemorySpool } from '../../runner/simulator/memory-spool.ts';
+import type { Range } from '../../src/sum/delta.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { sleep } from '../../src/support/clock.ts';
 import type { Disk } from '../../src/support/disk.ts';
@@ -20,6 +23,7 @@ import { memoryDisk } from './memory-disk.ts';
 
 export const STEP_MS = 500;
 const LIMIT_MS = 3_600_000;
+const collected = new Float32Array(CHUNK_VALUES);
 
 export interface LoopInit {
   readonly peers: number;
@@ -38,6 +42,7 @@ export interface LoopInit {
   readonly precision?: ModelTensor['precision'];
   readonly budget?: number;
   readonly logBytes?: number;
+  readonly streaming?: Streaming;
   /** A folder under `/data` on the world's disk. */
   readonly state?: string;
 }
@@ -104,7 +109,7 @@ export class SimulatedLoop {
   onDiscarded = () => {};
   #largestStep = 0;
   #unsyncedSteps = 0;
-  #next = { steps: 1, waits: false };
+  #next: SyncPlan = { steps: 1, waits: false, partition: null, collectSteps: 1 };
 
   constructor(world: LoopWorld, name: string, init: LoopInit) {
     const { peers, shard, size = 64, initial = shard, precision = 'float32' } = init;
@@ -143,7 +148,8 @@ export class SimulatedLoop {
         identity: new Identity(name, () => 1000n * incarnation + origins++),
         join: [init.join ?? []].flat().map((other) => `/simulated/${other}`),
         budget: init.budget ?? null,
-        logBytes: init.logBytes ?? sidecarLogBytes(size),
+        logBytes: init.logBytes ?? sidecarLimits(size).logBytes,
+        streaming: init.streaming ?? sidecarLimits(size).streaming,
         state: init.state === undefined ? null : `/data/${init.state}`,
         emit: (event) => this.events.push(event),
       },
@@ -182,6 +188,7 @@ export class SimulatedLoop {
 
   async join(): Promise<void> {
     await this.sidecar.join();
+    this.#next = this.sidecar.sync.plan;
     this.#download((offset, count) => this.sidecar.sync.download(offset, count));
   }
 
@@ -194,8 +201,8 @@ export class SimulatedLoop {
       const size = relativeStep(before, sampleEntries(this.weights));
       if (Number.isFinite(size)) this.#largestStep = Math.max(this.#largestStep, size);
       this.buffer[0]!++;
-      if (++this.#unsyncedSteps < this.#next.steps) continue;
-      await this.#sync();
+      if (++this.#unsyncedSteps >= this.#next.steps) await this.#sync();
+      else if (this.#next.partition !== null && this.#unsyncedSteps % this.#next.collectSteps === 0) this.#collect();
     }
   }
 
@@ -224,10 +231,12 @@ export class SimulatedLoop {
 
   async #sync(): Promise<void> {
     const { sync } = this.sidecar;
-    if (this.#next.waits) {
-      this.#upload();
+    const { waits, partition } = this.#next;
+    if (partition !== null) this.#collect();
+    if (waits || partition !== null) {
+      this.#upload(partition);
       await this.#commit();
-      this.#download((offset, count) => sync.download(offset, count));
+      this.#download((offset, count) => sync.download(offset, count), partition);
     } else {
       const stepSize = this.#takeStepSize();
       this.#download((offset, count) => sync.exchange(this.weights.subarray(offset, offset + count), offset, stepSize));
@@ -242,10 +251,22 @@ export class SimulatedLoop {
     return this.#measuresSteps ? size : null;
   }
 
-  #upload(): void {
+  #collect(): void {
+    const indices = new Uint32Array(collected.buffer);
+    do {
+      let at = 0;
+      for (const { count } of this.sidecar.sync.collect(collected)) {
+        for (let k = at; k < at + count; k++) this.weights[indices[k]!]! += collected[k + count]!;
+        at += 2 * count;
+      }
+    } while (!this.sidecar.weights.queue.isEmpty);
+  }
+
+  #upload(range: Range | null = null): void {
+    const { low, high } = range ?? { low: 0, high: this.weights.length };
     const stepSize = this.#takeStepSize();
-    for (let at = 0; at < this.weights.length; at += CHUNK_VALUES) {
-      this.sidecar.sync.upload(this.weights.subarray(at, at + CHUNK_VALUES), at, stepSize);
+    for (let at = low; at < high; at += CHUNK_VALUES) {
+      this.sidecar.sync.upload(this.weights.subarray(at, Math.min(high, at + CHUNK_VALUES)), at, stepSize);
     }
   }
 
@@ -256,10 +277,9 @@ export class SimulatedLoop {
     if (await this.sidecar.commit(synced, this.#next.waits)) this.onDiscarded();
   }
 
-  #download(read: (offset: number, count: number) => Float32Array): void {
-    const { length } = this.weights;
-    for (let at = 0; at < length; at += CHUNK_VALUES)
-      this.weights.set(read(at, Math.min(CHUNK_VALUES, length - at)), at);
+  #download(read: (offset: number, count: number) => Float32Array, range: Range | null = null): void {
+    const { low, high } = range ?? { low: 0, high: this.weights.length };
+    for (let at = low; at < high; at += CHUNK_VALUES) this.weights.set(read(at, Math.min(CHUNK_VALUES, high - at)), at);
   }
 
   #store(region: RegionName, values: Float32Array): void {

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+import time
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -10,8 +11,12 @@ from typing import Any
 from ._loss_probe import LossProbe
 from ._samples import sample, spread
 from ._sidecar import PROTOCOL_VERSION, Sidecar
+from ._stream import Partition, Stream
 from ._tracked_model import TrackedModel
 from ._transfer import Transfer
+
+# Time for a sync that is running in the background to end, when the peer leaves.
+SYNC_TIMEOUT_SECONDS = 3
 
 
 class Peer:
@@ -21,6 +26,12 @@ class Peer:
         self._model = model
         self._weight_names: list[str] = []
         self._has_synced = False
+        self._stream: Stream | None = None
+
+    @property
+    def stream(self) -> Stream:
+        assert self._stream is not None
+        return self._stream
 
     def join(self, options: Mapping[str, Any], broadcasts_buffers: bool, in_group: bool) -> dict[str, Any]:
         """Joins the swarm and overwrites the model with its weights."""
@@ -37,6 +48,7 @@ class Peer:
         self._weight_names = opening["regions"]["weights"]
         weights, constants = self._model.named(self._weight_names), self._model.named(opening["regions"]["constants"])
         self._transfer = Transfer(self.sidecar, opening)
+        self._stream = Stream(self._transfer)
         self._transfer.upload("start", weights)
         self._transfer.upload("constants", constants)
         joined = self.sidecar.request("join")
@@ -44,13 +56,15 @@ class Peer:
             self._transfer.download("constants", constants)
         self._transfer.download("weights", weights)
         self._model.remember()
+        if joined["next"]["partition"] is not None:
+            self._stream.reserve(weights, joined["next"]["partition"])
         return joined
 
     def sync(self, steps: int, waits: bool, optimizer: str, step_size: float | None) -> dict[str, Any]:
         """Hands over `steps` optimizer steps and overwrites the model with the weights to train on next."""
         weights = self._model.named(self._weight_names)
-        gradient = [] if self._has_synced else self._gradient_sample()
-        self._has_synced = True
+        self.stream.correct(weights)
+        gradient = self._first_gradient()
         if waits:
             self._transfer.upload("weights", weights, stepSize=step_size)
         else:
@@ -62,10 +76,47 @@ class Peer:
             self._test_updates(self._probe)
         return response
 
+    def collect(self) -> list[str]:
+        """Adds the last correction and the received updates to the model. Returns the names of the changed tensors."""
+        weights = self._model.named(self._weight_names)
+        changed = self.stream.correct(weights) | self.stream.collect(weights)
+        return [self._weight_names[index] for index in sorted(changed)]
+
+    def start_sync(
+        self, partition: Partition, steps: int, optimizer: str, step_size: float | None, began: float
+    ) -> list[str]:
+        """Like `sync` for one partition, but `Stream.wait` has the response. Returns the names of the changed tensors.
+
+        Args:
+            began: The `perf_counter` time since which the loop has been blocked.
+        """
+        changed = self.collect()
+        self.stream.snapshot(self._model.named(self._weight_names), partition)
+        synced = {"steps": steps, "waits": False, "optimizer": optimizer, "gradient": self._first_gradient()}
+        blocked = 1000 * (time.perf_counter() - began)
+        self.stream.start(step_size, lambda: self.sidecar.request("sync", **synced, blockedMs=blocked))
+        return changed
+
+    def post(self, op: str, **fields: Any) -> None:
+        """Sends a request whose response is not needed, without waiting for a sync that is running."""
+        if self.stream.is_busy:
+            self.stream.submit(lambda: self.sidecar.request(op, **fields))
+        else:
+            self.sidecar.request(op, **fields)
+
+    def close(self) -> None:
+        """Makes the peer leave the swarm, and waits for it to exit."""
+        try:
+            if self._stream is not None:
+                self._stream.close(SYNC_TIMEOUT_SECONDS)
+        finally:
+            self.sidecar.close()
+
     def finish(self, steps: int, timeout: float | None, step_size: float | None) -> dict[str, Any]:
         """Waits for the other peers and overwrites the model with the final weights and buffers."""
         model = self._model
         weights = model.named(self._weight_names)
+        self.stream.decline()
         changed = model.changed()
         tensors = [each.describe() for each in model.untrained]
         offered = self.sidecar.request("end", steps=steps, tensors=tensors, changed=changed)["buffers"]
@@ -88,7 +139,11 @@ class Peer:
             response = self.sidecar.request("probe", losses=probe.losses())
         self._transfer.download("current", weights)
 
-    def _gradient_sample(self) -> list[float]:
+    def _first_gradient(self) -> list[float]:
+        """Returns a sample of the gradient for the first sync, and nothing for later ones."""
+        if self._has_synced:
+            return []
+        self._has_synced = True
         gradients = (each.tensor.grad for each in self._model.named(self._weight_names))
         dense = [each for each in gradients if each is not None and each.is_floating_point() and not each.is_sparse]
         return sample(spread(dense)).nan_to_num(0, 0, 0).tolist() if dense else []

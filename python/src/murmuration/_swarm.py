@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import datetime
 import threading
+import time
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from types import TracebackType
@@ -88,6 +89,8 @@ class Swarm:
         self.peers = 1
         self._unsynced_steps = 0
         self._steps_after_done = 0
+        # Whether a streamed sync has begun whose response has not been read.
+        self._is_streaming = False
         self._is_busy = self._is_stop_pending = self._has_left = False
         self._ended = threading.Event()
         # Runs when the peer has left. The callbacks release their output folders with it.
@@ -139,7 +142,7 @@ class Swarm:
         batches = list(score_batches(values))
         with self._requesting():
             for scores in batches:
-                self._peer.sidecar.request("log", steps=self._unsynced_steps, values=scores)
+                self._peer.post("log", steps=self._unsynced_steps, values=scores)
 
     def stop(self) -> None:
         """Ends the run for all peers: `done` becomes true here at once, and on the others at their next sync."""
@@ -164,7 +167,7 @@ class Swarm:
         self._has_left = True
         self._end_training()
         if self._peer is not None:
-            self._peer.sidecar.close()
+            self._peer.close()
         self._cleanup.close()
         _live_swarms.unregister(self)
 
@@ -182,28 +185,53 @@ class Swarm:
     def _count(self, steps: int) -> None:
         self.steps += steps
         self._unsynced_steps += steps
-        is_due = self._unsynced_steps >= self._next_sync["steps"]
+        began = time.perf_counter()
         with self._requesting():
-            if is_due or self._unsynced_steps == steps:
+            self._await_stream()
+            plan = self._next_sync
+            is_due = self._unsynced_steps >= plan["steps"]
+            collects = plan["partition"] is not None and self._unsynced_steps % plan["collectSteps"] == 0
+            if is_due or collects or self._unsynced_steps == steps:
                 self._model.refresh(is_last=False)
                 self._overwrites.check()
             if is_due:
-                self._sync()
+                self._sync(began)
+            elif collects:
+                with self._copies.following():
+                    self._change_weights(Peer.collect)
         self._steps_after_done += self.done
         if self._steps_after_done == STEPS_AFTER_DONE:
             warn("a peer has stopped the run and is waiting for this one; end the loop once swarm.done is true")
 
-    def _sync(self) -> None:
-        steps, waits, kind = self._unsynced_steps, self._next_sync["waits"], self._counter.take_kind()
-        step_size = self._counter.step_size.take()
+    def _sync(self, began: float) -> None:
+        steps, kind, step_size = self._unsynced_steps, self._counter.take_kind(), self._counter.step_size.take()
+        waits, partition = self._next_sync["waits"], self._next_sync["partition"]
         with self._overwrites.syncing(), self._copies.following():
-            response = self._lead(lambda peer: peer.sync(steps, waits, kind, step_size))
-            self._group.broadcast(self._model.trainable)
+            if partition is None:
+                response = self._lead(lambda peer: peer.sync(steps, waits, kind, step_size))
+                self._group.broadcast(self._model.trainable)
+            else:
+                self._change_weights(lambda peer: peer.start_sync(partition, steps, kind, step_size, began))
+        self._is_streaming = partition is not None
+        if not self._is_streaming:
+            self._conclude_sync(response)
+        self._unsynced_steps = 0
+
+    def _change_weights(self, action: Callable[[Peer], list[str]]) -> None:
+        """Runs an action on the group's peer, and gives every rank the tensors whose names it returns."""
+        changed = self._lead(lambda peer: {"changed": action(peer)})["changed"]
+        self._group.broadcast(self._model.named(changed))
+
+    def _await_stream(self) -> None:
+        if self._is_streaming:
+            self._is_streaming = False
+            self._conclude_sync(self._lead(lambda peer: peer.stream.wait()))
+
+    def _conclude_sync(self, response: dict[str, Any]) -> None:
         if response["discarded"]:
             clear_momentum(self._copies.optimizers)
         self._next_sync = response["next"]
         self.done = self.done or response["done"]
-        self._unsynced_steps = 0
 
     def _finish(self, timeout: float | None) -> Summary:
         """Like `finish`, but the peer still accepts scores until it leaves."""
@@ -211,6 +239,7 @@ class Swarm:
             return self._summary
         with self._requesting():
             self._end_training()
+            self._await_stream()
             self._model.refresh(is_last=True)
             self._overwrites.check()
             step_size = self._counter.step_size.take()
@@ -249,7 +278,7 @@ class Swarm:
             yield
             if self._is_stop_pending and self._peer is not None:
                 self._is_stop_pending = False
-                self._peer.sidecar.request("stop")
+                self._peer.post("stop")
         except BaseException:
             self.leave()
             raise

@@ -32,6 +32,13 @@ class _Floats:
         self.view.copy_(words.view(self.view.shape))
 
 
+class _Change(_Floats):
+    """A vector that receives the difference between the downloaded values and its own."""
+
+    def write(self, words: Tensor) -> None:
+        torch.sub(words, self.view, out=self.view)
+
+
 @dataclass(frozen=True)
 class _Integers:
     """A range of the words of an integer tensor, which moves as int64. The range may begin or end within an element."""
@@ -74,27 +81,10 @@ class Transfer:
         self._slots = torch.frombuffer(memory, dtype=torch.float32).view(-1, self._chunk)
 
     def upload(self, region: str, tensors: Sequence[ModelTensor], **fields: Any) -> None:
-        chunks = list(self._chunks(tensors))
-        for index, pieces in enumerate(chunks):
-            if index >= len(self._slots):
-                self._sidecar.receive()
-            for staged, piece in self._staged(index, pieces):
-                piece.read(staged)
-            self._send("upload", region, index, pieces, **fields)
-        for _ in chunks[: len(self._slots)]:
-            self._sidecar.receive()
+        self._upload(region, list(self._chunks(tensors)), 0, fields)
 
     def download(self, region: str, tensors: Sequence[ModelTensor]) -> None:
-        chunks = list(self._chunks(tensors))
-        ahead = len(self._slots)
-        for index, pieces in enumerate(chunks[:ahead]):
-            self._send("download", region, index, pieces)
-        for index, pieces in enumerate(chunks):
-            self._sidecar.receive()
-            for staged, piece in self._staged(index, pieces):
-                piece.write(staged)
-            if index + ahead < len(chunks):
-                self._send("download", region, index + ahead, chunks[index + ahead])
+        self._download(region, list(self._chunks(tensors)), 0)
 
     def exchange(self, tensors: Sequence[ModelTensor], **fields: Any) -> None:
         """Uploads the trainable tensors and downloads their next values, in one pass."""
@@ -108,7 +98,47 @@ class Transfer:
             if index < len(chunks):
                 for staged, piece in self._staged(index, chunks[index]):
                     piece.read(staged)
-                self._send("exchange", "weights", index, chunks[index], **fields)
+                self._send("exchange", "weights", index, chunks[index], 0, **fields)
+
+    def upload_range(self, region: str, values: Tensor, offset: int, **fields: Any) -> None:
+        """Uploads a vector that holds a region from `offset` on."""
+        self._upload(region, [[_Floats(part)] for part in torch.split(values, self._chunk)], offset, fields)
+
+    def download_change(self, values: Tensor, offset: int) -> None:
+        """Replaces the vector of `upload_range` with its difference to the next weights."""
+        self._download("weights", [[_Change(part)] for part in torch.split(values, self._chunk)], offset)
+
+    def collect(self) -> Iterator[tuple[int, Tensor, Tensor]]:
+        """Yields received entries as a tensor's index, positions and values. The next ones overwrite them."""
+        more = True
+        while more:
+            response = self._sidecar.request("collect", slot=0)
+            more, at = response["more"], 0
+            for piece in response["pieces"]:
+                positions, values = self._slots[0, at : at + 2 * piece["count"]].view(2, -1)
+                yield piece["tensor"], positions.view(torch.int32), values
+                at += 2 * piece["count"]
+
+    def _upload(self, region: str, chunks: Sequence[Sequence[_Piece]], offset: int, fields: dict[str, Any]) -> None:
+        for index, pieces in enumerate(chunks):
+            if index >= len(self._slots):
+                self._sidecar.receive()
+            for staged, piece in self._staged(index, pieces):
+                piece.read(staged)
+            self._send("upload", region, index, pieces, offset, **fields)
+        for _ in chunks[: len(self._slots)]:
+            self._sidecar.receive()
+
+    def _download(self, region: str, chunks: Sequence[Sequence[_Piece]], offset: int) -> None:
+        ahead = len(self._slots)
+        for index, pieces in enumerate(chunks[:ahead]):
+            self._send("download", region, index, pieces, offset)
+        for index, pieces in enumerate(chunks):
+            self._sidecar.receive()
+            for staged, piece in self._staged(index, pieces):
+                piece.write(staged)
+            if index + ahead < len(chunks):
+                self._send("download", region, index + ahead, chunks[index + ahead], offset)
 
     def _chunks(self, tensors: Sequence[ModelTensor]) -> Iterator[list[_Piece]]:
         """Splits the concatenation of the tensors into chunks."""
@@ -139,7 +169,7 @@ class Transfer:
             yield slot[at : at + piece.size], piece
             at += piece.size
 
-    def _send(self, op: str, region: str, index: int, pieces: Sequence[_Piece], **fields: Any) -> None:
+    def _send(self, op: str, region: str, index: int, pieces: Sequence[_Piece], first: int, **fields: Any) -> None:
         count = sum(piece.size for piece in pieces)
         slot = index % len(self._slots)
-        self._sidecar.send(op, region=region, slot=slot, offset=index * self._chunk, count=count, **fields)
+        self._sidecar.send(op, region=region, slot=slot, offset=first + index * self._chunk, count=count, **fields)

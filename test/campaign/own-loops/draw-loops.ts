@@ -24,7 +24,7 @@ export interface LoopFault {
 export interface DrawnLoops {
   readonly peers: number;
   readonly link: LinkSettings;
-  readonly loop: Required<Pick<LoopInit, 'size' | 'optimizer' | 'logBytes' | 'measuresSteps'>>;
+  readonly loop: Required<Pick<LoopInit, 'size' | 'optimizer' | 'logBytes' | 'measuresSteps' | 'streaming'>>;
   /** Which shards have a state folder. */
   readonly hasState: readonly boolean[];
   /** The time at which one more peer joins, or null if none does. */
@@ -66,6 +66,8 @@ export function drawLoops(seed: number): DrawnLoops {
       optimizer: pick(random, ['linear', 'adaptive'] as const),
       logBytes: pick(random, LOG_BYTES),
       measuresSteps: random.below(3) > 0,
+      // Large models are always streamed, but would take too long.
+      streaming: seed % 3 === 0 ? 'always' : 'never',
     },
     hasState: Array.from({ length: peers + 1 }, () => random.below(3) > 0),
     lateMs: random.below(3) === 0 ? time() : null,

@@ -29,7 +29,8 @@ interface Ending {
   readonly referenceAccuracy: number;
 }
 
-const MAX_ACCURACY_LOSS = 0.02;
+/** A streamed run has only about ten passes, so it ends further from convergence, and varies more. */
+const MAX_ACCURACY_LOSS = { whole: 0.02, streamed: 0.04 };
 /** The warnings that faults cause. */
 const EXPECTED_WARNINGS = ['CUT_OFF', 'INCOMPLETE', 'PEER_LATE', 'PEER_UNREACHABLE', 'RECONNECTED', 'TOO_FAR_BEHIND'];
 
@@ -80,7 +81,7 @@ export const loopCheckers: Record<string, (ending: Ending) => Iterable<string>> 
   *progress({ accuracy, referenceAccuracy, loops, drawn }) {
     const isHostile = drawn.faults.some(({ kind }) => kind === 'bad batch' || kind === 'bad rate');
     const expected = [...EXPECTED_WARNINGS, ...(isHostile ? ['UPDATE_DISCARDED', 'STEP_SIZE_DIFFERS'] : [])];
-    if (!(accuracy >= referenceAccuracy - MAX_ACCURACY_LOSS)) {
+    if (!(accuracy >= referenceAccuracy - MAX_ACCURACY_LOSS[drawn.loop.streaming === 'never' ? 'whole' : 'streamed'])) {
       yield `the accuracy is ${accuracy}, but ${referenceAccuracy} without the faulty peers`;
     }
     for (const { name, warnings } of loops) {

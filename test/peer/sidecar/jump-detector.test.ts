@@ -33,3 +33,12 @@ test('the second change shows that the first was a jump', () => {
   const sync = randomWalk();
   expect([sync(1, { edit: 100 }), sync(1)]).toEqual([false, true]);
 });
+
+test.each([32, 512])('a linear warm-up is no jump, even if the second sync comes after %i steps', (steps) => {
+  const detector = new JumpDetector(concatenate([{ name: 'weight', shape: [1] }]));
+  const jumpsOf = (count: number, change: number) =>
+    detector.jumpsIn(Float32Array.of(0), Float32Array.of(change), 0, count, false);
+  jumpsOf(1, 1);
+  detector.endSync();
+  expect(jumpsOf(steps, (steps * (steps + 3)) / 2)).toEqual([]);
+});

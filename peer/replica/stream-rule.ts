@@ -1,0 +1,72 @@
+import type { Delta } from '../../src/sum/delta.ts';
+import type { StepScaling } from './contribution.ts';
+
+/** Each pass forgets this fraction of the residual per unit of density, so that most entries fade before they are sent. */
+const DECAY_PER_DENSITY = 1.5;
+const MIN_DECAY = 0.9;
+/** Up to this agreement, the steps of other peers count as independent. Momentum alone causes some. */
+const FREE_AGREEMENT = 0.15;
+/** The factors on the contribution that make up for what is forgotten. */
+const BOOST = { adaptive: 1.7, linear: 2 };
+/** The fraction of its unpublished steps that a peer keeps in its weights, if those of the others are independent. */
+const KEPT_STEPS = 0.25;
+/** The entries of each received update that are compared with the residual. */
+const SAMPLES = 1024;
+const SMOOTHING = 0.5;
+
+export interface StreamConditions {
+  readonly members: number;
+  readonly scaling: StepScaling;
+  /** The fraction of a partition's entries that an update holds. */
+  readonly density: number;
+  /** False while the residual may hold a jump, which has to be published in full. */
+  readonly mayDecay: boolean;
+}
+
+/** How a streamed sync updates its partition: `residual = decay * residual + contribution * steps`. */
+export interface StreamFactors {
+  readonly decay: number;
+  readonly contribution: number;
+  /** The multiple of the residual that is added to the shared weights. */
+  readonly lookahead: number;
+}
+
+/** Derives the factors of streamed syncs from the swarm's size and agreement. See docs/algorithm.md. */
+export class StreamRule {
+  /** How much of another peer's update this peer's residual holds too. Peers are assumed to agree at first. */
+  #agreement = 1;
+  /** The dot products of this pass's received updates with the residual, and with themselves. */
+  #withResidual = 0;
+  #squares = 0;
+
+  received({ positions, values }: Delta, residual: Float32Array, unit: number): void {
+    if (positions === null) return;
+    const stride = Math.ceil(values.length / SAMPLES);
+    for (let k = 0; k < values.length; k += stride) {
+      const value = unit * values[k]!;
+      this.#withResidual += stride * value * residual[positions[k]!]!;
+      this.#squares += stride * value * value;
+    }
+  }
+
+  endPass(): void {
+    const agreement = this.#withResidual / this.#squares - FREE_AGREEMENT;
+    if (this.#squares > 0) this.#agreement += SMOOTHING * (Math.max(0, Math.min(1, agreement)) - this.#agreement);
+    this.#withResidual = this.#squares = 0;
+  }
+
+  factors({ members, scaling, density, mayDecay }: StreamConditions): StreamFactors {
+    if (members === 1) return { decay: 1, contribution: 1, lookahead: 1 };
+    const agreement = scaling === 'linear' ? 1 : this.#agreement;
+    const plain = 1 / Math.sqrt(members * (1 + (members - 1) * agreement));
+    if (!mayDecay) return { decay: 1, contribution: plain, lookahead: 1 / plain };
+    const contribution = BOOST[scaling] * plain;
+    // Where peers agree, the others hold the same steps, and will publish them.
+    const kept = Math.min(1, KEPT_STEPS + (members - 1) * this.#agreement);
+    return {
+      decay: Math.max(MIN_DECAY, 1 - DECAY_PER_DENSITY * density),
+      contribution,
+      lookahead: kept / contribution,
+    };
+  }
+}

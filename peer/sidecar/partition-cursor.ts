@@ -1,0 +1,58 @@
+import { partitionRange, type Range } from '../../src/sum/delta.ts';
+
+/** The step of the last sync is remembered for this many equal parts of the model. */
+const BUCKETS = 1024;
+
+export interface Partition extends Range {
+  readonly index: number;
+}
+
+/** Walks over the model, one partition per round. The number of partitions may change from one round to the next. */
+export class PartitionCursor {
+  readonly #size: number;
+  /** The fraction of the model that precedes the next partition. */
+  #position = 0;
+  /** The number of parameters that the current pass has covered. */
+  #covered = 0;
+  #isStaggered = false;
+  readonly #syncedAt = new Float64Array(BUCKETS);
+  #steps = 0;
+
+  constructor(size: number) {
+    this.#size = size;
+  }
+
+  /** Returns the next of `count` partitions. */
+  next(count: number): Partition {
+    const index = Math.round(this.#position * count) % count;
+    return { index, ...partitionRange(index, count, this.#size) };
+  }
+
+  /** Returns the most steps between the last sync of any part of a range and the latest sync. */
+  stepsSince({ low, high }: Range): number {
+    return this.#steps - Math.min(...this.#syncedAt.subarray(this.#bucketOf(low), this.#bucketOf(high - 1) + 1));
+  }
+
+  /**
+   * Records the sync of a range, and returns whether it has ended a pass.
+   *
+   * @param phase Where this peer goes on after its first partition, as a fraction of the model. The first is the same on
+   *   all peers, so that their first steps can be compared.
+   */
+  advance({ low, high }: Range, steps: number, phase: number): boolean {
+    this.#steps += steps;
+    this.#syncedAt.fill(this.#steps, this.#bucketOf(low), this.#bucketOf(high));
+    if (high - low < this.#size) {
+      this.#position = this.#isStaggered ? high / this.#size : phase;
+      this.#isStaggered = true;
+    }
+    this.#covered += high - low;
+    if (this.#covered < this.#size) return false;
+    this.#covered = 0;
+    return true;
+  }
+
+  #bucketOf(position: number): number {
+    return Math.floor((position * BUCKETS) / this.#size);
+  }
+}

@@ -1,0 +1,135 @@
+"""A large model is synced one partition at a time, while the loop trains on."""
+
+import time
+
+import pytest
+import torch
+import torch.distributed as dist
+from torch import nn
+from torch.nn.parallel import DistributedDataParallel
+
+import murmuration
+from murmuration import _staging
+from support import assert_same_bits, finish_all, in_process, in_threads, join_all, places, state_of
+
+STEPS = 40
+
+
+class Large(nn.Module):
+    """Has just over 2^23 parameters, in both memory formats."""
+
+    def __init__(self, dtype=torch.float32):
+        super().__init__()
+        torch.manual_seed(0)
+        self.filters = nn.Parameter(torch.randn(512, 512, 3, 3).to(dtype, memory_format=torch.channels_last))
+        self.scale = nn.Parameter(torch.ones((), dtype=dtype))
+        self.matrix = nn.Parameter(torch.randn(2500, 2500).to(dtype))
+
+    def moved(self):
+        """The weights that `pull` changes."""
+        return [self.filters.data[::8, ::8], self.matrix.data[::8, ::8]]
+
+
+def pull(model, swarm, rate=0.05):
+    for _ in range(STEPS):
+        for weights in model.moved():
+            weights.mul_(1 - rate)
+        # Without compute between them, rounds would grow to many steps.
+        time.sleep(0.05)
+        swarm.step()
+
+
+class LateStream:
+    """Stands in for a GPU's side stream. Its copies happen as late as they may."""
+
+    def __init__(self):
+        self.copies = []
+
+    def follow(self):
+        pass
+
+    def copy(self, into, source):
+        self.copies.append((into, source))
+
+    def wait(self):
+        while self.copies:
+            into, source = self.copies.pop(0)
+            into.copy_(source)
+
+
+@pytest.mark.parametrize("has_side_stream", [False, True])
+def test_a_peer_alone_trains_as_it_would_without_a_swarm(has_side_stream, monkeypatch):
+    stream = LateStream() if has_side_stream else None
+    monkeypatch.setattr(_staging, "side_stream", lambda _: stream)
+    model = Large()
+    expected = [each * 0.95**STEPS for each in model.moved()]
+    with murmuration.join(model) as swarm:
+        pull(model, swarm)
+        assert swarm._next_sync["partition"] is not None
+        swarm.log(loss=1.0)
+    torch.testing.assert_close(model.moved(), expected, rtol=0, atol=0.01)
+
+
+@pytest.mark.parametrize("dtype", [torch.float32, torch.bfloat16])
+def test_a_peer_that_takes_no_steps_follows_the_other_and_publishes_no_rounding(dtype):
+    models = [Large(dtype), Large(dtype)]
+    before = [each.float().norm() for each in models[1].moved()]
+    swarms = join_all(models, [None, None])
+    # On a busy machine, the planner makes rounds longer, and a pass takes more steps.
+    for _ in range(20):
+        pull(models[0], swarms[0])
+        pull(models[1], swarms[1], rate=0)
+        if all(each.float().norm() < 0.7 * norm for each, norm in zip(models[1].moved(), before, strict=True)):
+            break
+    else:
+        pytest.fail("the idle peer has not followed")
+    busy, idle = finish_all(swarms)
+    assert_same_bits(
+        state_of(models[0]) | {"scale": models[0].scale[None]}, state_of(models[1]) | {"scale": models[1].scale[None]}
+    )
+    assert torch.equal(models[0].matrix[1::8], Large(dtype).matrix[1::8])
+    assert idle["bytes_sent"] < busy["bytes_sent"]
+
+
+def pull_and_measure(model, wrapped, options, rate):
+    """Returns the norms of the moved weights at the start, before `finish`, and after it."""
+
+    def norms():
+        return [each.norm().item() for each in model.moved()]
+
+    start = norms()
+    with murmuration.join(wrapped, **options) as swarm:
+        pull(model, swarm, rate)
+        during = norms()
+    return start, during, norms()
+
+
+def run_idle_rank(send, rank, store, options):
+    dist.init_process_group("gloo", init_method=store.as_uri(), rank=rank, world_size=2)
+    model = Large()
+    send(pull_and_measure(model, DistributedDataParallel(model), options, rate=0))
+
+
+def test_all_ranks_of_a_ddp_group_receive_the_stream(tmp_path):
+    alone, group = places(2)
+    model = Large()
+    with (
+        in_process(run_idle_rank, 0, tmp_path / "store", group) as (_, first),
+        in_process(run_idle_rank, 1, tmp_path / "store", group) as (_, second),
+    ):
+        *_, final = pull_and_measure(model, model, alone, rate=0.05)
+        start, during, end = first()
+        assert second() == (start, during, end)
+    assert during != start
+    assert end == pytest.approx(final)
+
+
+def test_weights_that_all_peers_load_at_the_end_are_final():
+    models = [Large(), Large()]
+    swarms = join_all(models, [None, None])
+    in_threads(lambda model, swarm: pull(model, swarm, rate=0.001), models, swarms)
+    for model in models:
+        for parameter in model.parameters():
+            parameter.data.fill_(5)
+    finish_all(swarms)
+    assert (models[0].matrix - 5).abs().max() < 0.1

@@ -1,0 +1,29 @@
+import { expect, test } from 'vitest';
+import type { PlanningConditions } from '../../../peer/planner/round-plan.ts';
+import { StreamChoice } from '../../../peer/planner/stream-plan.ts';
+
+/** Plans a round for one of four peers, with a budget in bits per parameter and step. */
+function planAt(parameters: number, bits: number, more: Partial<PlanningConditions> = {}) {
+  const link = { latencyMs: 0, bytesPerMs: Number.POSITIVE_INFINITY, maxRoundBytes: Number.POSITIVE_INFINITY };
+  const costs = { stepMs: 100, fixedMs: 0, denseCodingMs: 0, isCodingBlocking: false, mayWait: false };
+  const budget = (10 * bits * parameters) / 8;
+  return new StreamChoice('always').plan(
+    { parameters, receivers: 3, link, budget, logBytes: 2 ** 30, ...costs, ...more },
+    1000,
+  );
+}
+
+test.each([4, 0.05, 0.002])('at %f bits, a large model streams after every step and within its budget', (bits) => {
+  const { steps, rate, passRounds } = planAt(1e9, bits);
+  expect(steps).toBe(1);
+  expect(passRounds).toBeGreaterThanOrEqual(12);
+  expect(3 * rate).toBeLessThan(bits);
+});
+
+test('a round that is long only to save headers still collects after every step', () => {
+  expect(planAt(230_000, 0.015)).toMatchObject({ steps: 8, collectSteps: 1 });
+});
+
+test('a round that is long because syncs are slow collects only once', () => {
+  expect(planAt(1e9, 0.05, { fixedMs: 30 })).toMatchObject({ steps: 4, collectSteps: 4 });
+});

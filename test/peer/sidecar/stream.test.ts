@@ -1,0 +1,132 @@
+import { expect, test } from 'vitest';
+import { UpdateQueue } from '../../../peer/sidecar/update-queue.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+import { type LoopInit, LoopWorld, type SimulatedLoop, STEP_MS } from '../../support/simulated-loops.ts';
+
+/** With steps of half a second, this budget is 0.06 bits per parameter and step. */
+const SLOW = { size: 2 ** 17, initial: 0, budget: 2_000 };
+const SMALL = { size: 6_000, streaming: 'always' } as const;
+
+function scenario(
+  name: string,
+  peers: number,
+  init: Partial<LoopInit>,
+  body: (loops: SimulatedLoop[], world: LoopWorld) => Promise<void>,
+) {
+  test(name, () => {
+    const world = new LoopWorld();
+    return world.run(async () => body(await world.joinAll(peers, () => init), world));
+  });
+}
+
+const trainAll = (loops: readonly SimulatedLoop[], steps: number) =>
+  Promise.all(loops.map((loop) => loop.train(steps)));
+
+async function expectOneModel(loops: readonly SimulatedLoop[]) {
+  const results = await Promise.all(loops.map((loop) => loop.finish()));
+  expect(results.map(({ isComplete }) => isComplete)).not.toContain(false);
+  expect(new Set(results.map(({ report }) => report.fingerprint)).size).toBe(1);
+  return results;
+}
+
+scenario(
+  'on a slow link, a sync moves one partition, and the budget holds to the end',
+  3,
+  SLOW,
+  async (loops, world) => {
+    // Only a few weights have to move, as in a real model.
+    const pull =
+      ({ weights }: SimulatedLoop) =>
+      () => {
+        for (let i = 0; i < weights.length; i += 100) weights[i]! += 0.05 * (1 - weights[i]!);
+      };
+    await Promise.all(loops.map((loop) => loop.train(200, pull(loop))));
+    const { partition } = loops[0]!.sidecar.sync.plan;
+    expect(partition!.high - partition!.low).toBeLessThan(SLOW.size / 3);
+    for (const { report } of await expectOneModel(loops))
+      expect(report.bytesSent).toBeLessThan(1.1 * SLOW.budget * (world.clock.nowMs() / 1000));
+    expect(world.clock.nowMs()).toBeLessThan(130_000);
+    expect(loops[0]!.weights[100]).toBeCloseTo(1, 1);
+  },
+);
+
+scenario('a peer that streams alone trains as it would without a swarm', 1, SMALL, async ([loop]) => {
+  await loop!.train(60);
+  expect(loop!.error).toBeLessThan(1e-3);
+  await loop!.finish();
+  expect(loop!.error).toBeLessThan(1e-3);
+});
+
+scenario('received updates reach the weights before their partition is synced', 2, SMALL, async ([idle, busy]) => {
+  await Promise.all([idle!.train(4, () => {}), busy!.train(4)]);
+  const changed = idle!.weights.findLastIndex((value) => value !== 0);
+  expect(changed).toBeGreaterThan(SMALL.size / 2);
+});
+
+scenario('the steps of a bad batch are discarded in all partitions', 2, SMALL, async (loops) => {
+  const [, faulty] = loops;
+  await trainAll(loops, 200);
+  await faulty!.train(1, () => faulty!.weights.fill(1000));
+  await trainAll(loops, 40);
+  await expectOneModel(loops);
+  expect(faulty!.warnings).toContain('UPDATE_DISCARDED');
+  expect(loops[0]!.error).toBeLessThan(0.05);
+});
+
+scenario('weights that all peers load in mid-run are not forgotten', 2, SMALL, async (loops) => {
+  const jitter = ({ weights, name }: SimulatedLoop) => {
+    const random = seededRandom(name);
+    return () => weights.set(weights.map((value) => value + 1e-4 * random.normal()));
+  };
+  await Promise.all(loops.map((loop) => loop.train(40, jitter(loop))));
+  for (const { weights } of loops) weights.fill(0.5);
+  await Promise.all(loops.map((loop) => loop.train(60, jitter(loop))));
+  await expectOneModel(loops);
+  for (const value of loops[0]!.weights) expect(Math.abs(value - 0.5)).toBeLessThan(0.01);
+});
+
+scenario(
+  'a peer warns if its link is too slow for the swarm to gain',
+  2,
+  { size: 2 ** 21, budget: 300 },
+  async (loops) => {
+    await Promise.all(
+      loops.map(({ weights }, shard) => loops[shard]!.train(130, () => void (weights[shard]! += 1e-3))),
+    );
+    expect(loops[0]!.warnings).toContain('LINK_TOO_SLOW');
+  },
+);
+
+test('the queue drops a synced range, and splits updates at tensors and at the chunk size', () => {
+  const queue = new UpdateQueue(100);
+  queue.add({
+    offset: 0,
+    positions: Uint32Array.of(1, 2, 3, 20, 30, 55, 70),
+    values: Int32Array.of(1, 2, 3, 4, 5, 6, 7),
+  });
+  queue.drop({ low: 20, high: 30 });
+  const taken = [];
+  while (!queue.isEmpty) taken.push([...queue.take(2, (position) => (position < 50 ? 50 : 100)).values]);
+  expect(taken).toEqual([[1, 2], [3], [5], [6, 7]]);
+});
+
+test('a checkpoint that is stuck on a slow disk does not hold up a streamed sync', () => {
+  const world = new LoopWorld();
+  let writes = 0;
+  const { replace } = world.disk;
+  const slowly = async function* (pieces: AsyncIterable<Uint8Array> | Iterable<Uint8Array>) {
+    writes++;
+    for await (const piece of pieces) yield world.pass(10_000).then(() => piece);
+  };
+  Object.assign(world.disk, {
+    replace: (path: string, content: Uint8Array | AsyncIterable<Uint8Array>) =>
+      replace(path, path.endsWith('checkpoint') && !(content instanceof Uint8Array) ? slowly(content) : content),
+  });
+  return world.run(async () => {
+    const loops = await world.joinAll(2, (shard) => ({ ...SMALL, state: `state${shard}` }));
+    const startMs = world.clock.nowMs();
+    await trainAll(loops, 200);
+    expect(writes).toBeGreaterThan(0);
+    expect(world.clock.nowMs() - startMs).toBeLessThan(201 * STEP_MS);
+  });
+});
