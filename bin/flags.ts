@@ -40,6 +40,32 @@ export const parseLogBytes = whole('--log-bytes', 2 ** 10, 2 ** 36);
 
 export const parseBudget = whole('--budget', 1, 10 ** 12);
 
+/** Returns a parser for a number with one of the `units`, which are not case-sensitive. `most` is written the same way. */
+function quantity(
+  flag: string,
+  units: Readonly<Record<string, number>>,
+  example: string,
+  most: string,
+): (text: string) => number {
+  const read = (text: string) => {
+    const [, number, unit = ''] = /^(\d+(?:\.\d+)?(?:e\d+)?) ?([a-z]*)$/.exec(text.toLowerCase()) ?? [];
+    return Number(number) * (Object.hasOwn(units, unit) ? units[unit]! : Number.NaN);
+  };
+  return (text) => {
+    const value = read(text);
+    if (value >= 1 && value <= read(most)) return value;
+    throw wrong(flag, `a value such as ${example}, up to ${most}`, text, `for example, use ${flag} ${example}`);
+  };
+}
+
+const BIT_RATES = { kbit: 1e3 / 8, mbit: 1e6 / 8, gbit: 1e9 / 8 };
+export const parseSwarmPeers = whole('--peers', 2, MAX_PEERS);
+export const parseParameters = quantity('--parameters', { '': 1, k: 1e3, m: 1e6, b: 1e9 }, '124M', '2.1B');
+/** Returns milliseconds. */
+export const parseStepTime = quantity('--step', { ms: 1, s: 1000 }, '300ms', '3600s');
+/** Returns bytes per second. */
+export const parseUplink = quantity('--uplink', BIT_RATES, '20mbit', '1000gbit');
+
 export const parseLength = whole('--length', 1, 1_000_000);
 
 export function parseTemperature(text: string): number {

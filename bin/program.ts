@@ -22,6 +22,7 @@ const commands: Readonly<Record<string, Readonly<Record<string, () => Promise<Co
   },
   'Train on many machines:': {
     plan: async () => (await import('./plan.ts')).planCommand,
+    estimate: async () => (await import('./estimate.ts')).estimateCommand,
     key: async () => (await import('./key.ts')).keyCommand,
     launch: async () => (await import('./launch.ts')).launchCommand,
     peer: async () => (await import('./peer.ts')).peerCommand,

@@ -1,0 +1,29 @@
+import { expect, test } from 'vitest';
+import { Workplace } from '../end-to-end/workplace.ts';
+
+const workplace = new Workplace();
+const estimate = (parameters: string, step: string, uplink: string) =>
+  workplace.run('estimate', '--parameters', parameters, '--step', step, '--uplink', uplink);
+
+test('GPT-2 on a home uplink is streamed', async () => {
+  const { status, stdout } = await estimate('124M', '300ms', '20mbit');
+  expect(status).toBe(0);
+  expect(stdout).toMatch(
+    /0\.048 bits per parameter and step.*one of 13 partitions after each step.*1\.67 GB.*about \d+%/s,
+  );
+});
+
+test('a link that is far too slow gets a warning and no figure', async () => {
+  const { stdout, stderr } = await estimate('2B', '0.5s', '1mbit');
+  expect(stdout).toContain('below the measured range');
+  expect(stderr).toContain('no better than one peer alone');
+});
+
+test.each([
+  ['7B', '1s', '20mbit', 'up to 2.1B'],
+  ['124M', '300', '20mbit', '--step'],
+  ['124M', '1s', '20', '--uplink'],
+])('%s, %s and %s are refused', async (parameters, step, uplink, cause) => {
+  const { status, stderr } = await estimate(parameters, step, uplink);
+  expect([status, stderr]).toEqual([2, expect.stringContaining(cause)]);
+});
