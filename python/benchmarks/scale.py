@@ -1,11 +1,11 @@
 """Measures the memory and the sync time of peers with synthetic steps.
 
-    python python/benchmarks/scale.py 10e6 100e6 500e6         # two peers each
-    python python/benchmarks/scale.py 1e9 --peers 1
+    python python/benchmarks/scale.py 100e6                    # two peers with 20 Mbit/s each
+    python python/benchmarks/scale.py 100e6 --device cuda      # the same on a GPU; the fingerprints must be equal
     python python/benchmarks/scale.py 500e6 --late --state     # the second peer joins late; the first checkpoints
 
 A step adds noise to every weight and then sleeps, like a loop that waits for its GPU. The time for which a sync blocks
-the loop is given in plain copies of the weights, timed by the same process before it joins.
+the loop is given in plain copies of the weights to host memory, timed by the same process before it joins.
 """
 
 import argparse
@@ -34,22 +34,23 @@ class SyntheticOptimizer(torch.optim.Optimizer):
 
     def __init__(self, parameters: nn.ParameterList, seconds: float) -> None:
         super().__init__(parameters, {})
-        self.noise = torch.randn(TENSOR_SIZE + 1000)
+        self.noise = torch.randn(TENSOR_SIZE + 1000, device=parameters[0].device)
         self.seconds = seconds
         self.ended = 0.0
 
     @torch.no_grad()
     def step(self, closure: None = None) -> None:
+        began = time.perf_counter()
         for parameter in self.param_groups[0]["params"]:
             shift = int(torch.randint(1000, ()))
             parameter.add_(self.noise[shift : shift + TENSOR_SIZE], alpha=1e-4)
-        time.sleep(self.seconds)
+        time.sleep(max(0.0, began + self.seconds - time.perf_counter()))
         self.ended = time.perf_counter()
 
 
 def copy_seconds(model: nn.ParameterList) -> float:
     """Times a copy of all weights into memory that is already allocated."""
-    copies = [parameter.detach().clone() for parameter in model]
+    copies = [parameter.detach().to("cpu", copy=True) for parameter in model]
     times = []
     for _ in range(5):
         began = time.perf_counter()
@@ -68,23 +69,23 @@ def run_peer(options: argparse.Namespace) -> None:
     torch.set_num_threads(1)
     parameters = int(options.parameters[0])
     torch.manual_seed(0)
-    first = 0.02 * torch.randn(TENSOR_SIZE)
+    first = 0.02 * torch.randn(TENSOR_SIZE).to(options.device)
     model = nn.ParameterList(first.clone() for _ in range(parameters // TENSOR_SIZE))
     copy = copy_seconds(model)
     torch.manual_seed(1 + int(os.environ["MURMUR_SHARD"]))
-    optimizer = SyntheticOptimizer(model, options.step_seconds * parameters / 1e8)
+    optimizer = SyntheticOptimizer(model, options.step_seconds or 0.5 + parameters / 2e8)
     began = time.perf_counter()
-    swarm = murmuration.join(model, optimizer)
+    swarm = murmuration.join(model, optimizer, budget=options.mbits * 1e6 / 8)
     joined = time.perf_counter()
     (sidecar,) = psutil.Process().children()
     syncs = []
     first_step = swarm.steps
-    while len(syncs) < options.syncs or (options.late and not Path(options.worker).exists() and swarm.shard == 0):
+    while len(syncs) < options.steps or (options.late and not Path(options.worker).exists() and swarm.shard == 0):
         optimizer.step()
-        blocked = time.perf_counter() - optimizer.ended
-        if blocked > copy / 2:
-            syncs.append(blocked)
-            print("synced", flush=True)
+        if options.device != "cpu":
+            torch.accelerator.synchronize()
+        syncs.append(time.perf_counter() - optimizer.ended)
+        print("stepped", flush=True)
     if swarm.shard == 1:
         Path(options.worker).touch()
     peak = peak_bytes(sidecar.pid)
@@ -96,9 +97,9 @@ def run_peer(options: argparse.Namespace) -> None:
         "steps": swarm.steps,
         "join_seconds": round(joined - began, 1),
         "copy_ms": round(1000 * copy, 1),
-        "sync_ms": round(1000 * statistics.median(syncs)),
-        "sync_copies": round(statistics.median(syncs) / copy, 1),
-        "slowest_sync_copies": round(max(syncs) / copy, 1),
+        "sync_ms": round(1000 * statistics.mean(syncs)),
+        "sync_copies": round(statistics.mean(syncs) / copy, 2),
+        "slowest_sync_copies": round(max(syncs) / copy, 2),
         "peak_mb": round(peak / 1e6),
         "bytes_per_parameter": round(peak / parameters, 1),
         "sent_mb": round(summary["bytes_sent"] / 1e6),
@@ -122,11 +123,13 @@ def run_swarm(parameters: float, options: argparse.Namespace, folder: Path) -> N
             "MURMUR_STATE": str(folder / "state") if options.state and shard == 0 else "",
             "MURMUR_EVENTS": str(folder / f"{shard}.jsonl"),
         }
-        flags = [f"--syncs={options.syncs}", f"--step-seconds={options.step_seconds}", f"--worker={folder / 'done'}"]
+        names = ("steps", "step_seconds", "mbits", "device")
+        flags = [f"--{name.replace('_', '-')}={getattr(options, name)}" for name in names]
+        flags.append(f"--worker={folder / 'done'}")
         command = [sys.executable, __file__, str(parameters), *flags, *(["--late"] if options.late else [])]
         processes.append(subprocess.Popen(command, env={**os.environ, **env}, stdout=subprocess.PIPE, text=True))
         # Enough rounds that the update log no longer reaches back to the start.
-        for _ in range(options.syncs * (options.late and shard == 0)):
+        for _ in range(options.steps * (options.late and shard == 0)):
             processes[0].stdout.readline()
     for process in processes:
         print(*(line for line in process.communicate()[0].splitlines() if line.startswith("{")), flush=True)
@@ -140,8 +143,12 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("parameters", type=float, nargs="+")
     parser.add_argument("--peers", type=int, default=2)
-    parser.add_argument("--syncs", type=int, default=7)
-    parser.add_argument("--step-seconds", type=float, default=0.5, help="the sleep per 100 million parameters")
+    parser.add_argument("--steps", type=int, default=30)
+    parser.add_argument("--mbits", type=float, default=20, help="each peer's budget")
+    parser.add_argument("--device", default="cpu")
+    parser.add_argument(
+        "--step-seconds", type=float, default=0, help="by default 1 at 100 million parameters, and 3 at 500"
+    )
     parser.add_argument("--late", action="store_true", help="start the second peer once the first has trained")
     parser.add_argument("--state", action="store_true", help="let the first peer write checkpoints, and resume one")
     parser.add_argument("--worker", help=argparse.SUPPRESS)
@@ -153,5 +160,5 @@ if __name__ == "__main__":
             with tempfile.TemporaryDirectory() as scratch:
                 run_swarm(size, arguments, Path(scratch))
                 if arguments.state:
-                    alone = argparse.Namespace(**{**vars(arguments), "peers": 1, "late": False, "syncs": 1})
+                    alone = argparse.Namespace(**{**vars(arguments), "peers": 1, "late": False, "steps": 1})
                     run_swarm(size, alone, Path(scratch))

@@ -32,6 +32,8 @@ export interface Benchmark {
   readonly name: string;
   /** Approximate duration on two cores. */
   readonly minutes: number;
+  /** Whether it runs only if it is named. */
+  readonly isOptional?: boolean;
   /** Makes the runs that are not cached, and returns the results as Markdown. */
   run(options: BenchmarkOptions): Promise<string>;
 }

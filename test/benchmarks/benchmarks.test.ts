@@ -10,8 +10,10 @@ test.each(benchmarks)('the manual has a block for $name', ({ name }) => {
   expect(() => withBlock(page, name, '')).not.toThrow();
 });
 
-test('all benchmarks together take at most 90 minutes', () => {
-  expect(benchmarks.reduce((sum, { minutes }) => sum + minutes, 0)).toBeLessThanOrEqual(90);
+test('the default benchmarks take at most 90 minutes', () => {
+  expect(
+    benchmarks.filter(({ isOptional }) => !isOptional).reduce((sum, { minutes }) => sum + minutes, 0),
+  ).toBeLessThanOrEqual(90);
 });
 
 test('replacing a block keeps the rest of the page', () => {

@@ -3,6 +3,8 @@ import { fineTuning } from './fine-tuning.ts';
 import { homes } from './homes.ts';
 import { rivals } from './rivals.ts';
 import { scale } from './scale.ts';
+import { sixteenPeers } from './sixteen-peers.ts';
+import { slowLink } from './slow-link/slow-link.ts';
 import { suite } from './suite/suite.ts';
 
-export const benchmarks: readonly Benchmark[] = [suite, rivals, scale, fineTuning, homes];
+export const benchmarks: readonly Benchmark[] = [slowLink, sixteenPeers, suite, rivals, scale, fineTuning, homes];

@@ -1,10 +1,13 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
+import { availableParallelism } from 'node:os';
 import { delimiter, resolve } from 'node:path';
 import { promisify } from 'node:util';
 
 const MAX_OUTPUT_BYTES = 1 << 26;
+/** Each run may hold a data set or a language model in memory. */
+const MAX_PARALLEL_RUNS = 4;
 
 /** Runs a command that imports the checkout's Python package, and returns its standard output. Throws if it fails. */
 export async function outputOf(
@@ -21,6 +24,15 @@ export async function cacheOutput(file: string, command: readonly string[], env?
   if (existsSync(file)) return;
   console.log(command.join(' '));
   await writeFile(file, await outputOf(command, env));
+}
+
+/** Runs an action on each item, with one in progress per core. */
+export async function onAllCores<T>(items: readonly T[], action: (item: T) => Promise<void>): Promise<void> {
+  const queue = [...items];
+  const work = async () => {
+    while (queue.length > 0) await action(queue.shift()!);
+  };
+  await Promise.all(Array.from({ length: Math.min(MAX_PARALLEL_RUNS, availableParallelism()) }, work));
 }
 
 /** Returns the JSON objects in a cached output, or none if the file does not exist. */

@@ -20,7 +20,7 @@ const { values, positionals } = parseArgs({
     workloads: { type: 'string' },
     seeds: { type: 'string' },
     links: { type: 'string' },
-    budget: { type: 'string', default: '1250000' },
+    budget: { type: 'string', default: '600000' },
     cached: { type: 'boolean', default: false },
   },
   allowPositionals: true,
@@ -39,8 +39,8 @@ const options = {
   budget: positiveNumber('--budget', values.budget),
   cachedOnly: values.cached,
 };
-for (const { name, minutes, run } of benchmarks) {
-  if (positionals.length > 0 && !positionals.includes(name)) continue;
+for (const { name, minutes, isOptional, run } of benchmarks) {
+  if (positionals.length > 0 ? !positionals.includes(name) : isOptional) continue;
   console.log(`\n${name}: about ${minutes} minutes on two cores if nothing is cached`);
   const out = resolve(join(values.out, name));
   await mkdir(out, { recursive: true });

@@ -5,10 +5,7 @@ import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { cacheOutput, readCachedOutput } from './commands.ts';
 
 const SCRIPT = 'python/benchmarks/scale.py';
-const RUNS = [
-  { file: 'two-peers.jsonl', args: ['10e6', '100e6', '500e6'] },
-  { file: 'one-peer.jsonl', args: ['1e9', '--peers', '1'] },
-];
+const SIZES = ['100e6', '500e6'];
 
 /** The line that the script prints for each peer. */
 interface PeerResult {
@@ -16,6 +13,7 @@ interface PeerResult {
   readonly join_seconds: number;
   readonly sync_ms: number;
   readonly sync_copies: number;
+  readonly slowest_sync_copies: number;
   readonly peak_mb: number;
   readonly bytes_per_parameter: number;
 }
@@ -23,17 +21,15 @@ interface PeerResult {
 /** Measures the memory and the sync time of a user's own loop with large models. */
 export const scale: Benchmark = {
   name: 'scale',
-  minutes: 10,
+  minutes: 5,
   async run({ out, python, cachedOnly }) {
-    const results: PeerResult[] = [];
-    for (const { file, args } of RUNS) {
-      if (!cachedOnly) await cacheOutput(join(out, file), [python, SCRIPT, ...args]);
-      results.push(...(await readCachedOutput<PeerResult>(join(out, file))));
-    }
+    const file = join(out, 'two-peers.jsonl');
+    if (!cachedOnly) await cacheOutput(file, [python, SCRIPT, ...SIZES]);
+    const results = await readCachedOutput<PeerResult>(file);
     const sizes = new Set(results.flatMap(({ parameters }) => parameters ?? []));
     if (sizes.size === 0) return NOT_MEASURED;
     return markdownTable([
-      ['parameters', 'peers', 'time to join', 'pause per sync', 'in copies', 'peak memory', 'bytes per parameter'],
+      ['parameters', 'time to join', 'mean pause', 'in copies', 'longest', 'peak memory', 'bytes per parameter'],
       ...[...sizes].map((size) => formatRow(results.filter(({ parameters }) => parameters === size))),
     ]);
   },
@@ -43,10 +39,10 @@ function formatRow(peers: readonly PeerResult[]): string[] {
   const worst = (field: keyof PeerResult) => Math.max(...peers.map((peer) => peer[field]));
   return [
     formatCount(worst('parameters')),
-    String(peers.length),
     formatSeconds(worst('join_seconds')),
     formatSeconds(worst('sync_ms') / 1000),
-    worst('sync_copies').toFixed(1),
+    worst('sync_copies').toFixed(2),
+    worst('slowest_sync_copies').toFixed(2),
     formatBytes(worst('peak_mb') * 1e6),
     worst('bytes_per_parameter').toFixed(1),
   ];

@@ -21,7 +21,7 @@ export function outcomeTable(outcomes: readonly Outcome[]): string {
   return `${markdownTable([TITLES, ...outcomes.map(formatRow)])}\n\n${formatMissCount(outcomes)}`;
 }
 
-export function formatMissCount(outcomes: readonly Outcome[]): string {
+function formatMissCount(outcomes: readonly Outcome[]): string {
   const missed = outcomes.filter(({ misses }) => Object.values(misses).includes(true)).length;
   return `The default misses a threshold in ${missed === 0 ? 'none' : missed} of the ${outcomes.length} cases.`;
 }

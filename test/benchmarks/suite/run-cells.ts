@@ -1,18 +1,14 @@
 import { writeFile } from 'node:fs/promises';
-import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { whyHostsUnavailable } from '../../../runner/local/hosts.ts';
 import { formatBytes, formatSeconds } from '../../../src/support/format.ts';
 import type { BenchmarkOptions } from '../benchmark.ts';
-import { jsonLines, outputOf } from '../commands.ts';
+import { jsonLines, onAllCores, outputOf } from '../commands.ts';
 import { type Cell, cellName, cellsOf, findResult, type Measurement, readResults, saveResult } from './cells.ts';
 import { runLoraCell } from './lora-cell.ts';
 import { regressionTable } from './regression-table.ts';
 import { type Inputs, type Workload, workloads } from './workloads.ts';
-
-/** Each cell may hold a data set or a language model in memory. */
-const MAX_PARALLEL_CELLS = 4;
 
 /** Runs and caches the selected cells that have no result. A cell that fails sets the exit code, and the rest go on. */
 export async function runCells(options: BenchmarkOptions): Promise<void> {
@@ -21,26 +17,23 @@ export async function runCells(options: BenchmarkOptions): Promise<void> {
   await writeFile(inputs.table, regressionTable());
   const results = await readResults(out);
   const pending = selectedCells(options).filter((cell) => findResult(results, cell) === undefined);
-  const runAll = async (queue: Cell[]) => {
-    for (let cell = queue.shift(); cell !== undefined; cell = queue.shift()) {
-      const began = performance.now();
-      try {
-        const measurement = await measure(cell, inputs, python);
-        await saveResult(out, { ...cell, ...measurement });
-        const took = formatSeconds((performance.now() - began) / 1000);
-        console.log(`${cellName(cell)}: ${formatMeasurement(workloadOf(cell), measurement)} (took ${took})`);
-      } catch (error) {
-        console.error(`${cellName(cell)} failed: ${(error as Error).message}`);
-        process.exitCode = 1;
-      }
+  const run = async (cell: Cell) => {
+    const began = performance.now();
+    try {
+      const measurement = await measure(cell, inputs, python);
+      await saveResult(out, { ...cell, ...measurement });
+      const took = formatSeconds((performance.now() - began) / 1000);
+      console.log(`${cellName(cell)}: ${formatMeasurement(workloadOf(cell), measurement)} (took ${took})`);
+    } catch (error) {
+      console.error(`${cellName(cell)} failed: ${(error as Error).message}`);
+      process.exitCode = 1;
     }
   };
   // Real swarms are timed by the wall clock, so nothing runs beside them.
   const isRealSwarm = (cell: Cell) => workloadOf(cell).kind === 'lora' && typeof cell.run === 'number';
   const parallel = pending.filter((cell) => !isRealSwarm(cell));
-  const workers = Math.min(MAX_PARALLEL_CELLS, availableParallelism());
-  await Promise.all(Array.from({ length: workers }, () => runAll(parallel)));
-  await runAll(pending.filter(isRealSwarm));
+  await onAllCores(parallel, run);
+  for (const cell of pending.filter(isRealSwarm)) await run(cell);
 }
 
 function selectedCells({ selection, datasets }: BenchmarkOptions): Cell[] {

@@ -1,0 +1,69 @@
+"""Trains a small model with the bits per parameter and step that large models get on home links.
+
+    murmur exec --peers 4 -- python python/benchmarks/slow_link gpt TEXT swarm --bits 0.05
+    python python/benchmarks/slow_link gpt TEXT alone | ddp
+    python python/benchmarks/slow_link gpt TEXT diloco | sparseloco --bits 0.05 --outer-rate 0.7
+
+Prints one JSON line with the validation loss. A peer of the swarm adds the bits that it has written to its sockets.
+"""
+
+import argparse
+import json
+import time
+from pathlib import Path
+
+import references
+import torch
+from workloads import Worker, Workload, load
+
+import murmuration
+
+RIVALS = {"diloco": references.diloco, "sparseloco": references.sparse_loco}
+
+
+def train_in_swarm(worker: Worker, workload: Workload, options: argparse.Namespace) -> dict[str, float]:
+    parameters = len(worker.weights)
+    budget = options.bits and options.bits * parameters / 8 / options.step_seconds
+    with murmuration.join(worker.model, worker.optimizers, budget=budget) as swarm:
+        source, due = workload.batches(swarm.shard, options.seed), time.monotonic()
+        for _ in range(options.steps):
+            worker.backward(next(source))
+            # Steps take a fixed time, so that a budget in bytes per second means the same on any machine.
+            due += options.step_seconds
+            time.sleep(max(0.0, due - time.monotonic()))
+            worker.step()
+    summary = swarm.finish()
+    return {"bits": 8 * summary["bytes_sent"] / parameters / options.steps, "complete": summary["complete"]}
+
+
+def main(options: argparse.Namespace) -> None:
+    torch.set_num_threads(1)
+    torch.set_flush_denormal(True)
+    workload = load(options.workload, options.data, options.peers)
+    sources = [workload.batches(shard, options.seed) for shard in range(options.peers)]
+    count = options.peers if options.system in RIVALS else 1
+    workers = [Worker(workload, options.rate, options.steps, options.seed) for _ in range(count)]
+    result = {}
+    if options.system == "swarm":
+        result = train_in_swarm(workers[0], workload, options)
+    elif options.system in ("alone", "ddp"):
+        references.synchronous(workers[0], sources if options.system == "ddp" else sources[:1], options.steps)
+    else:
+        recipe = RIVALS[options.system]
+        references.in_rounds(workers, sources, options.steps, *recipe(options.peers, options.bits, options.outer_rate))
+    print(json.dumps({"loss": workers[0].validation_loss(), **result}))
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("workload", choices=["gpt", "muon", "resnet"])
+    parser.add_argument("data", type=Path, help="a text file, or the folder of CIFAR-10 for resnet")
+    parser.add_argument("system", choices=["swarm", "alone", "ddp", *RIVALS])
+    parser.add_argument("--bits", type=float, help="per parameter and step, summed over a peer's receivers")
+    parser.add_argument("--rate", type=float, default=2e-3, help="the learning rate")
+    parser.add_argument("--outer-rate", type=float, default=0.7)
+    parser.add_argument("--peers", type=int, default=4)
+    parser.add_argument("--steps", type=int, default=1500)
+    parser.add_argument("--step-seconds", type=float, default=0.05)
+    parser.add_argument("--seed", type=int, default=1)
+    main(parser.parse_args())

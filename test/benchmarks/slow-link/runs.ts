@@ -1,0 +1,59 @@
+import { join } from 'node:path';
+import { ownPeerCommand } from '../../../runner/local/peer-process.ts';
+import type { BenchmarkOptions } from '../benchmark.ts';
+import { cacheOutput, onAllCores, readCachedOutput } from '../commands.ts';
+
+const SCRIPT = 'python/benchmarks/slow_link';
+/** Four peers on two cores can keep this pace. */
+const STEP_SECONDS = { gpt: 0.045, resnet: 0.035, muon: 0.06 };
+
+export type Workload = keyof typeof STEP_SECONDS;
+export type System = 'swarm' | 'alone' | 'ddp' | 'diloco' | 'sparseloco';
+
+/** The flags of one run of the script. Without `bits`, a swarm has no budget. */
+export interface Run {
+  readonly workload: Workload;
+  readonly system: System;
+  readonly rate: number;
+  readonly bits?: number | undefined;
+  readonly outerRate?: number;
+  readonly seed: number;
+}
+
+export interface RunResult {
+  readonly loss: number;
+  /** The most bits per parameter and step that a peer of the swarm has sent. */
+  readonly bits: number;
+}
+
+/** Makes the runs that are not cached. A swarm is paced by the wall clock, so nothing runs beside it. */
+export async function measure(runs: readonly Run[], options: BenchmarkOptions): Promise<void> {
+  if (options.cachedOnly) return;
+  const distinct = [...new Map(runs.map((run) => [fileOf(run, options), run])).values()];
+  const references = distinct.filter(({ system }) => system !== 'swarm');
+  await onAllCores(references, (run) => measureOne(run, options));
+  for (const run of distinct) if (run.system === 'swarm') await measureOne(run, options);
+}
+
+/** Returns null if the run is not cached. */
+export async function resultOf(run: Run, options: BenchmarkOptions): Promise<RunResult | null> {
+  const peers = await readCachedOutput<Partial<RunResult>>(fileOf(run, options));
+  return peers.length === 0 ? null : { loss: peers[0]!.loss!, bits: Math.max(...peers.map(({ bits = 0 }) => bits)) };
+}
+
+async function measureOne(run: Run, options: BenchmarkOptions): Promise<void> {
+  const { workload, system, rate, bits, outerRate, seed } = run;
+  const data = workload === 'resnet' ? options.datasets.cifar : options.datasets.text;
+  if (data === undefined) return;
+  const values = { rate, bits, 'outer-rate': outerRate, seed, 'step-seconds': STEP_SECONDS[workload] };
+  const flags = Object.entries(values).flatMap(([name, value]) => (value === undefined ? [] : `--${name}=${value}`));
+  const { module, execArgv } = ownPeerCommand();
+  const exec = [process.execPath, ...execArgv, module, 'exec', '--peers=4', `--out=${options.out}`, '--'];
+  const script = [options.python, SCRIPT, workload, data, system, ...flags];
+  await cacheOutput(fileOf(run, options), system === 'swarm' ? [...exec, ...script] : script);
+}
+
+function fileOf({ workload, system, rate, bits, outerRate, seed }: Run, { out }: BenchmarkOptions): string {
+  const parts = [workload, system, rate, bits, outerRate, `seed${seed}`];
+  return join(out, `${parts.filter((part) => part !== undefined).join('-')}.jsonl`);
+}
