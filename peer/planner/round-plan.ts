@@ -11,7 +11,8 @@ const WAITING_SHARE = 0.09;
 const WAITING_TOLERANCE = 1.3;
 /** Rounds of fewer steps than this learn best. Beyond it, a lower rate costs less accuracy than a longer round. */
 const FEW_STEPS = 4;
-const MAX_STEPS = 64;
+/** The most local steps in a round. Peers drift too far apart in a longer one. */
+export const MAX_STEPS = 64;
 /**
  * Rounds are not lengthened beyond this. An outage looks like a very slow link, and a learner neither serves nor adopts a
  * snapshot until its round ends.

@@ -1,7 +1,9 @@
 import { MAX_RATE } from '../../src/codecs/rate-encoder.ts';
+import { FEW_PEERS } from '../replica/stream-rule.ts';
 import {
   linkRate,
   MAX_ROUND_MS,
+  MAX_STEPS,
   type PlanningConditions,
   planRound,
   type RoundPlan,
@@ -18,10 +20,10 @@ const MIN_PASS_STEPS = 12;
 const MIN_PASS_ROUNDS = { always: 8, auto: 2 };
 /** A partition has at most this many bits per parameter, which is about 10% of its entries. */
 const MAX_PARTITION_RATE = 0.57;
+/** A pass has this many rounds at 0.0005 bits per receiver, which is less than a swarm gains from. */
 const MAX_PASS_ROUNDS = 64;
 /** Rounds are lengthened until an update has this many bytes, so that it is not mostly headers. */
 const LEAST_BYTES = 600;
-const MAX_STEPS = 64;
 /** The fraction of the time for which syncs may block the loop, and for which coding may run beside it. */
 const PAUSE_SHARE = 0.1;
 const CODING_SHARE = 0.5;
@@ -43,7 +45,9 @@ export class StreamChoice {
   plan(conditions: PlanningConditions, steps: number): RoundPlan {
     const streaming = this.#streaming;
     if (streaming === 'never') return planRound(conditions);
-    const minPassSteps = steps < EARLY_STEPS ? 0 : MIN_PASS_STEPS;
+    // The updates of more peers cover the model sooner.
+    const crowding = Math.sqrt(Math.max(1, (conditions.receivers + 1) / FEW_PEERS));
+    const minPassSteps = steps < EARLY_STEPS ? 0 : MIN_PASS_STEPS / crowding;
     if (streaming === 'always' || this.#isSettled)
       return planStream(conditions, MIN_PASS_ROUNDS[streaming], minPassSteps);
     const whole = planRound(conditions);

@@ -8,6 +8,8 @@ const MIN_DECAY = 0.9;
 const FREE_AGREEMENT = 0.15;
 /** The factors on the contribution that make up for what is forgotten. */
 const BOOST = { adaptive: 1.7, linear: 2 };
+/** With more peers than this, several send the same entries, so an adaptive optimizer needs ever less of its boost. */
+export const FEW_PEERS = 4;
 /** The fraction of its unpublished steps that a peer keeps in its weights, if those of the others are independent. */
 const KEPT_STEPS = 0.25;
 /** The entries of each received update that are compared with the residual. */
@@ -60,7 +62,8 @@ export class StreamRule {
     const agreement = scaling === 'linear' ? 1 : this.#agreement;
     const plain = 1 / Math.sqrt(members * (1 + (members - 1) * agreement));
     if (!mayDecay) return { decay: 1, contribution: plain, lookahead: 1 / plain };
-    const contribution = BOOST[scaling] * plain;
+    const share = scaling === 'linear' ? 1 : Math.min(1, FEW_PEERS / members) ** 2;
+    const contribution = (1 + share * (BOOST[scaling] - 1)) * plain;
     // Where peers agree, the others hold the same steps, and will publish them.
     const kept = Math.min(1, KEPT_STEPS + (members - 1) * this.#agreement);
     return {
