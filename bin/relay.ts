@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { Command } from 'commander';
 import { StateFolder } from '../peer/checkpoint/state-folder.ts';
+import { RelayForwarder } from '../peer/forwarding/relay-forwarder.ts';
 import { identityKey } from '../protocols/transports/libp2p/identity-key.ts';
 import { RELAY_BYTES_PER_SECOND } from '../protocols/transports/libp2p/relay/constants.ts';
 import { FIRST_PORT } from '../runner/launcher-environment.ts';
@@ -8,6 +9,7 @@ import { requireRunKey } from '../runner/run-key.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { formatBytes } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
+import { systemClock } from '../src/support/system-clock.ts';
 import { exitStatus } from './exit-status.ts';
 import { collectAddresses, parseBudget } from './flags.ts';
 import { stopOnSignals } from './stop-on-signals.ts';
@@ -20,14 +22,19 @@ interface RelayFlags {
 }
 
 export const relayCommand = new Command('relay')
-  .description('relay connections between peers that cannot reach each other; it holds no model and trains nothing')
+  .description('connect peers that cannot reach each other, and forward updates for slow uplinks; it holds no model')
   .option(
     '--listen <host:port>',
     `address to listen on; open its port for TCP and UDP (repeatable, default: 0.0.0.0:${FIRST_PORT})`,
     collectAddresses('--listen'),
   )
   .option('--key <file>', 'key file of the run (default: the key in MURMUR_KEY)')
-  .option('--budget <bytes>', 'limit on the bytes per second relayed in total', parseBudget, RELAY_BYTES_PER_SECOND)
+  .option(
+    '--budget <bytes>',
+    'limit on the bytes per second relayed and forwarded in total',
+    parseBudget,
+    RELAY_BYTES_PER_SECOND,
+  )
   .option('--state <folder>', "folder that keeps the relay's peer ID across restarts, for peers that use --allow")
   .action(async (flags: RelayFlags) => {
     const { signal } = stopOnSignals();
@@ -40,13 +47,16 @@ export const relayCommand = new Command('relay')
         listen: flags.listen ?? [`/ip4/0.0.0.0/tcp/${FIRST_PORT}`],
         sharedKey,
         dedicatedRelay: { bytesPerSecond: flags.budget },
+        budget: flags.budget,
         onWarning: (_code, message) => print(`warning: ${message}`),
         ...(state && { privateKey: await state.key(identityKey) }),
       });
       network.onConnection((peer, connected) => print(`peer ${peer} ${connected ? 'connected' : 'disconnected'}`));
+      const forwarder = new RelayForwarder({ network, clock: systemClock }, flags.budget);
       await network.start();
       print(`relay listening on ${network.addresses.join(', ')}`);
       await stopped;
+      forwarder.stop();
       await network.stop();
       print(`stopped after sending ${formatBytes(network.traffic().bytesSent)}`);
     } finally {

@@ -71,6 +71,8 @@ export interface Network {
   readonly addresses: readonly string[];
   /** The currently connected peers. */
   readonly connected: ReadonlySet<PeerName>;
+  /** The connected dedicated relays that may forward updates. They are not in `connected`, but accept channels. */
+  readonly relays: ReadonlySet<PeerName>;
   /** Returns the best current path to a peer, or null if it is not connected. */
   pathTo(peer: PeerName): Path | null;
   /** Returns whether a peer is known to have exited. If only the path to it has failed, it may still be training. */

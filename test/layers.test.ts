@@ -17,6 +17,7 @@ const peerLayers = [
   'catch-up',
   'exchange',
   'planner',
+  'forwarding',
   'engine',
   'learner',
   'strategies',

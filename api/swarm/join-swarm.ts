@@ -40,6 +40,10 @@ export interface JoinOptions<Batch = unknown> {
   readonly shard?: number | undefined;
   /** The step of the checkpoint that the loop has loaded. The weights of the peer with the highest one win. */
   readonly step?: number | undefined;
+  /** Gives the swarm the work of this many steps per peer. Fast peers do more of it, and `done` ends all loops together. */
+  readonly maxSteps?: number | undefined;
+  /** The samples in one optimizer step. If peers differ in it, pass it on all, so that every sample counts alike. */
+  readonly batchSize?: number | undefined;
   /** Where to listen, as `host:port` or a multiaddr. The first peer defaults to port 4001, and the others to any port. */
   readonly listen?: string | readonly string[] | undefined;
   /** The addresses that other peers should dial, if they differ from `listen`. */
@@ -162,6 +166,7 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
         ...parts,
         probe: untrusted ? new ClientProbe(untrusted) : null,
         passStep: host.passStep,
+        maxSteps: options.maxSteps ?? Number.POSITIVE_INFINITY,
         stopFitting,
         warn: log.warning,
         optimizer: () => optimizer ?? optimizerOf(model),

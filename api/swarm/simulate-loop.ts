@@ -1,3 +1,4 @@
+import { RelayForwarder } from '../../peer/forwarding/relay-forwarder.ts';
 import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import { LoopLog } from '../../runner/sidecar/loop-log.ts';
 import { VirtualSidecar } from '../../runner/simulator/virtual-sidecar.ts';
@@ -11,12 +12,18 @@ import { MAX_PEERS } from '../../src/swarm-config.ts';
 import type { JoinOptions, SidecarHost } from './join-swarm.ts';
 import { joinThrough } from './join-swarm.ts';
 import type { SimulateOptions } from './simulate.ts';
-import { resolveSimulation } from './simulate.ts';
+import { BYTES_PER_MBIT, resolveSimulation } from './simulate.ts';
 import type { Swarm } from './swarm-handle.ts';
+
+const RELAY = 'relay';
 
 export interface SimulateLoopOptions extends SimulateOptions {
   /** The number of copies of the loop. */
   readonly peers: number;
+  /** The speed of each peer, by shard. A step takes `stepMs` divided by it. Defaults to 1. */
+  readonly speeds?: readonly number[];
+  /** Adds a relay with this bandwidth and budget, which forwards the updates of peers with slow uplinks. */
+  readonly relayMbits?: number;
 }
 
 /** Like `joinSwarm`, for one simulated peer. Options for addresses, keys, files and shards are ignored. */
@@ -31,15 +38,31 @@ export type SimulatedJoin = <Batch>(options: JoinOptions<Batch>) => Promise<Swar
  */
 export async function simulateLoop<T>(
   loop: (join: SimulatedJoin, shard: number) => Promise<T>,
-  { peers, ...options }: SimulateLoopOptions,
+  { peers, speeds = [], relayMbits, ...options }: SimulateLoopOptions,
 ): Promise<T[]> {
   if (!Number.isInteger(peers) || peers < 1 || peers > MAX_PEERS) {
     const hint = `use an integer from 1 to ${MAX_PEERS}`;
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'peers', problem: `${peers} is out of range`, hint });
   }
+  for (const [field, values] of Object.entries({ speeds, relayMbits: [relayMbits ?? 1] })) {
+    if (values.every((value) => value > 0 && Number.isFinite(value))) continue;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem: 'is out of range', hint: 'use positive numbers' });
+  }
   const { stepMs, link, observers } = resolveSimulation(options);
   const clock = new VirtualClock(START_MS);
-  const hub = new SimulatedHub({ clock, random: seededRandom('links') }, link);
+  const bytesPerSecond = BYTES_PER_MBIT * (relayMbits ?? 0);
+  const hub = new SimulatedHub(
+    { clock, random: seededRandom('links') },
+    {
+      bandwidthOf: (peer) => (peer === RELAY ? { bytesPerSecond, downBytesPerSecond: bytesPerSecond } : link),
+      pathOf: () => link,
+    },
+  );
+  if (relayMbits !== undefined) {
+    const network = hub.relay(RELAY);
+    new RelayForwarder({ network, clock }, bytesPerSecond);
+    await network.start();
+  }
   const copies = Array.from({ length: peers }, async (_, index) => {
     let sidecar: VirtualSidecar | undefined;
     const host: SidecarHost = {
@@ -49,7 +72,7 @@ export async function simulateLoop<T>(
         return sidecar;
       },
       openSlots: () => sidecar!.slots,
-      passStep: () => sleep(clock, stepMs),
+      passStep: () => sleep(clock, stepMs / (speeds[index] ?? 1)),
     };
     const join: SimulatedJoin = ({ shard: _shard, listen: _listen, state: _state, onInfo = () => {}, ...given }) =>
       joinThrough(host, { ...given, onInfo });

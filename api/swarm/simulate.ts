@@ -4,13 +4,15 @@ import type { LinkSettings } from '../../protocols/transports/simulated/link-set
 import { runVirtualPeers } from '../../runner/simulator/virtual-swarm.ts';
 import { type PeerResult, resolveSwarm, type SwarmDefinition, tensorsOf } from './definition.ts';
 
-const BYTES_PER_MBIT = 125_000;
+export const BYTES_PER_MBIT = 125_000;
 
 export interface SimulateOptions {
   /** Virtual time of one optimizer step. Defaults to 5 ms. */
   readonly stepMs?: number;
   /** Upload bandwidth of each peer. Defaults to 1000 Mbit/s. */
   readonly uplinkMbits?: number;
+  /** Download bandwidth of each peer. Unlimited by default. */
+  readonly downlinkMbits?: number;
   /** One-way latency between peers. Defaults to 0.5 ms. */
   readonly latencyMs?: number;
   readonly onEvent?: (event: PeerEvent) => void;
@@ -39,10 +41,12 @@ export async function simulate(definition: SwarmDefinition, options: SimulateOpt
 }
 
 /** Fills in the defaults of a simulation. */
-export function resolveSimulation({ stepMs = 5, uplinkMbits = 1000, latencyMs = 0.5, ...observers }: SimulateOptions): {
+export function resolveSimulation(options: SimulateOptions): {
   stepMs: number;
   link: LinkSettings;
   observers: Pick<SimulateOptions, 'onEvent' | 'signal'>;
 } {
-  return { stepMs, link: { latencyMs, bytesPerSecond: BYTES_PER_MBIT * uplinkMbits }, observers };
+  const { stepMs = 5, uplinkMbits = 1000, downlinkMbits, latencyMs = 0.5, ...observers } = options;
+  const downlink = downlinkMbits === undefined ? {} : { downBytesPerSecond: BYTES_PER_MBIT * downlinkMbits };
+  return { stepMs, link: { latencyMs, bytesPerSecond: BYTES_PER_MBIT * uplinkMbits, ...downlink }, observers };
 }

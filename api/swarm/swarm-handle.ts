@@ -1,3 +1,4 @@
+import type { SwarmProgress } from '../../peer/sidecar/loop-schedule.ts';
 import type { SyncPlan } from '../../peer/sidecar/loop-sync.ts';
 import type { LoopSummary, Responses } from '../../runner/sidecar/messages.ts';
 import { MurmurError } from '../../src/support/errors.ts';
@@ -19,6 +20,7 @@ interface SwarmParts {
   /** The trainable tensors, in the order of the transfers. */
   readonly weightNames: readonly string[];
   readonly optimizer: () => 'linear' | 'adaptive';
+  readonly maxSteps: number;
   /** Ends `model.fit` after the current batch. */
   readonly stopFitting: () => void;
   readonly warn: (message: string) => void;
@@ -51,13 +53,16 @@ export class Swarm {
   #steps: number;
   #unsyncedSteps = 0;
   #next: SyncPlan;
+  #progress = 0;
+  /** The swarm's progress at the last sync. Null without `maxSteps`. */
+  #synced: SwarmProgress | null;
   #isDone: boolean;
   #isMain: boolean;
   #isSyncing = false;
   #finished: Promise<LoopSummary> | null = null;
   #closed: Promise<void> | null = null;
 
-  constructor(parts: SwarmParts, { shard, peers, addresses, step, next, done }: Responses['join']) {
+  constructor(parts: SwarmParts, { shard, peers, addresses, step, next, done, progress }: Responses['join']) {
     this.shard = shard;
     this.peers = peers;
     this.addresses = addresses;
@@ -65,7 +70,9 @@ export class Swarm {
     this.#steps = step;
     this.#next = next;
     this.#isDone = done;
+    this.#synced = progress;
     this.#isMain = shard === 0;
+    this.#advance();
     void this.#warnOfUncountedSteps();
   }
 
@@ -74,7 +81,12 @@ export class Swarm {
     return this.#steps;
   }
 
-  /** Whether any peer has called `stop`. End the loop and call `finish` once it is true. */
+  /** With `maxSteps`, the steps per peer that the swarm has taken, for the learning rate to follow. Otherwise `steps`. */
+  get progress(): number {
+    return this.#progress;
+  }
+
+  /** Whether the swarm has taken its `maxSteps`, or any peer has called `stop`. End the loop and call `finish` once it is true. */
   get done(): boolean {
     return this.#isDone;
   }
@@ -110,6 +122,7 @@ export class Swarm {
     if (passStep !== undefined) await passStep();
     this.#steps++;
     const steps = ++this.#unsyncedSteps;
+    this.#advance();
     const isDue = steps >= this.#next.steps;
     const collects = this.#next.partition !== null && steps % this.#next.collectSteps === 0;
     if (steps > 1 && !isDue && !collects) return;
@@ -184,10 +197,12 @@ export class Swarm {
     const { waits, partition } = this.#next;
     const commit = async () => {
       const synced = { steps: this.#unsyncedSteps, waits, optimizer: optimizer(), gradient: [] };
-      const { next, done, probes } = await client.request({ op: 'sync', ...synced });
+      const { next, done, progress, probes } = await client.request({ op: 'sync', ...synced });
       this.#next = next;
       this.#isDone ||= done;
+      this.#synced = progress;
       this.#unsyncedSteps = 0;
+      this.#advance();
       return probes;
     };
     if (partition !== null) return transfer.stream(weights, partition, commit);
@@ -195,6 +210,14 @@ export class Swarm {
     const probes = await commit();
     if (waits) await transfer.download('weights', weights);
     if (probes) await probe!.run(client, transfer, weights);
+  }
+
+  /** Between syncs, the swarm is assumed to keep its pace. */
+  #advance(): void {
+    const { maxSteps } = this.#parts;
+    const estimate = this.#synced === null ? this.#steps : this.#synced.steps + this.#synced.pace * this.#unsyncedSteps;
+    this.#progress = Math.min(maxSteps, Math.max(this.#progress, Math.floor(estimate)));
+    this.#isDone ||= this.#progress === maxSteps;
   }
 
   async #warnOfUncountedSteps(): Promise<void> {

@@ -17,6 +17,7 @@ import type { EventReporter } from '../events/event-reporter.ts';
 import type { Feeds } from '../feeds/feeds.ts';
 import type { Inbox } from '../feeds/inbox.ts';
 import { whileLive } from '../membership/failure-detector.ts';
+import { byCapacity } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
 import type { Drift, ReplicaHost } from '../replica/replica-host.ts';
@@ -243,14 +244,15 @@ export class CatchUp {
     return members.everyLive(({ name }) => feeds.isCaughtUp(name));
   }
 
-  /** Requests snapshots from one source after another for as long as one is needed. */
+  /** Requests snapshots for as long as one is needed, from one source after another, beginning with the fastest. */
   async #requestLoop(): Promise<void> {
     const { clock, members } = this.#components;
     const { signal } = this.#stop;
     const pause = (ms: number) => sleep(clock, ms / this.#speedup, signal);
-    for (let turn = 0; !signal.aborted; turn++) {
+    for (let turn = 0; !signal.aborted; ) {
       const source = this.ready ? null : this.#nextSource(turn);
       if (source === null) {
+        turn = 0;
         const lacks = this.#damaged || this.#joining !== null || this.#logGaps.sources().length > 0;
         // Every status message notifies `members.changes`, so wait on it only if a snapshot is needed.
         await firstNotified([this.#wake, this.changes, ...(lacks ? [members.changes] : [])], signal);
@@ -258,16 +260,21 @@ export class CatchUp {
       }
       if (this.#joining === null && !this.#damaged && !this.isStale) await pause(SNAPSHOT_DELAY_MS);
       if (!signal.aborted && !(await this.#request(source))) await pause(SNAPSHOT_RETRY_MS);
+      turn++;
     }
   }
 
   #nextSource(turn: number): PeerName | null {
     const { network, members } = this.#components;
     this.#dropOld();
-    const trainers = members.trainers().filter(({ name }) => network.connected.has(name));
+    const trainers = members
+      .trainers()
+      .filter(({ name }) => network.connected.has(name))
+      .sort(byCapacity);
     const lacksAny = this.#damaged || (this.#joining !== null && this.#goal === null && !this.#isFromStart);
     if (lacksAny && trainers.length > 0) return trainers[turn % trainers.length]!.name;
     const marked = this.#logGaps.sources().filter((name) => members.isLive(name) && network.connected.has(name));
+    marked.sort((a, b) => byCapacity(members.get(a)!, members.get(b)!));
     return marked.length > 0 ? marked[turn % marked.length]! : null;
   }
 

@@ -1,6 +1,9 @@
 import type { Status } from '../../protocols/status/messages.ts';
+import { peerOf } from '../../src/sum/origin.ts';
 import type { CheckpointStore } from '../checkpoint/checkpoint-store.ts';
 import type { OwnLoopRun } from '../events/events.ts';
+import { Forwarder } from '../forwarding/forwarder.ts';
+import { ForwarderChoice } from '../forwarding/forwarder-choice.ts';
 import type { Completeness } from '../membership/split-watch.ts';
 import type { RoundPlannerInit } from '../planner/round-planner.ts';
 import { RoundPlanner } from '../planner/round-planner.ts';
@@ -26,7 +29,10 @@ export interface EngineComponents extends SwarmNodeComponents {
 
 export interface EngineInit extends Omit<SwarmNodeInit, 'sendsReceipts' | 'statePlace' | 'progress'> {
   readonly run: RunIdentity;
-  readonly planning: Omit<RoundPlannerInit, 'parameters' | 'logBytes'>;
+  readonly planning: Omit<RoundPlannerInit, 'parameters' | 'logBytes'> & {
+    /** The limit on the average upload rate in bytes per second, or null for none. */
+    readonly budget: number | null;
+  };
   /** The interval between checkpoints. Defaults to `DEFAULT_CHECKPOINT_SECONDS`. */
   readonly checkpointSeconds?: number | undefined;
   /** Returns the client's part of the status message. */
@@ -45,24 +51,40 @@ export class Engine {
   readonly checkpoints: Checkpointer;
   readonly #components: EngineComponents;
   readonly #init: EngineInit;
-
   readonly #completion: Completion;
+  readonly #forwarder: Forwarder;
+  readonly #choice: ForwarderChoice;
 
   /** Registers protocol handlers on the network. Nothing starts until `join` is called. */
   constructor(components: EngineComponents, init: EngineInit) {
-    const { clock, replica, checkpoints: store = null, yieldThread: pause = async () => {} } = components;
+    const { network, clock, replica, checkpoints: store = null, yieldThread: pause = async () => {} } = components;
     const { config, planning, run, shard, identity, checkpointSeconds = DEFAULT_CHECKPOINT_SECONDS } = init;
     const node = new SwarmNode(components, {
       ...init,
       sendsReceipts: planning.pinned === null,
       statePlace: store?.place,
-      progress: () => ({ ...init.status(), isStopped: this.#completion.isStopped }),
+      progress: () => ({
+        ...init.status(),
+        isStopped: this.#completion.isStopped,
+        capacity: this.planner.capacity,
+        forwarder: this.planner.forwarder?.name,
+      }),
     });
     const { metrics, reporter, exchange } = node;
     const parameters = config.layout.size;
     const logBytes = exchange.log.maxBytes;
+    const { source } = exchange;
+    const forwarder = new Forwarder(
+      { network, clock, source },
+      { budget: planning.budget, admits: (peer) => node.connector.admits(peer) },
+    );
+    exchange.onArrival = (origin, { to, publishedAtMs }, bytes) => {
+      forwarder.arrived(origin, to, bytes);
+      // In gossip, the delay grows with the number of hops, and says little about the downlink.
+      if (exchange.fingerTable === null) metrics.bottleneck.arrived(peerOf(origin), publishedAtMs, clock.nowMs());
+    };
     const planner = new RoundPlanner(
-      { ...metrics, clock, reporter, source: exchange.source },
+      { ...metrics, clock, reporter, source, budget: () => forwarder.ownBudget },
       { ...planning, parameters, logBytes },
     );
     const checkpoints = new Checkpointer(
@@ -77,6 +99,15 @@ export class Engine {
     this.#init = init;
     this.checkpoints = checkpoints;
     this.#completion = new Completion({ node, clock, rounds: this.rounds }, config.peers);
+    this.#forwarder = forwarder;
+    const onChange = () => {
+      reporter.emit({ type: 'forwarding', forwarder: planner.forwarder?.name ?? null });
+      node.announce();
+    };
+    this.#choice = new ForwarderChoice(
+      { network, clock, members: node.members, exchange, planner },
+      { isStopped: () => this.#completion.isStopped, onChange },
+    );
   }
 
   /**
@@ -92,6 +123,9 @@ export class Engine {
       { ...this.#components, node, checkpoints: this.checkpoints },
       { ...this.#init, ...hooks, absorb: () => this.rounds.absorb(), signal },
     );
+    // An untrusted forwarder could withhold updates, and in gossip every peer forwards already.
+    const mayForward = this.#init.config.maxUpdateNorm === null && node.exchange.fingerTable === null;
+    if (mayForward && !this.planner.isPinned) void this.#choice.run();
   }
 
   /** Ends a round of local steps, and writes a checkpoint if one is due. `rounds.begin` plans the next round. */
@@ -120,12 +154,16 @@ export class Engine {
 
   /** Leaves while the other peers keep training. See `Completion.leave`. */
   leave(reason: FinishReason | null, isAnnounced: boolean): Promise<Completeness> {
+    // The receivers acknowledge the last updates only to the node that sent them.
+    this.#choice.stop();
     return this.#completion.leave(reason, isAnnounced);
   }
 
   /** Stops all tasks, closes all connections, and waits until the last checkpoint is written. */
   async stop(): Promise<void> {
     this.rounds.stop();
+    this.#choice.stop();
+    this.#forwarder.stop();
     try {
       await this.node.stop();
     } finally {

@@ -11,6 +11,7 @@ import type { Feeds } from '../feeds/feeds.ts';
 import type { Inbox } from '../feeds/inbox.ts';
 import type { Members } from '../membership/members.ts';
 import type { SplitWatch } from '../membership/split-watch.ts';
+import type { Bottleneck } from '../progress/bottleneck.ts';
 import type { Counters } from '../progress/counters.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
@@ -34,6 +35,7 @@ export interface Metrics {
   readonly swarm: SwarmClock;
   readonly delays: DelayMeter;
   readonly counters: Counters;
+  readonly bottleneck: Bottleneck;
   /** Returns the memory use of this process. Null if another peer in the same process reports it. */
   readonly memory: (() => MemoryUse) | null;
 }
@@ -95,6 +97,7 @@ export function progressOf(metrics: Metrics, scores: FinalScores | null): Progre
     footprint: footprintOf(metrics),
     clockLeadsMs: members.contributing() > MAX_REPORTED_PEERS ? null : clockLeads(members),
     ...(members.contributing() <= MAX_DIRECT_PEERS && { paths: pathsByName(metrics) }),
+    ...(metrics.bottleneck.current && { limit: metrics.bottleneck.current }),
   };
 }
 
@@ -153,6 +156,7 @@ export function reportOf(
     fingerprintHolds,
     vector: Object.fromEntries(vector),
     ...rest,
+    ...(metrics.bottleneck.overall && { limit: metrics.bottleneck.overall }),
     footprint: footprintOf(metrics),
   };
 }

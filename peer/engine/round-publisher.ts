@@ -54,7 +54,7 @@ export class RoundPublisher {
   }
 
   /** The number of updates that the slowest active subscriber has not acknowledged. */
-  backlog(isAwaited = (peer: PeerName) => this.#components.node.members.isAwaited(peer)): number {
+  backlog(isAwaited = (peer: PeerName) => this.#isAwaited(peer)): number {
     const { node, clock } = this.#components;
     return node.exchange.source.backlog(node.exchange.published, isAwaited, clock.nowMs());
   }
@@ -76,7 +76,7 @@ export class RoundPublisher {
     const receivers = members.live().length;
     const round = conditions();
     const flushed = this.work.nextFlush(receivers > 0);
-    if (flushed !== undefined) return this.#mayFlush(round.setting, receivers) ? this.#flush(round, flushed) : null;
+    if (flushed !== undefined) return this.#mayFlush(round.setting) ? this.#flush(round, flushed) : null;
     const rate = this.#allowedRate(round.setting, receivers, this.work.hasSteps ? 1 : passRounds);
     return rate === null ? null : this.#publishRound(round, rate);
   }
@@ -87,11 +87,11 @@ export class RoundPublisher {
    */
   async stream(conditions: RoundConditions, partition: number, passRounds: number): Promise<void> {
     const { node, clock, replica, planner, allowance, betweenPartitions } = this.#components;
-    const { members, exchange } = node;
+    const { exchange } = node;
     const { size } = this.#layout;
     const updates = Math.ceil(conditions.setting.partitions / passRounds);
     const wanted = (conditions.setting.rate! * size) / 8;
-    const available = allowance.available(wanted, members.live().length, exchange.source.hasLaggingSubscriber);
+    const available = this.#available(wanted);
     if (exchange.catchUp.isStale || this.backlog() > MAX_STREAMED_BACKLOG * updates || available <= 0) return;
     const rate = (8 * available * passRounds) / size;
     const split = { ...conditions, setting: { ...conditions.setting, partitions: passRounds * updates } };
@@ -121,12 +121,21 @@ export class RoundPublisher {
     return result;
   }
 
-  #mayFlush({ partitions }: ExchangeSetting, receivers: number): boolean {
-    const { node, allowance } = this.#components;
+  #isAwaited(peer: PeerName): boolean {
+    const { node, planner } = this.#components;
+    return node.members.isAwaited(peer) || peer === planner.forwarder?.name;
+  }
+
+  #available(wanted: number): number {
+    const { node, planner, allowance } = this.#components;
+    const receivers = node.members.live().length;
+    const copies = planner.forwarder === null ? receivers : planner.copies;
+    return allowance.available(wanted, receivers, node.exchange.source.hasLaggingSubscriber, copies);
+  }
+
+  #mayFlush({ partitions }: ExchangeSetting): boolean {
     const wanted = (MAX_RATE * this.#layout.size) / partitions / 8;
-    return (
-      this.backlog() <= 1 && allowance.available(wanted, receivers, node.exchange.source.hasLaggingSubscriber) >= wanted
-    );
+    return this.backlog() <= 1 && this.#available(wanted) >= wanted;
   }
 
   /** Publishes a partition at the highest rate, however slow the link is. */
@@ -148,13 +157,12 @@ export class RoundPublisher {
     receivers: number,
     passRounds: number,
   ): number | null {
-    const { node, allowance } = this.#components;
     const { size, tensors } = this.#layout;
     if (receivers === 0 && !this.work.hasSteps) return Number.POSITIVE_INFINITY;
     // One round may be in flight while the next is encoded.
     if (this.backlog() > partitions) return null;
     const wanted = (passRounds * rate * size) / 8;
-    const bytes = allowance.available(wanted, receivers, node.exchange.source.hasLaggingSubscriber);
+    const bytes = this.#available(wanted);
     const least = passRounds > 1 ? wanted : MIN_BYTES_PER_SLICE * (tensors.length + partitions);
     return bytes < Math.min(wanted, least) ? null : (passRounds * rate * bytes) / wanted;
   }

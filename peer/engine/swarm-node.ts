@@ -22,6 +22,7 @@ import { Neighbors } from '../membership/neighbors.ts';
 import { PeerConflicts } from '../membership/peer-conflicts.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
 import { SplitWatch } from '../membership/split-watch.ts';
+import { Bottleneck } from '../progress/bottleneck.ts';
 import { Counters } from '../progress/counters.ts';
 import { DelayMeter } from '../progress/delay-meter.ts';
 import { SwarmClock } from '../progress/swarm-clock.ts';
@@ -53,7 +54,9 @@ export interface SwarmNodeInit extends Pick<ExchangeInit, 'sendsReceipts' | 'cre
   /** The path of the peer's state, for use in messages. */
   readonly statePlace?: string | undefined;
   /** Returns the parts of the status message that depend on training. */
-  readonly progress: () => Pick<Status, 'confirmedAtSamples' | 'loop'> & { readonly isStopped: boolean };
+  readonly progress: () => Pick<Status, 'confirmedAtSamples' | 'loop' | 'capacity' | 'forwarder'> & {
+    readonly isStopped: boolean;
+  };
   readonly explainMismatch?: ExplainMismatch;
   /** Called after each status message from another peer. */
   readonly onStatus?: (from: PeerName) => void;
@@ -134,7 +137,12 @@ export class SwarmNode {
     );
     this.connector = connector;
     const swarm = init.createSwarmClock?.(members, config) ?? new SwarmClock(members, config.limits.samples);
-    const meters = { delays: new DelayMeter(), counters: new Counters(), memory: memory ?? null };
+    const meters = {
+      delays: new DelayMeter(),
+      counters: new Counters(),
+      bottleneck: new Bottleneck(),
+      memory: memory ?? null,
+    };
     const onDuplicate = () => this.#duplicate.abort(duplicateFailure(init.statePlace));
     this.exchange = new Exchange(
       { ...components, identity, members, connector, swarm, reporter, delays: meters.delays },

@@ -44,6 +44,13 @@ export interface ReportedScores {
   readonly error?: number | undefined;
 }
 
+/**
+ * What holds a peer back: its `compute`, an `uplink` or budget that makes its updates sparse, a `downlink` on which those
+ * of the others queue up, or a `forwarder` that cannot pass on more.
+ */
+export const limits = ['compute', 'uplink', 'downlink', 'forwarder'] as const;
+export type Limit = (typeof limits)[number];
+
 /** A peer's progress, emitted about once per second. Counters are totals since the peer started. */
 export interface Progress {
   readonly round: number;
@@ -80,6 +87,8 @@ export interface Progress {
   readonly clockLeadsMs: Readonly<Record<PeerName, number>> | null;
   /** How this peer is connected to each other member, or null if it is not. Omitted in large swarms. */
   readonly paths?: Readonly<Record<PeerName, Path | null>> | undefined;
+  /** The limit of the latest round. Omitted with a pinned plan. */
+  readonly limit?: Limit | undefined;
 }
 
 export const finalModels = ['shared', 'differs', 'own'] as const;
@@ -128,6 +137,8 @@ export interface PeerReport extends ReportedScores {
    * with its `own` replica because it left without finishing.
    */
   readonly model?: (typeof finalModels)[number] | undefined;
+  /** The limit of most rounds. Omitted with a pinned plan. */
+  readonly limit?: Limit | undefined;
   /** The number of frames and messages that were dropped as invalid. */
   readonly invalidMessages: number;
   /** Null in reports from older versions. */
@@ -231,6 +242,8 @@ export type PeerEvent = { readonly atMs: number; readonly peer: PeerName } & (
       /** The number of other peers' updates that were dropped. Their publishers put them back into their residuals. */
       readonly othersGivenUp: number;
     }
+  /** The peer now uploads each update once, to this member or relay. With null, it serves every receiver again. */
+  | { readonly type: 'forwarding'; readonly forwarder: PeerName | null }
   /** The planner changed the local steps or the size of the updates. */
   | {
       readonly type: 'tuned';

@@ -21,7 +21,7 @@ import { DirectFeeds } from '../feeds/direct-feeds.ts';
 import type { FeedRunnerInit } from '../feeds/feed-runner.ts';
 import type { Feeds } from '../feeds/feeds.ts';
 import { GossipFeeds } from '../feeds/gossip-feeds.ts';
-import { Inbox } from '../feeds/inbox.ts';
+import { Inbox, type InboxInit } from '../feeds/inbox.ts';
 import type { Connector } from '../membership/connector.ts';
 import { Expulsions } from '../membership/expulsions.ts';
 import { FingerTable } from '../membership/finger-table.ts';
@@ -93,6 +93,10 @@ export class Exchange {
   readonly expulsions: Expulsions | null = null;
   /** The neighbors to subscribe to in the gossip topology. Null in the direct topology. */
   readonly fingerTable: FingerTable | null;
+  /** The node that this peer has asked to forward its updates. It may subscribe without being a member. */
+  forwarder: PeerName | null = null;
+  /** Called for each update that is received, after it has been logged. */
+  onArrival: InboxInit['onArrival'] = () => {};
   readonly #components: ExchangeComponents;
   readonly #delivery: Delivery;
   readonly #replicaSource: SnapshotSource;
@@ -120,7 +124,7 @@ export class Exchange {
     const onRemoteCount = (origin: OriginKey, sequence: number) => connector.mention(origin, sequence);
     this.source = new UpdateSource(
       { network, clock, log },
-      { layout, unit, identity, admits, onInvalid, onRemoteCount },
+      { layout, unit, identity, admits: (peer) => admits(peer) || peer === this.forwarder, onInvalid, onRemoteCount },
     );
     this.#replicaSource = new SnapshotSource(
       { network, clock },
@@ -132,7 +136,8 @@ export class Exchange {
       },
     );
     const duplicates = new DuplicateDetector(clock.nowMs());
-    const onArrival = (origin: OriginKey, { samples, publishedAtMs }: Frame) => {
+    const onArrival = (origin: OriginKey, frame: Frame, bytes: number) => {
+      const { samples, publishedAtMs } = frame;
       // Wake the subscribers that this update is relayed to. Any topology relays the updates of a peer that has left.
       const peer = this.source.logGrew(origin);
       // An update shows that its publisher is alive, and updates are more frequent than status messages.
@@ -140,6 +145,7 @@ export class Exchange {
       if (identity.isOfAnotherProcess(origin) && duplicates.record(publishedAtMs, clock.nowMs())) onDuplicate();
       if (identity.isFormer(origin)) swarm.recordOwn(samples);
       else swarm.recordPeer(peer, samples);
+      this.onArrival(origin, frame, bytes);
     };
     const plain = components.reader ?? new FrameReader(layout, unit);
     const guard = { run: manifestDigest(config.manifest), signer: network.signer };

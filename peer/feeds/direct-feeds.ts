@@ -2,12 +2,14 @@ import { setMaxListeners } from 'node:events';
 import type { Network } from '../../protocols/network.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
+import { linkedAbort } from '../../src/support/linked-abort.ts';
 import { firstNotified, Notifier, Timeout } from '../../src/support/notifier.ts';
 import { MAX_PEERS } from '../../src/swarm-config.ts';
 import { whileLive } from '../membership/failure-detector.ts';
 import type { Members } from '../membership/members.ts';
 import { FeedRunner, type FeedRunnerInit } from './feed-runner.ts';
 import type { Feeds } from './feeds.ts';
+import { ForwardedRoutes } from './forwarded-routes.ts';
 import type { Inbox } from './inbox.ts';
 
 /** The delay before reopening a failed feed. */
@@ -20,15 +22,16 @@ const ROTATE_MS = 1_000;
 const MAX_WAIT_MS = 30_000;
 
 /**
- * The direct topology: this peer subscribes to every other peer for that peer's own updates. If a peer is silent or
- * unreachable, its updates are fetched from the logs of the other peers in turn. One task per peer runs its feeds
- * sequentially, so two feeds never deliver the same origin.
+ * The direct topology: this peer subscribes to every other peer for that peer's own updates, or to the forwarder that
+ * it names. If a peer is silent or unreachable, its updates are fetched from the logs of the other peers in turn. One
+ * task per peer runs its feeds sequentially, so two feeds never deliver the same origin.
  */
 export class DirectFeeds implements Feeds {
   readonly #network: Network;
   readonly #clock: Clock;
   readonly #members: Members;
   readonly #runner: FeedRunner;
+  readonly #routes: ForwardedRoutes;
   readonly #stop = new AbortController();
   readonly #tasks = new Map<PeerName, Promise<void>>();
   /** The peers whose feed has caught up since the last `hold`. */
@@ -45,6 +48,7 @@ export class DirectFeeds implements Feeds {
     this.#clock = components.clock;
     this.#members = components.members;
     this.#runner = new FeedRunner(components, init);
+    this.#routes = new ForwardedRoutes(components);
     // One task per peer listens to this signal, and Node.js warns about more than ten listeners by default.
     setMaxListeners(0, this.#stop.signal);
   }
@@ -90,14 +94,19 @@ export class DirectFeeds implements Feeds {
     const { signal } = this.#stop;
     let emptyTries = 0;
     for (let turn = 0; !signal.aborted; ) {
+      const forwarder = this.#holds === 0 ? this.#routes.forwarderOf(owner) : null;
+      if (forwarder !== null) {
+        await this.#forwardedFeed(owner, forwarder);
+        continue;
+      }
       const source = this.#sourceOf(owner, turn);
       if (this.#holds > 0 || source === null) {
         await firstNotified([this.#released, this.#members.changes], signal);
         continue;
       }
       const { failed, hasDelivered, held } = await this.#feed(owner, source);
-      // Retry immediately if the feed was only held, or if the owner has become reachable.
-      const isOther = held || (source !== owner && this.#isReachable(owner));
+      // Retry immediately if the feed was only held, or if there is a better source now.
+      const isOther = held || this.#hasBetterSource(owner, source);
       // For a live but unreachable owner, keep the relay that delivered updates. Otherwise try the next source.
       const isRelayed = this.#members.isLive(owner) && !this.#isReachable(owner);
       if (!isRelayed || !hasDelivered) turn++;
@@ -156,9 +165,11 @@ export class DirectFeeds implements Feeds {
       this.#members.changes.notify();
     };
     const mayRest = source === owner;
-    if (!mayRest) void this.#closeWhenReachable(owner, end);
+    const isOutdated = () => this.#hasBetterSource(owner, source);
+    void this.#closeWhen(isOutdated, end);
     const onUpdates = () => {
       hasDelivered = true;
+      if (isOutdated()) end.abort();
     };
     const failed = await this.#runner.run({ source, scope: [owner], mayIdle: mayRest, onCaughtUp, onUpdates }, end);
     this.#open.delete(end);
@@ -166,9 +177,37 @@ export class DirectFeeds implements Feeds {
     return { failed, hasDelivered, held: this.#timesHeld > holds };
   }
 
-  /** Closes a relayed feed as soon as the owner becomes reachable. */
-  async #closeWhenReachable(owner: PeerName, end: AbortController): Promise<void> {
-    while (!end.signal.aborted && !this.#isReachable(owner)) await this.#members.changes.wait(end.signal);
+  /** Runs a feed from the owner's forwarder, for as long as that is the best source. */
+  async #forwardedFeed(owner: PeerName, source: PeerName): Promise<void> {
+    const routes = this.#routes;
+    const end = linkedAbort(this.#stop.signal);
+    this.#open.set(end, source);
+    void this.#closeWhen(() => {
+      routes.checkProgress(owner);
+      return routes.forwarderOf(owner) !== source;
+    }, end);
+    const onCaughtUp = () => {
+      if (end.signal.aborted) return;
+      this.#caughtUp.add(owner);
+      this.#members.changes.notify();
+    };
+    const onTooFarBehind = (origin: OriginKey, _source: PeerName, floor: number) => {
+      routes.onGap(owner, origin, floor);
+      end.abort();
+    };
+    const onUpdates = () => this.#members.seen(owner);
+    await this.#runner.run({ source, scope: [owner], mayIdle: true, onCaughtUp, onUpdates, onTooFarBehind }, end);
+    if (!end.signal.aborted) routes.onFailed(owner);
+    this.#open.delete(end);
+    end.abort();
+  }
+
+  #hasBetterSource(owner: PeerName, source: PeerName): boolean {
+    return (source !== owner && this.#isReachable(owner)) || this.#routes.forwarderOf(owner) !== null;
+  }
+
+  async #closeWhen(condition: () => boolean, end: AbortController): Promise<void> {
+    while (!end.signal.aborted && !condition()) await this.#members.changes.wait(end.signal);
     end.abort();
   }
 }

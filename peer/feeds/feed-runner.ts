@@ -41,6 +41,8 @@ export interface FeedRun {
   readonly onCaughtUp: () => void;
   /** Called after updates are received. */
   readonly onUpdates: () => void;
+  /** Replaces the runner's handler for this feed. */
+  readonly onTooFarBehind?: FeedRunnerInit['onTooFarBehind'];
 }
 
 /** Runs feeds and delivers their frames to the inbox. */
@@ -60,14 +62,14 @@ export class FeedRunner {
    * true if the feed failed.
    */
   async run(
-    { source, scope, mayIdle: mayRest, onCaughtUp, onUpdates }: FeedRun,
+    { source, scope, mayIdle: mayRest, onCaughtUp, onUpdates, onTooFarBehind = this.#init.onTooFarBehind }: FeedRun,
     end: AbortController,
   ): Promise<boolean> {
     const { signal } = end;
     const { clock, members } = this.#components;
     let lastUpdateMs = clock.nowMs();
     let hasNews = false;
-    const { layout, ackEvery, sendsReceipts = false, onInvalid, onTooFarBehind } = this.#init;
+    const { layout, ackEvery, sendsReceipts = false, onInvalid } = this.#init;
     const feed = new UpdateFeed(this.#components, {
       source,
       scope,

@@ -21,8 +21,8 @@ export interface InboxComponents {
 }
 
 export interface InboxInit {
-  /** Called for each accepted frame, with its decoded header. */
-  readonly onArrival: (origin: OriginKey, frame: Frame) => void;
+  /** Called for each accepted frame, with its decoded header and its size. */
+  readonly onArrival: (origin: OriginKey, frame: Frame, bytes: number) => void;
 }
 
 /** A frame that is waiting for the replica. */
@@ -89,7 +89,7 @@ export class Inbox {
     if (this.arrived.get(origin) === 0) this.#countOrigin(peerOf(origin));
     this.#keep(entry);
     this.#queue.push({ entry, times: frame, feed });
-    this.#init.onArrival(origin, frame);
+    this.#init.onArrival(origin, frame, entry.bytes.length);
     this.arrivals.notify();
     return true;
   }
@@ -105,7 +105,7 @@ export class Inbox {
     this.#log.restart(origin, entry.to);
     this.acceptedBytes += entry.bytes.length;
     this.#queue.push({ entry, times: frame, feed: null });
-    this.#init.onArrival(origin, frame);
+    this.#init.onArrival(origin, frame, entry.bytes.length);
   }
 
   /** Queues a frame that changes only this peer's model. Each origin's frames must be numbered consecutively from 1. */

@@ -44,6 +44,11 @@ export function isAwaited(status: Status | null): boolean {
   return status !== null && AWAITED.includes(status.state);
 }
 
+/** Orders members by what they can upload, highest first. Those that have not measured it come last. */
+export function byCapacity(a: Member, b: Member): number {
+  return (b.status?.capacity ?? 0) - (a.status?.capacity ?? 0);
+}
+
 /** Number of earlier origins per peer whose last status is kept. Few peers restart more often than this. */
 const MAX_PAST_STATUSES = 8;
 

@@ -24,11 +24,11 @@ export interface ExchangeEstimate {
 }
 
 export function estimateOf(conditions: PlanningConditions, plan: RoundPlan): ExchangeEstimate {
-  const { parameters, receivers, link, budget, stepMs } = conditions;
-  const bytesPerMs = Math.min(receivers * link.bytesPerMs, (budget ?? Number.POSITIVE_INFINITY) / 1000);
+  const { parameters, receivers, copies = receivers, link, budget, stepMs } = conditions;
+  const bytesPerMs = Math.min(copies * link.bytesPerMs, (budget ?? Number.POSITIVE_INFINITY) / 1000);
   const bits = (8 * bytesPerMs * stepMs) / parameters;
   // What counts is the size of each copy of an update.
-  const comparable = (bits * MEASURED_RECEIVERS) / receivers;
+  const comparable = (bits * MEASURED_RECEIVERS) / copies;
   return { bits, plan, gain: gainAt(comparable), isTooSlow: comparable < LEAST_BITS };
 }
 

@@ -1,6 +1,5 @@
-import type { UpdateSource } from '../../protocols/updates/update-source.ts';
 import type { Clock } from '../../src/support/clock.ts';
-import type { Members } from '../membership/members.ts';
+import type { Notifier } from '../../src/support/notifier.ts';
 
 /** Transfers shorter than this are within the noise of timers and scheduling. */
 const MIN_TRANSFER_MS = 0.5;
@@ -25,6 +24,14 @@ export interface Link {
   readonly maxRoundBytes: number;
 }
 
+export interface LinkEstimateComponents {
+  readonly clock: Clock;
+  /** Notified when a subscriber confirms that updates have arrived. */
+  readonly receipts: Notifier;
+  /** Returns the sequence number that each subscriber has confirmed. */
+  readonly receivedCounts: () => number[];
+}
+
 interface SentRound {
   /** The sequence number of its last update. */
   readonly sequence: number;
@@ -37,7 +44,7 @@ interface SentRound {
  * latency plus its size over the bandwidth. Time in a queue counts as low bandwidth, which makes the queue drain.
  */
 export class LinkEstimate implements Link {
-  readonly #components: { readonly clock: Clock; readonly source: UpdateSource; readonly members: Members };
+  readonly #components: LinkEstimateComponents;
   #rounds: SentRound[] = [];
   /** Moving averages of a round's size and of its delivery time beyond the latency. */
   #bytes: number | null = null;
@@ -46,11 +53,13 @@ export class LinkEstimate implements Link {
   #formerLatencyMs = Number.POSITIVE_INFINITY;
   #windowStartMs: number;
 
-  constructor(components: { clock: Clock; source: UpdateSource; members: Members }) {
+  /** @param signal Ends the measurements. */
+  constructor(components: LinkEstimateComponents, signal?: AbortSignal) {
     this.#components = components;
     this.#windowStartMs = components.clock.nowMs();
     const listen = () =>
-      components.source.receipts.onNext(() => {
+      components.receipts.onNext(() => {
+        if (signal?.aborted) return;
         this.#onReceipt();
         listen();
       });
@@ -85,10 +94,15 @@ export class LinkEstimate implements Link {
     this.#rounds.push({ sequence, bytes, atMs });
   }
 
+  /** Corrects the estimate before the first round that has this many times as many copies. */
+  multiplyCopies(factor: number): void {
+    this.#transferMs *= factor;
+  }
+
   /** Uses the median subscriber, so that one slow or paused peer is not mistaken for a slow link. */
   #onReceipt(): void {
-    const { clock, source, members } = this.#components;
-    const counts = source.receivedCounts((peer) => members.isLive(peer)).sort((a, b) => b - a);
+    const { clock, receivedCounts } = this.#components;
+    const counts = receivedCounts().sort((a, b) => b - a);
     const delivered = counts[counts.length >> 1] ?? 0;
     const round = this.#rounds.findLast(({ sequence }) => sequence <= delivered);
     if (round === undefined) return;

@@ -2,7 +2,7 @@ import { MAX_RATE, MAX_SPARSE_RATE, MIN_DENSE_RATE } from '../../src/codecs/rate
 import type { Link } from './link-estimate.ts';
 
 /** Updates may use this fraction of the link. The rest lets queues drain, and leaves room for other traffic. */
-const LINK_SHARE = 0.75;
+export const LINK_SHARE = 0.75;
 /** The fraction of a budget that goes to updates. The rest covers framing, acknowledgments and status messages. */
 export const BUDGET_SHARE = 0.9;
 /** A peer waits for the others after each round only if delivering the round takes at most this fraction of its time. */
@@ -36,8 +36,10 @@ const LEAST_CODED_RATE = 0.08;
 /** The measurements and limits from which a round is planned. */
 export interface PlanningConditions {
   readonly parameters: number;
-  /** The number of peers that get a copy of each update. */
+  /** The number of peers that get each update. */
   readonly receivers: number;
+  /** How often this peer uploads each update. Defaults to `receivers`, and is lower with a forwarder. */
+  readonly copies?: number;
   readonly link: Link;
   /** The limit on the average upload rate in bytes per second, or null for none. */
   readonly budget: number | null;
@@ -106,15 +108,17 @@ function isLongEnough(steps: number, conditions: PlanningConditions): boolean {
 }
 
 /** Returns the rate that the link, the budget and the log allow for a round of this many steps. */
-export function linkRate(
-  steps: number,
-  { parameters, receivers, link, budget, logBytes, stepMs, fixedMs, maxRate = MAX_RATE }: PlanningConditions,
-): number {
-  const budgetPerMs =
-    budget === null ? Number.POSITIVE_INFINITY : (BUDGET_SHARE * budget) / 1000 / Math.max(1, receivers);
+export function linkRate(steps: number, conditions: PlanningConditions): number {
+  const { parameters, receivers, copies = receivers, link, budget, logBytes, stepMs, fixedMs } = conditions;
+  const budgetPerMs = budget === null ? Number.POSITIVE_INFINITY : (BUDGET_SHARE * budget) / 1000 / Math.max(1, copies);
   const allowed = Math.min(LINK_SHARE * link.bytesPerMs, budgetPerMs) * Math.max(1, steps * stepMs + fixedMs);
   const bytes = Math.max(1, allowed - ROUND_OVERHEAD_BYTES);
-  return Math.min(maxRate, rateOf(Math.min(bytes, logBytes / (receivers + 2)), parameters));
+  return Math.min(conditions.maxRate ?? MAX_RATE, rateOf(Math.min(bytes, logBytes / (receivers + 2)), parameters));
+}
+
+/** Returns whether a plan's updates are sparse, and would be larger if the link and the budget allowed it. */
+export function isLinkBound({ steps, rate, passRounds }: RoundPlan, conditions: PlanningConditions): boolean {
+  return rate * passRounds < MIN_DENSE_RATE && rate >= Math.min(MAX_SPARSE_RATE, 0.9 * linkRate(steps, conditions));
 }
 
 /** Lowers a rate until its coding fits in the round. */

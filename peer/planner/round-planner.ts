@@ -1,15 +1,24 @@
 import type { UpdateSource } from '../../protocols/updates/update-source.ts';
 import { densityAtRate } from '../../src/codecs/rate-encoder.ts';
+import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { MovingAverage } from '../../src/support/moving-average.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
+import type { Limit } from '../events/events.ts';
 import type { Members } from '../membership/members.ts';
 import type { SplitWatch } from '../membership/split-watch.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import type { ExchangeSetting } from '../replica/publishing/publisher.ts';
 import { type ExchangeEstimate, estimateOf } from './estimate.ts';
-import { LinkEstimate } from './link-estimate.ts';
-import { type PlanningConditions, type RoundPlan, relativeCodingCost } from './round-plan.ts';
+import { type Link, LinkEstimate } from './link-estimate.ts';
+import {
+  BUDGET_SHARE,
+  isLinkBound,
+  LINK_SHARE,
+  type PlanningConditions,
+  type RoundPlan,
+  relativeCodingCost,
+} from './round-plan.ts';
 import { StreamChoice, type Streaming } from './stream-plan.ts';
 import { WaitingLimit } from './waiting-limit.ts';
 
@@ -28,10 +37,11 @@ export interface RoundPlannerComponents {
   readonly split: Pick<SplitWatch, 'contributing'>;
   readonly delays: DelayMeter;
   readonly reporter: EventReporter;
+  /** Returns the part of the budget that is not spent on forwarding for others. */
+  readonly budget: () => number | null;
 }
 
-export interface RoundPlannerInit
-  extends Pick<PlanningConditions, 'parameters' | 'budget' | 'logBytes' | 'isCodingBlocking'> {
+export interface RoundPlannerInit extends Pick<PlanningConditions, 'parameters' | 'logBytes' | 'isCodingBlocking'> {
   /** Returns a round's settings from the swarm's sample count. If set, nothing is measured. */
   readonly pinned: ((swarmSamples: number) => ExchangeSetting) | null;
   /** The number of updates that a planned round is split into. */
@@ -44,6 +54,12 @@ export interface RoundPlannerInit
 }
 
 export interface PlannedRound extends ExchangeSetting, Pick<RoundPlan, 'waits' | 'passRounds' | 'collectSteps'> {}
+
+/** A node that passes this peer's updates on, and the rate at which it lets this peer publish. */
+export interface ForwarderOffer {
+  readonly name: PeerName;
+  readonly bytesPerSecond: number;
+}
 
 /** Measures the link, the step time and the coding cost, and plans each round from them. See docs/algorithm.md. */
 export class RoundPlanner {
@@ -61,9 +77,15 @@ export class RoundPlanner {
   residualShare: number | undefined;
   /** The estimate for the latest plan, or null if there are no receivers or no measurements. */
   estimate: ExchangeEstimate | null = null;
+  /** See `isLinkBound`. It describes the latest plan. */
+  isLinkBound = false;
+  /** Null while this peer uploads a copy of each update for every receiver. */
+  forwarder: ForwarderOffer | null = null;
 
   constructor(components: RoundPlannerComponents, init: RoundPlannerInit) {
-    this.link = new LinkEstimate(components);
+    const { clock, source, members } = components;
+    const receivedCounts = () => source.receivedCounts((peer) => members.isLive(peer) || peer === this.forwarder?.name);
+    this.link = new LinkEstimate({ clock, receipts: source.receipts, receivedCounts });
     this.#components = components;
     this.#init = init;
     this.#choice = new StreamChoice(init.streaming);
@@ -75,6 +97,39 @@ export class RoundPlanner {
 
   get stepMs(): number {
     return this.#stepMs.value ?? FIRST_STEP_MS;
+  }
+
+  /** How often this peer uploads each of its updates. */
+  get copies(): number {
+    const { source, split } = this.#components;
+    return this.forwarder === null ? split.contributing() - 1 : Math.max(1, source.copies);
+  }
+
+  /** The bytes per second that this peer can upload, or undefined until that is known. */
+  get capacity(): number | undefined {
+    const measured = 1000 * this.link.bytesPerMs * Math.max(1, this.copies);
+    const capacity = Math.min(measured, this.#components.budget() ?? Number.POSITIVE_INFINITY);
+    return Number.isFinite(capacity) ? capacity : undefined;
+  }
+
+  /** The bytes per second at which this peer may publish. */
+  get allowedBytesPerSecond(): number {
+    const budget = (this.#components.budget() ?? Number.POSITIVE_INFINITY) / Math.max(1, this.copies);
+    return Math.min(LINK_SHARE * 1000 * this.#path.bytesPerMs, BUDGET_SHARE * budget);
+  }
+
+  /** What has limited the latest plan. With `compute`, the updates are as large as is useful. */
+  get limit(): Limit {
+    if (!this.isLinkBound) return 'compute';
+    return this.allowedBytesPerSecond >= 0.99 * (this.forwarder?.bytesPerSecond ?? Number.POSITIVE_INFINITY)
+      ? 'forwarder'
+      : 'uplink';
+  }
+
+  useForwarder(offer: ForwarderOffer | null): void {
+    const { copies } = this;
+    this.forwarder = offer;
+    if (this.copies > copies) this.link.multiplyCopies(this.copies / Math.max(1, copies));
   }
 
   /** Records the time per step of a round, and the time for which training stopped apart from coding and waiting. */
@@ -106,25 +161,35 @@ export class RoundPlanner {
     return { ...plan, localSteps: steps, partitions, density: densityAtRate(plan.rate * plan.passRounds) };
   }
 
+  /** The link to the subscribers, and from a forwarder to its own. */
+  get #path(): Link {
+    const { latencyMs, bytesPerMs, maxRoundBytes } = this.link;
+    const forwarded = (this.forwarder?.bytesPerSecond ?? Number.POSITIVE_INFINITY) / 1000 / LINK_SHARE;
+    return { latencyMs, bytesPerMs: Math.min(bytesPerMs, forwarded), maxRoundBytes };
+  }
+
   #measuredPlan(swarmSamples: number, limit: number): RoundPlan {
     const mayWait = this.#init.mayWait && this.#waitingLimit.allowsWaiting;
     const receivers = this.#components.split.contributing() - 1;
     // Without receivers there is no link to measure or to spare.
-    const link = receivers === 0 ? NO_LINK : this.link;
+    const link = receivers === 0 ? NO_LINK : this.#path;
+    const { copies } = this;
     const times = {
       stepMs: this.stepMs,
       fixedMs: this.#fixedMs.value ?? 0,
       denseCodingMs: this.#denseCodingMs.value ?? 0,
     };
-    const budget = receivers === 0 ? null : Math.min(this.#init.budget ?? Number.POSITIVE_INFINITY, receivers * limit);
-    const conditions = { ...this.#init, ...times, receivers, link, budget, mayWait: mayWait && receivers > 0 };
+    const budget =
+      receivers === 0 ? null : Math.min(this.#components.budget() ?? Number.POSITIVE_INFINITY, copies * limit);
+    const conditions = { ...this.#init, ...times, receivers, copies, link, budget, mayWait: mayWait && receivers > 0 };
     const plan = this.#choice.plan(conditions, swarmSamples / (receivers + 1));
     this.estimate = receivers > 0 && this.#stepMs.value !== null ? estimateOf(conditions, plan) : null;
-    if (receivers > 0) this.#report(plan, receivers);
+    this.isLinkBound = this.estimate !== null && isLinkBound(plan, conditions);
+    if (receivers > 0) this.#report(plan);
     return plan;
   }
 
-  #report(plan: RoundPlan, receivers: number): void {
+  #report(plan: RoundPlan): void {
     const { clock, delays, reporter } = this.#components;
     const last = this.#reported;
     const atMs = clock.nowMs();
@@ -140,11 +205,8 @@ export class RoundPlanner {
       bitsPerParameter: plan.rate,
       waits: plan.waits,
       reason: 'egress',
-      allowedBytesPerSecond: Math.min(
-        this.#init.budget ?? Number.POSITIVE_INFINITY,
-        1000 * receivers * this.link.bytesPerMs,
-      ),
-      sentBytesPerSecond: (1000 * receivers * bytesPerRound) / Math.max(1, plan.steps * this.stepMs),
+      allowedBytesPerSecond: this.capacity!,
+      sentBytesPerSecond: (1000 * this.copies * bytesPerRound) / Math.max(1, plan.steps * this.stepMs),
       ageSeconds: delays.delayMs / 1000,
       residueShare: this.residualShare,
     });

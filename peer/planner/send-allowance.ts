@@ -32,12 +32,13 @@ export class SendAllowance {
   /**
    * Returns how many of the `wanted` bytes may be published now.
    *
-   * @param receivers The number of peers that get a copy of each update.
+   * @param receivers The number of peers that get each update.
    * @param isAnyBehind Whether some peer is catching up.
+   * @param copies How often this peer uploads each update.
    */
-  available(wanted: number, receivers: number, isAnyBehind: boolean): number {
+  available(wanted: number, receivers: number, isAnyBehind: boolean, copies = receivers): number {
     const nowMs = this.#clock.nowMs();
-    const bytesPerSecond = Math.min(this.#budgetRate(receivers), this.catchUpRate(receivers, isAnyBehind));
+    const bytesPerSecond = Math.min(this.#budgetRate(copies), this.catchUpRate(receivers, isAnyBehind));
     const isUnlimited = bytesPerSecond === Number.POSITIVE_INFINITY;
     this.#bytes = isUnlimited
       ? wanted
@@ -50,9 +51,9 @@ export class SendAllowance {
     this.#bytes -= bytes;
   }
 
-  #budgetRate(receivers: number): number {
+  #budgetRate(copies: number): number {
     const { budget } = this.#init;
-    return budget === null || receivers === 0 ? Number.POSITIVE_INFINITY : (BUDGET_SHARE * budget) / receivers;
+    return budget === null || copies === 0 ? Number.POSITIVE_INFINITY : (BUDGET_SHARE * budget) / copies;
   }
 
   /**

@@ -49,6 +49,8 @@ export class ReplicaCore {
   detector: PoisoningDetector | null = null;
   /** Called with each received update, after it has been added to the shared sum. */
   onReceived: (delta: Delta) => void = () => {};
+  /** Called with each update that this peer publishes. */
+  onPublished: (delta: Delta) => void = () => {};
   /** The number of snapshots that have replaced the shared sum. */
   adoptions = 0;
   readonly #components: ReplicaCoreComponents;
@@ -90,6 +92,7 @@ export class ReplicaCore {
     header: Omit<PublicationHeader, 'sequence'>,
   ): NonNullable<PublishedUpdate['frame']> {
     const sequence = this.replica.publish(publication.delta);
+    this.onPublished(publication.delta);
     return { sequence, bytes: frameOf(this.replica, publication, { ...header, sequence }) };
   }
 

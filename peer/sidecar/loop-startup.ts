@@ -42,7 +42,7 @@ export async function startLoop(components: LoopStartupComponents, init: LoopSta
     {
       onLoaded: (hasCheckpoint) => {
         isRestoring = hasCheckpoint;
-        if (!isRestoring) metrics.swarm.recordOwn(launch.step);
+        if (!isRestoring && status.schedule === null) metrics.swarm.recordOwn(launch.step);
       },
       onStarted,
       onReady: () => {
@@ -61,8 +61,11 @@ export async function startLoop(components: LoopStartupComponents, init: LoopSta
   // Updates that have arrived may not have been applied yet.
   await engine.rounds.absorb();
   const ownStep = metrics.swarm.own;
-  // Peers that resume together each go on from their own checkpoint, so that a slow one skips none of its steps.
-  if (isLate || (ownStep === 0 && status.hasMetResumingPeer)) {
+  if (status.schedule !== null) {
+    status.schedule.agree(!isLate && !isRestoring && !status.hasMetResumingPeer);
+    status.advance(0);
+  } else if (isLate || (ownStep === 0 && status.hasMetResumingPeer)) {
+    // Peers that resume together each go on from their own checkpoint, so that a slow one skips none of its steps.
     metrics.swarm.recordOwn(Math.max(0, ...members.live().map(({ samples }) => samples)));
   }
   const source = sourceOf(components, { isLate, isRestoring, sourceShard, ownStep });
@@ -71,7 +74,7 @@ export async function startLoop(components: LoopStartupComponents, init: LoopSta
 }
 
 function sourceOf(
-  { node }: LoopStartupComponents,
+  { node, status }: LoopStartupComponents,
   {
     isLate,
     isRestoring,
@@ -79,8 +82,8 @@ function sourceOf(
     ownStep,
   }: { isLate: boolean; isRestoring: boolean; sourceShard: number | null; ownStep: number },
 ): StartSource {
-  const step = node.metrics.swarm.own;
-  if (isRestoring && step === ownStep) return { kind: 'checkpoint' };
+  const step = status.schedule?.progress.steps ?? node.metrics.swarm.own;
+  if (isRestoring && (status.schedule === null ? step === ownStep : !isLate)) return { kind: 'checkpoint' };
   if (step > 0 && (isLate || !node.exchange.inbox.taken.isEmpty())) return { kind: 'swarm' };
   return sourceShard === null ? { kind: 'own' } : { kind: 'shard', shard: sourceShard };
 }

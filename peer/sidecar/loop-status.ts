@@ -1,8 +1,14 @@
 import type { LoopStatus } from '../../protocols/status/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
+import { isFinishing } from '../engine/completion.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import { BatchSketch } from './batch-sketch.ts';
+import type { LoopSchedule } from './loop-schedule.ts';
 import type { StepMonitor } from './step-monitor.ts';
+
+/** A peer is told once it has trained alone for this many steps, and for this fraction of all its steps. */
+const LONE_STEPS = 50;
+const LONE_SHARE = 0.1;
 
 /** The part of the status message that only own loops send, and this peer's reaction to that of the others. */
 export class LoopStatusBoard {
@@ -11,19 +17,28 @@ export class LoopStatusBoard {
   isDone = false;
   /** Set while this peer finishes together with the others. */
   final: LoopStatus['final'] = null;
+  readonly batchSize: number | null;
+  /** Null for a loop that counts only its own steps. */
+  readonly schedule: LoopSchedule | null;
   readonly #node: SwarmNode;
   readonly #monitor: StepMonitor;
   /** The peers that were seen before their first step, each with the step count that it had then. */
   readonly #seenWaiting = new Map<PeerName, number>();
   #hasWarned = false;
+  /** The steps since all other peers began to wait for this one. Null after the warning about it. */
+  #loneSteps: number | null = 0;
 
-  constructor(node: SwarmNode, monitor: StepMonitor) {
+  constructor(node: SwarmNode, monitor: StepMonitor, loop: Pick<LoopStatusBoard, 'batchSize' | 'schedule'>) {
+    this.batchSize = loop.batchSize;
+    this.schedule = loop.schedule;
     this.#monitor = monitor;
     this.#node = node;
   }
 
   get status(): LoopStatus {
-    return { isDone: this.isDone, sketch: this.sketch.values, final: this.final, stepSize: this.#monitor.stepSize };
+    const { isDone, sketch, final, batchSize, schedule } = this;
+    const { stepSize } = this.#monitor;
+    return { isDone, sketch: sketch.values, final, stepSize, batchSize, schedule: schedule?.terms ?? null };
   }
 
   /** Whether some live peer was already running when this one met it, and so had not waited for it. */
@@ -41,6 +56,13 @@ export class LoopStatusBoard {
     if (this.isDone) return;
     this.isDone = true;
     this.#node.announce();
+  }
+
+  /** Call after the steps of a sync have been counted. It ends the run once the swarm has done its work. */
+  advance(steps: number): void {
+    this.schedule?.advance(steps);
+    if (this.schedule?.isComplete) this.stop();
+    if (this.schedule === null && !this.isDone) this.#warnIfAlone(steps);
   }
 
   /** See `BatchSketch.endSync`. A new sketch is announced at once, because a short run may not send another status. */
@@ -64,5 +86,18 @@ export class LoopStatusBoard {
     if (this.#hasWarned || theirs.sketch === null || !this.sketch.matches(theirs.sketch)) return;
     this.#hasWarned = true;
     this.#node.reporter.sameBatches(member);
+  }
+
+  #warnIfAlone(steps: number): void {
+    const { members, metrics, reporter } = this.#node;
+    if (this.#loneSteps === null) return;
+    this.#loneSteps = members.contributing() > 1 && members.everyLive(isFinishing) ? this.#loneSteps + steps : 0;
+    if (this.#loneSteps < Math.max(LONE_STEPS, LONE_SHARE * metrics.swarm.own)) return;
+    const problem = `the other peers finished ${this.#loneSteps} steps ago, so the model now learns only this peer's data`;
+    reporter.warn(
+      'TRAINING_ALONE',
+      `${problem}; pass max_steps on all peers, so that they share the work and end together`,
+    );
+    this.#loneSteps = null;
   }
 }

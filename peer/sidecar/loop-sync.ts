@@ -7,6 +7,7 @@ import type { ReplicaCore } from '../replica/replica-core.ts';
 import type { RoundConditions } from '../replica/replica-host.ts';
 import type { FinalAverage } from './final-average.ts';
 import { JumpDetector } from './jump-detector.ts';
+import { LoopFairness } from './loop-fairness.ts';
 import type { LoopPriority } from './loop-priority.ts';
 import type { LoopProbe } from './loop-probe.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
@@ -65,6 +66,7 @@ export class LoopSync {
   readonly #parameters: number;
   readonly #jumps: JumpDetector;
   readonly #cursor: PartitionCursor;
+  readonly #fairness: LoopFairness;
   readonly #factors: SyncFactors;
   readonly #timer: SyncTimer;
   /** The partitions of the next sync and of the current or last one. Null stands for the whole model. */
@@ -84,10 +86,13 @@ export class LoopSync {
     this.#parameters = layout.size;
     const { counters } = components.engine.node.metrics;
     this.#timer = new SyncTimer(components.clock, (ms) => counters.blocked(ms));
-    this.#factors = new SyncFactors(components.engine, components.core);
+    this.#fairness = new LoopFairness(components.engine.node, layout.size, components.status.batchSize);
+    this.#factors = new SyncFactors(components.engine, components.core, this.#fairness);
     this.#jumps = new JumpDetector(layout);
     this.#cursor = new PartitionCursor(layout.size);
+    components.core.onPublished = (delta) => this.#fairness.conflict.published(delta);
     components.core.onReceived = (delta) => {
+      this.#fairness.conflict.received(delta);
       if (components.engine.rounds.plan.passRounds === 1) return;
       components.weights.queue.add(delta);
       this.#factors.stream.received(delta, components.core.replica.residual, components.core.replica.unit);
@@ -200,8 +205,7 @@ export class LoopSync {
     const endsPass = this.#cursor.advance(this.#range, steps, (engine.node.shard.number / peers) % 1);
     if (blockedMs !== undefined) this.#timer.overlapped(blockedMs);
     this.#optimizer = optimizer;
-    if (endsPass) this.#factors.stream.endPass();
-    if (endsPass && this.#jumps.endSync()) engine.rounds.addJump({ low: 0, high: this.#parameters });
+    if (endsPass) this.#endPass();
     status.endSync(gradient, optimizer === 'adaptive');
     if (steps > 0) {
       const lookahead = `${Number(this.#factors.lookahead.residual.toFixed(1))} x residual`;
@@ -235,6 +239,12 @@ export class LoopSync {
 
   get #range(): Range {
     return this.#partition ?? { low: 0, high: this.#parameters };
+  }
+
+  #endPass(): void {
+    this.#factors.stream.endPass();
+    this.#fairness.endPass();
+    if (this.#jumps.endSync()) this.#components.engine.rounds.addJump({ low: 0, high: this.#parameters });
   }
 
   #planNext(needsWholeModel: boolean): RoundConditions {

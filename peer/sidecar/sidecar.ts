@@ -26,6 +26,7 @@ import type { Outcome } from './final-model.ts';
 import { FinalModel } from './final-model.ts';
 import { LoopPriority } from './loop-priority.ts';
 import { LoopProbe } from './loop-probe.ts';
+import { LoopSchedule } from './loop-schedule.ts';
 import { type StartSource, startLoop } from './loop-startup.ts';
 import { LoopState } from './loop-state.ts';
 import { LoopStatusBoard } from './loop-status.ts';
@@ -74,6 +75,10 @@ export interface SidecarInit {
   /** The memory limit of the update log. */
   readonly logBytes: number;
   readonly streaming: Streaming;
+  /** The steps per peer that the swarm takes together, or null if the loop decides when it ends. */
+  readonly maxSteps: number | null;
+  /** The samples in one optimizer step, or null if they are not known. */
+  readonly batchSize: number | null;
   /** The folder for checkpoints, or null to write none. */
   readonly state: string | null;
   readonly emit: (event: PeerEvent) => void;
@@ -122,13 +127,15 @@ export class Sidecar {
   readonly #failure = new AbortController();
   readonly #stop = new AbortController();
   #hasWarnedOfLink = false;
+  /** With a shared schedule, the peer's own count holds only the steps that it took. This is the rest of `step`. */
+  #stepOffset = 0;
   /** The latest values that the loop has logged under the standard names. */
   #scores: { loss?: number; accuracy?: number } = {};
 
   /** Registers protocol handlers on the network. Nothing starts until `join` is called. */
   constructor(components: SidecarComponents, init: SidecarInit) {
     const { network, clock, createSpool, yieldToIo } = components;
-    const { config, model, identity, budget, launch, framework } = init;
+    const { config, model, identity, budget, launch, framework, maxSteps, batchSize } = init;
     const parameters = config.layout.size;
     const isTrusted = config.maxUpdateNorm === null;
     const priority = new LoopPriority(clock, yieldToIo);
@@ -167,7 +174,8 @@ export class Sidecar {
           maxRate: isTrusted ? MAX_RATE : MAX_SPARSE_RATE,
           budget,
           isCodingBlocking: false,
-          mayWait: parameters <= MAX_WAITING_PARAMETERS,
+          // Waiting would hold a fast peer to the pace of a slow one.
+          mayWait: parameters <= MAX_WAITING_PARAMETERS && maxSteps === null,
           // The limit on an untrusted update and the poisoning detector assume rounds over the whole model.
           streaming: isTrusted ? init.streaming : 'never',
         },
@@ -179,7 +187,9 @@ export class Sidecar {
     const { node, rounds } = engine;
     const weights = new LoopWeights(model.trainable, replica.core.replica, () => tensors.regions.start!);
     const monitor = new StepMonitor(node, replica.core.replica);
-    const status = new LoopStatusBoard(node, monitor);
+    const terms = { peers: config.peers, step: launch.step, batchSize };
+    const schedule = maxSteps === null ? null : new LoopSchedule(node, { ...terms, maxSteps });
+    const status = new LoopStatusBoard(node, monitor, { batchSize, schedule });
     const average = new FinalAverage({ node, clock, weights, rounds }, parameters);
     const probe = isTrusted ? null : new LoopProbe(replica, (harmful) => node.exchange.expulsions!.accuse(harmful));
     const supervise = (task: Promise<void>) => this.#supervise(task);
@@ -221,7 +231,7 @@ export class Sidecar {
 
   /** The number of optimizer steps so far. A late joiner counts from the step at which it found the swarm. */
   get step(): number {
-    return this.#node.metrics.swarm.own;
+    return this.#node.metrics.swarm.own + this.#stepOffset;
   }
 
   /** The totals and the membership that the progress lines show. */
@@ -264,6 +274,8 @@ export class Sidecar {
       const problem = `${this.#init.state} holds a finished run, whose weights and step count replace those of the script`;
       node.reporter.warn('RUN_FINISHED', `${problem}; to start a new run, use an empty state folder`);
     }
+    const { schedule } = this.status;
+    if (schedule !== null) this.#stepOffset = Math.floor(schedule.progress.steps) - node.metrics.swarm.own;
     this.#monitor.isLate = source.kind === 'swarm';
     if (source.kind === 'own' || source.kind === 'shard') this.sync.beginAtStart();
     this.sync.begin();
@@ -276,6 +288,7 @@ export class Sidecar {
     const loss = this.#scores.loss ?? 0;
     const isDiscarded = this.sync.commit(synced, loss);
     await this.sync.conclude(synced.steps, loss, isDiscarded);
+    this.status.advance(synced.steps);
     if (waits) await this.sync.waitForPeers();
     return isDiscarded;
   }

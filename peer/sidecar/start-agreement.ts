@@ -1,5 +1,11 @@
 import type { Network } from '../../protocols/network.ts';
-import { type Launch, type Precedence, precedences } from '../../protocols/tensors/messages.ts';
+import {
+  type Description,
+  type Launch,
+  type Precedence,
+  precedences,
+  type RegionName,
+} from '../../protocols/tensors/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { type Clock, sleep } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
@@ -7,7 +13,7 @@ import type { CreateSpool } from '../../src/support/spool.ts';
 import { stateError } from '../checkpoint/checkpoint-store.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import { startupTimeoutMs } from '../membership/bootstrap.ts';
-import type { Member } from '../membership/member.ts';
+import { byCapacity, type Member } from '../membership/member.ts';
 import { remoteHolder, type SharedTensors } from './shared-tensors.ts';
 
 const RETRY_MS = 200;
@@ -48,7 +54,10 @@ export async function agreeOnStart(
   for (let tries = 1; ; tries++) {
     try {
       if (tensors.precedence !== 'restored') await awaitConnection(components, deadlineMs);
-      const connected = node.members.live().filter(({ name }) => network.connected.has(name));
+      const connected = node.members
+        .live()
+        .filter(({ name }) => network.connected.has(name))
+        .sort(byCapacity);
       const holders = await Promise.all(connected.map(({ name }) => remoteHolder(components, name)));
       const self = { name: network.self, shard, precedence: tensors.precedence, launch };
       const [leader] = holders.filter(({ regions }) => regions.start.digest !== null).sort(byPrecedence);
@@ -65,7 +74,7 @@ export async function agreeOnStart(
       }
       warnOfOtherScript(node, launch, leader.launch);
       if (leader.regions.start.digest !== tensors.regions.start!.digest) source = leader.shard;
-      tensors.differing = await tensors.adoptStart(leader);
+      tensors.differing = await tensors.adoptStart(holders.find((holder) => holdsSame(holder, leader))!);
       warnOfConstants(node, tensors.differing);
       break;
     } catch (error) {
@@ -89,6 +98,12 @@ async function awaitConnection({ node, network, clock }: AgreementComponents, un
   const isCutOff = () =>
     [...members.all()].some(mayReturn) && members.everyLive(({ name }) => !network.connected.has(name));
   while (clock.nowMs() < untilMs && isCutOff()) await sleep(clock, RETRY_MS);
+}
+
+/** Any peer that has settled on the leader's tensors can serve them, so a joiner takes the one with the fastest uplink. */
+function holdsSame(holder: Description, leader: Description): boolean {
+  const isSame = (region: RegionName) => holder.regions[region].digest === leader.regions[region].digest;
+  return holder === leader || (holder.precedence === 'settled' && isSame('start') && isSame('constants'));
 }
 
 /** Peers may run different scripts. Without a name, though, nothing else distinguishes two experiments. */

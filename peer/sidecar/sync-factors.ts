@@ -6,6 +6,7 @@ import { lookaheadOf } from '../replica/lookahead.ts';
 import type { ReplicaCore } from '../replica/replica-core.ts';
 import type { StepHistory } from '../replica/step-history.ts';
 import { StreamRule } from '../replica/stream-rule.ts';
+import type { LoopFairness } from './loop-fairness.ts';
 
 export interface SyncConditions {
   readonly scaling: StepScaling;
@@ -26,8 +27,10 @@ export class SyncFactors {
   history: StepHistory | null = null;
   readonly #engine: Engine;
   readonly #core: ReplicaCore;
+  readonly #fairness: LoopFairness;
 
-  constructor(engine: Engine, core: ReplicaCore) {
+  constructor(engine: Engine, core: ReplicaCore, fairness: LoopFairness) {
+    this.#fairness = fairness;
     this.#engine = engine;
     this.#core = core;
   }
@@ -40,15 +43,18 @@ export class SyncFactors {
     if (isSingleStep) history?.beginStep(members, rate);
     else history?.retract();
     this.history = isSingleStep ? history : null;
+    // A jump is averaged, whatever the peer's weight is.
+    const weight = mayDecay ? this.#fairness.weight(scaling) : 1;
     if (passRounds > 1) {
       const { contribution, decay, lookahead } = this.stream.factors({ members, scaling, density, mayDecay });
-      this.contribution = contribution;
+      this.contribution = weight * contribution;
       this.decay = decay;
-      this.lookahead = { residual: lookahead, steps: 0 };
+      this.lookahead = { residual: lookahead / weight, steps: 0 };
       return;
     }
     const rule = scaling === 'linear' ? 'mean' : 'sqrt';
-    this.contribution = contributionOf({ rule, scaling, members, localSteps, waits, history: this.history });
+    const contribution = contributionOf({ rule, scaling, members, localSteps, waits, history: this.history });
+    this.contribution = weight * contribution;
     this.decay = 1;
     this.setLookahead(() => true);
   }
@@ -60,14 +66,14 @@ export class SyncFactors {
     const contribution = this.contribution;
     const { localSteps } = rounds.plan;
     const peers = { members: others.length + 1, missing: others.filter(isMissing).length };
-    // There is no memory for earlier updates, so the delay counts as one round. Labels are unknown.
+    // There is no memory for earlier updates, so the delay counts as one round.
     const conditions = {
       ...peers,
       localSteps,
       contribution,
       unpublishedRounds: rounds.unpublishedRounds,
       delayRounds: 1,
-      labelSkew: 0,
+      labelSkew: this.#fairness.conflict.level,
     };
     const { residual, inFlight, step } = lookaheadOf('in-flight', conditions, this.history);
     // The latest steps are part of the residual already. Those of a long round say less about the next one.

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import { MAX_PEERS } from '../../src/swarm-config.ts';
 import { packTuple } from '../flat-tuple.ts';
-import { countField, decodeTuple, hexField, peerNameField, vectorField } from '../tuples.ts';
+import { countField, decodeTuple, hexField, MAX_COUNT, peerNameField, vectorField } from '../tuples.ts';
 import {
   SKETCH_VALUES,
   STATUS_MAX_ACCUSED,
@@ -21,6 +21,15 @@ export interface FinalDigests {
   readonly changed: string | null;
 }
 
+/** The work that own loops with `maxSteps` share: `maxSteps` steps of `peers` peers, from `firstStep` on. */
+export interface ScheduleTerms {
+  readonly maxSteps: number;
+  readonly peers: number;
+  readonly firstStep: number;
+  /** The batch size that counts as one step, or null if every step does. */
+  readonly batchSize: number | null;
+}
+
 /** The fields that only the peer of a user's own loop sends. */
 export interface LoopStatus {
   /** Whether some peer has stopped the run for all. */
@@ -31,6 +40,10 @@ export interface LoopStatus {
   readonly final: (FinalDigests & { readonly averages: boolean }) | null;
   /** The typical size of the optimizer steps, relative to the weights. Null if it is not known. */
   readonly stepSize: number | null;
+  /** The samples in one optimizer step. Null if the loop has not said. */
+  readonly batchSize: number | null;
+  /** Null for a loop that counts only its own steps. */
+  readonly schedule: ScheduleTerms | null;
 }
 
 /** The status message that each peer broadcasts about itself. */
@@ -60,13 +73,21 @@ export interface Status {
   readonly vector: readonly (readonly [OriginKey, number])[] | null;
   /** Digest of the peer's data set. Null until the data is loaded, and for data generated from the manifest. */
   readonly dataDigest: string | null;
+  /** The bytes per second that the peer can upload, by its measurements and its budget. Omitted until it is known. */
+  readonly capacity?: number | undefined;
+  /** The node from which the other peers should take this peer's updates. Omitted if that is the peer itself. */
+  readonly forwarder?: PeerName | undefined;
   /** Peers whose updates this peer's poisoning detector has flagged (untrusted swarms only). Omitted if empty. */
   readonly accused?: readonly PeerName[] | undefined;
   readonly loop?: LoopStatus | undefined;
 }
 
-const VERSION = 4;
+const VERSION = 5;
 const FLOAT_BYTES = 4;
+const batchSizeField = z.number().min(1).max(MAX_COUNT).nullable();
+const scheduleField = z
+  .tuple([countField, z.int().min(1).max(MAX_PEERS), countField, batchSizeField])
+  .transform(([maxSteps, peers, firstStep, batchSize]): ScheduleTerms => ({ maxSteps, peers, firstStep, batchSize }));
 const loopField = z
   .tuple([
     z.int().min(0).max(1),
@@ -75,14 +96,18 @@ const loopField = z
     hexField(8).nullable(),
     z.int().min(0).max(1),
     z.number().positive().nullable(),
+    batchSizeField,
+    scheduleField.nullable(),
   ])
-  .transform(([done, sketch, start, changed, averages, stepSize]): LoopStatus => {
+  .transform(([done, sketch, start, changed, averages, stepSize, batchSize, schedule]): LoopStatus => {
     const floats = sketch === null ? null : new Float32Array(Uint8Array.from(Buffer.from(sketch, 'hex')).buffer);
     return {
       isDone: done === 1,
       sketch: floats && [...floats],
       final: start === null ? null : { start, changed, averages: averages === 1 },
       stepSize,
+      batchSize,
+      schedule,
     };
   });
 const schema = z.tuple([
@@ -108,15 +133,23 @@ const schema = z.tuple([
   vectorField(STATUS_MAX_ORIGINS).nullable(),
   hexField(8).nullable().optional(),
   z.array(peerNameField).max(STATUS_MAX_ACCUSED).optional(),
-  loopField.optional(),
+  loopField.nullable().optional(),
+  countField.nullable().optional(),
+  peerNameField.optional(),
 ]);
 
 /** Encodes a status message. The author's name is stripped from the origin and addresses, as gossip supplies it. */
 export function encodeStatus(status: Status): Uint8Array {
   const { origin, state, shard, sentAtMs, samples, published, confirmedAtSamples } = status;
-  const { addresses, applied, vector, dataDigest, accused = [], loop } = status;
-  const optional = [bytesOfHex(dataDigest), accused.slice(0, STATUS_MAX_ACCUSED), loop && encodeLoop(loop)];
-  const present = [dataDigest !== null, accused.length > 0, loop !== undefined].lastIndexOf(true) + 1;
+  const { addresses, applied, vector, dataDigest, accused = [], loop, capacity, forwarder } = status;
+  const optional = [
+    bytesOfHex(dataDigest),
+    accused.slice(0, STATUS_MAX_ACCUSED),
+    loop ? encodeLoop(loop) : null,
+    capacity === undefined ? null : Math.min(MAX_COUNT, Math.round(capacity)),
+    forwarder ?? null,
+  ];
+  const present = 1 + optional.findLastIndex((field) => (Array.isArray(field) ? field.length > 0 : field !== null));
   const name = peerOf(origin);
   return packTuple([
     VERSION,
@@ -134,10 +167,11 @@ export function encodeStatus(status: Status): Uint8Array {
   ]);
 }
 
-function encodeLoop({ isDone, sketch, final, stepSize }: LoopStatus): unknown[] {
+function encodeLoop({ isDone, sketch, final, stepSize, batchSize, schedule }: LoopStatus): unknown[] {
   const floats = sketch && Buffer.from(Float32Array.from(sketch).buffer);
   const { start = null, changed = null, averages = false } = final ?? {};
-  return [Number(isDone), floats, bytesOfHex(start), bytesOfHex(changed), Number(averages), stepSize];
+  const terms = schedule && [schedule.maxSteps, schedule.peers, schedule.firstStep, schedule.batchSize];
+  return [Number(isDone), floats, bytesOfHex(start), bytesOfHex(changed), Number(averages), stepSize, batchSize, terms];
 }
 
 function bytesOfHex(hex: string | null): Uint8Array | null {
@@ -148,11 +182,16 @@ function bytesOfHex(hex: string | null): Uint8Array | null {
 export function decodeStatus(bytes: Uint8Array, author: PeerName): Status {
   const fields = decodeTuple('status', bytes, schema, STATUS_MAX_BYTES);
   const [, incarnation, state, shard, sentAtMs, samples, published, confirmedAtSamples, ...rest] = fields;
-  const [addressPrefixes, appliedPair, vector, dataDigest = null, accused = [], loop] = rest;
+  const [addressPrefixes, appliedPair, vector, dataDigest = null, accused = [], loop, capacity, forwarder] = rest;
   const origin = `${author}/${incarnation}`;
   const addresses = addressPrefixes.map((prefix) => prefix + author);
   const applied = appliedPair && { updates: appliedPair[0], digest: appliedPair[1] };
   const progress = { samples, published, confirmedAtSamples, addresses, applied, vector, dataDigest };
-  const optional = { ...(accused.length > 0 && { accused }), ...(loop && { loop }) };
+  const optional = {
+    ...(accused.length > 0 && { accused }),
+    ...(loop && { loop }),
+    ...(capacity && { capacity }),
+    ...(forwarder && { forwarder }),
+  };
   return { origin, state: peerStates[state]!, shard, sentAtMs, ...progress, ...optional };
 }

@@ -6,6 +6,7 @@ import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { MAX_PARTITIONS } from '../../src/swarm-config.ts';
 import { packTuple, unpackTuple } from '../flat-tuple.ts';
+import { MAX_TENSORS } from '../tensors/messages.ts';
 import { MAX_COUNT } from '../tuples.ts';
 import { FRAME_VERSION, MAX_RESIDUAL_MS, maxFrameBytes, SIGNATURE_BYTES } from './constants.ts';
 
@@ -91,6 +92,14 @@ export function decodeFrame(bytes: Uint8Array, { layout, nowMs }: FrameContext):
     fingerprint: fingerprintOf(fields[11] ?? null),
     signature: signatureOf(fields[12] ?? null),
   };
+}
+
+/** Returns the sequence numbers of a frame without knowing the model, as a relay has to. Throws MESSAGE_INVALID. */
+export function spanOf(bytes: Uint8Array): Pick<Frame, 'from' | 'to'> {
+  const fields = unpackTuple(bytes, 1 + MAX_FIELDS + MAX_TENSORS + 2);
+  if (fields?.[0] !== FRAME_VERSION) throw invalid('form', 'is not a frame of a supported version');
+  const to = integer('to', fields[1], 1, MAX_COUNT);
+  return { from: to - integer('span', fields[2], 1, to), to };
 }
 
 /** Returns the payload size of a frame produced by `encodeFrame`. */

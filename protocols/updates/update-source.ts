@@ -18,7 +18,8 @@ import { type Author, authorOf } from './scope.ts';
 import { Subscription } from './subscription.ts';
 
 export interface UpdateSourceInit {
-  readonly layout: TensorLayout;
+  /** Null on a relay, which does not know the model and so merges nothing. */
+  readonly layout: TensorLayout | null;
   readonly unit: number;
   /** This peer's identity. `backlog` counts the updates published under its current origin. */
   readonly identity: Identity;
@@ -98,12 +99,21 @@ export class UpdateSource {
     return [...this.#own()].filter(({ keepsUp, remote }) => keepsUp && peers(remote)).map((each) => each.taken(origin));
   }
 
-  /** Like `acknowledgedCounts`, but includes the updates that have arrived and are waiting to be applied. */
-  receivedCounts(peers: (peer: PeerName) => boolean): number[] {
-    const { origin } = this.#init.identity;
-    return [...this.#own()]
-      .filter(({ keepsUp, remote }) => keepsUp && peers(remote))
+  /**
+   * Like `acknowledgedCounts`, but includes the updates that have arrived and are waiting to be applied.
+   *
+   * @param origin Whose updates to count. Defaults to this peer's current origin.
+   */
+  receivedCounts(peers: (peer: PeerName) => boolean, origin = this.#init.identity.origin): number[] {
+    const author = authorOf(origin);
+    return [...this.#subscriptions]
+      .filter((each) => each.covers(author) && each.keepsUp && peers(each.remote))
       .map((each) => each.received(origin));
+  }
+
+  /** The number of subscribers to this peer's own updates. */
+  get copies(): number {
+    return [...this.#own()].length;
   }
 
   /** Whether a subscriber is still catching up, or needs a snapshot because the log no longer reaches back to it. */
@@ -151,7 +161,8 @@ export class UpdateSource {
     if (!this.#init.admits(channel.remote)) return channel.abort();
     const { clock, log } = this.#components;
     const { layout, unit, onRemoteCount } = this.#init;
-    const merge = (entries: readonly LogEntry[]) => mergeUpdates(entries, { layout, unit, nowMs: clock.nowMs() });
+    const merge = (entries: readonly LogEntry[]) =>
+      layout && mergeUpdates(entries, { layout, unit, nowMs: clock.nowMs() });
     const batchTimer = this.#batchTimer;
     const subscription = new Subscription(
       { channel, log, batchTimer, merge, receipts: this.receipts, onRemoteCount },

@@ -1,5 +1,11 @@
 import * as z from 'zod';
-import { finalModels, MAX_LOGGED_NAME_LENGTH, MAX_LOGGED_NAMES, type PeerEvent } from '../../peer/events/events.ts';
+import {
+  finalModels,
+  limits,
+  MAX_LOGGED_NAME_LENGTH,
+  MAX_LOGGED_NAMES,
+  type PeerEvent,
+} from '../../peer/events/events.ts';
 import { paths } from '../../protocols/network.ts';
 import { trafficKinds } from '../../protocols/traffic.ts';
 import { backendNames } from '../../src/compute/compute.ts';
@@ -56,6 +62,7 @@ const progress = z.object({
   footprint,
   clockLeadsMs: z.record(text, z.number()).nullable().default(null),
   paths: z.record(text, z.enum(paths).nullable()).optional(),
+  limit: z.enum(limits).optional(),
 });
 
 const report = z.object({
@@ -84,6 +91,7 @@ const report = z.object({
   complete: z.boolean().optional(),
   cutOff: z.boolean().optional(),
   model: z.enum(finalModels).optional(),
+  limit: z.enum(limits).optional(),
   invalidMessages: total,
   footprint,
 });
@@ -147,6 +155,7 @@ export const peerEventSchema: z.ZodType<PeerEvent> = z.discriminatedUnion('type'
   event('checkpointed', { rounds: total, bytes: total, heldSeconds: total }),
   event('transferring', { source: text, bytes: total }),
   event('adopted', { source: text, bytes: total, seconds: total, putBack: total, lost: total, othersGivenUp: total }),
+  event('forwarding', { forwarder: text.nullable() }),
   event('tuned', {
     localSteps: total,
     partitions: total,

@@ -13,6 +13,7 @@ import { settingsFigure } from './plots/settings.ts';
 import { ageFigure } from './plots/staleness.ts';
 import { throughputFigure } from './plots/throughput.ts';
 import { trafficFigures } from './plots/traffic.ts';
+import { workSection } from './work-section.ts';
 
 /**
  * Renders a run of a user's own training loop as one self-contained HTML page.
@@ -29,6 +30,7 @@ export function renderOwnLoopReport(run: OwnLoopPlots, remarks: readonly string[
 ${definitionList('facts results', ownLoopResultLines(summary))}
 ${definitionList('facts', [...ownLoopDetailLines(summary), ...notes])}
 ${ownLoopFigures(run).map(figureSection).join('\n')}
+${workSection(summary.peers)}
 <h2>Peers</h2>
 ${peerTable(summary.peers, [{ title: 'steps', of: ({ samples }) => samples, format: formatCount }])}`,
   );

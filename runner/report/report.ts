@@ -13,6 +13,7 @@ import { settingsFigure } from './plots/settings.ts';
 import { ageFigure } from './plots/staleness.ts';
 import { throughputFigure } from './plots/throughput.ts';
 import { trafficFigures } from './plots/traffic.ts';
+import { workSection } from './work-section.ts';
 
 /** Renders a run as one self-contained HTML page, with inline SVG plots and no scripts or external resources. */
 export function renderReport(run: FinishedRun): string {
@@ -27,6 +28,7 @@ export function renderReport(run: FinishedRun): string {
 ${definitionList('facts results', resultLines(summary, { modelFolder }))}
 ${definitionList('facts', [...detailLines(summary, control), ...notes])}
 ${runFigures(run).map(figureSection).join('\n')}
+${workSection(summary.peers)}
 <h2>Peers</h2>
 ${peerTable(summary.peers, columnsOf(summary.target.metric))}
 <details><summary>Settings</summary><pre>${escapeHtml(settings)}</pre></details>

@@ -45,6 +45,9 @@ export class LoopLog {
     } else if (event.type === 'waiting') {
       const problem = event.problem === undefined ? '' : ` (${event.problem})`;
       this.warn(`waiting for peers: ${event.members} of ${event.planned} have joined${problem}`);
+    } else if (event.type === 'forwarding') {
+      const once = `uploading each update once, to the forwarder ${event.forwarder}`;
+      this.#write('info', event.forwarder === null ? 'uploading updates to every peer again' : once);
     } else if (event.type === 'listening' && !hasKey && event.addresses.some(isExternallyReachable)) {
       const hint = 'create a key with openssl rand -hex 32 > swarm.key, and pass that file as key to every peer';
       this.warn(`listening without a key, so anyone who can reach the port can join; ${hint}`);

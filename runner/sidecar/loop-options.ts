@@ -19,6 +19,8 @@ export const loopOptionsSchema = z
     peers: z.int().min(1).max(MAX_PEERS),
     shard: z.int().min(0),
     step: z.int().min(0).max(MAX_COUNT),
+    maxSteps: z.int().min(1).max(MAX_COUNT),
+    batchSize: z.int().min(1).max(MAX_COUNT),
     listen: addresses,
     announce: addresses,
     join: addresses,

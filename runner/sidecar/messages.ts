@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { MAX_LOGGED_NAME_LENGTH, MAX_LOGGED_NAMES } from '../../peer/events/events.ts';
 import type { ProbeRequest } from '../../peer/sidecar/loop-probe.ts';
+import type { SwarmProgress } from '../../peer/sidecar/loop-schedule.ts';
 import type { SyncPlan } from '../../peer/sidecar/loop-sync.ts';
 import type { SparsePiece } from '../../peer/sidecar/loop-weights.ts';
 import { CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
@@ -11,7 +12,7 @@ import type { Failure } from '../../src/support/errors.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 
 /** The version of the protocol between a client and its sidecar. See README.md. */
-export const SIDECAR_PROTOCOL_VERSION = 4;
+export const SIDECAR_PROTOCOL_VERSION = 5;
 /** The number of chunks in the transfer buffer, and thus in flight. */
 export const BUFFER_SLOTS = 4;
 /** The most entries of a gradient that a client may send for the batch sketch. */
@@ -123,11 +124,14 @@ export interface Responses {
     readonly hasNewConstants: boolean;
     readonly next: SyncPlan;
     readonly done: boolean;
+    readonly progress: SwarmProgress | null;
   };
   readonly sync: {
     readonly next: SyncPlan;
-    /** Whether some peer has stopped the run. */
+    /** Whether some peer has stopped the run, or the swarm has taken its `maxSteps`. */
     readonly done: boolean;
+    /** Null without `maxSteps`. */
+    readonly progress: SwarmProgress | null;
     /** Whether the steps were discarded. The optimizer's momentum should then be cleared. */
     readonly discarded: boolean;
     /** Whether to send `probe` requests before training on. */

@@ -70,6 +70,8 @@ export async function openSidecar(
     const settings = {
       join: options.join,
       budget: options.budget ?? null,
+      maxSteps: options.maxSteps ?? null,
+      batchSize: options.batchSize ?? null,
       ...sidecarLimits(run.parameters),
       state: options.state ?? null,
     };

@@ -89,7 +89,7 @@ export class Session {
       case 'sync': {
         const discarded = await sidecar.commit(request, request.waits);
         const probes = sidecar.probe?.isDue ?? false;
-        return { next: sidecar.sync.plan, done: sidecar.status.isDone, discarded, probes } satisfies Responses['sync'];
+        return { ...this.#outlook, discarded, probes } satisfies Responses['sync'];
       }
       case 'probe':
         return { next: await sidecar.probe!.next(request.losses), batches: PROBE_BATCHES } satisfies Responses['probe'];
@@ -116,6 +116,11 @@ export class Session {
     } finally {
       await this.#opened.close();
     }
+  }
+
+  get #outlook(): Pick<Responses['sync'], 'next' | 'done' | 'progress'> {
+    const { sync, status } = this.#opened.sidecar;
+    return { next: sync.plan, done: status.isDone, progress: status.schedule?.progress ?? null };
   }
 
   #read({ slot, count }: { slot: number; count: number }): Float32Array {
@@ -171,9 +176,9 @@ export class Session {
     const shard = this.#opened.shard.number;
     this.#phase = 'training';
     this.#log.joined({ name: options.name, state: options.state, shard, peers, source }, () => sidecar.activity);
-    const { step, tensors, sync, status } = sidecar;
+    const { step, tensors } = sidecar;
     const { hasNewConstants } = tensors;
-    return { shard, peers, step, addresses: addresses(), hasNewConstants, next: sync.plan, done: status.isDone };
+    return { shard, peers, step, addresses: addresses(), hasNewConstants, ...this.#outlook };
   }
 
   async #finish(timeoutSeconds: number | null): Promise<Responses['finish']> {

@@ -96,6 +96,8 @@ export class VirtualSidecar {
         identity: new Identity(network.self, () => ++origins),
         join: index === 0 ? [] : [addressOf(peerName(0))],
         budget: options.budget ?? null,
+        maxSteps: options.maxSteps ?? null,
+        batchSize: options.batchSize ?? null,
         ...sidecarLimits(parameters),
         state: null,
         emit: (event) => {

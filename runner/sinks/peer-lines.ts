@@ -105,6 +105,10 @@ function textOf(event: PeerEvent, metric: MetricName): string {
       return `resumed from round ${formatCount(event.rounds)}, after ${formatQuantity(event.samples, 'local sample')}`;
     case 'checkpointed':
       return `saved a checkpoint at round ${formatCount(event.rounds)}: ${formatBytes(event.bytes)}`;
+    case 'forwarding':
+      return event.forwarder === null
+        ? 'uploading updates to every peer again'
+        : `uploading each update once, to ${event.forwarder}`;
     case 'transferring':
       return `downloading a snapshot from ${event.source}: ${formatBytes(event.bytes)}`;
     case 'adopted': {

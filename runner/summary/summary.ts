@@ -1,4 +1,4 @@
-import type { Footprint, MemoryUse, Quantiles } from '../../peer/events/events.ts';
+import type { Footprint, Limit, MemoryUse, Quantiles } from '../../peer/events/events.ts';
 import { strategyOf } from '../../peer/strategies.ts';
 import type { Scenario } from '../../scenarios/define-scenario.ts';
 import type { Manifest } from '../../src/manifest.ts';
@@ -36,6 +36,10 @@ export interface PeerSummary {
   readonly updates: number | null;
   readonly rounds: number | null;
   readonly samples: number | null;
+  /** The peer's fraction of the samples of all peers. */
+  readonly workShare: number | null;
+  /** What held the peer back in most rounds, or does now. Null with a pinned plan. */
+  readonly limit: Limit | null;
   /** Scores of the last evaluation. */
   readonly accuracy: number | null;
   readonly loss: number | null;
@@ -212,6 +216,8 @@ export function peerSummary(peer: PeerMetrics, metrics: RunMetrics): PeerSummary
     updates: report && updatesIn(report),
     rounds: report?.rounds ?? progress?.round ?? null,
     samples: report?.samples ?? progress?.samples ?? null,
+    workShare: workShare(peer, metrics.peers),
+    limit: (report ?? progress)?.limit ?? null,
     accuracy: peer.accuracy,
     loss: peer.loss,
     error: peer.error,
@@ -232,6 +238,13 @@ export function peerSummary(peer: PeerMetrics, metrics: RunMetrics): PeerSummary
     appliedShare: report && appliedShare(peer.name, report.applied, published),
     updateAgeSeconds: report?.updateAgeSeconds ?? progress?.updateAgeSeconds ?? null,
   };
+}
+
+/** It counts from each peer's first event, because an own loop that joins late may begin at the swarm's count. */
+export function workShare(peer: PeerMetrics, peers: readonly PeerMetrics[]): number | null {
+  const workOf = ({ report, progress, history }: PeerMetrics) =>
+    Math.max(0, ((report ?? progress)?.samples ?? 0) - (history.points[0]?.samples ?? 0));
+  return workOf(peer) / peers.reduce((sum, each) => sum + workOf(each), 0) || null;
 }
 
 function sentByKind({ report, progress }: PeerMetrics): WireBytes | null {

@@ -4,10 +4,11 @@ import { MAX_SHOWN_PEERS, peerLabel } from '../report/finished-run.ts';
 import { ownLoopDescription, ownLoopFigures } from '../report/own-loop-report.ts';
 import { escapeHtml, figureSection, page, table } from '../report/page.ts';
 import { runDescription, runFigures } from '../report/report.ts';
+import { workSection } from '../report/work-section.ts';
 import { ownLoopProgressTable, progressTable } from '../sinks/progress-table.ts';
 import type { PeerMetrics } from '../sinks/run-metrics.ts';
 import { summarizeOwnLoop } from '../summary/own-loop-summary.ts';
-import { spread, summarize } from '../summary/summary.ts';
+import { type PeerSummary, spread, summarize } from '../summary/summary.ts';
 import type { FollowedRun } from './followed-run.ts';
 import { pathsSection } from './paths-section.ts';
 
@@ -36,6 +37,7 @@ poll();`;
 interface View {
   readonly description: string;
   readonly progress: readonly string[][];
+  readonly peers: readonly PeerSummary[];
   readonly figures: () => Figure[];
 }
 
@@ -47,6 +49,7 @@ function viewOf({ manifest, ownLoop, metrics, startedAtMs }: FollowedRun): View 
     return {
       description: runDescription(manifest, summary),
       progress: progressTable(manifest, metrics),
+      peers: summary.peers,
       figures: () => runFigures({ manifest, metrics, summary, control: null, startedAtMs }),
     };
   }
@@ -55,6 +58,7 @@ function viewOf({ manifest, ownLoop, metrics, startedAtMs }: FollowedRun): View 
   return {
     description: ownLoopDescription(summary),
     progress: ownLoopProgressTable(metrics),
+    peers: summary.peers,
     figures: () => ownLoopFigures({ metrics, summary, startedAtMs: metrics.trainingFromMs ?? startedAtMs }),
   };
 }
@@ -73,6 +77,7 @@ export function liveContent(run: FollowedRun, figures: string): string {
   return `<h1>${title} ${stateOf(run)}</h1>
 <p>${escapeHtml(view.description)}</p>
 ${table(heading!, rows)}
+${workSection(view.peers)}
 ${figures}
 <h2>Update delivery</h2>
 ${deliveryTable(run.metrics.peers)}

@@ -103,6 +103,12 @@ export class UpdateLog {
     if (log.end !== at) this.#startAt(log, at);
   }
 
+  /** Drops an origin altogether. */
+  delete(origin: OriginKey): void {
+    this.forget(origin, 0);
+    this.#origins.delete(origin);
+  }
+
   /** Returns the highest sequence number of an origin that is no longer in the log, or 0 if none is missing. */
   floor(origin: OriginKey): number {
     return this.#origins.get(origin)?.floor ?? 0;

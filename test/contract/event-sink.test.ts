@@ -58,6 +58,7 @@ const ofPeers: Bodies<PeerEvent> = {
   ready: { shard: 0, backend: 'cpu', parameters: 100, shardSamples: 32, testSamples: 16 },
   waiting: { members: 1, planned: 2, shards: [1], waitedSeconds: 1, patienceSeconds: 9 },
   transferring: { source: 'other', bytes: 400 },
+  forwarding: { forwarder: 'other' },
   adopted: { source: 'other', bytes: 400, seconds: 0.1, putBack: 0, lost: 0, othersGivenUp: 0 },
   started: { members: 2 },
   progress: { progress },

@@ -41,6 +41,9 @@ export interface LoopInit {
   readonly initial?: number;
   readonly precision?: ModelTensor['precision'];
   readonly budget?: number;
+  readonly maxSteps?: number;
+  readonly batchSize?: number;
+  readonly stepMs?: number;
   readonly logBytes?: number;
   readonly streaming?: Streaming;
   /** A folder under `/data` on the world's disk. */
@@ -105,6 +108,7 @@ export class SimulatedLoop {
   readonly #tensors: readonly ModelTensor[];
   readonly #optimizer: 'linear' | 'adaptive';
   readonly #measuresSteps: boolean;
+  readonly #stepMs: number;
   /** Called after a sync whose steps were discarded. */
   onDiscarded = () => {};
   #largestStep = 0;
@@ -115,6 +119,7 @@ export class SimulatedLoop {
     const { peers, shard, size = 64, initial = shard, precision = 'float32' } = init;
     this.#optimizer = init.optimizer ?? 'linear';
     this.#measuresSteps = init.measuresSteps ?? true;
+    this.#stepMs = init.stepMs ?? STEP_MS;
     this.#tensors = [
       { name: 'weight', shape: [size], role: 'trainable', precision, probe: [] },
       { name: 'count', shape: [1], role: 'buffer', precision: 'integer', probe: [] },
@@ -148,6 +153,8 @@ export class SimulatedLoop {
         identity: new Identity(name, () => 1000n * incarnation + origins++),
         join: [init.join ?? []].flat().map((other) => `/simulated/${other}`),
         budget: init.budget ?? null,
+        maxSteps: init.maxSteps ?? null,
+        batchSize: init.batchSize ?? null,
         logBytes: init.logBytes ?? sidecarLimits(size).logBytes,
         streaming: init.streaming ?? sidecarLimits(size).streaming,
         state: init.state === undefined ? null : `/data/${init.state}`,
@@ -195,7 +202,7 @@ export class SimulatedLoop {
   /** Takes steps toward the target, or calls `update` for each step instead. */
   async train(steps: number, update = () => this.#descend()): Promise<void> {
     for (let step = 0; step < steps; step++) {
-      await this.#world.pass(STEP_MS);
+      await this.#world.pass(this.#stepMs);
       const before = sampleEntries(this.weights);
       update();
       const size = relativeStep(before, sampleEntries(this.weights));

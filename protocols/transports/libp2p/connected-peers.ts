@@ -11,18 +11,24 @@ const EXIT_MS = 2_000;
 
 type Listener = (peer: PeerName, connected: boolean) => void;
 
-/** Tracks which peers are connected, and which have exited. A dedicated relay is no peer, so it is left out. */
+/** Tracks which peers are connected, and which have exited. A dedicated relay is no peer, so it is listed apart. */
 export class ConnectedPeers {
   readonly names = new Set<PeerName>();
+  readonly relays = new Set<PeerName>();
   readonly #listeners: Listener[] = [];
   /** When the remote host last closed a TCP connection. After a disconnect, only peers that have exited remain. */
   readonly #closedAtMs = new Map<PeerName, number>();
 
   constructor(node: Libp2p, monitor: PathMonitor) {
     node.addEventListener('peer:connect', ({ detail }) => this.#set(detail.toString(), true));
-    node.addEventListener('peer:disconnect', ({ detail }) => this.#set(detail.toString(), false));
+    node.addEventListener('peer:disconnect', ({ detail }) => {
+      this.relays.delete(detail.toString());
+      this.#set(detail.toString(), false);
+    });
     node.addEventListener('peer:identify', ({ detail }) => {
-      if (detail.agentVersion === DEDICATED_RELAY_AGENT) this.#set(detail.peerId.toString(), false);
+      if (detail.agentVersion !== DEDICATED_RELAY_AGENT) return;
+      if (detail.connection.status === 'open') this.relays.add(detail.peerId.toString());
+      this.#set(detail.peerId.toString(), false);
     });
     node.addEventListener('connection:close', ({ detail }) => this.#closed(detail, monitor.hasTimedOut(detail)));
   }

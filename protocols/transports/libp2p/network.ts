@@ -83,6 +83,7 @@ interface NetworkComponents {
 class Libp2pNetwork implements ProbingNetwork {
   readonly self: PeerName;
   readonly signer: Signer;
+  readonly relays: ReadonlySet<PeerName>;
   readonly #node: Libp2p<Services>;
   readonly #counter: SocketCounter;
   readonly #meter: TrafficMeter;
@@ -99,7 +100,7 @@ class Libp2pNetwork implements ProbingNetwork {
 
   constructor(
     { node, counter, meter, shaper, relaying, signer }: NetworkComponents,
-    { listen, sharedKey = null }: Libp2pNetworkInit,
+    { listen, sharedKey = null, allowed }: Libp2pNetworkInit,
   ) {
     this.self = node.peerId.toString();
     this.signer = signer;
@@ -114,6 +115,8 @@ class Libp2pNetwork implements ProbingNetwork {
     // Create this before adding the listeners below, so that anything they publish also reaches the new neighbor.
     this.#gossip = new Gossip(node);
     this.#peers = new ConnectedPeers(node, this.#monitor);
+    // A relay would forward updates to any holder of the key, whatever the allowlist says.
+    this.relays = allowed ? new Set() : this.#peers.relays;
     node.addEventListener('connection:open', ({ detail }) => this.#leaveRelay(detail));
   }
 
@@ -242,7 +245,8 @@ class Libp2pNetwork implements ProbingNetwork {
   }
 
   #connectionsTo(peer: PeerName): Connection[] {
-    return this.connected.has(peer) ? byPreference(this.#node.getConnections(peerIdFromString(peer))) : [];
+    const isConnected = this.connected.has(peer) || this.relays.has(peer);
+    return isConnected ? byPreference(this.#node.getConnections(peerIdFromString(peer))) : [];
   }
 
   /** If a peer is connected directly, resets its resumable channels through relays, so that they reopen directly. */

@@ -41,6 +41,11 @@ export class SimulatedHub {
     return new SimulatedNetwork(name, this.#shared);
   }
 
+  /** Like `network`, for a dedicated relay. Every peer connects to it as soon as both run. */
+  relay(name: PeerName): Network {
+    return new SimulatedNetwork(name, this.#shared, true);
+  }
+
   /** Changes the link settings for all messages sent from now on. */
   relink(settings: LinkSettings | Links): void {
     this.#shared.links = linksOf(settings);

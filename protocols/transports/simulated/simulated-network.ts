@@ -52,6 +52,8 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
   readonly self: PeerName;
   readonly signer: Signer;
   readonly connected = new Set<PeerName>();
+  readonly relays = new Set<PeerName>();
+  readonly #isRelay: boolean;
   readonly #shared: HubState;
   readonly #uplink: AccessLink;
   /** Shared by all incoming traffic. */
@@ -64,7 +66,8 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
   #bytesSent = 0;
   #bytesReceived = 0;
 
-  constructor(self: PeerName, shared: HubState) {
+  constructor(self: PeerName, shared: HubState, isRelay = false) {
+    this.#isRelay = isRelay;
     this.self = self;
     this.signer = new SimulatedSigner(self);
     this.#shared = shared;
@@ -108,6 +111,9 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
       throw new MurmurError({ code: 'ADDRESS_UNAVAILABLE', address, problem: 'the name is already in use', hint });
     }
     this.#shared.running.set(this.self, this);
+    for (const other of this.#shared.running.values()) {
+      if (other.#isRelay !== this.#isRelay) this.dial(addressOf(other.self)).catch(() => {});
+    }
   }
 
   async stop(): Promise<void> {
@@ -257,9 +263,13 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
     if (former !== undefined) this.#disconnect(former);
     const { trace } = this.#shared;
     this.#connections.set(remote.self, new Connection(this, { remote, epoch, link, trace }));
-    this.connected.add(remote.self);
+    (remote.#isRelay ? this.relays : this.connected).add(remote.self);
     trace?.(this.self, `is connected to ${remote.self}`);
-    for (const listener of this.#connectionListeners) listener(remote.self, true);
+    this.#onConnectionChange(remote, true);
+  }
+
+  #onConnectionChange(remote: SimulatedNetwork, connected: boolean): void {
+    if (!remote.#isRelay) for (const listener of this.#connectionListeners) listener(remote.self, connected);
   }
 
   /** Schedules a connection to drop after a random lifetime, if `connectionMs` is set. */
@@ -294,10 +304,11 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
     if (this.#connections.get(remote.self) !== connection) return;
     this.#connections.delete(remote.self);
     this.connected.delete(remote.self);
+    this.relays.delete(remote.self);
     this.#shared.connectionEpochs.end(this.self, remote.self, epoch);
     this.#shared.trace?.(this.self, `is no longer connected to ${remote.self}`);
     connection.loseChannels();
-    for (const listener of this.#connectionListeners) listener(remote.self, false);
+    this.#onConnectionChange(remote, false);
   }
 
   #leave(closeConnection: (connection: Connection<SimulatedNetwork>) => void): void {

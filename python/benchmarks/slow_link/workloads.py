@@ -43,7 +43,7 @@ class Worker:
         """The parameters are views of this vector."""
         nn.utils.vector_to_parameters(self.weights, self.model.parameters())
         self.optimizers = workload.optimizers(self.model, rate)
-        self._schedulers = [torch.optim.lr_scheduler.LambdaLR(each, schedule) for each in self.optimizers]
+        self.schedulers = [torch.optim.lr_scheduler.LambdaLR(each, schedule) for each in self.optimizers]
         self._validation = workload.validation
 
     def backward(self, *batches: Tensor) -> None:
@@ -55,7 +55,7 @@ class Worker:
             nn.utils.clip_grad_norm_(self.model.parameters(), 1.0)
 
     def step(self) -> None:
-        for each in (*self.optimizers, *self._schedulers):
+        for each in (*self.optimizers, *self.schedulers):
             each.step()
 
     @torch.no_grad()

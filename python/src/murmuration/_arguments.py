@@ -16,11 +16,12 @@ from torch import Tensor
 # The limits of one `log` request.
 MAX_SCORES = 64
 MAX_SCORE_NAME_BYTES = 128
+_WIRE_NAMES = {"max_steps": "maxSteps", "batch_size": "batchSize"}
 
 
 def options_of(**given: object) -> dict[str, Any]:
     """Returns the options of `join` that are set. Raises `TypeError` if one has the wrong type."""
-    options = {name: checked(name, value) for name, value in given.items() if value is not None}
+    options = {_WIRE_NAMES.get(name, name): checked(name, value) for name, value in given.items() if value is not None}
     # An empty list of addresses must not hide those in the environment.
     return {name: value for name, value in options.items() if value != []}
 
@@ -85,7 +86,9 @@ def _seconds(value: Any) -> float | None:
 
 
 _OPTIONS: dict[str, tuple[Callable[[Any], object], str]] = {
-    **dict.fromkeys(["peers", "shard", "metrics", "seed", "step"], (operator.index, "an integer")),
+    **dict.fromkeys(
+        ["peers", "shard", "metrics", "seed", "step", "max_steps", "batch_size"], (operator.index, "an integer")
+    ),
     **dict.fromkeys(
         ["listen", "announce", "join", "relay"], (_addresses, "a string such as 'node0:4001', or a list of them")
     ),

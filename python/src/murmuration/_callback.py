@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import math
 import warnings
 from collections.abc import Sequence
 from typing import Any
@@ -11,6 +12,7 @@ from torch import nn
 from torch.optim import Optimizer
 from torch.utils.data import DataLoader
 
+from ._errors import MurmurationError
 from ._join import join
 from ._sampler import length_of
 from ._split import cycle_loader, is_splittable, is_stream, split_stream
@@ -29,14 +31,27 @@ class JoiningCallback:
         for name in options.keys() & {"scheduler", "loader", "step"}:
             raise TypeError(f"the callback takes the {name} from the trainer, so it has no option {name!r}")
         self._split = split
+        self._max_steps = options.pop("max_steps", None)
         self._options = options
 
-    def _join(self, model: nn.Module, optimizers: Sequence[Optimizer], step: int) -> Swarm:
+    def _join(
+        self, model: nn.Module, optimizers: Sequence[Optimizer], step: int, planned_steps: float, batch_size: int | None
+    ) -> Swarm:
+        """Takes the trainer's own step count, its total number of steps, and its samples per step."""
+        max_steps = self._max_steps
+        if max_steps == "auto":
+            if not 0 < planned_steps < math.inf:
+                raise MurmurationError(
+                    "CONFIG_INVALID", "max_steps: the trainer has no limit on its steps; pass a number"
+                )
+            max_steps = int(planned_steps)
         if self.swarm is not None:
             # A trainer begins again after an error, for example to try a smaller batch size.
             self.swarm.leave()
         self.summary = None
-        self.swarm = join(model, optimizers, step=step, **self._options)
+        self.swarm = join(
+            model, optimizers, step=step, max_steps=max_steps, **{"batch_size": batch_size, **self._options}
+        )
         # The trainer knows best what a step is. Some of its optimizers update the weights in the backward pass.
         self.swarm._counter.is_manual = True
         return self.swarm

@@ -16,7 +16,7 @@ from ._group import Group
 from ._loss_probe import LossProbe, Untrusted
 from ._model import is_optimizer
 from ._sampler import length_of, seed_host_generators
-from ._scheduler import advance, warn_if_sized_for
+from ._schedule import warn_if_sized_for
 from ._split import split_loader
 from ._swarm import Swarm
 
@@ -36,9 +36,11 @@ def join(
     *,
     name: str | None = None,
     step: int | None = None,
+    max_steps: int | None = None,
+    batch_size: int | None = None,
     loader: DataLoader[Any] | None = None,
     seed: int | None = None,
-    scheduler: LRScheduler | None = None,
+    scheduler: LRScheduler | Sequence[LRScheduler] | None = None,
     broadcast_buffers: bool = True,
     invite: PathLike | None = None,
     relay: Addresses | None = None,
@@ -68,9 +70,14 @@ def join(
         budget: The limit on the average rate of all that this peer uploads, in bytes per second.
         name: The name of the run. Peers with different names refuse each other.
         step: The step of the checkpoint that the script has loaded. The weights of the peer with the highest one win.
+        max_steps: Gives the swarm the work of this many steps per peer, as under DDP. Fast peers do more of it. Loop
+            until `Swarm.done`, and all peers end together.
+        batch_size: The samples in one optimizer step, over all accumulated batches and ranks. If peers differ in it,
+            pass it on all of them, so that every sample counts alike.
         loader: A data loader to split in place, as `Swarm.split` would.
         seed: Reseeds PyTorch, NumPy and `random` differently on each peer, for a loop that draws its batches at random.
-        scheduler: A scheduler that steps once per optimizer step. If this peer joins late, it is advanced to the swarm.
+        scheduler: A scheduler that steps once per optimizer step, or several. With `max_steps`, it follows
+            `Swarm.progress`. Otherwise it is advanced to the swarm if this peer joins late.
         broadcast_buffers: Whether all peers end with the buffers of one of them, such as batch norm statistics.
         invite: The string that `murmur invite` printed, or a file with it. It supplies the addresses, key and `peers`.
         relay: The addresses of relays, for peers that cannot reach each other. They require a key.
@@ -89,6 +96,8 @@ def join(
     options = options_of(
         name=name,
         step=step,
+        max_steps=max_steps,
+        batch_size=batch_size,
         peers=peers,
         shard=shard,
         listen=listen,
@@ -112,12 +121,14 @@ def join(
     probe = None if untrusted is None else LossProbe(model, untrusted)
     options["untrusted"] = probe is not None
     swarm = Swarm(model, [_unwrap(each) for each in optimizers], options, bool(broadcast_buffers), probe)
-    if scheduler is not None:
-        advance(scheduler, swarm.steps)
+    schedulers = list(scheduler) if isinstance(scheduler, Sequence) else [scheduler]
+    for each in schedulers:
+        swarm._schedule.add(each)
     if loader is not None:
         batches = length_of(loader)
         split_loader(loader, swarm.shard, swarm.peers, seed or 0)
-        warn_if_sized_for(scheduler, batches, length_of(loader))
+        for each in schedulers:
+            warn_if_sized_for(each, batches, length_of(loader))
     if seed is not None:
         # A peer that restarts must not draw its first batches again.
         own_seed = random.Random(f"{seed}/{swarm.shard}/{Group().rank}/{swarm.steps}").getrandbits(32)

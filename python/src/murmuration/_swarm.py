@@ -23,6 +23,7 @@ from ._logging import warn
 from ._loss_probe import LossProbe
 from ._overwrite_check import OverwriteCheck
 from ._peer import Peer
+from ._schedule import Schedule
 from ._split import split
 from ._step_counter import StepCounter
 from ._step_size import clear_momentum
@@ -66,7 +67,7 @@ class Swarm:
     addresses: list[str]
     """The multiaddrs that other peers can pass as `join`."""
     done: bool
-    """Whether any peer has called `stop`. End the loop and finish once it is true."""
+    """Whether the swarm has taken its `max_steps`, or any peer has called `stop`. End the loop once it is true."""
     is_main: bool
     """True in the one process that should save: on shard 0, or after `finish` on the lowest shard that finished."""
 
@@ -83,14 +84,15 @@ class Swarm:
         self._copies = WeightCopies(self._model, optimizers)
         self._overwrites = OverwriteCheck(self._model)
         self._counter = StepCounter(self._model, optimizers, self._copies.watch, self._count)
+        self._schedule = Schedule(options.get("maxSteps"))
         self._group = Group()
         self._peer: Peer | None = None
         self._summary: Summary | None = None
         self.peers = 1
         self._unsynced_steps = 0
         self._steps_after_done = 0
-        # Whether a streamed sync has begun whose response has not been read.
-        self._is_streaming = False
+        # The steps of a streamed sync whose response has not been read.
+        self._streaming_steps = 0
         self._is_busy = self._is_stop_pending = self._has_left = False
         self._ended = threading.Event()
         # Runs when the peer has left. The callbacks release their output folders with it.
@@ -103,9 +105,16 @@ class Swarm:
         self.addresses, self.done = joined["addresses"], joined["done"]
         self.is_main = self.shard == 0 and self._group.is_leader
         self._next_sync: dict[str, Any] = joined["next"]
+        self._schedule.synced(joined["progress"])
+        self._schedule.advance(self.steps, 0)
         self._counter.start()
         if self._group.is_leader:
             watch_for_uncounted_steps(self._model, lambda: self.steps, self._ended)
+
+    @property
+    def progress(self) -> int:
+        """With `max_steps`, the steps per peer that the swarm has taken, which schedules follow. Otherwise `steps`."""
+        return self._schedule.progress
 
     @overload
     def split(self, data: DataLoader[T], seed: int = 0) -> DataLoader[T]: ...
@@ -199,9 +208,11 @@ class Swarm:
             elif collects:
                 with self._copies.following():
                     self._change_weights(Peer.collect)
+        self._schedule.advance(self.steps, self._unsynced_steps + self._streaming_steps)
+        self.done = self.done or self._schedule.is_complete
         self._steps_after_done += self.done
         if self._steps_after_done == STEPS_AFTER_DONE:
-            warn("a peer has stopped the run and is waiting for this one; end the loop once swarm.done is true")
+            warn("the run is over, and the other peers are waiting for this one; end the loop once swarm.done is true")
 
     def _sync(self, began: float) -> None:
         steps, kind, step_size = self._unsynced_steps, self._counter.take_kind(), self._counter.step_size.take()
@@ -212,9 +223,10 @@ class Swarm:
                 self._group.broadcast(self._model.trainable)
             else:
                 self._change_weights(lambda peer: peer.start_sync(partition, steps, kind, step_size, began))
-        self._is_streaming = partition is not None
-        if not self._is_streaming:
+        if partition is None:
             self._conclude_sync(response)
+        else:
+            self._streaming_steps = steps
         self._unsynced_steps = 0
 
     def _change_weights(self, action: Callable[[Peer], list[str]]) -> None:
@@ -223,14 +235,15 @@ class Swarm:
         self._group.broadcast(self._model.named(changed))
 
     def _await_stream(self) -> None:
-        if self._is_streaming:
-            self._is_streaming = False
+        if self._streaming_steps > 0:
+            self._streaming_steps = 0
             self._conclude_sync(self._lead(lambda peer: peer.stream.wait()))
 
     def _conclude_sync(self, response: dict[str, Any]) -> None:
         if response["discarded"]:
             clear_momentum(self._copies.optimizers)
         self._next_sync = response["next"]
+        self._schedule.synced(response["progress"])
         self.done = self.done or response["done"]
 
     def _finish(self, timeout: float | None) -> Summary:
@@ -263,6 +276,7 @@ class Swarm:
 
     def _end_training(self) -> None:
         self._counter.stop()
+        self._schedule.release()
         self._ended.set()
 
     def _require_member(self) -> None:

@@ -15,7 +15,6 @@ from torch.utils.data import DataLoader
 from ._callback import JoiningCallback
 from ._model import unsupported
 from ._output_folder import OutputFolder
-from ._scheduler import advance
 from ._swarm import Swarm
 
 __all__ = ["SwarmCallback"]
@@ -46,22 +45,30 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
 
     Args:
         split: Whether to deal the samples to the peers. By default, that is done for all but iterable datasets.
-        **options: The arguments of `murmuration.join`, except for those that the trainer supplies.
+        **options: The arguments of `murmuration.join`, except for those that the trainer supplies. With
+            `max_steps="auto"`, the peers share the trainer's steps: fast ones take more, and all end together.
     """
+
+    _loaded_progress: int | None = None
 
     def on_train_start(self, trainer: Any, module: Any) -> None:
         _require_supported(trainer)
         self._global_step = trainer.global_step
         # With several optimizers, `global_step` counts the steps of each.
         step = trainer.global_step // max(1, len(trainer.optimizers))
+        is_shared = self._max_steps is not None
+        planned_steps = trainer.estimated_stepping_batches if self._max_steps == "auto" else 0
         with _unfrozen_for_finetuning(trainer, module):
-            swarm = self._join(module, trainer.optimizers, step)
+            loaded_step = self._loaded_progress if is_shared and self._loaded_progress is not None else step
+            swarm = self._join(module, trainer.optimizers, loaded_step, planned_steps, _batch_size_of(trainer))
         # Other callbacks may replace the weights in a checkpoint, so this one has to come after them.
         trainer.callbacks = sorted(trainer.callbacks, key=lambda callback: callback is self)
         self._missed_steps = max(0, swarm.steps - step)
-        self._last_step = trainer.estimated_stepping_batches if self._missed_steps > 0 else -1
-        if self._missed_steps > 0:
-            _advance_schedulers(trainer, swarm.steps)
+        self._last_step = trainer.estimated_stepping_batches if self._missed_steps > 0 and not is_shared else -1
+        if self._missed_steps > 0 or is_shared:
+            _add_schedulers(trainer, swarm)
+        if is_shared:
+            _lift_limits(trainer, swarm)
         self._split_loaders: weakref.WeakSet[DataLoader[Any]] = weakref.WeakSet()
         self._split_new_loaders(trainer, swarm)
         self._folders: dict[str, OutputFolder] = {}
@@ -111,6 +118,13 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
         # `WeightAveraging` saves this peer's own average, which the final model has replaced.
         if self.summary is not None and "current_model_state" in checkpoint:
             checkpoint["state_dict"] = module.state_dict()
+
+    def state_dict(self) -> dict[str, Any]:
+        # With a shared schedule, `global_step` counts only this peer's steps.
+        return {} if self.swarm is None or self._max_steps is None else {"progress": self.swarm.progress}
+
+    def load_state_dict(self, state: dict[str, Any]) -> None:
+        self._loaded_progress = state["progress"]
 
     def on_exception(self, trainer: Any, module: Any, exception: BaseException) -> None:
         vars(trainer.strategy).pop("on_train_end", None)
@@ -162,11 +176,22 @@ def _unfrozen_for_finetuning(trainer: Any, module: Any) -> Iterator[None]:
             parameter.requires_grad_(False)
 
 
-def _advance_schedulers(trainer: Any, steps: int) -> None:
+def _add_schedulers(trainer: Any, swarm: Swarm) -> None:
     steps_per_epoch = max(1, trainer.num_training_batches / trainer.accumulate_grad_batches)
     for config in trainer.lr_scheduler_configs:
-        intervals = steps if config.interval == "step" else int(steps / steps_per_epoch)
-        advance(config.scheduler, intervals // config.frequency)
+        swarm._schedule.add(config.scheduler, config.frequency * (1 if config.interval == "step" else steps_per_epoch))
+
+
+def _lift_limits(trainer: Any, swarm: Swarm) -> None:
+    """Lets a fast peer pass the trainer's own limits, until it leaves the swarm."""
+    for loop, limit in ((trainer.fit_loop, "max_epochs"), (trainer.fit_loop.epoch_loop, "max_steps")):
+        swarm._cleanup.callback(setattr, loop, limit, getattr(loop, limit))
+        setattr(loop, limit, -1)
+
+
+def _batch_size_of(trainer: Any) -> int | None:
+    size = getattr(trainer.train_dataloader, "batch_size", None)
+    return size * trainer.accumulate_grad_batches * trainer.world_size if isinstance(size, int) else None
 
 
 def _has_stopped_early(callback: Any) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import itertools
 import math
 import numbers
 import sys
@@ -18,7 +19,7 @@ from ._callback import JoiningCallback
 from ._errors import MurmurationError
 from ._model import unsupported
 from ._output_folder import OutputFolder
-from ._scheduler import advance
+from ._schedule import count_of
 from ._swarm import Swarm
 
 __all__ = ["SwarmCallback"]
@@ -40,7 +41,8 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
 
     Args:
         split: Whether to deal the samples to the peers. By default, that is done for all but iterable datasets.
-        **options: The arguments of `murmuration.join`, except for those that the trainer supplies.
+        **options: The arguments of `murmuration.join`, except for those that the trainer supplies. With
+            `max_steps="auto"`, the peers share the trainer's steps: fast ones take more, and all end together.
     """
 
     def on_train_begin(
@@ -48,19 +50,27 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
     ) -> None:
         _require_supported(args)
         # The Trainer has already loaded any checkpoint, so the swarm never takes that for a step.
-        swarm = self._join(kwargs["model"], [kwargs["optimizer"]], state.global_step)
+        is_shared = self._max_steps is not None
+        # With a shared schedule, `global_step` counts this peer's steps, and the scheduler those of the swarm.
+        step = count_of(kwargs["lr_scheduler"]) if is_shared else state.global_step
+        batch_size = args.train_batch_size * args.gradient_accumulation_steps * args.world_size
+        swarm = self._join(kwargs["model"], [kwargs["optimizer"]], step, state.max_steps, batch_size)
         if (frame := _trainer_frame()) is not None:
             _leave_when_abandoned(swarm, frame)
             # This callback has to see the decisions of all others, such as early stopping, before the Trainer saves.
             handler = frame.f_locals["self"].callback_handler
             handler.callbacks = sorted(handler.callbacks, key=lambda callback: callback is self)
+            if is_shared:
+                _repeat_last_epoch(frame.f_locals["self"], swarm)
         self._folder = OutputFolder(args.output_dir, swarm)
         args.output_dir = self._folder.path
         self._was_stopping = False
         missed_steps = max(0, swarm.steps - state.global_step)
-        advance(kwargs["lr_scheduler"], swarm.steps)
+        swarm._schedule.add(kwargs["lr_scheduler"])
         # Raising `global_step` instead would make the Trainer average its first loss over steps that it never took.
         state.max_steps = max(state.global_step + 1, state.max_steps - missed_steps)
+        if is_shared:
+            _plan_remaining_steps(state, swarm)
         missed_batches = missed_steps * args.gradient_accumulation_steps * args.world_size
         seed = args.seed if args.data_seed is None else args.data_seed
         self._split_loader(kwargs["train_dataloader"], swarm, seed, missed_batches, _repeated_samples(args))
@@ -69,6 +79,8 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
         if self.swarm is None or self.summary is not None:
             return
         self.swarm.step()
+        if self._max_steps is not None:
+            _plan_remaining_steps(state, self.swarm)
         # Another callback may stop training to save before a preemption, which must not wait for the other peers.
         if self.swarm.done or state.global_step >= state.max_steps:
             control.should_training_stop = True
@@ -102,6 +114,28 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
         if self.swarm is not None:
             self.summary = self.swarm._finish(None)
             control.should_save = control.should_save or args.save_strategy == "steps"
+
+
+def _plan_remaining_steps(state: TrainerState, swarm: Swarm) -> None:
+    """Keeps the Trainer's limit ahead of its count. The Trainer checks the next step before the callback sees it."""
+    state.max_steps = state.global_step + (0 if swarm.done else 1 + (swarm._schedule.max_steps or 0) - swarm.progress)
+
+
+def _repeat_last_epoch(trainer: Any, swarm: Swarm) -> None:
+    """Lets a fast peer train on, because the Trainer has fixed its number of epochs before it calls any callback."""
+    if not hasattr(trainer, "_run_epoch"):
+        return
+
+    def run_epoch(*, epoch: int, **arguments: Any) -> None:
+        is_last = epoch >= trainer.state.num_train_epochs - 1
+        for each in itertools.count(epoch):
+            type(trainer)._run_epoch(trainer, epoch=each, **arguments)
+            if not is_last or trainer.control.should_training_stop:
+                return
+            trainer.control = trainer.callback_handler.on_epoch_begin(trainer.args, trainer.state, trainer.control)
+
+    trainer._run_epoch = run_epoch
+    swarm._cleanup.callback(vars(trainer).pop, "_run_epoch", None)
 
 
 def _trainer_frame() -> FrameType | None:

@@ -1,0 +1,147 @@
+import {
+  decodeOffer,
+  encodeRequest,
+  FORWARD_PROTOCOL,
+  FORWARD_TIMEOUT_MS,
+  MAX_OFFER_BYTES,
+} from '../../protocols/forward/messages.ts';
+import type { Channel, Network } from '../../protocols/network.ts';
+import { isOf, type PeerName } from '../../src/sum/origin.ts';
+import { type Clock, sleep } from '../../src/support/clock.ts';
+import { isFailure } from '../../src/support/errors.ts';
+import type { Exchange } from '../exchange/exchange.ts';
+import { byCapacity } from '../membership/member.ts';
+import type { Members } from '../membership/members.ts';
+import type { RoundPlanner } from '../planner/round-planner.ts';
+
+const CHECK_MS = 1_000;
+/** A peer looks for a forwarder after this many checks in a row at which its uplink was the limit. */
+const LIMITED_CHECKS = 3;
+/** A forwarder adds a hop, so it has to promise updates this many times as large. */
+const MIN_GAIN = 1.5;
+/** It is given up after this many offers in a row that leave the peer with less than it had alone. */
+const POOR_OFFERS = 10;
+/**
+ * It is also given up this many offers after it has received the peer's last update. The peer then serves the rest
+ * itself, because it must not exit while updates that only it and a relay have are still on their way.
+ */
+const FINAL_OFFERS = 5;
+/** The delay before a forwarder is asked again. It doubles, unless the forwarder was of use for longer than that. */
+const FIRST_RETRY_MS = 5_000;
+const MAX_RETRY_MS = 300_000;
+
+export interface ForwarderChoiceComponents {
+  readonly network: Network;
+  readonly clock: Clock;
+  readonly members: Members;
+  readonly exchange: Exchange;
+  readonly planner: RoundPlanner;
+}
+
+export interface ForwarderChoiceInit {
+  /** Whether the peer has published its last update. */
+  readonly isStopped: () => boolean;
+  /** Called when `planner.forwarder` has changed. */
+  readonly onChange: () => void;
+}
+
+/** Finds a forwarder for a peer whose uplink limits its updates, and keeps it for as long as it helps. */
+export class ForwarderChoice {
+  readonly #components: ForwarderChoiceComponents;
+  readonly #init: ForwarderChoiceInit;
+  readonly #stop = new AbortController();
+  readonly #retries = new Map<PeerName, { readonly atMs: number; readonly delayMs: number }>();
+  #channel: Channel | null = null;
+
+  constructor(components: ForwarderChoiceComponents, init: ForwarderChoiceInit) {
+    this.#components = components;
+    this.#init = init;
+  }
+
+  /** Runs until `stop` is called. */
+  async run(): Promise<void> {
+    const { clock, planner } = this.#components;
+    const { signal } = this.#stop;
+    for (let limited = 0; !signal.aborted; await sleep(clock, CHECK_MS, signal)) {
+      limited = planner.isLinkBound && !this.#init.isStopped() ? limited + 1 : 0;
+      const candidate = limited >= LIMITED_CHECKS ? this.#candidate() : undefined;
+      if (candidate === undefined) continue;
+      const beganMs = clock.nowMs();
+      await this.#use(candidate);
+      const last = this.#retries.get(candidate)?.delayMs ?? 0;
+      const delayMs = clock.nowMs() - beganMs > last + POOR_OFFERS * 2 * CHECK_MS ? 0 : 2 * last;
+      const bounded = Math.max(FIRST_RETRY_MS, Math.min(MAX_RETRY_MS, delayMs));
+      this.#retries.set(candidate, { atMs: clock.nowMs() + bounded, delayMs: bounded });
+      limited = 0;
+    }
+  }
+
+  /** Makes the receivers subscribe to this peer itself from now on. */
+  stop(): void {
+    this.#stop.abort();
+    this.#channel?.abort();
+  }
+
+  /** Prefers a member, whose capacity is known, if it could serve all peers. */
+  #candidate(): PeerName | undefined {
+    const { network, clock, members, planner } = this.#components;
+    const peers = members.contributing();
+    if (peers < 3) return undefined;
+    const needed = MIN_GAIN * peers * (planner.capacity ?? Number.POSITIVE_INFINITY);
+    const able = members
+      .live()
+      .filter(({ name, status }) => network.connected.has(name) && (status?.capacity ?? 0) >= needed)
+      .sort(byCapacity);
+    const names = [...able.map(({ name }) => name), ...network.relays];
+    return names.find((name) => (this.#retries.get(name)?.atMs ?? 0) <= clock.nowMs());
+  }
+
+  async #use(name: PeerName): Promise<void> {
+    const { network, members, exchange, planner } = this.#components;
+    try {
+      const channel = await network.open(name, FORWARD_PROTOCOL, { maxMessageBytes: MAX_OFFER_BYTES });
+      this.#channel = channel;
+      if (this.#stop.signal.aborted) return;
+      const vector = [...exchange.inbox.taken.entries()].filter(([origin]) => isOf(origin, network.self));
+      exchange.forwarder = name;
+      await channel.send(encodeRequest({ receivers: Math.max(1, members.contributing() - 1), vector }));
+      await this.#followOffers(channel);
+    } catch (error) {
+      if (!isFailure(error)) throw error;
+    } finally {
+      this.#channel?.abort();
+      this.#channel = exchange.forwarder = null;
+      if (planner.forwarder !== null) {
+        planner.useForwarder(null);
+        this.#init.onChange();
+      }
+    }
+  }
+
+  async #followOffers(channel: Channel): Promise<void> {
+    const { clock, exchange, planner } = this.#components;
+    const name = channel.remote;
+    const direct = planner.allowedBytesPerSecond;
+    let poorOffers = 0;
+    let finalOffers = 0;
+    const watch = () => clock.after(FORWARD_TIMEOUT_MS, () => channel.abort());
+    let cancel = watch();
+    try {
+      for await (const message of channel.messages()) {
+        cancel();
+        cancel = watch();
+        const bytesPerSecond = decodeOffer(message);
+        const isFirst = planner.forwarder === null;
+        if (isFirst && bytesPerSecond < MIN_GAIN * direct) return;
+        planner.useForwarder({ name, bytesPerSecond });
+        if (isFirst) this.#init.onChange();
+        poorOffers = planner.allowedBytesPerSecond < direct ? poorOffers + 1 : 0;
+        const isDelivered = this.#init.isStopped() && exchange.source.hasAcknowledged(name, exchange.published);
+        finalOffers = isDelivered ? finalOffers + 1 : 0;
+        if (poorOffers >= POOR_OFFERS || finalOffers >= FINAL_OFFERS) return;
+      }
+    } finally {
+      cancel();
+    }
+  }
+}

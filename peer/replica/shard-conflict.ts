@@ -1,0 +1,88 @@
+import type { Delta } from '../../src/sum/delta.ts';
+import { MovingAverage } from '../../src/support/moving-average.ts';
+
+/** About this many entries are watched, in runs of 2^RUN_BITS. */
+const SAMPLED_BITS = 15;
+const RUN_BITS = 6;
+/** Windows are compared with the one before the last, because momentum and the residual link adjacent ones. */
+const WINDOW_LAG = 2;
+const SMOOTHING = 0.4;
+/** The measurements up to which shards count as mixed, and from which they count as fully in conflict. */
+const NOISE = 0.2;
+const FULL = 0.5;
+
+interface Window {
+  readonly own: Float32Array;
+  readonly others: Float32Array;
+}
+
+/**
+ * Detects non-IID shards from the updates alone. Their peers are in a tug of war: each keeps moving the weights in one
+ * direction, and the others keep moving them back. Noise does not persist, and common progress is not undone.
+ */
+export class ShardConflict {
+  /** One run is sampled in every 2^periodBits entries. */
+  readonly #periodBits: number;
+  readonly #length: number;
+  /** The sums of the updates in the latest windows. The first one is still open. */
+  #windows: Window[];
+  readonly #measured = new MovingAverage(SMOOTHING);
+
+  constructor(parameters: number) {
+    this.#periodBits = RUN_BITS + Math.max(0, Math.ceil(Math.log2(parameters)) - SAMPLED_BITS);
+    this.#length = Math.ceil(parameters / 2 ** this.#periodBits) << RUN_BITS;
+    this.#windows = [this.#emptyWindow()];
+  }
+
+  /** From 0 for mixed shards to 1 for shards that pull the model apart. */
+  get level(): number {
+    return Math.max(0, Math.min(1, ((this.#measured.value ?? 0) - NOISE) / (FULL - NOISE)));
+  }
+
+  published(delta: Delta): void {
+    this.#add(delta, this.#windows[0]!.own);
+  }
+
+  received(delta: Delta): void {
+    this.#add(delta, this.#windows[0]!.others);
+  }
+
+  /** Call after a dozen steps or more, in which every partition has been published. */
+  endWindow(): void {
+    const [latest, earlier] = [this.#windows[0]!, this.#windows[WINDOW_LAG]];
+    if (earlier !== undefined) {
+      const persistence = alignment(latest.own, earlier.own);
+      const opposition = -alignment(latest.others, earlier.own);
+      // A window without updates of the others measures nothing.
+      if (!Number.isNaN(persistence + opposition)) this.#measured.add(Math.min(persistence, opposition));
+    }
+    this.#windows = [this.#emptyWindow(), ...this.#windows.slice(0, WINDOW_LAG)];
+  }
+
+  #emptyWindow(): Window {
+    return { own: new Float32Array(this.#length), others: new Float32Array(this.#length) };
+  }
+
+  #add({ positions, offset, values }: Delta, into: Float32Array): void {
+    const bits = this.#periodBits;
+    const mask = 2 ** bits - 1;
+    for (let k = 0; k < values.length; k++) {
+      const position = positions === null ? offset + k : positions[k]!;
+      const place = position & mask;
+      if (place < 1 << RUN_BITS) into[((position >>> bits) << RUN_BITS) + place]! += values[k]!;
+      else if (positions === null) k += mask - place;
+    }
+  }
+}
+
+/** Like a cosine, but entries that only one vector has do not count, so it means the same at any density. */
+function alignment(a: Float32Array, b: Float32Array): number {
+  let signed = 0;
+  let total = 0;
+  for (let i = 0; i < a.length; i++) {
+    const product = a[i]! * b[i]!;
+    signed += product;
+    total += Math.abs(product);
+  }
+  return signed / total;
+}

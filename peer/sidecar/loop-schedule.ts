@@ -1,0 +1,103 @@
+import type { ScheduleTerms } from '../../protocols/status/messages.ts';
+import { formatCount } from '../../src/support/format.ts';
+import type { SwarmNode } from '../engine/swarm-node.ts';
+
+/** The pace is the median over this many syncs, so that one pause of the loop does not distort it. */
+const PACE_SYNCS = 5;
+
+/** How far a run with `maxSteps` has come. */
+export interface SwarmProgress {
+  /** The steps of all peers, divided by the number of peers that began the run. */
+  readonly steps: number;
+  /** How much that grows with each step of this loop. */
+  readonly pace: number;
+}
+
+export interface LoopScheduleInit {
+  readonly maxSteps: number;
+  readonly peers: number;
+  /** The step of the checkpoint that the loop has loaded. */
+  readonly step: number;
+  readonly batchSize: number | null;
+}
+
+/** Shares the work of `maxSteps` steps per peer among peers of any speed. See docs/algorithm.md. */
+export class LoopSchedule {
+  /** What this peer proposes, and after `agree` what the swarm has agreed on. */
+  terms: ScheduleTerms;
+  readonly #node: SwarmNode;
+  readonly #batchSize: number | null;
+  #steps = 0;
+  #paces: readonly number[] = [1];
+
+  constructor(node: SwarmNode, { maxSteps, peers, step, batchSize }: LoopScheduleInit) {
+    this.terms = { maxSteps, peers, firstStep: step, batchSize };
+    this.#node = node;
+    this.#batchSize = batchSize;
+  }
+
+  /** The progress at the last sync. */
+  get progress(): SwarmProgress {
+    return { steps: this.#steps, pace: this.#paces.toSorted((a, b) => a - b)[this.#paces.length >> 1]! };
+  }
+
+  get isComplete(): boolean {
+    return this.#steps >= this.terms.maxSteps;
+  }
+
+  /**
+   * Adopts the terms of the peers that are running, so that a joiner adds no work. Peers that start together combine
+   * their proposals.
+   *
+   * @param isFresh Whether the run has no steps yet but those of a loaded checkpoint.
+   */
+  agree(isFresh: boolean): void {
+    const { members, metrics } = this.#node;
+    const statuses = members.live().flatMap(({ status }) => (status?.loop?.schedule ? status : []));
+    const running = isFresh ? undefined : statuses.find(({ state }) => state === 'training' || state === 'finishing');
+    const proposals = [this.terms, ...statuses.map(({ loop }) => loop!.schedule!)];
+    const agreed = running?.loop?.schedule ?? {
+      peers: Math.min(...proposals.map(({ peers }) => peers)),
+      firstStep: Math.max(...proposals.map(({ firstStep }) => firstStep)),
+      batchSize: meanOf([this.#batchSize, ...statuses.map(({ loop }) => loop!.batchSize)]),
+    };
+    this.terms = { ...agreed, maxSteps: this.terms.maxSteps };
+    if (isFresh) metrics.swarm.recordOwn(agreed.firstStep);
+    this.#steps = this.#count();
+    this.#node.announce();
+    this.#warnOfOtherLength();
+  }
+
+  /** Call after each sync, with its number of steps. */
+  advance(ownSteps: number): void {
+    const steps = Math.max(this.#steps, this.#count());
+    if (ownSteps > 0) this.#paces = [...this.#paces, (steps - this.#steps) / ownSteps].slice(-PACE_SYNCS);
+    this.#steps = steps;
+  }
+
+  #count(): number {
+    const { members, metrics } = this.#node;
+    const { peers, batchSize: unit } = this.terms;
+    const surplus = (steps: number, batchSize: number | null | undefined) =>
+      unit && batchSize ? steps * (batchSize / unit - 1) : 0;
+    let total = metrics.swarm.samples() + surplus(metrics.swarm.own, this.#batchSize);
+    for (const { samples, status } of members.all()) total += surplus(samples, status?.loop?.batchSize);
+    return total / peers;
+  }
+
+  #warnOfOtherLength(): void {
+    const { members, reporter } = this.#node;
+    const { maxSteps } = this.terms;
+    const other = members.live().find(({ status }) => status?.loop && status.loop.schedule?.maxSteps !== maxSteps);
+    if (other === undefined) return;
+    const { shard, loop } = other.status!;
+    const theirs = loop!.schedule === null ? 'none' : formatCount(loop!.schedule.maxSteps);
+    const problem = `this peer has a max_steps of ${formatCount(maxSteps)}, but shard ${shard} has ${theirs}`;
+    reporter.warn('MAX_STEPS_DIFFER', `${problem}, so the lowest ends the run; pass the same on all peers`);
+  }
+}
+
+/** Returns null unless all values are known. */
+function meanOf(values: readonly (number | null)[]): number | null {
+  return values.includes(null) ? null : values.reduce<number>((sum, value) => sum + value!, 0) / values.length;
+}
