@@ -5,6 +5,7 @@ import { firstNotified, Notifier, Timeout, waitUntil } from '../../src/support/n
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { Member } from '../membership/member.ts';
 import type { PlannedRound } from '../planner/round-planner.ts';
+import { SKEWED_LABELS } from '../replica/lookahead.ts';
 import type { ArrivedFrame, RoundConditions, TrainedRound } from '../replica/replica-host.ts';
 import type { Checkpointer } from './checkpointer.ts';
 import type { RoundPublisherComponents } from './round-publisher.ts';
@@ -115,6 +116,7 @@ export class RoundDriver {
     counters.round(round, clock.nowMs());
     swarm.trained(round.samples);
     if (!planner.isPinned) node.metrics.bottleneck.round(planner.limit, (peer) => node.members.isLive(peer));
+    planner.isSkewed = (round.skew ?? 0) >= SKEWED_LABELS;
     planner.recordSteps(computeMs / localSteps, round.pausedMs ?? 0);
     planner.recordWait(this.#plan.waits ? this.#waitedMs / Math.max(1, computeMs) : null);
     this.#waitedMs = 0;

@@ -144,6 +144,7 @@ export class RoundRunner {
       lookahead: this.#lookahead.describe(),
       computeMs: publishMs - trainMs,
       codecMs: trainMs - startMs + (clock.nowMs() - publishMs),
+      skew: this.#learner.labelSkew,
       drifts,
       ...(harmful && { harmful }),
     };

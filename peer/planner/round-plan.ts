@@ -53,6 +53,8 @@ export interface PlanningConditions {
   /** Whether the coding stops training. Otherwise it runs beside it. */
   readonly isCodingBlocking: boolean;
   readonly mayWait: boolean;
+  /** Whether the shards are non-IID. */
+  readonly isSkewed?: boolean;
   /** The highest rate of the codec. Defaults to `MAX_RATE`. */
   readonly maxRate?: number;
 }
@@ -75,7 +77,10 @@ export function planRound(conditions: PlanningConditions): RoundPlan {
   const { parameters, link, stepMs, mayWait } = conditions;
   let steps = 1;
   while (steps < MAX_STEPS && 2 * steps * stepMs <= MAX_ROUND_MS && !isLongEnough(steps, conditions)) steps *= 2;
-  const overlapped = linkRate(steps, conditions);
+  const overlapped = Math.max(
+    linkRate(steps, conditions),
+    isCutShort(steps, conditions) ? leastRate(steps, conditions) : 0,
+  );
   const delivered = rateOf(link.bytesPerMs * (WAITING_SHARE * steps * stepMs - link.latencyMs), parameters);
   const waiting = Math.min(overlapped, delivered);
   // Single steps are extrapolated, which hides their delay at no cost in time.
@@ -93,18 +98,33 @@ export function relativeCodingCost(rate: number): number {
 }
 
 function isLongEnough(steps: number, conditions: PlanningConditions): boolean {
-  const { parameters, link, stepMs, fixedMs, denseCodingMs, isCodingBlocking, maxRate = MAX_RATE } = conditions;
+  const { link, stepMs, fixedMs, denseCodingMs, isCodingBlocking } = conditions;
+  if (isCutShort(steps, conditions)) return true;
   const rate = linkRate(steps, conditions);
   const roundMs = steps * stepMs;
   const isShort = steps < FEW_STEPS;
-  if (rate < Math.max(isShort ? GOOD_RATE : LEAST_RATE, Math.min(maxRate, rateOf(LEAST_BYTES, parameters))))
-    return false;
+  if (rate < leastRate(steps, conditions)) return false;
   if (link.latencyMs > MAX_ROUNDS_IN_FLIGHT * roundMs && steps < 2 * FEW_STEPS) return false;
   // Short rounds must afford the whole rate. Longer ones lower the rate first.
   const codingMs = denseCodingMs * Math.min(1, relativeCodingCost(isShort ? rate : LEAST_CODED_RATE));
   const overheadMs = (isShort ? SMALL_OVERHEAD : LARGE_OVERHEAD) * roundMs;
   if (isCodingBlocking) return fixedMs + codingMs <= (isShort ? overheadMs : 2 * overheadMs);
   return fixedMs <= overheadMs && codingMs <= codingLimitMs(steps, conditions);
+}
+
+/**
+ * With non-IID shards, a peer forgets the data of the others in a long round. That costs more than any overhead or any
+ * pause for the link, so only a budget lengthens rounds beyond `FEW_STEPS`.
+ */
+function isCutShort(steps: number, conditions: PlanningConditions): boolean {
+  if (!conditions.isSkewed || steps < FEW_STEPS) return false;
+  const link = { ...conditions.link, bytesPerMs: Number.POSITIVE_INFINITY };
+  return linkRate(steps, { ...conditions, link }) >= leastRate(steps, conditions);
+}
+
+/** Returns the lowest rate that makes a round of this many steps worthwhile. */
+function leastRate(steps: number, { parameters, maxRate = MAX_RATE }: PlanningConditions): number {
+  return Math.max(steps < FEW_STEPS ? GOOD_RATE : LEAST_RATE, Math.min(maxRate, rateOf(LEAST_BYTES, parameters)));
 }
 
 /** Returns the rate that the link, the budget and the log allow for a round of this many steps. */

@@ -77,6 +77,8 @@ export class RoundPlanner {
   residualShare: number | undefined;
   /** The estimate for the latest plan, or null if there are no receivers or no measurements. */
   estimate: ExchangeEstimate | null = null;
+  /** Whether the shards are non-IID, as far as the client knows. */
+  isSkewed = false;
   /** See `isLinkBound`. It describes the latest plan. */
   isLinkBound = false;
   /** Null while this peer uploads a copy of each update for every receiver. */
@@ -173,7 +175,7 @@ export class RoundPlanner {
     const receivers = this.#components.split.contributing() - 1;
     // Without receivers there is no link to measure or to spare.
     const link = receivers === 0 ? NO_LINK : this.#path;
-    const { copies } = this;
+    const { copies, isSkewed } = this;
     const times = {
       stepMs: this.stepMs,
       fixedMs: this.#fixedMs.value ?? 0,
@@ -181,7 +183,16 @@ export class RoundPlanner {
     };
     const budget =
       receivers === 0 ? null : Math.min(this.#components.budget() ?? Number.POSITIVE_INFINITY, copies * limit);
-    const conditions = { ...this.#init, ...times, receivers, copies, link, budget, mayWait: mayWait && receivers > 0 };
+    const conditions = {
+      ...this.#init,
+      ...times,
+      receivers,
+      copies,
+      isSkewed,
+      link,
+      budget,
+      mayWait: mayWait && receivers > 0,
+    };
     const plan = this.#choice.plan(conditions, swarmSamples / (receivers + 1));
     this.estimate = receivers > 0 && this.#stepMs.value !== null ? estimateOf(conditions, plan) : null;
     this.isLinkBound = this.estimate !== null && isLinkBound(plan, conditions);

@@ -8,7 +8,7 @@ const RESIDUAL_SIMILARITY = 0.5;
 /** Once more rounds than this are unpublished, the residuals of all peers mostly hold the same progress. */
 const STALLED_ROUNDS = 4;
 /** A shard with at least this much label skew is treated as non-IID. */
-const SKEWED_LABELS = 0.25;
+export const SKEWED_LABELS = 0.25;
 /** With IID shards and up to this many peers, the residual alone does at least as well as the recent steps. */
 const RESIDUAL_MEMBERS = 8;
 /** The longest delay for the residual alone. With 4 local steps, its factor reaches the cap of n at this delay. */

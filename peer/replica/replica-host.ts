@@ -70,6 +70,8 @@ export interface TrainedRound {
   readonly codecMs: number;
   /** The time for which training stopped apart from coding and waiting. Defaults to 0. */
   readonly pausedMs?: number;
+  /** How far the shard is from IID, in [0, 1]: its label skew, or the measured conflict. Defaults to 0. */
+  readonly skew?: number | undefined;
   readonly drifts: readonly Drift[];
   /** The peers whose updates harm the model. Present only if the poisoning detector ran in this round. */
   readonly harmful?: readonly PeerName[];

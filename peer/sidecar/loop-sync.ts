@@ -211,7 +211,7 @@ export class LoopSync {
       const lookahead = `${Number(this.#factors.lookahead.residual.toFixed(1))} x residual`;
       const times = { ...this.#timer.times, codecMs: 0 };
       const round = { samples: steps, localSteps: steps, loss, lookahead, drifts: [], ...(discarded && { discarded }) };
-      supervise(engine.sync({ ...round, ...times }));
+      supervise(engine.sync({ ...round, ...times, skew: this.#fairness.conflict.level }));
     } else if (discarded !== undefined) engine.node.reporter.discarded(engine.node.shard.number, discarded);
     return isDiscarded;
   }
