@@ -77,10 +77,7 @@ export function planRound(conditions: PlanningConditions): RoundPlan {
   const { parameters, link, stepMs, mayWait } = conditions;
   let steps = 1;
   while (steps < MAX_STEPS && 2 * steps * stepMs <= MAX_ROUND_MS && !isLongEnough(steps, conditions)) steps *= 2;
-  const overlapped = Math.max(
-    linkRate(steps, conditions),
-    isCutShort(steps, conditions) ? leastRate(steps, conditions) : 0,
-  );
+  const overlapped = linkRate(steps, conditions);
   const delivered = rateOf(link.bytesPerMs * (WAITING_SHARE * steps * stepMs - link.latencyMs), parameters);
   const waiting = Math.min(overlapped, delivered);
   // Single steps are extrapolated, which hides their delay at no cost in time.
@@ -89,7 +86,9 @@ export function planRound(conditions: PlanningConditions): RoundPlan {
     waits ? Math.max(waiting, MIN_DENSE_RATE) : overlapped,
     rateOf(link.maxRoundBytes, parameters),
   );
-  return { steps, rate: affordableRate(measured, steps, conditions), waits, passRounds: 1 };
+  const useful = Math.min(budgetRate(steps, conditions), Math.max(LEAST_CODED_RATE, leastRate(steps, conditions)));
+  const rate = Math.max(affordableRate(measured, steps, conditions), isCutShort(steps, conditions) ? useful : 0);
+  return { steps, rate, waits, passRounds: 1 };
 }
 
 /** Returns the cost of encoding and decoding at a rate, relative to a dense update. Top-k is slow at high densities. */
@@ -117,9 +116,13 @@ function isLongEnough(steps: number, conditions: PlanningConditions): boolean {
  * pause for the link, so only a budget lengthens rounds beyond `FEW_STEPS`.
  */
 function isCutShort(steps: number, conditions: PlanningConditions): boolean {
-  if (!conditions.isSkewed || steps < FEW_STEPS) return false;
-  const link = { ...conditions.link, bytesPerMs: Number.POSITIVE_INFINITY };
-  return linkRate(steps, { ...conditions, link }) >= leastRate(steps, conditions);
+  const { isSkewed = false } = conditions;
+  return isSkewed && steps >= FEW_STEPS && budgetRate(steps, conditions) >= leastRate(steps, conditions);
+}
+
+/** Like `linkRate`, for a link without a limit of its own. */
+function budgetRate(steps: number, conditions: PlanningConditions): number {
+  return linkRate(steps, { ...conditions, link: { ...conditions.link, bytesPerMs: Number.POSITIVE_INFINITY } });
 }
 
 /** Returns the lowest rate that makes a round of this many steps worthwhile. */

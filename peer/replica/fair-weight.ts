@@ -34,6 +34,9 @@ export function fairWeight({ own, others, scaling, conflict }: WeightConditions)
   const sizeOf = ({ batchSize }: Work) => (batchSize ?? 1) ** exponent;
   const bySample = (sizeOf(own) * steps) / total((work) => work.steps * sizeOf(work));
   const byShard = steps / all.length / own.steps;
-  const boost = scaling === 'linear' ? 1 : 1 + conflict * (CONFLICT_BOOST - 1);
-  return boost * Math.min(MAX_WEIGHT, bySample + conflict * (byShard - bySample));
+  return conflictBoost(scaling, conflict) * Math.min(MAX_WEIGHT, bySample + conflict * (byShard - bySample));
+}
+
+export function conflictBoost(scaling: StepScaling, conflict: number): number {
+  return scaling === 'linear' ? 1 : 1 + conflict * (CONFLICT_BOOST - 1);
 }
