@@ -29,7 +29,7 @@ export interface EngineComponents extends SwarmNodeComponents {
 
 export interface EngineInit extends Omit<SwarmNodeInit, 'sendsReceipts' | 'statePlace' | 'progress'> {
   readonly run: RunIdentity;
-  readonly planning: Omit<RoundPlannerInit, 'parameters' | 'logBytes'> & {
+  readonly planning: Omit<RoundPlannerInit, 'parameters' | 'logBytes' | 'isGossip'> & {
     /** The limit on the average upload rate in bytes per second, or null for none. */
     readonly budget: number | null;
   };
@@ -85,7 +85,7 @@ export class Engine {
     };
     const planner = new RoundPlanner(
       { ...metrics, clock, reporter, source, budget: () => forwarder.ownBudget },
-      { ...planning, parameters, logBytes },
+      { ...planning, parameters, logBytes, isGossip: exchange.fingerTable !== null },
     );
     const checkpoints = new Checkpointer(
       { ...metrics, clock, replica, store, reporter, pause },

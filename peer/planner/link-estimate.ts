@@ -83,6 +83,13 @@ export class LinkEstimate implements Link {
     return this.#bytes === null ? Number.POSITIVE_INFINITY : this.#bytes / this.#transferMs;
   }
 
+  /** How long recent rounds took beyond the latency, or how long the oldest one has been overdue. */
+  get queuedMs(): number {
+    const [oldest] = this.#rounds;
+    const overdueMs = oldest === undefined ? 0 : this.#components.clock.nowMs() - oldest.atMs - this.latencyMs;
+    return Math.max(this.#transferMs, overdueMs);
+  }
+
   get maxRoundBytes(): number {
     return this.#bytes === null ? FIRST_ROUND_BYTES : MAX_GROWTH * Math.max(FIRST_ROUND_BYTES, this.#bytes);
   }

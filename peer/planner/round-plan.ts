@@ -22,7 +22,7 @@ export const MAX_ROUND_MS = 8_000;
 const GOOD_RATE = 0.05;
 const LEAST_RATE = 0.02;
 /** What a round costs per receiver besides its payload: the frame's header, a receipt and an acknowledgment. */
-const ROUND_OVERHEAD_BYTES = 96;
+export const ROUND_OVERHEAD_BYTES = 96;
 /** Smaller rounds would be mostly headers. */
 const LEAST_BYTES = 200;
 /** The fraction of the time that the work between steps may take, with up to `FEW_STEPS` and with more. */

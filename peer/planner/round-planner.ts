@@ -10,12 +10,14 @@ import type { SplitWatch } from '../membership/split-watch.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import type { ExchangeSetting } from '../replica/publishing/publisher.ts';
 import { type ExchangeEstimate, estimateOf } from './estimate.ts';
+import { GossipWindow } from './gossip-window.ts';
 import { type Link, LinkEstimate } from './link-estimate.ts';
 import {
   BUDGET_SHARE,
   isLinkBound,
   LINK_SHARE,
   type PlanningConditions,
+  ROUND_OVERHEAD_BYTES,
   type RoundPlan,
   relativeCodingCost,
 } from './round-plan.ts';
@@ -51,6 +53,7 @@ export interface RoundPlannerInit extends Pick<PlanningConditions, 'parameters' 
   /** Whether a peer may ever wait for the others between rounds. */
   readonly mayWait: boolean;
   readonly streaming: Streaming;
+  readonly isGossip: boolean;
 }
 
 export interface PlannedRound extends ExchangeSetting, Pick<RoundPlan, 'waits' | 'passRounds' | 'collectSteps'> {}
@@ -71,6 +74,8 @@ export class RoundPlanner {
   readonly #denseCodingMs = new MovingAverage(SMOOTHING);
   readonly #choice: StreamChoice;
   readonly #waitingLimit = new WaitingLimit();
+  /** Null in the direct topology. */
+  readonly #window: GossipWindow | null;
   #reported: (RoundPlan & { readonly atMs: number }) | null = null;
 
   /** The fraction of the residual that the latest update left unpublished, if the replica measures it. */
@@ -90,6 +95,7 @@ export class RoundPlanner {
     this.link = new LinkEstimate({ clock, receipts: source.receipts, receivedCounts });
     this.#components = components;
     this.#init = init;
+    this.#window = init.isGossip ? new GossipWindow(clock) : null;
     this.#choice = new StreamChoice(init.streaming);
   }
 
@@ -109,7 +115,7 @@ export class RoundPlanner {
 
   /** The bytes per second that this peer can upload, or undefined until that is known. */
   get capacity(): number | undefined {
-    const measured = 1000 * this.link.bytesPerMs * Math.max(1, this.copies);
+    const measured = this.#window?.limit ?? 1000 * this.link.bytesPerMs * Math.max(1, this.copies);
     const capacity = Math.min(measured, this.#components.budget() ?? Number.POSITIVE_INFINITY);
     return Number.isFinite(capacity) ? capacity : undefined;
   }
@@ -167,7 +173,8 @@ export class RoundPlanner {
   get #path(): Link {
     const { latencyMs, bytesPerMs, maxRoundBytes } = this.link;
     const forwarded = (this.forwarder?.bytesPerSecond ?? Number.POSITIVE_INFINITY) / 1000 / LINK_SHARE;
-    return { latencyMs, bytesPerMs: Math.min(bytesPerMs, forwarded), maxRoundBytes };
+    const gossiped = (this.#window?.limit ?? Number.POSITIVE_INFINITY) / 1000 / Math.max(1, this.copies);
+    return { latencyMs, bytesPerMs: Math.min(bytesPerMs, forwarded, gossiped), maxRoundBytes };
   }
 
   #measuredPlan(swarmSamples: number, limit: number): RoundPlan {
@@ -197,7 +204,18 @@ export class RoundPlanner {
     this.estimate = receivers > 0 && this.#stepMs.value !== null ? estimateOf(conditions, plan) : null;
     this.isLinkBound = this.estimate !== null && isLinkBound(plan, conditions);
     if (receivers > 0) this.#report(plan);
+    if (this.estimate !== null) {
+      const bytesPerSecond = this.#uploadOf(plan, ROUND_OVERHEAD_BYTES) / LINK_SHARE;
+      this.#window?.update({ peers: receivers + 1, queuedMs: this.link.queuedMs, bytesPerSecond });
+    }
     return plan;
+  }
+
+  /** Returns the bytes per second that this peer uploads under a plan. */
+  #uploadOf({ rate, steps }: RoundPlan, overheadBytes = 0): number {
+    return (
+      (1000 * this.copies * ((rate * this.#init.parameters) / 8 + overheadBytes)) / Math.max(1, steps * this.stepMs)
+    );
   }
 
   #report(plan: RoundPlan): void {
@@ -207,7 +225,6 @@ export class RoundPlanner {
     const isSame = plan.steps === last?.steps && Math.abs(Math.log(plan.rate / last.rate)) < Math.log(NOTICED_FACTOR);
     if (this.link.bytesPerMs === Number.POSITIVE_INFINITY || isSame || atMs - (last?.atMs ?? 0) < EVENT_MS) return;
     this.#reported = { ...plan, atMs };
-    const bytesPerRound = (plan.rate * this.#init.parameters) / 8;
     reporter.emit({
       type: 'tuned',
       localSteps: plan.steps,
@@ -217,7 +234,7 @@ export class RoundPlanner {
       waits: plan.waits,
       reason: 'egress',
       allowedBytesPerSecond: this.capacity!,
-      sentBytesPerSecond: (1000 * this.copies * bytesPerRound) / Math.max(1, plan.steps * this.stepMs),
+      sentBytesPerSecond: this.#uploadOf(plan),
       ageSeconds: delays.delayMs / 1000,
       residueShare: this.residualShare,
     });
