@@ -1,10 +1,10 @@
 import type { Delta } from '../../src/sum/delta.ts';
 import type { Random } from '../../src/support/random.ts';
 import type { Scores } from '../../src/tasks/metrics.ts';
-import type { StepScaling } from '../replica/contribution.ts';
 import type { LossProbe } from '../replica/guards/loss-probe.ts';
 import type { HostEntries, ResidualEntries } from '../replica/publishing/residual-entries.ts';
 import type { LearnerInfo } from '../replica/replica-host.ts';
+import type { StepScaling } from '../replica/step-scaling.ts';
 import type { LocalWeights } from './local-weights.ts';
 
 /**

@@ -10,12 +10,10 @@ import { peerRandom, type SwarmConfig } from '../../src/swarm-config.ts';
 import type { Checkpoint, CheckpointHead } from '../checkpoint/checkpoint.ts';
 import { readFloats } from '../checkpoint/checkpoint.ts';
 import { openCheckpoint } from '../checkpoint/checkpoint-format.ts';
-import { contributionOf } from '../replica/contribution.ts';
-import { conflictBoost } from '../replica/fair-weight.ts';
+import { boostOf, contributionOf } from '../replica/contribution.ts';
 import { PoisoningDetector } from '../replica/guards/poisoning-detector.ts';
 import { relativeStep, sampleEntries } from '../replica/guards/step-size.ts';
 import { UpdateGuard } from '../replica/guards/update-guard.ts';
-import { SKEWED_LABELS } from '../replica/lookahead.ts';
 import type { Publisher } from '../replica/publishing/publisher.ts';
 import type { RoundTimes } from '../replica/publishing/residual-age.ts';
 import { HostEntries } from '../replica/publishing/residual-entries.ts';
@@ -261,10 +259,8 @@ export class RoundRunner {
     const { stepScaling: scaling = 'linear', labelSkew = 0 } = this.#learner;
     const rule = (strategy.addsUp ?? strategy.isShared) ? config.exchange.contribution : 'sum';
     const { history } = this.#core;
-    // The factor on single steps already follows the measured agreement, and a pinned plan has no history.
-    const isBoosted = history !== null && localSteps > 1 && members > 1 && labelSkew >= SKEWED_LABELS;
-    const boost = conflictBoost(scaling, isBoosted ? 1 : 0);
-    const contribution = boost * contributionOf({ rule, scaling, members, localSteps, waits, history });
+    const conditions = { rule, scaling, members, localSteps, waits, history };
+    const contribution = boostOf(conditions, labelSkew) * contributionOf(conditions);
     const missing = waits ? 0 : members - 1;
     this.#lookahead.beginRound({ members, missing, localSteps, delayRounds, contribution, labelSkew });
     return this.#learner.train({ steps: setting.localSteps, learningRateScale: contribution, swarmSamples });

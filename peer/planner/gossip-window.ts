@@ -1,4 +1,5 @@
 import type { Clock } from '../../src/support/clock.ts';
+import { MovingAverage } from '../../src/support/moving-average.ts';
 
 /** The first limit, in bytes per second. It is a quarter of the slowest uplink that is worth training on. */
 const FIRST_LIMIT = 32_000;
@@ -12,13 +13,15 @@ const QUEUE_MS_PER_PEER = 4;
 const SLOW_START = 1.5;
 const GROWTH = 1.05;
 const DECREASE = 0.6;
+const SMOOTHING = 0.25;
 
 export interface GossipLoad {
   readonly peers: number;
   /** How long this peer's updates wait before they reach its subscribers. */
   readonly queuedMs: number;
-  /** The bytes per second that this peer would upload if all others published as much as it does. */
-  readonly bytesPerSecond: number;
+  /** What this peer uploads in a round if all others publish as much as it does, and the time that it spends on steps. */
+  readonly bytes: number;
+  readonly computeMs: number;
 }
 
 /**
@@ -31,15 +34,28 @@ export class GossipWindow {
   readonly #clock: Clock;
   #growth = SLOW_START;
   #nextMs = 0;
+  #last: { readonly atMs: number; readonly computeMs: number } | null = null;
+  /** The time between rounds, relative to that of their steps. Forwarding, or peers that share cores, raise it. */
+  readonly #dilation = new MovingAverage(SMOOTHING);
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  update({ peers, queuedMs, bytesPerSecond }: GossipLoad): void {
+  get dilation(): number {
+    return this.#dilation.value ?? 1;
+  }
+
+  /** Call at the start of each round. */
+  update({ peers, queuedMs, bytes, computeMs }: GossipLoad): void {
     const nowMs = this.#clock.nowMs();
-    if (nowMs < this.#nextMs) return;
+    // A pause for a full link is no reason to send more.
     const isFull = queuedMs > QUEUE_MS + QUEUE_MS_PER_PEER * peers;
+    if (this.#last !== null && !isFull)
+      this.#dilation.add(Math.max(1, (nowMs - this.#last.atMs) / this.#last.computeMs));
+    this.#last = { atMs: nowMs, computeMs };
+    if (nowMs < this.#nextMs) return;
+    const bytesPerSecond = (1000 * bytes) / computeMs / this.dilation;
     if (isFull) {
       this.limit = Math.max(MIN_LIMIT, DECREASE * Math.min(this.limit, bytesPerSecond));
       this.#growth = GROWTH;

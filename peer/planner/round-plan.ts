@@ -1,4 +1,5 @@
 import { MAX_RATE, MAX_SPARSE_RATE, MIN_DENSE_RATE } from '../../src/codecs/rate-encoder.ts';
+import { MAX_DIRECT_PEERS } from '../../src/swarm-config.ts';
 import type { Link } from './link-estimate.ts';
 
 /** Updates may use this fraction of the link. The rest lets queues drain, and leaves room for other traffic. */
@@ -103,6 +104,8 @@ function isLongEnough(steps: number, conditions: PlanningConditions): boolean {
   const roundMs = steps * stepMs;
   const isShort = steps < FEW_STEPS;
   if (rate < leastRate(steps, conditions)) return false;
+  // A large swarm has few steps per peer, and learns too little from them in long rounds.
+  if (conditions.receivers >= MAX_DIRECT_PEERS && !isShort) return true;
   if (link.latencyMs > MAX_ROUNDS_IN_FLIGHT * roundMs && steps < 2 * FEW_STEPS) return false;
   // Short rounds must afford the whole rate. Longer ones lower the rate first.
   const codingMs = denseCodingMs * Math.min(1, relativeCodingCost(isShort ? rate : LEAST_CODED_RATE));

@@ -174,7 +174,9 @@ export class RoundPlanner {
     const { latencyMs, bytesPerMs, maxRoundBytes } = this.link;
     const forwarded = (this.forwarder?.bytesPerSecond ?? Number.POSITIVE_INFINITY) / 1000 / LINK_SHARE;
     const gossiped = (this.#window?.limit ?? Number.POSITIVE_INFINITY) / 1000 / Math.max(1, this.copies);
-    return { latencyMs, bytesPerMs: Math.min(bytesPerMs, forwarded, gossiped), maxRoundBytes };
+    // A plan counts only the time of its steps.
+    const dilation = this.#window?.dilation ?? 1;
+    return { latencyMs, bytesPerMs: dilation * Math.min(bytesPerMs, forwarded, gossiped), maxRoundBytes };
   }
 
   #measuredPlan(swarmSamples: number, limit: number): RoundPlan {
@@ -205,17 +207,15 @@ export class RoundPlanner {
     this.isLinkBound = this.estimate !== null && isLinkBound(plan, conditions);
     if (receivers > 0) this.#report(plan);
     if (this.estimate !== null) {
-      const bytesPerSecond = this.#uploadOf(plan, ROUND_OVERHEAD_BYTES) / LINK_SHARE;
-      this.#window?.update({ peers: receivers + 1, queuedMs: this.link.queuedMs, bytesPerSecond });
+      const bytes = (copies * (this.#bytesOf(plan) + ROUND_OVERHEAD_BYTES)) / LINK_SHARE;
+      const computeMs = Math.max(1, plan.steps * this.stepMs);
+      this.#window?.update({ peers: receivers + 1, queuedMs: this.link.queuedMs, bytes, computeMs });
     }
     return plan;
   }
 
-  /** Returns the bytes per second that this peer uploads under a plan. */
-  #uploadOf({ rate, steps }: RoundPlan, overheadBytes = 0): number {
-    return (
-      (1000 * this.copies * ((rate * this.#init.parameters) / 8 + overheadBytes)) / Math.max(1, steps * this.stepMs)
-    );
+  #bytesOf({ rate }: RoundPlan): number {
+    return (rate * this.#init.parameters) / 8;
   }
 
   #report(plan: RoundPlan): void {
@@ -234,7 +234,7 @@ export class RoundPlanner {
       waits: plan.waits,
       reason: 'egress',
       allowedBytesPerSecond: this.capacity!,
-      sentBytesPerSecond: this.#uploadOf(plan),
+      sentBytesPerSecond: (1000 * this.copies * this.#bytesOf(plan)) / Math.max(1, plan.steps * this.stepMs),
       ageSeconds: delays.delayMs / 1000,
       residueShare: this.residualShare,
     });

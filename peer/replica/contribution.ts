@@ -1,12 +1,14 @@
 import type { ExchangeConfig } from '../../src/swarm-config.ts';
-import { contributionFactor } from '../../src/swarm-config.ts';
+import { contributionFactor, MAX_DIRECT_PEERS } from '../../src/swarm-config.ts';
+import { conflictBoost } from './fair-weight.ts';
+import { SKEWED_LABELS } from './lookahead.ts';
 import type { StepHistory } from './step-history.ts';
+import type { StepScaling } from './step-scaling.ts';
 
-/**
- * How an optimizer scales its steps. An `adaptive` one, such as Adam, divides by the gradient's magnitude, and a `linear`
- * one, such as SGD, does not.
- */
-export type StepScaling = 'linear' | 'adaptive';
+/** The mean of many peers' steps has so little noise that it can be this many times as long. Six is too much for 64. */
+const MAX_SIZE_BOOST = 3;
+/** A long round ends near a local optimum, which a boost would overshoot. This limits the boost times the steps. */
+const MAX_BOOSTED_STEPS = 12;
 
 export interface ContributionConditions {
   /** The rule for all steps but single ones of an adaptive optimizer. */
@@ -30,4 +32,12 @@ export function contributionOf({ rule, scaling, members, localSteps, waits, hist
     return contributionFactor(rule, members, { steps: localSteps, waits });
   }
   return 1 / Math.sqrt(members * (1 + (members - 1) * Math.max(0, history.agreement ?? 1)));
+}
+
+/** Returns a further factor for a learner whose steps are averaged under the default exchange. */
+export function boostOf({ scaling, members, localSteps, history }: ContributionConditions, labelSkew: number): number {
+  // A pinned plan has no history, and the factor on single normalized steps follows the measured agreement.
+  if (history === null || members === 1 || (localSteps === 1 && scaling === 'adaptive')) return 1;
+  const forSize = Math.min(MAX_SIZE_BOOST, MAX_BOOSTED_STEPS / localSteps, members / MAX_DIRECT_PEERS);
+  return Math.max(forSize, conflictBoost(scaling, labelSkew >= SKEWED_LABELS ? 1 : 0));
 }

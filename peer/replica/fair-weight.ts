@@ -1,4 +1,4 @@
-import type { StepScaling } from './contribution.ts';
+import type { StepScaling } from './step-scaling.ts';
 
 /** A larger weight would make single steps of a very slow peer long enough to unsettle the others. */
 const MAX_WEIGHT = 4;

@@ -1,5 +1,5 @@
 import type { Delta } from '../../src/sum/delta.ts';
-import type { StepScaling } from './contribution.ts';
+import type { StepScaling } from './step-scaling.ts';
 
 /** Each pass forgets this fraction of the residual per unit of density, so that most entries fade before they are sent. */
 const DECAY_PER_DENSITY = 1.5;

@@ -1,8 +1,8 @@
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import { WorkMeter } from '../progress/work-meter.ts';
-import type { StepScaling } from '../replica/contribution.ts';
 import { fairWeight } from '../replica/fair-weight.ts';
 import { ShardConflict } from '../replica/shard-conflict.ts';
+import type { StepScaling } from '../replica/step-scaling.ts';
 
 /** A window of the measurements lasts at least this many steps per peer. The first ones are shorter, to find a conflict early. */
 const WINDOW_STEPS = 10;

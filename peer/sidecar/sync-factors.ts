@@ -1,10 +1,11 @@
 import type { LookaheadFactors } from '../../src/compute/simd/simd.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { Member } from '../membership/member.ts';
-import { contributionOf, type StepScaling } from '../replica/contribution.ts';
+import { contributionOf } from '../replica/contribution.ts';
 import { lookaheadOf } from '../replica/lookahead.ts';
 import type { ReplicaCore } from '../replica/replica-core.ts';
 import type { StepHistory } from '../replica/step-history.ts';
+import type { StepScaling } from '../replica/step-scaling.ts';
 import { StreamRule } from '../replica/stream-rule.ts';
 import type { LoopFairness } from './loop-fairness.ts';
 

@@ -1,4 +1,4 @@
-import type { StepScaling } from '../../../peer/replica/contribution.ts';
+import type { StepScaling } from '../../../peer/replica/step-scaling.ts';
 import type { Random } from '../../../src/support/random.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 
