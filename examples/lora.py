@@ -18,7 +18,7 @@ CONTEXT = 128
 parser = argparse.ArgumentParser(description="Fine-tune a language model on a text file with LoRA.")
 parser.add_argument("--text", type=Path, required=True, help="a UTF-8 text file, the same on every peer")
 parser.add_argument("--model", default="distilbert/distilgpt2", help="a model on the Hub, or a folder")
-parser.add_argument("--steps", type=int, default=100, help="optimizer steps per peer")
+parser.add_argument("--steps", type=int, default=100, help="optimizer steps per peer, on average")
 parser.add_argument("--output", type=Path, default=Path("runs/lora"), help="where to save the adapter")
 args = parser.parse_args()
 
@@ -40,7 +40,7 @@ settings = TrainingArguments(
     save_strategy="no",
     disable_tqdm=True,
 )
-callback = SwarmCallback()
+callback = SwarmCallback(max_steps="auto")
 trainer = Trainer(model=model, args=settings, train_dataset=dataset, callbacks=[callback])
 trainer.train()
 

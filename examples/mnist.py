@@ -20,7 +20,7 @@ MIRROR = "https://ossci-datasets.s3.amazonaws.com/mnist/"
 
 parser = argparse.ArgumentParser(description="Train a convolutional network on MNIST.")
 parser.add_argument("--data", type=Path, default=Path(".cache/mnist"), help="where to read or download the .gz files")
-parser.add_argument("--steps", type=int, default=500, help="optimizer steps per peer")
+parser.add_argument("--steps", type=int, default=500, help="optimizer steps per peer, on average")
 args = parser.parse_args()
 device = "cuda" if torch.cuda.is_available() else "cpu"
 
@@ -59,11 +59,11 @@ model = nn.Sequential(block(1, 16), block(16, 32), nn.Flatten(), nn.Linear(32 * 
 optimizer = torch.optim.AdamW(model.parameters(), lr=3e-3)
 scheduler = torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, args.steps)
 
-with murmuration.join(model, optimizer, scheduler=scheduler) as swarm:
+with murmuration.join(model, optimizer, max_steps=args.steps, scheduler=scheduler) as swarm:
     loader = swarm.split(DataLoader(train_set, batch_size=32, shuffle=True))
     for images, labels in itertools.chain.from_iterable(itertools.repeat(loader)):
-        # A peer that joins late or restarts begins at the swarm's step.
-        if swarm.steps >= args.steps or swarm.done:
+        # Fast peers take more of the steps, and all end together.
+        if swarm.done:
             break
         loss = nn.functional.cross_entropy(model(images.to(device)), labels.to(device))
         optimizer.zero_grad()

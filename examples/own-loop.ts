@@ -9,9 +9,9 @@ const STEPS = 1000;
 const dot = (a: ArrayLike<number>, b: number[]): number => b.reduce((sum, value, i) => sum + a[i]! * value, 0);
 
 const w = new Float32Array(TRUE_WEIGHTS.length);
-const swarm = await joinSwarm({ tensors: { w } });
+const swarm = await joinSwarm({ tensors: { w }, maxSteps: STEPS });
 
-while (swarm.steps < STEPS) {
+while (!swarm.done) {
   // Each peer trains on its own share of the samples.
   const sample = swarm.steps * swarm.peers + swarm.shard;
   const x = TRUE_WEIGHTS.map((_, feature) => Math.sin((sample + 1) * (feature + 1) * 1.37));

@@ -81,7 +81,8 @@ export class Engine {
     exchange.onArrival = (origin, { to, publishedAtMs }, bytes) => {
       forwarder.arrived(origin, to, bytes);
       // In gossip, the delay grows with the number of hops, and says little about the downlink.
-      if (exchange.fingerTable === null) metrics.bottleneck.arrived(peerOf(origin), publishedAtMs, clock.nowMs());
+      if (exchange.fingerTable === null)
+        metrics.bottleneck.arrived(peerOf(origin), { publishedAtMs, bytes }, clock.nowMs());
     };
     const planner = new RoundPlanner(
       { ...metrics, clock, reporter, source, budget: () => forwarder.ownBudget },

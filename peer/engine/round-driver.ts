@@ -115,7 +115,7 @@ export class RoundDriver {
     delays.round(clock.nowMs() - this.#beganMs);
     counters.round(round, clock.nowMs());
     swarm.trained(round.samples);
-    if (!planner.isPinned) node.metrics.bottleneck.round(planner.limit, (peer) => node.members.isLive(peer));
+    if (!planner.isPinned) node.metrics.bottleneck.round(planner.limit);
     planner.isSkewed = (round.skew ?? 0) >= SKEWED_LABELS;
     planner.recordSteps(computeMs / localSteps, round.pausedMs ?? 0);
     planner.recordWait(this.#plan.waits ? this.#waitedMs / Math.max(1, computeMs) : null);

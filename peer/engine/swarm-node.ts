@@ -140,7 +140,7 @@ export class SwarmNode {
     const meters = {
       delays: new DelayMeter(),
       counters: new Counters(),
-      bottleneck: new Bottleneck(),
+      bottleneck: new Bottleneck(members),
       memory: memory ?? null,
     };
     const onDuplicate = () => this.#duplicate.abort(duplicateFailure(init.statePlace));

@@ -91,6 +91,7 @@ export class ForwarderChoice {
     const able = members
       .live()
       .filter(({ name, status }) => network.connected.has(name) && (status?.capacity ?? 0) >= needed)
+      .filter(({ status }) => status!.forwarder === undefined)
       .sort(byCapacity);
     const names = [...able.map(({ name }) => name), ...network.relays];
     return names.find((name) => (this.#retries.get(name)?.atMs ?? 0) <= clock.nowMs());

@@ -4,15 +4,16 @@ import { MovingAverage } from '../../src/support/moving-average.ts';
 /** The first limit, in bytes per second. It is a quarter of the slowest uplink that is worth training on. */
 const FIRST_LIMIT = 32_000;
 const MIN_LIMIT = 1_000;
-/** The limit changes at most this often, because updates take several hops until their load shows. */
+/** The limit changes at most this often. Until the first queue, it doubles after this time plus a few deliveries. */
 const INTERVAL_MS = 1_000;
+const SLOW_START_MS = 50;
+const SLOW_START_DELIVERIES = 4;
 /** A longer queue means that the uplink is full. Batching alone delays an update by less than half of it. */
 const QUEUE_MS = 600;
 const QUEUE_MS_PER_PEER = 4;
-/** The growth per interval before the first queue and after it, and the decrease at a queue. */
-const SLOW_START = 1.5;
-const GROWTH = 1.05;
-const DECREASE = 0.6;
+/** The growth per interval after the first queue, and the fraction of the achieved rate to which a queue lowers the limit. */
+const GROWTH = 1.15;
+const DECREASE = 0.8;
 const SMOOTHING = 0.25;
 
 export interface GossipLoad {
@@ -22,6 +23,8 @@ export interface GossipLoad {
   /** What this peer uploads in a round if all others publish as much as it does, and the time that it spends on steps. */
   readonly bytes: number;
   readonly computeMs: number;
+  /** The total size of all updates that have arrived. */
+  readonly arrivedBytes: number;
 }
 
 /**
@@ -32,8 +35,9 @@ export class GossipWindow {
   /** The limit on the load, in bytes per second. */
   limit = FIRST_LIMIT;
   readonly #clock: Clock;
-  #growth = SLOW_START;
+  #isStarting = true;
   #nextMs = 0;
+  #changed = { atMs: 0, arrivedBytes: 0 };
   #last: { readonly atMs: number; readonly computeMs: number } | null = null;
   /** The time between rounds, relative to that of their steps. Forwarding, or peers that share cores, raise it. */
   readonly #dilation = new MovingAverage(SMOOTHING);
@@ -47,7 +51,7 @@ export class GossipWindow {
   }
 
   /** Call at the start of each round. */
-  update({ peers, queuedMs, bytes, computeMs }: GossipLoad): void {
+  update({ peers, queuedMs, bytes, computeMs, arrivedBytes }: GossipLoad): void {
     const nowMs = this.#clock.nowMs();
     // A pause for a full link is no reason to send more.
     const isFull = queuedMs > QUEUE_MS + QUEUE_MS_PER_PEER * peers;
@@ -57,10 +61,14 @@ export class GossipWindow {
     if (nowMs < this.#nextMs) return;
     const bytesPerSecond = (1000 * bytes) / computeMs / this.dilation;
     if (isFull) {
-      this.limit = Math.max(MIN_LIMIT, DECREASE * Math.min(this.limit, bytesPerSecond));
-      this.#growth = GROWTH;
-    } else if (2 * bytesPerSecond >= this.limit) this.limit *= this.#growth;
+      // While the links are full, updates arrive as fast as they carry them, however far the limit has fallen.
+      const achieved = (1000 * (arrivedBytes - this.#changed.arrivedBytes)) / (nowMs - this.#changed.atMs);
+      this.limit = Math.max(MIN_LIMIT, Math.min(this.limit, DECREASE * achieved));
+      this.#isStarting = false;
+    } else if (2 * bytesPerSecond >= this.limit) this.limit *= this.#isStarting ? 2 : GROWTH;
+    this.#changed = { atMs: nowMs, arrivedBytes };
     // A decrease shows only once the queue has passed.
-    this.#nextMs = nowMs + INTERVAL_MS + (isFull ? queuedMs : 0);
+    const intervalMs = INTERVAL_MS + (isFull ? queuedMs : 0);
+    this.#nextMs = nowMs + (this.#isStarting ? SLOW_START_MS + SLOW_START_DELIVERIES * queuedMs : intervalMs);
   }
 }

@@ -49,6 +49,7 @@ export class LinkEstimate implements Link {
   /** Moving averages of a round's size and of its delivery time beyond the latency. */
   #bytes: number | null = null;
   #transferMs = MIN_TRANSFER_MS;
+  #lastTransferMs = 0;
   #latencyMs = Number.POSITIVE_INFINITY;
   #formerLatencyMs = Number.POSITIVE_INFINITY;
   #windowStartMs: number;
@@ -83,11 +84,11 @@ export class LinkEstimate implements Link {
     return this.#bytes === null ? Number.POSITIVE_INFINITY : this.#bytes / this.#transferMs;
   }
 
-  /** How long recent rounds took beyond the latency, or how long the oldest one has been overdue. */
+  /** How long the latest round took beyond the latency, or how long the oldest one has been overdue. */
   get queuedMs(): number {
     const [oldest] = this.#rounds;
     const overdueMs = oldest === undefined ? 0 : this.#components.clock.nowMs() - oldest.atMs - this.latencyMs;
-    return Math.max(this.#transferMs, overdueMs);
+    return Math.max(this.#lastTransferMs, overdueMs);
   }
 
   get maxRoundBytes(): number {
@@ -126,6 +127,7 @@ export class LinkEstimate implements Link {
     const isNewWindow = this.#latencyMs === Number.POSITIVE_INFINITY;
     this.#latencyMs = Math.min(this.#latencyMs, isNewWindow ? deliveryMs - transferMs : deliveryMs);
     const latencyMs = Math.min(this.#latencyMs, this.#formerLatencyMs);
+    this.#lastTransferMs = deliveryMs - latencyMs;
     // While the rounds grow, the latest one says the most.
     const weight = this.#bytes === null || round.bytes > 2 * this.#bytes ? 1 : SMOOTHING;
     this.#bytes = (1 - weight) * (this.#bytes ?? 0) + weight * round.bytes;

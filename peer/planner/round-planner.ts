@@ -5,6 +5,7 @@ import type { Clock } from '../../src/support/clock.ts';
 import { MovingAverage } from '../../src/support/moving-average.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import type { Limit } from '../events/events.ts';
+import type { Inbox } from '../feeds/inbox.ts';
 import type { Members } from '../membership/members.ts';
 import type { SplitWatch } from '../membership/split-watch.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
@@ -36,6 +37,7 @@ export interface RoundPlannerComponents {
   readonly clock: Clock;
   readonly source: UpdateSource;
   readonly members: Members;
+  readonly inbox: Pick<Inbox, 'acceptedBytes'>;
   readonly split: Pick<SplitWatch, 'contributing'>;
   readonly delays: DelayMeter;
   readonly reporter: EventReporter;
@@ -209,7 +211,13 @@ export class RoundPlanner {
     if (this.estimate !== null) {
       const bytes = (copies * (this.#bytesOf(plan) + ROUND_OVERHEAD_BYTES)) / LINK_SHARE;
       const computeMs = Math.max(1, plan.steps * this.stepMs);
-      this.#window?.update({ peers: receivers + 1, queuedMs: this.link.queuedMs, bytes, computeMs });
+      this.#window?.update({
+        peers: receivers + 1,
+        queuedMs: this.link.queuedMs,
+        bytes,
+        computeMs,
+        arrivedBytes: this.#components.inbox.acceptedBytes,
+      });
     }
     return plan;
   }

@@ -77,12 +77,13 @@ export class LoopSchedule {
 
   #count(): number {
     const { members, metrics } = this.#node;
-    const { peers, batchSize: unit } = this.terms;
+    const { peers, firstStep, batchSize: unit } = this.terms;
     const surplus = (steps: number, batchSize: number | null | undefined) =>
       unit && batchSize ? steps * (batchSize / unit - 1) : 0;
     let total = metrics.swarm.samples() + surplus(metrics.swarm.own, this.#batchSize);
     for (const { samples, status } of members.all()) total += surplus(samples, status?.loop?.batchSize);
-    return total / peers;
+    // The other peers may not have announced their first step yet.
+    return Math.max(firstStep, total / peers);
   }
 
   #warnOfOtherLength(): void {

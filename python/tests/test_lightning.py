@@ -1,5 +1,7 @@
 """The callback for Lightning."""
 
+import time
+
 import lightning
 import psutil
 import pytest
@@ -126,3 +128,22 @@ def test_an_exception_makes_the_peer_leave():
         )
     assert not psutil.pid_exists(callback.swarm._peer.sidecar.pid)
     assert_same_bits(module.state_dict(), fail.state)
+
+
+def share_steps(send, place):
+    class Pause(lightning.Callback):
+        def on_train_batch_start(self, *_):
+            time.sleep(0.1 if "join" in place else 0.01)
+
+    module, callback = module_of(), SwarmCallback(max_steps="auto", **place)
+    trainer = lightning.Trainer(max_epochs=1, callbacks=[callback, Pause()], enable_checkpointing=False, **QUIET)
+    trainer.fit(module, loader())
+    send((callback.summary, module.rates[-1], trainer.max_epochs))
+
+
+def test_a_fast_trainer_passes_its_last_epoch_to_share_the_steps():
+    (fast, slow), rates, limits = zip(*in_two_processes(share_steps), strict=True)
+    assert_agree([fast, slow])
+    assert slow["steps"] < 40 < fast["steps"]
+    assert rates == pytest.approx([0.02 * 0.999**38] * 2, rel=0.01)
+    assert limits == (1, 1)

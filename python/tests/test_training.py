@@ -5,7 +5,7 @@ import torch
 from torch.optim import lr_scheduler
 
 import murmuration
-from murmuration._scheduler import advance
+from murmuration._schedule import Schedule
 from support import assert_same_bits, finish_all, in_threads, join_all, loss_of, mlp, sgd, train
 
 OPTIMIZERS = {
@@ -81,6 +81,12 @@ def test_training_continues_alone_after_the_with_block():
     assert swarm.steps == swarm.finish()["steps"] == 3
 
 
+def advance(scheduler, steps):
+    schedule = Schedule(None)
+    schedule.advance(steps, 0)
+    schedule.add(scheduler)
+
+
 @pytest.mark.parametrize("name", SCHEDULERS)
 def test_an_advanced_scheduler_equals_one_that_took_the_steps(name):
     early, late = (SCHEDULERS[name](sgd(mlp())) for _ in range(2))
@@ -96,3 +102,19 @@ def test_a_scheduler_that_follows_a_metric_is_not_advanced():
     scheduler = lr_scheduler.ReduceLROnPlateau(sgd(mlp()))
     advance(scheduler, 9)
     assert scheduler.last_epoch == 0
+
+
+@pytest.mark.parametrize("name", SCHEDULERS)
+def test_a_scheduler_follows_the_swarm_whether_or_not_the_loop_steps_it(name):
+    plain, following = (SCHEDULERS[name](sgd(mlp())) for _ in range(2))
+    schedule = Schedule(9)
+    schedule.add(following)
+    for progress in (0, 0, 4, 5, 5, 12):
+        schedule.synced({"steps": progress, "pace": 1})
+        schedule.advance(0, 0)
+        following.step()
+    advance(plain, 9)
+    assert following.get_last_lr() == pytest.approx(plain.get_last_lr())
+    assert following.state_dict().keys() == plain.state_dict().keys()
+    schedule.release()
+    assert type(following) is type(plain)

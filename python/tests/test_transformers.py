@@ -1,6 +1,7 @@
 """The callback for the Hugging Face Trainer."""
 
 import os
+import time
 import types
 from pathlib import Path
 
@@ -72,6 +73,26 @@ def test_peers_see_different_data_and_save_the_same_adapter(tmp_path):
     assert all(each.any() for name, each in adapter.named_parameters() if "lora_B" in name)
     logged = events_in(tmp_path / "second.jsonl", "logged")
     assert [event["step"] for event in logged if "loss" in event["values"]] == [1, 2, 3, 4, 5, 6]
+
+
+def share_steps(send, place, folder):
+    class Pause(TrainerCallback):
+        def on_step_begin(self, *_, **__):
+            time.sleep(0.3 if "join" in place else 0)
+
+    callback = SwarmCallback(max_steps="auto", **place)
+    trainer = trainer_of(tiny_gpt2(), folder, callback, max_steps=-1, num_train_epochs=1)
+    trainer.add_callback(Pause())
+    trainer.train()
+    send((callback.summary, trainer.lr_scheduler.last_epoch))
+
+
+def test_a_fast_trainer_passes_its_last_epoch_to_share_the_steps(tmp_path):
+    (fast, slow), scheduled = zip(*in_two_processes(share_steps, tmp_path), strict=True)
+    assert_agree([fast, slow])
+    assert slow["steps"] < 32 < fast["steps"]
+    assert fast["steps"] + slow["steps"] == pytest.approx(64, rel=0.25)
+    assert max(scheduled) == 32
 
 
 def train_rank(send, rank, folder, port, options):

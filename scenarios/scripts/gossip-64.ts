@@ -8,12 +8,8 @@ export default defineScenario({
   model: 'mlp-100',
   data: { kind: 'digits', train: 40_000, test: 4_000 },
   training: { batchSize: 16 },
-  // Peers sometimes open one or two extra feeds, to reach isolated peers or while closing an old feed. Rounds are long
-  // and there is no dense warm-up, because every update goes to every peer. The staleness bound keeps peers from
-  // running ahead of the relays that share their cores.
-  exchange: { topology: 'gossip', feeds: 6, localSteps: 8, partitions: 1, warmup: [], staleness: 4 },
   // All peers evaluate on the same few cores.
   evaluation: { everySamples: 60_000, samples: 512 },
   target: { value: 0.95 },
-  limits: { samples: 1_600_000, seconds: 1_200 },
+  limits: { samples: 800_000, seconds: 1_200 },
 });

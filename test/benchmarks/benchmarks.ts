@@ -6,5 +6,18 @@ import { scale } from './scale.ts';
 import { sixteenPeers } from './sixteen-peers.ts';
 import { slowLink } from './slow-link/slow-link.ts';
 import { suite } from './suite/suite.ts';
+import { unequal } from './unequal.ts';
+import { forwarding, swarmSize } from './uploads.ts';
 
-export const benchmarks: readonly Benchmark[] = [slowLink, sixteenPeers, suite, rivals, scale, fineTuning, homes];
+export const benchmarks: readonly Benchmark[] = [
+  slowLink,
+  sixteenPeers,
+  unequal,
+  forwarding,
+  swarmSize,
+  suite,
+  rivals,
+  scale,
+  fineTuning,
+  homes,
+];

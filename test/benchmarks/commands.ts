@@ -4,6 +4,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { delimiter, resolve } from 'node:path';
 import { promisify } from 'node:util';
+import { ownPeerCommand } from '../../runner/local/peer-process.ts';
 
 const MAX_OUTPUT_BYTES = 1 << 26;
 /** Each run may hold a data set or a language model in memory. */
@@ -17,6 +18,12 @@ export async function outputOf(
   const PYTHONPATH = [resolve('python/src'), process.env['PYTHONPATH']].filter(Boolean).join(delimiter);
   const env = { ...process.env, PYTHONPATH, ...variables };
   return (await promisify(execFile)(program!, args, { env, maxBuffer: MAX_OUTPUT_BYTES })).stdout;
+}
+
+/** Returns the start of a command that runs copies of a script as one swarm. */
+export function execCommand(peers: number, out: string): string[] {
+  const { module, execArgv } = ownPeerCommand();
+  return [process.execPath, ...execArgv, module, 'exec', `--peers=${peers}`, `--out=${out}`, '--'];
 }
 
 /** Saves a command's output in a file, unless the file exists. */

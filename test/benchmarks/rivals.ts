@@ -29,6 +29,7 @@ export const candidates: readonly Candidate[] = Object.entries(CONFIGURATIONS).f
 export const rivals: Benchmark = {
   name: 'rivals',
   minutes: 14,
+  isOptional: true,
   async run({ datasets: { cifar }, out, cachedOnly }) {
     const runs = cachedOnly ? 'none' : 'missing';
     return (await compareRivals({ candidates, seed: 1, cifar, out, runs })) ?? NOT_MEASURED;

@@ -18,13 +18,13 @@ const PLANS = {
   short: [...PACED, 'limits.samples=40000', 'limits.seconds=600', 'evaluation.everySamples=100000000'],
 };
 
-/** An own loop that trains until the file `stop` exists, and then prints its summary and its error. */
+/** An own loop of any size that trains until the file `stop` exists, and then prints its summary and its error. */
 const OWN_LOOP = `
 import { existsSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { joinSwarm } from '${new URL('../../dist/api/swarm.js', import.meta.url).href}';
 
-const w = new Float32Array(1000);
+const w = new Float32Array(Number(process.argv[3]));
 const swarm = await joinSwarm({ tensors: { w }, peers: 3, shard: Number(process.argv[2]), relay: '${RELAYS[0]}', key: '../swarm.key' });
 console.log('training');
 while (!existsSync('stop')) {
@@ -70,10 +70,13 @@ class Lab {
   }
 
   /** Starts `OWN_LOOP` in a home. */
-  async ownLoop(home: number): Promise<{ readonly output: () => string; readonly ended: Promise<unknown> }> {
+  async ownLoop(
+    home: number,
+    parameters = 1000,
+  ): Promise<{ readonly output: () => string; readonly ended: Promise<unknown> }> {
     const script = `${this.#folder}/loop${home}.mjs`;
     await writeFile(script, `process.chdir(${JSON.stringify(this.#folder)});${OWN_LOOP}`);
-    const child = this.homes.hosts.spawn(`home${home}`, [process.execPath, script, `${home}`]);
+    const child = this.homes.hosts.spawn(`home${home}`, [process.execPath, script, `${home}`, `${parameters}`]);
     let output = '';
     for (const stream of [child.stdout!, child.stderr!]) stream.on('data', (chunk) => (output += chunk));
     return { output: () => output, ended: once(child, 'close') };
@@ -249,6 +252,23 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
       await allPrint('cut off from the swarm');
       await lab.relay(0);
       await allPrint('no longer cut off');
+      await sleep(5_000);
+      await lab.stopOwnLoops();
+      await Promise.all(loops.map(({ ended }) => ended));
+      const summaries = loops.map(({ output }) => JSON.parse(/^\{.*/m.exec(output())![0]));
+      context.expect(summaries).toEqual(Array(3).fill({ ...summaries[0], complete: true, hasLearned: true }));
+    });
+
+    test('upload each update once, and end with one model after the forwarder is killed', async (context) => {
+      const lab = await Lab.start('port-preserving', context);
+      lab.homes.limit(1, 20);
+      const relay = await lab.relay(0);
+      const loops = await Promise.all([0, 1, 2].map((home) => lab.ownLoop(home, 100_000)));
+      const allPrint = (text: string) => until(() => loops.every(({ output }) => output().includes(text)));
+      await allPrint('uploading each update once');
+      await sleep(3_000);
+      await relay.destroy();
+      await allPrint('uploading updates to every peer again');
       await sleep(5_000);
       await lab.stopOwnLoops();
       await Promise.all(loops.map(({ ended }) => ended));

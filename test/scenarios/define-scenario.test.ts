@@ -192,9 +192,9 @@ test.each<[object, string]>([
   [{ peers: 17, exchange: { topology: 'direct' } }, 'adaptive'],
   [{ exchange: { density: 0.1 } }, 'partial'],
   [{ exchange: 'auto' }, 'partial'],
-  [{ exchange: { topology: 'gossip' } }, 'partial'],
+  [{ exchange: { topology: 'gossip' } }, 'adaptive'],
   [{ exchange: { untrusted: true } }, 'partial'],
-  [{ peers: 17 }, 'partial'],
+  [{ peers: 17 }, 'adaptive'],
 ])('the default strategy of %j is %s', (fields, strategy) => {
   expect(resolveScenario({ ...least, ...fields }).exchange.strategy).toBe(strategy);
 });

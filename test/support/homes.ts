@@ -42,11 +42,14 @@ export class Homes {
     return [`198.51.100.${10 + home}`, `198.51.100.${110 + home}`];
   }
 
-  /** Limits each home's link in both directions. */
-  limit(mbits: number): void {
-    const shape = `root tbf rate ${mbits}mbit burst 16384 latency 50ms`;
+  /** Limits each home's uplink and downlink. */
+  limit(upMbits: number, downMbits = upMbits): void {
+    const shape = (mbits: number) => `root tbf rate ${mbits}mbit burst 16384 latency 50ms`;
     for (let home = 0; home < this.#count; home++) {
-      this.shell(`router${home}`, `tc qdisc replace dev eth0 ${shape}; tc qdisc replace dev lan ${shape}`);
+      this.shell(
+        `router${home}`,
+        `tc qdisc replace dev eth0 ${shape(upMbits)}; tc qdisc replace dev lan ${shape(downMbits)}`,
+      );
     }
   }
 

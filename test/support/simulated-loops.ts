@@ -1,4 +1,5 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
+import { RelayForwarder } from '../../peer/forwarding/relay-forwarder.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { Streaming } from '../../peer/planner/stream-plan.ts';
 import { relativeStep, sampleEntries } from '../../peer/replica/guards/step-size.ts';
@@ -10,7 +11,7 @@ import { Sidecar, type SidecarResult } from '../../peer/sidecar/sidecar.ts';
 import { sidecarConfigOf, sidecarLimits } from '../../peer/sidecar/sidecar-config.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';
 import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
-import type { LinkSettings } from '../../protocols/transports/simulated/link-settings.ts';
+import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';
 import { MemorySpool } from '../../runner/simulator/memory-spool.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import { Identity } from '../../src/sum/identity.ts';
@@ -66,7 +67,7 @@ export class LoopWorld {
   };
   readonly loops: SimulatedLoop[] = [];
 
-  constructor(link: LinkSettings = { latencyMs: 10 }) {
+  constructor(link: LinkSettings | Links = { latencyMs: 10 }) {
     this.hub = new SimulatedHub({ clock: this.clock, random: seededRandom('loops') }, link);
   }
 
@@ -82,6 +83,13 @@ export class LoopWorld {
   joinAll(peers: number, initOf: (shard: number) => Partial<LoopInit> = () => ({})): Promise<SimulatedLoop[]> {
     const join = (shard: number) => this.join(`p${shard}`, { peers, shard, join: 'p0', ...initOf(shard) });
     return Promise.all(Array.from({ length: peers }, (_, shard) => join(shard)));
+  }
+
+  /** Starts a dedicated relay with this name, which `hub.cut` kills. */
+  async relay(name: string, budget: number): Promise<void> {
+    const network = this.hub.relay(name);
+    new RelayForwarder({ network, clock: this.clock }, budget);
+    await network.start();
   }
 
   pass(ms: number): Promise<void> {
@@ -177,6 +185,11 @@ export class SimulatedLoop {
 
   get warnings(): string[] {
     return this.events.flatMap((event) => (event.type === 'warning' ? [event.code] : []));
+  }
+
+  /** The steps per peer of the swarm with `maxSteps`, and this loop's own without. */
+  get progress(): number {
+    return this.sidecar.status.schedule?.progress.steps ?? this.steps;
   }
 
   get steps(): number {

@@ -71,6 +71,12 @@ def _addresses(value: Any) -> list[str]:
     return [each for each in addresses if each]
 
 
+def _positive(value: Any) -> int:
+    if operator.index(value) < 1:
+        raise TypeError
+    return operator.index(value)
+
+
 def _finite(value: Any) -> float:
     if not isinstance(value, numbers.Real) or not math.isfinite(value):
         raise TypeError
@@ -86,9 +92,8 @@ def _seconds(value: Any) -> float | None:
 
 
 _OPTIONS: dict[str, tuple[Callable[[Any], object], str]] = {
-    **dict.fromkeys(
-        ["peers", "shard", "metrics", "seed", "step", "max_steps", "batch_size"], (operator.index, "an integer")
-    ),
+    **dict.fromkeys(["peers", "shard", "metrics", "seed", "step"], (operator.index, "an integer")),
+    **dict.fromkeys(_WIRE_NAMES, (_positive, "a positive integer")),
     **dict.fromkeys(
         ["listen", "announce", "join", "relay"], (_addresses, "a string such as 'node0:4001', or a list of them")
     ),

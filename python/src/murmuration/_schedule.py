@@ -74,7 +74,7 @@ class _Follower:
                 self._step()
 
     def take_over(self) -> None:
-        """Makes the loop's calls of `step` do nothing. An attribute of the instance would end up in its `state_dict`."""
+        """Makes the loop's calls of `step` do nothing. An instance attribute would end up in its `state_dict`."""
         original = self._class
         members = {
             "step": lambda *_, **__: None,

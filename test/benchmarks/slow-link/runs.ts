@@ -1,11 +1,12 @@
 import { join } from 'node:path';
-import { ownPeerCommand } from '../../../runner/local/peer-process.ts';
 import type { BenchmarkOptions } from '../benchmark.ts';
-import { cacheOutput, onAllCores, readCachedOutput } from '../commands.ts';
+import { cacheOutput, execCommand, onAllCores, readCachedOutput } from '../commands.ts';
 
 const SCRIPT = 'python/benchmarks/slow_link';
 /** Four peers on two cores can keep this pace. */
 const STEP_SECONDS = { gpt: 0.045, resnet: 0.035, muon: 0.06 };
+/** In a larger swarm, each peer also has more updates to decode. */
+const SECONDS_PER_PEER = 0.025;
 
 export type Workload = keyof typeof STEP_SECONDS;
 export type System = 'swarm' | 'alone' | 'ddp' | 'diloco' | 'sparseloco';
@@ -18,6 +19,9 @@ export interface Run {
   readonly bits?: number | undefined;
   readonly outerRate?: number;
   readonly seed: number;
+  /** Defaults to four peers and 1,500 steps. */
+  readonly peers?: number;
+  readonly steps?: number;
 }
 
 export interface RunResult {
@@ -42,15 +46,24 @@ export async function resultOf(run: Run, options: BenchmarkOptions): Promise<Run
 }
 
 async function measureOne(run: Run, options: BenchmarkOptions): Promise<void> {
-  const { workload, system, rate, bits, outerRate, seed } = run;
+  const { workload, system, rate, bits, outerRate, seed, peers, steps } = run;
   const data = workload === 'resnet' ? options.datasets.cifar : options.datasets.text;
   if (data === undefined) return;
-  const values = { rate, bits, 'outer-rate': outerRate, seed, 'step-seconds': STEP_SECONDS[workload] };
+  const values = {
+    rate,
+    bits,
+    'outer-rate': outerRate,
+    seed,
+    peers,
+    steps,
+    'step-seconds': peers === undefined ? STEP_SECONDS[workload] : peers * SECONDS_PER_PEER,
+  };
   const flags = Object.entries(values).flatMap(([name, value]) => (value === undefined ? [] : `--${name}=${value}`));
-  const { module, execArgv } = ownPeerCommand();
-  const exec = [process.execPath, ...execArgv, module, 'exec', '--peers=4', `--out=${options.out}`, '--'];
   const script = [options.python, SCRIPT, workload, data, system, ...flags];
-  await cacheOutput(fileOf(run, options), system === 'swarm' ? [...exec, ...script] : script);
+  await cacheOutput(
+    fileOf(run, options),
+    system === 'swarm' ? [...execCommand(peers ?? 4, options.out), ...script] : script,
+  );
 }
 
 function fileOf({ workload, system, rate, bits, outerRate, seed }: Run, { out }: BenchmarkOptions): string {

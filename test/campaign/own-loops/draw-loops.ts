@@ -9,6 +9,11 @@ const SIZES = [2, 2, 3, 3, 3, 4, 5];
 /** Small logs overflow during a fault, so that peers have to catch up from snapshots. */
 const LOG_BYTES = [30_000, 30_000, 100_000, 2 ** 24];
 
+const SPEEDS = [0.25, 0.5, 1, 1, 2];
+/** With this size and budget, updates are sparse unless they are forwarded. */
+const FORWARDED_SIZE = 800;
+export const HOME_BUDGET = 2_000;
+
 /** The factors by which a `bad batch` scales the inputs, and a `bad rate` the learning rate, for one step. */
 const HOSTILE_NUMBERS = [1e3, 1e4, 1e8, 1e20, 1e38, -1e4, Number.POSITIVE_INFINITY, Number.NaN];
 
@@ -30,6 +35,10 @@ export interface DrawnLoops {
   /** The time at which one more peer joins, or null if none does. */
   readonly lateMs: number | null;
   readonly faults: readonly LoopFault[];
+  /** The speed of each shard, or null if all are equal and count their own steps. */
+  readonly speeds: readonly number[] | null;
+  /** If set, all others have a budget that makes them use this forwarder. A relay is killed once, and restarts. */
+  readonly forwarder: { readonly name: 'relay' | 'p0'; readonly killedAtMs: number; readonly forMs: number } | null;
 }
 
 /** Generates a swarm of own loops and its faults deterministically from a seed. */
@@ -54,7 +63,7 @@ export function drawLoops(seed: number): DrawnLoops {
     forMs: 100 + time(),
     factor: pick(random, HOSTILE_NUMBERS),
   });
-  return {
+  const drawn: Omit<DrawnLoops, 'speeds' | 'forwarder'> = {
     peers,
     link: {
       latencyMs: pick(random, [1, 5, 30, 100]),
@@ -73,6 +82,10 @@ export function drawLoops(seed: number): DrawnLoops {
     lateMs: random.below(3) === 0 ? time() : null,
     faults: Array.from({ length: 1 + random.below(4) }, fault).sort((a, b) => a.atMs - b.atMs),
   };
+  const speeds = random.below(2) === 0 ? drawn.hasState.map(() => pick(random, SPEEDS)) : null;
+  if (peers < 3 || random.below(3) > 0) return { ...drawn, speeds, forwarder: null };
+  const forwarder = { name: pick(random, ['relay', 'relay', 'p0'] as const), killedAtMs: 2 * time(), forMs: time() };
+  return { ...drawn, speeds, forwarder, loop: { ...drawn.loop, size: FORWARDED_SIZE } };
 }
 
 function pick<T>(random: Random, from: readonly T[]): T {

@@ -1,11 +1,13 @@
 import { isFailure } from '../../../src/support/errors.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import type { LoopWorld, SimulatedLoop } from '../../support/simulated-loops.ts';
+import { type LoopWorld, type SimulatedLoop, STEP_MS } from '../../support/simulated-loops.ts';
 import type { Classifier } from './classifier.ts';
 import { LoopOptimizer } from './classifier.ts';
 import type { DrawnLoops, LoopFault } from './draw-loops.ts';
-import { STEPS } from './draw-loops.ts';
+import { HOME_BUDGET, STEPS } from './draw-loops.ts';
 import type { FinishedLoop } from './loop-checkers.ts';
+
+const RELAY_BUDGET = 1e6;
 
 /** Runs one script per shard, and starts it again after each fault that ends it, as Slurm or systemd would. */
 export class FaultyRun {
@@ -25,6 +27,7 @@ export class FaultyRun {
 
   async run(): Promise<FinishedLoop[]> {
     const { peers, lateMs, faults } = this.#drawn;
+    await this.#runRelay();
     const first = await Promise.all(Array.from({ length: peers }, (_, shard) => this.#join(shard)));
     const scripts = first.map((loop, shard) => this.#script(shard, loop));
     if (lateMs !== null) {
@@ -34,14 +37,26 @@ export class FaultyRun {
     return Promise.all(scripts);
   }
 
+  async #runRelay(): Promise<void> {
+    const { forwarder } = this.#drawn;
+    if (forwarder?.name !== 'relay') return;
+    const { clock, hub } = this.#world;
+    const start = () => this.#world.relay('relay', RELAY_BUDGET);
+    clock.after(forwarder.killedAtMs, () => hub.cut('relay'));
+    clock.after(forwarder.killedAtMs + forwarder.forMs + 1, () => void start());
+    await start();
+  }
+
   #join(shard: number): Promise<SimulatedLoop> {
-    const { peers, loop, hasState } = this.#drawn;
+    const { peers, loop, hasState, speeds, forwarder } = this.#drawn;
     // As in the manual, everybody joins the first peer, which has to wait until the others dial it.
     const place = { peers: Math.max(peers, shard + 1), shard, join: shard === 0 ? [] : 'p0' };
     return this.#world.join(`p${shard}`, {
       ...loop,
       ...place,
       initial: shard / 20,
+      ...(speeds && { maxSteps: STEPS, stepMs: STEP_MS / speeds[shard]! }),
+      ...(forwarder && forwarder.name !== `p${shard}` && { budget: HOME_BUDGET }),
       ...(hasState[shard] && { state: `state${shard}` }),
     });
   }
@@ -65,7 +80,7 @@ export class FaultyRun {
     // Only the PyTorch client measures steps, and only it can clear the momentum.
     if (measuresSteps) loop.onDiscarded = () => optimizer.clearMomentum();
     this.#training.add(shard);
-    while (loop.steps < STEPS) {
+    while (loop.progress < STEPS && !loop.sidecar.status.isDone) {
       const fault = this.#pending.get(shard);
       this.#pending.delete(shard);
       if (fault?.kind === 'crash' || fault?.kind === 'leave') return fault;
@@ -74,7 +89,7 @@ export class FaultyRun {
       try {
         await loop.train(1, () => {
           const gradient = this.#classifier.gradient(loop.weights, random, factorOf('bad batch'));
-          optimizer.step(loop.weights, gradient, (1 - loop.steps / STEPS) * factorOf('bad rate'));
+          optimizer.step(loop.weights, gradient, (1 - loop.progress / STEPS) * factorOf('bad rate'));
         });
       } catch (error) {
         // Only a peer that was given a hostile number may fail.

@@ -32,7 +32,15 @@ interface Ending {
 /** A streamed run has only about ten passes, so it ends further from convergence, and varies more. */
 const MAX_ACCURACY_LOSS = { whole: 0.02, streamed: 0.04 };
 /** The warnings that faults cause. */
-const EXPECTED_WARNINGS = ['CUT_OFF', 'INCOMPLETE', 'PEER_LATE', 'PEER_UNREACHABLE', 'RECONNECTED', 'TOO_FAR_BEHIND'];
+const EXPECTED_WARNINGS = [
+  'CUT_OFF',
+  'INCOMPLETE',
+  'PEER_LATE',
+  'PEER_UNREACHABLE',
+  'RECONNECTED',
+  'TOO_FAR_BEHIND',
+  'TRAINING_ALONE',
+];
 
 /** The invariants of a swarm of own loops. Each yields its violations. */
 export const loopCheckers: Record<string, (ending: Ending) => Iterable<string>> = {
