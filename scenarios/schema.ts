@@ -146,7 +146,7 @@ export const scenarioSchema = z.strictObject({
   exchange: z
     .strictObject({
       strategy: nameOf<StrategyName>(exchange.shape.strategy).default('adaptive').meta({
-        doc: '`adaptive` (planned from the measured link), `partial` (top-k with fixed settings), `trellis` (trellis-coded quantization), or a baseline such as `all-reduce`, `dense` or `none`. The default is `partial` with gossip or `untrusted`, and if `control` or any field from `localSteps` to `staleness` is set. `adaptive` chooses those itself.',
+        doc: '`adaptive` (planned from the measured link), `partial` (top-k with fixed settings), `trellis` (trellis-coded quantization), or a baseline such as `all-reduce`, `dense` or `none`. The default is `partial` with `untrusted`, and if `control` or any field from `localSteps` to `staleness` is set. `adaptive` chooses those itself.',
       }),
       control: exchange.shape.control.default(defaultExchange.control).meta({
         doc: 'With `partial` and `trellis`, `auto` lets the planner choose the local steps and the density, for one partition. `fixed` keeps them as set.',
