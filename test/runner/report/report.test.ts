@@ -29,7 +29,9 @@ describe('the report', () => {
     ]);
     const titles = (charts: ReturnType<typeof drawn>) => charts.map((chart) => chart.getAttribute('aria-label'));
     expect(titles(drawn('.narrow-only'))).toEqual(titles(drawn('.wide-only')));
-    expect(document.querySelectorAll('tbody tr')).toHaveLength(4);
+    const [work, peers] = [...document.querySelectorAll('tbody')].map((body) => [...body.querySelectorAll('tr')]);
+    expect(work!.map((row) => row.children[1]!.textContent)).toEqual(Array(4).fill('25.00 %'));
+    expect(peers!.length).toBe(4);
     expect(document.querySelector('h1')!.textContent).toContain('reached its target in 23.6 s');
     expect(document.querySelector('.results + dl')!.textContent).toContain('equal on all peers');
   });
@@ -136,7 +138,7 @@ describe('the report', () => {
     );
     expect(paths).toEqual([4, 4, 4, 4, 0, 0, 8, 4, 3, 9]);
     const rows = [...document.querySelectorAll('tbody tr')].map((row) => row.firstChild!.textContent);
-    expect(rows).toEqual(['median', 'min', 'max']);
-    expect(document.querySelector('tbody')!.textContent).toContain('97.10 %');
+    expect(rows).toEqual(['64 peers', 'median', 'min', 'max']);
+    expect(document.querySelectorAll('tbody')[1]!.textContent).toContain('97.10 %');
   });
 });
