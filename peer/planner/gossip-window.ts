@@ -1,7 +1,7 @@
 import type { Clock } from '../../src/support/clock.ts';
 import { MovingAverage } from '../../src/support/moving-average.ts';
 
-/** The first limit, in bytes per second. It is a quarter of the slowest uplink that is worth training on. */
+/** The first limit, in bytes per second. It is a quarter of an uplink of 1 Mbit/s. */
 const FIRST_LIMIT = 32_000;
 const MIN_LIMIT = 1_000;
 /** The limit changes at most this often. Until the first queue, it doubles after this time plus a few deliveries. */

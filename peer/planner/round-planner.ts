@@ -76,7 +76,7 @@ export class RoundPlanner {
   readonly #denseCodingMs = new MovingAverage(SMOOTHING);
   readonly #choice: StreamChoice;
   readonly #waitingLimit = new WaitingLimit();
-  /** Null in the direct topology. */
+  /** Null in the direct topology, and with a pinned plan. */
   readonly #window: GossipWindow | null;
   #reported: (RoundPlan & { readonly atMs: number }) | null = null;
 
@@ -97,7 +97,7 @@ export class RoundPlanner {
     this.link = new LinkEstimate({ clock, receipts: source.receipts, receivedCounts });
     this.#components = components;
     this.#init = init;
-    this.#window = init.isGossip ? new GossipWindow(clock) : null;
+    this.#window = init.isGossip && init.pinned === null ? new GossipWindow(clock) : null;
     this.#choice = new StreamChoice(init.streaming);
   }
 

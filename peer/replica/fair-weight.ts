@@ -2,6 +2,8 @@ import type { StepScaling } from './step-scaling.ts';
 
 /** A larger weight would make single steps of a very slow peer long enough to unsettle the others. */
 const MAX_WEIGHT = 4;
+/** No count or batch size that another peer announces can silence this one. */
+const MIN_WEIGHT = 1 / 16;
 /** The normalized steps of conflicting shards mostly cancel each other, so they count this many times. */
 const CONFLICT_BOOST = 2;
 
@@ -34,7 +36,8 @@ export function fairWeight({ own, others, scaling, conflict }: WeightConditions)
   const sizeOf = ({ batchSize }: Work) => (batchSize ?? 1) ** exponent;
   const bySample = (sizeOf(own) * steps) / total((work) => work.steps * sizeOf(work));
   const byShard = steps / all.length / own.steps;
-  return conflictBoost(scaling, conflict) * Math.min(MAX_WEIGHT, bySample + conflict * (byShard - bySample));
+  const weight = bySample + conflict * (byShard - bySample);
+  return conflictBoost(scaling, conflict) * Math.max(MIN_WEIGHT, Math.min(MAX_WEIGHT, weight));
 }
 
 export function conflictBoost(scaling: StepScaling, conflict: number): number {

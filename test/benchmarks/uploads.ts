@@ -30,7 +30,7 @@ export const forwarding: Benchmark = {
 /** Simulates ever larger swarms on the same slow uplink. */
 export const swarmSize: Benchmark = {
   name: 'swarm-size',
-  minutes: 4,
+  minutes: 8,
   isOptional: true,
   async run({ cachedOnly }) {
     if (cachedOnly) return NOT_MEASURED;

@@ -26,11 +26,9 @@ class Schedule:
 
     def add(self, scheduler: object, steps_per_interval: float = 1) -> None:
         """Advances a scheduler to the swarm. One that follows a metric instead is left alone."""
-        # Accelerate wraps a scheduler in a class that steps only after its optimizer has.
-        scheduler = getattr(scheduler, "scheduler", scheduler)
-        if not isinstance(scheduler, LRScheduler) or isinstance(scheduler, ReduceLROnPlateau):
+        if (counting := _counting(scheduler)) is None:
             return
-        follower = _Follower(scheduler, steps_per_interval)
+        follower = _Follower(counting, steps_per_interval)
         follower.advance(self.progress)
         if self.max_steps is not None:
             follower.take_over()
@@ -86,9 +84,17 @@ class _Follower:
         self._scheduler.__class__ = self._class
 
 
-def count_of(scheduler: Any) -> int:
-    """Returns the number of steps that a scheduler has taken."""
-    scheduler = getattr(scheduler, "scheduler", scheduler)
+def _counting(scheduler: object) -> Any:
+    """Returns the scheduler that counts steps, or None for one that follows a metric or is not PyTorch's."""
+    # Accelerate wraps a scheduler in a class that steps only after its optimizer has.
+    inner = getattr(scheduler, "scheduler", scheduler)
+    return inner if isinstance(inner, LRScheduler) and not isinstance(inner, ReduceLROnPlateau) else None
+
+
+def count_of(scheduler: Any, default: int = 0) -> int:
+    """Returns the number of steps that a scheduler has taken, or `default` if it does not count them."""
+    if (scheduler := _counting(scheduler)) is None:
+        return default
     # ChainedScheduler leaves the counting to its parts.
     counter = scheduler if hasattr(scheduler, "last_epoch") else scheduler._schedulers[0]
     return int(counter.last_epoch)

@@ -52,7 +52,7 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
         # The Trainer has already loaded any checkpoint, so the swarm never takes that for a step.
         is_shared = self._max_steps is not None
         # With a shared schedule, `global_step` counts this peer's steps, and the scheduler those of the swarm.
-        step = count_of(kwargs["lr_scheduler"]) if is_shared else state.global_step
+        step = count_of(kwargs["lr_scheduler"], state.global_step) if is_shared else state.global_step
         batch_size = args.train_batch_size * args.gradient_accumulation_steps * args.world_size
         swarm = self._join(kwargs["model"], [kwargs["optimizer"]], step, state.max_steps, batch_size)
         if (frame := _trainer_frame()) is not None:
