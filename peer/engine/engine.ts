@@ -76,7 +76,7 @@ export class Engine {
     const { source } = exchange;
     const forwarder = new Forwarder(
       { network, clock, source },
-      { budget: planning.budget, admits: (peer) => node.connector.admits(peer) },
+      { budget: planning.budget, capacity: () => this.planner.capacity, admits: (peer) => node.connector.admits(peer) },
     );
     exchange.onArrival = (origin, { to, publishedAtMs }, bytes) => {
       forwarder.arrived(origin, to, bytes);

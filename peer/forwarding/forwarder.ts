@@ -27,6 +27,8 @@ export interface ForwarderComponents {
 export interface ForwarderInit {
   /** The limit on this node's uploads in bytes per second, or null for none. */
   readonly budget: number | null;
+  /** Returns what a member can upload now. Its status, by which it was chosen, may be outdated. */
+  readonly capacity?: () => number | undefined;
   readonly admits: (peer: PeerName) => boolean;
   /** Fills the log with a publisher's updates until `signal` aborts. A member has its own feeds for that. */
   readonly fetch?: (publisher: PeerName, request: ForwardRequest, signal: AbortSignal) => Promise<void>;
@@ -120,10 +122,11 @@ export class Forwarder {
 
   async #sendOffers(channel: Channel, publisher: Publisher, { receivers }: ForwardRequest): Promise<void> {
     const { signal } = publisher.end;
-    const budget = BUDGET_SHARE * (this.#init.budget ?? Number.POSITIVE_INFINITY);
-    while (!signal.aborted) {
+    const budget = this.#init.budget ?? Number.POSITIVE_INFINITY;
+    // After the first offer, the forwarded updates measure the link themselves.
+    for (let total = this.#init.capacity?.() ?? budget; !signal.aborted; total = budget) {
       // The publisher's receivers will probably ask too.
-      const share = budget / Math.max(this.#publishers.size, receivers + 1) / receivers;
+      const share = (BUDGET_SHARE * total) / Math.max(this.#publishers.size, receivers + 1) / receivers;
       await channel.send(encodeOffer(Math.min(share, LINK_SHARE * 1000 * publisher.link.bytesPerMs)));
       await sleep(this.#components.clock, OFFER_INTERVAL_MS, signal);
       publisher.bytesPerSecond = (1000 * publisher.bytes) / OFFER_INTERVAL_MS;
