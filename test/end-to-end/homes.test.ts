@@ -18,7 +18,7 @@ const PLANS = {
   short: [...PACED, 'limits.samples=40000', 'limits.seconds=600', 'evaluation.everySamples=100000000'],
 };
 
-/** An own loop of any size that trains until the file `stop` exists, and then prints its summary and its error. */
+/** An own loop of any size that trains until shortly after the file `stop` exists, and then prints its summary and its error. */
 const OWN_LOOP = `
 import { existsSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
@@ -27,7 +27,8 @@ import { joinSwarm } from '${new URL('../../dist/api/swarm.js', import.meta.url)
 const w = new Float32Array(Number(process.argv[3]));
 const swarm = await joinSwarm({ tensors: { w }, peers: 3, shard: Number(process.argv[2]), relay: '${RELAYS[0]}', key: '../swarm.key' });
 console.log('training');
-while (!existsSync('stop')) {
+// A busy machine takes fewer steps per second, so the last ones are counted.
+for (let last = 60; last > 0; last -= Number(existsSync('stop'))) {
   w.set(w.map((value, i) => value + 0.05 * (Math.sin(i) - value + 0.01 * (Math.random() - 0.5))));
   await swarm.step();
   await setTimeout(50);

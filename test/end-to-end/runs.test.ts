@@ -38,7 +38,7 @@ const peerKeys = [
   ...['peer', 'rounds', 'samples', 'accuracy', 'latentAccuracy', 'file', 'replicaBytes', 'denseBytes'],
   'computeSeconds',
   ...['codecSeconds', 'blockedSeconds', 'bytesSent', 'bytesReceived', 'sentByKind', 'memory', 'peakRssBytes'],
-  ...['connections', 'feeds', 'appliedShare', 'updateAgeSeconds'],
+  ...['connections', 'feeds', 'appliedShare', 'updateAgeSeconds', 'workShare', 'limit'],
 ];
 const SMALL_PARAMETERS = 784 * 24 + 24 + 24 * 10 + 10;
 

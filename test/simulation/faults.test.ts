@@ -39,7 +39,8 @@ describe.each(withBothExchanges(pinned))('with %s', (_, manifest) => {
       { kind: 'disconnect', peer: 0, other: 1, atMs: 3_000 },
       { kind: 'relink', link: { latencyMs: 5 }, atMs: 25_000 },
     ]);
-    expectOneModel(outcome, 4);
+    // The peers train on different weights meanwhile, so the guard may reject an update.
+    expectOneModel(outcome, 4, ['UPDATE_DISCARDED']);
     const losses = outcome.events.filter((event) => event.type === 'member' && event.state === 'silent');
     expect(losses.length).toBeGreaterThan(10);
   });
@@ -59,7 +60,7 @@ describe.each(withBothExchanges(pinned))('with %s', (_, manifest) => {
       { kind: 'block', from: [], to: [], atMs: 80_000 },
     ];
     const outcome = await swarm({ latencyMs: 5, jitterMs: 20 }, faults, 300);
-    expectOneModel(outcome, 4, ['TOO_FAR_BEHIND', 'PEER_UNREACHABLE', 'PEER_LATE']);
+    expectOneModel(outcome, 4, ['TOO_FAR_BEHIND', 'PEER_UNREACHABLE', 'PEER_LATE', 'UPDATE_DISCARDED']);
     expect(outcome.events.some((event) => event.type === 'member' && event.state === 'back')).toBe(true);
   });
 

@@ -131,7 +131,7 @@ class Libp2pNetwork implements ProbingNetwork {
   }
 
   pathTo(peer: PeerName): Path | null {
-    const [best] = this.#connectionsTo(peer);
+    const [best] = this.connected.has(peer) ? this.#connectionsTo(peer) : [];
     return best === undefined ? null : pathOf(best);
   }
 
