@@ -10,7 +10,7 @@ const STEPS = 1_500;
 const SWARMS = [
   { title: '1:1:2:4', speeds: [7, 7, 14, 28], joinAfter: 0 },
   { title: '1:10:10:10', speeds: [1.8, 18, 18, 18], joinAfter: 0 },
-  { title: '1:1:1:1, one joins halfway', speeds: [20, 20, 20, 20], joinAfter: 50 },
+  { title: '1:1:1:1, one joins halfway', speeds: [15, 15, 15, 15], joinAfter: 58 },
 ];
 const CLASS_SEEDS = [1, 2, 3];
 const CLASS_RUNS = {
