@@ -52,7 +52,9 @@ export const relayCommand = new Command('relay')
         ...(state && { privateKey: await state.key(identityKey) }),
       });
       network.onConnection((peer, connected) => print(`peer ${peer} ${connected ? 'connected' : 'disconnected'}`));
-      const forwarder = new RelayForwarder({ network, clock: systemClock }, flags.budget);
+      const forwarder = new RelayForwarder({ network, clock: systemClock }, flags.budget, (peer, problem) =>
+        print(`dropped an invalid message from ${peer}: ${problem}`),
+      );
       await network.start();
       print(`relay listening on ${network.addresses.join(', ')}`);
       await stopped;

@@ -11,7 +11,7 @@ from torch.utils.data import DataLoader, TensorDataset
 
 import murmuration
 
-EPOCHS = 10
+STEPS = 400
 
 torch.manual_seed(0)
 points = torch.randn(8192, 32)
@@ -22,15 +22,17 @@ optimizer = torch.optim.AdamW(model.parameters(), lr=0.01)
 
 accelerator = Accelerator(gradient_accumulation_steps=2)
 model, optimizer, loader = accelerator.prepare(model, optimizer, loader)
-swarm = murmuration.join(model, optimizer, loader=loader)
+swarm = murmuration.join(model, optimizer, loader=loader, max_steps=STEPS)
 
-for _ in range(EPOCHS):
+while not swarm.done:
     for inputs, targets in loader:
         with accelerator.accumulate(model):
             loss = nn.functional.cross_entropy(model(inputs), targets)
             accelerator.backward(loss)
             optimizer.step()
             optimizer.zero_grad()
+        if swarm.done:
+            break
     swarm.log(loss=loss)
 
 swarm.finish()

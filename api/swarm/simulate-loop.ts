@@ -60,7 +60,7 @@ export async function simulateLoop<T>(
   );
   if (relayMbits !== undefined) {
     const network = hub.relay(RELAY);
-    new RelayForwarder({ network, clock }, bytesPerSecond);
+    new RelayForwarder({ network, clock }, bytesPerSecond, () => {});
     await network.start();
   }
   const copies = Array.from({ length: peers }, async (_, index) => {

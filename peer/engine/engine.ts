@@ -76,7 +76,12 @@ export class Engine {
     const { source } = exchange;
     const forwarder = new Forwarder(
       { network, clock, source },
-      { budget: planning.budget, capacity: () => this.planner.capacity, admits: (peer) => node.connector.admits(peer) },
+      {
+        budget: planning.budget,
+        capacity: () => this.planner.capacity,
+        admits: (peer) => node.connector.admits(peer),
+        onInvalid: reporter.invalid,
+      },
     );
     exchange.onArrival = (origin, { to, publishedAtMs }, bytes) => {
       forwarder.arrived(origin, to, bytes);
@@ -107,7 +112,7 @@ export class Engine {
     };
     this.#choice = new ForwarderChoice(
       { network, clock, members: node.members, exchange, planner },
-      { isStopped: () => this.#completion.isStopped, onChange },
+      { isStopped: () => this.#completion.isStopped, onChange, onInvalid: reporter.invalid },
     );
   }
 

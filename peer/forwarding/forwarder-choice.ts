@@ -43,6 +43,7 @@ export interface ForwarderChoiceInit {
   readonly isStopped: () => boolean;
   /** Called when `planner.forwarder` has changed. */
   readonly onChange: () => void;
+  readonly onInvalid: (peer: PeerName, problem: string) => void;
 }
 
 /** Finds a forwarder for a peer whose uplink limits its updates, and keeps it for as long as it helps. */
@@ -109,6 +110,7 @@ export class ForwarderChoice {
       await this.#followOffers(channel);
     } catch (error) {
       if (!isFailure(error)) throw error;
+      if (error.code === 'MESSAGE_INVALID') this.#init.onInvalid(name, error.message);
     } finally {
       this.#channel?.abort();
       this.#channel = exchange.forwarder = null;

@@ -30,6 +30,7 @@ export interface ForwarderInit {
   /** Returns what a member can upload now. Its status, by which it was chosen, may be outdated. */
   readonly capacity?: () => number | undefined;
   readonly admits: (peer: PeerName) => boolean;
+  readonly onInvalid: (peer: PeerName, problem: string) => void;
   /** Fills the log with a publisher's updates until `signal` aborts. A member has its own feeds for that. */
   readonly fetch?: (publisher: PeerName, request: ForwardRequest, signal: AbortSignal) => Promise<void>;
 }
@@ -102,6 +103,8 @@ export class Forwarder {
       await Promise.race(tasks);
     } catch (error) {
       if (!isFailure(error)) throw error;
+      // Any other failure is a lost connection, after which the publisher serves its receivers itself.
+      if (error.code === 'MESSAGE_INVALID') this.#init.onInvalid(name, error.message);
     } finally {
       cancel();
       end.abort();

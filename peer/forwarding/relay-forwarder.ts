@@ -10,7 +10,7 @@ import { UpdateLog } from '../../src/sum/update-log.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
-import { Forwarder } from './forwarder.ts';
+import { Forwarder, type ForwarderInit } from './forwarder.ts';
 
 /** A subscriber that falls further behind than this turns to the publisher. It fits the memory of the smallest hosts. */
 const LOG_BYTES = 2 ** 27;
@@ -25,17 +25,21 @@ export class RelayForwarder {
   readonly #forwarder: Forwarder;
 
   /** Registers protocol handlers, so it must be called before the network starts. The key is the only access control. */
-  constructor({ network, clock }: { network: Network; clock: Clock }, budget: number) {
+  constructor(
+    { network, clock }: { network: Network; clock: Clock },
+    budget: number,
+    onInvalid: ForwarderInit['onInvalid'],
+  ) {
     const identity = new Identity(network.self, () => 0n);
     const admits = () => true;
     this.#components = { network, clock };
     this.#source = new UpdateSource(
       { network, clock, log: this.#log },
-      { layout: null, unit: 1, identity, admits, onInvalid: () => {}, onRemoteCount: () => {} },
+      { layout: null, unit: 1, identity, admits, onInvalid, onRemoteCount: () => {} },
     );
     this.#forwarder = new Forwarder(
       { network, clock, source: this.#source },
-      { budget, admits, fetch: (...args) => this.#fetch(...args) },
+      { budget, admits, onInvalid, fetch: (...args) => this.#fetch(...args) },
     );
   }
 

@@ -14,6 +14,8 @@ const QUEUE_MS_PER_PEER = 4;
 /** The growth per interval after the first queue, and the fraction of the achieved rate to which a queue lowers the limit. */
 const GROWTH = 1.15;
 const DECREASE = 0.8;
+/** The limit changes by at most this factor at a time. A busy processor also makes a queue, during which little arrives. */
+const MAX_CHANGE = 2;
 const SMOOTHING = 0.25;
 
 export interface GossipLoad {
@@ -60,12 +62,16 @@ export class GossipWindow {
     this.#last = { atMs: nowMs, computeMs };
     if (nowMs < this.#nextMs) return;
     const bytesPerSecond = (1000 * bytes) / computeMs / this.dilation;
+    const elapsedMs = nowMs - this.#changed.atMs;
     if (isFull) {
       // While the links are full, updates arrive as fast as they carry them, however far the limit has fallen.
-      const achieved = (1000 * (arrivedBytes - this.#changed.arrivedBytes)) / (nowMs - this.#changed.atMs);
-      this.limit = Math.max(MIN_LIMIT, Math.min(this.limit, DECREASE * achieved));
+      const achieved = (1000 * (arrivedBytes - this.#changed.arrivedBytes)) / elapsedMs;
+      this.limit = Math.max(MIN_LIMIT, this.limit / MAX_CHANGE, Math.min(this.limit, DECREASE * achieved));
       this.#isStarting = false;
-    } else if (2 * bytesPerSecond >= this.limit) this.limit *= this.#isStarting ? 2 : GROWTH;
+    } else if (2 * bytesPerSecond >= this.limit) {
+      // A low limit makes rounds long, so growth per round would keep it low.
+      this.limit *= this.#isStarting ? MAX_CHANGE : Math.min(MAX_CHANGE, GROWTH ** (elapsedMs / INTERVAL_MS));
+    }
     this.#changed = { atMs: nowMs, arrivedBytes };
     // A decrease shows only once the queue has passed.
     const intervalMs = INTERVAL_MS + (isFull ? queuedMs : 0);

@@ -66,6 +66,7 @@ def run_accelerate_example(send, place, folder):
 def test_with_accelerate(tmp_path):
     summaries = in_two_processes(run_accelerate_example, tmp_path)
     assert_agree(summaries)
-    # Each peer takes half of the 256 batches of an epoch, and steps after every second one.
-    assert [(summary["steps"], summary["warnings"]) for summary in summaries] == [(640, [])] * 2
+    # The peers share the work of 400 steps each, and estimate the swarm's progress between syncs.
+    assert 600 <= sum(summary["steps"] for summary in summaries) <= 1000
+    assert [summary["warnings"] for summary in summaries] == [[], []]
     assert (tmp_path / "runs/accelerate/model.safetensors").exists()

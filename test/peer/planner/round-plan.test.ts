@@ -77,3 +77,9 @@ test('every plan sends something, and stays below the link and the budget', () =
 test('an outage, which looks like a very slow link, does not make a round last a minute', () => {
   expect(planOn(0.0001, 1, { stepMs: 1000 }).steps).toBe(8);
 });
+
+test('with non-IID shards, a slow link does not lengthen a round beyond four steps, but a budget does', () => {
+  expect(planOn(0.005).steps).toBeGreaterThan(4);
+  expect(planOn(0.005, 1, { isSkewed: true }).steps).toBe(4);
+  expect(planOn(1000, 1, { isSkewed: true, budget: 600 }).steps).toBeGreaterThan(4);
+});
