@@ -144,11 +144,12 @@ function urlPath(path: string): string {
   return path.split(sep).join(posix.sep);
 }
 
-/** Bundles the sidecar with all its dependencies into one file, which the Python package ships. */
+/** Bundles each process of the Python package with all its dependencies into one file. */
 async function bundleSidecar(): Promise<void> {
   await build({
-    entryPoints: ['runner/sidecar/sidecar-process.ts'],
-    outfile: 'python/src/murmuration/sidecar.mjs',
+    entryPoints: { sidecar: 'runner/sidecar/sidecar-process.ts', 'model-file': 'runner/sidecar/model-file-process.ts' },
+    outdir: 'python/src/murmuration',
+    outExtension: { '.js': '.mjs' },
     bundle: true,
     format: 'esm',
     platform: 'node',

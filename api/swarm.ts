@@ -14,6 +14,7 @@ export { MurmurError } from '../src/support/errors.ts';
 export type { PeerResult, SwarmDefinition } from './swarm/definition.ts';
 export { type JoinOptions, joinSwarm } from './swarm/join-swarm.ts';
 export type { LossProbeOptions } from './swarm/loss-probe.ts';
+export { loadWeights } from './swarm/model-file.ts';
 export { type RunPeerOptions, runPeer } from './swarm/run-peer.ts';
 export { type SimulateOptions, simulate } from './swarm/simulate.ts';
 export { type SimulatedJoin, type SimulateLoopOptions, simulateLoop } from './swarm/simulate-loop.ts';

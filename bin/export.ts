@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
 import { openContainer } from '../peer/machine/container-file.ts';
+import { isNamedModelFile } from '../peer/machine/named-model-file.ts';
 import { writeFileAt } from '../runner/output-files.ts';
 import { mergeLoraAdapters } from '../src/formats/interchange/merge-lora-adapters.ts';
 import { withPlainWeights } from '../src/formats/interchange/plain-weights.ts';
@@ -10,23 +11,34 @@ import { encodeSafetensors } from '../src/formats/interchange/write-safetensors.
 import { parametersOf } from '../src/formats/mur/container.ts';
 import { modelSpecOf } from '../src/models/model-spec.ts';
 import { printable } from '../src/support/printable.ts';
+import { exportNamed, unsupported } from './export-named.ts';
 
 interface ExportFlags {
-  to: 'safetensors' | 'tfjs';
+  to: 'safetensors' | 'compressed-tensors' | 'tfjs';
   out: string;
 }
 
 export const exportCommand = new Command('export')
-  .description('export a trained model in float32 for PyTorch or TensorFlow.js')
+  .description('export a trained model for PyTorch, Hugging Face or TensorFlow.js')
   .argument('<file.mur>', 'model file')
   .addOption(
-    new Option('--to <format>', 'safetensors, or tfjs for the model.json of TensorFlow.js')
-      .choices(['safetensors', 'tfjs'])
+    new Option(
+      '--to <format>',
+      'safetensors; compressed-tensors for a file of swarm.save; or tfjs for a built-in model',
+    )
+      .choices(['safetensors', 'compressed-tensors', 'tfjs'])
       .makeOptionMandatory(),
   )
-  .requiredOption('--out <path>', 'output file, or output folder for tfjs')
+  .requiredOption('--out <path>', 'output file, or output folder for the other formats')
   .action(async (file: string, { to, out }: ExportFlags) => {
+    if (await isNamedModelFile(file)) {
+      await exportNamed(file, to, out);
+      process.stdout.write(`exported ${printable(file)} to ${printable(out)}\n`);
+      return;
+    }
     const container = await openContainer(file);
+    if (to === 'compressed-tensors')
+      throw unsupported(`${file} was not written by swarm.save`, 'use safetensors or tfjs');
     const { name } = container.model;
     const { topology, parameters } = withPlainWeights(container.model.topology, parametersOf(container));
     const usage = usageMetadata(container);

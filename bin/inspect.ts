@@ -1,6 +1,9 @@
+import { parse } from 'node:path';
 import { Command } from 'commander';
 import { openContainer } from '../peer/machine/container-file.ts';
+import { isNamedModelFile, openNamedModelFile } from '../peer/machine/named-model-file.ts';
 import { type Inspection, inspect } from '../src/formats/mur/inspection.ts';
+import { inspectNamed } from '../src/formats/mur/named/inspection.ts';
 import { formatBytes, formatCount, formatPercent } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import { columns } from './output.ts';
@@ -10,7 +13,9 @@ export const inspectCommand = new Command('inspect')
   .argument('<file.mur>', 'model file')
   .option('--json', 'print the table as JSON')
   .action(async (file: string, flags: { json?: boolean }) => {
-    const inspection = inspect(await openContainer(file));
+    const inspection = (await isNamedModelFile(file))
+      ? await inspectNamed(parse(file).name, await openNamedModelFile(file))
+      : inspect(await openContainer(file));
     process.stdout.write(
       flags.json ? `${JSON.stringify(inspection)}\n` : `${linesOf(inspection).map(printable).join('\n')}\n`,
     );

@@ -53,7 +53,7 @@ async function contentOf(path: string): Promise<Buffer | null> {
 /** Writes an output file atomically. Throws CONFIG_INVALID, attributed to `flag`. */
 export async function writeFileAt(
   path: string,
-  content: Uint8Array,
+  content: Uint8Array | AsyncIterable<Uint8Array>,
   { flag = '--out', mode }: { readonly flag?: string; readonly mode?: number } = {},
 ): Promise<void> {
   try {

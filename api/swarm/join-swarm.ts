@@ -7,7 +7,7 @@ import { TransferBuffer } from '../../runner/sidecar/transfer-buffer.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { register, releaseResources, resourcesOf } from './live-swarms.ts';
 import { describeTensor, LoopModel } from './loop-model.ts';
-import { type LayersModelLike, tensorsOfModel, tensorsOfRecord, type VariableLike } from './loop-tensors.ts';
+import { type LayersModelLike, listTensors, type VariableLike } from './loop-tensors.ts';
 import type { LossProbeOptions } from './loss-probe.ts';
 import { ClientProbe } from './loss-probe.ts';
 import { OverwriteCheck } from './overwrite-check.ts';
@@ -44,6 +44,20 @@ export interface JoinOptions<Batch = unknown> {
   readonly maxSteps?: number | undefined;
   /** The samples in one optimizer step. If peers differ in it, pass it on all, so that every sample counts alike. */
   readonly batchSize?: number | undefined;
+  /** Prunes this peer's replica gradually to this fraction of zeros, or to `'2:4'`. It needs `maxSteps`. */
+  readonly sparsity?: number | '2:4' | undefined;
+  /** Quantizes this peer's replica to 2 to 8 bits per weight. It needs `maxSteps`. */
+  readonly bits?: number | undefined;
+  /** The number of weights that share a scale. The default is 128, or all weights of an output if 128 does not divide them. */
+  readonly groupSize?: number | undefined;
+  /** How the sparsity is divided among the tensors. The default is `layer-adaptive`. */
+  readonly pruner?: string | undefined;
+  /** The default is `integer` with a `groupSize` or at least 4 bits, and otherwise `k-means`. */
+  readonly quantizer?: string | undefined;
+  /** Tensors to compress besides the kernels of larger layers. In a name, `*` matches any text. */
+  readonly include?: string | readonly string[] | undefined;
+  /** Tensors to leave uncompressed. */
+  readonly exclude?: string | readonly string[] | undefined;
   /** Where to listen, as `host:port` or a multiaddr. The first peer defaults to port 4001, and the others to any port. */
   readonly listen?: string | readonly string[] | undefined;
   /** The addresses that other peers should dial, if they differ from `listen`. */
@@ -103,15 +117,6 @@ const childProcess: SidecarHost = {
 
 export async function joinThrough(host: SidecarHost, options: JoinOptions): Promise<Swarm> {
   const { model, tensors, optimizer, broadcastBuffers = true, untrusted, onWarning, onInfo, ...place } = options;
-  if ((model === undefined) === (tensors === undefined)) {
-    const hint = 'pass either a tf.LayersModel as model, or named weights as tensors';
-    throw new MurmurError({
-      code: 'CONFIG_INVALID',
-      field: 'model',
-      problem: 'exactly one source of weights is needed',
-      hint,
-    });
-  }
   if (
     untrusted !== undefined &&
     (typeof untrusted.loss !== 'function' || untrusted.batches?.[Symbol.iterator] === undefined)
@@ -125,12 +130,18 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
     });
   }
   const loopModel = new LoopModel(() => {
-    const all = model === undefined ? tensorsOfRecord(tensors!) : tensorsOfModel(model);
+    const all = listTensors({ model, tensors });
     return all.filter(({ role }) => broadcastBuffers || role !== 'buffer');
   });
   const { listen, announce, join, relay } = place;
   const lists = { listen: listOf(listen), announce: listOf(announce), join: listOf(join), relay: listOf(relay) };
-  const loopOptions = { ...place, ...lists, untrusted: untrusted !== undefined };
+  const loopOptions = {
+    ...place,
+    ...lists,
+    include: listOf(place.include),
+    exclude: listOf(place.exclude),
+    untrusted: untrusted !== undefined,
+  };
   const log = { info: onInfo ?? consoleLog('info'), warning: onWarning ?? consoleLog('warning') };
   const resources = resourcesOf(loopModel.all, loopOptions);
   if (await releaseResources(resources)) log.warning('this process had joined already, so its earlier peer has left');
@@ -168,6 +179,7 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
         passStep: host.passStep,
         maxSteps: options.maxSteps ?? Number.POSITIVE_INFINITY,
         stopFitting,
+        allTensors: () => listTensors({ model, tensors }),
         warn: log.warning,
         optimizer: () => optimizer ?? optimizerOf(model),
       },
@@ -193,8 +205,8 @@ function optimizerOf(model: LayersModelLike | undefined): 'linear' | 'adaptive' 
   return name === undefined || LINEAR_OPTIMIZERS.includes(name) ? 'linear' : 'adaptive';
 }
 
-function listOf(addresses: string | readonly string[] | undefined): string[] | undefined {
-  return addresses === undefined ? undefined : [addresses].flat();
+function listOf(texts: string | readonly string[] | undefined): string[] | undefined {
+  return texts === undefined ? undefined : [texts].flat();
 }
 
 function scriptName(): string {

@@ -75,7 +75,7 @@ export class LoopModel {
   }
 }
 
-export async function describeTensor({ name, shape, role, read }: LoopTensor): Promise<ModelTensor> {
+export async function describeTensor({ name, shape, role, outputAxis, read }: LoopTensor): Promise<ModelTensor> {
   const values = role === 'trainable' ? new Float32Array() : await read();
   const length = Math.min(PROBE_VALUES, values.length);
   const probe = Array.from({ length }, (_, index) => values[Math.floor((index * values.length) / length)]!);
@@ -83,6 +83,7 @@ export async function describeTensor({ name, shape, role, read }: LoopTensor): P
     name,
     shape: [...shape],
     role,
+    outputAxis,
     precision: 'float32',
     probe: probe.map((each) => (Number.isFinite(each) ? each : 0)),
   };

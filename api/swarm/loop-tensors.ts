@@ -31,7 +31,7 @@ interface LayerWeight {
 }
 
 /** A tensor of the user's loop. */
-export interface LoopTensor extends Pick<ModelTensor, 'name' | 'role'> {
+export interface LoopTensor extends Pick<ModelTensor, 'name' | 'role' | 'outputAxis'> {
   readonly shape: readonly number[];
   /** The array or variable that holds the values. */
   readonly storage: object;
@@ -45,8 +45,27 @@ export function sizeOf({ shape }: Pick<LoopTensor, 'shape'>): number {
   return shape.reduce((size, side) => size * side, 1);
 }
 
+/** Either a model or named tensors. */
+export interface WeightSource {
+  readonly model?: LayersModelLike | undefined;
+  readonly tensors?: Readonly<Record<string, Float32Array | VariableLike>> | undefined;
+}
+
+/** Throws CONFIG_INVALID. */
+export function listTensors({ model, tensors }: WeightSource): LoopTensor[] {
+  if (model !== undefined && tensors === undefined) return tensorsOfModel(model);
+  if (tensors !== undefined && model === undefined) return tensorsOfRecord(tensors);
+  const hint = 'pass either a tf.LayersModel as model, or named weights as tensors';
+  throw new MurmurError({
+    code: 'CONFIG_INVALID',
+    field: 'model',
+    problem: 'exactly one source of weights is needed',
+    hint,
+  });
+}
+
 /** Wraps named arrays and variables. Throws CONFIG_INVALID for anything else. */
-export function tensorsOfRecord(tensors: Readonly<Record<string, Float32Array | VariableLike>>): LoopTensor[] {
+function tensorsOfRecord(tensors: Readonly<Record<string, Float32Array | VariableLike>>): LoopTensor[] {
   return Object.entries(tensors).map(([name, tensor]) => {
     if (!(tensor instanceof Float32Array))
       return variableTensor(name, tensor, tensor?.trainable ? 'trainable' : 'frozen');
@@ -62,7 +81,7 @@ export function tensorsOfRecord(tensors: Readonly<Record<string, Float32Array | 
 }
 
 /** Wraps the weights of a model. They are named by position, because TensorFlow.js numbers layers across all models. */
-export function tensorsOfModel({ layers }: LayersModelLike): LoopTensor[] {
+function tensorsOfModel({ layers }: LayersModelLike): LoopTensor[] {
   const tensors = new Map<TensorLike, LoopTensor>();
   for (const [position, layer] of layers.entries()) {
     const trainable = new Set(layer.trainableWeights);
@@ -96,6 +115,8 @@ function variableTensor(name: string, variable: VariableLike, role: ModelTensor[
     name,
     role,
     shape,
+    // TensorFlow.js keeps the outputs in the last axis.
+    ...(shape.length > 1 && !/embedding|depthwise/i.test(name) && { outputAxis: 'last' }),
     storage: variable,
     read: async () => (await variable.data()) as Float32Array,
     async write(fill) {

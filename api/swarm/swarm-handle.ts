@@ -6,6 +6,7 @@ import { unregister } from './live-swarms.ts';
 import { describeTensor, type LoopModel } from './loop-model.ts';
 import type { LoopTensor } from './loop-tensors.ts';
 import type { ClientProbe } from './loss-probe.ts';
+import { type SavedRun, saveWeights } from './model-file.ts';
 import type { OverwriteCheck } from './overwrite-check.ts';
 import type { SidecarLink } from './sidecar-client.ts';
 import { type Share, splitArray, splitAsyncStream, splitStream } from './split.ts';
@@ -17,6 +18,8 @@ interface SwarmParts {
   readonly transfer: TensorTransfer;
   readonly overwrites: OverwriteCheck;
   readonly model: LoopModel;
+  /** Lists the current tensors, including any buffers that the peers do not share. */
+  readonly allTensors: () => readonly LoopTensor[];
   /** The trainable tensors, in the order of the transfers. */
   readonly weightNames: readonly string[];
   readonly optimizer: () => 'linear' | 'adaptive';
@@ -60,6 +63,7 @@ export class Swarm {
   #isMain: boolean;
   #isSyncing = false;
   #finished: Promise<LoopSummary> | null = null;
+  #run: SavedRun = { fingerprint: '', grids: {} };
   #closed: Promise<void> | null = null;
 
   constructor(parts: SwarmParts, { shard, peers, addresses, step, next, done, progress }: Responses['join']) {
@@ -177,10 +181,20 @@ export class Swarm {
       if (result.hasShared) await transfer.download('shared', weights);
       await transfer.download('buffers', model.named(result.buffers));
       this.#isMain = result.isMain;
+      this.#run = { fingerprint: result.summary.fingerprint, grids: result.grids };
       await this.leave();
       return result.summary;
     });
     return this.#finished;
+  }
+
+  /**
+   * Writes the weights to a `.mur` file without loss, for `loadWeights`. After `finish`, a compressed replica gives a small file.
+   *
+   * @throws MurmurError with the code CONFIG_INVALID
+   */
+  save(path: string): Promise<void> {
+    return saveWeights(path, this.#parts.allTensors(), this.#run);
   }
 
   /** Leaves the swarm without waiting for the others, which keep training. The weights stay as they are. */

@@ -1,4 +1,4 @@
-import type { FinalDigests } from '../../protocols/status/messages.ts';
+import type { FinalStatus } from '../../protocols/status/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { sleep } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
@@ -33,16 +33,12 @@ export class FinalModel {
   }
 
   /** @param companions The peers that were finishing when the last one stopped training. */
-  async agree(
-    digests: FinalDigests,
-    companions: readonly Member[],
-    { complete, cutOff }: Completeness,
-  ): Promise<Outcome> {
+  async agree(own: FinalStatus, companions: readonly Member[], { complete, cutOff }: Completeness): Promise<Outcome> {
     const { inbox } = this.#components.node.exchange;
     // A peer that has all updates may have exited already, and its last status can get lost.
     const hasAll = ({ status }: Member) => status?.applied?.digest === inbox.taken.digest();
     const finishers = companions.filter((member) => member.status?.loop?.final && (member.live || hasAll(member)));
-    const isEqual = await this.#copyBuffers(digests, finishers);
+    const isEqual = await this.#copyBuffers(own, finishers);
     await this.#relayUntilQuiet();
     const isMain = finishers.every((member) => byShard(this.#self(), candidateOf(member)) < 0);
     return { complete: isEqual && complete, cutOff, model: isEqual ? 'shared' : 'differs', isMain };
@@ -52,11 +48,13 @@ export class FinalModel {
    * Copies the buffers of one peer, as DDP copies those of rank 0. That peer stays until the others have left. Returns
    * whether all tensors outside the shared sum are now equal.
    */
-  async #copyBuffers(own: FinalDigests, finishers: readonly Member[]): Promise<boolean> {
+  async #copyBuffers(own: FinalStatus, finishers: readonly Member[]): Promise<boolean> {
     const { node, network, tensors } = this.#components;
+    const all = [own, ...finishers.map(({ status }) => status!.loop!.final!)];
+    if (own.isCompressed) return this.#haveSameStart(all);
     const leader = this.#leader();
     const offered = leader === network.self ? own : node.members.get(leader)!.status!.loop?.final;
-    const isEqual = this.#compare([own, ...finishers.map(({ status }) => status!.loop!.final!)], offered?.changed);
+    const isEqual = this.#haveSameStart(all) && this.#haveSameChanges(all, offered?.changed);
     if (leader === network.self) {
       await this.#serveUntilAlone();
       return isEqual;
@@ -72,16 +70,20 @@ export class FinalModel {
     }
   }
 
-  /** Warns and returns false if copying the tensors that the leader offers cannot make all models equal. */
-  #compare(all: readonly FinalDigests[], offered: string | null | undefined): boolean {
+  /** Warns if not. */
+  #haveSameStart(all: readonly FinalStatus[]): boolean {
     const { reporter } = this.#components.node;
-    if (all.some(({ start }) => start !== all[0]!.start)) {
-      const problem = 'the final models differ, because the peers began with different tensors';
-      const hint = 'start the peers together, with the same base model and the same setting for buffers';
-      reporter.warn('START_DIFFERS', `${problem}; ${hint}`);
-      return false;
-    }
-    if (all.every(({ changed }) => changed === null || changed === offered)) return true;
+    if (all.every(({ start }) => start === all[0]!.start)) return true;
+    const problem = 'the final models differ, because the peers began with different tensors';
+    const hint = 'start the peers together, with the same base model and the same setting for buffers';
+    reporter.warn('START_DIFFERS', `${problem}; ${hint}`);
+    return false;
+  }
+
+  /** Warns and returns false if copying the tensors that the leader offers cannot make the uncompressed models equal. */
+  #haveSameChanges(all: readonly FinalStatus[], offered: string | null | undefined): boolean {
+    const { reporter } = this.#components.node;
+    if (all.every(({ changed, isCompressed }) => isCompressed || changed === null || changed === offered)) return true;
     const problem = 'the final models differ, because the peers changed different frozen tensors or large buffers';
     reporter.warn('BUFFERS_DIFFER', `${problem}; change the same tensors on every peer, or do so before joining`);
     return false;
@@ -92,7 +94,10 @@ export class FinalModel {
    * lowest shard. Step counts would not do, because a peer that has just restarted has the swarm's count but new buffers.
    */
   #leader(): PeerName {
-    const others = this.#components.node.members.live().filter(isFinishing).map(candidateOf);
+    const others = this.#components.node.members
+      .live()
+      .filter((member) => isFinishing(member) && !member.status?.loop?.final?.isCompressed)
+      .map(candidateOf);
     const [leader] = [this.#self(), ...others].sort((a, b) => b.published - a.published || byShard(a, b));
     return leader!.name;
   }

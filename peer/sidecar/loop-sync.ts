@@ -275,6 +275,7 @@ export class LoopSync {
   #inspect(values: Float32Array, offset: number): void {
     const { weights, engine, status, average, monitor } = this.#components;
     const before = weights.handedOut(offset, values.length);
+    weights.compressor?.dropPrunedSteps(before, values, offset);
     const isLast = this.#lastSteps !== null;
     this.#hasChanged ||= Buffer.compare(bytesOf(before), bytesOf(values)) !== 0;
     const steps =

@@ -1,3 +1,5 @@
+import type { CompressionPlan } from '../../src/compression/named/plan.ts';
+import { ReplicaCompressor } from '../../src/compression/named/replica-compressor.ts';
 import {
   type LookaheadFactors,
   nextWeights,
@@ -42,6 +44,9 @@ export interface SparsePiece {
  *     residual += contribution * steps
  *     weights   = start + shared sum + lookahead.residual * residual + lookahead.steps * steps
  *
+ * A peer that compresses its replica hands out those weights pruned and quantized. The steps are measured from what was
+ * handed out, so masks and rounding never enter the residual.
+ *
  * The shared sum, the residual and the weights handed out take 12 bytes per parameter. The start stays on disk. All
  * methods work on chunks of at most `CHUNK_VALUES` values.
  */
@@ -58,8 +63,11 @@ export class LoopWeights {
   readonly #startChunk = createChunk();
   /** Received updates that a streaming loop has yet to collect. */
   readonly queue: UpdateQueue;
+  /** Null unless this peer compresses its replica. */
+  readonly compressor: ReplicaCompressor | null;
 
-  constructor(layout: TensorLayout<ModelTensor>, replica: Replica, start: () => Region) {
+  constructor(layout: TensorLayout<ModelTensor>, replica: Replica, start: () => Region, plan: CompressionPlan | null) {
+    this.compressor = plan && new ReplicaCompressor(layout, plan, (offset, count) => this.shared(offset, count));
     this.#start = start;
     this.#layout = layout;
     this.#replica = replica;
@@ -168,6 +176,13 @@ export class LoopWeights {
     return weights;
   }
 
+  /** Returns the weights with which the loop ends: the shared ones, compressed if this peer does that. */
+  final(offset: number, count: number): Float32Array {
+    const weights = this.shared(offset, count);
+    this.compressor?.compress(weights, offset);
+    return weights;
+  }
+
   /** Returns the initial weights plus a chunk of a `change` that is relative to the shared sum's low words. */
   startPlus(change: Float32Array, offset: number, count: number): Float32Array {
     const weights = this.#readBase(offset, count);
@@ -178,13 +193,15 @@ export class LoopWeights {
   /** Each change leads to a value of the tensor's precision, so the loop rounds nothing unless it has moved that weight. */
   #handOutEntries(
     { positions, values }: SparseUpdate,
-    { offset, precision }: TensorLayout<ModelTensor>['tensors'][number],
+    { name, offset, precision }: TensorLayout<ModelTensor>['tensors'][number],
     indices: Uint32Array,
     changes: Float32Array,
   ): void {
     const handedOut = this.#handedOut;
     const { unit } = this.#replica;
     for (let k = 0; k < values.length; k++) changes[k] = unit * values[k]!;
+    const mask = this.compressor?.maskOf(name);
+    if (mask) for (let k = 0; k < values.length; k++) changes[k]! *= mask[positions[k]! - offset]!;
     if (precision === 'bfloat16' || precision === 'float16') {
       for (let k = 0; k < values.length; k++) changes[k]! += handedOut[positions[k]!]!;
       roundTo(precision, changes);
@@ -212,9 +229,10 @@ export class LoopWeights {
     };
   }
 
-  /** Rounds a chunk of the weights to hand out to the loop's precision, and returns it. */
+  /** Compresses a chunk of the weights to hand out, rounds it to the loop's precision, and returns it. */
   #rounded(offset: number, count: number): Float32Array {
     this.queue.drop({ low: offset, high: offset + count });
+    this.compressor?.compress(this.handedOut(offset, count), offset);
     for (const { tensor, low, high } of tensorSlices(this.#layout, { low: offset, high: offset + count })) {
       const { precision } = tensor;
       if (precision === 'bfloat16' || precision === 'float16') roundTo(precision, this.#handedOut.subarray(low, high));

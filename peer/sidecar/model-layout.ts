@@ -5,6 +5,7 @@ import {
   MAX_TENSORS,
   PROBE_VALUES,
 } from '../../protocols/tensors/messages.ts';
+import { outputAxes } from '../../src/compression/named/geometry.ts';
 import { concatenate, type TensorLayout, type TensorSpec } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 
@@ -25,6 +26,10 @@ const tensorSchema = z.strictObject({
   precision: z.enum(['float32', 'bfloat16', 'float16', 'integer']),
   /** For a tensor that is not trainable: evenly spaced values, or a checksum if it holds integers. */
   probe: z.array(z.number()).max(PROBE_VALUES),
+  /** For a frozen tensor that the loop stores quantized: the largest rounding error of its probe. It is never copied. */
+  tolerance: z.number().min(0).optional(),
+  /** For the weight of a linear layer or a convolution, which is compressed by default. */
+  outputAxis: z.enum(outputAxes).optional(),
 });
 export const tensorsSchema = z.array(tensorSchema).max(MAX_TENSORS);
 
@@ -60,7 +65,8 @@ export function modelLayoutOf(tensors: readonly ModelTensor[]): ModelLayout {
     sorted.filter(({ role, precision }) => role !== 'trainable' && precision !== 'integer'),
   );
   const buffers = concatenate(sorted.filter(({ role }) => role === 'buffer'));
-  const copiesConstants = constants.size <= MAX_COPIED_CONSTANTS;
+  const copiesConstants =
+    constants.size <= MAX_COPIED_CONSTANTS && constants.tensors.every(({ tolerance }) => tolerance === undefined);
   return { trainable, constants, copiesConstants, buffers, smallBuffers: smallestOf(buffers) };
 }
 

@@ -74,10 +74,11 @@ export class SharedTensors {
 
   describe(): Description['regions'] {
     const regionOf = (region: RegionName) => ({
-      tensors: this.layouts[region].tensors.map(({ name, shape, precision, probe }) => ({
+      tensors: this.layouts[region].tensors.map(({ name, shape, precision, probe, tolerance }) => ({
         name,
         shape,
         probe: region === 'constants' || precision === 'integer' ? (this.#probes.get(name) ?? probe) : [],
+        ...(region === 'constants' && tolerance !== undefined && { tolerance }),
       })),
       digest: this.regions[region]?.digest ?? null,
     });
@@ -141,7 +142,12 @@ export class SharedTensors {
   /** Returns the constants that differ and could not be copied. */
   async #adoptConstants(holder: TensorHolder): Promise<readonly Counterpart[]> {
     const differing = counterparts(this.layouts.constants, holder.regions.constants).filter(
-      ({ ours, theirs }) => !areAlike(this.#probes.get(ours.name) ?? ours.probe, theirs.probe),
+      ({ ours, theirs }) =>
+        !areAlike(
+          this.#probes.get(ours.name) ?? ours.probe,
+          theirs.probe,
+          (ours.tolerance ?? 0) + (theirs.tolerance ?? 0),
+        ),
     );
     const own = this.regions.constants;
     if (differing.length === 0 || holder.regions.constants.digest === null || own === undefined) return differing;
@@ -186,10 +192,12 @@ interface Counterpart {
 }
 
 /** Compares two probes. A zero matches anything, because the entry may have been pruned. */
-function areAlike(ours: readonly number[], theirs: readonly number[]): boolean {
+function areAlike(ours: readonly number[], theirs: readonly number[], tolerance: number): boolean {
   return ours.every((value, index) => {
     const other = theirs[index] ?? 0;
     if (value === 0 || other === 0) return true;
-    return Math.abs(value - other) <= PROBE_TOLERANCE * Math.max(Math.abs(value), Math.abs(other), PROBE_FLOOR);
+    return (
+      Math.abs(value - other) <= tolerance + PROBE_TOLERANCE * Math.max(Math.abs(value), Math.abs(other), PROBE_FLOOR)
+    );
   });
 }

@@ -3,6 +3,7 @@ import type { Network } from '../../protocols/network.ts';
 import type { Description, Launch, RegionName } from '../../protocols/tensors/messages.ts';
 import { serveTensors } from '../../protocols/tensors/tensor-source.ts';
 import { MAX_RATE, MAX_SPARSE_RATE } from '../../src/codecs/rate-encoder.ts';
+import type { CompressionPlan } from '../../src/compression/named/plan.ts';
 import type { Identity } from '../../src/sum/identity.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { Clock } from '../../src/support/clock.ts';
@@ -24,6 +25,7 @@ import { explainMismatch } from './explain-mismatch.ts';
 import { FinalAverage } from './final-average.ts';
 import type { Outcome } from './final-model.ts';
 import { FinalModel } from './final-model.ts';
+import { type CompressedReplica, LoopCompression } from './loop-compression.ts';
 import { LoopPriority } from './loop-priority.ts';
 import { LoopProbe } from './loop-probe.ts';
 import { LoopSchedule } from './loop-schedule.ts';
@@ -79,6 +81,8 @@ export interface SidecarInit {
   readonly maxSteps: number | null;
   /** The samples in one optimizer step, or null if they are not known. */
   readonly batchSize: number | null;
+  /** Null to train on the shared weights as they are. Requires `maxSteps`. */
+  readonly compression: CompressionPlan | null;
   /** The folder for checkpoints, or null to write none. */
   readonly state: string | null;
   readonly emit: (event: PeerEvent) => void;
@@ -102,6 +106,8 @@ export interface SidecarResult {
   readonly isComplete: boolean;
   /** See `Outcome`. */
   readonly isMain: boolean;
+  /** Null unless the peer has finished with compressed weights. */
+  readonly compressed: CompressedReplica | null;
 }
 
 /**
@@ -122,6 +128,7 @@ export class Sidecar {
   readonly #replica: StreamedReplica;
   readonly #monitor: StepMonitor;
   readonly #average: FinalAverage;
+  readonly #compression: LoopCompression | null;
   readonly #state: LoopState | null;
   /** Aborts with the first error of a background task. */
   readonly #failure = new AbortController();
@@ -185,7 +192,12 @@ export class Sidecar {
       },
     );
     const { node, rounds } = engine;
-    const weights = new LoopWeights(model.trainable, replica.core.replica, () => tensors.regions.start!);
+    const weights = new LoopWeights(
+      model.trainable,
+      replica.core.replica,
+      () => tensors.regions.start!,
+      init.compression,
+    );
     const monitor = new StepMonitor(node, replica.core.replica);
     const terms = { peers: config.peers, step: launch.step, batchSize };
     const schedule = maxSteps === null ? null : new LoopSchedule(node, { ...terms, maxSteps });
@@ -200,6 +212,10 @@ export class Sidecar {
     this.#replica = replica;
     this.#monitor = monitor;
     this.#average = average;
+    const { compressor } = weights;
+    this.#compression =
+      compressor &&
+      new LoopCompression({ compressor, weights, schedule: schedule!, reporter: node.reporter, pause }, parameters);
     this.#state = state;
     this.tensors = tensors;
     this.weights = weights;
@@ -276,6 +292,7 @@ export class Sidecar {
     }
     const { schedule } = this.status;
     if (schedule !== null) this.#stepOffset = Math.floor(schedule.progress.steps) - node.metrics.swarm.own;
+    await this.#compression?.refreshIfDue();
     this.#monitor.isLate = source.kind === 'swarm';
     if (source.kind === 'own' || source.kind === 'shard') this.sync.beginAtStart();
     this.sync.begin();
@@ -289,6 +306,7 @@ export class Sidecar {
     const isDiscarded = this.sync.commit(synced, loss);
     await this.sync.conclude(synced.steps, loss, isDiscarded);
     this.status.advance(synced.steps);
+    if (this.#compression !== null) this.#supervise(this.#compression.refreshIfDue());
     if (waits) await this.sync.waitForPeers();
     return isDiscarded;
   }
@@ -371,17 +389,14 @@ export class Sidecar {
     const average = this.#average;
     const digests = tensors.finalDigests(this.#components.network.self, broadcastsBuffers);
     let companions: readonly Member[] = [];
-    this.status.final = { ...digests, averages: average.isPending };
+    const own = { ...digests, averages: average.isPending, isCompressed: this.#compression !== null };
+    this.status.final = own;
     const afterTraining = async () => {
       if (average.isPending) await average.takeTurn(config.peers, signal);
       companions = node.members.live();
     };
     const completeness = await this.#engine.finish({ reason: 'done', signal, afterTraining });
-    return new FinalModel({ ...this.#components, node, tensors }, config.peers).agree(
-      digests,
-      companions,
-      completeness,
-    );
+    return new FinalModel({ ...this.#components, node, tensors }, config.peers).agree(own, companions, completeness);
   }
 
   /** Announces the departure, writes the last checkpoint, and emits the final report. */
@@ -389,6 +404,7 @@ export class Sidecar {
     const { metrics, reporter } = this.#node;
     this.#node.leave();
     const sumState = await this.#replica.check();
+    const compressed = outcome.model === 'own' ? null : ((await this.#compression?.conclude()) ?? null);
     if (this.#state !== null && outcome.model !== 'own') this.#state.isFinished = true;
     if (sumState.fingerprintHolds) await this.#engine.checkpoints.saveNow();
     else this.#engine.heal(sumState);
@@ -405,7 +421,12 @@ export class Sidecar {
     };
     const report = reportOf(metrics, this.#scores, { ...sumState, fingerprint }, rest);
     reporter.emit({ type: 'finished', report });
-    return { report, isMain, isComplete: outcome.complete && outcome.model === 'shared' && report.fingerprintHolds };
+    return {
+      report,
+      isMain,
+      compressed,
+      isComplete: outcome.complete && outcome.model === 'shared' && report.fingerprintHolds,
+    };
   }
 
   /** Warns once. An outage also looks like a slow link, but has a warning of its own. */

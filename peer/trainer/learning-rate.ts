@@ -1,4 +1,4 @@
-import { PRUNE_FROM, PRUNE_TO, QUANTIZE_FROM } from '../../src/compression/model/compressed-model.ts';
+import { PRUNE_FROM, PRUNE_TO, QUANTIZE_FROM } from '../../src/compression/schedule.ts';
 import type { Manifest } from '../../src/manifest.ts';
 
 /** The `step` schedule divides the learning rate by 10 for the last quarter of the run. */

@@ -15,10 +15,21 @@ import {
 export const peerStates = ['joining', 'ready', 'training', 'finishing', 'left'] as const;
 export type PeerState = (typeof peerStates)[number];
 
+/** The flags of `FinalStatus`. */
+const AVERAGES = 1;
+const COMPRESSED = 2;
+
 /** Digests of the parts of a model that are not in the shared sum. See `SharedTensors.finalDigests`. */
 export interface FinalDigests {
   readonly start: string;
   readonly changed: string | null;
+}
+
+export interface FinalStatus extends FinalDigests {
+  /** See `FinalAverage`. */
+  readonly averages: boolean;
+  /** The buffers of a compressed replica fit only its own weights, so it neither copies nor offers any. */
+  readonly isCompressed: boolean;
 }
 
 /** The work that own loops with `maxSteps` share: `maxSteps` steps of `peers` peers, from `firstStep` on. */
@@ -36,8 +47,8 @@ export interface LoopStatus {
   readonly isDone: boolean;
   /** A sketch of the peer's first gradient, once it has one. */
   readonly sketch: readonly number[] | null;
-  /** Null unless the peer is finishing together with the others, or has done so. See also `FinalAverage`. */
-  readonly final: (FinalDigests & { readonly averages: boolean }) | null;
+  /** Null unless the peer is finishing together with the others, or has done so. */
+  readonly final: FinalStatus | null;
   /** The typical size of the optimizer steps, relative to the weights. Null if it is not known. */
   readonly stepSize: number | null;
   /** The samples in one optimizer step. Null if the loop has not said. */
@@ -94,17 +105,23 @@ const loopField = z
     hexField(FLOAT_BYTES * SKETCH_VALUES).nullable(),
     hexField(8).nullable(),
     hexField(8).nullable(),
-    z.int().min(0).max(1),
+    z
+      .int()
+      .min(0)
+      .max(AVERAGES | COMPRESSED),
     z.number().positive().nullable(),
     batchSizeField,
     scheduleField.nullable(),
   ])
-  .transform(([done, sketch, start, changed, averages, stepSize, batchSize, schedule]): LoopStatus => {
+  .transform(([done, sketch, start, changed, flags, stepSize, batchSize, schedule]): LoopStatus => {
     const floats = sketch === null ? null : new Float32Array(Uint8Array.from(Buffer.from(sketch, 'hex')).buffer);
     return {
       isDone: done === 1,
       sketch: floats && [...floats],
-      final: start === null ? null : { start, changed, averages: averages === 1 },
+      final:
+        start === null
+          ? null
+          : { start, changed, averages: (flags & AVERAGES) > 0, isCompressed: (flags & COMPRESSED) > 0 },
       stepSize,
       batchSize,
       schedule,
@@ -169,9 +186,10 @@ export function encodeStatus(status: Status): Uint8Array {
 
 function encodeLoop({ isDone, sketch, final, stepSize, batchSize, schedule }: LoopStatus): unknown[] {
   const floats = sketch && Buffer.from(Float32Array.from(sketch).buffer);
-  const { start = null, changed = null, averages = false } = final ?? {};
+  const { start = null, changed = null, averages = false, isCompressed = false } = final ?? {};
+  const flags = (averages ? AVERAGES : 0) | (isCompressed ? COMPRESSED : 0);
   const terms = schedule && [schedule.maxSteps, schedule.peers, schedule.firstStep, schedule.batchSize];
-  return [Number(isDone), floats, bytesOfHex(start), bytesOfHex(changed), Number(averages), stepSize, batchSize, terms];
+  return [Number(isDone), floats, bytesOfHex(start), bytesOfHex(changed), flags, stepSize, batchSize, terms];
 }
 
 function bytesOfHex(hex: string | null): Uint8Array | null {

@@ -25,6 +25,8 @@ export interface DescribedTensor {
   readonly shape: readonly number[];
   /** Evenly spaced values of a constant, or the checksum of an integer buffer. Otherwise empty. */
   readonly probe: readonly number[];
+  /** For a quantized constant, the largest rounding error of its probe. */
+  readonly tolerance?: number | undefined;
 }
 
 export interface RegionDescription {
@@ -69,12 +71,16 @@ const requestSchema = z.union([
   z.tuple([z.literal(DESCRIBE)]),
   z.tuple([z.literal(FETCH), z.enum(regionNames), hexField(DIGEST_BYTES), countField]),
 ]);
-/** A tensor is a flat list: its name, its rank, its shape and its probe. */
+/** A tensor is a flat list: its name, its rank, its shape, its probe, and after a full probe perhaps its tolerance. */
 const tensorField = z
   .tuple([z.string().max(MAX_TENSOR_NAME_LENGTH), z.int().min(0).max(MAX_TENSOR_RANK)], z.number())
-  .transform(([name, rank, ...numbers]) => ({ name, shape: numbers.slice(0, rank), probe: numbers.slice(rank) }))
-  .refine(({ shape }) => shape.every((side) => countField.safeParse(side).success), 'has an invalid shape')
-  .refine(({ probe }) => probe.length <= PROBE_VALUES, 'has too long a probe');
+  .refine(([, rank, ...numbers]) => numbers.length <= rank + PROBE_VALUES + 1, 'has too long a probe')
+  .transform(([name, rank, ...numbers]): DescribedTensor => {
+    const tolerance = numbers[rank + PROBE_VALUES];
+    const probe = numbers.slice(rank, rank + PROBE_VALUES);
+    return { name, shape: numbers.slice(0, rank), probe, ...(tolerance !== undefined && { tolerance }) };
+  })
+  .refine(({ shape }) => shape.every((side) => countField.safeParse(side).success), 'has an invalid shape');
 const regionFields = [listField(tensorField, MAX_TENSORS), hexField(DIGEST_BYTES).nullable()] as const;
 const nameField = z.string().max(MAX_RUN_NAME_LENGTH);
 const descriptionSchema = z.tuple([
@@ -87,7 +93,7 @@ const descriptionSchema = z.tuple([
   z.tuple([nameField.nullable(), nameField, countField]).optional(),
 ]);
 /** The values and lists of one tensor, for each region that it may appear in. */
-const MAX_DESCRIPTION_TOKENS = 2 * MAX_TENSORS * (3 + MAX_TENSOR_RANK + PROBE_VALUES);
+const MAX_DESCRIPTION_TOKENS = 2 * MAX_TENSORS * (4 + MAX_TENSOR_RANK + PROBE_VALUES);
 
 export function encodeRequest(request: TensorsRequest): Uint8Array {
   if (request.kind === 'describe') return packTuple([DESCRIBE]);
@@ -105,7 +111,13 @@ export function encodeDescription({ peers, shard, precedence, regions, launch }:
   const packed = regionNames.flatMap((region) => {
     const { tensors, digest } = regions[region];
     return [
-      tensors.map(({ name, shape, probe }) => [name, shape.length, ...shape, ...probe]),
+      tensors.map(({ name, shape, probe, tolerance }) => [
+        name,
+        shape.length,
+        ...shape,
+        ...probe,
+        ...(tolerance === undefined ? [] : [tolerance]),
+      ]),
       digest && Buffer.from(digest, 'hex'),
     ];
   });

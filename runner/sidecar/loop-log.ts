@@ -1,5 +1,6 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { describeEstimate } from '../../peer/planner/estimate.ts';
+import type { CompressedReplica } from '../../peer/sidecar/loop-compression.ts';
 import type { StartSource } from '../../peer/sidecar/loop-startup.ts';
 import type { Activity, SidecarResult } from '../../peer/sidecar/sidecar.ts';
 import { isExternallyReachable } from '../../protocols/transports/libp2p/own-addresses.ts';
@@ -74,7 +75,7 @@ export class LoopLog {
   }
 
   /** Writes the last line. */
-  ended({ report, isComplete }: SidecarResult): void {
+  ended({ report, isComplete, compressed }: SidecarResult): void {
     this.#cancelProgress();
     const seconds = (this.#clock.nowMs() - this.#joinedMs) / 1000;
     const work = `${formatQuantity(report.localSteps, 'step')} in ${formatSeconds(seconds)}`;
@@ -85,7 +86,10 @@ export class LoopLog {
       return;
     }
     const model = isComplete ? `shared model ${report.fingerprint}` : 'the models of the peers may differ';
-    this.#write('info', `finished ${work}, ${costs}; ${model}${warnings}`);
+    this.#write(
+      'info',
+      `finished ${work}, ${costs}; ${model}${compressed === null ? '' : replicaText(compressed)}${warnings}`,
+    );
   }
 
   #writeEstimate({ estimate }: Activity): void {
@@ -115,6 +119,11 @@ function progressLine(before: Activity, now: Activity, intervalMs: number, peers
   const line = `step ${formatCount(now.step)}: ${reachText(now, peers)}, ${upload}, ${blocked}`;
   if (now.localSteps > 0) return line;
   return `${line}; no step has been counted yet, so call swarm.step() if the loop is already training`;
+}
+
+function replicaText({ sparsity, bits }: CompressedReplica): string {
+  const quantized = bits === null ? '' : ` and quantized to ${bits} bits`;
+  return `; this peer's replica of it is ${Math.round(100 * sparsity)}% zeros${quantized}`;
 }
 
 function reachText({ peersInReach }: Activity, peers: number): string {

@@ -1,7 +1,9 @@
 import * as z from 'zod';
+import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
 import { MAX_RUN_NAME_LENGTH } from '../../protocols/tensors/messages.ts';
 import { hostAddress, toMultiaddr } from '../../protocols/transports/libp2p/host-port.ts';
 import { MAX_COUNT } from '../../protocols/tuples.ts';
+import { type CompressionPlan, compressionOptionsSchema, planCompression } from '../../src/compression/named/plan.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { MAX_PEERS, MIN_BUDGET_BYTES_PER_SECOND } from '../../src/swarm-config.ts';
 import type { Invitation } from '../invitation/invitation.ts';
@@ -33,6 +35,7 @@ export const loopOptionsSchema = z
     events: path,
     untrusted: z.boolean(),
     metrics: z.int().min(0).max(65_535),
+    ...compressionOptionsSchema.shape,
   })
   .partial();
 export type LoopOptions = z.infer<typeof loopOptionsSchema>;
@@ -95,6 +98,14 @@ export function resolveLoopOptions(
     join: join.map((address) => toMultiaddr(address, 'join')),
     relay: relay.map((address) => toMultiaddr(address, 'relay')),
   };
+}
+
+/** Returns null if the loop does not compress its replica. Throws CONFIG_INVALID. */
+export function compressionOf({ trainable }: ModelLayout, options: LoopOptions): CompressionPlan | null {
+  const plan = planCompression(trainable, options);
+  if (plan === null || options.maxSteps !== undefined) return plan;
+  const problem = 'is needed, because the replica is pruned and quantized gradually over the run';
+  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'maxSteps', problem, hint: 'pass it on all peers' });
 }
 
 function withInvitation(options: LoopOptions, invitation: Invitation | null): LoopOptions {

@@ -8,6 +8,7 @@ import { CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
 import { tensorsSchema } from '../../peer/sidecar/model-layout.ts';
 import { MAX_RUN_NAME_LENGTH, MAX_TENSORS } from '../../protocols/tensors/messages.ts';
 import { check } from '../../scenarios/check.ts';
+import type { IntegerGrid } from '../../src/formats/mur/named/header.ts';
 import type { Failure } from '../../src/support/errors.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 
@@ -84,9 +85,11 @@ export type Request = z.input<typeof requestSchema>;
 
 /** What a finished peer reports to the user's loop. */
 export interface LoopSummary {
-  /** A hash of the trainable weights. It is equal on all peers that hold the same weights. */
+  /** A hash of the shared weights. It is equal on all peers that have applied the same updates. */
   readonly fingerprint: string;
-  /** Whether all peers that finished together hold the same model. If false, a warning gives the reason. */
+  /** A hash of the weights that this peer holds. It equals `fingerprint` unless the peer has compressed them. */
+  readonly replicaFingerprint: string;
+  /** Whether all peers that finished together hold the same model, apart from their own compression. If false, a warning gives the reason. */
   readonly complete: boolean;
   /** The number of optimizer steps that this process has taken. */
   readonly steps: number;
@@ -148,6 +151,8 @@ export interface Responses {
     readonly isMain: boolean;
     /** False after a timeout, in which case the loop keeps its weights. */
     readonly hasShared: boolean;
+    /** How the tensors that were quantized to integers are grouped, by name. A model file stores them as such. */
+    readonly grids: Readonly<Record<string, IntegerGrid>>;
     /** The tensors to download as the `buffers` region. */
     readonly buffers: readonly string[];
   };

@@ -23,7 +23,7 @@ import { readRunKey } from '../run-key.ts';
 import { ownLoopSinks } from '../sinks/own-loop-sinks.ts';
 import { type VisitInit, visitSwarm } from '../visit-swarm.ts';
 import type { LoopLog } from './loop-log.ts';
-import { resolveLoopOptions } from './loop-options.ts';
+import { compressionOf, resolveLoopOptions } from './loop-options.ts';
 import type { Request } from './messages.ts';
 import type { OpenedSidecar } from './session.ts';
 
@@ -36,6 +36,7 @@ export async function openSidecar(
   model: ModelLayout,
   log: LoopLog,
 ): Promise<OpenedSidecar> {
+  const compression = compressionOf(model, given);
   const invite = given.invite ?? process.env[INVITATION_VARIABLE]?.trim();
   const invitation = invite ? await readInvitation(invite, 'invite') : null;
   const options = resolveLoopOptions(given, process.env, inGroup, invitation);
@@ -72,6 +73,7 @@ export async function openSidecar(
       budget: options.budget ?? null,
       maxSteps: options.maxSteps ?? null,
       batchSize: options.batchSize ?? null,
+      compression,
       ...sidecarLimits(run.parameters),
       state: options.state ?? null,
     };

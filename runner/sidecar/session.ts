@@ -160,7 +160,7 @@ export class Session {
     if (region === 'weights') return sidecar.sync.download(offset, count);
     if (region === 'current') return sidecar.weights.handedOut(offset, count);
     if (region === 'probe') return sidecar.weights.startPlus(sidecar.probe!.change, offset, count);
-    if (region === 'shared') return sidecar.weights.shared(offset, count);
+    if (region === 'shared') return sidecar.weights.final(offset, count);
     return this.#readRegion(region, offset, count);
   }
 
@@ -189,6 +189,7 @@ export class Session {
     const { fingerprint, localSteps, rounds, bytesSent, bytesReceived, blockedSeconds, model } = result.report;
     const summary = {
       fingerprint,
+      replicaFingerprint: result.compressed?.digest.slice(0, fingerprint.length) ?? fingerprint,
       complete: result.isComplete,
       steps: localSteps,
       syncs: rounds,
@@ -199,6 +200,8 @@ export class Session {
     };
     const hasShared = model !== 'own';
     const buffers = hasShared && sidecar.tensors.hasNewBuffers ? namesOf(sidecar.tensors.layouts.buffers) : [];
-    return { summary, isMain: result.isMain, hasShared, buffers };
+    const { tensors = [], bits } = sidecar.weights.compressor?.plan ?? {};
+    const grids = tensors.flatMap(({ name, groupSize }) => (groupSize === null ? [] : [[name, { bits, groupSize }]]));
+    return { summary, isMain: result.isMain, hasShared, buffers, grids: Object.fromEntries(grids) };
   }
 }

@@ -11,6 +11,7 @@ import type { Clock } from '../../src/support/clock.ts';
 import { sleep } from '../../src/support/clock.ts';
 import { Mutex } from '../../src/support/mutex.ts';
 import type { LoopLog } from '../sidecar/loop-log.ts';
+import { compressionOf } from '../sidecar/loop-options.ts';
 import type { Request, Responses } from '../sidecar/messages.ts';
 import { parseRequest } from '../sidecar/messages.ts';
 import { Session } from '../sidecar/session.ts';
@@ -98,6 +99,7 @@ export class VirtualSidecar {
         budget: options.budget ?? null,
         maxSteps: options.maxSteps ?? null,
         batchSize: options.batchSize ?? null,
+        compression: compressionOf(model, options),
         ...sidecarLimits(parameters),
         state: null,
         emit: (event) => {

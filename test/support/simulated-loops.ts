@@ -88,7 +88,7 @@ export class LoopWorld {
   /** Starts a dedicated relay with this name, which `hub.cut` kills. */
   async relay(name: string, budget: number): Promise<void> {
     const network = this.hub.relay(name);
-    new RelayForwarder({ network, clock: this.clock }, budget);
+    new RelayForwarder({ network, clock: this.clock }, budget, () => {});
     await network.start();
   }
 
@@ -163,6 +163,7 @@ export class SimulatedLoop {
         budget: init.budget ?? null,
         maxSteps: init.maxSteps ?? null,
         batchSize: init.batchSize ?? null,
+        compression: null,
         logBytes: init.logBytes ?? sidecarLimits(size).logBytes,
         streaming: init.streaming ?? sidecarLimits(size).streaming,
         state: init.state === undefined ? null : `/data/${init.state}`,

@@ -113,9 +113,11 @@ class ResNet(nn.Sequential):
         blocks = (Residual(32, 32, 1), Residual(32, 64, 2), Residual(64, 96, 2))
         super().__init__(*stem, *blocks, nn.AdaptiveAvgPool2d(1), nn.Flatten(), nn.Linear(96, 10))
 
+    def logits(self, rows: Tensor) -> Tensor:
+        return super().forward((rows[:, 1:].reshape(-1, 3, 32, 32).float() - 120) / 64)
+
     def forward(self, rows: Tensor) -> Tensor:
-        images = (rows[:, 1:].reshape(-1, 3, 32, 32).float() - 120) / 64
-        return functional.cross_entropy(super().forward(images), rows[:, 0].long())
+        return functional.cross_entropy(self.logits(rows), rows[:, 0].long())
 
 
 def adamw(model: nn.Module, rate: float) -> list[Optimizer]:

@@ -10,6 +10,7 @@ For the Hugging Face `Trainer` and for Lightning, see `SwarmCallback` in `murmur
 
 from ._errors import MurmurationError
 from ._join import join
+from ._model_file import load
 from ._swarm import Summary, Swarm
 
-__all__ = ["MurmurationError", "Summary", "Swarm", "join"]
+__all__ = ["MurmurationError", "Summary", "Swarm", "join", "load"]

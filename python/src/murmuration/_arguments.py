@@ -16,7 +16,7 @@ from torch import Tensor
 # The limits of one `log` request.
 MAX_SCORES = 64
 MAX_SCORE_NAME_BYTES = 128
-_WIRE_NAMES = {"max_steps": "maxSteps", "batch_size": "batchSize"}
+_WIRE_NAMES = {"max_steps": "maxSteps", "batch_size": "batchSize", "group_size": "groupSize"}
 
 
 def options_of(**given: object) -> dict[str, Any]:
@@ -35,6 +35,13 @@ def checked(name: str, value: object) -> Any:
         # An invitation is a secret.
         got = type(value).__name__ if name == "invite" else repr(value)
         raise TypeError(f"{name} must be {expected}, but got {got}") from None
+
+
+def with_python_names(message: str) -> str:
+    """Renames the option that an error of the peer process begins with."""
+    for name, wire_name in _WIRE_NAMES.items():
+        message = message.replace(f"{wire_name}:", f"{name}:")
+    return message
 
 
 def score_batches(values: Mapping[str, Any]) -> Iterator[dict[str, float]]:
@@ -64,11 +71,11 @@ def _as_float(value: Any) -> float | None:
         return None
 
 
-def _addresses(value: Any) -> list[str]:
-    addresses = [value] if isinstance(value, str) else list(value)
-    if not all(isinstance(each, str) for each in addresses):
+def _strings(value: Any) -> list[str]:
+    strings = [value] if isinstance(value, str) else list(value)
+    if not all(isinstance(each, str) for each in strings):
         raise TypeError
-    return [each for each in addresses if each]
+    return [each for each in strings if each]
 
 
 def _positive(value: Any) -> int:
@@ -92,13 +99,15 @@ def _seconds(value: Any) -> float | None:
 
 
 _OPTIONS: dict[str, tuple[Callable[[Any], object], str]] = {
-    **dict.fromkeys(["peers", "shard", "metrics", "seed", "step"], (operator.index, "an integer")),
+    **dict.fromkeys(["peers", "shard", "metrics", "seed", "step", "bits"], (operator.index, "an integer")),
     **dict.fromkeys(_WIRE_NAMES, (_positive, "a positive integer")),
     **dict.fromkeys(
-        ["listen", "announce", "join", "relay"], (_addresses, "a string such as 'node0:4001', or a list of them")
+        ["listen", "announce", "join", "relay"], (_strings, "a string such as 'node0:4001', or a list of them")
     ),
     **dict.fromkeys(["key", "allow", "state", "events"], (os.fsdecode, "a path")),
-    "name": (str.__str__, "a string"),
+    **dict.fromkeys(["name", "pruner", "quantizer"], (str.__str__, "a string")),
+    **dict.fromkeys(["include", "exclude"], (_strings, "a pattern such as 'head.*', or a list of them")),
+    "sparsity": (lambda value: value if isinstance(value, str) else _finite(value), "a fraction or '2:4'"),
     "timeout": (_seconds, "a number of seconds that is not negative"),
     "invite": (os.fsdecode, "a string or a path"),
     "budget": (_finite, "a finite number of bytes per second"),

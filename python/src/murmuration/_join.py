@@ -3,7 +3,7 @@ from __future__ import annotations
 import os
 import random
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, Literal
 
 import torch
 from torch import nn
@@ -50,6 +50,13 @@ def join(
     events: PathLike | None = None,
     metrics: int | None = None,
     untrusted: Untrusted | None = None,
+    sparsity: float | Literal["2:4"] | None = None,
+    bits: int | None = None,
+    group_size: int | None = None,
+    pruner: str | None = None,
+    quantizer: str | None = None,
+    include: str | Sequence[str] | None = None,
+    exclude: str | Sequence[str] | None = None,
 ) -> Swarm:
     """Joins a swarm, waits for the other peers, and overwrites the model with the swarm's weights.
 
@@ -88,6 +95,15 @@ def join(
         metrics: The port on which to serve Prometheus metrics and `murmur watch`.
         untrusted: Set this on every peer if some may be malicious: a pair of batches and a function that returns the
             loss on one. Peers whose updates raise that loss are expelled by majority.
+        sparsity: Prunes this peer's replica gradually to this fraction of zeros, or to "2:4". It needs `max_steps`.
+        bits: Quantizes this peer's replica to 2 to 8 bits per weight. It needs `max_steps`.
+        group_size: The number of weights that share a scale. Defaults to 128, or to all weights of an output if 128
+            does not divide them.
+        pruner: How the sparsity is divided among the tensors. Defaults to "layer-adaptive".
+        quantizer: Defaults to "integer" with a `group_size` or at least 4 bits, and otherwise to "k-means".
+        include: Parameters to compress besides the weights of larger linear layers and convolutions. In a name, `*`
+            matches any text.
+        exclude: Parameters to leave uncompressed.
 
     Raises:
         MurmurationError: If the model is not supported, or the peer cannot start or join.
@@ -111,6 +127,13 @@ def join(
         budget=budget,
         events=events,
         metrics=metrics,
+        sparsity=sparsity,
+        bits=bits,
+        group_size=group_size,
+        pruner=pruner,
+        quantizer=quantizer,
+        include=include,
+        exclude=exclude,
     )
     if not isinstance(model, nn.Module):
         raise TypeError(f"model must be a torch.nn.Module, but got {type(model).__name__}")

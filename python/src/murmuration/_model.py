@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Literal
 
 import torch
@@ -12,6 +12,7 @@ from torch import Tensor, nn
 from torch.optim import Optimizer
 
 from ._errors import MurmurationError
+from ._quantized_base import describe_4bit, is_4bit
 from ._samples import checksum
 
 PROBE_VALUES = 8
@@ -32,6 +33,15 @@ class ModelTensor:
     tensor: Tensor
     # The module and attribute of a buffer. A forward pass may replace a buffer instead of updating it in place.
     owner: tuple[nn.Module, str] | None = None
+    # For the weight of a linear layer or a convolution, the axis that holds the outputs.
+    output_axis: Literal["first", "last"] | None = None
+    # The other names of a tied weight.
+    aliases: tuple[str, ...] = ()
+
+    @property
+    def is_packed(self) -> bool:
+        """Whether `data` holds 4-bit codes instead of the values."""
+        return is_4bit(self.tensor)
 
     @property
     def data(self) -> Tensor:
@@ -45,6 +55,8 @@ class ModelTensor:
         return data.shape, data.dtype
 
     def describe(self) -> dict[str, Any]:
+        if self.is_packed:
+            return {"name": self.name, "role": self.role, **describe_4bit(self.tensor, PROBE_VALUES)}
         data = self.data
         is_float = data.is_floating_point()
         return {
@@ -53,22 +65,22 @@ class ModelTensor:
             "shape": [*data.shape] if is_float else [*data.shape, 2],
             "precision": PRECISIONS.get(data.dtype, "float32") if is_float else "integer",
             "probe": [] if self.role == "trainable" else _probe(data) if is_float else [checksum(data)],
+            **({} if self.output_axis is None else {"outputAxis": self.output_axis}),
         }
 
 
 def tensors_of(model: nn.Module) -> list[ModelTensor]:
     """Lists the parameters and persistent buffers of a model."""
     _refuse_sharding([*model.modules(), *model.parameters()])
-    found: dict[int, ModelTensor] = {}
+    uses: dict[int, list[ModelTensor]] = {}
     for each in _module_tensors(model, ""):
-        # Tied weights are one tensor, known by the first of their names in alphabetical order.
-        if id(each.tensor) not in found or each.name < found[id(each.tensor)].name:
-            found[id(each.tensor)] = each
-    for each in found.values():
+        uses.setdefault(id(each.tensor), []).append(each)
+    found = [_tied(each) for each in uses.values()]
+    for each in found:
         if nn.parameter.is_lazy(each.tensor) or (each.tensor.is_meta and each.role == "trainable"):
             raise _invalid(f"model: {each.name} has no values yet; initialize the model before joining")
-    # Offloaded, sparse and quantized tensors are never trained here, and each peer keeps its own.
-    return [each for each in found.values() if each.role == "trainable" or _is_plain(each)]
+    # Offloaded, sparse and other quantized tensors are never trained here, and each peer keeps its own.
+    return [each for each in found if each.role == "trainable" or each.is_packed or _is_plain(each)]
 
 
 def extra_tensors(tensors: Sequence[ModelTensor], optimizers: Sequence[Optimizer]) -> list[ModelTensor]:
@@ -104,13 +116,34 @@ def _module_tensors(module: nn.Module, prefix: str) -> Iterator[ModelTensor]:
         del buffers[f"{name}_mask"]
     for name, parameter in parameters.items():
         plain_name = re.sub(r"parametrizations\.(\w+)\.original$", r"\1", prefix + name)
-        yield ModelTensor(plain_name, "trainable" if parameter.requires_grad else "frozen", parameter)
+        role: Literal["trainable", "frozen"] = "trainable" if parameter.requires_grad else "frozen"
+        yield ModelTensor(plain_name, role, parameter, output_axis=_output_axis(module, name, parameter))
     for name, buffer in buffers.items():
         if name not in module._non_persistent_buffers_set:
             yield ModelTensor(prefix + name, "buffer", buffer, (module, name))
     for name, child in module._modules.items():
         if child is not None:
             yield from _module_tensors(child, f"{prefix}{name}.")
+
+
+def _tied(uses: Sequence[ModelTensor]) -> ModelTensor:
+    """Tied weights are one tensor, known by the first of their names in alphabetical order."""
+    first, *others = sorted(uses, key=lambda each: each.name)
+    if not others:
+        return first
+    # An output layer that is also an embedding counts as an embedding.
+    axis = first.output_axis if all(each.output_axis == first.output_axis for each in others) else None
+    return replace(first, output_axis=axis, aliases=tuple(each.name for each in others))
+
+
+def _output_axis(module: nn.Module, name: str, parameter: Tensor) -> Literal["first", "last"] | None:
+    if nn.parameter.is_lazy(parameter) or parameter.dim() < 2 or parameter.is_complex():
+        return None
+    # GPT-2's Conv1D is a linear layer with a transposed weight.
+    if type(module).__name__ == "Conv1D":
+        return "last"
+    layers = (nn.Linear, nn.Conv1d, nn.Conv2d, nn.Conv3d, nn.MultiheadAttention, nn.RNNBase)
+    return "first" if isinstance(module, layers) and "weight" in name else None
 
 
 def _is_plain(each: ModelTensor) -> bool:

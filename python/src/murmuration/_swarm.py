@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import datetime
+import os
 import threading
 import time
 import warnings
@@ -15,7 +16,7 @@ from torch import nn
 from torch.optim import Optimizer
 from torch.utils.data import DataLoader, Dataset
 
-from . import _live_swarms
+from . import _live_swarms, _model_file
 from ._arguments import checked, score_batches
 from ._errors import MurmurationError
 from ._group import Group
@@ -41,9 +42,11 @@ class Summary(TypedDict):
     """What a peer reports when it has finished."""
 
     fingerprint: str
-    """A hash of the trainable weights, equal on all peers that hold the same weights."""
+    """A hash of the shared weights, equal on all peers that have applied the same updates."""
+    replica_fingerprint: str
+    """A hash of the weights that this peer holds. It equals `fingerprint` unless the peer has compressed them."""
     complete: bool
-    """Whether all running peers were in reach and hold the same model. If not, a warning gives the reason."""
+    """Whether all running peers were in reach and share one model. If not, a warning gives the reason."""
     steps: int
     """The number of optimizer steps that this process has taken."""
     syncs: int
@@ -80,6 +83,8 @@ class Swarm:
         probe: LossProbe | None,
     ) -> None:
         self._probe = probe
+        self._module = model
+        self._grids: dict[str, Any] = {}
         self._model = TrackedModel(model, optimizers, broadcast_buffers)
         self._copies = WeightCopies(self._model, optimizers)
         self._overwrites = OverwriteCheck(self._model)
@@ -164,12 +169,22 @@ class Swarm:
     def finish(self, timeout: float | datetime.timedelta | None = None) -> Summary:
         """Waits until all peers have finished, and overwrites the model with the final one, which is equal on all.
 
+        A peer with `sparsity` or `bits` gets its compressed replica of that model, and keeps its own buffers.
+
         Args:
             timeout: Seconds to wait. After that, the peer leaves, the model stays as it is, and `complete` is false.
         """
         summary = self._finish(None if timeout is None else checked("timeout", timeout))
         self.leave()
         return summary
+
+    def save(self, path: str | os.PathLike[str]) -> None:
+        """Writes the model to a `.mur` file without loss, for `load`. After `finish`, a compressed replica is small.
+
+        In a process group, only rank 0 writes.
+        """
+        if self._group.is_leader:
+            _model_file.save(self._module, path, self._summary["fingerprint"] if self._summary else "", self._grids)
 
     def leave(self) -> None:
         """Leaves the swarm without waiting for the others, which keep training. The model stays as it is."""
@@ -261,9 +276,10 @@ class Swarm:
                 self._group.broadcast([*self._model.trainable, *self._model.named(result["buffers"])])
         self._unsynced_steps = 0
         self.is_main = result["isMain"] and self._group.is_leader
-        summary = result["summary"]
+        summary, self._grids = result["summary"], result["grids"]
         self._summary = Summary(
             fingerprint=summary["fingerprint"],
+            replica_fingerprint=summary["replicaFingerprint"],
             complete=summary["complete"],
             steps=summary["steps"],
             syncs=summary["syncs"],

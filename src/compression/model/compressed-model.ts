@@ -8,30 +8,21 @@ import { quantizerOf } from '../quantizers/quantizers.ts';
 import { hasWindows } from '../quantizers/shared-windows.ts';
 import type { Regularizer } from '../regularizers.ts';
 import { penalize, regularizerOf } from '../regularizers.ts';
+import {
+  densityAt,
+  PRUNE_BELOW,
+  PRUNE_FROM,
+  PRUNE_TO,
+  QUANTIZE_FROM,
+  REFRESHES,
+  REGROWS_FROM,
+  RESTORE_ABOVE,
+} from '../schedule.ts';
 import { Codebooks } from './codebooks.ts';
 import type { StoredTensor } from './coded-tensor.ts';
 import { densityFor, fileBytes } from './file-size.ts';
 import type { CompressionBudget, ModelCompressor } from './model-compressor.ts';
 
-/** Pruning starts and ends at these fractions of the run, leaving time to train before it and to recover after it. */
-export const PRUNE_FROM = 0.25;
-export const PRUNE_TO = 0.6;
-/** Quantization-aware training starts at this fraction of the run. */
-export const QUANTIZE_FROM = 0.7;
-/** The number of mask and codebook refreshes over a whole run. Each costs about as much as a training step. */
-const REFRESHES = 150;
-/**
- * Hysteresis for the mask: a weight is pruned below `PRUNE_BELOW` times the threshold, and restored above
- * `RESTORE_ABOVE` times the threshold.
- */
-const PRUNE_BELOW = 0.9;
-const RESTORE_ABOVE = 1.1;
-/**
- * At this density or higher, pruned weights keep training (straight-through) so that they can regrow. This uses no more
- * bandwidth than an unpruned run. At lower densities their gradients, which never shrink, would dominate the updates.
- * See docs/algorithm.md.
- */
-const REGROWS_FROM = 0.2;
 /**
  * Convolutions are not pruned if they make up at most this fraction of the kept weights, because each of their weights
  * affects every position of an image.
@@ -259,10 +250,4 @@ function isDepthwise({ name }: TensorSlot): boolean {
 
 function entriesOf(kernels: readonly TensorSlot[]): number {
   return kernels.reduce((entries, { size }) => entries + size, 0);
-}
-
-/** The cubic pruning schedule: density falls from 1 to `density`, fastest at the start. */
-function densityAt(progress: number, density: number): number {
-  const left = 1 - Math.min(1, (progress - PRUNE_FROM) / (PRUNE_TO - PRUNE_FROM));
-  return density + (1 - density) * left ** 3;
 }

@@ -3,8 +3,9 @@ import { squares } from '../../compute/vectors.ts';
 import type { Minibatch } from '../../data/dataset.ts';
 import type { TensorSlot } from '../../models/layout.ts';
 import { AdamW } from '../../optimizers/adamw.ts';
+import { PRUNE_FROM } from '../schedule.ts';
 import type { StoredTensor } from './coded-tensor.ts';
-import { CompressedModel, PRUNE_FROM } from './compressed-model.ts';
+import { CompressedModel } from './compressed-model.ts';
 import type { Student } from './model-compressor.ts';
 
 /** The initial learning rate, as a fraction of the RMS of the teacher's weights. */

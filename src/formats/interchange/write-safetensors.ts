@@ -1,29 +1,36 @@
 import type { Layout } from '../../models/layout.ts';
+import { asBytes } from '../mur/named/floats.ts';
+import { byteLengthOf, type NamedTensor } from '../mur/named/header.ts';
 
 /** The tensor data is aligned to this many bytes so that it can be memory-mapped. */
 const ALIGNMENT = 8;
 
+type Metadata = Readonly<Record<string, string>>;
+
 /**
- * Serializes weights in the safetensors format (github.com/huggingface/safetensors): an 8-byte header length, a JSON
- * header, and little-endian float32 data. Weights use TensorFlow's layouts, [inputs, outputs] and [height, width,
- * channels, filters], so they must be transposed for PyTorch.
- *
- * @param metadata stored in the header as `__metadata__`
+ * Returns the start of a safetensors file (github.com/huggingface/safetensors): an 8-byte length and a JSON header. The
+ * little-endian elements of the tensors follow it in the same order.
  */
-export function encodeSafetensors(
-  { tensors }: Layout,
-  parameters: Float32Array,
-  metadata: Readonly<Record<string, string>>,
-): Uint8Array {
-  const entries = tensors.map(({ name, shape, offset, size }) => [
-    name,
-    { dtype: 'F32', shape, data_offsets: [4 * offset, 4 * (offset + size)] },
-  ]);
+export function safetensorsHeader(tensors: readonly NamedTensor[], metadata: Metadata): Uint8Array {
+  let end = 0;
+  const entries = tensors.map((tensor) => {
+    const start = end;
+    end += byteLengthOf(tensor);
+    return [tensor.name, { dtype: tensor.dtype, shape: tensor.shape, data_offsets: [start, end] }];
+  });
   const json = Buffer.from(JSON.stringify({ __metadata__: metadata, ...Object.fromEntries(entries) }));
   const length = Math.ceil(json.length / ALIGNMENT) * ALIGNMENT;
-  const bytes = new Uint8Array(8 + length + parameters.byteLength).fill(0x20, 8, 8 + length);
-  new DataView(bytes.buffer).setBigUint64(0, BigInt(length), true);
+  const bytes = Buffer.alloc(8 + length, ' ');
+  bytes.writeBigUInt64LE(BigInt(length));
   bytes.set(json, 8);
-  bytes.set(new Uint8Array(parameters.buffer, parameters.byteOffset, parameters.byteLength), 8 + length);
   return bytes;
+}
+
+/**
+ * Serializes a built-in model in float32. Weights use TensorFlow's layouts, [inputs, outputs] and [height, width,
+ * channels, filters], so they must be transposed for PyTorch.
+ */
+export function encodeSafetensors({ tensors }: Layout, parameters: Float32Array, metadata: Metadata): Uint8Array {
+  const described = tensors.map(({ name, shape }) => ({ name, shape: [...shape], dtype: 'F32' as const }));
+  return new Uint8Array(Buffer.concat([safetensorsHeader(described, metadata), asBytes(parameters)]));
 }

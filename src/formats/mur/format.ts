@@ -6,6 +6,8 @@ export const MAGIC: Uint8Array = Uint8Array.of(0x6d, 0x75, 0x72);
 /** Version 2 stores the model only. Version 3 adds the usage section (task and preprocessing). */
 export const VERSION = 2;
 export const VERSION_WITH_USAGE = 3;
+/** Version 4 stores the named tensors of a user's own model, and no topology. */
+export const VERSION_WITH_NAMES = 4;
 /** The fingerprint of the shared sum is two 32-bit words. */
 export const FINGERPRINT_BYTES = 8;
 /** A model name has at most 64 characters of up to three bytes each. */

@@ -15,6 +15,7 @@ import {
   MAX_NAME_BYTES,
   maxPayloadBytes,
   VERSION,
+  VERSION_WITH_NAMES,
   VERSION_WITH_USAGE,
 } from './format.ts';
 import { MAX_TOPOLOGY_BYTES, unpackTopology } from './packed-topology.ts';
@@ -59,6 +60,11 @@ async function read(stream: ByteStream): Promise<StoredContainer> {
   const magic = await stream.take(MAGIC.length);
   if (magic.some((byte, at) => byte !== MAGIC[at])) throw invalidContainer('magic', 'this is not a .mur file');
   const version = await stream.byte();
+  if (version === VERSION_WITH_NAMES) {
+    const problem =
+      'is 4, so the file holds weights without layers; load them into your own model with murmuration.load';
+    throw invalidContainer('version', problem);
+  }
   if (version !== VERSION && version !== VERSION_WITH_USAGE) {
     throw invalidContainer('version', `is ${version}, but only ${VERSION} and ${VERSION_WITH_USAGE} are supported`);
   }
@@ -138,7 +144,7 @@ function textOf(bytes: Uint8Array): string {
 }
 
 /** Converts a decoder's MESSAGE_INVALID or a topology's CONFIG_INVALID to FILE_INVALID. */
-function invalidFile(file: string, error: MurmurError): MurmurError {
+export function invalidFile(file: string, error: MurmurError): MurmurError {
   const where = 'field' in error.failure ? error.failure.field : 'content';
   const hint = 'copy the file again, or save the model again with this version of Murmuration';
   return new MurmurError({ code: 'FILE_INVALID', file, field: where, problem: problemOf(error), hint });

@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { type CodedTensor, restoreTensors } from '../../../../src/compression/model/coded-tensor.ts';
-import { CompressedModel, QUANTIZE_FROM } from '../../../../src/compression/model/compressed-model.ts';
+import { CompressedModel } from '../../../../src/compression/model/compressed-model.ts';
 import { fileBytes } from '../../../../src/compression/model/file-size.ts';
+import { QUANTIZE_FROM } from '../../../../src/compression/schedule.ts';
 import { modelSpecOf } from '../../../../src/models/model-spec.ts';
 import { network } from '../../../../src/models/network.ts';
 import { seededRandom } from '../../../../src/support/random.ts';

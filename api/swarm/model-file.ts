@@ -1,0 +1,60 @@
+import { openNamedModelFile, writeNamedModelFile } from '../../peer/machine/named-model-file.ts';
+import { shapeText } from '../../peer/sidecar/model-layout.ts';
+import { ByteStream } from '../../src/formats/mur/byte-stream.ts';
+import { asBytes, type FloatType, isFloatType, toFloats } from '../../src/formats/mur/named/floats.ts';
+import type { IntegerGrid } from '../../src/formats/mur/named/header.ts';
+import { MurmurError } from '../../src/support/errors.ts';
+import { type LoopTensor, listTensors, type WeightSource } from './loop-tensors.ts';
+
+/** What a file records about the run that a model comes from. */
+export interface SavedRun {
+  readonly fingerprint: string;
+  readonly grids: Readonly<Record<string, IntegerGrid>>;
+}
+
+export async function saveWeights(path: string, all: readonly LoopTensor[], run: SavedRun): Promise<void> {
+  const grids = new Map(Object.entries(run.grids));
+  const tensors = all.map(({ name, shape, outputAxis }) => ({
+    name,
+    dtype: 'F32' as const,
+    shape: [...shape],
+    outputAxis,
+    grid: grids.get(name),
+  }));
+  async function* elements(): AsyncGenerator<Uint8Array> {
+    for (const tensor of all) yield asBytes(await tensor.read());
+  }
+  await writeNamedModelFile(path, { fingerprint: run.fingerprint, tensors }, new ByteStream(elements()));
+}
+
+/**
+ * Overwrites a model or named tensors with a file that `Swarm.save` has written.
+ *
+ * @throws MurmurError with the code FILE_INVALID, or CONFIG_INVALID if the file has other tensors
+ */
+export async function loadWeights(source: WeightSource, path: string): Promise<void> {
+  const own = new Map(listTensors(source).map((tensor) => [tensor.name, tensor]));
+  const file = await openNamedModelFile(path);
+  const stored = new Map(file.tensors.map((tensor) => [tensor.name, tensor]));
+  for (const name of new Set([...own.keys(), ...stored.keys()])) {
+    const [ours, theirs] = [own, stored].map((side) => (side.has(name) ? shapeText(side.get(name)!.shape) : 'missing'));
+    if (ours === theirs && isFloatType(stored.get(name)!.dtype)) continue;
+    const problem = `${name} is ${ours} here, but ${theirs} ${stored.get(name)?.dtype ?? ''}`.trimEnd();
+    const hint = 'build the model as it was when it was saved';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem: `${problem} in ${path}`, hint });
+  }
+  const blocks = file.blocks();
+  try {
+    for (const { name, dtype } of file.tensors) {
+      await own.get(name)!.write(async (values) => {
+        for (let at = 0; at < values.length; ) {
+          const block = toFloats((await blocks.next()).value!.bytes, dtype as FloatType);
+          values.set(block, at);
+          at += block.length;
+        }
+      });
+    }
+  } finally {
+    await blocks.return(undefined);
+  }
+}

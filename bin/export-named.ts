@@ -1,0 +1,38 @@
+import { join } from 'node:path';
+import { openNamedModelFile } from '../peer/machine/named-model-file.ts';
+import { writeFileAt } from '../runner/output-files.ts';
+import { exportSafetensors, packableTensors, quantizationConfig } from '../src/formats/interchange/export-named.ts';
+import { nodeDisk } from '../src/support/disk.ts';
+import { MurmurError } from '../src/support/errors.ts';
+
+const MAX_CONFIG_BYTES = 2 ** 24;
+
+/** Exports a file that an own loop has saved. Throws FILE_INVALID or CONFIG_INVALID. */
+export async function exportNamed(path: string, to: string, out: string): Promise<void> {
+  if (to === 'tfjs') throw unsupported(`${path} holds weights without layers`, 'use safetensors or compressed-tensors');
+  const file = await openNamedModelFile(path);
+  if (to === 'safetensors') return writeFileAt(out, exportSafetensors(file, new Set()));
+  const packed = await packableTensors(file);
+  if (packed.size === 0) {
+    throw unsupported(`${path} has no nn.Linear weight in 4-bit or 8-bit integers`, 'use safetensors');
+  }
+  const configPath = join(out, 'config.json');
+  const config = { ...(await readConfig(configPath)), quantization_config: quantizationConfig(packed) };
+  await writeFileAt(join(out, 'model.safetensors'), exportSafetensors(file, packed));
+  await writeFileAt(configPath, Buffer.from(`${JSON.stringify(config, null, 2)}\n`));
+}
+
+/** Returns an empty configuration if the file does not exist. */
+async function readConfig(path: string): Promise<object> {
+  const bytes = await nodeDisk.read(path, MAX_CONFIG_BYTES);
+  try {
+    return bytes === null ? {} : JSON.parse(new TextDecoder().decode(bytes));
+  } catch {
+    const hint = 'write it again with model.config.save_pretrained';
+    throw new MurmurError({ code: 'FILE_INVALID', file: path, field: 'content', problem: 'is not JSON', hint });
+  }
+}
+
+export function unsupported(problem: string, hint: string): MurmurError {
+  return new MurmurError({ code: 'CONFIG_INVALID', field: '--to', problem, hint });
+}

@@ -1,0 +1,182 @@
+import copy
+import subprocess
+
+import pytest
+import torch
+from torch import nn
+
+import murmuration
+from support import ROOT, assert_same_bits, finish_all, in_threads, join_all, places, state_of
+
+STEPS = 120
+
+
+def convnet(dtype=torch.float32):
+    torch.manual_seed(0)
+    convolutions = (nn.Conv2d(3, 16, 3), nn.BatchNorm2d(16), nn.ReLU(), nn.Conv2d(16, 16, 3), nn.ReLU())
+    return nn.Sequential(*convolutions, nn.Flatten(), nn.Linear(256, 32), nn.ReLU(), nn.Linear(32, 1)).to(dtype)
+
+
+def loss_of(model, seed):
+    inputs = torch.randn(16, 3, 8, 8, generator=torch.Generator().manual_seed(seed))
+    outputs = model(inputs.to(model[0].weight.dtype)).float()
+    return nn.functional.mse_loss(outputs[:, 0], 8 * inputs[:, 0].mean((1, 2)))
+
+
+def train(model, optimizer, swarm):
+    while not swarm.done:
+        optimizer.zero_grad()
+        loss_of(model, 1000 * swarm.shard + swarm.steps).backward()
+        optimizer.step()
+
+
+def compressed_alone(model, **options):
+    """Compresses a model at once, by finishing without a step."""
+    with murmuration.join(model, max_steps=1, **options) as swarm:
+        pass
+    return swarm
+
+
+def murmur(*arguments):
+    command = ["node", ROOT / "dist/bin/murmur.js", *arguments]
+    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def zeros(tensor):
+    return (tensor == 0).float().mean().item()
+
+
+def test_peers_with_different_replicas_share_one_sum(tmp_path):
+    models = [convnet(), convnet(torch.bfloat16), convnet()]
+    forms = [{"sparsity": 0.8, "bits": 4}, {"sparsity": "2:4", "bits": 8}, {}]
+    optimizers = [torch.optim.SGD(model.parameters(), lr=0.02) for model in models]
+    swarms = join_all(
+        models, optimizers, [place | form | {"max_steps": STEPS} for place, form in zip(places(3), forms)]
+    )
+    in_threads(train, models, optimizers, swarms)
+    summaries = finish_all(swarms)
+    sparse, paired, dense = models
+
+    assert [each["replica_fingerprint"] == each["fingerprint"] for each in summaries] == [False, False, True]
+    assert 0.79 < zeros(torch.cat([sparse[3].weight.flatten(), sparse[6].weight.flatten()])) < 0.82
+    assert max(len(group.unique()) for group in sparse[6].weight.view(-1, 128)) <= 15
+    for weight in (paired[3].weight, paired[6].weight):
+        assert (weight.unflatten(1, (-1, 4)) != 0).sum(2).max() == 2
+    assert zeros(dense[6].weight) == 0
+    # The first layer, norms, biases and small tensors are spared, but batch norm statistics belong to each replica.
+    for name in ("0.weight", "1.weight", "6.bias", "8.weight"):
+        assert torch.equal(sparse.get_parameter(name), dense.get_parameter(name))
+    assert not torch.equal(sparse[1].running_mean, dense[1].running_mean)
+    assert all(loss_of(model, 99_999) < loss_of(convnet(), 99_999) / 2 for model in models)
+
+    sizes = []
+    for model, swarm in zip(models, swarms):
+        swarm.save(file := tmp_path / "replica.mur")
+        murmuration.load(loaded := convnet(model[0].weight.dtype), file)
+        assert_same_bits(state_of(loaded), state_of(model))
+        sizes.append(file.stat().st_size)
+    assert sizes[0] < sizes[2] / 7 and sizes[1] < sizes[2] / 3
+
+
+def test_a_run_that_ends_early_is_compressed_at_once_with_a_warning():
+    model = convnet()
+    swarm = compressed_alone(model, sparsity=0.5, bits=2, include="0.weight", exclude=["3.*"])
+    assert "COMPRESSION_UNFINISHED" in swarm.finish()["warnings"]
+    assert [len(model[index].weight.unique()) <= 5 for index in (0, 3, 6)] == [True, False, True]
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"sparsity": 90}, "sparsity.*from 0 to below 1.*got 90"),
+        ({"sparsity": "1:4"}, 'sparsity.*"2:4"'),
+        ({"bits": 16}, "bits.*8.*got 16"),
+        ({"bits": 4, "group_size": 32}, "32 does not divide the 144 weights per output of 3.weight"),
+        ({"sparsity": "2:4", "include": "0.weight"}, "multiple of 4 input channels, but 0.weight has 3"),
+        ({"bits": 4, "exclude": "head.*"}, "matches no trainable tensor"),
+        ({"sparsity": 0.5, "pruner": "movement"}, "pruner: expected one of"),
+        ({"bits": 4, "max_steps": None}, "max_steps: is needed"),
+    ],
+)
+def test_join_rejects_what_it_cannot_do(options, message):
+    with pytest.raises(murmuration.MurmurationError, match=message) as raised:
+        murmuration.join(convnet(), **{"max_steps": 10, **options})
+    assert raised.value.code == "CONFIG_INVALID"
+
+
+def test_load_leaves_the_model_untouched_unless_the_file_fits(tmp_path):
+    swarm = compressed_alone(convnet(), bits=4)
+    swarm.save(file := tmp_path / "model.mur")
+    with pytest.raises(murmuration.MurmurationError, match="cannot write"):
+        swarm.save(file / "below-a-file.mur")
+    with pytest.raises(murmuration.MurmurationError, match=r"8.bias is missing here, but \[1\] in"):
+        murmuration.load(convnet()[:8], file)
+    model, content = convnet(), file.read_bytes()
+    for damaged, message in [(content[:-9], "checksum"), (content[:-9] + b"?" * 9, "checksum"), (b"PK", "swarm.save")]:
+        file.write_bytes(damaged)
+        with pytest.raises(murmuration.MurmurationError, match=message):
+            murmuration.load(model, file)
+    assert_same_bits(state_of(model), state_of(convnet()))
+
+
+def test_the_released_file_loads():
+    model = nn.Sequential(nn.Linear(32, 32), nn.BatchNorm1d(32))
+    murmuration.load(model, ROOT / "test/released/mur-4/replica.mur")
+    assert 0.5 <= zeros(model[0].weight) < 0.52
+    assert torch.equal(model[0].bias, torch.arange(32.0))
+
+
+def llama(seed=0):
+    from transformers import LlamaConfig, LlamaForCausalLM
+
+    torch.manual_seed(seed)
+    sizes = {"hidden_size": 100, "intermediate_size": 256, "head_dim": 16, "num_attention_heads": 2, "vocab_size": 64}
+    return LlamaForCausalLM(LlamaConfig(**sizes, num_hidden_layers=1, tie_word_embeddings=True))
+
+
+@pytest.mark.parametrize(
+    ("dtype", "options"), [(torch.float32, {"bits": 4}), (torch.bfloat16, {"bits": 8, "sparsity": "2:4"})]
+)
+def test_an_export_loads_in_compressed_tensors_without_further_loss(tmp_path, dtype, options):
+    from safetensors.torch import load_file
+    from transformers import AutoModelForCausalLM
+
+    model = llama().to(dtype).eval()
+    compressed_alone(model, **options).save(file := tmp_path / "model.mur")
+    assert "integer, " in murmur("inspect", file)
+    murmur("export", file, "--to", "safetensors", "--out", tmp_path / "plain.safetensors")
+    assert_same_bits(load_file(tmp_path / "plain.safetensors"), state_of(model))
+
+    model.config.save_pretrained(folder := tmp_path / "packed")
+    murmur("export", file, "--to", "compressed-tensors", "--out", folder)
+    assert sum(name.endswith("weight_packed") for name in load_file(folder / "model.safetensors")) == 7
+    loaded = AutoModelForCausalLM.from_pretrained(folder, dtype=dtype)
+    loaded(torch.arange(16)[None])
+    weights = dict(model.named_parameters())
+    assert_same_bits(
+        {name: loaded.get_parameter(name).data for name in weights}, {n: w.data for n, w in weights.items()}
+    )
+
+
+def adapted(base, is_4bit):
+    """Adds a trainable layer to a frozen one."""
+    from bitsandbytes.nn import Linear4bit
+
+    frozen = copy.deepcopy(base).to(torch.bfloat16)
+    if is_4bit:
+        frozen = Linear4bit(256, 256, bias=False, quant_type="nf4")
+        frozen.load_state_dict(base.state_dict())
+        frozen = frozen.to("cpu")
+        assert frozen.weight.dtype == torch.uint8
+    return nn.Sequential(frozen.requires_grad_(False), nn.Linear(256, 1))
+
+
+@pytest.mark.parametrize("four_bit_shard", [0, 1])
+@pytest.mark.parametrize("is_same", [True, False])
+def test_a_base_in_4_bits_is_compared_with_one_in_bfloat16(four_bit_shard, is_same):
+    torch.manual_seed(0)
+    bases = [nn.Linear(256, 256, bias=False) for _ in range(2)]
+    models = [adapted(bases[0 if is_same else shard], shard == four_bit_shard) for shard in range(2)]
+    summaries = in_threads(murmuration.Swarm.finish, join_all(models, [None, None]))
+    assert [each["complete"] for each in summaries] == [is_same] * 2
+    assert ("FROZEN_TENSORS_DIFFER" in summaries[1]["warnings"]) != is_same

@@ -1,0 +1,28 @@
+/** The child process with which the Python client saves and loads `.mur` files. See README.md. */
+import '../../src/support/polyfill.ts';
+import { pipeline } from 'node:stream/promises';
+import { openNamedModelFile, writeNamedModelFile } from '../../peer/machine/named-model-file.ts';
+import { ByteStream } from '../../src/formats/mur/byte-stream.ts';
+import { headerSchema } from '../../src/formats/mur/named/header.ts';
+import { isFailure } from '../../src/support/errors.ts';
+
+async function save(path: string): Promise<void> {
+  const input = new ByteStream(process.stdin);
+  const length = Buffer.from(await input.take(4)).readUInt32LE();
+  const header = headerSchema.parse(JSON.parse(Buffer.from(await input.take(length)).toString()));
+  await writeNamedModelFile(path, header, input);
+}
+
+async function* load(path: string): AsyncGenerator<Uint8Array> {
+  const { tensors, blocks } = await openNamedModelFile(path);
+  yield Buffer.from(`${JSON.stringify(tensors)}\n`);
+  for await (const { bytes } of blocks()) yield bytes;
+}
+
+const [operation, path = ''] = process.argv.slice(2);
+try {
+  await (operation === 'save' ? save(path) : pipeline(load(path), process.stdout));
+} catch (error) {
+  if (!isFailure(error)) throw error;
+  process.stderr.write(JSON.stringify({ code: error.code, message: error.message }), () => process.exit(1));
+}

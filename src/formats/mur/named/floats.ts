@@ -1,0 +1,39 @@
+import { halfBits, halfValue } from '../../../entropy-coding/half.ts';
+import type { Dtype } from './header.ts';
+
+/** The types that may be stored compressed. */
+export type FloatType = 'F32' | 'F16' | 'BF16';
+
+export function isFloatType(dtype: Dtype): dtype is FloatType {
+  return dtype === 'F32' || dtype === 'F16' || dtype === 'BF16';
+}
+
+/** Returns a view of the bit patterns of the elements. */
+export function wordsOf({ buffer, byteOffset, length }: Uint8Array, dtype: FloatType): Uint32Array | Uint16Array {
+  if (dtype === 'F32') return new Uint32Array(buffer, byteOffset, length / 4);
+  return new Uint16Array(buffer, byteOffset, length / 2);
+}
+
+export function asBytes({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array {
+  return new Uint8Array(buffer, byteOffset, byteLength);
+}
+
+export function toFloats(bytes: Uint8Array, dtype: FloatType): Float32Array {
+  const words = wordsOf(bytes, dtype);
+  if (dtype === 'F32') return new Float32Array(words.buffer, words.byteOffset, words.length);
+  const values = new Float32Array(words.length);
+  const bits = new Uint32Array(values.buffer);
+  if (dtype === 'BF16') for (let i = 0; i < words.length; i++) bits[i] = words[i]! << 16;
+  else for (let i = 0; i < words.length; i++) values[i] = halfValue(words[i]!);
+  return values;
+}
+
+/** Rounds to the nearest value of the type, and ties to even, as PyTorch does. */
+export function fromFloats(values: Float32Array, dtype: FloatType): Uint8Array {
+  if (dtype === 'F32') return asBytes(values);
+  const words = new Uint16Array(values.length);
+  const bits = new Uint32Array(values.buffer, values.byteOffset, values.length);
+  if (dtype === 'F16') for (let i = 0; i < words.length; i++) words[i] = halfBits(values[i]!);
+  else for (let i = 0; i < words.length; i++) words[i] = (bits[i]! + 0x7fff + ((bits[i]! >>> 16) & 1)) >>> 16;
+  return asBytes(words);
+}
