@@ -43,9 +43,8 @@ model = lenet()
 optimizer = torch.optim.SGD(model.parameters(), lr=0.1, momentum=0.9, weight_decay=1e-4)
 scheduler = torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, args.steps)
 
-# Biases are spared by default. In so small a file, they would take a sixth of the bytes.
 is_small = os.environ.get("MURMUR_SHARD", "0") == "0" and not args.dense
-compression = {"sparsity": args.sparsity, "bits": 3, "include": "*.bias"} if is_small else {}
+compression = {"sparsity": args.sparsity, "bits": 3} if is_small else {}
 settings = {"max_steps": args.steps, "scheduler": scheduler, "seed": args.seed}
 with murmuration.join(model, optimizer, **settings, **compression) as swarm:
     while not swarm.done:

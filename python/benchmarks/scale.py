@@ -3,6 +3,7 @@
     python python/benchmarks/scale.py 100e6                    # two peers with 20 Mbit/s each
     python python/benchmarks/scale.py 100e6 --device cuda      # the same on a GPU; the fingerprints must be equal
     python python/benchmarks/scale.py 500e6 --late --state     # the second peer joins late; the first checkpoints
+    python python/benchmarks/scale.py 100e6 --compress         # the first peer is 80% sparse with 4 bits
 
 A step adds noise to every weight and then sleeps, like a loop that waits for its GPU. The time for which a sync blocks
 the loop is given in plain copies of the weights to host memory, timed by the same process before it joins.
@@ -27,6 +28,7 @@ from torch import nn
 import murmuration
 
 TENSOR_SIZE = 5_000_000
+SHAPE = (3125, 1600)
 
 
 class SyntheticOptimizer(torch.optim.Optimizer):
@@ -43,7 +45,7 @@ class SyntheticOptimizer(torch.optim.Optimizer):
         began = time.perf_counter()
         for parameter in self.param_groups[0]["params"]:
             shift = int(torch.randint(1000, ()))
-            parameter.add_(self.noise[shift : shift + TENSOR_SIZE], alpha=1e-4)
+            parameter.add_(self.noise[shift : shift + TENSOR_SIZE].view(SHAPE), alpha=1e-4)
         time.sleep(max(0.0, began + self.seconds - time.perf_counter()))
         self.ended = time.perf_counter()
 
@@ -69,13 +71,17 @@ def run_peer(options: argparse.Namespace) -> None:
     torch.set_num_threads(1)
     parameters = int(options.parameters[0])
     torch.manual_seed(0)
-    first = 0.02 * torch.randn(TENSOR_SIZE).to(options.device)
+    first = 0.02 * torch.randn(SHAPE).to(options.device)
     model = nn.ParameterList(first.clone() for _ in range(parameters // TENSOR_SIZE))
     copy = copy_seconds(model)
     torch.manual_seed(1 + int(os.environ["MURMUR_SHARD"]))
     optimizer = SyntheticOptimizer(model, options.step_seconds or 0.5 + parameters / 2e8)
     began = time.perf_counter()
-    swarm = murmuration.join(model, optimizer, budget=options.mbits * 1e6 / 8)
+    # The schedule ends halfway, so that the other half of the steps is fully compressed.
+    schedule = {"max_steps": options.steps // 2} if options.compress else {}
+    is_compressed = options.compress and os.environ["MURMUR_SHARD"] == "0"
+    compression = {"sparsity": 0.8, "bits": 4, "include": "*"} if is_compressed else {}
+    swarm = murmuration.join(model, optimizer, budget=options.mbits * 1e6 / 8, **schedule, **compression)
     joined = time.perf_counter()
     (sidecar,) = psutil.Process().children()
     syncs = []
@@ -126,7 +132,8 @@ def run_swarm(parameters: float, options: argparse.Namespace, folder: Path) -> N
         names = ("steps", "step_seconds", "mbits", "device")
         flags = [f"--{name.replace('_', '-')}={getattr(options, name)}" for name in names]
         flags.append(f"--worker={folder / 'done'}")
-        command = [sys.executable, __file__, str(parameters), *flags, *(["--late"] if options.late else [])]
+        flags += [f"--{name}" for name in ("late", "compress") if getattr(options, name)]
+        command = [sys.executable, __file__, str(parameters), *flags]
         processes.append(subprocess.Popen(command, env={**os.environ, **env}, stdout=subprocess.PIPE, text=True))
         # Enough rounds that the update log no longer reaches back to the start.
         for _ in range(options.steps * (options.late and shard == 0)):
@@ -151,6 +158,7 @@ if __name__ == "__main__":
     )
     parser.add_argument("--late", action="store_true", help="start the second peer once the first has trained")
     parser.add_argument("--state", action="store_true", help="let the first peer write checkpoints, and resume one")
+    parser.add_argument("--compress", action="store_true", help="let the first peer prune and quantize its replica")
     parser.add_argument("--worker", help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     if arguments.worker:

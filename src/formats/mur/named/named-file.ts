@@ -9,7 +9,7 @@ import { type Block, encodeBlock, readBlock } from './blocks.ts';
 import { blocksOf, ELEMENT_BYTES, headerSchema, MAX_HEADER_BYTES, type NamedHeader } from './header.ts';
 
 /** Arithmetic coding saves a few percent, and would take minutes for a larger model. */
-const MAX_ARITHMETIC_ENTRIES = 2 ** 22;
+const MAX_ARITHMETIC_ENTRIES = 2 ** 20;
 
 export interface StoredBlock extends Block {
   /** The index of the block's tensor in the header. */

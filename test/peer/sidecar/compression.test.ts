@@ -1,0 +1,51 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { loadWeights, simulateLoop } from '../../../api/swarm.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+
+const zerosIn = (values: Float32Array) => values.filter((value) => value === 0).length / values.length;
+
+function initialWeights(size: number): Float32Array {
+  const random = seededRandom(1);
+  return Float32Array.from({ length: size }, () => (1 + random.below(2 ** 16)) / 2 ** 18);
+}
+
+test.each([
+  ['whole', 4_096, 100],
+  ['streamed', 2 ** 17, 0.03],
+])('masks and rounding of a %s model are never published', async (_, size, uplinkMbits) => {
+  const [compressed, dense] = await simulateLoop(
+    async (joinSwarm, shard) => {
+      const [w, bias] = [initialWeights(size), new Float32Array(64).fill(1)];
+      const form = shard === 0 ? { sparsity: 0.75, bits: 4, groupSize: 32, include: 'w' } : {};
+      const swarm = await joinSwarm({ tensors: { w, bias }, maxSteps: 200, onWarning: () => {}, ...form });
+      const zeros: number[] = [];
+      while (!swarm.done) {
+        for (let i = 0; i < bias.length; i++) bias[i]! += 1e-3;
+        await swarm.step();
+        if (swarm.steps % 10 === 0) zeros.push(zerosIn(w));
+      }
+      return { w, bias, zeros, swarm, summary: await swarm.finish() };
+    },
+    { peers: 2, stepMs: 100, uplinkMbits },
+  );
+  // Only the bias was trained.
+  expect(Buffer.from(dense!.w.buffer).equals(Buffer.from(initialWeights(size).buffer))).toBe(true);
+  expect(compressed!.bias).toEqual(dense!.bias);
+  const { zeros, w, swarm, summary } = compressed!;
+  expect(zeros[0]).toBe(0);
+  expect(zeros.some((share) => share > 0.1 && share < 0.7)).toBe(true);
+  expect(zeros.at(-1)).toBeCloseTo(0.75, 1);
+  expect(summary).toMatchObject({ complete: true, fingerprint: dense!.summary.replicaFingerprint });
+  expect(summary.replicaFingerprint).not.toBe(summary.fingerprint);
+
+  const folder = await mkdtemp(join(tmpdir(), 'murmur-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const [file, loaded] = [join(folder, 'w.mur'), { w: new Float32Array(size), bias: new Float32Array(64) }];
+  await swarm.save(file);
+  await expect(loadWeights({ tensors: { w: loaded.w } }, file)).rejects.toThrow('bias is missing here, but [64]');
+  await loadWeights({ tensors: loaded }, file);
+  expect(Buffer.from(loaded.w.buffer).equals(Buffer.from(w.buffer))).toBe(true);
+});
