@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join, posix, relative, resolve, sep } from 'node:path';
 import { build, type Plugin, transform } from 'esbuild';
+import { bundleForPython, optionalAddon } from './build-python.ts';
 
 const require = createRequire(import.meta.url);
 
@@ -71,19 +72,6 @@ const tensorFlow: Plugin = {
   },
 };
 
-/** Loads the optional native addon of WebRTC with `require`, so that it is needed only once WebRTC is used. */
-const optionalAddon: Plugin = {
-  name: 'node-datachannel is optional',
-  setup(builder) {
-    builder.onResolve({ filter: /^node-datachannel/ }, ({ path, namespace }) =>
-      namespace === 'optional' ? { path, external: true } : { path, namespace: 'optional' },
-    );
-    builder.onLoad({ filter: /./, namespace: 'optional' }, ({ path }) => ({
-      contents: `module.exports = require('${path}');`,
-    }));
-  },
-};
-
 /** Returns the definition of `urlOfModule` for an output file. See `placed`. */
 function places(path: string, text: string): string {
   if (!text.includes('urlOfModule')) return '';
@@ -144,40 +132,6 @@ function urlPath(path: string): string {
   return path.split(sep).join(posix.sep);
 }
 
-/** Bundles each process of the Python package with all its dependencies into one file. */
-async function bundleSidecar(): Promise<void> {
-  await build({
-    entryPoints: { sidecar: 'runner/sidecar/sidecar-process.ts', 'model-file': 'runner/sidecar/model-file-process.ts' },
-    outdir: 'python/src/murmuration',
-    outExtension: { '.js': '.mjs' },
-    bundle: true,
-    format: 'esm',
-    platform: 'node',
-    target: 'node20',
-    external: ['msgpackr-extract'],
-    plugins: [optionalAddon],
-    banner: {
-      js: "import { createRequire as requireAt } from 'node:module';const require = requireAt(import.meta.url);",
-    },
-    legalComments: 'eof',
-    minifyWhitespace: true,
-    minifySyntax: true,
-    logLevel: 'warning',
-  });
-}
-
-/** Copies this platform's WebRTC addon next to the sidecar. On other platforms, the sidecar stays relayed. */
-function copyAddonToSidecar(): void {
-  const target = 'python/src/murmuration/node_modules';
-  mkdirSync(target, { recursive: true });
-  const parts = ['package.json', 'LICENSE', 'dist/cjs'].map((part) => `node-datachannel/${part}`);
-  for (const path of [...parts, '@node-datachannel', 'detect-libc']) {
-    const source = join('node_modules', path);
-    // Existing files are kept, because a running sidecar may have loaded the addon.
-    if (existsSync(source)) cpSync(source, join(target, path), { recursive: true, force: false });
-  }
-}
-
 const { outputFiles, metafile } = await build({
   entryPoints: entries,
   outbase: '.',
@@ -214,8 +168,7 @@ for (const { path, text } of outputFiles) {
 cpSync(kernels, join(made, kernels), { recursive: true, preserveTimestamps: true });
 const external = 'runner/compare/external';
 cpSync(`${external}/train.py`, join(made, external, 'train.py'));
-await bundleSidecar();
-copyAddonToSidecar();
+await bundleForPython();
 chmodSync(join(made, 'bin/murmur.js'), 0o755);
 if (existsSync('dist')) renameSync('dist', join(staging, 'former'));
 renameSync(made, 'dist');

@@ -4,6 +4,7 @@ import { readInvitation } from '../runner/invitation/invitation.ts';
 import { FIRST_PORT } from '../runner/launcher-environment.ts';
 import { readManifest } from '../runner/manifest-file.ts';
 import { readRunKey, requireRunKey } from '../runner/run-key.ts';
+import type { Clock } from '../src/support/clock.ts';
 import { printable, writeStyled } from '../src/support/printable.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import type { Finding } from './doctor/finding.ts';
@@ -22,27 +23,42 @@ interface DoctorFlags {
 
 const marks = { good: pc.green('ok'), bad: pc.red('!!'), unknown: pc.dim('--') };
 
-export const doctorCommand = new Command('doctor')
-  .description('check this machine: Node.js, backend speed, GPU, port, clock, disk and connections to peers')
-  .option('--port <n>', 'port that the peer will listen on', parsePort, FIRST_PORT)
-  .option('--run <manifest.json>', 'manifest of the run, to compare with those of the peers')
-  .option('--join <host:port>', 'address of a peer to test the connection to (repeatable)', collectAddresses('--join'))
-  .option('--relay <host:port>', 'address of a relay to test, with its peers (repeatable)', collectAddresses('--relay'))
-  .option('--invite <invitation>', 'invitation, or a file with it, that supplies the addresses and the key')
-  .option('--key <file>', 'key file of the run')
-  .option('--json', 'print the findings as one line of JSON')
-  .action(async (flags: DoctorFlags) => {
-    const findings: Finding[] = [];
-    for await (const finding of runChecks(flags)) {
-      findings.push(finding);
-      if (!flags.json) writeStyled(process.stdout, lineOf(finding));
-    }
-    const ok = findings.every(({ state }) => state !== 'bad');
-    if (flags.json) process.stdout.write(`${JSON.stringify({ ok, findings })}\n`);
-    process.exit(ok ? exitStatus.reached : exitStatus.failed);
-  });
+type LoadBackendCheck = () => Promise<(clock: Clock) => AsyncIterable<Finding>>;
 
-async function* runChecks({ port, run, invite, key: keyFile, ...flags }: DoctorFlags): AsyncIterable<Finding> {
+/** @param loadBackendCheck Null in the Python package, which has no built-in trainer. */
+export const doctorCommand = (loadBackendCheck: LoadBackendCheck | null): Command =>
+  new Command('doctor')
+    .description('check this machine: Node.js, backend speed, GPU, port, clock, disk and connections to peers')
+    .option('--port <n>', 'port that the peer will listen on', parsePort, FIRST_PORT)
+    .option('--run <manifest.json>', 'manifest of the run, to compare with those of the peers')
+    .option(
+      '--join <host:port>',
+      'address of a peer to test the connection to (repeatable)',
+      collectAddresses('--join'),
+    )
+    .option(
+      '--relay <host:port>',
+      'address of a relay to test, with its peers (repeatable)',
+      collectAddresses('--relay'),
+    )
+    .option('--invite <invitation>', 'invitation, or a file with it, that supplies the addresses and the key')
+    .option('--key <file>', 'key file of the run')
+    .option('--json', 'print the findings as one line of JSON')
+    .action(async (flags: DoctorFlags) => {
+      const findings: Finding[] = [];
+      for await (const finding of runChecks(flags, loadBackendCheck)) {
+        findings.push(finding);
+        if (!flags.json) writeStyled(process.stdout, lineOf(finding));
+      }
+      const ok = findings.every(({ state }) => state !== 'bad');
+      if (flags.json) process.stdout.write(`${JSON.stringify({ ok, findings })}\n`);
+      process.exit(ok ? exitStatus.reached : exitStatus.failed);
+    });
+
+async function* runChecks(
+  { port, run, invite, key: keyFile, ...flags }: DoctorFlags,
+  loadBackendCheck: LoadBackendCheck | null,
+): AsyncIterable<Finding> {
   const invitation = invite === undefined ? null : await readInvitation(invite, '--invite');
   const addresses = [...(invitation?.join ?? []), ...(flags.join ?? [])];
   const relays = [...(invitation?.relays ?? []), ...(flags.relay ?? [])];
@@ -50,8 +66,7 @@ async function* runChecks({ port, run, invite, key: keyFile, ...flags }: DoctorF
   const key = invitation?.key ?? (await (relays.length > 0 ? requireRunKey(keyFile) : readRunKey(keyFile)));
   const { machineFindings } = await import('./doctor/machine.ts');
   for (const finding of machineFindings(port)) yield await finding;
-  const { backendFindings } = await import('./doctor/backends.ts');
-  yield* backendFindings(systemClock);
+  if (loadBackendCheck !== null) yield* (await loadBackendCheck())(systemClock);
   if (addresses.length + relays.length === 0) return;
   const { peerFindings } = await import('./doctor/peers.ts');
   yield* await peerFindings(systemClock, { manifest, addresses, relays, key });

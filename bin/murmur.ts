@@ -6,6 +6,7 @@ import { enableCodeCache } from '../peer/machine/compile-cache.ts';
 import { ARGUMENTS_TO_COME } from '../runner/local/prepared-process.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { guardOutput } from '../src/support/printable.ts';
+import { commands, examples } from './commands.ts';
 import { printError } from './exit-status.ts';
 import { programFor } from './program.ts';
 import { exitOnBrokenOutput } from './stop-on-signals.ts';
@@ -20,7 +21,7 @@ enableCodeCache();
 try {
   const given = process.argv.slice(2);
   const args = given[0] === ARGUMENTS_TO_COME ? await argumentsToCome() : given;
-  await (await programFor(args)).parseAsync(args, { from: 'user' });
+  await (await programFor(args, commands, examples)).parseAsync(args, { from: 'user' });
 } catch (error) {
   if (error instanceof CommanderError && error.exitCode === 0) process.exit(0);
   await sendToParent(error);

@@ -1,6 +1,6 @@
 """Fine-tunes a language model on a text file, with LoRA and the Hugging Face Trainer.
 
-pip install ./python transformers accelerate peft
+pip install transformers accelerate peft
 murmur exec --peers 4 -- python examples/lora.py --text book.txt
 """
 

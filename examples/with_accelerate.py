@@ -1,6 +1,6 @@
 """Trains a classifier on generated points with Hugging Face Accelerate.
 
-pip install ./python accelerate
+pip install accelerate
 murmur exec --peers 4 -- python examples/with_accelerate.py
 """
 

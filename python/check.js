@@ -1,15 +1,30 @@
-// Runs ruff, mypy and pytest for `npm test`, or says that they were skipped.
+// Runs ruff, mypy and pytest for `npm test`. Unless MURMUR_PYTHON names an environment, it sets one up.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const folder = fileURLToPath(new URL('.', import.meta.url));
-const chosen = process.env.MURMUR_PYTHON || 'python3';
+const chosen = process.env.MURMUR_PYTHON || ownEnvironment();
 // The checks run in other folders, where a relative path would not resolve.
 const python = /[/\\]/.test(chosen) ? resolve(chosen) : chosen;
 const requirements = readFileSync(resolve(folder, 'requirements-dev.txt'), 'utf8').match(/^[\w-]+/gm);
+
+/** Creates a virtual environment, and returns its Python. Without a recent Python, that does not exist. */
+function ownEnvironment() {
+  const home = resolve(folder, '.venv');
+  const isWindows = process.platform === 'win32';
+  const own = resolve(home, isWindows ? 'Scripts/python.exe' : 'bin/python');
+  const create = 'import sys, venv; sys.version_info >= (3, 10) and venv.create(sys.argv[1], with_pip=True)';
+  if (!existsSync(own)) spawnSync(isWindows ? 'python' : 'python3', ['-c', create, home], { stdio: 'inherit' });
+  return own;
+}
+
+function install() {
+  console.log(`Installing the packages of the Python tests into ${resolve(folder, '.venv')}, which takes several GB.`);
+  spawnSync(python, ['-m', 'pip', 'install', '--quiet', '-r', 'requirements-dev.txt'], { cwd: folder, stdio: 'inherit' });
+}
 
 /** Returns what prevents the checks from running, or null. */
 function obstacle() {
@@ -27,9 +42,10 @@ async function passes(cwd, ...args) {
   return status === 0;
 }
 
+if (!process.env.MURMUR_PYTHON && existsSync(python) && obstacle() !== null) install();
 const problem = obstacle();
 if (problem !== null) {
-  const hint = 'run "pip install -r python/requirements-dev.txt" and set MURMUR_PYTHON to that Python';
+  const hint = 'install Python 3.10 or later, or set MURMUR_PYTHON to one that has python/requirements-dev.txt';
   console.log(`Skipped ruff, mypy and pytest, because ${problem}: ${hint}.`);
 } else {
   const root = resolve(folder, '..');

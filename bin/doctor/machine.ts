@@ -36,7 +36,11 @@ async function gpu(): Promise<Finding> {
   const query = ['--query-gpu=name,memory.total,driver_version', '--format=csv,noheader'];
   const output = await outputOf('nvidia-smi', ...query);
   return output === null
-    ? unknown('gpu', 'nvidia-smi found no GPU', 'peers will use the CPU; for a non-NVIDIA GPU, run murmur setup webgpu')
+    ? unknown(
+        'gpu',
+        'nvidia-smi found no GPU',
+        'the built-in trainer can use a non-NVIDIA GPU after murmur setup webgpu',
+      )
     : good('gpu', `${output.replaceAll('\n', '; ')} (name, memory, driver)`);
 }
 

@@ -1,4 +1,4 @@
-"""Trains one LoRA adapter on SmolLM2-135M. Shard 0 holds the base in 4 bits, and shard 1 in bfloat16.
+"""Trains one LoRA adapter on SmolLM2-135M. Shard 0 holds the base in 4 bits, and shard 1 in float32.
 
     murmur exec --peers 2 -- python python/benchmarks/qlora.py TEXT
     murmur exec --peers 2 -- python python/benchmarks/qlora.py TEXT --alone    # the same steps, without joining
@@ -28,9 +28,9 @@ def main(options: argparse.Namespace) -> None:
     tokens = torch.tensor(tokenizer(options.text.read_text(), verbose=False).input_ids)
     rows = tokens[: len(tokens) // CONTEXT * CONTEXT].view(-1, CONTEXT)
     train, test = rows[: -len(rows) // 10], rows[-len(rows) // 10 :][::16][:32]
-    nf4 = BitsAndBytesConfig(load_in_4bit=True, bnb_4bit_quant_type="nf4", bnb_4bit_compute_dtype=torch.bfloat16)
+    nf4 = BitsAndBytesConfig(load_in_4bit=True, bnb_4bit_quant_type="nf4", bnb_4bit_compute_dtype=torch.float32)
     base = AutoModelForCausalLM.from_pretrained(
-        options.model, dtype=torch.bfloat16, quantization_config=nf4 if shard == 0 else None
+        options.model, dtype=torch.float32, quantization_config=nf4 if shard == 0 else None
     )
     # Training mode also keeps bitsandbytes from repacking its weights for inference on a CPU.
     model = get_peft_model(base, LoraConfig(r=8, lora_alpha=16, target_modules="all-linear")).train()

@@ -1,4 +1,6 @@
+import json
 import os
+import shutil
 import site
 import subprocess
 import sys
@@ -19,8 +21,9 @@ with murmuration.join(model, optimizer) as swarm:
     for _ in range(5):
         model(torch.ones(2)).square().sum().backward()
         optimizer.step()
+    swarm.log(loss=1)
 assert "transformers" not in sys.modules
-print(swarm.finish()["steps"])
+swarm.save(f"{swarm.shard}.mur")
 """
 
 
@@ -28,17 +31,34 @@ def run(*command, **options):
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, timeout=TIMEOUT, **options).stdout
 
 
-def test_the_wheel_trains_in_a_fresh_environment_without_node(tmp_path):
-    run(sys.executable, "-m", "hatchling", "build", "--target", "wheel", "--directory", tmp_path, cwd=ROOT / "python")
-    [wheel] = tmp_path.glob("murmuration_swarm-*-py3-none-any.whl")
+def test_a_wheel_from_the_sdist_trains_in_a_fresh_environment_without_node(tmp_path):
+    version = json.loads((ROOT / "package.json").read_text())["version"]
+    # Building in the checkout would rewrite the bundles while other tests run them.
+    shutil.copytree(ROOT / "python", tmp_path / "python", ignore=shutil.ignore_patterns(".*", "__pycache__"))
+    for name in ("package.json", ".gitignore"):
+        shutil.copy(ROOT / name, tmp_path)
+    run(sys.executable, "-m", "hatchling", "build", "--target=sdist", "--directory", tmp_path, cwd=tmp_path / "python")
     prefix = tmp_path / "venv"
     venv.create(prefix, symlinks=True)
-    python = prefix / "bin" / "python"
+    python, murmur = prefix / "bin/python", prefix / "bin/murmur"
     environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
-    run(sys.executable, "-m", "pip", "--python", python, "install", "--no-index", "--no-deps", wheel, env=environment)
+    pip = (sys.executable, "-m", "pip")
+    sdist = tmp_path / f"murmuration_swarm-{version}.tar.gz"
+    offline = {**environment, "npm_config_prefer_offline": "true"}
+    run(*pip, "wheel", "--no-index", "--no-deps", "--no-build-isolation", sdist, cwd=tmp_path, env=offline)
+    [wheel] = tmp_path.glob(f"murmuration_swarm-{version}-py3-none-*.whl")
+    assert not wheel.name.endswith("any.whl")
+    run(*pip, "--python", python, "install", "--no-index", "--no-deps", wheel, env=environment)
     # Installing PyTorch again would take minutes.
     packages = Path(sysconfig.get_path("purelib", vars={"base": prefix}))
     (packages / "dependencies.pth").write_text("\n".join([*site.getsitepackages(), site.getusersitepackages()]))
-    assert (packages / "murmuration" / "py.typed").exists()
-    assert list((packages / "murmuration").glob("node_modules/**/node_datachannel.node"))
-    assert run(python, "-c", SCRIPT, cwd=tmp_path, env={**environment, "PATH": str(python.parent)}) == "5\n"
+    assert (packages / "murmuration/py.typed").exists()
+    assert len(list((packages / "murmuration").glob("node_modules/**/node_datachannel.node"))) == 1
+
+    place = {"cwd": tmp_path, "env": {**environment, "PATH": str(python.parent)}}
+    assert run(murmur, "--version", **place) == f"{version}\n"
+    assert run(python, "-c", "import sys, murmuration.__main__; print('torch' in sys.modules)", **place) == "False\n"
+    summary = json.loads(run(murmur, "exec", "--peers", "2", "--json", "--", "python", "-c", SCRIPT, **place))
+    assert summary["fingerprintsEqual"]
+    assert list(tmp_path.glob("runs/*/report.html"))
+    assert "3 parameters" in run(murmur, "inspect", "1.mur", **place)

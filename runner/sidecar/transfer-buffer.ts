@@ -45,7 +45,7 @@ export class TransferBuffer {
       }
     };
     try {
-      if (existsSync(SHARED_MEMORY_FOLDER)) return createIn(SHARED_MEMORY_FOLDER);
+      if (process.platform === 'linux' && existsSync(SHARED_MEMORY_FOLDER)) return createIn(SHARED_MEMORY_FOLDER);
     } catch {
       // Containers often have little shared memory, or none that is writable.
     }
@@ -71,7 +71,12 @@ export class TransferBuffer {
 
   /** Deletes the file. Both processes can keep using it. */
   unlink(): void {
-    rmSync(this.path, { force: true });
+    try {
+      rmSync(this.path, { force: true });
+    } catch (error) {
+      // Windows refuses while the Python client has mapped the file, and deletes it when that client closes it.
+      if (process.platform !== 'win32') throw error;
+    }
   }
 
   close(): void {

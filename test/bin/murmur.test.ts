@@ -2,6 +2,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import * as cli from '../../bin/commands.ts';
 import { explain } from '../../bin/exit-status.ts';
 import { programFor } from '../../bin/program.ts';
 import { MAX_MANIFEST_BYTES } from '../../runner/manifest-file.ts';
@@ -37,7 +38,7 @@ afterAll(() => rm(folder, { recursive: true }));
 /** Runs the command in this process, and returns the error line and exit status that it would report. */
 async function refusal(args: readonly string[]) {
   try {
-    await (await programFor(args)).parseAsync(args, { from: 'user' });
+    await (await programFor(args, cli.commands, cli.examples)).parseAsync(args, { from: 'user' });
   } catch (error) {
     return explain(error);
   }

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { Command, Option } from 'commander';
+import * as cli from '../../bin/commands.ts';
 import { explain } from '../../bin/exit-status.ts';
 import { programFor } from '../../bin/program.ts';
 import { type SchemaNode, schemaNode } from '../../scenarios/check.ts';
@@ -28,7 +29,7 @@ export interface Field {
 
 /** Returns the reference page with its generated blocks rebuilt from the code. */
 export async function generateReference(): Promise<string> {
-  const { commands } = await programFor([]);
+  const { commands } = await programFor([], cli.commands, cli.examples);
   const blocks = {
     commands: commands.map(commandSection).join('\n\n'),
     'scenario-fields': scenarioSection(),

@@ -115,8 +115,6 @@ const TIMEOUT_MS = 150_000;
 
 test('a stopped pod saves its model, exits as incomplete, and resumes when restarted', {
   timeout: TIMEOUT_MS,
-  // This test has hung once for an unknown reason. On failure, the pods' last events are printed.
-  retry: 1,
 }, async () => {
   const drained = await volume(
     testManifest({ peers: 2, target: { value: 1 }, limits: { samples: 1e9, seconds: 300 } }),

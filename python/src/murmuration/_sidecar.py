@@ -46,8 +46,8 @@ class Sidecar:
 
     def send(self, op: str, **fields: Any) -> None:
         """Sends a request without waiting for its response."""
-        # If the peer has exited, `receive` reports why.
-        with contextlib.suppress(BrokenPipeError):
+        # If the peer has exited, `receive` reports why. Windows reports a broken pipe as EINVAL.
+        with contextlib.suppress(OSError):
             self._requests.write(json.dumps({"op": op, **fields}).encode() + b"\n")
             self._requests.flush()
 
@@ -75,7 +75,7 @@ class Sidecar:
 
     def _wait_for_exit(self) -> None:
         try:
-            with contextlib.suppress(BrokenPipeError):
+            with contextlib.suppress(OSError):
                 self._requests.close()
             with contextlib.suppress(subprocess.TimeoutExpired):
                 self._process.wait(EXIT_TIMEOUT_SECONDS)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import mmap
+import os
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -76,8 +77,12 @@ class Transfer:
     def __init__(self, sidecar: Sidecar, opening: dict[str, Any]) -> None:
         self._sidecar = sidecar
         self._chunk: int = opening["chunkValues"]
-        with open(opening["buffer"], "r+b") as file:
-            memory = mmap.mmap(file.fileno(), 0)
+        # Windows cannot delete a mapped file, unless it was opened to be deleted with its last handle.
+        descriptor = os.open(opening["buffer"], os.O_RDWR | getattr(os, "O_TEMPORARY", 0))
+        try:
+            memory = mmap.mmap(descriptor, 0)
+        finally:
+            os.close(descriptor)
         self._slots = torch.frombuffer(memory, dtype=torch.float32).view(-1, self._chunk)
 
     def upload(self, region: str, tensors: Sequence[ModelTensor], **fields: Any) -> None:

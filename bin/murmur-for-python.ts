@@ -1,0 +1,58 @@
+/** The `murmur` command of the Python package: everything that a user's own loop needs, without the built-in trainer. */
+import '../src/support/polyfill.ts';
+import { CommanderError } from 'commander';
+import { guardOutput } from '../src/support/printable.ts';
+import { printError } from './exit-status.ts';
+import { type CommandGroups, programFor } from './program.ts';
+import { exitOnBrokenOutput } from './stop-on-signals.ts';
+
+const PARENT_POLL_MS = 500;
+
+const commands: CommandGroups = {
+  'Train on this machine:': { exec: async () => (await import('./exec.ts')).execCommand },
+  'Train on many machines:': {
+    estimate: async () => (await import('./estimate.ts')).estimateCommand,
+    key: async () => (await import('./key.ts')).keyCommand,
+    relay: async () => (await import('./relay.ts')).relayCommand,
+    invite: async () => (await import('./invite.ts')).inviteCommand,
+    doctor: async () => (await import('./doctor.ts')).doctorCommand(null),
+    watch: async () => (await import('./watch.ts')).watchCommand,
+    report: async () => (await import('./report.ts')).reportCommand,
+  },
+  'Use a trained model:': {
+    inspect: async () => (await import('./inspect.ts')).inspectCommand,
+    export: async () => (await import('./export.ts')).exportCommand,
+  },
+};
+
+const examples = `
+Example:
+  murmur exec --peers 4 -- python train.py  run four copies of your own training script
+
+The commands of the built-in trainer, such as murmur run, come with the npm package.`;
+
+/** On Windows, Python cannot replace itself with this process, and killing it would leave this one running. */
+function exitWithParent(): void {
+  const parent = process.ppid;
+  const check = () => {
+    try {
+      process.kill(parent, 0);
+    } catch {
+      process.exit(1);
+    }
+  };
+  setInterval(check, PARENT_POLL_MS).unref();
+}
+
+guardOutput(process.stdout);
+guardOutput(process.stderr);
+process.on('uncaughtException', (error) => process.exit(printError(error)));
+exitOnBrokenOutput();
+if (process.platform === 'win32') exitWithParent();
+
+try {
+  const args = process.argv.slice(2);
+  await (await programFor(args, commands, examples)).parseAsync(args, { from: 'user' });
+} catch (error) {
+  process.exit(error instanceof CommanderError && error.exitCode === 0 ? 0 : printError(error));
+}

@@ -1,0 +1,58 @@
+/** Builds the JavaScript of the Python package. python/hatch_build.py calls this without the rest of the build. */
+import { cpSync, existsSync, mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { build, type Plugin } from 'esbuild';
+
+const PACKAGE = 'python/src/murmuration';
+
+/** Loads the optional native addon of WebRTC with `require`, so that it is needed only once WebRTC is used. */
+export const optionalAddon: Plugin = {
+  name: 'node-datachannel is optional',
+  setup(builder) {
+    builder.onResolve({ filter: /^node-datachannel/ }, ({ path, namespace }) =>
+      namespace === 'optional' ? { path, external: true } : { path, namespace: 'optional' },
+    );
+    builder.onLoad({ filter: /./, namespace: 'optional' }, ({ path }) => ({
+      contents: `module.exports = require('${path}');`,
+    }));
+  },
+};
+
+/** Bundles each process of the Python package with all its dependencies into one file. */
+export async function bundleForPython(): Promise<void> {
+  await build({
+    entryPoints: {
+      sidecar: 'runner/sidecar/sidecar-process.ts',
+      'model-file': 'runner/sidecar/model-file-process.ts',
+      murmur: 'bin/murmur-for-python.ts',
+    },
+    outdir: PACKAGE,
+    outExtension: { '.js': '.mjs' },
+    bundle: true,
+    format: 'esm',
+    platform: 'node',
+    target: 'node20',
+    external: ['msgpackr-extract', 'canvas', 'esbuild', 'tsx'],
+    plugins: [optionalAddon],
+    banner: {
+      js: "import { createRequire as requireAt } from 'node:module';const require = requireAt(import.meta.url);",
+    },
+    legalComments: 'eof',
+    minifyWhitespace: true,
+    minifySyntax: true,
+    logLevel: 'warning',
+  });
+  copyAddon();
+}
+
+/** Copies this platform's WebRTC addon next to the bundles. A wheel for another platform gets that one's instead. */
+function copyAddon(): void {
+  const target = join(PACKAGE, 'node_modules');
+  mkdirSync(target, { recursive: true });
+  const parts = ['package.json', 'LICENSE', 'dist/cjs'].map((part) => `node-datachannel/${part}`);
+  for (const path of [...parts, '@node-datachannel', 'detect-libc']) {
+    const source = join('node_modules', path);
+    // Existing files are kept, because a running sidecar may have loaded the addon.
+    if (existsSync(source)) cpSync(source, join(target, path), { recursive: true, force: false });
+  }
+}
