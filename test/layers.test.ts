@@ -28,9 +28,15 @@ const peerLayers = [
   'trainer',
 ];
 
-/** Files that nothing imports: the command, the package's entry points, and the scenarios that are run by name. */
+/** Files that nothing imports: the commands, the packages' entry points, and the scenarios that are run by name. */
 const entries = (path: string) =>
-  ['bin/murmur.ts', 'api/index.ts', 'api/swarm.ts'].includes(path) || path.startsWith('scenarios/scripts/');
+  [
+    'bin/murmur.ts',
+    'bin/murmur-for-python.ts',
+    'runner/sidecar/model-file-process.ts',
+    'api/index.ts',
+    'api/swarm.ts',
+  ].includes(path) || path.startsWith('scenarios/scripts/');
 
 interface Source {
   readonly path: string;
@@ -112,8 +118,10 @@ describe('layers', () => {
     const reached = new Set(['api/swarm.ts']);
     for (const path of reached) for (const name of byPath.get(path)?.imports ?? []) reached.add(name);
     expect(reached).toContain('peer/learner/peer.ts');
-    const foreign = /^(@tensorflow|peer\/trainer|src\/(manifest|models|data|optimizers|compression|formats|inference))/;
-    expect([...reached].filter((name) => foreign.test(name))).toEqual([]);
+    // An own loop compresses and saves its replica. The quantizers' types name tensor layouts, but no layers.
+    const foreign =
+      /^(@tensorflow|peer\/trainer|src\/(manifest|models|data|optimizers|formats\/interchange|inference))/;
+    expect([...reached].filter((name) => foreign.test(name))).toEqual(['src/models/layout.ts']);
   });
 
   test('let only the strategy registry import a baseline', () => {

@@ -1,7 +1,13 @@
 import { createReadStream } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { ByteStream } from '../../src/formats/mur/byte-stream.ts';
-import { CHECKSUM_BYTES, invalidContainer, MAGIC, VERSION_WITH_NAMES } from '../../src/formats/mur/format.ts';
+import {
+  CHECKSUM_BYTES,
+  invalidContainer,
+  invalidFile,
+  MAGIC,
+  VERSION_WITH_NAMES,
+} from '../../src/formats/mur/format.ts';
 import type { NamedHeader } from '../../src/formats/mur/named/header.ts';
 import {
   encodeNamedFile,
@@ -9,7 +15,6 @@ import {
   readNamedHeader,
   type StoredBlock,
 } from '../../src/formats/mur/named/named-file.ts';
-import { invalidFile } from '../../src/formats/mur/read-container.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 

@@ -6,9 +6,9 @@ import torch
 from torch import nn
 
 import murmuration
-from support import ROOT, assert_same_bits, finish_all, in_threads, join_all, places, state_of
+from support import FORK, ROOT, assert_same_bits, finish_all, in_process, in_threads, join_all, places, state_of
 
-STEPS = 120
+STEPS = 400
 
 
 def convnet(dtype=torch.float32):
@@ -156,6 +156,24 @@ def test_an_export_loads_in_compressed_tensors_without_further_loss(tmp_path, dt
     assert_same_bits(
         {name: loaded.get_parameter(name).data for name in weights}, {n: w.data for n, w in weights.items()}
     )
+
+
+def run_trainer(send, folder):
+    from transformers import Trainer, TrainingArguments
+
+    from murmuration.transformers import SwarmCallback
+
+    model, rows = llama(), torch.arange(64).view(8, 8)
+    settings = TrainingArguments(folder, max_steps=20, save_strategy="no", report_to=[], disable_tqdm=True)
+    callback = SwarmCallback(max_steps="auto", sparsity="2:4")
+    data = [{"input_ids": row, "labels": row} for row in rows]
+    Trainer(model=model, args=settings, train_dataset=data, callbacks=[callback]).train()
+    send((zeros(model.model.layers[0].mlp.up_proj.weight), zeros(model.lm_head.weight), callback.summary["warnings"]))
+
+
+def test_a_callback_takes_the_same_options(tmp_path):
+    with in_process(run_trainer, tmp_path, context=FORK) as (_, receive):
+        assert receive() == (0.5, 0, [])
 
 
 def adapted(base, is_4bit):

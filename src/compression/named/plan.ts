@@ -3,8 +3,7 @@ import type { Placed, TensorLayout, TensorSpec } from '../../sum/tensor-layout.t
 import { MurmurError } from '../../support/errors.ts';
 import { lookUpRegistered } from '../../support/registered.ts';
 import { MAX_LEVELS } from '../model/coded-tensor.ts';
-import type { Pruner } from '../pruners/pruner.ts';
-import { DEFAULT_PRUNER, pruners } from '../pruners/pruners.ts';
+import { layerAdaptivePruner, type MagnitudePruner, magnitudePruners } from '../pruners/magnitude.ts';
 import { BLOCK } from '../pruners/two-of-four.ts';
 import type { Quantizer } from '../quantizers/quantizer.ts';
 import { DEFAULT_QUANTIZER, quantizers } from '../quantizers/quantizers.ts';
@@ -54,7 +53,7 @@ export interface CompressionPlan {
   /** The fraction of the weights in these tensors that is kept. */
   readonly density: number;
   /** Null for 2:4 sparsity. */
-  readonly pruner: Pruner | null;
+  readonly pruner: MagnitudePruner | null;
   /** Null if the weights are not quantized. */
   readonly bits: number | null;
   /** Null unless each tensor has a codebook. */
@@ -62,7 +61,7 @@ export interface CompressionPlan {
 }
 
 /** The sidecar sees only weights, so methods that need gradients, activations or layers are left out. */
-const weightPruners = new Map([...pruners].filter(([, each]) => !each.createScorer && !each.unmetRequirement));
+const weightPruners = new Map(magnitudePruners.map((each) => [each.name, each]));
 const weightQuantizers = new Map<string, Quantizer | null>([
   [INTEGER, null],
   ...[...quantizers].filter(([, each]) => !each.round && !each.createLearned && !each.sharesWindows),
@@ -74,7 +73,7 @@ export function planCompression(layout: TensorLayout<WeightSpec>, options: Compr
   if (sparsity === 0 && bits === null) return null;
   const isTwoOfFour = sparsity === '2:4';
   if (isTwoOfFour && options.pruner !== undefined) throw invalid('pruner', 'does not apply to 2:4 sparsity', 'omit it');
-  const pruner = lookUpRegistered(weightPruners, options.pruner ?? DEFAULT_PRUNER, 'pruner');
+  const pruner = lookUpRegistered(weightPruners, options.pruner ?? layerAdaptivePruner.name, 'pruner');
   const quantizer = quantizerFor(options);
   const isInteger = bits !== null && quantizer === null;
   const tensors = selectTensors(layout, options).map((tensor): PlannedTensor => {

@@ -1,4 +1,12 @@
-import type { Pruner } from './pruner.ts';
+/** A pruner that needs nothing but the weights. */
+export interface MagnitudePruner {
+  readonly name: string;
+  /**
+   * Returns an importance threshold for each tensor, so that about a fraction `density` of all weights is kept. Every
+   * tensor keeps at least one weight. A weight's importance is the magnitude of its value in `kernels`.
+   */
+  thresholds(kernels: readonly Float32Array[], density: number): number[];
+}
 
 /** One bin of a tensor's histogram of magnitudes. */
 interface Bin {
@@ -47,7 +55,10 @@ export const surgeryPruner = prunerBy('dynamic-surgery', ({ energy }, { mean, me
  */
 export const layerAdaptivePruner = prunerBy('layer-adaptive', ({ energy, energyFrom }) => energy / energyFrom);
 
-function prunerBy(name: string, score: Score): Pruner {
+/** The default comes first. */
+export const magnitudePruners = [layerAdaptivePruner, evenPruner, globalPruner, deviationPruner, surgeryPruner];
+
+function prunerBy(name: string, score: Score): MagnitudePruner {
   return {
     name,
     thresholds(kernels, density) {

@@ -1,17 +1,12 @@
 import type { LayerInputs } from '../../compute/compute.ts';
 import type { Layout, TensorSlot } from '../../models/layout.ts';
+import type { MagnitudePruner } from './magnitude.ts';
 
 /**
  * Selects which weights to keep. Pruners differ in how they score a weight's importance and in how they divide the
  * overall density between tensors.
  */
-export interface Pruner {
-  readonly name: string;
-  /**
-   * Returns an importance threshold for each tensor, so that about a fraction `density` of all weights is kept. Every
-   * tensor keeps at least one weight. A weight's importance is the magnitude of its value in `kernels`.
-   */
-  thresholds(kernels: readonly Float32Array[], density: number): number[];
+export interface Pruner extends MagnitudePruner {
   /** Creates the importance scorer. If omitted, a weight's importance is its magnitude. */
   readonly createScorer?: (layout: Layout) => ImportanceScorer;
   /** Describes what this pruner requires but the model lacks, or returns null. If omitted, all models are supported. */

@@ -2,18 +2,14 @@ import { lookUpRegistered } from '../../support/registered.ts';
 import { filterPruner, scalePruner } from './filters.ts';
 import { damagePruner, movementPruner } from './gradients.ts';
 import { thresholdPruner, variationalPruner } from './learned.ts';
-import { deviationPruner, evenPruner, globalPruner, layerAdaptivePruner, surgeryPruner } from './magnitude.ts';
+import { layerAdaptivePruner, magnitudePruners } from './magnitude.ts';
 import type { Pruner } from './pruner.ts';
 import { thinetPruner } from './thinet.ts';
 
 /** All pruners, keyed by their `compression.pruner` name. */
 export const pruners = new Map<string, Pruner>(
   [
-    layerAdaptivePruner,
-    evenPruner,
-    globalPruner,
-    deviationPruner,
-    surgeryPruner,
+    ...magnitudePruners,
     damagePruner,
     movementPruner,
     thresholdPruner,

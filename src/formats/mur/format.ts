@@ -33,3 +33,14 @@ export function maxPayloadBytes({ size }: Pick<TensorSlot, 'size'>): number {
 export function invalidContainer(field: string, problem: string): MurmurError {
   return new MurmurError({ code: 'MESSAGE_INVALID', message: 'container', field, problem });
 }
+
+/** Converts a decoder's MESSAGE_INVALID or a topology's CONFIG_INVALID to FILE_INVALID. */
+export function invalidFile(file: string, error: MurmurError): MurmurError {
+  const where = 'field' in error.failure ? error.failure.field : 'content';
+  const hint = 'copy the file again, or save the model again with this version of Murmuration';
+  return new MurmurError({ code: 'FILE_INVALID', file, field: where, problem: problemOf(error), hint });
+}
+
+export function problemOf({ failure, message }: MurmurError): string {
+  return 'problem' in failure ? failure.problem : message;
+}

@@ -2,7 +2,7 @@ import { tensorCoder } from '../../compression/tensor-coders/tensor-coders.ts';
 import { halfValue, MAX_HALF } from '../../entropy-coding/half.ts';
 import type { TensorSlot } from '../../models/layout.ts';
 import type { ModelSpec } from '../../models/model-spec.ts';
-import { isFailure, MurmurError } from '../../support/errors.ts';
+import { isFailure } from '../../support/errors.ts';
 import { ByteStream } from './byte-stream.ts';
 import type { Container } from './container.ts';
 import {
@@ -11,9 +11,11 @@ import {
   FIXED16_ID,
   FLOAT32_ID,
   invalidContainer,
+  invalidFile,
   MAGIC,
   MAX_NAME_BYTES,
   maxPayloadBytes,
+  problemOf,
   VERSION,
   VERSION_WITH_NAMES,
   VERSION_WITH_USAGE,
@@ -66,7 +68,7 @@ async function read(stream: ByteStream): Promise<StoredContainer> {
     throw invalidContainer('version', problem);
   }
   if (version !== VERSION && version !== VERSION_WITH_USAGE) {
-    throw invalidContainer('version', `is ${version}, but only ${VERSION} and ${VERSION_WITH_USAGE} are supported`);
+    throw invalidContainer('version', `is ${version}, but only ${VERSION} to ${VERSION_WITH_NAMES} are supported`);
   }
   const name = textOf(await stream.take(await stream.length('model name', MAX_NAME_BYTES)));
   const spec = unpackTopology(await stream.take(await stream.length('topology', MAX_TOPOLOGY_BYTES)));
@@ -141,15 +143,4 @@ function textOf(bytes: Uint8Array): string {
     // Fall through to the error below.
   }
   throw invalidContainer('model name', 'is empty or not valid UTF-8');
-}
-
-/** Converts a decoder's MESSAGE_INVALID or a topology's CONFIG_INVALID to FILE_INVALID. */
-export function invalidFile(file: string, error: MurmurError): MurmurError {
-  const where = 'field' in error.failure ? error.failure.field : 'content';
-  const hint = 'copy the file again, or save the model again with this version of Murmuration';
-  return new MurmurError({ code: 'FILE_INVALID', file, field: where, problem: problemOf(error), hint });
-}
-
-function problemOf({ failure, message }: MurmurError): string {
-  return 'problem' in failure ? failure.problem : message;
 }

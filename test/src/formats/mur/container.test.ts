@@ -109,7 +109,8 @@ describe('a malformed file is rejected with FILE_INVALID, naming the file and th
   test.each<[string, Uint8Array, string, RegExp]>([
     ['nothing', new Uint8Array(), 'length', /is truncated after 0 bytes/],
     ['another format', changed(0, 0x50), 'magic', /not a .mur file/],
-    ['a later version', changed(3, 4), 'version', /is 4, but only 2 and 3 are supported/],
+    ['a later version', changed(3, 5), 'version', /is 5, but only 2 to 4 are supported/],
+    ['named tensors', changed(3, 4), 'version', /weights without layers/],
     ['a name without end', changed(4, 0xff, 0xff), 'model name', /exceeds the limit of 192 bytes/],
     ['a name that is no text', changed(5, 0xff), 'model name', /not valid UTF-8/],
     ['a broken topology', changed(13, 0x20, 0x20), 'topology', /not a valid list of layers/],
