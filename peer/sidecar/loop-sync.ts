@@ -171,6 +171,8 @@ export class LoopSync {
 
   /** Announces that the next upload is the last one, and contains this many counted steps. */
   beginLast(steps: number): void {
+    // A streamed run may end within its first pass, whose partitions are then the only steps to compare with.
+    if (!this.#jumps.hasBaseline) this.#jumps.endSync();
     this.#lastSteps = steps;
     this.#nextPartition = null;
   }

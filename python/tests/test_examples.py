@@ -20,7 +20,8 @@ def test_every_example_has_a_test():
     assert all(f"test_{path.stem}" in globals() for path in EXAMPLES.glob("*.py"))
 
 
-def test_mnist(tmp_path):
+def run_on_bars(tmp_path, script, *arguments):
+    """Runs two peers of an example on a stand-in for MNIST, and returns their output."""
     # The label of an image is the position of its bright bar.
     labels = torch.arange(100) % 10
     images = torch.zeros(100, 28, 28, dtype=torch.uint8)
@@ -31,7 +32,7 @@ def test_mnist(tmp_path):
             (tmp_path / f"{split}-{name}-ubyte.gz").write_bytes(gzip.compress(content))
     murmur = ["node", ROOT / "dist/bin/murmur.js", "exec", "--peers", "2", "--"]
     result = subprocess.run(
-        [*murmur, sys.executable, EXAMPLES / "mnist.py", "--data", tmp_path, "--steps", "100"],
+        [*murmur, sys.executable, EXAMPLES / script, "--data", tmp_path, *arguments],
         cwd=tmp_path,
         env={**os.environ, "PYTHONPATH": str(ROOT / "python/src")},
         stdout=subprocess.PIPE,
@@ -40,7 +41,18 @@ def test_mnist(tmp_path):
         timeout=TIMEOUT,
     )
     assert result.returncode == 0, result.stdout
-    assert len(re.findall(r"accuracy: 1\.0000", result.stdout)) == 2, result.stdout
+    return result.stdout
+
+
+def test_mnist(tmp_path):
+    output = run_on_bars(tmp_path, "mnist.py", "--steps", "100")
+    assert len(re.findall(r"accuracy: 1\.0000", output)) == 2, output
+
+
+def test_compressed(tmp_path):
+    output = run_on_bars(tmp_path, "compressed.py", "--steps", "600")
+    assert len(re.findall(r"accuracy 1\.0000", output)) == 2, output
+    assert (tmp_path / "runs/lenet.mur").stat().st_size < 20_000
 
 
 def test_lora(tmp_path, monkeypatch):

@@ -30,8 +30,8 @@ class Large(nn.Module):
         return [self.filters.data[::8, ::8], self.matrix.data[::8, ::8]]
 
 
-def pull(model, swarm, rate=0.05):
-    for _ in range(STEPS):
+def pull(model, swarm, rate=0.05, steps=STEPS):
+    for _ in range(steps):
         for weights in model.moved():
             weights.mul_(1 - rate)
         # Without compute between them, rounds would grow to many steps.
@@ -124,10 +124,12 @@ def test_all_ranks_of_a_ddp_group_receive_the_stream(tmp_path):
     assert end == pytest.approx(final)
 
 
-def test_weights_that_all_peers_load_at_the_end_are_final():
+# The shorter run ends before its first pass over the model does.
+@pytest.mark.parametrize("steps", [4, STEPS])
+def test_weights_that_all_peers_load_at_the_end_are_final(steps):
     models = [Large(), Large()]
     swarms = join_all(models, [None, None])
-    in_threads(lambda model, swarm: pull(model, swarm, rate=0.001), models, swarms)
+    in_threads(lambda model, swarm: pull(model, swarm, rate=0.001, steps=steps), models, swarms)
     for model in models:
         for parameter in model.parameters():
             parameter.data.fill_(5)
