@@ -71,7 +71,7 @@ describe('bad input is rejected with status 2 and one line that names the field 
       /absent.mur: file: cannot be read \(ENOENT\); pass the path of a readable .mur file/,
     ],
     [['inspect', 'FOLDER/empty'], /empty: file: cannot be read \(EISDIR\)/],
-    [['inspect', 'FOLDER/broken.mur'], /broken.mur: version: is 109, but only 2 and 3 are supported/],
+    [['inspect', 'FOLDER/broken.mur'], /broken.mur: version: is 109, but only 2 to 4 are supported/],
     [['evaluate', 'FOLDER/broken.mur', '--data', 'digits'], /broken.mur: version/],
     [['evaluate', 'FOLDER/broken.mur'], /required option '--data <folder>' not specified/],
     [['export', 'FOLDER/broken.mur', '--to', 'tfjs', '--out', 'FOLDER/new'], /broken.mur: version/],
