@@ -70,7 +70,7 @@ export class FinalModel {
     }
   }
 
-  /** Warns if not. */
+  /** Warns and returns false if the peers began with different tensors. */
   #haveSameStart(all: readonly FinalStatus[]): boolean {
     const { reporter } = this.#components.node;
     if (all.every(({ start }) => start === all[0]!.start)) return true;
