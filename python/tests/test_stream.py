@@ -132,6 +132,7 @@ def test_weights_that_all_peers_load_at_the_end_are_final(steps):
     in_threads(lambda model, swarm: pull(model, swarm, rate=0.001, steps=steps), models, swarms)
     for model in models:
         for parameter in model.parameters():
-            parameter.data.fill_(5)
+            # Without an optimizer, the guard would take weights with a much larger norm for a bad step.
+            parameter.data.fill_(0.5)
     finish_all(swarms)
-    assert (models[0].matrix - 5).abs().max() < 0.1
+    assert (models[0].matrix - 0.5).abs().max() < 0.1
