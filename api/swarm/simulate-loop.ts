@@ -60,7 +60,9 @@ export async function simulateLoop<T>(
   );
   if (relayMbits !== undefined) {
     const network = hub.relay(RELAY);
-    new RelayForwarder({ network, clock }, bytesPerSecond, () => {});
+    new RelayForwarder({ network, clock }, bytesPerSecond, (peer, problem) => {
+      throw new Error(`the simulated peer ${peer} sent an invalid message: ${problem}`);
+    });
     await network.start();
   }
   const copies = Array.from({ length: peers }, async (_, index) => {

@@ -11,6 +11,7 @@ import type { CompressionPlan, PlannedTensor } from './plan.ts';
 const SLICE = 2 ** 17;
 /** A codebook is fitted to about this many of a tensor's weights. */
 const CODEBOOK_SAMPLE = 2 ** 16;
+/** The factor on the score of a kept weight, which gives the mask the built-in trainer's hysteresis. */
 const KEPT_BONUS = RESTORE_ABOVE / PRUNE_BELOW;
 
 /** Returns up to `SLICE` uncompressed weights, which the caller may modify until its next call. */
@@ -32,7 +33,6 @@ export class TensorCompressor {
     this.#read = read;
   }
 
-  /** Returns null before pruning begins. */
   get mask(): Uint8Array | null {
     return this.#mask;
   }
@@ -122,7 +122,6 @@ export class TensorCompressor {
     return sample;
   }
 
-  /** A weight that is kept has a bonus, so that the mask does not flicker. */
   #toScores(values: Float32Array, first: number): Float32Array {
     const mask = this.#mask;
     for (let i = 0; i < values.length; i++) {

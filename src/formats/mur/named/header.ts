@@ -19,6 +19,7 @@ export const ELEMENT_BYTES = {
 export type Dtype = keyof typeof ELEMENT_BYTES;
 
 export const MAX_HEADER_BYTES = 2 ** 24;
+/** Far more than fits on one machine, and few enough that byte offsets stay exact integers. */
 const MAX_ENTRIES = 2 ** 36;
 /** A block has about this many entries, and at most `MAX_BLOCK`. */
 const BLOCK = 2 ** 20;
@@ -69,7 +70,7 @@ export interface BlockShape {
   readonly grid: IntegerGrid | undefined;
 }
 
-/** Splits a tensor into blocks of whole rows and whole groups. Rows that are too long for that are ignored. */
+/** Splits a tensor into blocks of whole rows and whole groups. If those are too long, it is split as a flat vector. */
 export function* blocksOf({ dtype, shape, outputAxis = 'first', grid }: NamedTensor): Generator<BlockShape> {
   const size = productOf(shape);
   const isLast = outputAxis === 'last' && shape.length > 1;
