@@ -121,6 +121,9 @@ async function sharedCode(text: string): Promise<string> {
 /** Throws if an export is reassigned, because `require` copies the value once. */
 function requireConstant(text: string, names: string): void {
   for (const [name] of names.matchAll(/[\w$]+(?= as |,|$)/g)) {
+    // An ES module that some package loads with `require` assigns its exports only when this function is called.
+    if (name.startsWith('init_'))
+      throw new Error(`${name} assigns a chunk's exports late: add its package to \`separate\``);
     // A string in capitals is an error's class field, such as `code="ERR_TIMEOUT"`.
     const sign = /(?:=(?![=>]|"[A-Z_]+")|\+\+|--|(?:[-+*/%|&^]|<<|>>|\?\?|\|\||&&)=)/.source;
     const changes = text.match(new RegExp(`(?<![\\w$.#])${name.replaceAll('$', '\\$')}${sign}`, 'g')) ?? [];

@@ -38,7 +38,7 @@ export const doctorCommand = (loadBackendCheck: LoadBackendCheck | null): Comman
     )
     .option(
       '--relay <host:port>',
-      'address of a relay to test, with its peers (repeatable)',
+      'address or wss:// URL of a relay to test, with its peers (repeatable)',
       collectAddresses('--relay'),
     )
     .option('--invite <invitation>', 'invitation, or a file with it, that supplies the addresses and the key')

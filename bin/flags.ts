@@ -68,6 +68,8 @@ export const parseUplink = quantity('--uplink', BIT_RATES, '20mbit', '1000gbit')
 
 export const parseLength = whole('--length', 1, 1_000_000);
 
+export const parseExpiry = quantity('--expires', { s: 1, m: 60, min: 60, h: 3_600, d: 86_400 }, '24h', '365d');
+
 export function parseTemperature(text: string): number {
   const value = /^\d{1,2}(\.\d{1,6})?$/.test(text) ? Number(text) : Number.NaN;
   if (value <= 10) return value;
@@ -107,7 +109,12 @@ export function collectAddresses(flag: string): (text: string, before: string[] 
       multiaddr(address);
       return [...before, address];
     } catch {
-      throw wrong(flag, 'host:port or a multiaddr', text, `for example, use ${flag} 127.0.0.1:4001`);
+      throw wrong(
+        flag,
+        'host:port, a ws:// or wss:// URL, or a multiaddr',
+        text,
+        `for example, use ${flag} 127.0.0.1:4001`,
+      );
     }
   };
 }

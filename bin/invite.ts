@@ -5,13 +5,15 @@ import { readManifest } from '../runner/manifest-file.ts';
 import { requireRunKey } from '../runner/run-key.ts';
 import { manifestDigest } from '../src/run-identity.ts';
 import { MurmurError } from '../src/support/errors.ts';
-import { collectAddresses, parsePeers } from './flags.ts';
+import { systemClock } from '../src/support/system-clock.ts';
+import { collectAddresses, parseExpiry, parsePeers } from './flags.ts';
 
 interface InviteFlags {
   key?: string;
   join?: string[];
   relay?: string[];
   peers?: number;
+  expires?: number;
 }
 
 export const inviteCommand = new Command('invite')
@@ -19,22 +21,31 @@ export const inviteCommand = new Command('invite')
   .argument('[manifest.json]', 'manifest written by murmur plan; omit it for your own training loop')
   .option('--key <file>', 'key file of the run (default: the key in MURMUR_KEY)')
   .option('--join <host:port>', 'address of a reachable peer (repeatable)', collectAddresses('--join'))
-  .option('--relay <host:port>', 'address of a relay (repeatable)', collectAddresses('--relay'))
+  .option('--relay <host:port>', 'address or wss:// URL of a relay (repeatable)', collectAddresses('--relay'))
   .option('--peers <n>', 'number of peers of your own training loop', parsePeers)
-  .action(async (file: string | undefined, { key: keyFile, join = [], relay: relays = [], peers }: InviteFlags) => {
-    checkAddresses(join, relays);
-    if (file !== undefined && peers !== undefined) {
-      throw invalid('--peers', 'the manifest determines the number of peers', 'remove this option');
-    }
-    const key = await requireRunKey(keyFile);
-    const manifest = file === undefined ? null : await readManifest(file);
-    const digest = manifest && manifestDigest(manifest);
-    const usage = manifest === null ? 'murmuration.join(..., invite=INVITATION)' : 'murmur join INVITATION';
-    process.stderr.write(`Anyone with this invitation can join the run, so send it privately. Use it with ${usage}.\n`);
-    process.stdout.write(
-      `${formatInvitation({ key, digest, peers: manifest?.peers ?? peers ?? null, join, relays })}\n`,
-    );
-  });
+  .option(
+    '--expires <time>',
+    'time after which peers refuse to start with it, such as 30m, 24h or 7d; the key stays valid',
+    parseExpiry,
+  )
+  .action(
+    async (file: string | undefined, { key: keyFile, join = [], relay: relays = [], peers, expires }: InviteFlags) => {
+      checkAddresses(join, relays);
+      if (file !== undefined && peers !== undefined) {
+        throw invalid('--peers', 'the manifest determines the number of peers', 'remove this option');
+      }
+      const key = await requireRunKey(keyFile);
+      const manifest = file === undefined ? null : await readManifest(file);
+      const digest = manifest && manifestDigest(manifest);
+      const usage = manifest === null ? 'murmuration.join(..., invite=INVITATION)' : 'murmur join INVITATION';
+      process.stderr.write(
+        `Anyone with this invitation can join the run, so send it privately. Use it with ${usage}.\n`,
+      );
+      const expiresAt = expires && Math.ceil(systemClock.nowMs() / 1000 + expires);
+      const invitation = { key, digest, peers: manifest?.peers ?? peers ?? null, join, relays, expiresAt };
+      process.stdout.write(`${formatInvitation(invitation)}\n`);
+    },
+  );
 
 function checkAddresses(join: readonly string[], relays: readonly string[]): void {
   if (join.length + relays.length === 0) {

@@ -43,7 +43,7 @@ export function takesPeerFlags(command: Command): Command {
     .option('--join <host:port>', 'address of any other peer in the run (repeatable)', collectAddresses('--join'))
     .option(
       '--relay <host:port>',
-      'address of a relay, for peers that cannot reach each other (repeatable)',
+      'address or wss:// URL of a relay, for peers that cannot reach each other (repeatable)',
       collectAddresses('--relay'),
     )
     .option('--key <file>', 'key file written by murmur plan --key (default: the key in MURMUR_KEY)')

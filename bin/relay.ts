@@ -4,8 +4,10 @@ import { StateFolder } from '../peer/checkpoint/state-folder.ts';
 import { RelayForwarder } from '../peer/forwarding/relay-forwarder.ts';
 import { identityKey } from '../protocols/transports/libp2p/identity-key.ts';
 import { RELAY_BYTES_PER_SECOND } from '../protocols/transports/libp2p/relay/constants.ts';
+import { allowedPeers } from '../runner/allowed-peers.ts';
 import { FIRST_PORT } from '../runner/launcher-environment.ts';
 import { requireRunKey } from '../runner/run-key.ts';
+import type { PeerName } from '../src/sum/origin.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { formatBytes } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
@@ -14,9 +16,13 @@ import { exitStatus } from './exit-status.ts';
 import { collectAddresses, parseBudget } from './flags.ts';
 import { stopOnSignals } from './stop-on-signals.ts';
 
+/** Bounds the memory and the output that refused peers can cause. */
+const MAX_DENIALS_PRINTED = 256;
+
 interface RelayFlags {
   listen?: string[];
   key?: string;
+  allow?: string;
   budget: number;
   state?: string;
 }
@@ -25,10 +31,11 @@ export const relayCommand = new Command('relay')
   .description('connect peers that cannot reach each other, and forward updates for slow uplinks; it holds no model')
   .option(
     '--listen <host:port>',
-    `address to listen on; open its port for TCP and UDP (repeatable, default: 0.0.0.0:${FIRST_PORT})`,
+    `address to listen on; open its port for TCP and UDP, or use ws://host:port behind a reverse proxy (repeatable, default: 0.0.0.0:${FIRST_PORT})`,
     collectAddresses('--listen'),
   )
   .option('--key <file>', 'key file of the run (default: the key in MURMUR_KEY)')
+  .option('--allow <file>', 'file with the peer IDs that may use the relay, one per line (default: all with the key)')
   .option(
     '--budget <bytes>',
     'limit on the bytes per second relayed and forwarded in total',
@@ -40,12 +47,15 @@ export const relayCommand = new Command('relay')
     const { signal } = stopOnSignals();
     const stopped = once(signal, 'abort');
     const sharedKey = await requireRunKey(flags.key);
+    const allowed = flags.allow === undefined ? null : await allowedPeers(flags.allow);
     const { createLibp2pNetwork } = await import('../protocols/transports/libp2p/network.ts');
     const state = flags.state === undefined ? null : await StateFolder.open(nodeDisk, flags.state);
     try {
       const network = await createLibp2pNetwork({
         listen: flags.listen ?? [`/ip4/0.0.0.0/tcp/${FIRST_PORT}`],
         sharedKey,
+        allowed,
+        onDenied: denialPrinter(),
         dedicatedRelay: { bytesPerSecond: flags.budget },
         budget: flags.budget,
         onWarning: (_code, message) => print(`warning: ${message}`),
@@ -66,6 +76,16 @@ export const relayCommand = new Command('relay')
     }
     process.exit(exitStatus.reached);
   });
+
+/** Returns a function that prints each refused peer only once, because it keeps redialing. */
+function denialPrinter(): (peer: PeerName) => void {
+  const printed = new Set<PeerName>();
+  return (peer) => {
+    if (printed.has(peer) || printed.size >= MAX_DENIALS_PRINTED) return;
+    printed.add(peer);
+    print(`refused peer ${peer}, which --allow does not list`);
+  };
+}
 
 function print(line: string): void {
   process.stdout.write(`${new Date().toISOString().slice(11, 19)}  ${printable(line)}\n`);

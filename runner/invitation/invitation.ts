@@ -3,9 +3,11 @@ import * as z from 'zod';
 import { packTuple } from '../../protocols/flat-tuple.ts';
 import { KEY_BYTES } from '../../protocols/transports/libp2p/shared-key.ts';
 import { decodeTuple, hexField, listField } from '../../protocols/tuples.ts';
+import type { Clock } from '../../src/support/clock.ts';
 import { decodeText } from '../../src/support/decode-text.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { systemClock } from '../../src/support/system-clock.ts';
 import { MAX_PEERS } from '../../src/swarm-config.ts';
 
 /** Everything that a peer needs in order to find a run and be admitted to it. It is as secret as the key. */
@@ -17,36 +19,67 @@ export interface Invitation {
   readonly peers: number | null;
   readonly join: readonly string[];
   readonly relays: readonly string[];
+  /** When it stops being accepted, in seconds since 1970. By default, it never expires. */
+  readonly expiresAt?: number | undefined;
 }
 
 export const INVITATION_VARIABLE = 'MURMUR_INVITE';
 export const MAX_INVITED_ADDRESSES = 16;
 
-/** An invitation is this prefix, followed by the base64url of a msgpack tuple and of the start of its SHA-256. */
-const PREFIX = 'murmur1-';
 const ANY_VERSION = /murmur\d+-[\w-]{40,}/g;
 const CHECKSUM_BYTES = 4;
 const MAX_BYTES = 2 ** 16;
 
 const addresses = listField(z.string().max(512), MAX_INVITED_ADDRESSES);
-const schema = z.tuple([
+const fields = [
   hexField(KEY_BYTES),
   hexField(32).nullable(),
   z.int().min(1).max(MAX_PEERS).nullable(),
   addresses,
   addresses,
+] as const;
+const schemas = new Map<string, z.ZodType<Fields>>([
+  ['1', z.tuple(fields)],
+  [
+    '2',
+    z.tuple([
+      ...fields,
+      z
+        .int()
+        .min(0)
+        .max(2 ** 32 - 1),
+    ]),
+  ],
 ]);
+type Fields = [
+  key: string,
+  digest: string | null,
+  peers: number | null,
+  join: readonly string[],
+  relays: readonly string[],
+  expiresAt?: number,
+];
 
-export function formatInvitation({ key, digest, peers, join, relays }: Invitation): string {
-  const body = packTuple([key, digest && Buffer.from(digest, 'hex'), peers, join, relays]);
-  return PREFIX + Buffer.concat([body, checksumOf(body)]).toString('base64url');
+/**
+ * Returns `murmur<version>-`, followed by the base64url of a msgpack tuple and of the start of its SHA-256. Only an
+ * invitation that expires needs version 2, so older releases accept all others.
+ */
+export function formatInvitation({ key, digest, peers, join, relays, expiresAt }: Invitation): string {
+  const expiry = expiresAt === undefined ? [] : [expiresAt];
+  const body = packTuple([key, digest && Buffer.from(digest, 'hex'), peers, join, relays, ...expiry]);
+  const version = expiresAt === undefined ? 1 : 2;
+  return `murmur${version}-${Buffer.concat([body, checksumOf(body)]).toString('base64url')}`;
 }
 
 /**
  * Reads an invitation that is given as the string itself or as the path of a file that contains it. Errors never quote
- * either. Throws CONFIG_INVALID.
+ * either. Throws CONFIG_INVALID, also if it has expired.
  */
-export async function readInvitation(given: string, field: string): Promise<Invitation> {
+export async function readInvitation(
+  given: string,
+  field: string,
+  clock: Pick<Clock, 'nowMs'> = systemClock,
+): Promise<Invitation> {
   const bytes = await nodeDisk.read(given, MAX_BYTES).catch(() => null);
   const text = bytes === null ? given : (decodeText(bytes) ?? '');
   const fail = (problem: string, hint = 'copy the whole last line that murmur invite printed') =>
@@ -55,14 +88,23 @@ export async function readInvitation(given: string, field: string): Promise<Invi
   if (found === undefined) {
     throw fail(bytes === null ? 'is neither an invitation nor a readable file' : 'the file contains no invitation');
   }
-  if (!found[0].startsWith(PREFIX)) throw fail('comes from a newer version of murmur', 'upgrade this installation');
+  const schema = schemas.get(found[1]!);
+  if (schema === undefined) throw fail('comes from a newer version of murmur', 'upgrade this installation');
   const body = bodyIn(found[2]!);
   if (body === null) throw fail('is incomplete or mistyped');
+  const invitation = decodeInvitation(body, schema);
+  if (invitation === null) throw fail('is not a valid invitation');
+  const expiresAtMs = 1000 * (invitation.expiresAt ?? Number.POSITIVE_INFINITY);
+  if (clock.nowMs() < expiresAtMs) return invitation;
+  throw fail(`expired at ${new Date(expiresAtMs).toISOString().replace('.000', '')}`, 'ask for a new invitation');
+}
+
+function decodeInvitation(body: Uint8Array, schema: z.ZodType<Fields>): Invitation | null {
   try {
-    const [key, digest, peers, join, relays] = decodeTuple('invitation', body, schema, MAX_BYTES);
-    return { key: Buffer.from(key, 'hex'), digest, peers, join, relays };
+    const [key, digest, peers, join, relays, expiresAt] = decodeTuple('invitation', body, schema, MAX_BYTES);
+    return { key: Buffer.from(key, 'hex'), digest, peers, join, relays, expiresAt };
   } catch {
-    throw fail('is not a valid invitation');
+    return null;
   }
 }
 

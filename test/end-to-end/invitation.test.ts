@@ -1,8 +1,10 @@
 import { readFile } from 'node:fs/promises';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import type { Finding } from '../../bin/doctor/finding.ts';
 import { peerFindings } from '../../bin/doctor/peers.ts';
+import { createLibp2pNetwork } from '../../protocols/transports/libp2p/network.ts';
 import { readInvitation } from '../../runner/invitation/invitation.ts';
+import { readRunKey } from '../../runner/run-key.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 import { until } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';
@@ -41,6 +43,39 @@ test('an invited peer fetches the manifest and the initial weights, and an outda
   expect(ends.map(({ status }) => status)).toEqual([0, 0, 0]);
   const models = await Promise.all([0, 1, 2].map((shard) => readFile(workplace.path(`out/${shard}.mur`), 'base64')));
   expect(new Set(models).size).toBe(1);
+});
+
+test('an invitation expires', async () => {
+  await workplace.run('key', 'swarm.key');
+  const { stdout } = await workplace.run('invite', '--key', 'swarm.key', '--join', '127.0.0.1:9', '--expires', '1s');
+  await until(() =>
+    readInvitation(stdout, 'invitation').then(
+      () => false,
+      () => true,
+    ),
+  );
+  expect(await workplace.run('join', stdout)).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining('expired at'),
+  });
+});
+
+test('a relay with --allow serves only the listed peers, and names the others', async () => {
+  await workplace.run('key', 'swarm.key');
+  const sharedKey = await readRunKey(workplace.path('swarm.key'));
+  const [listed, unlisted] = await Promise.all([0, 1].map(() => createLibp2pNetwork({ listen: [], sharedKey })));
+  onTestFinished(async () => void (await Promise.all([listed!.stop(), unlisted!.stop()])));
+  await Promise.all([listed!.start(), unlisted!.start(), workplace.write('allowed.txt', listed!.self)]);
+  const relay = workplace.start('relay', '--listen', '127.0.0.1:0', '--key', 'swarm.key', '--allow', 'allowed.txt');
+  await until(() => relay.stdout.includes('listening'));
+  const address = /\/ip4\S+/.exec(relay.stdout)![0];
+  for (const _attempt of [1, 2]) await unlisted!.dial(address).catch(() => {});
+  await listed!.dial(address);
+  await until(() => listed!.relays.size === 1 && relay.stdout.includes(`${listed!.self} connected`));
+  expect(unlisted!.relays.size + unlisted!.connected.size).toBe(0);
+  expect(relay.stdout.split('\n').filter((line) => line.includes(unlisted!.self))).toEqual([
+    expect.stringContaining('refused peer'),
+  ]);
 });
 
 test('an invitation in the wrong place is not echoed', async () => {

@@ -1,16 +1,15 @@
 import { lookup } from 'node:dns';
 import type { LookupFunction } from 'node:net';
 import type { Transport, Upgrader } from '@libp2p/interface';
-import { CONNECT_TIMEOUT_MS } from './constants.ts';
 
-/** Limits the TCP connect phase of each dial to `CONNECT_TIMEOUT_MS`. The caller's timeout covers the handshake. */
-export function limitConnects(transport: Transport): Transport {
+/** Limits the connect phase of each dial to `timeoutMs`. The caller's timeout covers the handshake. */
+export function limitConnects(transport: Transport, timeoutMs: number): Transport {
   const dial = transport.dial.bind(transport);
   transport.dial = async (address, options) => {
     const ending = new AbortController();
     const end = () => ending.abort(options.signal.reason);
     options.signal.addEventListener('abort', end);
-    const countdown = new Countdown(CONNECT_TIMEOUT_MS, end);
+    const countdown = new Countdown(timeoutMs, end);
     const { signal } = ending;
     const upgrader = whenConnected(options.upgrader, () => countdown.stop());
     // The transport passes unknown options such as `lookup` through to `node:net`.
@@ -20,7 +19,7 @@ export function limitConnects(transport: Transport): Transport {
       options.signal.throwIfAborted();
       return await dial(address, limited);
     } catch (error) {
-      throw countdown.isOver ? new Error(`no answer within ${CONNECT_TIMEOUT_MS / 1000} s`) : error;
+      throw countdown.isOver ? new Error(`no answer within ${timeoutMs / 1000} s`) : error;
     } finally {
       countdown.stop();
       // The established connection keeps listening to the dial's signal, so that signal must not abort from now on.

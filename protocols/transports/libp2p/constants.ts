@@ -44,6 +44,10 @@ export const PROBE_TIMEOUT_MS = 60_000;
  * packets, which are retransmitted after one and three seconds.
  */
 export const CONNECT_TIMEOUT_MS = 5_000;
+/** Timeout for opening a WebSocket, which adds a proxy's tunnel, a TLS handshake and an HTTP request. */
+export const WEBSOCKET_TIMEOUT_MS = 10_000;
+/** Maximum size of a WebSocket message, which is buffered whole even before the key is checked. It fits two chunks. */
+export const MAX_WEBSOCKET_MESSAGE_BYTES = 2 ** 18;
 
 /**
  * Timeout for a whole dial including the encryption handshake (about five round trips). It is long because a swarm that

@@ -2,7 +2,10 @@ import type { ComponentLogger, Connection, MessageStream, MultiaddrConnection, U
 import { preSharedKey } from '@libp2p/pnet';
 import { tcp } from '@libp2p/tcp';
 import type { Multiaddr } from '@multiformats/multiaddr';
+import { isWebSocket } from './addresses.ts';
+import { SocketCounter } from './counted-tcp.ts';
 import { formatSharedKey } from './shared-key.ts';
+import { WebSocketTransport } from './websocket/transport.ts';
 
 /** The first message of multistream-select, which a listener echoes. It is shorter than the nonce of a keyed peer. */
 const HEADER = Buffer.from('\x13/multistream/1.0.0\n', 'latin1');
@@ -58,9 +61,10 @@ export class KeyProbe {
       return {} as Connection;
     };
     const upgrader = { upgradeOutbound } as Partial<Upgrader> as Upgrader;
-    await tcp()({ logger: this.#logger })
-      .dial(address, { upgrader, signal })
-      .catch(() => {});
+    const transport = isWebSocket(address)
+      ? new WebSocketTransport(this.#logger, new SocketCounter())
+      : tcp()({ logger: this.#logger });
+    await transport.dial(address, { upgrader, signal }).catch(() => {});
     return signal.aborted ? null : reply;
   }
 }

@@ -17,7 +17,7 @@ import {
 } from '../../network.ts';
 import { STATUS_MAX_ADDRESSES } from '../../status/constants.ts';
 import { TrafficMeter } from '../../traffic.ts';
-import { parseAddress, parseDialAddress } from './addresses.ts';
+import { parseAddress, parseDialAddress, parseListenAddress } from './addresses.ts';
 import { pace, trafficClassOf } from './budget/paced-stream.ts';
 import { UploadShaper } from './budget/upload-shaper.ts';
 import { ConnectedPeers } from './connected-peers.ts';
@@ -40,10 +40,10 @@ export interface ProbingNetwork extends Network {
   compareKeys(address: string, signal: AbortSignal): Promise<KeyComparison>;
 }
 
-/** Creates a network that uses TCP, Noise encryption and yamux. Throws CONFIG_INVALID for a malformed address. */
+/** Creates a network that uses TCP or WebSocket, Noise encryption and yamux. Throws CONFIG_INVALID for a malformed address. */
 export async function createLibp2pNetwork(init: Libp2pNetworkInit): Promise<ProbingNetwork> {
   const counter = new SocketCounter();
-  for (const address of init.listen) parseAddress(address, '--listen');
+  for (const address of init.listen) parseListenAddress(address);
   for (const address of init.announce ?? []) parseAddress(address, '--announce');
   const meter = new TrafficMeter();
   const privateKey = init.privateKey ?? (await generateKeyPair('Ed25519'));

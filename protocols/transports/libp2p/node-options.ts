@@ -19,6 +19,7 @@ import { DEDICATED_RELAY_AGENT } from './relay/constants.ts';
 import type { Relaying } from './relay/relaying.ts';
 import { withSafeWindowUpdates } from './safe-window-updates.ts';
 import { formatSharedKey } from './shared-key.ts';
+import { WebSocketTransport } from './websocket/transport.ts';
 
 export type Services = {
   addresses: OwnAddresses;
@@ -39,6 +40,8 @@ export interface Libp2pNetworkInit {
   readonly sharedKey?: Uint8Array | null;
   /** Allowlist of peer names. By default, any peer may connect. */
   readonly allowed?: ReadonlySet<PeerName> | null;
+  /** Called whenever the allowlist turns a peer away. */
+  readonly onDenied?: (peer: PeerName) => void;
   /** Addresses of relays, through which this peer finds and is found by others. They require a `sharedKey`. */
   readonly relays?: readonly string[];
   /** Makes this node a dedicated relay, which forwards at most this many bytes per second. */
@@ -55,7 +58,7 @@ const multiplexer = yamux({
   streamOptions: { maxStreamWindowSize: limits.MAX_WINDOW_BYTES },
 });
 
-/** Returns the options of a node with TCP, Noise and yamux. `relaying` is null for a node without a key. */
+/** Returns the options of a node with TCP, WebSocket, Noise and yamux. `relaying` is null for a node without a key. */
 export function nodeOptions(
   init: Libp2pNetworkInit & { readonly privateKey: PrivateKey },
   counter: SocketCounter,
@@ -66,12 +69,14 @@ export function nodeOptions(
     privateKey: init.privateKey,
     addresses: { listen: [...init.listen], announce: [...(init.announce ?? [])] },
     transports: [
-      (components) => limitConnects(limitFailedHandshakes(countedTcp(counter)(components))),
+      (components) => limitConnects(limitFailedHandshakes(countedTcp(counter)(components)), limits.CONNECT_TIMEOUT_MS),
+      ({ logger }) =>
+        limitConnects(limitFailedHandshakes(new WebSocketTransport(logger, counter)), limits.WEBSOCKET_TIMEOUT_MS),
       ...(relaying ? [relaying.transport] : []),
     ],
     ...(init.dedicatedRelay && { nodeInfo: { userAgent: DEDICATED_RELAY_AGENT } }),
     ...(init.sharedKey && { connectionProtector: preSharedKey({ psk: Buffer.from(formatSharedKey(init.sharedKey)) }) }),
-    ...(init.allowed && { connectionGater: gaterOf(init.allowed) }),
+    ...(init.allowed && { connectionGater: gaterOf(init.allowed, init.onDenied) }),
     connectionEncrypters: [noise()],
     streamMuxers: [() => withRareWindowUpdates(withSafeWindowUpdates(multiplexer()))],
     connectionManager: {
@@ -101,8 +106,12 @@ export function nodeOptions(
 }
 
 /** Enforces the allowlist right after the encryption handshake, which reveals the peer's name and nothing else. */
-function gaterOf(allowed: ReadonlySet<PeerName>): ConnectionGater {
-  const denies = (peer: PeerId) => !allowed.has(peer.toString());
+function gaterOf(allowed: ReadonlySet<PeerName>, onDenied?: (peer: PeerName) => void): ConnectionGater {
+  const denies = (peer: PeerId) => {
+    const isDenied = !allowed.has(peer.toString());
+    if (isDenied) onDenied?.(peer.toString());
+    return isDenied;
+  };
   return { denyInboundEncryptedConnection: denies, denyOutboundEncryptedConnection: denies };
 }
 

@@ -1,7 +1,7 @@
 import { BlockList } from 'node:net';
 import type { PeerId } from '@libp2p/interface';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
-import { hostAndPortOf, withoutName } from './addresses.ts';
+import { hostAndPortOf, isTcp, withoutName } from './addresses.ts';
 
 /** The parts of a libp2p node that are needed to list its addresses. */
 export interface OwnAddressesComponents {
@@ -43,9 +43,12 @@ export class OwnAddresses {
     return [...new Set(addresses.map((address) => `${withoutName(address)}/p2p/${peerId}`))];
   }
 
-  /** Returns the TCP ports that are bound. */
+  /** Returns the ports of the TCP listeners. */
   ports(): number[] {
-    return this.#components.transportManager.getAddrs().map((address) => hostAndPortOf(address).port);
+    return this.#components.transportManager
+      .getAddrs()
+      .filter(isTcp)
+      .map((address) => hostAndPortOf(address).port);
   }
 
   /** Marks the listen addresses as verified, so that libp2p shares them in gossipsub's peer exchange. */

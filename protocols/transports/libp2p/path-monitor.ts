@@ -92,8 +92,7 @@ export class PathMonitor {
 
 function isMonitored(connection: Connection): boolean {
   const transport = transportOf(connection);
-  const isOpen = connection.status === 'open';
-  return (
-    isOpen && (transport === 'webrtc' || (transport === 'tcp' && isExternallyReachable(`${connection.remoteAddr}`)))
-  );
+  if (connection.status !== 'open' || transport === 'circuit') return false;
+  // A WebSocket from loopback may come from a reverse proxy.
+  return transport !== 'tcp' || isExternallyReachable(`${connection.remoteAddr}`);
 }

@@ -1,13 +1,14 @@
 import type { Connection } from '@libp2p/interface';
 import type { Path } from '../../network.ts';
-import { isCircuit } from './addresses.ts';
+import { isCircuit, isWebSocket } from './addresses.ts';
 
 /** The transports, in order of preference. */
-const TRANSPORTS = ['tcp', 'webrtc', 'circuit'] as const;
+const TRANSPORTS = ['tcp', 'webrtc', 'websocket', 'circuit'] as const;
 type TransportName = (typeof TRANSPORTS)[number];
 
 export function transportOf({ remoteAddr }: Connection): TransportName {
   if (isCircuit(remoteAddr)) return 'circuit';
+  if (isWebSocket(remoteAddr)) return 'websocket';
   return remoteAddr.getComponents()[0]?.name === 'webrtc' ? 'webrtc' : 'tcp';
 }
 

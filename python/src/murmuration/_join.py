@@ -87,7 +87,7 @@ def join(
             `Swarm.progress`. Otherwise it is advanced to the swarm if this peer joins late.
         broadcast_buffers: Whether all peers end with the buffers of one of them, such as batch norm statistics.
         invite: The string that `murmur invite` printed, or a file with it. It supplies the addresses, key and `peers`.
-        relay: The addresses of relays, for peers that cannot reach each other. They require a key.
+        relay: The addresses or `wss://` URLs of relays, for peers that cannot reach each other. They require a key.
         shard: This peer's data shard, counted from 0. By default, the peers agree on one each.
         announce: The addresses that other peers should dial, if they differ from `listen`.
         allow: A file that lists the allowed peer IDs, one per line.

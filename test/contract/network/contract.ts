@@ -15,10 +15,10 @@ interface World {
   run(body: () => Promise<void>): Promise<void>;
 }
 
-function libp2pWorld(): World {
+function libp2pWorld(listen: string): World {
   return {
     clock: systemClock,
-    network: () => createLibp2pNetwork({ listen: ['/ip4/127.0.0.1/tcp/0'] }),
+    network: () => createLibp2pNetwork({ listen: [listen] }),
     run: (body) => body(),
   };
 }
@@ -48,7 +48,8 @@ interface Bench {
 /** One part of what every kind of network must do. */
 export function describeNetworks(part: string, contract: (bench: Bench) => void): void {
   describe.each([
-    ['libp2p', libp2pWorld],
+    ['libp2p', () => libp2pWorld('/ip4/127.0.0.1/tcp/0')],
+    ['libp2p over WebSocket', () => libp2pWorld('/ip4/127.0.0.1/tcp/0/ws')],
     ['simulated', simulatedWorld],
   ])(`network contract, ${part}: %s`, (_name, createWorld) => contract(benchOf(createWorld())));
 }

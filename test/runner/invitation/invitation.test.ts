@@ -1,6 +1,7 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { afterAll, expect, test } from 'vitest';
 import { formatInvitation, readInvitation, redactInvitations } from '../../../runner/invitation/invitation.ts';
 
@@ -20,6 +21,20 @@ test('an invitation of version 1 can still be read', async () => {
   expect(await readInvitation(released, 'invitation')).toEqual(invitation);
 });
 
+test('an invitation of version 2 is read until it expires', async () => {
+  const file = fileURLToPath(new URL('../../released/invitation-2/invitation.txt', import.meta.url));
+  const expiresAt = Date.UTC(2030, 0, 1) / 1000;
+  const at = (seconds: number) => ({ nowMs: () => 1000 * seconds });
+  expect(await readInvitation(file, 'invitation', at(expiresAt - 1))).toEqual({ ...invitation, expiresAt });
+  await expect(readInvitation(file, 'invitation', at(expiresAt))).rejects.toThrow(
+    'invitation: expired at 2030-01-01T00:00:00Z; ask for a new invitation',
+  );
+});
+
+test('an invitation that does not expire keeps version 1, which older releases read', () => {
+  expect(text).toMatch(/^murmur1-/);
+});
+
 test.each([
   ['as printed', `${text}\n`],
   ['in quotes', `"${text}"`],
@@ -36,7 +51,7 @@ test.each([
   [text.slice(0, -5), 'incomplete or mistyped'],
   [`${text.slice(0, 30)}A${text.slice(30)}`, 'incomplete or mistyped'],
   [text.slice(3), 'neither an invitation nor a readable file'],
-  [text.replace('murmur1', 'murmur2'), 'newer version'],
+  [text.replace('murmur1', 'murmur3'), 'newer version'],
 ])('a damaged invitation is refused without being quoted: %#', async (damaged, problem) => {
   const { message } = await readInvitation(damaged, 'invitation').catch((error) => error);
   expect(message).toContain(problem);

@@ -1,5 +1,6 @@
 import { type CircuitRelayTransportComponents, circuitRelayTransport } from '@libp2p/circuit-relay-v2';
 import type { PeerId, Transport } from '@libp2p/interface';
+import { isCircuit } from '../addresses.ts';
 import { ENOUGH_RELAYS, MAX_CIRCUITS_PER_PEER, MAX_NAMED_RELAYS } from './constants.ts';
 
 /** libp2p's circuit transport, with the store that its public type omits. */
@@ -21,10 +22,13 @@ export function circuitTransport(components: CircuitRelayTransportComponents): C
     peerStore: { value: peerStore },
     transportManager: { value: { listen: ignore } },
   });
-  return circuitRelayTransport({
+  const transport = circuitRelayTransport({
     discoveryFilter: { has: () => true, add: () => {}, remove: () => {} },
     // The library drops reservations that have to wait in its queue.
     reservationConcurrency: MAX_NAMED_RELAYS + ENOUGH_RELAYS + 1,
     maxInboundStopStreams: MAX_CIRCUITS_PER_PEER,
   })(passive) as CircuitTransport;
+  // The library's filter rejects a relay whose URL has a path.
+  transport.dialFilter = (addresses) => addresses.filter(isCircuit);
+  return transport;
 }

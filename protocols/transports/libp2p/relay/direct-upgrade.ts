@@ -21,7 +21,7 @@ export interface DirectUpgradeComponents {
 }
 
 export interface DirectUpgradeInit {
-  /** Returns the relays in use. They are the only STUN servers. */
+  /** Returns the relays in use. Those with a TCP address are the only STUN servers. */
   readonly relays: () => readonly Multiaddr[];
   readonly onWarning: (code: string, message: string) => void;
 }
@@ -59,7 +59,7 @@ export class DirectUpgrade {
 
   async #loadWebRtc(): Promise<WebRtcDialer | null> {
     const { libp2p, counter } = this.#components;
-    const stunServers = () => this.#init.relays().map(hostAndPortOf);
+    const stunServers = () => this.#init.relays().filter(isTcp).map(hostAndPortOf);
     try {
       const { startWebRtc } = await import('./webrtc.ts');
       return await startWebRtc(libp2p, { counter, stunServers });

@@ -79,7 +79,8 @@ export class RelayClient {
         await this.#use(relay, address, onReady);
       } catch (error) {
         if (signal.aborted) return;
-        const hint = 'check that it is running, that its port is open, and that it has the same key';
+        const hint =
+          'check that it is running, that its port is open, that it has the same key, and that it allows this peer';
         const message = `cannot use the relay ${address}: ${causeOf(error)}; ${hint}`;
         if (!isDown) this.#init.onWarning('RELAY_UNREACHABLE', message);
         isDown = true;
@@ -89,10 +90,12 @@ export class RelayClient {
   }
 
   #adoptIfUseful({ connection, protocols, agentVersion, observedAddr }: IdentifyResult): void {
-    if (connection.direction !== 'outbound' || transportOf(connection) !== 'tcp') return;
+    const transport = transportOf(connection);
+    if (connection.direction !== 'outbound' || (transport !== 'tcp' && transport !== 'websocket')) return;
     if (!protocols.includes(RENDEZVOUS_PROTOCOL) || this.#sessions.size >= limits.ENOUGH_RELAYS) return;
-    const isBehindNat = this.#init.reserves && observedAddr !== undefined && !isLocal(observedAddr);
-    if (!isBehindNat && agentVersion !== limits.DEDICATED_RELAY_AGENT) return;
+    // A listener behind a reverse proxy observes only that proxy.
+    const isHidden = transport === 'websocket' || (observedAddr !== undefined && !isLocal(observedAddr));
+    if (!(this.#init.reserves && isHidden) && agentVersion !== limits.DEDICATED_RELAY_AGENT) return;
     let isAccepted = false;
     const { remotePeer, remoteAddr } = connection;
     this.#use(remotePeer.toString(), remoteAddr, () => (isAccepted = true)).catch((error) => {

@@ -6,7 +6,7 @@ import {
 } from '@libp2p/circuit-relay-v2';
 import type { Libp2p, PeerId, Stream } from '@libp2p/interface';
 import { systemClock } from '../../../../src/support/system-clock.ts';
-import { hostAndPortOf, parseAddress } from '../addresses.ts';
+import { hostAndPortOf, isTcp, parseListenAddress } from '../addresses.ts';
 import { pace } from '../budget/paced-stream.ts';
 import type { UploadShaper } from '../budget/upload-shaper.ts';
 import { transportOf } from '../paths.ts';
@@ -97,7 +97,12 @@ export class RelayServer {
 
   #bindStun(): Socket[] {
     const { listen, boundPorts, onWarning } = this.#init;
-    const hosts = new Set(listen.map((address) => hostAndPortOf(parseAddress(address, '--listen')).host));
+    const hosts = new Set(
+      listen
+        .map(parseListenAddress)
+        .filter(isTcp)
+        .map((address) => hostAndPortOf(address).host),
+    );
     const ports = [...new Set(boundPorts())];
     const serve = (host: string, port: number) =>
       serveStun({ host, port }, (ip) => this.#isConnectedTo(ip)).on('error', ({ message }) => {
