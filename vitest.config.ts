@@ -2,13 +2,22 @@ import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { plantedBugsPlugin } from './test/simulation/planted-bugs/plugin.ts';
 
-/** Tests that depend on wall-clock timing. They spend much of it waiting, so two run at a time, but no others beside them. */
+// `npm test` runs the projects `waiting` and `virtual-time` beside all other tests, so that no core stays idle.
+
+/** Tests that wait for timeouts or slow links, and leave the processor idle meanwhile. */
+const waiting = ['test/end-to-end/{homes,launch-lost-host}.test.ts'];
+
+/** Long simulations, whose results do not depend on their speed. They run at the lowest priority. */
+const onVirtualTime = ['test/simulation/**/!(planted-bugs).test.ts', 'test/peer/forwarding/*.test.ts'];
+
+/** Tests of real sockets and processes. Two run at a time, after the other tests of their priority. */
 const onRealTime = [
   'test/end-to-end/*.test.ts',
+  'test/bin/slurm.test.ts',
   'test/contract/network/*.test.ts',
   'test/protocols/transports/libp2p/*.test.ts',
   'test/protocols/snapshot/transfer-over-libp2p.test.ts',
-  'test/peer/{main,peer,rogue-node}.test.ts',
+  'test/peer/{peer,rogue-node}.test.ts',
 ];
 
 /**
@@ -18,7 +27,6 @@ const onRealTime = [
 const sharing = [
   'test/{protocols,scenarios,runner,studies,benchmarks}/**/*.test.ts',
   'test/peer/!(replica|trainer)/**/*.test.ts',
-  'test/simulation/**/!(planted-bugs).test.ts',
   'test/src/!(compute|optimizers|inference)/**/*.test.ts',
 ];
 
@@ -27,7 +35,11 @@ const common = {
   // Some tests train a model, which is slow on a two-core machine.
   testTimeout: 120_000,
   hookTimeout: 120_000,
+  maxWorkers: availableParallelism(),
 };
+
+/** At the lowest priority, a test may get almost no processor time until the other projects have finished. */
+const STARVED_TIMEOUT_MS = 1_800_000;
 
 export default defineConfig({
   test: {
@@ -36,25 +48,45 @@ export default defineConfig({
         plugins: [plantedBugsPlugin],
         test: {
           ...common,
-          name: 'pure',
+          name: 'isolated',
           include: ['test/**/*.test.ts'],
-          exclude: [...onRealTime, ...sharing],
-          maxWorkers: availableParallelism(),
+          exclude: [...waiting, ...onVirtualTime, ...onRealTime, ...sharing],
           sequence: { groupOrder: 0 },
         },
       },
       {
         test: {
           ...common,
-          name: 'sharing',
+          name: 'shared',
           include: sharing,
-          exclude: onRealTime,
+          exclude: [...onVirtualTime, ...onRealTime],
           isolate: false,
-          maxWorkers: availableParallelism(),
           sequence: { groupOrder: 0 },
         },
       },
-      { test: { ...common, name: 'real', include: onRealTime, maxWorkers: 2, sequence: { groupOrder: 1 } } },
+      {
+        test: {
+          ...common,
+          name: 'real-time',
+          include: onRealTime,
+          exclude: waiting,
+          maxWorkers: 2,
+          sequence: { groupOrder: 1 },
+        },
+      },
+      { test: { ...common, name: 'waiting', include: waiting, maxWorkers: 1, sequence: { groupOrder: 2 } } },
+      {
+        test: {
+          ...common,
+          name: 'virtual-time',
+          include: onVirtualTime,
+          isolate: false,
+          setupFiles: [...common.setupFiles, 'test/support/lowest-priority.ts'],
+          testTimeout: STARVED_TIMEOUT_MS,
+          hookTimeout: STARVED_TIMEOUT_MS,
+          sequence: { groupOrder: 3 },
+        },
+      },
     ],
   },
 });

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
-import { cp, lstat, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
+import { cp, lstat, mkdir, mkdtemp, readdir, rename, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -64,12 +64,14 @@ test('npm install --global git+URL installs a command and a library that work', 
   await expectApiToWork(join(prefix, 'lib'));
 });
 
-test('a failed build prints the commands that install from a clone', { timeout: TIMEOUT_MS }, async () => {
+test('a failed build prints the commands that install from a clone', async () => {
   await rm(join(repository, 'tsconfig.build.json'));
-  const { stderr } = await installGlobally(join(folder, 'prefix')).then(
-    () => ({ stderr: '' }),
-    (error: { stderr: string }) => error,
-  );
+  await symlink(join(checkout, 'node_modules'), join(repository, 'node_modules'));
+  // This is where npm clones a git URL.
+  const clone = join(folder, '_cacache/tmp/git-clone1');
+  await mkdir(dirname(clone), { recursive: true });
+  await rename(repository, clone);
+  const { stderr } = await run('npm', ['run', 'prepare'], { cwd: clone }).catch((error) => error);
   expect(stderr).toContain('npm install --global --ignore-scripts .');
   expect(stderr).not.toContain('compiler');
 });

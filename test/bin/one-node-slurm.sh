@@ -35,6 +35,8 @@ SlurmdLogFile=$folder/slurmd.log
 # More tasks than it has processors.
 SlurmdParameters=config_overrides
 SelectType=select/cons_tres
+# By default, the first job would take all memory, and the others would wait for it.
+SelectTypeParameters=CR_Core
 # It may have no control groups to give.
 ProctrackType=proctrack/linuxproc
 TaskPlugin=task/none

@@ -13,7 +13,7 @@ const cluster = fileURLToPath(new URL('one-node-slurm.sh', import.meta.url));
 const script = fileURLToPath(new URL('../../deploy/slurm.sh', import.meta.url));
 const hasSlurm = ['slurmctld', 'slurmd', 'munged'].every((name) => spawnSync(name, ['-V']).error === undefined);
 const hasNamespaces = spawnSync('unshare', ['--pid', '--fork', '--mount-proc', '--net', '--uts', 'true']).status === 0;
-/** Slurm checks time limits twice a minute, and the shortest limit is one minute. */
+/** Slurm checks time limits only twice a minute. */
 const TIMEOUT_MS = 600_000;
 
 /**
@@ -21,10 +21,13 @@ const TIMEOUT_MS = 600_000;
  * Meanwhile a third job reaches its target.
  */
 const jobs = `
-  sbatch --time 1 --ntasks 2 --output limited.out "$1" manifest.json limited
+  sbatch --time 10 --ntasks 2 --output limited.out "$1" manifest.json limited
   PORT=4101 sbatch --ntasks 2 --output cancelled.out "$1" manifest.json cancelled
-  until grep -q '"progress"' cancelled/0.jsonl && grep -q '"progress"' cancelled/1.jsonl; do sleep 1; done 2> /dev/null
+  for log in cancelled/0 cancelled/1 limited/0 limited/1; do
+    until grep -qs '"progress"' $log.jsonl; do sleep 1; done
+  done
   scancel 2
+  scontrol update JobId=1 EndTime=now+2
   PORT=4201 sbatch --ntasks 4 --output reached.out "$1" four.json reached swarm.key
   while squeue --noheader | grep -q .; do sleep 1; done
   scontrol show jobs
