@@ -14,7 +14,9 @@ const read = (path: string) => readFileSync(join(checkout, path), 'utf8');
 const below = (folder: string) =>
   readdirSync(join(checkout, folder), { recursive: true, encoding: 'utf8' }).map((path) => join(folder, path));
 
-const pages = [...readdirSync(checkout), ...folders.flatMap(below)].filter((path) => path.endsWith('.md'));
+const pages = [...readdirSync(checkout), ...folders.flatMap(below), 'test/benchmarks/README.md'].filter((path) =>
+  path.endsWith('.md'),
+);
 
 /** Returns a page without its code blocks. */
 const prose = (page: string) => read(page).replaceAll(/^```.*?^```/gms, '');
@@ -58,7 +60,7 @@ test.each(pages)('every file that %s names is there', (page) => {
   expect(ours.filter((path) => !existsSync(join(checkout, path)))).toEqual([]);
 });
 
-/** Stands in for the CSV files that the examples read. */
+/** Stands in for the CSV file that the examples read. */
 const table = [
   'alcohol,ash,class',
   ...Array.from({ length: 40 }, (_, i) => `${11 + (i % 7)}.5,${i % 3}.25,${i % 2}`),
@@ -72,7 +74,7 @@ test('every scenario script on a page resolves to a manifest', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'murmur-pages-'));
   try {
     for (const [index, script] of scripts.entries()) await writeFile(join(folder, `${index}.ts`), script);
-    for (const file of ['wine.csv', 'points.csv']) await writeFile(join(folder, file), table);
+    await writeFile(join(folder, 'wine.csv'), table);
     const module = (path: string) => JSON.stringify(join(checkout, path));
     const program = `
       const { loadScenario } = await import(${module('scenarios/load.ts')});
@@ -106,7 +108,7 @@ test('every TypeScript example passes a strict type check against the built pack
       script: asScript(block!),
     })),
   );
-  expect(examples.map(({ file }) => file)).toContain('README-md-2.ts');
+  expect(examples.map(({ file }) => file)).toContain('docs-api-md-1.ts');
   const folder = await mkdtemp(join(tmpdir(), 'murmur-examples-'));
   try {
     await mkdir(join(folder, 'node_modules'));

@@ -71,7 +71,7 @@ export function countsOf({ putBack, ownDropped, othersGivenUp }: AdoptionPlan) {
 /**
  * Whether this peer may adopt a snapshot. It may if it would drop no updates, or if the snapshot has more updates in
  * total. Ties are broken by digest. Totals never decrease, so two peers cannot adopt each other's snapshots and lose
- * the updates of both. See docs/algorithm.md.
+ * the updates of both. See peer/catch-up/README.md.
  */
 export function mayAdopt(plan: AdoptionPlan, arrived: VersionVector, snapshot: Entries): boolean {
   if (droppedUpdates(plan) === 0) return true;

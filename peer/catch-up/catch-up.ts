@@ -72,7 +72,7 @@ interface Fetched {
 /**
  * Catches up with the swarm by downloading a snapshot if the update logs are not enough. This happens to a peer that
  * joins late or restarts, and after a network partition that outlasts the logs. Snapshots are downloaded in the
- * background and adopted between rounds. See docs/algorithm.md.
+ * background and adopted between rounds. See peer/catch-up/README.md.
  */
 export class CatchUp {
   readonly #components: CatchUpComponents;

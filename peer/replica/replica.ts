@@ -147,7 +147,7 @@ export class Replica {
    * Takes one optimizer step and accumulates it in the residual.
    *
    * @param kept The entries that are not pruned, or null for all. Pruned weights are skipped because their gradients
-   * never shrink and would dominate the residual. See docs/algorithm.md.
+   * never shrink and would dominate the residual. See src/compression/README.md.
    */
   applyStep<Input>(optimizer: StepSource<Input>, input: Input, kept: UnprunedIndices = null): void {
     optimizer.step(input, this.residual, kept);

@@ -11,7 +11,7 @@ export interface ReturnedUpdatesInit {
 
 /**
  * Corrects the residual when an update that this peer published under an earlier origin comes back from another peer.
- * The update's values may still be in the residual, and must not be published twice. See docs/algorithm.md.
+ * The update's values may still be in the residual, and must not be published twice. See peer/catch-up/README.md.
  *
  * There are two cases:
  * - The update was put back into the residual when a snapshot was adopted. It is subtracted in full.

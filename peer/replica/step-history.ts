@@ -12,7 +12,7 @@ const MAX_GROWTH = 0.5;
 const SMOOTHING = 0.1;
 
 /**
- * Remembers a peer's latest optimizer step in rounds of one step, and uses it in two ways. See docs/algorithm.md.
+ * Remembers a peer's latest optimizer step in rounds of one step, and uses it in two ways. See peer/replica/README.md.
  *
  * - Momentum makes the next steps predictable, so they are added to the residual in advance. They then reach the other
  *   peers at about the time at which they are taken. Each step replaces the previous prediction.

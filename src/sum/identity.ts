@@ -2,7 +2,7 @@ import { isOf, type OriginKey, originKey, type PeerName } from './origin.ts';
 
 /**
  * Tracks the origin (peer name and incarnation) under which a peer publishes. A peer switches to a new origin when it
- * discards updates that it has already published, so that no sequence number is used twice. See docs/algorithm.md.
+ * discards updates that it has already published, so that no sequence number is used twice. See src/sum/README.md.
  */
 export class Identity {
   readonly peer: PeerName;

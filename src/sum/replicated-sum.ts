@@ -28,7 +28,7 @@ export interface SumSnapshot {
 
 /**
  * The shared sum: the initial weights plus every published update exactly once, in any order. It uses integer
- * arithmetic, so two peers that have applied the same updates hold identical bits. See docs/algorithm.md.
+ * arithmetic, so two peers that have applied the same updates hold identical bits. See src/sum/README.md.
  */
 export class ReplicatedSum {
   /** The shared weights, one fixed-point integer per parameter. Only this class may modify them. */

@@ -1,5 +1,6 @@
-/** The page that has a marked block for each benchmark. */
-export const PAGE = 'docs/benchmarks.md';
+/** The pages that have a marked block for each benchmark. */
+export const MANUAL_PAGE = 'docs/benchmarks.md';
+export const DETAILS_PAGE = 'test/benchmarks/README.md';
 
 /** The paths of the data sets. Peers download a data set that has no path. */
 export interface Datasets {
@@ -30,6 +31,8 @@ export interface BenchmarkOptions {
 export interface Benchmark {
   /** The name of the marked block that receives the results. */
   readonly name: string;
+  /** The page with that block. Defaults to `MANUAL_PAGE`. */
+  readonly page?: string;
   /** Approximate duration on two cores. */
   readonly minutes: number;
   /** Whether it runs only if it is named. */

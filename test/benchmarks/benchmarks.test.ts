@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { PAGE } from './benchmark.ts';
+import { MANUAL_PAGE } from './benchmark.ts';
 import { benchmarks } from './benchmarks.ts';
 import { withBlock } from './blocks.ts';
 import { jsonLines } from './commands.ts';
 
-test.each(benchmarks)('the manual has a block for $name', ({ name }) => {
-  const page = readFileSync(new URL(`../../${PAGE}`, import.meta.url), 'utf8');
-  expect(() => withBlock(page, name, '')).not.toThrow();
+test.each(benchmarks)('the docs have a block for $name', ({ name, page = MANUAL_PAGE }) => {
+  const text = readFileSync(new URL(`../../${page}`, import.meta.url), 'utf8');
+  expect(() => withBlock(text, name, '')).not.toThrow();
 });
 
 test('the default benchmarks take at most 90 minutes', () => {

@@ -2,13 +2,13 @@ import '../../src/support/polyfill.ts';
 import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { PAGE } from './benchmark.ts';
+import { MANUAL_PAGE } from './benchmark.ts';
 import { benchmarks } from './benchmarks.ts';
 import { fillBlock, NOT_MEASURED } from './blocks.ts';
 import { datasetPath, findDataset } from './local-datasets.ts';
 import { workloads } from './suite/workloads.ts';
 
-/** Runs the benchmarks and writes their results into docs/benchmarks.md, which also describes the flags. */
+/** Runs the benchmarks and writes their results into the docs. The README in this folder describes the flags. */
 
 const { values, positionals } = parseArgs({
   options: {
@@ -39,14 +39,14 @@ const options = {
   budget: positiveNumber('--budget', values.budget),
   cachedOnly: values.cached,
 };
-for (const { name, minutes, isOptional, run } of benchmarks) {
+for (const { name, page = MANUAL_PAGE, minutes, isOptional, run } of benchmarks) {
   if (positionals.length > 0 ? !positionals.includes(name) : isOptional) continue;
   console.log(`\n${name}: about ${minutes} minutes on two cores if nothing is cached`);
   const out = resolve(join(values.out, name));
   await mkdir(out, { recursive: true });
   const markdown = await run({ ...options, out });
   console.log(`\n${markdown}`);
-  if (markdown !== NOT_MEASURED) await fillBlock(PAGE, name, markdown);
+  if (markdown !== NOT_MEASURED) await fillBlock(page, name, markdown);
 }
 
 function checkNames(noun: string, given: readonly string[], known: readonly { readonly name: string }[]): void {

@@ -119,7 +119,7 @@ export class AuditedReplica extends Replica {
   }
 }
 
-/** The change that moves each residual entry toward zero by at most the delta's value (see docs/algorithm.md). */
+/** The change that moves each residual entry toward zero by at most the delta's value (see peer/catch-up/README.md). */
 function shrinkage(residual: Float32Array, { positions, offset, values }: Delta, unit: number): Float64Array {
   const moved = new Float64Array(residual.length);
   for (let k = 0; k < values.length; k++) {

@@ -36,7 +36,7 @@ interface PeerRecord {
 
 /**
  * Detects peers whose updates harm the model, by testing the updates on local samples that an attacker cannot choose.
- * See docs/algorithm.md.
+ * See peer/replica/guards/README.md.
  */
 export class PoisoningDetector {
   readonly #replica: Replica;

@@ -8,7 +8,7 @@ import type { Publication, PublicationMoment, Publisher, PublisherComponents } f
 import { ResidualAge } from './residual-age.ts';
 
 /**
- * Momentum masking helps up to this density. With a dense update it would reset all momentum. See docs/algorithm.md.
+ * Momentum masking helps up to this density. With a dense update it would reset all momentum. See peer/strategies/README.md.
  */
 const SPARSE_DENSITY = 0.5;
 

@@ -1,4 +1,4 @@
-import type { Benchmark } from '../benchmark.ts';
+import { type Benchmark, DETAILS_PAGE } from '../benchmark.ts';
 import { NOT_MEASURED } from '../blocks.ts';
 import { cellName, cellsOf, findResult, readResults } from './cells.ts';
 import { outcomeTable } from './outcome-table.ts';
@@ -9,6 +9,7 @@ import { workloads } from './workloads.ts';
 /** Measures the gain of the default exchange on fast links, mostly with the built-in trainer. */
 export const suite: Benchmark = {
   name: 'suite',
+  page: DETAILS_PAGE,
   minutes: 40,
   isOptional: true,
   async run(options) {
