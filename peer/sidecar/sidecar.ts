@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import type { Network } from '../../protocols/network.ts';
 import type { Description, Launch, RegionName } from '../../protocols/tensors/messages.ts';
 import { serveTensors } from '../../protocols/tensors/tensor-source.ts';
@@ -14,18 +13,17 @@ import type { CreateSpool } from '../../src/support/spool.ts';
 import { peerRandom, type SwarmConfig } from '../../src/swarm-config.ts';
 import type { SavedRun } from '../checkpoint/checkpoint.ts';
 import { Engine } from '../engine/engine.ts';
-import { progressIntervalMs, progressOf, reportOf } from '../engine/metrics.ts';
+import { progressIntervalMs, progressOf } from '../engine/metrics.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
-import type { MemoryUse, OwnLoopRun, PeerEvent, PeerReport } from '../events/events.ts';
-import type { Member } from '../membership/member.ts';
+import type { MemoryUse, OwnLoopRun, PeerEvent } from '../events/events.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
 import { type ExchangeEstimate, TOO_SLOW_MESSAGE } from '../planner/estimate.ts';
 import type { Streaming } from '../planner/stream-plan.ts';
 import { explainMismatch } from './explain-mismatch.ts';
 import { FinalAverage } from './final-average.ts';
 import type { Outcome } from './final-model.ts';
-import { FinalModel } from './final-model.ts';
-import { type CompressedReplica, LoopCompression } from './loop-compression.ts';
+import { LoopCompression } from './loop-compression.ts';
+import { LoopEnding, type SidecarResult } from './loop-ending.ts';
 import { LoopPriority } from './loop-priority.ts';
 import { LoopProbe } from './loop-probe.ts';
 import { LoopSchedule } from './loop-schedule.ts';
@@ -99,17 +97,6 @@ export interface Activity {
   readonly estimate?: ExchangeEstimate | null;
 }
 
-/** How a run ended for one sidecar. */
-export interface SidecarResult {
-  readonly report: PeerReport;
-  /** Whether every peer that has not exited could be reached, and holds the same model. */
-  readonly isComplete: boolean;
-  /** See `Outcome`. */
-  readonly isMain: boolean;
-  /** Null unless the peer has finished with compressed weights. */
-  readonly compressed: CompressedReplica | null;
-}
-
 /**
  * The engine's client for a user's own training loop. The loop drives it: it uploads its initial tensors, calls `join`, syncs
  * every few steps, and ends with `finish` or `leave`. In between, the sidecar exchanges updates on its own.
@@ -127,7 +114,7 @@ export class Sidecar {
   readonly #node: SwarmNode;
   readonly #replica: StreamedReplica;
   readonly #monitor: StepMonitor;
-  readonly #average: FinalAverage;
+  readonly #ending: LoopEnding;
   readonly #compression: LoopCompression | null;
   readonly #state: LoopState | null;
   /** Aborts with the first error of a background task. */
@@ -211,12 +198,15 @@ export class Sidecar {
     this.#node = node;
     this.#replica = replica;
     this.#monitor = monitor;
-    this.#average = average;
     const { compressor } = weights;
     this.#compression =
       compressor &&
       new LoopCompression({ compressor, weights, schedule: schedule!, reporter: node.reporter, pause }, parameters);
     this.#state = state;
+    this.#ending = new LoopEnding(
+      { ...components, engine, replica, tensors, status, average, state, compression: this.#compression },
+      init,
+    );
     this.tensors = tensors;
     this.weights = weights;
     this.status = status;
@@ -351,7 +341,9 @@ export class Sidecar {
     this.sync.commitLast(this.#scores.loss ?? 0);
     let outcome: Outcome;
     try {
-      outcome = await this.#guarded(Promise.race([this.#finishTogether(wait.signal), rejectOnAbort(wait.signal)]));
+      outcome = await this.#guarded(
+        Promise.race([this.#ending.finishTogether(wait.signal), rejectOnAbort(wait.signal)]),
+      );
     } catch (error) {
       if (error !== wait.signal.reason || this.#stop.signal.aborted) throw error;
       const problem = 'timed out waiting for the other peers to finish, so this peer leaves with its own replica';
@@ -360,7 +352,7 @@ export class Sidecar {
     } finally {
       cancel?.();
     }
-    return this.#report(outcome);
+    return this.#ending.report(outcome, this.#scores);
   }
 
   /** Leaves while the other peers keep training. */
@@ -372,7 +364,7 @@ export class Sidecar {
     if (hasDiverged) this.#replica.core.discardResidual();
     const leaving = this.#engine.leave('asked', false);
     const completeness = await (hasDiverged ? leaving : this.#guarded(leaving));
-    return this.#report({ ...completeness, model: 'own', isMain: this.#node.shard.number === 0 });
+    return this.#ending.report({ ...completeness, model: 'own', isMain: this.#node.shard.number === 0 }, this.#scores);
   }
 
   /** Stops all tasks and closes all connections. */
@@ -380,53 +372,6 @@ export class Sidecar {
     this.#stop.abort();
     await this.probe?.cancel();
     await this.#engine.stop();
-  }
-
-  async #finishTogether(signal: AbortSignal): Promise<Outcome> {
-    const { config, broadcastsBuffers } = this.#init;
-    const { tensors } = this;
-    const node = this.#node;
-    const average = this.#average;
-    const digests = tensors.finalDigests(this.#components.network.self, broadcastsBuffers);
-    let companions: readonly Member[] = [];
-    const own = { ...digests, averages: average.isPending, isCompressed: this.#compression !== null };
-    this.status.final = own;
-    const afterTraining = async () => {
-      if (average.isPending) await average.takeTurn(config.peers, signal);
-      companions = node.members.live();
-    };
-    const completeness = await this.#engine.finish({ reason: 'done', signal, afterTraining });
-    return new FinalModel({ ...this.#components, node, tensors }, config.peers).agree(own, companions, completeness);
-  }
-
-  /** Announces the departure, writes the last checkpoint, and emits the final report. */
-  async #report({ isMain, ...outcome }: Outcome): Promise<SidecarResult> {
-    const { metrics, reporter } = this.#node;
-    this.#node.leave();
-    const sumState = await this.#replica.check();
-    const compressed = outcome.model === 'own' ? null : ((await this.#compression?.conclude()) ?? null);
-    if (this.#state !== null && outcome.model !== 'own') this.#state.isFinished = true;
-    if (sumState.fingerprintHolds) await this.#engine.checkpoints.saveNow();
-    else this.#engine.heal(sumState);
-    // The shared sum holds only the change, so the model's fingerprint also covers the initial weights.
-    const model = createHash('sha256').update(this.tensors.regions.start!.digest).update(sumState.fingerprint);
-    const fingerprint = model.digest('hex').slice(0, sumState.fingerprint.length);
-    const denseBytes = Float32Array.BYTES_PER_ELEMENT * this.#init.config.layout.size;
-    const rest = {
-      ...outcome,
-      file: null,
-      replicaBytes: 0,
-      denseBytes,
-      invalidMessages: reporter.invalidMessages,
-    };
-    const report = reportOf(metrics, this.#scores, { ...sumState, fingerprint }, rest);
-    reporter.emit({ type: 'finished', report });
-    return {
-      report,
-      isMain,
-      compressed,
-      isComplete: outcome.complete && outcome.model === 'shared' && report.fingerprintHolds,
-    };
   }
 
   /** Warns once. An outage also looks like a slow link, but has a warning of its own. */

@@ -1,8 +1,9 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { describeEstimate } from '../../peer/planner/estimate.ts';
 import type { CompressedReplica } from '../../peer/sidecar/loop-compression.ts';
+import type { SidecarResult } from '../../peer/sidecar/loop-ending.ts';
 import type { StartSource } from '../../peer/sidecar/loop-startup.ts';
-import type { Activity, SidecarResult } from '../../peer/sidecar/sidecar.ts';
+import type { Activity } from '../../peer/sidecar/sidecar.ts';
 import { isExternallyReachable } from '../../protocols/transports/libp2p/own-addresses.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { formatBytes, formatCount, formatQuantity, formatSeconds } from '../../src/support/format.ts';

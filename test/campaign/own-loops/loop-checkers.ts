@@ -1,5 +1,5 @@
+import type { SidecarResult } from '../../../peer/sidecar/loop-ending.ts';
 import { bytesOf } from '../../../peer/sidecar/region.ts';
-import type { SidecarResult } from '../../../peer/sidecar/sidecar.ts';
 import type { Delta } from '../../../src/sum/delta.ts';
 import { type OriginKey, peerOf } from '../../../src/sum/origin.ts';
 import type { SimulatedLoop } from '../../support/simulated-loops.ts';

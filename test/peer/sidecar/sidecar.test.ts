@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import type { SidecarResult } from '../../../peer/sidecar/loop-ending.ts';
 import { bytesOf } from '../../../peer/sidecar/region.ts';
-import type { SidecarResult } from '../../../peer/sidecar/sidecar.ts';
 import { PARTITION_PARAMETERS } from '../../../peer/sidecar/sidecar-config.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { failureOf } from '../../support/failures.ts';

@@ -1,0 +1,94 @@
+import { createHash } from 'node:crypto';
+import type { Network } from '../../protocols/network.ts';
+import type { Clock } from '../../src/support/clock.ts';
+import type { CreateSpool } from '../../src/support/spool.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
+import type { Engine } from '../engine/engine.ts';
+import { reportOf } from '../engine/metrics.ts';
+import type { PeerReport } from '../events/events.ts';
+import type { Member } from '../membership/member.ts';
+import type { FinalAverage } from './final-average.ts';
+import { FinalModel, type Outcome } from './final-model.ts';
+import type { CompressedReplica, LoopCompression } from './loop-compression.ts';
+import type { LoopState } from './loop-state.ts';
+import type { LoopStatusBoard } from './loop-status.ts';
+import type { SharedTensors } from './shared-tensors.ts';
+import type { StreamedReplica } from './streamed-replica.ts';
+
+export interface LoopEndingComponents {
+  readonly network: Network;
+  readonly clock: Clock;
+  readonly createSpool: CreateSpool;
+  readonly engine: Engine;
+  readonly replica: StreamedReplica;
+  readonly tensors: SharedTensors;
+  readonly status: LoopStatusBoard;
+  readonly average: FinalAverage;
+  readonly compression: LoopCompression | null;
+  readonly state: LoopState | null;
+}
+
+export interface LoopEndingInit {
+  readonly config: SwarmConfig;
+  readonly broadcastsBuffers: boolean;
+}
+
+/** How a run ended for one sidecar. */
+export interface SidecarResult {
+  readonly report: PeerReport;
+  /** Whether every peer that has not exited could be reached, and holds the same model. */
+  readonly isComplete: boolean;
+  /** See `Outcome`. */
+  readonly isMain: boolean;
+  /** Null unless the peer has finished with compressed weights. */
+  readonly compressed: CompressedReplica | null;
+}
+
+/** Ends an own loop's run: it agrees on the final model with the other peers, and reports the result. */
+export class LoopEnding {
+  readonly #components: LoopEndingComponents;
+  readonly #init: LoopEndingInit;
+
+  constructor(components: LoopEndingComponents, init: LoopEndingInit) {
+    this.#components = components;
+    this.#init = init;
+  }
+
+  /** Waits until nobody trains. The shared weights and the buffers are final afterward. */
+  async finishTogether(signal: AbortSignal): Promise<Outcome> {
+    const { config, broadcastsBuffers } = this.#init;
+    const { network, engine, tensors, status, average, compression } = this.#components;
+    const { node } = engine;
+    const digests = tensors.finalDigests(network.self, broadcastsBuffers);
+    let companions: readonly Member[] = [];
+    const own = { ...digests, averages: average.isPending, isCompressed: compression !== null };
+    status.final = own;
+    const afterTraining = async () => {
+      if (average.isPending) await average.takeTurn(config.peers, signal);
+      companions = node.members.live();
+    };
+    const completeness = await engine.finish({ reason: 'done', signal, afterTraining });
+    return new FinalModel({ ...this.#components, node }, config.peers).agree(own, companions, completeness);
+  }
+
+  /** Announces the departure, writes the last checkpoint, and emits the final report. */
+  async report({ isMain, ...outcome }: Outcome, scores: Parameters<typeof reportOf>[1]): Promise<SidecarResult> {
+    const { engine, replica, tensors, compression, state } = this.#components;
+    const { metrics, reporter } = engine.node;
+    engine.node.leave();
+    const sumState = await replica.check();
+    const compressed = outcome.model === 'own' ? null : ((await compression?.conclude()) ?? null);
+    if (state !== null && outcome.model !== 'own') state.isFinished = true;
+    if (sumState.fingerprintHolds) await engine.checkpoints.saveNow();
+    else engine.heal(sumState);
+    // The shared sum holds only the change, so the model's fingerprint also covers the initial weights.
+    const model = createHash('sha256').update(tensors.regions.start!.digest).update(sumState.fingerprint);
+    const fingerprint = model.digest('hex').slice(0, sumState.fingerprint.length);
+    const denseBytes = Float32Array.BYTES_PER_ELEMENT * this.#init.config.layout.size;
+    const rest = { ...outcome, file: null, replicaBytes: 0, denseBytes, invalidMessages: reporter.invalidMessages };
+    const report = reportOf(metrics, scores, { ...sumState, fingerprint }, rest);
+    reporter.emit({ type: 'finished', report });
+    const isComplete = outcome.complete && outcome.model === 'shared' && report.fingerprintHolds;
+    return { report, isMain, compressed, isComplete };
+  }
+}
