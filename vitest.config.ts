@@ -31,6 +31,12 @@ const sharing = [
 ];
 
 const common = {
+  tags: [
+    {
+      name: 'long',
+      description: 'Slow tests of the built-in trainer and its packaging. Only `npm run test:long` runs them.',
+    },
+  ],
   setupFiles: ['src/support/polyfill.ts', 'test/support/property-seed.ts'],
   // Some tests train a model, which is slow on a two-core machine.
   testTimeout: 120_000,

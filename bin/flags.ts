@@ -109,12 +109,7 @@ export function collectAddresses(flag: string): (text: string, before: string[] 
       multiaddr(address);
       return [...before, address];
     } catch {
-      throw wrong(
-        flag,
-        'host:port, a ws:// or wss:// URL, or a multiaddr',
-        text,
-        `for example, use ${flag} 127.0.0.1:4001`,
-      );
+      throw wrong(flag, 'host:port, a WebSocket URL or a multiaddr', text, `for example, use ${flag} 127.0.0.1:4001`);
     }
   };
 }

@@ -13,7 +13,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with: { node-version: 22 }
-      - run: npm install && npm test
+      - run: npm install && npm test && npm run test:long
 
   install:
     strategy:

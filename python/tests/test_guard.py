@@ -84,3 +84,22 @@ def test_untrusted_peers_expel_one_that_climbs_the_loss():
 def test_untrusted_needs_batches_and_a_loss(untrusted):
     with pytest.raises(TypeError, match=r"untrusted must be a pair \(batches, loss\)"):
         murmuration.join(mlp(), untrusted=untrusted)
+
+
+def test_the_long_steps_of_lbfgs_are_kept():
+    """Its first step follows the gradient, and its second is a Newton step, which is far longer on a flat loss."""
+    model = torch.nn.Linear(4, 4, bias=False)
+    target = -model.weight.detach().clone()
+    optimizer = torch.optim.LBFGS(model.parameters(), max_iter=1, tolerance_change=0)
+
+    def closure():
+        optimizer.zero_grad()
+        loss = 0.005 * (model.weight - target).square().sum()
+        loss.backward()
+        return loss
+
+    with murmuration.join(model, optimizer) as swarm:
+        for _ in range(3):
+            optimizer.step(closure)
+    assert swarm.finish()["warnings"] == []
+    torch.testing.assert_close(model.weight.detach(), target, rtol=0, atol=1e-2)

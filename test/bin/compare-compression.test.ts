@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { expect, test } from 'vitest';
 import { formatBytes } from '../../src/support/format.ts';
 import { Workplace } from '../end-to-end/workplace.ts';

@@ -91,9 +91,12 @@ describe('bad input is rejected with status 2 and one line that names the field 
     [['peer', '--run', 'FOLDER/manifest.json'], /^--listen: no address was given and no launcher was detected/],
     [
       ['peer', '--run', 'FOLDER/manifest.json', '--listen', 'here'],
-      /^--listen: expected host:port or a multiaddr, got "here"/,
+      /^--listen: expected host:port, a WebSocket URL or a multiaddr, got "here"/,
     ],
-    [['peer', '--run', 'FOLDER/manifest.json', ...listen, '--join', '7'], /^--join: expected host:port or a multiaddr/],
+    [
+      ['peer', '--run', 'FOLDER/manifest.json', ...listen, '--join', '7'],
+      /^--join: expected host:port, a WebSocket URL or a multiaddr/,
+    ],
     [['peer', '--run', 'FOLDER/manifest.json', ...listen, '--shard', '2'], /^--shard: the run has shards 0 to 1/],
     [
       ['peer', '--run', 'FOLDER/manifest.json', ...listen, '--data', '.'],

@@ -36,6 +36,7 @@ test('the locked packages support this version of Node and are not tied to one r
 });
 
 test('a container installs the tested dependency versions from the packed package, and runs it', {
+  tags: 'long',
   timeout: TIMEOUT_MS,
 }, async () => {
   await run('npm', ['pack', '--silent', '--ignore-scripts', '--pack-destination', folder], { cwd: checkout });

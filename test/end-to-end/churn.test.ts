@@ -145,7 +145,9 @@ test('a killed peer resumes from its checkpoint, and all four finish with equal 
   expect(ofType(back, 'adopted')).toEqual([]);
 });
 
-test('a peer that joins late or resumes from a checkpoint 350 rounds old loads a snapshot first', async () => {
+test('a peer that joins late or resumes from a checkpoint 350 rounds old loads a snapshot first', {
+  tags: 'long',
+}, async () => {
   const peers = await startFour('old', calm, TINY_LOG);
   const victim = peers[3]!;
   const survivors = peers.slice(0, 3);
@@ -176,7 +178,9 @@ test('a peer that joins late or resumes from a checkpoint 350 rounds old loads a
   await endEqual([...survivors, back, late]);
 });
 
-test('two pairs converge to one model after a network split that outlasts their update logs', async () => {
+test('two pairs converge to one model after a network split that outlasts their update logs', {
+  tags: 'long',
+}, async () => {
   const wires: SeverableWire[] = [];
   onTestFinished(async () => {
     for (const wire of wires) await wire.close();

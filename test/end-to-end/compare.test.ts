@@ -67,42 +67,41 @@ test('a system that misses the target twice skips its remaining seeds', async ()
   expect(JSON.parse(stdout)).toMatchObject({ seeds: 2, systems: [{ runs: 2, missed: 2, timeToTargetSeconds: null }] });
 });
 
-test(
-  'results of synchronous strategies are extrapolated from one link speed to the others',
-  async () => {
-    const compare = async (folder: string, strategies: string, links: string) => {
-      const goal = ['--set', 'target.value=0.8', '--set', 'evaluation.everySamples=1000'];
-      const flags = [...goal, '--strategies', strategies, '--links', links, '--seeds', '3', '--out', folder, '--json'];
-      const { stdout, stderr } = await workplace.run('compare', 'small.mjs', ...flags);
-      return { result: JSON.parse(stdout), lines: runLines(stderr).filter((line) => line.includes('extrapolated')) };
-    };
-    const { result, lines } = await compare('several', 'all-reduce,parameter-server', '10mbit,40mbit');
-    expect(lines.map((line) => line.split(':')[0])).toEqual([
-      'parameter-server, seed 2',
-      'parameter-server, seed 3',
-      'all-reduce, seed 2',
-      'parameter-server, seed 2',
-      'all-reduce, seed 3',
-      'parameter-server, seed 3',
-    ]);
-    for (const [strategy, link] of [
-      ['all-reduce', '40mbit'],
-      ['parameter-server', '10mbit'],
-    ] as const) {
-      const made = (await compare('one', strategy, link)).result.systems[0];
-      const followed = result
-        .find((comparison: { link: string }) => comparison.link === link)
-        .systems.find(({ name }: { name: string }) => name === strategy);
-      expect([made.followed, followed.followed]).toEqual([undefined, 2]);
-      expect(followed.samplesToTarget).toEqual(made.samplesToTarget);
-      expect(followed.finalScore.mean).toBeCloseTo(made.finalScore.mean, 1);
-      // With so few rounds, one extra evaluation changes the time noticeably.
-      expect(Math.abs(followed.timeToTargetSeconds.mean / made.timeToTargetSeconds.mean - 1)).toBeLessThan(0.03);
-      expect(followed.bytesToTarget.mean / made.bytesToTarget.mean).toBeCloseTo(1, 2);
-    }
-  },
-  MANY_RUNS_TIMEOUT_MS,
-);
+test('results of synchronous strategies are extrapolated from one link speed to the others', {
+  tags: 'long',
+  timeout: MANY_RUNS_TIMEOUT_MS,
+}, async () => {
+  const compare = async (folder: string, strategies: string, links: string) => {
+    const goal = ['--set', 'target.value=0.8', '--set', 'evaluation.everySamples=1000'];
+    const flags = [...goal, '--strategies', strategies, '--links', links, '--seeds', '3', '--out', folder, '--json'];
+    const { stdout, stderr } = await workplace.run('compare', 'small.mjs', ...flags);
+    return { result: JSON.parse(stdout), lines: runLines(stderr).filter((line) => line.includes('extrapolated')) };
+  };
+  const { result, lines } = await compare('several', 'all-reduce,parameter-server', '10mbit,40mbit');
+  expect(lines.map((line) => line.split(':')[0])).toEqual([
+    'parameter-server, seed 2',
+    'parameter-server, seed 3',
+    'all-reduce, seed 2',
+    'parameter-server, seed 2',
+    'all-reduce, seed 3',
+    'parameter-server, seed 3',
+  ]);
+  for (const [strategy, link] of [
+    ['all-reduce', '40mbit'],
+    ['parameter-server', '10mbit'],
+  ] as const) {
+    const made = (await compare('one', strategy, link)).result.systems[0];
+    const followed = result
+      .find((comparison: { link: string }) => comparison.link === link)
+      .systems.find(({ name }: { name: string }) => name === strategy);
+    expect([made.followed, followed.followed]).toEqual([undefined, 2]);
+    expect(followed.samplesToTarget).toEqual(made.samplesToTarget);
+    expect(followed.finalScore.mean).toBeCloseTo(made.finalScore.mean, 1);
+    // With so few rounds, one extra evaluation changes the time noticeably.
+    expect(Math.abs(followed.timeToTargetSeconds.mean / made.timeToTargetSeconds.mean - 1)).toBeLessThan(0.03);
+    expect(followed.bytesToTarget.mean / made.bytesToTarget.mean).toBeCloseTo(1, 2);
+  }
+});
 
 test.each(['simulated', 'real'])(
   '%s peers that diverge miss the target, and the others are still compared',

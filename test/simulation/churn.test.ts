@@ -3,8 +3,9 @@ import type { PeerEvent } from '../../peer/events/events.ts';
 import type { Fault } from '../../runner/simulator/faults.ts';
 import type { TrainerSwarmInit } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import { ReplicatedSum } from '../../src/sum/replicated-sum.ts';
+import { describeBothExchanges } from './both-exchanges.ts';
 import { expectExactlyOnce, expectOneModel, type Outcome, runAudited } from './law.ts';
-import { digits, fourPeers, prepared, samplesOf, withBothExchanges } from './small-swarm.ts';
+import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';
 
 const { dataset, samples } = digits({ train: 1_000, test: 500 }, 200);
 const { manifest: pinned, compute } = await prepared({
@@ -34,7 +35,7 @@ function expectNoPause(reports: Outcome['reports']): void {
   for (const { longestBlockSeconds } of reports) expect(longestBlockSeconds).toBeLessThan(3 * 0.08);
 }
 
-describe.each(withBothExchanges(pinned))('with %s', (_, manifest) => {
+describeBothExchanges(pinned, (manifest) => {
   const swarm = (faults: readonly Fault[], init: Partial<TrainerSwarmInit> = {}): Promise<Outcome> =>
     runAudited({ compute, dataset, samples }, { manifest, ...surroundings, faults, checkpointSeconds: 1, ...init });
 

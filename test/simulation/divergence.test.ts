@@ -10,6 +10,7 @@ const SEEDS = Number(process.env['MURMUR_DIVERGENCE_SEEDS'] ?? 4);
 
 test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
   'seed %i: when one of four peers gets bad numbers, the others end within two points of a run of three',
+  { tags: 'long' },
   async (seed) => {
     const random = seededRandom(seed);
     const faulty = random.below(4);

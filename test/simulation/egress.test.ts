@@ -65,7 +65,7 @@ function egressOf(events: readonly PeerEvent[], from: number, to: number): numbe
   });
 }
 
-describe('exchange auto', () => {
+describe('exchange auto', { tags: 'long' }, () => {
   test.each([
     [3, 2_000],
     [9, 6_000],

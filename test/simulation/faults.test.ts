@@ -1,4 +1,4 @@
-import { beforeAll, describe, expect, test } from 'vitest';
+import { beforeAll, expect, test } from 'vitest';
 import type { Fault } from '../../runner/simulator/faults.ts';
 import type { TrainerSwarmInit } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import { chooseBackend } from '../../src/compute/backends.ts';
@@ -8,8 +8,8 @@ import { digitsDataset } from '../../src/data/builtin/digits.ts';
 import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { testManifest } from '../support/manifest.ts';
+import { describeBothExchanges } from './both-exchanges.ts';
 import { expectExactlyOnce, expectOneModel, type Outcome, runAudited } from './law.ts';
-import { withBothExchanges } from './small-swarm.ts';
 
 const dataset = digitsDataset({ seed: 1, train: 400, test: 50 });
 const samples = evaluationSamples(dataset, 50, seededRandom(1));
@@ -28,7 +28,7 @@ beforeAll(async () => {
   compute = await createCompute({ topology: pinned.model.topology, backend: 'wasm' });
 });
 
-describe.each(withBothExchanges(pinned))('with %s', (_, manifest) => {
+describeBothExchanges(pinned, (manifest) => {
   function swarm(link: TrainerSwarmInit['link'], faults: readonly Fault[] = [], stepMs = 100): Promise<Outcome> {
     const model = { stepMs, evaluationMs: 5 };
     return runAudited({ compute, dataset, samples }, { manifest, link, model, faults });

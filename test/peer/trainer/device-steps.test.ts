@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { describe, expect, test } from 'vitest';
 import type { RoundRunner } from '../../../peer/learner/round-runner.ts';
 import { tensorflowFolder } from '../../../peer/machine/tensorflow-home.ts';

@@ -39,17 +39,21 @@ function accuracyOfTensors(tensors: readonly StoredTensor[]): Promise<number> {
   return accuracyOf(parameters);
 }
 
-test.each([0.004, 0.02])('accuracy drops by at most %f, and a larger limit gives a smaller file', async (loss) => {
-  const tensors = await shrink(container.tensors, { layout, loss, accuracyOf, trialCost: 1, ...curvature });
-  const before = await accuracyOfTensors(container.tensors);
-  const after = await accuracyOfTensors(tensors);
-  // Compare sample counts to avoid floating-point error.
-  expect(Math.round(500 * (before - after))).toBeLessThanOrEqual(500 * loss);
-  const ratio = encodeContainer(container).length / encodeContainer({ ...container, tensors }).length;
-  expect(ratio).toBeGreaterThan(loss === 0.004 ? 1.2 : 2);
-});
+test.each([0.004, 0.02])(
+  'accuracy drops by at most %f, and a larger limit gives a smaller file',
+  { tags: 'long' },
+  async (loss) => {
+    const tensors = await shrink(container.tensors, { layout, loss, accuracyOf, trialCost: 1, ...curvature });
+    const before = await accuracyOfTensors(container.tensors);
+    const after = await accuracyOfTensors(tensors);
+    // Compare sample counts to avoid floating-point error.
+    expect(Math.round(500 * (before - after))).toBeLessThanOrEqual(500 * loss);
+    const ratio = encodeContainer(container).length / encodeContainer({ ...container, tensors }).length;
+    expect(ratio).toBeGreaterThan(loss === 0.004 ? 1.2 : 2);
+  },
+);
 
-test('still compresses tensors that lose nothing individually but too much together', async () => {
+test('still compresses tensors that lose nothing individually but too much together', { tags: 'long' }, async () => {
   const trained = new Float32Array(layout.size);
   restoreTensors(container.tensors, layout, trained);
   const changeOf = (parameters: Float32Array) =>
