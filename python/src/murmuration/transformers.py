@@ -17,6 +17,7 @@ from transformers import Trainer, TrainerCallback, TrainerControl, TrainerState,
 
 from ._callback import JoiningCallback
 from ._errors import MurmurationError
+from ._logging import warn
 from ._model import unsupported
 from ._output_folder import OutputFolder
 from ._schedule import count_of
@@ -124,6 +125,7 @@ def _plan_remaining_steps(state: TrainerState, swarm: Swarm) -> None:
 def _repeat_last_epoch(trainer: Any, swarm: Swarm) -> None:
     """Lets a fast peer train on, because the Trainer has fixed its number of epochs before it calls any callback."""
     if not hasattr(trainer, "_run_epoch"):
+        warn("this peer stops after its last epoch, even if it is faster than the others; upgrade to transformers 5.3")
         return
 
     def run_epoch(*, epoch: int, **arguments: Any) -> None:
