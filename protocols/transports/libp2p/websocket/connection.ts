@@ -7,8 +7,8 @@ import type { WebSocket } from 'ws';
 import { MAX_WEBSOCKET_MESSAGE_BYTES } from '../constants.ts';
 import type { SocketCounter } from '../counted-tcp.ts';
 
-/** Ciphertext does not compress. */
-export const WEBSOCKET_OPTIONS = { maxPayload: MAX_WEBSOCKET_MESSAGE_BYTES, perMessageDeflate: false };
+/** Ciphertext does not compress. `WebSocketConnection` answers pings itself. */
+export const WEBSOCKET_OPTIONS = { maxPayload: MAX_WEBSOCKET_MESSAGE_BYTES, perMessageDeflate: false, autoPong: false };
 
 export interface OpenWebSocket {
   readonly webSocket: WebSocket;
@@ -37,6 +37,8 @@ export class WebSocketConnection extends AbstractMultiaddrConnection {
     counter.watch(socket);
     socket.on('drain', () => this.safeDispatchEvent('drain'));
     webSocket.on('message', (data: Buffer) => this.onData(data));
+    // A stranger that pings without reading must not fill the write buffer.
+    webSocket.on('ping', (data) => socket.writableNeedDrain || webSocket.pong(data));
     webSocket.on('error', (error) => this.abort(error));
     webSocket.on('close', () => this.onTransportClosed());
     webSocket.resume();

@@ -56,6 +56,13 @@ test('an oversized message closes its connection, and the listener goes on', asy
   expect(await (await start({})).dial(listener.addresses)).toBe(listener.self);
 });
 
+test('a ping is answered, as tunnels expect', async () => {
+  const tunnel = new WebSocket(urlOfListener(await start({ listen: [WEBSOCKET] }))).on('error', () => {});
+  await once(tunnel, 'open');
+  tunnel.ping('still there?');
+  expect(`${await once(tunnel, 'pong')}`).toBe('still there?');
+});
+
 test('stopping closes sockets that have not finished their handshake', async () => {
   const listener = await start({ listen: [WEBSOCKET] });
   const url = urlOfListener(listener);
