@@ -50,7 +50,10 @@ async function installGlobally(prefix: string): Promise<void> {
   });
 }
 
-test('npm install --global git+URL installs a command and a library that work', { timeout: TIMEOUT_MS }, async () => {
+test('npm install --global git+URL installs a command and a library that work', {
+  tags: 'long',
+  timeout: TIMEOUT_MS,
+}, async () => {
   const prefix = join(folder, 'prefix');
   await installGlobally(prefix);
   expect((await lstat(join(prefix, 'lib/node_modules/murmuration'))).isDirectory()).toBe(true);

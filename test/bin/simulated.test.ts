@@ -86,7 +86,7 @@ test('a simulated run writes identical files for the same seed, and different on
   for (const file of ['summary.json', 'events.jsonl', replicas[0]!]) expect(other.files[file]).not.toBe(files[file]);
 });
 
-test('a measured step time is recorded, and reproduces the run when set explicitly', async () => {
+test('a measured step time is recorded, and reproduces the run when set explicitly', { tags: 'long' }, async () => {
   const simulated = ['--mode', 'simulated'];
   const { shown, summary, files, text } = await run(
     'small.mjs',

@@ -105,6 +105,7 @@ test('results of synchronous strategies are extrapolated from one link speed to 
 
 test.each(['simulated', 'real'])(
   '%s peers that diverge miss the target, and the others are still compared',
+  { tags: 'long' },
   async (mode) => {
     const flags = [
       '--strategies',
@@ -156,17 +157,21 @@ describeOnHosts('peers on separate hosts', () => {
   const python = process.env['MURMUR_PYTHON'] ?? 'python3';
   const hasTorch = spawnSync(python, ['-c', 'import torch']).status === 0;
 
-  test.skipIf(!hasTorch)('are compared with PyTorch over the same links, including bytes sent', async () => {
-    const systems = ['--strategies', 'partial', '--external', 'ddp', '--seeds', '1'];
-    const lines = ['--mode', 'hosts', '--links', '100mbit'];
-    const { status, stdout, stderr } = await workplace.run('compare', 'small.mjs', ...systems, ...lines, '--json');
-    expect([status, stderr]).toEqual([0, expect.stringContaining('small, 100mbit links, hosts')]);
-    const { mode, systems: results } = JSON.parse(stdout);
-    const [partial, ddp] = results;
-    expect([mode, partial.name, partial.missed, ddp.name, ddp.missed]).toEqual(['hosts', 'partial', 0, 'ddp', 0]);
-    // Dense gradients of 19,090 entries, summed by a ring all-reduce over three peers.
-    const steps = ddp.samplesToTarget.mean / 96;
-    expect(ddp.bytesToTarget.mean / steps).toBeGreaterThan(3 * (4 / 3) * 4 * 19_090);
-    expect(ddp.bytesToTarget.mean).toBeGreaterThan(5 * partial.bytesToTarget.mean);
-  });
+  test.skipIf(!hasTorch)(
+    'are compared with PyTorch over the same links, including bytes sent',
+    { tags: 'long' },
+    async () => {
+      const systems = ['--strategies', 'partial', '--external', 'ddp', '--seeds', '1'];
+      const lines = ['--mode', 'hosts', '--links', '100mbit'];
+      const { status, stdout, stderr } = await workplace.run('compare', 'small.mjs', ...systems, ...lines, '--json');
+      expect([status, stderr]).toEqual([0, expect.stringContaining('small, 100mbit links, hosts')]);
+      const { mode, systems: results } = JSON.parse(stdout);
+      const [partial, ddp] = results;
+      expect([mode, partial.name, partial.missed, ddp.name, ddp.missed]).toEqual(['hosts', 'partial', 0, 'ddp', 0]);
+      // Dense gradients of 19,090 entries, summed by a ring all-reduce over three peers.
+      const steps = ddp.samplesToTarget.mean / 96;
+      expect(ddp.bytesToTarget.mean / steps).toBeGreaterThan(3 * (4 / 3) * 4 * 19_090);
+      expect(ddp.bytesToTarget.mean).toBeGreaterThan(5 * partial.bytesToTarget.mean);
+    },
+  );
 });

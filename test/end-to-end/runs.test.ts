@@ -216,10 +216,14 @@ test('a peer started by hand finishes by itself', async () => {
   expect(status).toBe(0);
 });
 
-test.skipIf(!existsSync(mnist))('LeNet-300-100 learns MNIST (skipped where MURMUR_DATASETS has no mnist)', async () => {
-  const limits = ['--set', 'target.value=0.85', '--set', 'limits.samples=20000'];
-  const { ended, summary } = await run('mnist-lenet-300-100', 'mnist', '--set', `data.path=${mnist}`, ...limits);
-  expect(ended.status, ended.stderr).toBe(0);
-  expect(summary).toMatchObject({ converged: true, vectorsEqual: true, fingerprintsEqual: true });
-  expect(summary.peers.map(({ denseBytes }) => denseBytes)).toEqual(Array(4).fill(4 * 266_610));
-});
+test.skipIf(!existsSync(mnist))(
+  'LeNet-300-100 learns MNIST (skipped where MURMUR_DATASETS has no mnist)',
+  { tags: 'long' },
+  async () => {
+    const limits = ['--set', 'target.value=0.85', '--set', 'limits.samples=20000'];
+    const { ended, summary } = await run('mnist-lenet-300-100', 'mnist', '--set', `data.path=${mnist}`, ...limits);
+    expect(ended.status, ended.stderr).toBe(0);
+    expect(summary).toMatchObject({ converged: true, vectorsEqual: true, fingerprintsEqual: true });
+    expect(summary.peers.map(({ denseBytes }) => denseBytes)).toEqual(Array(4).fill(4 * 266_610));
+  },
+);

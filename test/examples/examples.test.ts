@@ -20,13 +20,20 @@ const outputs: Record<string, RegExp> = {
   'compare.ts': /^partial: [\d.]+ s, \d+ bytes\ndense: [\d.]+ s, \d+ bytes\n$/,
 };
 
-test.each(Object.entries(outputs))('%s runs in an empty folder', { timeout: 600_000 }, async (name, output) => {
+const LONG = ['text.ts', 'compare.ts'];
+
+for (const [name, output] of Object.entries(outputs)) {
+  const options = { timeout: 600_000, tags: LONG.includes(name) ? ['long'] : [] };
+  test(`${name} runs in an empty folder`, options, () => expectOutput(name, output));
+}
+
+async function expectOutput(name: string, output: RegExp): Promise<void> {
   const cwd = await mkdtemp(join(tmpdir(), 'murmur-example-'));
   onTestFinished(() => rm(cwd, { recursive: true }));
   const { stdout, stderr } = await exec(process.execPath, ['--import', tsx, join(examples, name)], { cwd });
   expect(stdout).toMatch(output);
   expect(stderr).toMatch(name === 'own-loop.ts' ? /^murmuration: joined .*\nmurmuration: finished .*\n$/ : /^$/);
-});
+}
 
 test('every example is tested and listed in the README', async () => {
   const names = (await readdir(examples)).filter((name) => name.endsWith('.ts'));
