@@ -68,6 +68,7 @@ export const parseUplink = quantity('--uplink', BIT_RATES, '20mbit', '1000gbit')
 
 export const parseLength = whole('--length', 1, 1_000_000);
 
+/** Returns seconds. An invitation that should last more than a year needs no expiry. */
 export const parseExpiry = quantity('--expires', { s: 1, m: 60, min: 60, h: 3_600, d: 86_400 }, '24h', '365d');
 
 export function parseTemperature(text: string): number {

@@ -29,6 +29,8 @@ export const MAX_INVITED_ADDRESSES = 16;
 const ANY_VERSION = /murmur\d+-[\w-]{40,}/g;
 const CHECKSUM_BYTES = 4;
 const MAX_BYTES = 2 ** 16;
+/** An expiry is a 32-bit Unix time, so it is always a valid date. */
+const MAX_EXPIRY_SECONDS = 2 ** 32 - 1;
 
 const addresses = listField(z.string().max(512), MAX_INVITED_ADDRESSES);
 const fields = [
@@ -38,18 +40,11 @@ const fields = [
   addresses,
   addresses,
 ] as const;
+const expiry = z.int().min(0).max(MAX_EXPIRY_SECONDS);
+/** The tuple of each format version. */
 const schemas = new Map<string, z.ZodType<Fields>>([
   ['1', z.tuple(fields)],
-  [
-    '2',
-    z.tuple([
-      ...fields,
-      z
-        .int()
-        .min(0)
-        .max(2 ** 32 - 1),
-    ]),
-  ],
+  ['2', z.tuple([...fields, expiry])],
 ]);
 type Fields = [
   key: string,
@@ -65,8 +60,8 @@ type Fields = [
  * invitation that expires needs version 2, so older releases accept all others.
  */
 export function formatInvitation({ key, digest, peers, join, relays, expiresAt }: Invitation): string {
-  const expiry = expiresAt === undefined ? [] : [expiresAt];
-  const body = packTuple([key, digest && Buffer.from(digest, 'hex'), peers, join, relays, ...expiry]);
+  const optional = expiresAt === undefined ? [] : [expiresAt];
+  const body = packTuple([key, digest && Buffer.from(digest, 'hex'), peers, join, relays, ...optional]);
   const version = expiresAt === undefined ? 1 : 2;
   return `murmur${version}-${Buffer.concat([body, checksumOf(body)]).toString('base64url')}`;
 }
