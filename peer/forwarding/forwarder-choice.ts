@@ -9,6 +9,7 @@ import type { Channel, Network } from '../../protocols/network.ts';
 import { isOf, type PeerName } from '../../src/sum/origin.ts';
 import { type Clock, sleep } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
+import { MovingMedian } from '../../src/support/moving-median.ts';
 import type { Exchange } from '../exchange/exchange.ts';
 import { byCapacity } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';
@@ -19,6 +20,11 @@ const CHECK_MS = 1_000;
 const LIMITED_CHECKS = 3;
 /** A forwarder adds a hop, so it has to promise updates this many times as large. */
 const MIN_GAIN = 1.5;
+/**
+ * It must also beat the peer's median rate over this many checks. A queue lowers the link estimate severalfold for
+ * some seconds, and against that estimate even an equally slow member looks fast.
+ */
+const USUAL_RATE_CHECKS = 60;
 /** It is given up after this many offers in a row that leave the peer with less than it had alone. */
 const POOR_OFFERS = 10;
 /**
@@ -52,6 +58,8 @@ export class ForwarderChoice {
   readonly #init: ForwarderChoiceInit;
   readonly #stop = new AbortController();
   readonly #retries = new Map<PeerName, { readonly atMs: number; readonly delayMs: number }>();
+  /** The bytes per second at which the peer may publish without a forwarder. */
+  readonly #usualRate = new MovingMedian(USUAL_RATE_CHECKS);
   #channel: Channel | null = null;
 
   constructor(components: ForwarderChoiceComponents, init: ForwarderChoiceInit) {
@@ -64,6 +72,7 @@ export class ForwarderChoice {
     const { clock, planner } = this.#components;
     const { signal } = this.#stop;
     for (let limited = 0; !signal.aborted; await sleep(clock, CHECK_MS, signal)) {
+      if (planner.capacity !== undefined) this.#usualRate.add(planner.allowedBytesPerSecond);
       limited = planner.isLinkBound && !this.#init.isStopped() ? limited + 1 : 0;
       const candidate = limited >= LIMITED_CHECKS ? this.#candidate() : undefined;
       if (candidate === undefined) continue;
@@ -124,7 +133,8 @@ export class ForwarderChoice {
   async #followOffers(channel: Channel): Promise<void> {
     const { clock, exchange, planner } = this.#components;
     const name = channel.remote;
-    const direct = planner.allowedBytesPerSecond;
+    const current = planner.allowedBytesPerSecond;
+    const direct = Math.max(current, this.#usualRate.value ?? 0);
     let poorOffers = 0;
     let finalOffers = 0;
     const watch = () => clock.after(FORWARD_TIMEOUT_MS, () => channel.abort());
@@ -135,10 +145,12 @@ export class ForwarderChoice {
         cancel = watch();
         const bytesPerSecond = decodeOffer(message);
         const isFirst = planner.forwarder === null;
-        if (isFirst && bytesPerSecond < MIN_GAIN * direct) return;
+        if (isFirst && bytesPerSecond < Math.max(MIN_GAIN * current, direct)) return;
         planner.useForwarder({ name, bytesPerSecond });
         if (isFirst) this.#init.onChange();
-        poorOffers = planner.allowedBytesPerSecond < direct ? poorOffers + 1 : 0;
+        // A queue on the peer's own uplink is not the forwarder's fault, so only the offer has to reach the usual rate.
+        const isPoor = bytesPerSecond < direct || planner.allowedBytesPerSecond < current;
+        poorOffers = isPoor ? poorOffers + 1 : 0;
         const isDelivered = this.#init.isStopped() && exchange.source.hasAcknowledged(name, exchange.published);
         finalOffers = isDelivered ? finalOffers + 1 : 0;
         if (poorOffers >= POOR_OFFERS || finalOffers >= FINAL_OFFERS) return;

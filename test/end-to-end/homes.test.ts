@@ -43,6 +43,7 @@ const lack = whyHomesUnavailable() ?? (spawnSync('tcpdump', ['--version']).error
 /** Three homes, with the processes that one test starts in them and on the public hosts. */
 class Lab {
   readonly #started: BuiltMurmur[] = [];
+  readonly #loopOutputs: (() => string)[] = [];
   readonly homes: Homes;
   readonly #folder: string;
   peers: BuiltMurmur[] = [];
@@ -59,6 +60,7 @@ class Lab {
     onTestFailed(() => {
       for (const each of lab.#started)
         console.error(each.stdout.match(/^.*"(warning|member|finishing)".{0,160}/gm)?.join('\n'), each.stderr);
+      for (const output of lab.#loopOutputs) console.error(output());
     });
     onTestFinished(() => lab.homes.close());
     return lab;
@@ -80,6 +82,7 @@ class Lab {
     const child = this.homes.hosts.spawn(`home${home}`, [process.execPath, script, `${home}`, `${parameters}`]);
     let output = '';
     for (const stream of [child.stdout!, child.stderr!]) stream.on('data', (chunk) => (output += chunk));
+    this.#loopOutputs.push(() => output);
     return { output: () => output, ended: once(child, 'close') };
   }
 
@@ -263,11 +266,18 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
       lab.homes.limit(1, 20);
       const relay = await lab.relay(0);
       const loops = await Promise.all([0, 1, 2].map((home) => lab.ownLoop(home, 100_000)));
-      const allPrint = (text: string) => until(() => loops.every(({ output }) => output().includes(text)));
-      await allPrint('uploading each update once');
+      const [relayName] = /12D3Koo\w+/.exec(relay.stdout)!;
+      const usingRelay = () =>
+        loops.filter(({ output }) =>
+          output()
+            .match(/uploading (each update|updates) .*/g)
+            ?.at(-1)
+            ?.includes(relayName),
+        ).length;
+      await until(() => usingRelay() === 3);
       await sleep(3_000);
       await relay.destroy();
-      await allPrint('uploading updates to every peer again');
+      await until(() => usingRelay() === 0);
       await sleep(5_000);
       await lab.stopOwnLoops();
       await Promise.all(loops.map(({ ended }) => ended));

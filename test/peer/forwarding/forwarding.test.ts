@@ -76,6 +76,28 @@ scenario('a relay whose budget is too small is not used', { relay: FAST }, async
   expect(loops.flatMap(forwardersOf)).toEqual([]);
 });
 
+const congested = { p0: HOME };
+scenario('brief congestion does not make an equal home a forwarder', congested, async (_, join) => {
+  const loops = await join();
+  await trainAll(loops, 15);
+  congested.p0 = { bytesPerSecond: HOME.bytesPerSecond / 20 };
+  await trainAll(loops, 3);
+  congested.p0 = HOME;
+  await trainAll(loops, 15);
+  expect(loops.flatMap(forwardersOf)).toEqual([]);
+});
+
+const throttled = { p3: FAST, relay: FAST };
+scenario('a member whose uplink slows down is given up for the relay', throttled, async (world, join) => {
+  const loops = await join();
+  await trainAll(loops, 15);
+  await world.relay('relay', FAST.bytesPerSecond);
+  throttled.p3 = HOME;
+  await trainAll(loops, 25);
+  expect(forwardersOf(loops[0]!)).toEqual(['p3', null, 'relay']);
+  await expectOneModel(loops);
+});
+
 for (const [fault, strike] of Object.entries({
   crashes: ({ hub }: LoopWorld) => hub.cut('relay'),
   'falls silent': ({ hub }: LoopWorld) => hub.block(['relay'], ['p0', 'p1', 'p2', 'p3']),
