@@ -21,11 +21,11 @@ const LIMITED_CHECKS = 3;
 /** A forwarder adds a hop, so it has to promise updates this many times as large. */
 const MIN_GAIN = 1.5;
 /**
- * It must also beat the peer's median rate over this many checks. A queue lowers the link estimate severalfold for
- * some seconds, and against that estimate even an equally slow member looks fast.
+ * An offer must also reach the peer's median rate over this many checks. Congestion lowers the link estimate
+ * severalfold for about ten seconds, during which even an equally slow member looks fast.
  */
-const USUAL_RATE_CHECKS = 60;
-/** It is given up after this many offers in a row that leave the peer with less than it had alone. */
+const MEDIAN_CHECKS = 60;
+/** A forwarder is given up after this many offers in a row that leave the peer with less than it had alone. */
 const POOR_OFFERS = 10;
 /**
  * It is also given up this many offers after it has received the peer's last update. The peer then serves the rest
@@ -59,7 +59,7 @@ export class ForwarderChoice {
   readonly #stop = new AbortController();
   readonly #retries = new Map<PeerName, { readonly atMs: number; readonly delayMs: number }>();
   /** The bytes per second at which the peer may publish without a forwarder. */
-  readonly #usualRate = new MovingMedian(USUAL_RATE_CHECKS);
+  readonly #medianRate = new MovingMedian(MEDIAN_CHECKS);
   #channel: Channel | null = null;
 
   constructor(components: ForwarderChoiceComponents, init: ForwarderChoiceInit) {
@@ -72,7 +72,7 @@ export class ForwarderChoice {
     const { clock, planner } = this.#components;
     const { signal } = this.#stop;
     for (let limited = 0; !signal.aborted; await sleep(clock, CHECK_MS, signal)) {
-      if (planner.capacity !== undefined) this.#usualRate.add(planner.allowedBytesPerSecond);
+      if (planner.capacity !== undefined) this.#medianRate.add(planner.allowedBytesPerSecond);
       limited = planner.isLinkBound && !this.#init.isStopped() ? limited + 1 : 0;
       const candidate = limited >= LIMITED_CHECKS ? this.#candidate() : undefined;
       if (candidate === undefined) continue;
@@ -133,8 +133,8 @@ export class ForwarderChoice {
   async #followOffers(channel: Channel): Promise<void> {
     const { clock, exchange, planner } = this.#components;
     const name = channel.remote;
-    const current = planner.allowedBytesPerSecond;
-    const direct = Math.max(current, this.#usualRate.value ?? 0);
+    const directRate = planner.allowedBytesPerSecond;
+    const minOffer = Math.max(directRate, this.#medianRate.value ?? 0);
     let poorOffers = 0;
     let finalOffers = 0;
     const watch = () => clock.after(FORWARD_TIMEOUT_MS, () => channel.abort());
@@ -145,11 +145,11 @@ export class ForwarderChoice {
         cancel = watch();
         const bytesPerSecond = decodeOffer(message);
         const isFirst = planner.forwarder === null;
-        if (isFirst && bytesPerSecond < Math.max(MIN_GAIN * current, direct)) return;
+        if (isFirst && bytesPerSecond < Math.max(MIN_GAIN * directRate, minOffer)) return;
         planner.useForwarder({ name, bytesPerSecond });
         if (isFirst) this.#init.onChange();
-        // A queue on the peer's own uplink is not the forwarder's fault, so only the offer has to reach the usual rate.
-        const isPoor = bytesPerSecond < direct || planner.allowedBytesPerSecond < current;
+        // The peer's own uplink may be congested, so only the offer is compared with the median rate.
+        const isPoor = bytesPerSecond < minOffer || planner.allowedBytesPerSecond < directRate;
         poorOffers = isPoor ? poorOffers + 1 : 0;
         const isDelivered = this.#init.isStopped() && exchange.source.hasAcknowledged(name, exchange.published);
         finalOffers = isDelivered ? finalOffers + 1 : 0;

@@ -1,5 +1,6 @@
 import type { PeerName } from '../../src/sum/origin.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { MovingMedian } from '../../src/support/moving-median.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import type { Member } from '../membership/member.ts';
 import { sampleEntries } from '../replica/guards/step-size.ts';
@@ -43,7 +44,7 @@ export class StepMonitor {
   /** For each chunk, by its offset and length, the sampled norm before the last sync that was not a spike. */
   readonly #calmNorms = new Map<string, number>();
   /** The measured steps of the latest syncs that were not discarded. */
-  #recent: number[] = [];
+  readonly #recent = new MovingMedian(RECENT_SYNCS);
   /** The typical size of the measured steps, for the status message. Null during the first syncs. */
   stepSize: number | null = null;
   #peakSize = 0;
@@ -105,10 +106,10 @@ export class StepMonitor {
 
   #record(size: number): void {
     if (size === 0) return;
-    this.#recent = [...this.#recent, size].slice(-RECENT_SYNCS);
-    if (this.#recent.length < RECENT_SYNCS) return;
+    this.#recent.add(size);
+    if (!this.#recent.isFull) return;
     const isFirst = this.stepSize === null;
-    const median = this.#recent.toSorted((a, b) => a - b)[RECENT_SYNCS >> 1]!;
+    const median = this.#recent.value!;
     this.#peakSize = Math.max(this.#peakSize, median);
     this.stepSize = Math.max(median, MIN_SHARE_OF_PEAK * this.#peakSize);
     if (!isFirst) return;

@@ -13,6 +13,11 @@ export class MovingMedian {
     return this.#values.toSorted((a, b) => a - b)[this.#values.length >> 1] ?? null;
   }
 
+  /** Whether the window holds as many values as it can. */
+  get isFull(): boolean {
+    return this.#values.length === this.#length;
+  }
+
   add(value: number): void {
     this.#values = [...this.#values, value].slice(-this.#length);
   }

@@ -267,13 +267,8 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
       const relay = await lab.relay(0);
       const loops = await Promise.all([0, 1, 2].map((home) => lab.ownLoop(home, 100_000)));
       const [relayName] = /12D3Koo\w+/.exec(relay.stdout)!;
-      const usingRelay = () =>
-        loops.filter(({ output }) =>
-          output()
-            .match(/uploading (each update|updates) .*/g)
-            ?.at(-1)
-            ?.includes(relayName),
-        ).length;
+      const lastChoice = (output: string) => output.match(/uploading (each update|updates) .*/g)?.at(-1) ?? '';
+      const usingRelay = () => loops.filter(({ output }) => lastChoice(output()).includes(relayName)).length;
       await until(() => usingRelay() === 3);
       await sleep(3_000);
       await relay.destroy();

@@ -10,3 +10,12 @@ test('ignores a single outlier, and follows a lasting change', () => {
   });
   expect(values).toEqual([9, 10, 10, 11, 11, 2]);
 });
+
+test('is full once it has as many values as it keeps', () => {
+  const median = new MovingMedian(2);
+  const states = [1, 2, 3].map((value) => {
+    median.add(value);
+    return median.isFull;
+  });
+  expect(states).toEqual([false, true, true]);
+});
