@@ -1,10 +1,9 @@
 import type { ComponentLogger, Connection, MessageStream, MultiaddrConnection, Upgrader } from '@libp2p/interface';
-import { preSharedKey } from '@libp2p/pnet';
 import { tcp } from '@libp2p/tcp';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import { isWebSocket } from './addresses.ts';
 import { SocketCounter } from './counted-tcp.ts';
-import { formatSharedKey } from './shared-key.ts';
+import { keyProtector } from './key-protector.ts';
 import { WebSocketTransport } from './websocket/transport.ts';
 
 /** The first message of multistream-select, which a listener echoes. It is shorter than the nonce of a keyed peer. */
@@ -50,7 +49,7 @@ export class KeyProbe {
       const hangUp = () => connection.abort(new Error('the probe has ended'));
       signal.addEventListener('abort', hangUp);
       try {
-        const protector = key && preSharedKey({ psk: Buffer.from(formatSharedKey(key)) })();
+        const protector = key && keyProtector(key);
         const stream = (await protector?.protect(connection, { signal })) ?? connection;
         reply = await replyTo(key === null ? HEADER : LONG_GREETING, stream, connection);
       } finally {

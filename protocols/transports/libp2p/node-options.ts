@@ -2,7 +2,6 @@ import { noise } from '@chainsafe/libp2p-noise';
 import { type GossipSub, type GossipSubComponents, gossipsub } from '@libp2p/gossipsub';
 import { type Identify, identify } from '@libp2p/identify';
 import type { ConnectionGater, PeerId, PrivateKey } from '@libp2p/interface';
-import { preSharedKey } from '@libp2p/pnet';
 import { yamux } from '@libp2p/yamux';
 import type { Libp2pOptions } from 'libp2p';
 import type { PeerName } from '../../../src/sum/origin.ts';
@@ -13,12 +12,12 @@ import { Dialer } from './dialer.ts';
 import { limitFailedHandshakes } from './failed-handshakes.ts';
 import { GossipLinks } from './gossip-links.ts';
 import { gossipOptions } from './gossip-options.ts';
+import { keyProtector } from './key-protector.ts';
 import { OwnAddresses } from './own-addresses.ts';
 import { withRareWindowUpdates } from './rare-window-updates.ts';
 import { DEDICATED_RELAY_AGENT } from './relay/constants.ts';
 import type { Relaying } from './relay/relaying.ts';
 import { withSafeWindowUpdates } from './safe-window-updates.ts';
-import { formatSharedKey } from './shared-key.ts';
 import { WebSocketTransport } from './websocket/transport.ts';
 
 export type Services = {
@@ -75,7 +74,7 @@ export function nodeOptions(
       ...(relaying ? [relaying.transport] : []),
     ],
     ...(init.dedicatedRelay && { nodeInfo: { userAgent: DEDICATED_RELAY_AGENT } }),
-    ...(init.sharedKey && { connectionProtector: preSharedKey({ psk: Buffer.from(formatSharedKey(init.sharedKey)) }) }),
+    ...(init.sharedKey && { connectionProtector: () => keyProtector(init.sharedKey!) }),
     ...(init.allowed && { connectionGater: gaterOf(init.allowed, init.onDenied) }),
     connectionEncrypters: [noise()],
     streamMuxers: [() => withRareWindowUpdates(withSafeWindowUpdates(multiplexer()))],

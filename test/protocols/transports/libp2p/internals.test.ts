@@ -1,10 +1,13 @@
 import { noise } from '@chainsafe/libp2p-noise';
 import { circuitRelayServer, circuitRelayTransport } from '@libp2p/circuit-relay-v2';
 import { identify } from '@libp2p/identify';
+import { preSharedKey } from '@libp2p/pnet';
 import { tcp } from '@libp2p/tcp';
+import { multiaddrConnectionPair } from '@libp2p/utils';
 import { yamux } from '@libp2p/yamux';
 import { createLibp2p } from 'libp2p';
 import { afterAll, expect, test, vi } from 'vitest';
+import { formatSharedKey } from '../../../../protocols/transports/libp2p/shared-key.ts';
 
 // The transport patches or reads these private members. This checks them on unpatched nodes, so that an upgrade of
 // libp2p that moves one fails here with its name, and not as a hang somewhere else.
@@ -55,6 +58,14 @@ test.each([
   ['relay/relay-server.ts', 'relay.stopHop', 'function'],
 ] as const)('%s needs %s to be a %s', (_file, path, type) => {
   expect(path.split('.').reduce((object, name) => object?.[name], objects)).toBeTypeOf(type);
+});
+
+test.each(['inboundXor', 'outboundXor'])('key-protector.ts needs %s to be a cipher', async (name) => {
+  const protector = preSharedKey({ psk: Buffer.from(formatSharedKey(new Uint8Array(32))) })();
+  const [protectedOne]: Internals[] = await Promise.all(
+    multiaddrConnectionPair().map((each) => protector.protect(each)),
+  );
+  expect(protectedOne[name]).toMatchObject({ update: expect.any(Function), finalize: expect.any(Function) });
 });
 
 test('rare-window-updates.ts needs 3 to be the state of an established stream', () => {
