@@ -1,18 +1,26 @@
 import type { Clock } from '../../src/support/clock.ts';
 import type { Notifier } from '../../src/support/notifier.ts';
+import { LateDeliveries } from './late-deliveries.ts';
+import { LinkDelay } from './link-delay.ts';
 
-/** Transfers shorter than this are within the noise of timers and scheduling. */
-const MIN_TRANSFER_MS = 0.5;
-/** The latency is the shortest delivery in the current and the previous window of this length. */
-const LATENCY_WINDOW_MS = 300_000;
-/** Weight of the latest round in the moving averages. */
-const SMOOTHING = 0.3;
-/** A round may be this many times as large as the recently delivered ones. */
-const MAX_GROWTH = 64;
 /** The first round is this small, so that its delivery time is the latency. */
 const FIRST_ROUND_BYTES = 512;
+/** The bandwidth that is assumed after the first round, which is about 8 Mbit/s. */
+const FIRST_BYTES_PER_MS = 1_024;
+/** A round may be this many times as large as the recently delivered ones. */
+const MAX_GROWTH = 64;
+/** Weight of the latest round in the moving average of their size. */
+const SMOOTHING = 0.3;
 /** Rounds are no longer tracked beyond this many, which only happens while no subscriber confirms any. */
 const MAX_TRACKED_ROUNDS = 64;
+/** As in BBR, the estimate grows by these factors per round trip: before the link has been filled, and afterward. */
+const STARTUP_GAIN = 2;
+const PROBE_GAIN = 1.25;
+/** A transfer that takes this many times the noise shows the bandwidth to within a few percent. */
+const PRECISE_NOISE_MULTIPLE = 3;
+/** A measurement is not probed for this long, and is forgotten after that long. */
+const PROBE_AFTER_MS = 3_000;
+const FORGET_AFTER_MS = 120_000;
 
 /** What a peer knows about the path to its subscribers. */
 export interface Link {
@@ -30,6 +38,8 @@ export interface LinkEstimateComponents {
   readonly receipts: Notifier;
   /** Returns the sequence number that each subscriber has confirmed. */
   readonly receivedCounts: () => number[];
+  /** Returns whether a higher estimate would make the sender plan larger rounds. */
+  readonly isLinkBound?: () => boolean;
 }
 
 interface SentRound {
@@ -37,27 +47,35 @@ interface SentRound {
   readonly sequence: number;
   readonly bytes: number;
   readonly atMs: number;
+  /** Whether it took less than half of what was allowed since the previous round. */
+  readonly isAppLimited: boolean;
 }
 
 /**
  * Measures the link with the updates themselves. A round is a burst, so the time until its arrival is confirmed is the
- * latency plus its size over the bandwidth. Time in a queue counts as low bandwidth, which makes the queue drain.
+ * latency plus its size over the bandwidth, plus noise. As in BBR, any delivery can raise the estimate, but only a link
+ * that stays full lowers it. Small updates and a paused receiver therefore leave it as it is. See docs/algorithm.md.
  */
 export class LinkEstimate implements Link {
+  /** The estimate in bytes per millisecond, whatever is queued at the moment. Infinite before the first delivery. */
+  bandwidth = Number.POSITIVE_INFINITY;
   readonly #components: LinkEstimateComponents;
+  readonly #delay: LinkDelay;
+  readonly #late = new LateDeliveries();
   #rounds: SentRound[] = [];
-  /** Moving averages of a round's size and of its delivery time beyond the latency. */
+  /** The moving average of the size of a delivered round. */
   #bytes: number | null = null;
-  #transferMs = MIN_TRANSFER_MS;
   #lastTransferMs = 0;
-  #latencyMs = Number.POSITIVE_INFINITY;
-  #formerLatencyMs = Number.POSITIVE_INFINITY;
-  #windowStartMs: number;
+  /** The times of the latest round, receipt, measurement and probe. */
+  #sentMs = Number.NEGATIVE_INFINITY;
+  #receiptMs = Number.NEGATIVE_INFINITY;
+  #measuredMs = Number.NEGATIVE_INFINITY;
+  #probedMs = Number.NEGATIVE_INFINITY;
 
   /** @param signal Ends the measurements. */
   constructor(components: LinkEstimateComponents, signal?: AbortSignal) {
     this.#components = components;
-    this.#windowStartMs = components.clock.nowMs();
+    this.#delay = new LinkDelay(components.clock.nowMs());
     const listen = () =>
       components.receipts.onNext(() => {
         if (signal?.aborted) return;
@@ -68,27 +86,25 @@ export class LinkEstimate implements Link {
   }
 
   get latencyMs(): number {
-    return this.#bytes === null ? 0 : Math.min(this.#latencyMs, this.#formerLatencyMs);
+    return this.#delay.latencyMs;
   }
 
-  /** A round that is overdue lowers the estimate at once, because its confirmation may be far off. */
+  /** It is below the bandwidth while a round is overdue, so that queues drain. */
   get bytesPerMs(): number {
     const [oldest] = this.#rounds;
-    const transferMs = oldest === undefined ? 0 : this.#components.clock.nowMs() - oldest.atMs - this.latencyMs;
-    return transferMs > 0 && this.#bytes !== null
-      ? Math.min(this.#measuredBytesPerMs, oldest!.bytes / transferMs)
-      : this.#measuredBytesPerMs;
+    if (oldest === undefined) return this.bandwidth;
+    const expectedMs = oldest.bytes / this.bandwidth + this.#delay.noiseMs;
+    return this.bandwidth * (expectedMs / Math.max(expectedMs, this.#overdueMs));
   }
 
-  get #measuredBytesPerMs(): number {
-    return this.#bytes === null ? Number.POSITIVE_INFINITY : this.#bytes / this.#transferMs;
+  /** Whether recent rounds were large enough to show the bandwidth. Otherwise the link may be much faster. */
+  get isMeasured(): boolean {
+    return this.#receiptMs - this.#measuredMs < FORGET_AFTER_MS;
   }
 
   /** How long the latest round took beyond the latency, or how long the oldest one has been overdue. */
   get queuedMs(): number {
-    const [oldest] = this.#rounds;
-    const overdueMs = oldest === undefined ? 0 : this.#components.clock.nowMs() - oldest.atMs - this.latencyMs;
-    return Math.max(this.#lastTransferMs, overdueMs);
+    return Math.max(this.#lastTransferMs, this.#overdueMs);
   }
 
   get maxRoundBytes(): number {
@@ -97,40 +113,79 @@ export class LinkEstimate implements Link {
 
   /** Records a round whose first update was published at `atMs`, and whose last one has the number `sequence`. */
   sent(sequence: number, bytes: number, atMs: number): void {
+    const isAppLimited = 2 * bytes < Math.min(this.maxRoundBytes, this.bytesPerMs * (atMs - this.#sentMs));
+    this.#sentMs = atMs;
     // Sequence numbers restart under a new origin.
     this.#rounds = this.#rounds.filter((round) => round.sequence < sequence).slice(-MAX_TRACKED_ROUNDS);
-    this.#rounds.push({ sequence, bytes, atMs });
+    this.#rounds.push({ sequence, bytes, atMs, isAppLimited });
+    if (this.#components.receivedCounts().length === 0) this.#rounds = [];
   }
 
   /** Corrects the estimate before the first round that has this many times as many copies. */
   multiplyCopies(factor: number): void {
-    this.#transferMs *= factor;
+    this.bandwidth /= factor;
+  }
+
+  get #overdueMs(): number {
+    const [oldest] = this.#rounds;
+    return oldest === undefined ? 0 : this.#components.clock.nowMs() - oldest.atMs - this.latencyMs;
   }
 
   /** Uses the median subscriber, so that one slow or paused peer is not mistaken for a slow link. */
   #onReceipt(): void {
     const { clock, receivedCounts } = this.#components;
     const counts = receivedCounts().sort((a, b) => b - a);
-    const delivered = counts[counts.length >> 1] ?? 0;
-    const round = this.#rounds.findLast(({ sequence }) => sequence <= delivered);
+    const confirmed = counts[counts.length >> 1] ?? 0;
+    const delivered = this.#rounds.splice(0, 1 + this.#rounds.findLastIndex(({ sequence }) => sequence <= confirmed));
+    const round = delivered.at(-1);
     if (round === undefined) return;
-    this.#rounds = this.#rounds.slice(this.#rounds.indexOf(round) + 1);
     const nowMs = clock.nowMs();
-    if (nowMs - this.#windowStartMs > LATENCY_WINDOW_MS) {
-      this.#formerLatencyMs = this.#latencyMs;
-      this.#latencyMs = Number.POSITIVE_INFINITY;
-      this.#windowStartMs = nowMs;
+    this.#delay.record(nowMs - round.atMs, round.bytes / this.bandwidth, nowMs);
+    this.#lastTransferMs = nowMs - round.atMs - this.latencyMs;
+    const isGrowing = round.bytes > 2 * (this.#bytes ?? 0);
+    if (this.#bytes === null) this.bandwidth = FIRST_BYTES_PER_MS;
+    else this.#measure(delivered, isGrowing, nowMs);
+    this.#receiptMs = nowMs;
+    this.#bytes = isGrowing ? round.bytes : (1 - SMOOTHING) * this.#bytes! + SMOOTHING * round.bytes;
+  }
+
+  #measure(delivered: readonly SentRound[], isGrowing: boolean, nowMs: number): void {
+    const round = delivered.at(-1)!;
+    const { noiseMs } = this.#delay;
+    const transferMs = this.#lastTransferMs;
+    const explainedMs = round.bytes / this.bandwidth;
+    if (transferMs <= explainedMs + noiseMs) {
+      this.#late.clear();
+      // The latency includes the time that the first round took on the link.
+      const proven = (round.bytes - FIRST_ROUND_BYTES) / Math.max(transferMs, noiseMs);
+      this.bandwidth = Math.max(this.bandwidth, proven);
+      if (transferMs <= PRECISE_NOISE_MULTIPLE * noiseMs) this.#probe(round, nowMs);
+      else this.#measuredMs = nowMs;
+    } else if (isGrowing && !this.isMeasured && (!round.isAppLimited || this.bandwidth === FIRST_BYTES_PER_MS)) {
+      // The estimate was a guess, and the first large round says more.
+      this.bandwidth = round.bytes / transferMs;
+    } else {
+      const bytes = delivered.reduce((sum, each) => sum + each.bytes, 0);
+      const busyMs = nowMs - Math.max(delivered[0]!.atMs + this.latencyMs, this.#receiptMs);
+      const verdict = this.#late.add(
+        { bytes, busyMs, transferMs, isAppLimited: delivered[0]!.isAppLimited },
+        this.bandwidth,
+        noiseMs,
+      );
+      if (verdict === null) return;
+      this.bandwidth = verdict.bandwidth;
+      if (verdict.addedLatencyMs > 0) this.#delay.lengthen(verdict.addedLatencyMs);
+      else this.#measuredMs = nowMs;
     }
-    const deliveryMs = nowMs - round.atMs;
-    // What the round's size explains is not latency.
-    const transferMs = this.#bytes === null ? 0 : Math.min(deliveryMs, round.bytes / this.#measuredBytesPerMs);
-    const isNewWindow = this.#latencyMs === Number.POSITIVE_INFINITY;
-    this.#latencyMs = Math.min(this.#latencyMs, isNewWindow ? deliveryMs - transferMs : deliveryMs);
-    const latencyMs = Math.min(this.#latencyMs, this.#formerLatencyMs);
-    this.#lastTransferMs = deliveryMs - latencyMs;
-    // While the rounds grow, the latest one says the most.
-    const weight = this.#bytes === null || round.bytes > 2 * this.#bytes ? 1 : SMOOTHING;
-    this.#bytes = (1 - weight) * (this.#bytes ?? 0) + weight * round.bytes;
-    this.#transferMs = (1 - weight) * this.#transferMs + weight * Math.max(MIN_TRANSFER_MS, deliveryMs - latencyMs);
+  }
+
+  /** A round that takes too little time cannot prove a higher bandwidth, so the estimate has to try one. */
+  #probe(round: SentRound, nowMs: number): void {
+    if (round.atMs < this.#probedMs || nowMs - this.#measuredMs < PROBE_AFTER_MS) return;
+    const { isMeasured } = this;
+    if (round.isAppLimited && (isMeasured || !this.#components.isLinkBound?.())) return;
+    const limit = Math.max(this.bandwidth, this.maxRoundBytes / this.#delay.noiseMs);
+    this.bandwidth = Math.min(limit, this.bandwidth * (isMeasured ? PROBE_GAIN : STARTUP_GAIN));
+    this.#probedMs = nowMs;
   }
 }

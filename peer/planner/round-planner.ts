@@ -94,7 +94,8 @@ export class RoundPlanner {
   constructor(components: RoundPlannerComponents, init: RoundPlannerInit) {
     const { clock, source, members } = components;
     const receivedCounts = () => source.receivedCounts((peer) => members.isLive(peer) || peer === this.forwarder?.name);
-    this.link = new LinkEstimate({ clock, receipts: source.receipts, receivedCounts });
+    const isLinkBound = () => this.isLinkBound;
+    this.link = new LinkEstimate({ clock, receipts: source.receipts, receivedCounts, isLinkBound });
     this.#components = components;
     this.#init = init;
     this.#window = init.isGossip && init.pinned === null ? new GossipWindow(clock) : null;
@@ -117,15 +118,19 @@ export class RoundPlanner {
 
   /** The bytes per second that this peer can upload, or undefined until that is known. */
   get capacity(): number | undefined {
-    const measured = this.#window?.limit ?? 1000 * this.link.bytesPerMs * Math.max(1, this.copies);
+    const measured = this.#window?.limit ?? 1000 * this.link.bandwidth * Math.max(1, this.copies);
     const capacity = Math.min(measured, this.#components.budget() ?? Number.POSITIVE_INFINITY);
     return Number.isFinite(capacity) ? capacity : undefined;
   }
 
   /** The bytes per second at which this peer may publish. */
   get allowedBytesPerSecond(): number {
-    const budget = (this.#components.budget() ?? Number.POSITIVE_INFINITY) / Math.max(1, this.copies);
-    return Math.min(LINK_SHARE * 1000 * this.#path.bytesPerMs, BUDGET_SHARE * budget);
+    return this.#allowedOn(this.#pathAt(this.link.bytesPerMs));
+  }
+
+  /** Like `allowedBytesPerSecond`, once any queue has drained. */
+  get sustainedBytesPerSecond(): number {
+    return this.#allowedOn(this.#pathAt(this.link.bandwidth));
   }
 
   /** What has limited the latest plan. With `compute`, the updates are as large as is useful. */
@@ -171,9 +176,14 @@ export class RoundPlanner {
     return { ...plan, localSteps: steps, partitions, density: densityAtRate(plan.rate * plan.passRounds) };
   }
 
-  /** The link to the subscribers, and from a forwarder to its own. */
-  get #path(): Link {
-    const { latencyMs, bytesPerMs, maxRoundBytes } = this.link;
+  #allowedOn({ bytesPerMs }: Link): number {
+    const budget = (this.#components.budget() ?? Number.POSITIVE_INFINITY) / Math.max(1, this.copies);
+    return Math.min(LINK_SHARE * 1000 * bytesPerMs, BUDGET_SHARE * budget);
+  }
+
+  /** Returns the link to the subscribers at this rate, followed by that from a forwarder to its own. */
+  #pathAt(bytesPerMs: number): Link {
+    const { latencyMs, maxRoundBytes } = this.link;
     const forwarded = (this.forwarder?.bytesPerSecond ?? Number.POSITIVE_INFINITY) / 1000 / LINK_SHARE;
     const gossiped = (this.#window?.limit ?? Number.POSITIVE_INFINITY) / 1000 / Math.max(1, this.copies);
     // A plan counts only the time of its steps.
@@ -185,7 +195,7 @@ export class RoundPlanner {
     const mayWait = this.#init.mayWait && this.#waitingLimit.allowsWaiting;
     const receivers = this.#components.split.contributing() - 1;
     // Without receivers there is no link to measure or to spare.
-    const link = receivers === 0 ? NO_LINK : this.#path;
+    const link = receivers === 0 ? NO_LINK : this.#pathAt(this.link.bytesPerMs);
     const { copies, isSkewed } = this;
     const times = {
       stepMs: this.stepMs,
@@ -205,7 +215,7 @@ export class RoundPlanner {
       mayWait: mayWait && receivers > 0,
     };
     const plan = this.#choice.plan(conditions, swarmSamples / (receivers + 1));
-    this.estimate = receivers > 0 && this.#stepMs.value !== null ? estimateOf(conditions, plan) : null;
+    this.estimate = receivers > 0 && this.#stepMs.value !== null ? this.#estimateOf(conditions, plan) : null;
     this.isLinkBound = this.estimate !== null && isLinkBound(plan, conditions);
     if (receivers > 0) this.#report(plan);
     if (this.estimate !== null) {
@@ -220,6 +230,13 @@ export class RoundPlanner {
       });
     }
     return plan;
+  }
+
+  /** A queue or a paused receiver lowers the plan for a while, but says nothing about what the link allows. */
+  #estimateOf(conditions: PlanningConditions, plan: RoundPlan): ExchangeEstimate {
+    const at = (bytesPerMs: number) => estimateOf({ ...conditions, link: this.#pathAt(bytesPerMs) }, plan);
+    const estimate = at(this.link.bandwidth);
+    return this.link.isMeasured ? estimate : { ...estimate, isTooSlow: at(Number.POSITIVE_INFINITY).isTooSlow };
   }
 
   #bytesOf({ rate }: RoundPlan): number {

@@ -1,0 +1,144 @@
+import { describe, expect, test } from 'vitest';
+import { LinkEstimate } from '../../../peer/planner/link-estimate.ts';
+import { LINK_SHARE } from '../../../peer/planner/round-plan.ts';
+import { Notifier } from '../../../src/support/notifier.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+
+const HEADER_BYTES = 40;
+
+/** A sender that plans a round at a fixed interval, over a link that delivers in order. */
+class Sender {
+  bytesPerMs: number;
+  latencyMs = 20;
+  /** The most that the sender has to say per round. */
+  wantedBytes = Number.POSITIVE_INFINITY;
+  /** The receiver confirms nothing before this time. */
+  pausedUntilMs = 0;
+  readonly link: LinkEstimate;
+  readonly clock = new VirtualClock();
+  readonly #receipts = new Notifier();
+  readonly #random = seededRandom('jitter');
+  readonly #roundMs: number;
+  readonly #jitterMs: number;
+  #sequence = 0;
+  #confirmed = 0;
+  #freeMs = 0;
+  #receiptMs = 0;
+
+  constructor(mbits: number, roundMs: number, jitterMs: number) {
+    this.bytesPerMs = 125 * mbits;
+    this.#roundMs = roundMs;
+    this.#jitterMs = jitterMs;
+    const receivedCounts = () => [this.#confirmed];
+    this.link = new LinkEstimate({
+      clock: this.clock,
+      receipts: this.#receipts,
+      receivedCounts,
+      isLinkBound: () => true,
+    });
+  }
+
+  /** Sends for this long, and returns the mean planned rate of each second, as a fraction of the link. */
+  async send(seconds: number): Promise<number[]> {
+    const shares = new Array<number>(seconds).fill(0);
+    const rounds = async () => {
+      for (let atMs = 0; atMs < 1000 * seconds; atMs += this.#roundMs) {
+        shares[Math.floor(atMs / 1000)]! += this.#round() / this.bytesPerMs / 1000;
+        await new Promise<void>((resolve) => this.clock.after(this.#roundMs, resolve));
+      }
+    };
+    await this.clock.run(rounds());
+    return shares;
+  }
+
+  #round(): number {
+    const { link, clock } = this;
+    const nowMs = clock.nowMs();
+    const planned = Math.min(link.maxRoundBytes, LINK_SHARE * link.bytesPerMs * this.#roundMs);
+    const bytes = HEADER_BYTES + Math.min(planned, this.wantedBytes);
+    const sequence = ++this.#sequence;
+    const pathMs = () => this.latencyMs + this.#jitterMs * this.#random.uniform();
+    this.#freeMs = Math.max(this.#freeMs, nowMs) + bytes / this.bytesPerMs;
+    this.#receiptMs = Math.max(this.#receiptMs, Math.max(this.pausedUntilMs, this.#freeMs + pathMs()) + pathMs());
+    link.sent(sequence, bytes, nowMs);
+    clock.after(this.#receiptMs - nowMs, () => {
+      this.#confirmed = Math.max(this.#confirmed, sequence);
+      this.#receipts.notify();
+    });
+    return planned;
+  }
+}
+
+const mean = (values: readonly number[]) => values.reduce((sum, value) => sum + value) / values.length;
+
+/** The rate reaches 70% of the link within ten seconds, and then stays there on average, without overloading it. */
+async function expectRecovery(sender: Sender) {
+  expect(Math.max(...(await sender.send(10)))).toBeGreaterThanOrEqual(0.7);
+  const share = mean(await sender.send(20));
+  expect(share).toBeGreaterThanOrEqual(0.7);
+  expect(share).toBeLessThan(1.05);
+}
+
+const links = [1, 20, 1000].flatMap((mbits) =>
+  [
+    [25, 5],
+    [100, 20],
+    [500, 50],
+  ].map(([roundMs, jitterMs]) => ({ mbits, roundMs: roundMs!, jitterMs: jitterMs! })),
+);
+
+describe.each(links)('at $mbits Mbit/s, with rounds of $roundMs ms and $jitterMs ms of jitter', (link) => {
+  const start = async (seconds: number) => {
+    const sender = new Sender(link.mbits, link.roundMs, link.jitterMs);
+    await sender.send(seconds);
+    return sender;
+  };
+
+  test.each([
+    ['at the start', 0, 30],
+    ['in mid-run', 20, 30],
+    ['of several minutes', 20, 180],
+  ])('the rate recovers from a quiet phase %s', async (_, beforeSeconds, quietSeconds) => {
+    const sender = await start(beforeSeconds);
+    sender.wantedBytes = 50;
+    await sender.send(quietSeconds);
+    sender.wantedBytes = Number.POSITIVE_INFINITY;
+    await expectRecovery(sender);
+  });
+
+  test('a paused receiver lowers the rate for a while, but not the estimate', async () => {
+    const sender = await start(20);
+    sender.pausedUntilMs = sender.clock.nowMs() + 25_000;
+    expect((await sender.send(25)).at(-1)).toBeLessThan(0.1);
+    expect(sender.link.bandwidth / sender.bytesPerMs).toBeGreaterThan(0.9);
+    await expectRecovery(sender);
+  });
+
+  test.each([0.25, 4])('the rate follows a link that becomes %f times as fast', async (factor) => {
+    const sender = await start(20);
+    sender.bytesPerMs *= factor;
+    await sender.send(20);
+    await expectRecovery(sender);
+  });
+});
+
+test('a longer path is not taken for a slower link', async () => {
+  const sender = new Sender(20, 25, 5);
+  await sender.send(20);
+  sender.latencyMs += 100;
+  await expectRecovery(sender);
+});
+
+test('small updates on a busy machine neither measure the link nor lower the estimate', async () => {
+  const sender = new Sender(1000, 25, 1);
+  sender.wantedBytes = 50;
+  await sender.send(5);
+  const { bandwidth } = sender.link;
+  for (let stall = 0; stall < 30; stall++) {
+    sender.pausedUntilMs = sender.clock.nowMs() + 1_900;
+    await sender.send(2);
+  }
+  expect(sender.link.isMeasured).toBe(false);
+  expect(sender.link.bandwidth).toBeGreaterThanOrEqual(bandwidth);
+});
