@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { openNamedModelFile } from '../peer/machine/named-model-file.ts';
 import { writeFileAt } from '../runner/output-files.ts';
 import { exportSafetensors, packableTensors, quantizationConfig } from '../src/formats/interchange/export-named.ts';
+import { withJsonMember } from '../src/formats/interchange/json-member.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
 
@@ -17,20 +18,19 @@ export async function exportNamed(path: string, to: string, out: string): Promis
     throw unsupported(`${path} has no nn.Linear weight in 4-bit or 8-bit integers`, 'use safetensors');
   }
   const configPath = join(out, 'config.json');
-  const config = { ...(await readConfig(configPath)), quantization_config: quantizationConfig(packed) };
+  const config = await configWith(configPath, quantizationConfig(file, packed));
   await writeFileAt(join(out, 'model.safetensors'), exportSafetensors(file, packed));
-  await writeFileAt(configPath, Buffer.from(`${JSON.stringify(config, null, 2)}\n`));
+  await writeFileAt(configPath, Buffer.from(config));
 }
 
-/** Returns an empty configuration if the file does not exist. */
-async function readConfig(path: string): Promise<object> {
+/** Returns the text of a `config.json` with this `quantization_config`. A file that does not exist counts as empty. */
+async function configWith(path: string, quantization: object): Promise<string> {
   const bytes = await nodeDisk.read(path, MAX_CONFIG_BYTES);
-  try {
-    return bytes === null ? {} : JSON.parse(new TextDecoder().decode(bytes));
-  } catch {
-    const hint = 'write it again with model.config.save_pretrained';
-    throw new MurmurError({ code: 'FILE_INVALID', file: path, field: 'content', problem: 'is not JSON', hint });
-  }
+  const text = bytes === null ? '{}\n' : new TextDecoder().decode(bytes);
+  const config = withJsonMember(text, 'quantization_config', quantization);
+  if (config !== null) return config;
+  const hint = 'write it again with model.config.save_pretrained';
+  throw new MurmurError({ code: 'FILE_INVALID', file: path, field: 'content', problem: 'is not JSON', hint });
 }
 
 export function unsupported(problem: string, hint: string): MurmurError {

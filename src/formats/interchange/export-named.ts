@@ -53,11 +53,14 @@ export async function* exportSafetensors(source: Source, packed: ReadonlySet<Nam
 }
 
 /** Returns the `quantization_config` of a Hugging Face `config.json`. */
-export function quantizationConfig(packed: ReadonlySet<NamedTensor>): object {
+export function quantizationConfig({ tensors }: NamedHeader, packed: ReadonlySet<NamedTensor>): object {
   const groups = new Map<string, { targets: string[]; weights: object }>();
+  const groupSizes = new Set(
+    [...packed].flatMap(({ shape, grid }) => (grid!.groupSize < shape[1]! ? grid!.groupSize : [])),
+  );
   for (const { name, shape, grid } of packed) {
-    const grouping =
-      grid!.groupSize === shape[1] ? { strategy: 'channel' } : { strategy: 'group', group_size: grid!.groupSize };
+    const isChannel = grid!.groupSize === shape[1] && !groupSizes.has(grid!.groupSize);
+    const grouping = isChannel ? { strategy: 'channel' } : { strategy: 'group', group_size: grid!.groupSize };
     const weights = { num_bits: grid!.bits, type: 'int', symmetric: true, ...grouping };
     const key = JSON.stringify(weights);
     if (!groups.has(key)) groups.set(key, { targets: [], weights });
@@ -67,9 +70,21 @@ export function quantizationConfig(packed: ReadonlySet<NamedTensor>): object {
     quant_method: 'compressed-tensors',
     format: 'pack-quantized',
     quantization_status: 'compressed',
+    // Otherwise transformers unpacks the weights in the first forward pass, which is too late for models such as T5.
+    // While loading, it can unpack only one scheme.
+    dequantize: groups.size === 1,
     config_groups: Object.fromEntries([...groups.values()].map((group, index) => [`group_${index}`, group])),
-    ignore: [],
+    ignore: tensors
+      .filter((each) => !packed.has(each) && mayBeLinear(each))
+      .flatMap(namesOf)
+      .filter((name) => name.endsWith(WEIGHT))
+      .map((name) => name.slice(0, -WEIGHT.length)),
   };
+}
+
+/** An output layer that is tied to an embedding has no output axis. */
+function mayBeLinear({ shape, outputAxis, aliases = [] }: NamedTensor): boolean {
+  return shape.length === 2 && (outputAxis !== undefined || aliases.length > 0);
 }
 
 function packedParts(tensor: NamedTensor): NamedTensor[] {
