@@ -5,7 +5,7 @@ import { SIDECAR_PROTOCOL_VERSION } from '../../runner/sidecar/messages.ts';
 import type { ChunkSlots } from '../../runner/sidecar/transfer-buffer.ts';
 import { TransferBuffer } from '../../runner/sidecar/transfer-buffer.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { register, releaseResources, resourcesOf } from './live-swarms.ts';
+import { releaseResources, resourcesOf } from './live-swarms.ts';
 import { describeTensor, LoopModel } from './loop-model.ts';
 import { type LayersModelLike, listTensors, type VariableLike } from './loop-tensors.ts';
 import type { LossProbeOptions } from './loss-probe.ts';
@@ -172,24 +172,23 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
     const stopFitting = () => {
       if (model !== undefined) model.stopTraining = true;
     };
-    const swarm = new Swarm(
+    return new Swarm(
       {
         ...parts,
         probe: untrusted ? new ClientProbe(untrusted) : null,
         passStep: host.passStep,
         maxSteps: options.maxSteps ?? Number.POSITIVE_INFINITY,
         stopFitting,
+        resources,
         allTensors: () => listTensors({ model, tensors }),
         warn: log.warning,
         optimizer: () => optimizer ?? optimizerOf(model),
       },
       joined,
     );
-    register(swarm, resources);
-    return swarm;
   } catch (error) {
     transfer?.close();
-    await client.close();
+    await client.close('it could not join');
     throw error;
   }
 }

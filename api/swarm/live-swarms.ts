@@ -3,11 +3,12 @@ import type { LoopOptions } from '../../runner/sidecar/loop-options.ts';
 import type { LoopTensor } from './loop-tensors.ts';
 
 interface Member {
-  leave(): Promise<void>;
+  readonly resources: readonly unknown[];
+  readonly leaveBecause: (reason: string) => Promise<void>;
 }
 
 /** The peers of this process that have not left, each with what no other peer can use at the same time. */
-const live = new Map<Member, readonly unknown[]>();
+const live = new Map<object, Member>();
 
 /** Returns what a peer holds exclusively: its weights, its fixed ports, its state folder and its shard of a run. */
 export function resourcesOf(tensors: readonly LoopTensor[], options: LoopOptions): unknown[] {
@@ -24,15 +25,15 @@ export function resourcesOf(tensors: readonly LoopTensor[], options: LoopOptions
 /** Makes the peers that hold any of these resources leave, and returns whether there were any. */
 export async function releaseResources(resources: readonly unknown[]): Promise<boolean> {
   const wanted = new Set(resources);
-  const holders = [...live].filter(([, held]) => held.some((resource) => wanted.has(resource)));
-  await Promise.all(holders.map(([swarm]) => swarm.leave()));
+  const holders = [...live.values()].filter((member) => member.resources.some((resource) => wanted.has(resource)));
+  await Promise.all(holders.map(({ leaveBecause }) => leaveBecause('the script has joined again')));
   return holders.length > 0;
 }
 
-export function register(swarm: Member, resources: readonly unknown[]): void {
-  live.set(swarm, resources);
+export function register(swarm: object, resources: Member['resources'], leaveBecause: Member['leaveBecause']): void {
+  live.set(swarm, { resources, leaveBecause });
 }
 
-export function unregister(swarm: Member): void {
+export function unregister(swarm: object): void {
   live.delete(swarm);
 }

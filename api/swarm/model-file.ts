@@ -30,7 +30,8 @@ export async function saveWeights(path: string, all: readonly LoopTensor[], run:
 /**
  * Overwrites a model or named tensors with a file that `Swarm.save` has written.
  *
- * @throws MurmurError with the code FILE_INVALID, or CONFIG_INVALID if the file has other tensors
+ * @throws MurmurError with the code FILE_INVALID, or CONFIG_INVALID if the file has other tensors. The weights then
+ *   stay as they are.
  */
 export async function loadWeights(source: WeightSource, path: string): Promise<void> {
   const own = new Map(listTensors(source).map((tensor) => [tensor.name, tensor]));
@@ -43,6 +44,8 @@ export async function loadWeights(source: WeightSource, path: string): Promise<v
     const hint = 'build the model as it was when it was saved';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem: `${problem} in ${path}`, hint });
   }
+  // Only the end of a file shows that all of it is sound, and a large model would not fit in memory twice.
+  for await (const _block of file.blocks());
   const blocks = file.blocks();
   try {
     for (const { name, dtype } of file.tensors) {

@@ -56,10 +56,10 @@ export class SidecarClient {
     return new Promise((resolve, reject) => this.#pending.push({ resolve, reject }));
   }
 
-  /** Makes the sidecar leave the swarm, and waits until it has exited. */
-  async close(): Promise<void> {
+  /** Makes the sidecar leave the swarm for this reason, and waits until it has exited. */
+  async close(reason: string): Promise<void> {
     this.#keepAlive(true);
-    this.#child.stdin.end();
+    this.#child.stdin.end(`${JSON.stringify({ op: 'leave', reason })}\n`);
     await this.#exited;
   }
 

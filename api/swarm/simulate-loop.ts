@@ -81,7 +81,7 @@ export async function simulateLoop<T>(
     try {
       return await loop(join, index);
     } finally {
-      await sidecar?.close();
+      await sidecar?.close('the loop has returned');
     }
   });
   return clock.run(Promise.race([Promise.all(copies), rejectOnAbort(observers.signal)]));

@@ -2,7 +2,7 @@ import type { SwarmProgress } from '../../peer/sidecar/loop-schedule.ts';
 import type { SyncPlan } from '../../peer/sidecar/loop-sync.ts';
 import type { LoopSummary, Responses } from '../../runner/sidecar/messages.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { unregister } from './live-swarms.ts';
+import { register, unregister } from './live-swarms.ts';
 import { describeTensor, type LoopModel } from './loop-model.ts';
 import type { LoopTensor } from './loop-tensors.ts';
 import type { ClientProbe } from './loss-probe.ts';
@@ -26,6 +26,8 @@ interface SwarmParts {
   readonly maxSteps: number;
   /** Ends `model.fit` after the current batch. */
   readonly stopFitting: () => void;
+  /** See `resourcesOf`. */
+  readonly resources: readonly unknown[];
   readonly warn: (message: string) => void;
   /** Null if peers trust each other. */
   readonly probe: ClientProbe | null;
@@ -65,6 +67,7 @@ export class Swarm {
   #finished: Promise<LoopSummary> | null = null;
   #run: SavedRun = { fingerprint: '', grids: {} };
   #closed: Promise<void> | null = null;
+  #departure: string | null = null;
 
   constructor(parts: SwarmParts, { shard, peers, addresses, step, next, done, progress }: Responses['join']) {
     this.shard = shard;
@@ -77,6 +80,7 @@ export class Swarm {
     this.#synced = progress;
     this.#isMain = shard === 0;
     this.#advance();
+    register(this, parts.resources, (reason) => this.#leaveBecause(reason));
     void this.#warnOfUncountedSteps();
   }
 
@@ -182,7 +186,7 @@ export class Swarm {
       await transfer.download('buffers', model.named(result.buffers));
       this.#isMain = result.isMain;
       this.#run = { fingerprint: result.summary.fingerprint, grids: result.grids };
-      await this.leave();
+      await this.#leaveBecause('the run has finished');
       return result.summary;
     });
     return this.#finished;
@@ -199,7 +203,12 @@ export class Swarm {
 
   /** Leaves the swarm without waiting for the others, which keep training. The weights stay as they are. */
   leave(): Promise<void> {
-    this.#closed ??= this.#parts.client.close().finally(() => {
+    return this.#leaveBecause('the script called leave');
+  }
+
+  #leaveBecause(reason: string): Promise<void> {
+    this.#departure ??= reason;
+    this.#closed ??= this.#parts.client.close(reason).finally(() => {
       this.#parts.transfer.close();
       unregister(this);
     });
@@ -247,7 +256,11 @@ export class Swarm {
 
   #open(): SwarmParts {
     if (this.#closed === null) return this.#parts;
-    throw invalid('swarm', 'this peer has left the swarm', 'call joinSwarm again to continue training');
+    throw invalid(
+      'swarm',
+      `this peer has left the swarm because ${this.#departure}`,
+      'call joinSwarm again to continue training',
+    );
   }
 
   /** Returns the trainable tensors. Throws CONFIG_INVALID if the loop has done something that a sync cannot carry. */
@@ -275,7 +288,7 @@ export class Swarm {
     try {
       return await action();
     } catch (error) {
-      await this.leave();
+      await this.#leaveBecause(`of an error (${error instanceof Error ? error.message : error})`);
       throw error;
     }
   }

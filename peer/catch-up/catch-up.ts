@@ -293,12 +293,14 @@ export class CatchUp {
 
   /** Requests a snapshot from `source`. Returns true if one was downloaded or the source no longer has a gap. */
   async #request(source: PeerName): Promise<boolean> {
-    const { network, clock, members, allocate } = this.#components;
+    const { network, clock, members, allocate, reporter } = this.#components;
     const startMs = clock.nowMs();
     const end = whileLive(members, source, this.#stop.signal);
     const wants = (head: SnapshotHeader) => this.#wants(head, source);
     const limits = { maxSnapshotBytes: maxSnapshotBytes(this.#init.parameters), signal: end.signal };
-    const onProgress = () => {
+    const transfer = { direction: 'download', content: 'snapshot', member: members.get(source)! } as const;
+    const onProgress = (bytes: number, totalBytes: number) => {
+      reporter.transferred(transfer, bytes, totalBytes);
       this.downloadedPieces++;
       this.#onDownloadProgress();
     };

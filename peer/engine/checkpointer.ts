@@ -56,6 +56,8 @@ export class Checkpointer {
   readonly #init: CheckpointerInit;
   #nextMs: number;
   #writing: Promise<void> | null = null;
+  /** Whether the latest checkpoint has been written. */
+  #isSaved = false;
   #found: { readonly file: ReadableBytes; readonly head: CheckpointHead } | null = null;
 
   constructor(components: CheckpointerComponents, init: CheckpointerInit) {
@@ -103,13 +105,14 @@ export class Checkpointer {
     if (store !== null && this.#writing === null && clock.nowMs() >= this.#nextMs) await this.#make(store);
   }
 
-  /** Creates a checkpoint immediately and waits until it is written. */
-  async saveNow(): Promise<void> {
+  /** Creates a checkpoint immediately and waits until it is written. Returns whether it was. */
+  async saveNow(): Promise<boolean> {
     const { store } = this.#components;
-    if (store === null) return;
+    if (store === null) return false;
     while (this.#writing !== null) await this.#writing;
     await this.#make(store);
     await this.#writing;
+    return this.#isSaved;
   }
 
   /** Waits until the latest checkpoint is written. */
@@ -144,6 +147,7 @@ export class Checkpointer {
     const { run, shard, everyMs } = this.#init;
     const startMs = clock.nowMs();
     this.#nextMs = startMs + everyMs;
+    this.#isSaved = false;
     const progress = { rounds: counters.rounds, samples: swarm.own, samplesOfOthers: [...swarm.ofOthers()] };
     const encoding = replica.checkpoint({ ...progress, run: run.describe(), shard: shard.number });
     const written = encoding.then(
@@ -161,6 +165,7 @@ export class Checkpointer {
     const heldSeconds = (clock.nowMs() - startMs) / 1000;
     try {
       const bytes = await store.save(checkpoint);
+      this.#isSaved = true;
       reporter.emit({ type: 'checkpointed', rounds, bytes, heldSeconds });
     } catch (error) {
       // Only warn: the previous checkpoint is intact, and the next write may succeed.

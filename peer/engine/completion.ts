@@ -25,6 +25,14 @@ export interface FinishOptions {
    * calls the function once none does. It may publish more.
    */
   readonly afterTraining?: () => Promise<void>;
+  /** Publishes more of the residual after the closing rounds. */
+  readonly afterClosing?: (() => Promise<void>) | undefined;
+}
+
+/** Describes what a peer that is not finishing yet is doing. */
+function activityOf({ status }: Member): string {
+  if (status?.state !== 'training') return 'joining and downloading the weights';
+  return status.loop?.final ? 'uploading the rest of its training' : 'training';
 }
 
 /** Ends a peer's part in the run, either together with the other peers or alone. */
@@ -41,11 +49,12 @@ export class Completion {
   }
 
   /** Publishes the closing rounds, and waits until all peers in reach have the same updates. */
-  async finish({ reason, signal, overtime, afterTraining }: FinishOptions): Promise<Completeness> {
+  async finish({ reason, signal, overtime, afterTraining, afterClosing }: FinishOptions): Promise<Completeness> {
     const { node, rounds } = this.#components;
     const { members, split } = node;
     // The votes on a target are for the model as it is.
     if (reason !== 'target') await rounds.close(signal);
+    await afterClosing?.();
     let isCovered: boolean;
     if (afterTraining === undefined) {
       this.#begin(reason);
@@ -114,7 +123,7 @@ export class Completion {
     const cancel = clock.after(LATE_MS, () => {
       const hint = 'to exit sooner, give finish a timeout or call leave instead';
       for (const member of training()) {
-        reporter.late(member, `is still training, so this peer is waiting for it to finish; ${hint}`);
+        reporter.late(member, `is still ${activityOf(member)}, so this peer is waiting for it to finish; ${hint}`);
       }
     });
     try {

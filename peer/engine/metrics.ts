@@ -130,7 +130,10 @@ export function reportOf(
   metrics: Metrics,
   scores: FinalScores,
   sumState: SumCheck,
-  rest: Pick<PeerReport, 'replicaBytes' | 'denseBytes' | 'file' | 'invalidMessages' | 'complete' | 'cutOff' | 'model'>,
+  rest: Pick<
+    PeerReport,
+    'replicaBytes' | 'denseBytes' | 'file' | 'invalidMessages' | 'complete' | 'cutOff' | 'model' | 'departure'
+  >,
 ): PeerReport {
   const { network, inbox, swarm, delays, counters } = metrics;
   const { bytesSent, bytesReceived } = network.traffic();

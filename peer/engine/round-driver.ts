@@ -58,7 +58,7 @@ export class RoundDriver {
     const betweenPartitions = async () => {
       await components.pause();
       if (this.hasUnapplied) await this.absorb();
-      return !this.#background?.signal.aborted;
+      return !this.isStopped;
     };
     this.#components = components;
     this.#config = config;
@@ -75,6 +75,11 @@ export class RoundDriver {
   /** The number of rounds of steps that are waiting for the background task. */
   get unpublishedRounds(): number {
     return this.#publisher.work.rounds;
+  }
+
+  /** Whether `stop` has ended the background exchange. */
+  get isStopped(): boolean {
+    return this.#background?.signal.aborted ?? false;
   }
 
   /** Whether there is nothing left to publish. */
@@ -181,13 +186,31 @@ export class RoundDriver {
     return this.#publisher.work.hasJump(range);
   }
 
-  /** Publishes the closing rounds, or as many as it can before `signal` aborts. A pinned plan has none. */
+  /**
+   * Publishes the closing rounds, or as many as it can before `signal` aborts. A pinned plan has none. Nor has a stream,
+   * whose rounds are far too small for that, unless the peer is alone.
+   */
   async close(signal: AbortSignal): Promise<void> {
     if (this.#components.planner.isPinned) return;
-    this.#publisher.work.close(this.#plan.passRounds > 1);
+    this.#publisher.work.close(this.#plan.passRounds === 1 || this.#components.node.members.live().length === 0);
     this.#wake.notify();
     if (this.#background === null) await this.#exchangeUntil(() => this.isIdle, signal);
     else await waitUntil(() => this.isIdle, this.changes, signal);
+  }
+
+  /** Waits until the budget allows another update, and at most this many are still in flight. */
+  async awaitRoom(inFlight: number, signal: AbortSignal): Promise<void> {
+    const { node, clock } = this.#components;
+    while (!signal.aborted && !this.isStopped && !this.#publisher.hasRoom(inFlight)) {
+      const recheck = new Timeout(clock, RECHECK_MS);
+      await firstNotified([node.exchange.source.progress, recheck], signal);
+      recheck.cancel();
+    }
+  }
+
+  /** Publishes a partition at this rate, outside of any round. Returns the size of the update. */
+  publishAt(partition: number, rate: number): Promise<number> {
+    return this.#publisher.publishAt(this.#conditions(), partition, rate);
   }
 
   /** Removes the received updates from the inbox, for a replica that applies them at the start of its round. */
@@ -228,7 +251,7 @@ export class RoundDriver {
     const { node, clock } = this.#components;
     const { inbox, source } = node.exchange;
     while (!signal.aborted && !isDone()) {
-      const publishing = this.#publisher.publishNext(() => this.#conditions(), this.#plan.passRounds);
+      const publishing = this.#publisher.publishNext(() => this.#conditions());
       if (publishing !== null) {
         await publishing;
         this.changes.notify();

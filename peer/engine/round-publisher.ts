@@ -70,14 +70,14 @@ export class RoundPublisher {
   }
 
   /** Starts to publish a round or to flush a partition. Returns null if neither is due or allowed now. */
-  publishNext(conditions: () => RoundConditions, passRounds: number): Promise<void> | null {
+  publishNext(conditions: () => RoundConditions): Promise<void> | null {
     const { members, exchange } = this.#components.node;
     if (this.work.isEmpty || exchange.catchUp.isStale) return null;
     const receivers = members.live().length;
     const round = conditions();
     const flushed = this.work.nextFlush(receivers > 0);
     if (flushed !== undefined) return this.#mayFlush(round.setting) ? this.#flush(round, flushed) : null;
-    const rate = this.#allowedRate(round.setting, receivers, this.work.hasSteps ? 1 : passRounds);
+    const rate = this.#allowedRate(round.setting, receivers);
     return rate === null ? null : this.#publishRound(round, rate);
   }
 
@@ -108,6 +108,20 @@ export class RoundPublisher {
     allowance.spend(bytes);
     planner.recordCoding(this.#codingMs, rate, 1 / passRounds);
     this.#codingMs = 0;
+  }
+
+  /** Returns whether the budget allows another update, and at most this many are still in flight. */
+  hasRoom(inFlight: number): boolean {
+    return !this.#components.node.exchange.catchUp.isStale && this.backlog() <= inFlight && this.#available(1) > 0;
+  }
+
+  /** Publishes a partition at this rate, outside of any round. Returns the size of the update. */
+  async publishAt(conditions: RoundConditions, partition: number, rate: number): Promise<number> {
+    const { node, clock, planner, allowance } = this.#components;
+    const bytes = await this.#publish(conditions, partition, rate);
+    planner.link.sent(node.exchange.published, bytes, clock.nowMs());
+    allowance.spend(bytes);
+    return bytes;
   }
 
   /** Runs an action that encodes or decodes, and counts its time. */
@@ -147,24 +161,16 @@ export class RoundPublisher {
     this.#isPublishing = false;
   }
 
-  /**
-   * Returns the bits per parameter of the next round, or null if no round should start now.
-   *
-   * @param passRounds The number of streamed rounds whose bytes this one takes.
-   */
-  #allowedRate(
-    { rate = MIN_DENSE_RATE, partitions }: ExchangeSetting,
-    receivers: number,
-    passRounds: number,
-  ): number | null {
+  /** Returns the bits per parameter of the next round, or null if no round should start now. */
+  #allowedRate({ rate = MIN_DENSE_RATE, partitions }: ExchangeSetting, receivers: number): number | null {
     const { size, tensors } = this.#layout;
     if (receivers === 0 && !this.work.hasSteps) return Number.POSITIVE_INFINITY;
     // One round may be in flight while the next is encoded.
     if (this.backlog() > partitions) return null;
-    const wanted = (passRounds * rate * size) / 8;
+    const wanted = (rate * size) / 8;
     const bytes = this.#available(wanted);
-    const least = passRounds > 1 ? wanted : MIN_BYTES_PER_SLICE * (tensors.length + partitions);
-    return bytes < Math.min(wanted, least) ? null : (passRounds * rate * bytes) / wanted;
+    const least = MIN_BYTES_PER_SLICE * (tensors.length + partitions);
+    return bytes < Math.min(wanted, least) ? null : (rate * bytes) / wanted;
   }
 
   async #publishRound(conditions: RoundConditions, rate: number): Promise<void> {

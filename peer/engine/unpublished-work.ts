@@ -1,10 +1,7 @@
 import type { Range } from '../../src/sum/delta.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 
-/**
- * Rounds to publish after the last step. In a short run, much of what a peer has learned is still in the residual.
- * A stream has one, which takes the bytes of a whole pass.
- */
+/** Rounds to publish after the last step. In a short run, much of what a peer has learned is still in the residual. */
 const CLOSING_ROUNDS = 2;
 /** A jump counts as published after rounds of this many bits per parameter in all, which leave under 1% of it. */
 const JUMP_BITS = 8;
@@ -38,7 +35,7 @@ export class UnpublishedWork {
   }
 
   get isEmpty(): boolean {
-    return !this.hasRound && this.#clipped.size === 0;
+    return !this.hasRound && this.#clipped.size === 0 && !(this.#isClosing && this.#jumpBits.size > 0);
   }
 
   addSteps(isPublished: boolean): void {
@@ -58,9 +55,9 @@ export class UnpublishedWork {
   }
 
   /** Schedules the rest of all jumps and then the closing rounds, if this peer has changed the weights at all. */
-  close(isStreamed: boolean): void {
+  close(hasClosingRounds: boolean): void {
     this.#isClosing = true;
-    if (this.#hasChanged) this.#closingRounds = (isStreamed ? 1 : CLOSING_ROUNDS) - Number(this.hasSteps);
+    if (this.#hasChanged && hasClosingRounds) this.#closingRounds = CLOSING_ROUNDS - Number(this.hasSteps);
   }
 
   /** Returns a partition to publish at the highest rate. Without receivers, the closing rounds are exact anyway. */
@@ -70,7 +67,7 @@ export class UnpublishedWork {
   }
 
   beginRound(): void {
-    if (!this.hasSteps) this.#closingRounds--;
+    if (!this.hasSteps) this.#closingRounds = Math.max(0, this.#closingRounds - 1);
     this.rounds = 0;
   }
 

@@ -2,6 +2,7 @@ import type { Status } from '../../protocols/status/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import type { PeerEvent } from './events.ts';
+import { TransferMeter } from './transfer-meter.ts';
 
 interface Member {
   readonly name: PeerName;
@@ -9,6 +10,11 @@ interface Member {
 }
 
 type MemberChange = Extract<PeerEvent, { type: 'member' }>['state'];
+
+/** Identifies a transfer. `member` is null for one to all peers. */
+export interface Transfer extends Pick<Extract<PeerEvent, { type: 'transfer' }>, 'direction' | 'content'> {
+  readonly member: Member | null;
+}
 
 type EventBody<E> = E extends unknown ? Omit<E, 'atMs' | 'peer'> : never;
 
@@ -47,6 +53,7 @@ export class EventReporter {
   invalidMessages = 0;
   #discardedRounds = 0;
   readonly #warningCounts = new Map<PeerName, number>();
+  readonly #transfers = new TransferMeter();
 
   constructor(clock: Clock, init: { self: PeerName; emit: (event: PeerEvent) => void }) {
     this.#clock = clock;
@@ -65,6 +72,15 @@ export class EventReporter {
   /** Reports that another peer has joined, gone silent, come back or left. */
   member(member: Member, state: MemberChange): void {
     this.emit({ type: 'member', state, ...aboutOf(member) });
+  }
+
+  /** Call whenever a transfer has made progress. Only long ones are reported, and only every few seconds. */
+  transferred({ direction, content, member }: Transfer, bytes: number, totalBytes: number): void {
+    const key = `${direction} ${content} ${member?.name}`;
+    const secondsLeft = this.#transfers.record(key, bytes, totalBytes, this.#clock.nowMs());
+    if (secondsLeft === null) return;
+    const other = { member: member?.name ?? null, shard: member?.status?.shard ?? null };
+    this.emit({ type: 'transfer', direction, content, ...other, bytes, totalBytes, secondsLeft });
   }
 
   /** Warns that another peer is holding up this one. */

@@ -91,6 +91,9 @@ export interface Progress {
   readonly limit?: Limit | undefined;
 }
 
+/** What a long transfer carries: a region of tensors, a snapshot, or the closing passes of an own loop. */
+export const transferContents = ['start', 'constants', 'buffers', 'snapshot', 'residual'] as const;
+
 export const finalModels = ['shared', 'differs', 'own'] as const;
 
 /** A peer's final report. It becomes a row of the summary, and the runner compares it with the other peers' reports. */
@@ -137,6 +140,10 @@ export interface PeerReport extends ReportedScores {
    * with its `own` replica because it left without finishing.
    */
   readonly model?: (typeof finalModels)[number] | undefined;
+  /** Only for an own loop that has finished: the fraction of its replica's change that the final model lacks. */
+  readonly unpublished?: number | undefined;
+  /** Only for an own loop that has left without finishing: why it did. */
+  readonly departure?: string | undefined;
   /** The limit of most rounds. Omitted with a pinned plan. */
   readonly limit?: Limit | undefined;
   /** The number of frames and messages that were dropped as invalid. */
@@ -227,6 +234,18 @@ export type PeerEvent = { readonly atMs: number; readonly peer: PeerName } & (
   | { readonly type: 'checkpointed'; readonly rounds: number; readonly bytes: number; readonly heldSeconds: number }
   /** The peer is downloading a snapshot because it is too far behind to catch up from the update logs. */
   | { readonly type: 'transferring'; readonly source: PeerName; readonly bytes: number }
+  /** The progress of a transfer that takes more than a few seconds. In its last event, `bytes` equals `totalBytes`. */
+  | {
+      readonly type: 'transfer';
+      readonly direction: 'download' | 'upload';
+      readonly content: (typeof transferContents)[number];
+      /** The peer at the other end, or null for all peers. `shard` is also null if it is not known. */
+      readonly member: PeerName | null;
+      readonly shard: number | null;
+      readonly bytes: number;
+      readonly totalBytes: number;
+      readonly secondsLeft: number;
+    }
   /**
    * The peer replaced its shared sum with a snapshot, and replayed from its log the updates that the snapshot lacked.
    */

@@ -133,6 +133,8 @@ export class Exchange {
         snapshot: () => this.#snapshot(),
         samples: () => [[identity.peer, swarm.own], ...swarm.ofOthers()],
         onInvalid,
+        onProgress: (peer, ...sizes) =>
+          reporter.transferred({ direction: 'upload', content: 'snapshot', member: members.get(peer)! }, ...sizes),
       },
     );
     const duplicates = new DuplicateDetector(clock.nowMs());

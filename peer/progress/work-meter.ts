@@ -1,5 +1,5 @@
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Member } from '../membership/member.ts';
+import { contributes, type Member } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';
 import type { SwarmClock } from './swarm-clock.ts';
 
@@ -35,6 +35,25 @@ export class WorkMeter {
     });
   }
 
+  /**
+   * Returns the contributing peers, each with its recent samples per sample of this peer, up to the present.
+   *
+   * @param uncounted This peer's samples since its last round.
+   * @param lag The samples of another peer that may not have been announced yet.
+   */
+  recentWork(uncounted: number, lag: number): { readonly member: Member; readonly work: number }[] {
+    const own = this.#swarm.own + uncounted;
+    const workOf = ({ name, samples }: Member) => {
+      const count = this.#counts.get(name);
+      if (count === undefined && this.#own !== null) return 0;
+      const theirs = count?.total ? count.recent + samples - count.total : samples;
+      const ours = Math.max(1, count?.total ? count.ownRecent + own - this.#own! : own);
+      return Math.max(theirs, Math.min(ours, theirs + lag)) / ours;
+    };
+    const contributors = this.#members.live().filter(({ status }) => contributes(status));
+    return contributors.map((member) => ({ member, work: workOf(member) }));
+  }
+
   endWindow(): void {
     const { own } = this.#swarm;
     const ownIncrease = own - (this.#own ?? own);
@@ -45,8 +64,12 @@ export class WorkMeter {
       const recent = RETENTION * last.recent + total - last.total;
       return { total, recent, ownRecent: RETENTION * last.ownRecent + ownIncrease };
     };
-    this.#counts = new Map(this.#training().map((member) => [member.name, next(member)]));
+    this.#counts = new Map(this.#working().map((member) => [member.name, next(member)]));
     this.#own = own;
+  }
+
+  #working(): Member[] {
+    return this.#members.live().filter(({ status }) => status?.state === 'training' || status?.state === 'finishing');
   }
 
   #training(): Member[] {

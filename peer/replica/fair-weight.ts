@@ -1,7 +1,7 @@
 import type { StepScaling } from './step-scaling.ts';
 
 /** A larger weight would make single steps of a very slow peer long enough to unsettle the others. */
-const MAX_WEIGHT = 4;
+export const MAX_WEIGHT = 4;
 /** No count or batch size that another peer announces can silence this one. */
 const MIN_WEIGHT = 1 / 16;
 /** The normalized steps of conflicting shards mostly cancel each other, so they count this many times. */

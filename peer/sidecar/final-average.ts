@@ -23,11 +23,15 @@ export interface FinalAverageComponents {
  *
  * Once nobody trains, the peers with such jumps take turns. Each moves the shared weights toward its own by the fraction
  * that makes them the mean over all peers so far. Those without jumps count as holding the shared weights.
+ *
+ * In a stream, peers see an edit in different syncs, and may not all take it for a jump. Unless all of them have loaded
+ * the whole model, each therefore publishes its share of the change in its turn.
  */
 export class FinalAverage {
   readonly #components: FinalAverageComponents;
   readonly #parameters: number;
   #ranges: Range[] = [];
+  #isWholeModel = false;
 
   constructor(components: FinalAverageComponents, parameters: number) {
     this.#components = components;
@@ -43,11 +47,15 @@ export class FinalAverage {
     this.#ranges.push(jump);
   }
 
-  /** Call after the last upload. It takes the jumps out of the residual, so that peers that still train never see them. */
+  /**
+   * Call after the last upload, so that peers that still train never see the jumps. They are taken out of the residual,
+   * except in a stream, which publishes nothing more before its turn.
+   */
   withhold(): void {
     const jumped = this.#ranges.reduce((sum, { low, high }) => sum + high - low, 0);
-    if (jumped >= WHOLE_MODEL_SHARE * this.#parameters) this.#ranges = [{ low: 0, high: this.#parameters }];
-    for (const range of this.#ranges) this.#components.weights.clearResidual(range);
+    this.#isWholeModel = jumped >= WHOLE_MODEL_SHARE * this.#parameters;
+    if (this.#isWholeModel) this.#ranges = [{ low: 0, high: this.#parameters }];
+    if (!this.#isStreamed) for (const range of this.#ranges) this.#components.weights.clearResidual(range);
   }
 
   /** Waits for this peer's turn, and publishes its updates. Call it once all live peers are finishing. */
@@ -72,10 +80,16 @@ export class FinalAverage {
     await rounds.absorb();
     // Peers that have left since this one finished are not counted, but their training is in the shared weights.
     const fraction = 1 / (1 + members.live().filter(precedes).length);
+    const allAverage = members.everyLive(({ status }) => Boolean(status?.loop?.final?.averages));
+    const movesToValues = !this.#isStreamed || (this.#isWholeModel && allAverage);
     for (const range of this.#ranges) {
-      weights.moveTowardLast(range, fraction);
+      if (movesToValues) weights.moveTowardLast(range, fraction);
       rounds.addJump(range);
     }
     await rounds.close(signal);
+  }
+
+  get #isStreamed(): boolean {
+    return this.#components.rounds.plan.passRounds > 1;
   }
 }

@@ -20,6 +20,8 @@ export interface Outcome extends Completeness {
   readonly model: NonNullable<PeerReport['model']>;
   /** Whether this peer has the lowest shard of those that finished together. */
   readonly isMain: boolean;
+  /** The lowest loss of the best models that the peers have offered, or null if none has. */
+  readonly bestLoss: number | null;
 }
 
 /** Makes the tensors outside the shared sum equal, once the peers have finished and hold the same updates. */
@@ -41,7 +43,9 @@ export class FinalModel {
     const isEqual = await this.#copyBuffers(own, finishers);
     await this.#relayUntilQuiet();
     const isMain = finishers.every((member) => byShard(this.#self(), candidateOf(member)) < 0);
-    return { complete: isEqual && complete, cutOff, model: isEqual ? 'shared' : 'differs', isMain };
+    const lowest = Math.min(...[this.#self(), ...finishers.map(candidateOf)].map(({ loss }) => loss));
+    const bestLoss = Number.isFinite(lowest) ? lowest : null;
+    return { complete: isEqual && complete, cutOff, model: isEqual ? 'shared' : 'differs', isMain, bestLoss };
   }
 
   /**
@@ -56,6 +60,7 @@ export class FinalModel {
     const offered = leader === network.self ? own : node.members.get(leader)!.status!.loop?.final;
     const isEqual = this.#haveSameStart(all) && this.#haveSameChanges(all, offered?.changed);
     if (leader === network.self) {
+      tensors.keepOffer();
       await this.#serveUntilAlone();
       return isEqual;
     }
@@ -90,21 +95,24 @@ export class FinalModel {
   }
 
   /**
-   * Returns the finishing peer that has published the most updates since it started, and among those the one with the
-   * lowest shard. Step counts would not do, because a peer that has just restarted has the swarm's count but new buffers.
+   * Returns the finishing peer with the best model, or else the one that has published the most updates since it started,
+   * or else the one with the lowest shard. Step counts would not do, because a peer that has just restarted has the swarm's count but new buffers.
    */
   #leader(): PeerName {
     const others = this.#components.node.members
       .live()
       .filter((member) => isFinishing(member) && !member.status?.loop?.final?.isCompressed)
       .map(candidateOf);
-    const [leader] = [this.#self(), ...others].sort((a, b) => b.published - a.published || byShard(a, b));
+    const [leader] = [this.#self(), ...others].sort(
+      (a, b) => Number(a.loss > b.loss) - Number(a.loss < b.loss) || b.published - a.published || byShard(a, b),
+    );
     return leader!.name;
   }
 
   #self(): Candidate {
-    const { node, network } = this.#components;
-    return { name: network.self, published: node.exchange.published, shard: node.shard.number };
+    const { node, network, tensors } = this.#components;
+    const loss = tensors.best?.loss ?? Number.POSITIVE_INFINITY;
+    return { name: network.self, published: node.exchange.published, shard: node.shard.number, loss };
   }
 
   /** Other peers may still be copying the buffers through this one, at the pace of its budget. */
@@ -136,10 +144,13 @@ interface Candidate {
   readonly name: PeerName;
   readonly published: number;
   readonly shard: number;
+  /** Infinite unless the peer offers a best model. */
+  readonly loss: number;
 }
 
 function candidateOf({ name, status }: Member): Candidate {
-  return { name, published: status!.published, shard: status!.shard ?? 0 };
+  const loss = status!.loop?.final?.bestLoss ?? Number.POSITIVE_INFINITY;
+  return { name, published: status!.published, shard: status!.shard ?? 0, loss };
 }
 
 function byShard(a: Candidate, b: Candidate): number {

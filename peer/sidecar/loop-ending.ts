@@ -7,6 +7,7 @@ import type { Engine } from '../engine/engine.ts';
 import { reportOf } from '../engine/metrics.ts';
 import type { PeerReport } from '../events/events.ts';
 import type { Member } from '../membership/member.ts';
+import type { ClosingPasses } from './closing-passes.ts';
 import type { FinalAverage } from './final-average.ts';
 import { FinalModel, type Outcome } from './final-model.ts';
 import type { CompressedReplica, LoopCompression } from './loop-compression.ts';
@@ -14,6 +15,9 @@ import type { LoopState } from './loop-state.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
 import type { SharedTensors } from './shared-tensors.ts';
 import type { StreamedReplica } from './streamed-replica.ts';
+
+/** The closing passes may take this fraction of a timeout. The rest is left for the drain and the buffers. */
+const CLOSING_SHARE = 0.5;
 
 export interface LoopEndingComponents {
   readonly network: Network;
@@ -24,6 +28,7 @@ export interface LoopEndingComponents {
   readonly tensors: SharedTensors;
   readonly status: LoopStatusBoard;
   readonly average: FinalAverage;
+  readonly closing: ClosingPasses;
   readonly compression: LoopCompression | null;
   readonly state: LoopState | null;
 }
@@ -40,6 +45,7 @@ export interface SidecarResult {
   readonly isComplete: boolean;
   /** See `Outcome`. */
   readonly isMain: boolean;
+  readonly bestLoss: number | null;
   /** Null unless the peer has finished with compressed weights. */
   readonly compressed: CompressedReplica | null;
 }
@@ -54,26 +60,48 @@ export class LoopEnding {
     this.#init = init;
   }
 
-  /** Waits until nobody trains. The shared weights and the buffers are final afterward. */
-  async finishTogether(signal: AbortSignal): Promise<Outcome> {
+  /**
+   * Publishes the rest of the residual, and waits until nobody trains. The shared weights and the buffers are final
+   * afterward.
+   *
+   * @param timeoutMs The time after which `signal` will abort, or null.
+   */
+  async finishTogether(signal: AbortSignal, timeoutMs: number | null): Promise<Outcome> {
     const { config, broadcastsBuffers } = this.#init;
-    const { network, engine, tensors, status, average, compression } = this.#components;
+    const { network, engine, tensors, status, average, closing, compression } = this.#components;
     const { node } = engine;
     const digests = tensors.finalDigests(network.self, broadcastsBuffers);
     let companions: readonly Member[] = [];
-    const own = { ...digests, averages: average.isPending, isCompressed: compression !== null };
+    const own = {
+      ...digests,
+      averages: average.isPending,
+      isCompressed: compression !== null,
+      bestLoss: tensors.best?.loss,
+    };
     status.final = own;
+    const deliver = () => closing.run(CLOSING_SHARE * (timeoutMs ?? Number.POSITIVE_INFINITY), signal);
+    const afterClosing = average.isPending ? undefined : deliver;
     const afterTraining = async () => {
-      if (average.isPending) await average.takeTurn(config.peers, signal);
+      if (average.isPending) await average.takeTurn(config.peers, signal).then(deliver);
       companions = node.members.live();
     };
-    const completeness = await engine.finish({ reason: 'done', signal, afterTraining });
+    const completeness = await engine.finish({ reason: 'done', signal, afterClosing, afterTraining });
     return new FinalModel({ ...this.#components, node }, config.peers).agree(own, companions, completeness);
   }
 
+  /** Writes a checkpoint after an unexpected error. Returns false if there is no state folder, or nothing sound to save. */
+  async rescue(): Promise<boolean> {
+    const { engine, replica, state } = this.#components;
+    engine.rounds.stop();
+    return state !== null && (await replica.check()).fingerprintHolds && engine.checkpoints.saveNow();
+  }
+
   /** Announces the departure, writes the last checkpoint, and emits the final report. */
-  async report({ isMain, ...outcome }: Outcome, scores: Parameters<typeof reportOf>[1]): Promise<SidecarResult> {
-    const { engine, replica, tensors, compression, state } = this.#components;
+  async report(
+    { isMain, bestLoss, ...outcome }: Outcome & Pick<PeerReport, 'departure'>,
+    scores: Parameters<typeof reportOf>[1],
+  ): Promise<SidecarResult> {
+    const { engine, replica, tensors, closing, compression, state } = this.#components;
     const { metrics, reporter } = engine.node;
     engine.node.leave();
     const sumState = await replica.check();
@@ -86,9 +114,10 @@ export class LoopEnding {
     const fingerprint = model.digest('hex').slice(0, sumState.fingerprint.length);
     const denseBytes = Float32Array.BYTES_PER_ELEMENT * this.#init.config.layout.size;
     const rest = { ...outcome, file: null, replicaBytes: 0, denseBytes, invalidMessages: reporter.invalidMessages };
-    const report = reportOf(metrics, scores, { ...sumState, fingerprint }, rest);
+    const left = outcome.model === 'own' ? {} : { unpublished: closing.unpublished };
+    const report = { ...reportOf(metrics, scores, { ...sumState, fingerprint }, rest), ...left };
     reporter.emit({ type: 'finished', report });
     const isComplete = outcome.complete && outcome.model === 'shared' && report.fingerprintHolds;
-    return { report, isMain, compressed, isComplete };
+    return { report, isMain, bestLoss, compressed, isComplete };
   }
 }

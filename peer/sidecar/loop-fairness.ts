@@ -1,12 +1,21 @@
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import { WorkMeter } from '../progress/work-meter.ts';
-import { fairWeight } from '../replica/fair-weight.ts';
+import { fairWeight, MAX_WEIGHT } from '../replica/fair-weight.ts';
 import { ShardConflict } from '../replica/shard-conflict.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';
 
 /** A window of the measurements lasts at least this many steps per peer. The first ones are shorter, to find a conflict early. */
 const WINDOW_STEPS = 10;
 const FIRST_WINDOW_STEPS = 3;
+
+/** How a loop's training has ended. */
+export interface Ending {
+  /** The steps since the last sync, and those of a whole round. */
+  readonly lastSteps: number;
+  readonly roundSteps: number;
+  /** Whether the other loops end now too, because the swarm has been stopped or has done its work. */
+  readonly isRunOver: boolean;
+}
 
 /** Measures the speeds of the peers and the conflict between their shards, and weights a loop's steps by them. */
 export class LoopFairness {
@@ -33,6 +42,19 @@ export class LoopFairness {
     this.#windowSteps = Math.min(WINDOW_STEPS, this.#windowSteps + 1);
     this.#work.endWindow();
     this.conflict.endWindow();
+  }
+
+  /**
+   * Returns how much the replicas of all other peers count in the final model, relative to this peer's. Each counts by
+   * its recent steps, and at least as much as this one if it will train on.
+   */
+  weightOfOthers({ lastSteps, roundSteps, isRunOver }: Ending): number {
+    const conflict = this.conflict.level;
+    return this.#work.recentWork(lastSteps, roundSteps).reduce((sum, { member, work }) => {
+      const bySample = isRunOver || member.status?.loop?.final ? work : Math.max(1, work);
+      const byShard = Math.min(1, MAX_WEIGHT * bySample);
+      return sum + bySample + conflict * (byShard - bySample);
+    }, 0);
   }
 
   /** Returns the factor on the contribution that equal peers with mixed shards would have. */

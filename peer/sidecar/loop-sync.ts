@@ -6,6 +6,7 @@ import type { ReplicaCore } from '../replica/replica-core.ts';
 import type { RoundConditions } from '../replica/replica-host.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';
 import type { FinalAverage } from './final-average.ts';
+import { FinalShare } from './final-share.ts';
 import { JumpDetector } from './jump-detector.ts';
 import { LoopFairness } from './loop-fairness.ts';
 import type { LoopPriority } from './loop-priority.ts';
@@ -62,6 +63,7 @@ export interface SyncPlan {
  * A streamed sync does the same with one partition, and waits only until that is published.
  */
 export class LoopSync {
+  readonly finalShare: FinalShare;
   readonly #components: LoopSyncComponents;
   readonly #parameters: number;
   readonly #jumps: JumpDetector;
@@ -89,10 +91,12 @@ export class LoopSync {
     this.#fairness = new LoopFairness(components.engine.node, layout.size, components.status.batchSize);
     this.#factors = new SyncFactors(components.engine, components.core, this.#fairness);
     this.#jumps = new JumpDetector(layout);
+    this.finalShare = new FinalShare(layout);
     this.#cursor = new PartitionCursor(layout.size);
     components.core.onPublished = (delta) => this.#fairness.conflict.published(delta);
     components.core.onReceived = (delta) => {
       this.#fairness.conflict.received(delta);
+      this.finalShare.received(delta, components.core.replica.residual);
       if (components.engine.rounds.plan.passRounds === 1) return;
       components.weights.queue.add(delta);
       this.#factors.stream.received(delta, components.core.replica.residual, components.core.replica.unit);
@@ -149,11 +153,14 @@ export class LoopSync {
 
   /** Takes a chunk of the loop's weights. Throws TRAINING_DIVERGED. */
   upload(values: Float32Array, offset: number, stepSize: number | null): void {
-    const { weights } = this.#components;
+    const { weights, engine } = this.#components;
+    const isLastOfStream = this.#lastSteps !== null && engine.rounds.plan.passRounds > 1;
     this.#beginChunk(offset, false, stepSize);
-    if (this.#factors.decay < 1) weights.decayResidual(offset, values.length, this.#factors.decay);
+    const { decay, contribution } = this.#factors;
+    if (decay < 1 && !isLastOfStream) weights.scaleResidual(offset, values.length, decay);
     this.#inspect(values, offset);
-    weights.takeSteps(values, offset, this.#factors.contribution);
+    if (isLastOfStream) this.finalShare.take(weights, values, offset, (range) => engine.rounds.hasJump(range));
+    else weights.takeSteps(values, offset, contribution);
     if (this.#lastSteps !== null) weights.keepLast(values, offset);
   }
 
@@ -174,6 +181,13 @@ export class LoopSync {
     // A streamed run may end within its first pass, whose partitions are then the only steps to compare with.
     if (!this.#jumps.hasBaseline) this.#jumps.endSync();
     this.#lastSteps = steps;
+    const { engine, status } = this.#components;
+    const ending = {
+      lastSteps: steps,
+      roundSteps: engine.rounds.plan.localSteps,
+      isRunOver: status.isDone || status.schedule !== null,
+    };
+    this.finalShare.others = this.#fairness.weightOfOthers(ending);
     this.#nextPartition = null;
   }
 
@@ -246,6 +260,7 @@ export class LoopSync {
   #endPass(): void {
     this.#factors.stream.endPass();
     this.#fairness.endPass();
+    this.finalShare.endPass();
     if (this.#jumps.endSync()) this.#components.engine.rounds.addJump({ low: 0, high: this.#parameters });
   }
 
@@ -296,6 +311,7 @@ export class LoopSync {
 
   #endChunk(end: number): void {
     if (end < this.#range.high) return;
+    this.finalShare.handedOut(this.#range, this.#factors.lookahead.residual);
     this.#components.priority.release();
     this.#timer.end();
   }

@@ -92,7 +92,7 @@ export class LoopWeights {
     this.#handedOut.set(weights, offset);
   }
 
-  decayResidual(offset: number, count: number, factor: number): void {
+  scaleResidual(offset: number, count: number, factor: number): void {
     const residual = this.#replica.residual.subarray(offset, offset + count);
     addScaled(residual, residual, factor - 1);
   }

@@ -13,6 +13,7 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import { concatenate, type Placed, type TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { type CreateSpool, PIECE_BYTES } from '../../src/support/spool.ts';
+import type { SwarmNode } from '../engine/swarm-node.ts';
 import { type ModelLayout, type ModelTensor, shapeText, sortedByName } from './model-layout.ts';
 import { type Region, RegionWriter } from './region.ts';
 
@@ -29,9 +30,16 @@ export interface TensorHolder {
   fetch(region: RegionName): Promise<Region>;
 }
 
+export interface RemoteHolderComponents {
+  readonly node: Pick<SwarmNode, 'members' | 'reporter'>;
+  readonly network: Network;
+  readonly clock: Clock;
+  readonly createSpool: CreateSpool;
+}
+
 /** Returns a connected peer as a holder of tensors. Throws the errors of `fetchDescription`. */
 export async function remoteHolder(
-  components: { readonly network: Network; readonly clock: Clock; readonly createSpool: CreateSpool },
+  components: RemoteHolderComponents,
   source: PeerName,
 ): Promise<TensorHolder & Description & { readonly name: PeerName }> {
   const description = await fetchDescription(components, source);
@@ -39,10 +47,20 @@ export async function remoteHolder(
     const { tensors, digest } = description.regions[region];
     const content = components.createSpool();
     const bytes = WORD_BYTES * concatenate(tensors).size;
-    await fetchRegion(components, { source, region, digest: digest!, bytes, into: content });
+    const { members, reporter } = components.node;
+    const transfer = { direction: 'download', content: region, member: members.get(source)! } as const;
+    const onProgress = (received: number) => reporter.transferred(transfer, received, bytes);
+    await fetchRegion(components, { source, region, digest: digest!, bytes, into: content, onProgress });
     return { content, digest: digest! };
   };
   return { ...description, name: source, fetch };
+}
+
+/** The best checkpoint of a loop that wants all peers to end with the best one of any. */
+export interface BestModel {
+  readonly loss: number;
+  /** False if it is the latest replica, for which the final model then stands in. */
+  readonly hasWeights: boolean;
 }
 
 /** The tensors that peers copy from each other instead of adding up: the initial weights, constants and buffers. */
@@ -52,17 +70,21 @@ export class SharedTensors {
   /** The layout of `buffers` changes at the end: first to what this peer offers, and then to what it has copied. */
   readonly layouts: Record<RegionName, TensorLayout<ModelTensor>>;
   precedence: Precedence;
-  /** Whether the constants or the buffers were replaced, so that the client must download them. */
+  /** Whether the constants were replaced, so that the client must download them. */
   hasNewConstants = false;
-  hasNewBuffers = false;
+  /** Set by `offer`. */
+  best: BestModel | null = null;
+  #hasNewBuffers = false;
+  /** Whether the weights that this peer has offered are the ones to end with. */
+  #keepsOffer = false;
   /** The tensors that differ from those of the swarm and are too large to copy. */
   differing: readonly string[] = [];
   readonly #smallBuffers: ModelLayout['smallBuffers'];
   readonly #createSpool: CreateSpool;
   /** The probes of constants that were replaced. */
   readonly #probes = new Map<string, readonly number[]>();
-  /** At the end: all tensors that are not trainable, and those that are offered only because they have changed. */
-  #untrained: TensorLayout<ModelTensor> = concatenate([]);
+  /** At the end: all tensors that a peer may offer, and those that are offered only because they have changed. */
+  #offerable: TensorLayout<ModelTensor> = concatenate([]);
   #changed: readonly ModelTensor[] = [];
 
   constructor({ trainable, constants, buffers, smallBuffers }: ModelLayout, createSpool: CreateSpool) {
@@ -103,17 +125,25 @@ export class SharedTensors {
    *
    * @param tensors The buffers and frozen tensors that the model has now.
    * @param changed The names of those that are new or have changed since the peer joined.
+   * @param best If it has weights, the trainable tensors are offered too.
    */
-  offer(tensors: readonly ModelTensor[], changed: ReadonlySet<string>): TensorLayout<ModelTensor> {
+  offer(
+    tensors: readonly ModelTensor[],
+    changed: ReadonlySet<string>,
+    best: BestModel | null,
+  ): TensorLayout<ModelTensor> {
     const sorted = sortedByName(tensors);
     const isSmall = ({ name, shape }: ModelTensor) => {
       const atStart = this.#smallBuffers.get(name);
       return atStart !== undefined && shapeText(atStart.shape) === shapeText(shape);
     };
-    this.#untrained = concatenate(sorted);
+    const trainable = this.layouts.start.tensors;
+    this.best = best;
+    this.#offerable = concatenate([...sorted, ...trainable]);
     this.#changed = sorted.filter((tensor) => changed.has(tensor.name) && !isSmall(tensor));
     this.differing = this.differing.filter((name) => !changed.has(name));
-    this.layouts.buffers = concatenate(sorted.filter((tensor) => changed.has(tensor.name) || isSmall(tensor)));
+    const offered = sorted.filter((tensor) => changed.has(tensor.name) || isSmall(tensor));
+    this.layouts.buffers = concatenate([...offered, ...(best?.hasWeights ? trainable : [])]);
     return this.layouts.buffers;
   }
 
@@ -127,16 +157,27 @@ export class SharedTensors {
     return { start: shortDigest(start), changed: changed.length === 0 ? null : shortDigest(changed) };
   }
 
+  /** Whether the client has to download the `buffers` region, after the shared weights. */
+  get mustDownloadBuffers(): boolean {
+    return this.#hasNewBuffers || (this.#keepsOffer && this.best?.hasWeights === true);
+  }
+
+  /** Call if the other peers copy this peer's tensors. */
+  keepOffer(): void {
+    this.#keepsOffer = true;
+  }
+
   /** Takes all tensors that `holder` offers and that this peer has too. */
   async adoptBuffers(holder: TensorHolder): Promise<void> {
     const { digest } = holder.regions.buffers;
-    if (digest === null || digest === this.regions.buffers?.digest) return;
-    const shared = counterparts(this.#untrained, holder.regions.buffers);
+    if (digest === this.regions.buffers?.digest) return this.keepOffer();
+    if (digest === null) return;
+    const shared = counterparts(this.#offerable, holder.regions.buffers);
     if (shared.length === 0) return;
     const source = await holder.fetch('buffers');
     this.regions.buffers = this.#assemble(shared.map(({ theirs }) => ({ source, ...theirs })));
     this.layouts.buffers = concatenate<ModelTensor>(shared.map(({ ours }) => ours));
-    this.hasNewBuffers = true;
+    this.#hasNewBuffers = true;
   }
 
   /** Returns the constants that differ and could not be copied. */

@@ -17,8 +17,9 @@ import { progressIntervalMs, progressOf } from '../engine/metrics.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import type { MemoryUse, OwnLoopRun, PeerEvent } from '../events/events.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
-import { type ExchangeEstimate, TOO_SLOW_MESSAGE } from '../planner/estimate.ts';
+import type { ExchangeEstimate } from '../planner/estimate.ts';
 import type { Streaming } from '../planner/stream-plan.ts';
+import { ClosingPasses } from './closing-passes.ts';
 import { explainMismatch } from './explain-mismatch.ts';
 import { FinalAverage } from './final-average.ts';
 import type { Outcome } from './final-model.ts';
@@ -34,7 +35,8 @@ import type { SyncedSteps } from './loop-sync.ts';
 import { LoopSync } from './loop-sync.ts';
 import { LoopWeights } from './loop-weights.ts';
 import type { ModelLayout, ModelTensor } from './model-layout.ts';
-import { SharedTensors } from './shared-tensors.ts';
+import { type BestModel, SharedTensors } from './shared-tensors.ts';
+import { SlowLinkWarning } from './slow-link-warning.ts';
 import { warnOfConstants } from './start-agreement.ts';
 import { StepMonitor } from './step-monitor.ts';
 import { StreamedReplica } from './streamed-replica.ts';
@@ -42,7 +44,6 @@ import { StreamedReplica } from './streamed-replica.ts';
 /** Larger models never wait for the other peers, so that a sync costs only the copies. */
 const MAX_WAITING_PARAMETERS = 2 ** 22;
 const CHECKPOINT_POLL_MS = 1_000;
-const LINK_CHECK_MS = 60_000;
 /** The fingerprint is checked at this interval, plus a time per parameter that keeps its cost near 1%. */
 const CHECK_MS = 30_000;
 const CHECK_MS_PER_PARAMETER = 2e-4;
@@ -114,13 +115,13 @@ export class Sidecar {
   readonly #node: SwarmNode;
   readonly #replica: StreamedReplica;
   readonly #monitor: StepMonitor;
+  readonly #slowLink: SlowLinkWarning;
   readonly #ending: LoopEnding;
   readonly #compression: LoopCompression | null;
   readonly #state: LoopState | null;
   /** Aborts with the first error of a background task. */
   readonly #failure = new AbortController();
   readonly #stop = new AbortController();
-  #hasWarnedOfLink = false;
   /** With a shared schedule, the peer's own count holds only the steps that it took. This is the rest of `step`. */
   #stepOffset = 0;
   /** The latest values that the loop has logged under the standard names. */
@@ -203,8 +204,11 @@ export class Sidecar {
       compressor &&
       new LoopCompression({ compressor, weights, schedule: schedule!, reporter: node.reporter, pause }, parameters);
     this.#state = state;
+    this.#slowLink = new SlowLinkWarning(engine, clock);
+    const shareOf = (tensor: number) => this.sync.finalShare.of(tensor);
+    const closing = new ClosingPasses({ engine, clock, replica: replica.core.replica, pause, shareOf }, config);
     this.#ending = new LoopEnding(
-      { ...components, engine, replica, tensors, status, average, state, compression: this.#compression },
+      { ...components, engine, replica, tensors, status, average, closing, state, compression: this.#compression },
       init,
     );
     this.tensors = tensors;
@@ -231,7 +235,13 @@ export class Sidecar {
       tensors.regions[name]?.digest === digest ? tensors.regions[name].content : null;
     serveTensors(
       { network, clock },
-      { admits: (peer) => node.connector.admitsSoon(peer), describe: () => ({ ...describe(), launch }), contentOf },
+      {
+        admits: (peer) => node.connector.admitsSoon(peer),
+        describe: () => ({ ...describe(), launch }),
+        contentOf,
+        onProgress: (peer, content, ...sizes) =>
+          node.reporter.transferred({ direction: 'upload', content, member: node.members.get(peer)! }, ...sizes),
+      },
     );
   }
 
@@ -275,7 +285,6 @@ export class Sidecar {
     node.tasks.every(CHECKPOINT_POLL_MS, () => {
       if (!this.#failure.signal.aborted) this.#supervise(engine.checkpoints.saveIfDue());
     });
-    node.tasks.every(LINK_CHECK_MS, () => this.#warnOfSlowLink());
     if (this.#state?.isFinished) {
       const problem = `${this.#init.state} holds a finished run, whose weights and step count replace those of the script`;
       node.reporter.warn('RUN_FINISHED', `${problem}; to start a new run, use an empty state folder`);
@@ -296,6 +305,7 @@ export class Sidecar {
     const isDiscarded = this.sync.commit(synced, loss);
     await this.sync.conclude(synced.steps, loss, isDiscarded);
     this.status.advance(synced.steps);
+    this.#slowLink.check();
     if (this.#compression !== null) this.#supervise(this.#compression.refreshIfDue());
     if (waits) await this.sync.waitForPeers();
     return isDiscarded;
@@ -320,14 +330,19 @@ export class Sidecar {
    *
    * @param steps The number of steps since the last sync.
    */
-  end(steps: number, untrained: readonly ModelTensor[], changed: ReadonlySet<string>): TensorLayout {
+  end(
+    steps: number,
+    untrained: readonly ModelTensor[],
+    changed: ReadonlySet<string>,
+    best: BestModel | null = null,
+  ): TensorLayout {
     const frozen = untrained.find(({ name, role }) => role === 'frozen' && changed.has(name));
     if (frozen !== undefined && this.#node.members.live().length > 0) {
       const problem = `frozen tensors such as ${frozen.name} have changed, as a moving average does`;
       this.#node.reporter.warn('FROZEN_TENSORS_CHANGED', `${problem}, so all peers take those of one peer`);
     }
     this.sync.beginLast(steps);
-    return this.tensors.offer(untrained, changed);
+    return this.tensors.offer(untrained, changed, best);
   }
 
   /**
@@ -342,21 +357,21 @@ export class Sidecar {
     let outcome: Outcome;
     try {
       outcome = await this.#guarded(
-        Promise.race([this.#ending.finishTogether(wait.signal), rejectOnAbort(wait.signal)]),
+        Promise.race([this.#ending.finishTogether(wait.signal, timeoutMs), rejectOnAbort(wait.signal)]),
       );
     } catch (error) {
       if (error !== wait.signal.reason || this.#stop.signal.aborted) throw error;
       const problem = 'timed out waiting for the other peers to finish, so this peer leaves with its own replica';
       this.#node.reporter.warn('FINISH_TIMED_OUT', problem);
-      return this.leave();
+      return this.leave('finish has timed out');
     } finally {
       cancel?.();
     }
     return this.#ending.report(outcome, this.#scores);
   }
 
-  /** Leaves while the other peers keep training. */
-  async leave(): Promise<SidecarResult> {
+  /** Leaves while the other peers keep training. `departure` is the reason, for the report. */
+  async leave(departure: string): Promise<SidecarResult> {
     this.status.final = null;
     await this.probe?.cancel();
     // After a divergence, the shared sum is still good, and worth a last checkpoint.
@@ -364,7 +379,13 @@ export class Sidecar {
     if (hasDiverged) this.#replica.core.discardResidual();
     const leaving = this.#engine.leave('asked', false);
     const completeness = await (hasDiverged ? leaving : this.#guarded(leaving));
-    return this.#ending.report({ ...completeness, model: 'own', isMain: this.#node.shard.number === 0 }, this.#scores);
+    const isMain = this.#node.shard.number === 0;
+    return this.#ending.report({ ...completeness, model: 'own', departure, isMain, bestLoss: null }, this.#scores);
+  }
+
+  /** See `LoopEnding.rescue`. */
+  rescue(): Promise<boolean> {
+    return this.#ending.rescue();
   }
 
   /** Stops all tasks and closes all connections. */
@@ -372,15 +393,6 @@ export class Sidecar {
     this.#stop.abort();
     await this.probe?.cancel();
     await this.#engine.stop();
-  }
-
-  /** Warns once. An outage also looks like a slow link, but has a warning of its own. */
-  #warnOfSlowLink(): void {
-    const { members, reporter } = this.#node;
-    const isReachable = members.everyLive(({ name }) => this.#components.network.connected.has(name));
-    if (this.#hasWarnedOfLink || !isReachable || !this.#engine.planner.estimate?.isTooSlow) return;
-    this.#hasWarnedOfLink = true;
-    reporter.warn('LINK_TOO_SLOW', TOO_SLOW_MESSAGE);
   }
 
   #describe(): Description {

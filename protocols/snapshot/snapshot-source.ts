@@ -15,6 +15,7 @@ export interface SnapshotSourceInit {
   /** Returns the sample count of each peer, so that a joining peer starts at the right point in the schedule. */
   readonly samples: () => readonly (readonly [PeerName, number])[];
   readonly onInvalid: (peer: PeerName, problem: string) => void;
+  readonly onProgress?: (peer: PeerName, sentBytes: number, totalBytes: number) => void;
 }
 
 /** Serves snapshots of the shared sum to peers that joined late or fell too far behind. */
@@ -98,6 +99,7 @@ export class SnapshotSource {
     if (answer.offset > bytes.length) throw violation('the offset is beyond the end of the snapshot');
     for (let at = answer.offset; at < bytes.length; at += PIECE_BYTES) {
       await this.#send(channel, { kind: 'piece', bytes: bytes.subarray(at, at + PIECE_BYTES) });
+      this.#init.onProgress?.(channel.remote, Math.min(bytes.length, at + PIECE_BYTES), bytes.length);
     }
     // Extend the snapshot's lifetime, in case the last pieces are lost and the receiver needs to resume.
     this.#snapshots.find(hash);

@@ -30,6 +30,8 @@ export interface FinalStatus extends FinalDigests {
   readonly averages: boolean;
   /** The buffers of a compressed replica fit only its own weights, so it neither copies nor offers any. */
   readonly isCompressed: boolean;
+  /** The loss of the peer's best checkpoint, if its loop wants to end with the best model of all peers. */
+  readonly bestLoss?: number | undefined;
 }
 
 /** The work that own loops with `maxSteps` share: `maxSteps` steps of `peers` peers, from `firstStep` on. */
@@ -112,8 +114,9 @@ const loopField = z
     z.number().positive().nullable(),
     batchSizeField,
     scheduleField.nullable(),
+    z.number().optional(),
   ])
-  .transform(([done, sketch, start, changed, flags, stepSize, batchSize, schedule]): LoopStatus => {
+  .transform(([done, sketch, start, changed, flags, stepSize, batchSize, schedule, bestLoss]): LoopStatus => {
     const floats = sketch === null ? null : new Float32Array(Uint8Array.from(Buffer.from(sketch, 'hex')).buffer);
     return {
       isDone: done === 1,
@@ -121,7 +124,13 @@ const loopField = z
       final:
         start === null
           ? null
-          : { start, changed, averages: (flags & AVERAGES) > 0, isCompressed: (flags & COMPRESSED) > 0 },
+          : {
+              start,
+              changed,
+              averages: (flags & AVERAGES) > 0,
+              isCompressed: (flags & COMPRESSED) > 0,
+              ...(bestLoss !== undefined && { bestLoss }),
+            },
       stepSize,
       batchSize,
       schedule,
@@ -188,8 +197,9 @@ function encodeLoop({ isDone, sketch, final, stepSize, batchSize, schedule }: Lo
   const floats = sketch && Buffer.from(Float32Array.from(sketch).buffer);
   const { start = null, changed = null, averages = false, isCompressed = false } = final ?? {};
   const flags = (averages ? AVERAGES : 0) | (isCompressed ? COMPRESSED : 0);
+  const best = final?.bestLoss === undefined ? [] : [final.bestLoss];
   const terms = schedule && [schedule.maxSteps, schedule.peers, schedule.firstStep, schedule.batchSize];
-  return [Number(isDone), floats, bytesOfHex(start), bytesOfHex(changed), flags, stepSize, batchSize, terms];
+  return [Number(isDone), floats, bytesOfHex(start), bytesOfHex(changed), flags, stepSize, batchSize, terms, ...best];
 }
 
 function bytesOfHex(hex: string | null): Uint8Array | null {

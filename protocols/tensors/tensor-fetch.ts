@@ -27,6 +27,7 @@ export interface RegionRequest {
   readonly digest: string;
   readonly bytes: number;
   readonly into: ByteStore;
+  readonly onProgress?: (receivedBytes: number) => void;
 }
 
 /** Asks a connected peer what it holds. Throws STREAM_CLOSED, TIMED_OUT or MESSAGE_INVALID. */
@@ -52,6 +53,7 @@ export async function fetchRegion(components: Components, request: RegionRequest
         into.set(piece, offset);
         hash.update(piece);
         offset += piece.length;
+        request.onProgress?.(offset);
         if (offset === bytes) break;
       }
       if (offset < bytes) throw streamClosed(source, 'closed the stream while sending tensors');

@@ -20,6 +20,7 @@ export interface TensorSourceInit {
   readonly describe: () => Description;
   /** Returns the content of a region, or null if it does not have this digest. */
   readonly contentOf: (region: RegionName, digest: string) => ByteStore | null;
+  readonly onProgress?: (peer: PeerName, region: RegionName, sentBytes: number, totalBytes: number) => void;
 }
 
 /** Serves this peer's description and tensors. Must be called before the network starts. */
@@ -35,6 +36,7 @@ export function serveTensors({ network, clock }: { network: Network; clock: Cloc
       if (content === null) return channel.abort();
       for (let at = request.offset; at < content.length; at += PIECE_BYTES) {
         await send(content.subarray(at, at + PIECE_BYTES));
+        init.onProgress?.(channel.remote, request.region, Math.min(content.length, at + PIECE_BYTES), content.length);
       }
     }
     await withStallTimeout(clock, channel, channel.close());

@@ -5,6 +5,7 @@ import {
   MAX_LOGGED_NAME_LENGTH,
   MAX_LOGGED_NAMES,
   type PeerEvent,
+  transferContents,
 } from '../../peer/events/events.ts';
 import { paths } from '../../protocols/network.ts';
 import { trafficKinds } from '../../protocols/traffic.ts';
@@ -91,6 +92,8 @@ const report = z.object({
   complete: z.boolean().optional(),
   cutOff: z.boolean().optional(),
   model: z.enum(finalModels).optional(),
+  unpublished: share.optional(),
+  departure: text.optional(),
   limit: z.enum(limits).optional(),
   invalidMessages: total,
   footprint,
@@ -154,6 +157,15 @@ export const peerEventSchema: z.ZodType<PeerEvent> = z.discriminatedUnion('type'
   event('restored', { rounds: total, samples: total, tookSeconds: total }),
   event('checkpointed', { rounds: total, bytes: total, heldSeconds: total }),
   event('transferring', { source: text, bytes: total }),
+  event('transfer', {
+    direction: z.enum(['download', 'upload']),
+    content: z.enum(transferContents),
+    member: text.nullable(),
+    shard: total.nullable(),
+    bytes: total,
+    totalBytes: total,
+    secondsLeft: total,
+  }),
   event('adopted', { source: text, bytes: total, seconds: total, putBack: total, lost: total, othersGivenUp: total }),
   event('forwarding', { forwarder: text.nullable() }),
   event('tuned', {

@@ -1,3 +1,5 @@
+import { describeTransfer } from '../../peer/events/describe-transfer.ts';
+import { describePeer } from '../../peer/events/event-reporter.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { describeEstimate } from '../../peer/planner/estimate.ts';
 import type { CompressedReplica } from '../../peer/sidecar/loop-compression.ts';
@@ -11,6 +13,8 @@ import { formatBytes, formatCount, formatQuantity, formatSeconds } from '../../s
 /** The first progress line comes early, so that the user sees the exchange work. The others must not flood the log. */
 const FIRST_PROGRESS_MS = 10_000;
 const PROGRESS_MS = 60_000;
+
+const MEMBER_CHANGES = { left: 'has left the swarm', silent: 'is not responding', back: 'is back' };
 
 export type LogLevel = 'info' | 'warning';
 
@@ -30,6 +34,7 @@ export class LoopLog {
   readonly #clock: Clock;
   readonly #write: (level: LogLevel, line: string) => void;
   #joinedMs = 0;
+  #isTraining = false;
   #hasEstimated = false;
   #cancelProgress = () => {};
 
@@ -47,6 +52,12 @@ export class LoopLog {
     } else if (event.type === 'waiting') {
       const problem = event.problem === undefined ? '' : ` (${event.problem})`;
       this.warn(`waiting for peers: ${event.members} of ${event.planned} have joined${problem}`);
+    } else if (event.type === 'transfer') {
+      this.#write('info', describeTransfer(event));
+    } else if (event.type === 'member' && event.state !== 'joined' && this.#isTraining) {
+      this.#write('info', `${describePeer(event)} ${MEMBER_CHANGES[event.state]}`);
+    } else if (event.type === 'finishing') {
+      this.#isTraining = false;
     } else if (event.type === 'forwarding') {
       const once = `uploading each update once, to the forwarder ${event.forwarder}`;
       this.#write('info', event.forwarder === null ? 'uploading updates to every peer again' : once);
@@ -64,6 +75,7 @@ export class LoopLog {
     const place = `joined${run} as shard ${shard} of ${peers}, ${reachText(first, peers)}`;
     this.#write('info', `${place}; ${sourceText(joined, formatCount(first.step))}`);
     this.#joinedMs = this.#clock.nowMs();
+    this.#isTraining = true;
     const schedule = (before: Activity, intervalMs: number) => {
       this.#cancelProgress = this.#clock.after(intervalMs, () => {
         const now = activity();
@@ -83,7 +95,10 @@ export class LoopLog {
     const costs = `sent ${formatBytes(report.bytesSent)}, ${blockedText(report.blockedSeconds / seconds)}`;
     const warnings = this.warnings.size === 0 ? '' : `; warnings: ${[...this.warnings].join(', ')}`;
     if (report.model === 'own') {
-      this.#write('info', `left after ${work}, ${costs}; the model is this peer's own replica${warnings}`);
+      this.#write(
+        'info',
+        `left after ${work} because ${report.departure}; ${costs}; the model is this peer's own replica${warnings}`,
+      );
       return;
     }
     const model = isComplete ? `shared model ${report.fingerprint}` : 'the models of the peers may differ';

@@ -13,11 +13,14 @@ import type { Failure } from '../../src/support/errors.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 
 /** The version of the protocol between a client and its sidecar. See README.md. */
-export const SIDECAR_PROTOCOL_VERSION = 5;
+export const SIDECAR_PROTOCOL_VERSION = 6;
 /** The number of chunks in the transfer buffer, and thus in flight. */
 export const BUFFER_SLOTS = 4;
 /** The most entries of a gradient that a client may send for the batch sketch. */
 const MAX_GRADIENT_ENTRIES = 4096;
+
+/** A longer reason for leaving is truncated. */
+const MAX_REASON_LENGTH = 1000;
 
 /** The number of minibatches on which a loop tests the updates of untrusted peers. */
 export const PROBE_BATCHES = 16;
@@ -78,10 +81,18 @@ export const requestSchema = z.discriminatedUnion('op', [
     /** The buffers and frozen tensors that the model has now, and the names of those that are new or have changed. */
     tensors: tensorsSchema,
     changed: z.array(z.string()).max(MAX_TENSORS),
+    /** See `BestModel`. */
+    best: z.strictObject({ loss: z.number(), hasWeights: z.boolean() }).nullable().optional(),
   }),
   z.strictObject({ op: z.literal('finish'), timeout: z.number().min(0).nullable() }),
 ]);
 export type Request = z.input<typeof requestSchema>;
+
+/** The last line of a client that leaves. It overtakes any pending request, and has no response. */
+export const departureSchema = z.strictObject({
+  op: z.literal('leave'),
+  reason: z.string().transform((text) => text.slice(0, MAX_REASON_LENGTH)),
+});
 
 /** What a finished peer reports to the user's loop. */
 export interface LoopSummary {
@@ -100,6 +111,8 @@ export interface LoopSummary {
   readonly bytesReceived: number;
   /** The total time for which syncs blocked the loop. */
   readonly blockedSeconds: number;
+  /** The fraction of this replica's change since the start that the final model lacks. Above 0.15, a warning says why. */
+  readonly unpublished: number;
   /** The codes of the warnings that the peer has given, such as `SAME_BATCHES`. */
   readonly warnings: readonly string[];
 }
@@ -149,6 +162,8 @@ export interface Responses {
   readonly finish: {
     readonly summary: LoopSummary;
     readonly isMain: boolean;
+    /** The lowest loss of the best models that the peers have offered, or null if none has. */
+    readonly bestLoss: number | null;
     /** False after a timeout, in which case the loop keeps its weights. */
     readonly hasShared: boolean;
     /** How the tensors that were quantized to integers are grouped, by name. A model file stores them as such. */

@@ -100,7 +100,7 @@ export class Session {
         sidecar.status.stop();
         return {};
       case 'end': {
-        const offered = sidecar.end(request.steps, request.tensors, new Set(request.changed));
+        const offered = sidecar.end(request.steps, request.tensors, new Set(request.changed), request.best);
         return { buffers: namesOf(offered) } satisfies Responses['end'];
       }
       case 'finish':
@@ -108,11 +108,17 @@ export class Session {
     }
   }
 
-  /** Leaves the swarm if the loop has not finished, and releases everything. */
-  async close(): Promise<void> {
+  /** Writes a checkpoint after an unexpected error. Returns the state folder, or null if nothing was saved. */
+  async rescue(): Promise<string | null> {
+    const { sidecar, options } = this.#opened;
+    return this.#phase === 'training' && (await sidecar.rescue()) ? options.state! : null;
+  }
+
+  /** Leaves the swarm for this reason if the loop has not finished, and releases everything. */
+  async close(reason: string): Promise<void> {
     this.#buffer.unlink();
     try {
-      if (this.#phase === 'training') this.#log.ended(await this.#opened.sidecar.leave());
+      if (this.#phase === 'training') this.#log.ended(await this.#opened.sidecar.leave(reason));
     } finally {
       await this.#opened.close();
     }
@@ -196,12 +202,20 @@ export class Session {
       bytesSent,
       bytesReceived,
       blockedSeconds,
+      unpublished: result.report.unpublished ?? 1,
       warnings: [...this.#log.warnings],
     };
     const hasShared = model !== 'own';
-    const buffers = hasShared && sidecar.tensors.hasNewBuffers ? namesOf(sidecar.tensors.layouts.buffers) : [];
+    const buffers = hasShared && sidecar.tensors.mustDownloadBuffers ? namesOf(sidecar.tensors.layouts.buffers) : [];
     const { tensors = [], bits } = sidecar.weights.compressor?.plan ?? {};
     const grids = tensors.flatMap(({ name, groupSize }) => (groupSize === null ? [] : [[name, { bits, groupSize }]]));
-    return { summary, isMain: result.isMain, hasShared, buffers, grids: Object.fromEntries(grids) };
+    return {
+      summary,
+      isMain: result.isMain,
+      bestLoss: result.bestLoss,
+      hasShared,
+      buffers,
+      grids: Object.fromEntries(grids),
+    };
   }
 }

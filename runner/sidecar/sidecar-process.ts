@@ -7,12 +7,13 @@ import { createInterface } from 'node:readline';
 import { setFlagsFromString } from 'node:v8';
 import { CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
 import { modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { printable } from '../../src/support/printable.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 import { LoopLog } from './loop-log.ts';
-import { BUFFER_SLOTS, type FailureResponse, HEARTBEAT, parseRequest } from './messages.ts';
+import { BUFFER_SLOTS, departureSchema, type FailureResponse, HEARTBEAT, parseRequest } from './messages.ts';
 import { openSidecar } from './open-sidecar.ts';
+import { rescueFrom } from './rescue.ts';
 import { Session } from './session.ts';
 import { TransferBuffer } from './transfer-buffer.ts';
 
@@ -22,7 +23,9 @@ const LINGER_MS = 500;
 const HEARTBEAT_MS = 1_000;
 
 let session: Session | null = null;
+let served = Promise.resolve();
 let isExiting = false;
+let hasCrashed = false;
 /** The time at which the pending request arrived, or null if there is none. */
 let pendingSinceMs: number | null = null;
 
@@ -40,8 +43,8 @@ function sendHeartbeat(): void {
   process.stdout.write(`${JSON.stringify(HEARTBEAT)}\n`);
 }
 
-async function respond(line: string): Promise<object> {
-  const request = parseRequest(JSON.parse(line));
+async function respond(message: unknown): Promise<object> {
+  const request = parseRequest(message);
   if (request.op !== 'open') return session!.handle(request);
   if (request.inGroup) setInterval(sendHeartbeat, HEARTBEAT_MS);
   const model = modelLayoutOf(request.tensors);
@@ -50,37 +53,54 @@ async function respond(line: string): Promise<object> {
   return session.opening;
 }
 
-async function exit(status: number): Promise<void> {
+async function exit(status: number, reason: string): Promise<void> {
   if (isExiting) return;
   isExiting = true;
   // The client has the first error already, and a failure while leaving would only hide it.
-  await session?.close().catch(() => {});
+  await session?.close(reason).catch(() => {});
   process.exit(status);
 }
 
-function failureResponse(error: unknown): FailureResponse {
-  if (isFailure(error)) {
-    const { message, failure } = error;
-    const named = failure.code === 'CONFIG_INVALID' ? { ...failure, field: withoutFlags(failure.field) } : failure;
-    return { error: { message: withoutFlags(message), failure: named } };
-  }
-  const problem = error instanceof Error ? (error.stack ?? error.message) : String(error);
-  const hint = error instanceof RangeError ? 'the machine may be out of memory' : 'please report this as a bug';
-  return failureResponse(new MurmurError({ code: 'PEER_FAILED', peer: 'process', problem, hint }));
+function sendFailure({ message, failure }: MurmurError): void {
+  const named = failure.code === 'CONFIG_INVALID' ? { ...failure, field: withoutFlags(failure.field) } : failure;
+  const response: FailureResponse = { error: { message: withoutFlags(message), failure: named } };
+  process.stdout.write(`${JSON.stringify(response)}\n`);
 }
 
-async function serve(line: string): Promise<void> {
+/** Saves what it can after an error that nothing expected, and exits. The client raises the error at its next request. */
+async function crash(error: unknown): Promise<void> {
+  if (hasCrashed) return;
+  hasCrashed = true;
+  const wasExiting = isExiting;
+  isExiting = true;
+  const failure = await rescueFrom(error, session, systemClock);
+  // The loop may not send another request for a long time, or ever.
+  if (pendingSinceMs === null || wasExiting) log.warn(failure.message);
+  sendFailure(failure);
+  process.stdout.write('', () => process.exit(1));
+}
+
+async function serve(message: unknown): Promise<void> {
   if (isExiting) return;
   pendingSinceMs = systemClock.nowMs();
   try {
-    process.stdout.write(`${JSON.stringify(await respond(line))}\n`);
+    const response = await respond(message);
+    if (hasCrashed) return;
+    process.stdout.write(`${JSON.stringify(response)}\n`);
     pendingSinceMs = null;
   } catch (error) {
-    const isMismatch = isFailure(error, 'TENSORS_DIFFER') || (isFailure(error, 'CONFIG_INVALID') && session !== null);
+    if (!isFailure(error)) return crash(error);
+    const isMismatch = error.code === 'TENSORS_DIFFER' || (error.code === 'CONFIG_INVALID' && session !== null);
     if (isMismatch) await new Promise((resolve) => setTimeout(resolve, LINGER_MS));
-    process.stdout.write(`${JSON.stringify(failureResponse(error))}\n`);
-    await exit(1);
+    sendFailure(error);
+    await exit(1, `of the error ${error.code}`);
   }
+}
+
+function receive(line: string): void {
+  const message = JSON.parse(line);
+  if (message?.op === 'leave') void exit(0, departureSchema.parse(message).reason);
+  else served = served.then(() => serve(message));
 }
 
 // A small young generation is collected often, which frees the buffers of old updates before they pile up.
@@ -89,9 +109,9 @@ setFlagsFromString('--semi-space-growth-factor=1');
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const) process.on(signal, () => {});
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
 
-let served = Promise.resolve();
+// Node passes unhandled rejections to this handler too.
+process.on('uncaughtException', (error) => void crash(error));
+
 createInterface({ input: process.stdin })
-  .on('line', (line) => {
-    served = served.then(() => serve(line));
-  })
-  .on('close', () => void exit(0));
+  .on('line', receive)
+  .on('close', () => void exit(0, 'the training script has exited or was killed'));

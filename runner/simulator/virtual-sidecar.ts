@@ -68,8 +68,8 @@ export class VirtualSidecar {
     }) as Promise<Responses[Op]>;
   }
 
-  close(): Promise<void> {
-    this.#closed ??= this.#session?.close() ?? Promise.resolve();
+  close(reason: string): Promise<void> {
+    this.#closed ??= this.#session?.close(reason) ?? Promise.resolve();
     return this.#closed;
   }
 

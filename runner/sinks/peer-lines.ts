@@ -1,3 +1,4 @@
+import { describeTransfer } from '../../peer/events/describe-transfer.ts';
 import { describePeer } from '../../peer/events/event-reporter.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import {
@@ -111,6 +112,8 @@ function textOf(event: PeerEvent, metric: MetricName): string {
         : `uploading each update once, to ${event.forwarder}`;
     case 'transferring':
       return `downloading a snapshot from ${event.source}: ${formatBytes(event.bytes)}`;
+    case 'transfer':
+      return describeTransfer(event);
     case 'adopted': {
       const own = `${formatQuantity(event.putBack, 'local update')} to be resent, ${formatCount(event.lost)} lost`;
       return `loaded a snapshot from ${event.source} in ${formatSeconds(event.seconds)}; ${own}`;

@@ -57,6 +57,7 @@ const ofPeers: Bodies<PeerEvent> = {
   restored: { rounds: 1, samples: 32, tookSeconds: 0.1 },
   ready: { shard: 0, backend: 'cpu', parameters: 100, shardSamples: 32, testSamples: 16 },
   waiting: { members: 1, planned: 2, shards: [1], waitedSeconds: 1, patienceSeconds: 9 },
+  transfer: { direction: 'download', content: 'start', member: 'b', shard: 0, bytes: 1, totalBytes: 9, secondsLeft: 8 },
   transferring: { source: 'other', bytes: 400 },
   forwarding: { forwarder: 'other' },
   adopted: { source: 'other', bytes: 400, seconds: 0.1, putBack: 0, lost: 0, othersGivenUp: 0 },

@@ -39,6 +39,8 @@ export interface LoopInit {
   /** Whether the loop reports the size of its steps, as the PyTorch client does. Defaults to true. */
   readonly measuresSteps?: boolean;
   readonly size?: number;
+  /** Makes the last weights a tensor of their own. */
+  readonly headSize?: number;
   /** The value of every initial weight and constant. Defaults to the shard. */
   readonly initial?: number;
   readonly precision?: ModelTensor['precision'];
@@ -68,13 +70,17 @@ export class LoopWorld {
   };
   readonly loops: SimulatedLoop[] = [];
 
-  constructor(link: LinkSettings | Links = { latencyMs: 10 }) {
+  readonly #defaults: Partial<LoopInit>;
+
+  /** @param defaults The settings of all loops. */
+  constructor(link: LinkSettings | Links = { latencyMs: 10 }, defaults: Partial<LoopInit> = {}) {
+    this.#defaults = defaults;
     this.hub = new SimulatedHub({ clock: this.clock, random: seededRandom('loops') }, link);
   }
 
   /** Starts a loop, and waits until it has joined. */
   async join(name: string, init: LoopInit): Promise<SimulatedLoop> {
-    const loop = new SimulatedLoop(this, name, init);
+    const loop = new SimulatedLoop(this, name, { ...this.#defaults, ...init });
     this.loops.push(loop);
     await loop.join();
     return loop;
@@ -117,7 +123,11 @@ export class SimulatedLoop {
   readonly #tensors: readonly ModelTensor[];
   readonly #optimizer: 'linear' | 'adaptive';
   readonly #measuresSteps: boolean;
+  /** The weights whose steps are measured. As in the PyTorch client, an embedding table is left out. */
+  readonly #measured: Float32Array;
   readonly #stepMs: number;
+  /** Whether each sync was streamed, without repetitions. */
+  readonly modes: boolean[] = [];
   /** Called after a sync whose steps were discarded. */
   onDiscarded = () => {};
   #largestStep = 0;
@@ -125,12 +135,15 @@ export class SimulatedLoop {
   #next: SyncPlan = { steps: 1, waits: false, partition: null, collectSteps: 1 };
 
   constructor(world: LoopWorld, name: string, init: LoopInit) {
-    const { peers, shard, size = 64, initial = shard, precision = 'float32' } = init;
+    const { peers, shard, size = 64, headSize = 0, initial = shard, precision = 'float32' } = init;
     this.#optimizer = init.optimizer ?? 'linear';
     this.#measuresSteps = init.measuresSteps ?? true;
     this.#stepMs = init.stepMs ?? STEP_MS;
+    const trainable = (name: string, length: number): ModelTensor[] =>
+      length === 0 ? [] : [{ name, shape: [length], role: 'trainable', precision, probe: [] }];
     this.#tensors = [
-      { name: 'weight', shape: [size], role: 'trainable', precision, probe: [] },
+      ...trainable('weight', size - headSize),
+      ...trainable('weight.head', headSize),
       { name: 'count', shape: [1], role: 'buffer', precision: 'integer', probe: [] },
       { name: 'frozen', shape: [1], role: 'frozen', precision: 'float32', probe: [initial + 1] },
     ];
@@ -142,6 +155,7 @@ export class SimulatedLoop {
     this.name = name;
     this.hasState = init.state !== undefined;
     this.weights = new Float32Array(size).fill(initial);
+    this.#measured = this.weights.subarray(-headSize);
     this.config = sidecarConfigOf(model, peers, init.name ?? null);
     this.sidecar = new Sidecar(
       {
@@ -218,9 +232,9 @@ export class SimulatedLoop {
   async train(steps: number, update = () => this.#descend()): Promise<void> {
     for (let step = 0; step < steps; step++) {
       await this.#world.pass(this.#stepMs);
-      const before = sampleEntries(this.weights);
+      const before = sampleEntries(this.#measured);
       update();
-      const size = relativeStep(before, sampleEntries(this.weights));
+      const size = relativeStep(before, sampleEntries(this.#measured));
       if (Number.isFinite(size)) this.#largestStep = Math.max(this.#largestStep, size);
       this.buffer[0]!++;
       if (++this.#unsyncedSteps >= this.#next.steps) await this.#sync();
@@ -231,7 +245,7 @@ export class SimulatedLoop {
   /** Trains for some more steps, finishes, and exits. */
   async finish(steps = 0, timeoutMs: number | null = null): Promise<SidecarResult> {
     await this.train(steps);
-    this.sidecar.end(this.#unsyncedSteps, this.#tensors.slice(1), new Set(['count']));
+    this.sidecar.end(this.#unsyncedSteps, this.#tensors.slice(-2), new Set(['count']));
     this.#store('buffers', this.buffer);
     this.#upload();
     const result = await this.sidecar.finish(timeoutMs);
@@ -254,6 +268,8 @@ export class SimulatedLoop {
   async #sync(): Promise<void> {
     const { sync } = this.sidecar;
     const { waits, partition } = this.#next;
+    const isStreamed = (this.sidecar.activity.estimate?.plan.passRounds ?? 1) > 1;
+    if (this.modes.at(-1) !== isStreamed) this.modes.push(isStreamed);
     if (partition !== null) this.#collect();
     if (waits || partition !== null) {
       this.#upload(partition);
@@ -277,8 +293,9 @@ export class SimulatedLoop {
     const indices = new Uint32Array(collected.buffer);
     do {
       let at = 0;
-      for (const { count } of this.sidecar.sync.collect(collected)) {
-        for (let k = at; k < at + count; k++) this.weights[indices[k]!]! += collected[k + count]!;
+      for (const { tensor, count } of this.sidecar.sync.collect(collected)) {
+        const { offset } = this.config.layout.tensors[tensor]!;
+        for (let k = at; k < at + count; k++) this.weights[offset + indices[k]!]! += collected[k + count]!;
         at += 2 * count;
       }
     } while (!this.sidecar.weights.queue.isEmpty);

@@ -119,7 +119,7 @@ scenario('a peer that leaves delivers its last updates itself', { relay: FAST },
   await world.relay('relay', FAST.bytesPerSecond);
   const [leaving, ...others] = await join();
   await trainAll([leaving!, ...others], 20);
-  const { report } = await leaving!.sidecar.leave();
+  const { report } = await leaving!.sidecar.leave('the test says so');
   expect(leaving!.warnings).not.toContain('NOT_COVERED');
   for (const { applied } of await expectOneModel(others)) expect(applied['p0']).toBe(report.published);
 });

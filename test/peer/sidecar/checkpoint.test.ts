@@ -80,8 +80,8 @@ test('a run counts as finished until it is trained further', () =>
     };
     expect([
       await warningsAfter('a', (loop) => loop.finish(1)),
-      await warningsAfter('b', (loop) => loop.sidecar.leave()),
-      await warningsAfter('c', (loop) => loop.train(4).then(() => loop.sidecar.leave())),
+      await warningsAfter('b', (loop) => loop.sidecar.leave('the test says so')),
+      await warningsAfter('c', (loop) => loop.train(4).then(() => loop.sidecar.leave('the test says so'))),
       await warningsAfter('d', (loop) => loop.finish()),
     ]).toEqual([[], ['RUN_FINISHED'], ['RUN_FINISHED'], []]);
   }));

@@ -1,6 +1,7 @@
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
 import { expect, onTestFinished, test } from 'vitest';
 import { loadWeights, simulateLoop } from '../../../api/swarm.ts';
 import { seededRandom } from '../../../src/support/random.ts';
@@ -46,6 +47,14 @@ test.each([
   const [file, loaded] = [join(folder, 'w.mur'), { w: new Float32Array(size), bias: new Float32Array(64) }];
   await swarm.save(file);
   await expect(loadWeights({ tensors: { w: loaded.w } }, file)).rejects.toThrow('bias is missing here, but [64]');
+  // The checksum is right, but the last tensor is cut short.
+  const malformed = (await readFile(file)).subarray(0, -9);
+  malformed.writeUInt32BE(crc32(malformed.subarray(0, -4)), malformed.length - 4);
+  await writeFile(join(folder, 'malformed.mur'), malformed);
+  await expect(
+    loadWeights({ tensors: { bias: loaded.bias, w: loaded.w } }, join(folder, 'malformed.mur')),
+  ).rejects.toThrow('malformed.mur');
+  expect([zerosIn(loaded.w), zerosIn(loaded.bias)]).toEqual([1, 1]);
   await loadWeights({ tensors: loaded }, file);
   expect(Buffer.from(loaded.w.buffer).equals(Buffer.from(w.buffer))).toBe(true);
 });

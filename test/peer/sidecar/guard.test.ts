@@ -47,7 +47,7 @@ describe.each([true, false])('a bad step of a loop that measures its steps: %s',
     const explode = () => failing!.weights.fill(1e9);
     const { message } = await failureOf(failing!.train(100, explode), 'TRAINING_DIVERGED');
     expect(message).toMatch(/^shard 1: a step was/);
-    await failing!.sidecar.leave();
+    await failing!.sidecar.leave('the test says so');
     await failing!.sidecar.stop();
     await healthy!.finish(20);
     expect(healthy!.error).toBeLessThan(0.01);
@@ -98,7 +98,7 @@ describe('weights that move far', () => {
     const loop = await world.join('p0', { peers: 1, shard: 0, state: 'state' });
     const { message } = await failureOf(loop.train(5, noisyStep(loop, 0.5, 1e7)), 'TRAINING_DIVERGED');
     expect(message).toMatch(/^weight: a weight has moved by more than 1,048,576/);
-    await loop.sidecar.leave();
+    await loop.sidecar.leave('the test says so');
     expect(loop.events.map(({ type }) => type)).toContain('checkpointed');
   });
 });

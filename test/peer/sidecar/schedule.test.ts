@@ -13,8 +13,8 @@ async function trainUntilDone(loop: SimulatedLoop): Promise<number> {
 }
 
 function scenario(name: string, body: (world: LoopWorld) => Promise<void>) {
-  test(name, () => {
-    const world = new LoopWorld();
+  test.each(['never', 'always'] as const)(`${name} (streaming: %s)`, (streaming) => {
+    const world = new LoopWorld(undefined, { streaming, size: 4_000 });
     return world.run(() => body(world));
   });
 }
@@ -85,7 +85,7 @@ scenario('a swarm that restarts from its state folders does only the remaining w
   const initOf = (shard: number) => shared({ state: `state${shard}`, stepMs: STEP_MS / (1 + 2 * shard) });
   const before = await world.joinAll(2, initOf);
   await Promise.all(before.map((loop, shard) => loop.train(30 * (1 + 2 * shard))));
-  await Promise.all(before.map(({ sidecar }) => sidecar.leave().then(() => sidecar.stop())));
+  await Promise.all(before.map(({ sidecar }) => sidecar.leave('the test says so').then(() => sidecar.stop())));
   const after = await world.joinAll(2, initOf);
   expect(after.map(({ steps }) => steps)).toEqual([60, 60]);
   expect(sum(await Promise.all(after.map(trainUntilDone)))).toBeLessThan(86);

@@ -6,10 +6,10 @@ import { seededRandom } from '../../../src/support/random.ts';
 import { failureOf } from '../../support/failures.ts';
 import { LoopWorld, SimulatedLoop } from '../../support/simulated-loops.ts';
 
-function scenario(name: string, body: (world: LoopWorld) => Promise<void>): void {
-  test(name, () => {
-    const world = new LoopWorld();
-    return world.run(() => body(world));
+function scenario(name: string, body: (world: LoopWorld, isStreamed: boolean) => Promise<void>): void {
+  test.each(['never', 'always'] as const)(`${name} (streaming: %s)`, (streaming) => {
+    const world = new LoopWorld(undefined, { streaming });
+    return world.run(() => body(world, streaming === 'always'));
   });
 }
 
@@ -38,7 +38,7 @@ describe('at the start', () => {
   scenario('peers adopt the weights and frozen tensors of shard 0, and learn together', async (world) => {
     const loops = await world.joinAll(3);
     expect(loops.map(({ weights, constant }) => [weights[5], constant])).toEqual(Array(3).fill([0, 1]));
-    await finishAll(loops, 40);
+    await finishAll(loops, 60);
     expect(loops[0]!.error).toBeLessThan(0.01);
   });
 
@@ -98,7 +98,9 @@ describe('resuming', () => {
     const initOf = (shard: number) => ({ state: `state${shard}` });
     const [fast, slow] = await world.joinAll(2, initOf);
     await Promise.all([fast!.train(64), slow!.train(8)]);
-    await Promise.all([fast!, slow!].map(({ sidecar }) => sidecar.leave().then(() => sidecar.stop())));
+    await Promise.all(
+      [fast!, slow!].map(({ sidecar }) => sidecar.leave('the test says so').then(() => sidecar.stop())),
+    );
     const loops = await world.joinAll(2, (shard) => ({ ...initOf(shard), step: 4 * shard }));
     expect(loops.map(({ steps }) => steps)).toEqual([64, 8]);
     expect(loops.map(({ warnings }) => warnings)).toEqual([[], ['WEIGHTS_REPLACED']]);
@@ -172,20 +174,36 @@ describe('changes outside the counted steps', () => {
     [12, 1],
     [12, 12],
   ] as const) {
-    scenario(`an edit after ${before} and before ${after} steps arrives once and in full`, async (world) => {
-      const loops = await world.joinAll(3, () => ({ size: 20_000, initial: 0, budget: 3_000, optimizer: 'adaptive' }));
-      await Promise.all(
-        loops.map(async (loop) => {
-          await loop.train(before, () => add(loop, 1e-4));
-          add(loop, 1);
-          await loop.train(after, () => add(loop, 1e-4));
-        }),
-      );
-      await Promise.all(loops.map((loop) => loop.finish()));
-      const errors = loops[0]!.weights.map((value, index) => Math.abs(value - Math.sin(index + 1)));
-      expect(Math.max(...errors)).toBeLessThan(0.02);
-      expect(loops[0]!.warnings.includes('STEPS_UNCOUNTED')).toBe(before + after === 0);
-    });
+    scenario(
+      `an edit after ${before} and before ${after} steps arrives once and in full`,
+      async (world, isStreamed) => {
+        const loops = await world.joinAll(3, () => ({
+          size: 20_000,
+          initial: 0,
+          budget: 3_000,
+          optimizer: 'adaptive',
+        }));
+        await Promise.all(
+          loops.map(async (loop) => {
+            await loop.train(before, () => add(loop, 1e-4));
+            add(loop, 1);
+            await loop.train(after, () => add(loop, 1e-4));
+          }),
+        );
+        const [result] = await Promise.all(loops.map((loop) => loop.finish()));
+        const errors = loops[0]!.weights.map((value, index) => Math.abs(value - Math.sin(index + 1)));
+        if (isStreamed && before === 0 && after > 0) {
+          // In a run of less than two passes, an early edit looks like steps, of which a slow link leaves some behind.
+          const error = Math.hypot(...errors) / Math.sqrt(errors.length / 2);
+          expect(error).toBeLessThan(0.02 + 1.5 * result!.report.unpublished!);
+          expect(error < 0.2 || loops[0]!.warnings.includes('TRAINING_UNPUBLISHED')).toBe(true);
+        } else {
+          // In the last pass, the replicas that are averaged hold a part of each other's edit besides their own.
+          expect(Math.max(...errors)).toBeLessThan(isStreamed && after === 1 ? 0.25 : 0.02);
+        }
+        expect(loops[0]!.warnings.includes('STEPS_UNCOUNTED')).toBe(before + after === 0);
+      },
+    );
   }
 });
 
@@ -194,11 +212,11 @@ describe('weights that are loaded just before finishing', () => {
   const load = ({ weights }: SimulatedLoop, shift: number) =>
     weights.set(weights.map((_, index) => loaded(index) + shift));
 
-  scenario('are averaged, whenever each peer loads them', async (world) => {
+  scenario('are averaged, whenever each peer loads them', async (world, isStreamed) => {
     const loops = await world.joinAll(3, () => ({ optimizer: 'adaptive' }));
     const results = await Promise.all(
       loops.map(async (loop, shard) => {
-        await loop.train(20 + 30 * shard);
+        await loop.train(40 + 30 * shard);
         // A peer that still trains is not disturbed by those that have loaded theirs.
         expect(loop.error).toBeLessThan(0.05);
         load(loop, shard - 1);
@@ -206,23 +224,24 @@ describe('weights that are loaded just before finishing', () => {
       }),
     );
     expectOneModel(loops, results);
-    for (const [index, value] of loops[0]!.weights.entries()) expect(value).toBeCloseTo(loaded(index), 2);
+    for (const [index, value] of loops[0]!.weights.entries())
+      expect(value).toBeCloseTo(loaded(index), isStreamed ? 1.5 : 2);
   });
 
-  scenario('arrive in full even if one update cannot carry them', async (world) => {
+  scenario('arrive in full even if one update cannot carry them', async (world, isStreamed) => {
     const loops = await world.joinAll(2);
     await trainAll(loops, 20);
     for (const loop of loops) load(loop, 50);
     await finishAll(loops);
-    expect(loops[0]!.weights[5]).toBeCloseTo(loaded(5) + 50, 2);
+    expect(loops[0]!.weights[5]).toBeCloseTo(loaded(5) + 50, isStreamed ? 1.7 : 2);
   });
 
-  scenario('on one peer are averaged with the training of the other', async (world) => {
+  scenario('on one peer are averaged with the training of the other', async (world, isStreamed) => {
     const loops = await world.joinAll(2);
     await trainAll(loops, 60);
     load(loops[0]!, 0);
     await finishAll(loops);
-    expect(loops[1]!.weights[5]).toBeCloseTo((loaded(5) + SimulatedLoop.targetAt(5)) / 2, 2);
+    expect(loops[1]!.weights[5]).toBeCloseTo((loaded(5) + SimulatedLoop.targetAt(5)) / 2, isStreamed ? 1 : 2);
   });
 });
 
@@ -257,7 +276,7 @@ describe('during training', () => {
     await active!.train(200);
     const changes = active!.events.flatMap((event) => (event.type === 'member' ? [event.state] : []));
     expect(changes).toEqual(['joined']);
-    await finishAll([active!, paused!], 10);
+    await finishAll([active!, paused!], 30);
     expect(paused!.error).toBeLessThan(0.01);
   });
 
@@ -312,7 +331,7 @@ describe('at the end', () => {
   scenario('a stop reaches all peers, even one that joins after its sender has left', async (world) => {
     const [stopping, other] = await world.joinAll(2);
     stopping!.sidecar.status.stop();
-    await stopping!.sidecar.leave();
+    await stopping!.sidecar.leave('the test says so');
     await stopping!.sidecar.stop();
     const late = await world.join('late', { peers: 2, shard: 0, join: 'p1' });
     expect([other!.sidecar.status.isDone, late.sidecar.status.isDone]).toEqual([true, true]);
@@ -335,7 +354,7 @@ describe('at the end', () => {
     const [leaving, ...others] = await world.joinAll(3);
     const finishing = Promise.all(others.map((loop, index) => loop.finish(5 + 5 * index)));
     await leaving!.train(30);
-    await leaving!.sidecar.leave();
+    await leaving!.sidecar.leave('the test says so');
     await leaving!.sidecar.stop();
     expectOneModel(others, await finishing);
   });

@@ -91,7 +91,7 @@ scenario(
   { size: 2 ** 21, budget: 300 },
   async (loops) => {
     await Promise.all(
-      loops.map(({ weights }, shard) => loops[shard]!.train(130, () => void (weights[shard]! += 1e-3))),
+      loops.map(({ weights }, shard) => loops[shard]!.train(200, () => void (weights[shard]! += 1e-3))),
     );
     expect(loops[0]!.warnings).toContain('LINK_TOO_SLOW');
   },

@@ -1,0 +1,144 @@
+import { expect, test } from 'vitest';
+import type { LinkSettings } from '../../../protocols/transports/simulated/link-settings.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+import { type LoopInit, LoopWorld, type SimulatedLoop } from '../../support/simulated-loops.ts';
+
+const SIZE = 2 ** 16;
+const STREAMED = { size: SIZE, initial: 0, stepMs: 50, streaming: 'always', optimizer: 'adaptive' } as const;
+const FAST = { latencyMs: 1, jitterMs: 30 };
+const SLOW = { latencyMs: 10, bytesPerSecond: 3_000 };
+
+function scenario(
+  name: string,
+  link: LinkSettings,
+  init: Partial<LoopInit>,
+  body: (loops: SimulatedLoop[], world: LoopWorld) => Promise<void>,
+) {
+  test(name, () => {
+    const world = new LoopWorld(link);
+    return world.run(async () => body(await world.joinAll(2, () => ({ ...STREAMED, ...init })), world));
+  });
+}
+
+const random = seededRandom('target');
+const target = Float32Array.from({ length: SIZE }, () => random.normal());
+const range = (low: number, high: number) => Array.from({ length: high - low }, (_, index) => low + index);
+
+/** The mean squared distance from the target, which is about 1 at the start. */
+const errorOf = ({ weights }: SimulatedLoop, entries: readonly number[]) =>
+  entries.reduce((sum, at) => sum + (weights[at]! - target[at]!) ** 2, 0) / entries.length;
+
+function pull({ weights }: SimulatedLoop, entries: readonly number[], rate: number): void {
+  for (const at of entries) weights[at]! += rate * (target[at]! - weights[at]!);
+}
+
+const trainAll = (loops: readonly SimulatedLoop[], steps: number, entries: readonly number[], rate: number) =>
+  Promise.all(loops.map((loop) => loop.train(steps, () => pull(loop, entries, rate))));
+
+/** Finishes, and expects the final model to be about as good on these entries as the best replica was. */
+async function expectKept(loops: readonly SimulatedLoop[], entries: readonly number[]) {
+  const before = Math.min(...loops.map((loop) => errorOf(loop, entries)));
+  const results = await Promise.all(loops.map((loop) => loop.finish()));
+  expect(before).toBeLessThan(0.5);
+  expect(errorOf(loops[0]!, entries)).toBeLessThan(before + 0.03);
+  for (const { isComplete, report } of results) expect([isComplete, report.unpublished! < 0.05]).toEqual([true, true]);
+}
+
+const HEAD = range(SIZE - 2_000, SIZE);
+
+for (const [name, link] of Object.entries({ fast: FAST, slow: SLOW })) {
+  scenario(`the head of a frozen model is kept on a ${name} link`, link, { headSize: HEAD.length }, async (loops) => {
+    await trainAll(loops, 200, HEAD, 0.01);
+    await expectKept(loops, HEAD);
+    expect(loops.flatMap(({ warnings }) => warnings)).not.toContain('TRAINING_UNPUBLISHED');
+  });
+}
+
+for (const steps of [3, 12, 40]) {
+  scenario(`a run of ${steps} steps is kept`, FAST, {}, async (loops) => {
+    await trainAll(loops, steps, range(0, SIZE), 0.8 / steps);
+    await expectKept(loops, range(0, SIZE));
+  });
+}
+
+scenario('rows that one peer has seen once keep their whole change', FAST, {}, async (loops) => {
+  const rowOf = (shard: number, step: number) => range(0, 512).map((at) => 512 * ((74 * step + shard) % 128) + at);
+  const rowsOf = (shard: number) => range(0, 64).flatMap((step) => rowOf(shard, step));
+  await Promise.all(
+    loops.map((loop, shard) => {
+      let step = 0;
+      return loop.train(64, () => pull(loop, rowOf(shard, step++), 1));
+    }),
+  );
+  const before = loops.map((loop, shard) => errorOf(loop, rowsOf(shard)));
+  await Promise.all(loops.map((loop) => loop.finish()));
+  for (const shard of [0, 1]) expect(errorOf(loops[0]!, rowsOf(shard))).toBeLessThan(before[shard]! + 0.05);
+  // One peer alone would have learned only its half.
+  expect(errorOf(loops[0]!, range(0, SIZE))).toBeLessThan(0.4);
+});
+
+scenario(
+  'the work of one peer is kept if the other is paused until the end',
+  FAST,
+  { maxSteps: 165 },
+  async (loops, world) => {
+    await trainAll(loops, 15, range(0, SIZE), 0.002);
+    world.hub.block(['p1'], ['p0']);
+    await trainAll(loops.slice(0, 1), 300, range(0, SIZE), 0.01);
+    world.clock.after(10_000, () => world.hub.block([], []));
+    await expectKept(loops, range(0, SIZE));
+  },
+);
+
+scenario('what a slow link cannot deliver in time is reported, with progress', SLOW, {}, async (loops, world) => {
+  await trainAll(loops, 100, range(0, SIZE), 0.01);
+  const startMs = world.clock.nowMs();
+  const [result] = await Promise.all(loops.map((loop) => loop.finish()));
+  expect(world.clock.nowMs() - startMs).toBeLessThan(20_000);
+  expect(result!.report.unpublished).toBeGreaterThan(0.15);
+  const { events } = loops[0]!;
+  expect(events).toContainEqual(
+    expect.objectContaining({
+      code: 'TRAINING_UNPUBLISHED',
+      message: expect.stringMatching(/^\d+% .* another .* kB\/s/),
+    }),
+  );
+  expect(events).toContainEqual(expect.objectContaining({ type: 'transfer', content: 'residual' }));
+});
+
+scenario('a longer run may take longer to deliver its rest', SLOW, { stepMs: 2_000 }, async (loops) => {
+  await trainAll(loops, 100, range(0, SIZE), 0.01);
+  await expectKept(loops, range(0, SIZE));
+});
+
+const HOME = { latencyMs: 10, bytesPerSecond: 125_000 };
+scenario('the delivery leaves enough of a timeout to finish together', HOME, { size: 2 ** 20 }, async (loops) => {
+  const nudge = ({ weights }: SimulatedLoop) => {
+    for (let at = 0; at < weights.length; at++) weights[at]! += 0.01 * target[at % SIZE]!;
+  };
+  await Promise.all(loops.map((loop) => loop.train(60, () => nudge(loop))));
+  const results = await Promise.all(loops.map((loop) => loop.finish(0, 2_500)));
+  expect(results.map(({ isComplete }) => isComplete)).toEqual([true, true]);
+  const hint = expect.stringMatching(/longer timeout/);
+  expect(loops[0]!.events).toContainEqual(expect.objectContaining({ message: hint }));
+});
+
+test('a joiner and its donor report the download, and the donor says what it is waiting for', () => {
+  const world = new LoopWorld({ latencyMs: 10, bytesPerSecond: 100_000 });
+  return world.run(async () => {
+    const init = { ...STREAMED, size: 2 ** 20 + 2 ** 19 };
+    const donor = await world.join('p0', { ...init, peers: 1, shard: 0 });
+    const joining = world.join('p1', { ...init, peers: 2, shard: 1, initial: 1, join: 'p0' });
+    await world.pass(2_000);
+    await Promise.all([donor.finish(), joining.then((joiner) => joiner.finish())]);
+    const [uploads, downloads] = world.loops.map(({ events }) =>
+      events.flatMap((event) => (event.type === 'transfer' && event.content === 'start' ? event : [])),
+    );
+    expect(uploads![0]).toMatchObject({ direction: 'upload', member: 'p1', shard: 1 });
+    const [, second] = downloads!;
+    expect(second).toMatchObject({ direction: 'download', shard: 0, totalBytes: 4 * init.size });
+    expect(second!.secondsLeft / ((downloads!.at(-1)!.atMs - second!.atMs) / 1000)).toBeCloseTo(1, 1);
+    const warnings = donor.events.flatMap((event) => (event.type === 'warning' ? event.message : []));
+    expect(warnings).toContainEqual(expect.stringMatching(/shard 1 .* is still joining and downloading/));
+  });
+});

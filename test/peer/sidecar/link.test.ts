@@ -1,0 +1,73 @@
+import { expect, test } from 'vitest';
+import { seededRandom } from '../../../src/support/random.ts';
+import { LoopWorld, type SimulatedLoop } from '../../support/simulated-loops.ts';
+
+/** Each model is just large enough for its dense updates to fill the link. */
+const LINKS = [
+  { mbits: 1, size: 2 ** 14, stepMs: 100, latencyMs: 20, jitterMs: 20 },
+  { mbits: 20, size: 2 ** 19, stepMs: 200, latencyMs: 10, jitterMs: 10 },
+];
+const GIGABIT = { mbits: 1000, size: 2 ** 20, stepMs: 8, latencyMs: 0.5, jitterMs: 1 };
+
+/** The first loop sends, and the second only receives. */
+function expectRecovery({ mbits, size, stepMs, ...path }: (typeof LINKS)[number]) {
+  const bytesPerSecond = 125_000 * mbits;
+  const world = new LoopWorld({ bytesPerSecond, ...path });
+  const random = seededRandom(1);
+  const noise = Float32Array.from({ length: size }, () => 1e-3 * random.normal());
+  return world.run(async () => {
+    const [loop] = await world.joinAll(2, () => ({ size, stepMs, initial: 0, streaming: 'never', maxSteps: 1e6 }));
+    const { weights, sidecar } = loop!;
+    const move = () => {
+      for (let i = 0; i < size; i++) weights[i]! += noise[i]!;
+    };
+    const train = (seconds: number, update: () => void) => loop!.train((1000 * seconds) / stepMs, update);
+    const secondsToRecover = async () => {
+      for (let seconds = 1; ; seconds++) {
+        await train(1, move);
+        const { rate, steps } = sidecar.activity.estimate!.plan;
+        if (seconds > 10 || (1000 * rate * size) / 8 / (steps * stepMs) >= 0.7 * bytesPerSecond) return seconds;
+      }
+    };
+    await train(10, () => {});
+    expect(await secondsToRecover()).toBeLessThanOrEqual(10);
+    world.hub.block(['p1'], ['p0']);
+    await train(10, move);
+    world.hub.block([], []);
+    expect(await secondsToRecover()).toBeLessThanOrEqual(10);
+  });
+}
+
+const TITLE = 'the planned rate returns to 70% of the link after a quiet phase and a paused receiver';
+test.each(LINKS)(`${TITLE}, at $mbits Mbit/s`, expectRecovery);
+test(`${TITLE}, at 1,000 Mbit/s`, { tags: ['long'] }, () => expectRecovery(GIGABIT));
+
+const LARGE = { size: 2 ** 18, initial: 0, stepMs: 100, streaming: 'always' } as const;
+const nudge = ({ weights }: SimulatedLoop) => {
+  const random = seededRandom(2);
+  return () => void (weights[random.below(20)]! += 1e-3);
+};
+
+test('neither tiny updates nor a paused receiver make a fast link count as too slow', () => {
+  const world = new LoopWorld({ latencyMs: 1, jitterMs: 30 });
+  return world.run(async () => {
+    const loops = await world.joinAll(2, () => LARGE);
+    world.clock.after(35_000, () => world.hub.block(['p1'], ['p0']));
+    world.clock.after(62_000, () => world.hub.block([], []));
+    await Promise.all(loops.map((loop) => loop.train(1_250, nudge(loop))));
+    expect(loops.flatMap(({ warnings }) => warnings)).not.toContain('LINK_TOO_SLOW');
+  });
+});
+
+test('a link that is too slow is reported once, without a budget', () => {
+  const world = new LoopWorld({ latencyMs: 10, bytesPerSecond: 4_000 });
+  return world.run(async () => {
+    const loops = await world.joinAll(2, () => ({ ...LARGE, size: 2 ** 20, stepMs: 10 }));
+    const random = seededRandom(3);
+    const scatter = (weights: Float32Array) => {
+      for (let count = 0; count < 1_000; count++) weights[random.below(weights.length)]! += 1e-3;
+    };
+    await Promise.all(loops.map((loop) => loop.train(10_000, () => scatter(loop.weights))));
+    expect(loops[0]!.warnings.filter((code) => code === 'LINK_TOO_SLOW')).toHaveLength(1);
+  });
+});
