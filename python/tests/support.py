@@ -20,6 +20,9 @@ ROOT = Path(__file__).parents[2]
 ANY_PORT = "127.0.0.1:0"
 # Only a test that hangs takes this long.
 TIMEOUT = 120
+# With the first ballast, a model is always streamed. With the second, it is if its link is slow or its steps are short.
+STREAMED = 2**23
+SWITCHING = 2**17
 # Each pytest worker has its own ports, below those that the system hands out to other sockets.
 _ports = itertools.count(12_000 + 1_000 * int(os.environ.get("PYTEST_XDIST_WORKER", "gw0")[2:]))
 
@@ -30,9 +33,13 @@ processes.set_forkserver_preload(["torch", "torch._dynamo", "pytest"])
 FORK = multiprocessing.get_context("fork")
 
 
-def mlp(seed=0, hidden=16):
+def mlp(seed=0, hidden=16, ballast=0):
+    """`ballast` adds this many trainable parameters that the loss does not depend on."""
     torch.manual_seed(seed)
-    return nn.Sequential(nn.Linear(8, hidden), nn.Tanh(), nn.Linear(hidden, 1))
+    model = nn.Sequential(nn.Linear(8, hidden), nn.Tanh(), nn.Linear(hidden, 1))
+    if ballast:
+        model.ballast = nn.Parameter(torch.zeros(ballast))
+    return model
 
 
 def sgd(model, lr=0.05):

@@ -1,20 +1,36 @@
 import copy
+import json
 import subprocess
+import zlib
 
 import pytest
 import torch
 from torch import nn
 
 import murmuration
-from support import FORK, ROOT, assert_same_bits, finish_all, in_process, in_threads, join_all, places, state_of
+from support import (
+    FORK,
+    ROOT,
+    SWITCHING,
+    assert_same_bits,
+    finish_all,
+    in_process,
+    in_threads,
+    join_all,
+    places,
+    state_of,
+)
 
 STEPS = 400
 
 
-def convnet(dtype=torch.float32):
+def convnet(dtype=torch.float32, ballast=0):
     torch.manual_seed(0)
     convolutions = (nn.Conv2d(3, 16, 3), nn.BatchNorm2d(16), nn.ReLU(), nn.Conv2d(16, 16, 3), nn.ReLU())
-    return nn.Sequential(*convolutions, nn.Flatten(), nn.Linear(256, 32), nn.ReLU(), nn.Linear(32, 1)).to(dtype)
+    model = nn.Sequential(*convolutions, nn.Flatten(), nn.Linear(256, 32), nn.ReLU(), nn.Linear(32, 1))
+    if ballast:
+        model.ballast = nn.Parameter(torch.zeros(ballast))
+    return model.to(dtype)
 
 
 def loss_of(model, seed):
@@ -46,14 +62,16 @@ def zeros(tensor):
     return (tensor == 0).float().mean().item()
 
 
-def test_peers_with_different_replicas_share_one_sum(tmp_path):
-    models = [convnet(), convnet(torch.bfloat16), convnet()]
+@pytest.mark.parametrize("ballast", [0, SWITCHING], ids=["whole", "streamed"])
+def test_peers_with_different_replicas_share_one_sum(ballast, tmp_path):
+    models = [convnet(dtype, ballast) for dtype in (torch.float32, torch.bfloat16, torch.float32)]
     forms = [{"sparsity": 0.8, "bits": 4}, {"sparsity": "2:4", "bits": 8}, {}]
     optimizers = [torch.optim.SGD(model.parameters(), lr=0.02) for model in models]
     swarms = join_all(
         models, optimizers, [place | form | {"max_steps": STEPS} for place, form in zip(places(3), forms)]
     )
     in_threads(train, models, optimizers, swarms)
+    assert [swarm._next_sync["partition"] is not None for swarm in swarms] == [ballast > 0] * 3
     summaries = finish_all(swarms)
     sparse, paired, dense = models
 
@@ -72,10 +90,10 @@ def test_peers_with_different_replicas_share_one_sum(tmp_path):
     sizes = []
     for model, swarm in zip(models, swarms):
         swarm.save(file := tmp_path / "replica.mur")
-        murmuration.load(loaded := convnet(model[0].weight.dtype), file)
+        murmuration.load(loaded := convnet(model[0].weight.dtype, ballast), file)
         assert_same_bits(state_of(loaded), state_of(model))
         sizes.append(file.stat().st_size)
-    assert sizes[0] < sizes[2] / 7 and sizes[1] < sizes[2] / 3
+    assert ballast > 0 or (sizes[0] < sizes[2] / 7 and sizes[1] < sizes[2] / 3)
 
 
 def test_a_run_that_ends_early_is_compressed_at_once_with_a_warning():
@@ -112,7 +130,10 @@ def test_load_leaves_the_model_untouched_unless_the_file_fits(tmp_path):
     with pytest.raises(murmuration.MurmurationError, match=r"8.bias is missing here, but \[1\] in"):
         murmuration.load(convnet()[:8], file)
     model, content = convnet(), file.read_bytes()
-    for damaged, message in [(content[:-9], "checksum"), (content[:-9] + b"?" * 9, "checksum"), (b"PK", "swarm.save")]:
+    # The checksum is right, but the last tensor is cut short.
+    malformed = content[:-9] + zlib.crc32(content[:-9]).to_bytes(4, "big")
+    cases = [(content[:-9], "checksum"), (content[:-9] + b"?" * 9, "checksum"), (b"PK", "swarm.save")]
+    for damaged, message in [*cases, (malformed, "model.mur")]:
         file.write_bytes(damaged)
         with pytest.raises(murmuration.MurmurationError, match=message):
             murmuration.load(model, file)
@@ -156,6 +177,32 @@ def test_an_export_loads_in_compressed_tensors_without_further_loss(tmp_path, dt
     assert_same_bits(
         {name: loaded.get_parameter(name).data for name in weights}, {n: w.data for n, w in weights.items()}
     )
+
+
+@pytest.mark.parametrize("kind", ["t5", "mixtral"])
+def test_an_export_keeps_the_config_and_lists_the_spared_layers(kind, tmp_path):
+    import transformers
+
+    tokens = {"input_ids": torch.arange(16)[None]}
+    if kind == "t5":
+        config = transformers.T5Config(vocab_size=64, d_model=128, d_ff=256, num_layers=1, num_heads=2)
+        model = transformers.T5ForConditionalGeneration(config).eval()
+        tokens["decoder_input_ids"] = tokens["input_ids"]
+    else:
+        heads = {"num_attention_heads": 2, "num_key_value_heads": 2, "num_local_experts": 2, "num_hidden_layers": 1}
+        config = transformers.MixtralConfig(vocab_size=64, hidden_size=128, intermediate_size=256, **heads)
+        model = transformers.MixtralForCausalLM(config).eval()
+    compressed_alone(model, bits=4, exclude="lm_head.*" if kind == "mixtral" else None).save(tmp_path / "model.mur")
+    config.save_pretrained(tmp_path)
+    before = (tmp_path / "config.json").read_text()
+    murmur("export", tmp_path / "model.mur", "--to", "compressed-tensors", "--out", tmp_path)
+    after = (tmp_path / "config.json").read_text()
+    assert after.startswith(before.removesuffix("\n}\n"))
+    quantization = json.loads(after)["quantization_config"]
+    targets = {name for group in quantization["config_groups"].values() for name in group["targets"]}
+    linear = {name for name, each in model.named_modules() if isinstance(each, nn.Linear)}
+    assert "lm_head" in linear - targets <= set(quantization["ignore"])
+    assert torch.equal(type(model).from_pretrained(tmp_path)(**tokens).logits, model(**tokens).logits)
 
 
 def run_trainer(send, folder):

@@ -88,7 +88,7 @@ def test_untrusted_needs_batches_and_a_loss(untrusted):
 
 def test_the_long_steps_of_lbfgs_are_kept():
     """Its first step follows the gradient, and its second is a Newton step, which is far longer on a flat loss."""
-    model = torch.nn.Linear(4, 4, bias=False)
+    model = nn.Linear(4, 4, bias=False)
     target = -model.weight.detach().clone()
     optimizer = torch.optim.LBFGS(model.parameters(), max_iter=1, tolerance_change=0)
 
@@ -103,3 +103,16 @@ def test_the_long_steps_of_lbfgs_are_kept():
             optimizer.step(closure)
     assert swarm.finish()["warnings"] == []
     torch.testing.assert_close(model.weight.detach(), target, rtol=0, atol=1e-2)
+
+
+def test_the_large_step_of_a_rare_embedding_row_is_not_a_bad_step():
+    torch.manual_seed(0)
+    table, head = nn.Embedding.from_pretrained(torch.zeros(1000, 4), freeze=False), nn.Linear(4, 1)
+    optimizer = torch.optim.Adagrad([{"params": table.parameters(), "lr": 0.5}, {"params": head.parameters()}], 1e-3)
+    with murmuration.join(nn.ModuleList([table, head]), optimizer) as swarm:
+        for rows in [torch.tensor([1])] * 100 + [torch.arange(1000)] + [torch.tensor([1])] * 70:
+            optimizer.zero_grad()
+            (head(table(rows)) - 1).square().mean().backward()
+            optimizer.step()
+    assert swarm.finish()["warnings"] == []
+    assert table.weight.abs().min() > 0

@@ -147,3 +147,28 @@ def test_a_fast_trainer_passes_its_last_epoch_to_share_the_steps():
     assert slow["steps"] < 40 < fast["steps"]
     assert rates == pytest.approx([0.02 * 0.999**38] * 2, rel=0.01)
     assert limits == (1, 1)
+
+
+@pytest.mark.parametrize("limit", [{"max_epochs": 1}, {"max_steps": 40}])
+def test_a_fast_peer_resumes_past_its_limits_and_its_module_can_read_them(limit, tmp_path):
+    class Limits(lightning.Callback):
+        seen = ()
+
+        def on_train_batch_end(self, trainer, *_):
+            self.seen = {*self.seen, (trainer.max_epochs, trainer.max_steps, trainer.estimated_stepping_batches)}
+
+    def fit_with(callbacks, checkpoint=None):
+        trainer = lightning.Trainer(callbacks=callbacks, default_root_dir=tmp_path, **limit, **QUIET)
+        trainer.fit(module_of(), loader(), ckpt_path=checkpoint)
+
+    # A fast peer of a larger swarm has taken 130 steps when the swarm is at 30.
+    saver = ModelCheckpoint(tmp_path, "fast", every_n_train_steps=130)
+    lightning.Trainer(max_steps=130, callbacks=[saver], **QUIET).fit(module_of(), loader())
+    checkpoint = torch.load(tmp_path / "fast.ckpt")
+    checkpoint["callbacks"]["SwarmCallback"] = {"progress": 30}
+    torch.save(checkpoint, tmp_path / "fast.ckpt")
+    plain, shared, callback = Limits(), Limits(), SwarmCallback(max_steps="auto")
+    fit_with([plain])
+    fit_with([callback, shared], tmp_path / "fast.ckpt")
+    assert (callback.summary["steps"], callback.swarm.progress) == (10, 40)
+    assert shared.seen == plain.seen

@@ -9,6 +9,7 @@ import torch
 import murmuration
 from support import (
     ANY_PORT,
+    STREAMED,
     assert_same_bits,
     events_in,
     finish_all,
@@ -22,16 +23,21 @@ from support import (
 )
 
 
-@pytest.mark.parametrize("peers", [2, None])
-def test_a_late_joiner_takes_the_free_shard_and_follows_the_swarm(peers):
-    models = [mlp(0), mlp(1)]
+@pytest.fixture(params=[0, STREAMED], ids=["whole", "streamed"])
+def ballast(request):
+    return request.param
+
+
+@pytest.mark.parametrize(("peers", "ballast"), [(2, 0), (None, STREAMED)])
+def test_a_late_joiner_takes_the_free_shard_and_follows_the_swarm(peers, ballast):
+    models = [mlp(0, ballast=ballast), mlp(1, ballast=ballast)]
     optimizers = [sgd(model) for model in models]
     untrained = loss_of(models[0], 0).item()
     first, leaver = join_all(models, optimizers)
     leaver.leave()
     train(models[0], optimizers[0], 128)
 
-    model = mlp(2)
+    model = mlp(2, ballast=ballast)
     optimizer = sgd(model)
     scheduler = torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.99)
     late = murmuration.join(model, optimizer, peers, ANY_PORT, first.addresses, scheduler=scheduler)
@@ -45,8 +51,8 @@ def test_a_late_joiner_takes_the_free_shard_and_follows_the_swarm(peers):
     assert_same_bits(model.state_dict(), models[0].state_dict())
 
 
-def test_a_paused_peer_stalls_nobody_and_catches_up():
-    models = [mlp(), mlp()]
+def test_a_paused_peer_stalls_nobody_and_catches_up(ballast):
+    models = [mlp(ballast=ballast), mlp(ballast=ballast)]
     optimizers = [sgd(model) for model in models]
     swarms = join_all(models, optimizers)
     train(models[1], optimizers[1], 2, shard=1)
@@ -57,8 +63,8 @@ def test_a_paused_peer_stalls_nobody_and_catches_up():
     assert_same_bits(models[0].state_dict(), models[1].state_dict())
 
 
-def train_and_crash(send, options):
-    model = mlp()
+def train_and_crash(send, options, ballast=0):
+    model = mlp(ballast=ballast)
     optimizer = sgd(model)
     swarm = murmuration.join(model, optimizer, **options)
     train(model, optimizer, 20, shard=1)
@@ -68,12 +74,12 @@ def train_and_crash(send, options):
     os.kill(os.getpid(), signal.SIGKILL)
 
 
-def test_a_killed_peer_restarts_from_its_state_folder(tmp_path):
+def test_a_killed_peer_restarts_from_its_state_folder(tmp_path, ballast):
     first_place, place = places(2)
     place["state"] = tmp_path
-    model, restarted = mlp(0), mlp(1)
+    model, restarted = mlp(0, ballast=ballast), mlp(1, ballast=ballast)
     optimizer, restarted_optimizer = sgd(model), sgd(restarted)
-    with in_process(train_and_crash, place) as (_, receive):
+    with in_process(train_and_crash, place, ballast) as (_, receive):
         first = murmuration.join(model, optimizer, **first_place)
         receive()
     train(model, optimizer, 128)
@@ -85,8 +91,8 @@ def test_a_killed_peer_restarts_from_its_state_folder(tmp_path):
     assert_same_bits(model.state_dict(), restarted.state_dict())
 
 
-def test_a_peer_alone_resumes_from_its_checkpoint(tmp_path):
-    model, restarted = mlp(0), mlp(1)
+def test_a_peer_alone_resumes_from_its_checkpoint(tmp_path, ballast):
+    model, restarted = mlp(0, ballast=ballast), mlp(1, ballast=ballast)
     optimizer = sgd(model)
     with murmuration.join(model, optimizer, state=tmp_path):
         train(model, optimizer, 10)

@@ -11,19 +11,21 @@ import torch
 from torch import nn
 
 import murmuration
-from support import assert_same_bits, in_threads, loss_of, mlp, places, state_of
+from support import STREAMED, SWITCHING, assert_same_bits, in_threads, loss_of, mlp, places, state_of
 
 SEEDS = int(os.environ.get("LOOP_SEEDS", "10"))
 # Far more than the longest round moves a weight. A smaller edit may be scaled like a step, depending on the timing.
 EDIT = 40.0
 MAX_ACTIONS = 4
 ACTIONS = ["optimizer", "new optimizer", "swarm.step", "uncounted", "edit", "replace parameters", "unfreeze"]
+BALLASTS = [STREAMED, 1, SWITCHING, STREAMED]
 
 
 class Model(nn.Module):
-    def __init__(self):
+    def __init__(self, ballast):
         super().__init__()
         self.net = mlp()
+        self.ballast = nn.Parameter(torch.zeros(ballast))
         self.scale = nn.Parameter(torch.ones(8), requires_grad=False)
         # The loss does not depend on these, so only edits change them.
         self.edited = nn.ParameterList(torch.zeros(40) for _ in range(MAX_ACTIONS))
@@ -37,7 +39,7 @@ class Loop:
 
     def __init__(self, plan, place):
         self.plan, self.place = plan, place
-        self.model = Model()
+        self.model = Model(plan["ballast"])
         self.optimizer = self.new_optimizer()
         self.unedited = iter(self.model.edited)
         self.batches = iter(range(1000 * place.get("shard", 0), 10**6))
@@ -51,7 +53,10 @@ class Loop:
         return optimizer
 
     def remember(self):
-        self.held = state_of(self.model)
+        self.held = self.state()
+
+    def state(self):
+        return {name: each.clone() for name, each in self.model.state_dict().items() if name != "ballast"}
 
     def join(self):
         self.swarm = murmuration.join(self.model, self.optimizer if self.plan["given"] else None, **self.place)
@@ -61,6 +66,7 @@ class Loop:
             for action in self.plan["actions"]:
                 self.act(action)
             self.remember()
+            self.last_loss = loss_of(self.model, -1).item()
             return self.swarm.finish()
         except murmuration.MurmurationError as error:
             return error
@@ -92,7 +98,8 @@ def draw(seed):
     draws = random.Random(seed)
     actions = draws.choices(ACTIONS, [2, 2, 2, 2, 3, 2, 1], k=draws.randint(1, MAX_ACTIONS))
     actions.insert(draws.randint(0, len(actions)), draws.choice(ACTIONS[:4]))
-    return {"actions": actions, **{flag: draws.random() < 0.5 for flag in ("adam", "given", "joins twice")}}
+    flags = {flag: draws.random() < 0.5 for flag in ("adam", "given", "joins twice")}
+    return {"actions": actions, "ballast": BALLASTS[seed % len(BALLASTS)], **flags}
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
@@ -107,12 +114,13 @@ def test_a_random_loop(seed):
     if "unfreeze" in plan["actions"]:
         for loop, error in zip(loops, outcomes, strict=True):
             assert "scale was frozen when this peer joined" in str(error), plan
-            assert_same_bits(loop.model.state_dict(), loop.held)
+            assert_same_bits(loop.state(), loop.held)
         return
     assert [summary["complete"] for summary in outcomes] == [True, True], plan
     model = loops[0].model
     assert_same_bits(model.state_dict(), loops[1].model.state_dict())
     assert loss_of(model, -1) < untrained / 3, plan
+    assert loss_of(model, -1) < max(loop.last_loss for loop in loops) + 0.05 * untrained, plan
     for index, parameter in enumerate(model.edited):
         expected = EDIT if index < plan["actions"].count("edit") else 0
         assert parameter.tolist() == pytest.approx([expected] * 40, rel=0.02), plan

@@ -1,6 +1,8 @@
 """The callback for the Hugging Face Trainer."""
 
+import json
 import os
+import sys
 import time
 import types
 from pathlib import Path
@@ -26,7 +28,6 @@ from support import (
     places,
     sgd,
     state_of,
-    wait_until,
 )
 
 # Each sample repeats its own index.
@@ -164,7 +165,6 @@ def test_resuming_from_a_checkpoint_publishes_no_jump(tmp_path):
     [
         ("fsdp", True, "FSDP is not supported"),
         ("deepspeed", "zero.json", "DeepSpeed is not supported"),
-        ("load_best_model_at_end", True, "load_best_model_at_end"),
     ],
 )
 def test_unsupported_settings_are_refused_by_name(name, value, message, tmp_path):
@@ -249,4 +249,86 @@ def test_an_interrupted_trainer_leaves(tmp_path):
     trainer.add_callback(Interrupt())
     with pytest.raises(KeyboardInterrupt):
         trainer.train()
-    wait_until(lambda: not psutil.pid_exists(callback.swarm._peer.sidecar.pid))
+    assert not psutil.pid_exists(callback.swarm._peer.sidecar.pid)
+    assert callback.swarm._departure.reason == "of KeyboardInterrupt"
+    assert not {"_run_epoch", "_finalize_training"} & vars(trainer).keys()
+
+
+def test_a_trainer_stays_whatever_other_threads_see_of_its_stack(tmp_path, monkeypatch):
+    """While a generator yields, its frame has no caller, so a thread that walks the stack may not find the Trainer."""
+
+    class Pause(TrainerCallback):
+        def on_step_end(self, *_, **__):
+            time.sleep(0.2)
+
+    monkeypatch.setattr(sys, "_current_frames", dict)
+    callback = SwarmCallback()
+    trainer = trainer_of(tiny_gpt2(), tmp_path, callback)
+    trainer.add_callback(Pause())
+    trainer.train()
+    assert (callback.summary["complete"], callback.summary["steps"]) == (True, 6)
+
+
+def test_a_shared_schedule_evaluates_the_final_model_and_keeps_the_trainers_limit(tmp_path):
+    class Limits(TrainerCallback):
+        seen = ()
+
+        def on_step_end(self, args, state, *_, **__):
+            self.seen = {*self.seen, state.max_steps}
+
+    settings = {"max_steps": 5, "eval_strategy": "steps", "eval_steps": 2}
+    trainer = trainer_of(tiny_gpt2(), tmp_path, SwarmCallback(max_steps="auto"), **settings)
+    trainer.add_callback(limits := Limits())
+    trainer.train()
+    evaluations = {each["step"]: each["eval_loss"] for each in trainer.state.log_history if "eval_loss" in each}
+    assert list(evaluations) == [2, 4, 5]
+    assert evaluations[5] == trainer.evaluate()["eval_loss"]
+    assert limits.seen == {5}
+
+
+@pytest.mark.parametrize("scheduler", ["linear", "reduce_lr_on_plateau"])
+def test_a_fast_peer_resumes_past_its_last_epoch(scheduler, tmp_path):
+    settings = {"max_steps": -1, "num_train_epochs": 1, "per_device_train_batch_size": 8}
+    settings |= {"lr_scheduler_type": scheduler, "eval_strategy": "epoch", "save_strategy": "steps", "save_steps": 3}
+    trainer_of(tiny_gpt2(), tmp_path, SwarmCallback(max_steps="auto"), **settings).train()
+    # At step 3 of 8, a fast peer of a larger swarm would have taken more steps than its one epoch has.
+    file = tmp_path / "checkpoint-3" / "trainer_state.json"
+    file.write_text(json.dumps(json.loads(file.read_text()) | {"global_step": 19}))
+    callback = SwarmCallback(max_steps="auto")
+    trainer_of(tiny_gpt2(), tmp_path, callback, **settings).train(str(file.parent))
+    assert (callback.summary["steps"], callback.swarm.progress) == (5, 8)
+
+
+def train_for_best(send, place, folder, scores):
+    model, callback, states = tiny_gpt2(), SwarmCallback(**place), []
+    settings = {"eval_strategy": "steps", "eval_steps": 2, "save_strategy": "steps", "save_steps": 2}
+    trainer = trainer_of(
+        model, folder, callback, load_best_model_at_end=True, metric_for_best_model="score", **settings
+    )
+
+    def score(_):
+        states.append(model.lm_head.weight.tolist())
+        return {"score": scores[place.get("shard", 0)][len(states) - 1]}
+
+    trainer.compute_metrics = score
+    trainer.train()
+    saved = load_file(Path(trainer.state.best_model_checkpoint) / "model.safetensors")
+    assert_same_bits(saved, {name: model.state_dict()[name] for name in saved})
+    send((callback.summary, trainer.state.best_metric, model.lm_head.weight.tolist(), states))
+
+
+@pytest.mark.parametrize(
+    ("scores", "best"),
+    [([[1, 5, 2], [7, 3, 4]], (1, 0)), ([[1, 7, 2], [1, 2, 4]], (0, 1)), ([[1, 5, 2], [1, 2, 7]], None)],
+    ids=["an earlier one of each peer", "an earlier one against a last one", "a last one"],
+)
+def test_all_peers_end_with_the_best_checkpoint_of_any(scores, best, tmp_path):
+    summaries, metrics, finals, states = zip(*in_two_processes(train_for_best, tmp_path, scores), strict=True)
+    assert_agree(summaries)
+    assert metrics == (7, 7)
+    assert finals[0] == finals[1]
+    if best is None:
+        distances = [torch.dist(torch.tensor(finals[0]), torch.tensor(each)) for each in states[0]]
+        assert min(distances) == distances[-1]
+    else:
+        assert finals[0] == states[best[0]][best[1]]

@@ -47,7 +47,7 @@ class JoiningCallback:
             max_steps = int(planned_steps)
         if self.swarm is not None:
             # A trainer begins again after an error, for example to try a smaller batch size.
-            self.swarm.leave()
+            self.swarm._leave("the trainer has begun again")
         self.summary = None
         self.swarm = join(
             model, optimizers, step=step, max_steps=max_steps, **{"batch_size": batch_size, **self._options}

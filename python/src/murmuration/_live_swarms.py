@@ -10,6 +10,7 @@ import threading
 from collections.abc import Hashable, Mapping
 from typing import Any, Protocol
 
+from . import _departures
 from ._logging import warn
 from ._tracked_model import TrackedModel
 
@@ -19,7 +20,7 @@ _PLACE = ("listen", "join", "relay", "invite", "shard")
 class _Member(Protocol):
     peers: int
 
-    def leave(self) -> None: ...
+    def _leave(self, reason: str) -> None: ...
 
 
 _live: dict[_Member, frozenset[Hashable]] = {}
@@ -31,7 +32,8 @@ def replace(swarm: _Member, model: TrackedModel, options: Mapping[str, Any]) -> 
     for earlier, held in list(_live.items()):
         if not held.isdisjoint(resources):
             warn("this process had joined already, so its earlier peer is leaving")
-            earlier.leave()
+            earlier._leave("the script has joined again")
+    _departures.forget(each.tensor for each in model.trainable)
     _live[swarm] = resources
 
 
@@ -57,7 +59,7 @@ def _leave_all() -> None:
         # After an exception, its traceback is the better explanation.
         if swarm.peers > 1 and not hasattr(sys, "last_value"):
             warn("the script ended without swarm.finish(), so its model was not made equal to those of the other peers")
-        swarm.leave()
+        swarm._leave("the script has ended")
 
 
 if hasattr(os, "register_at_fork"):

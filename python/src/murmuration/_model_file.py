@@ -5,6 +5,8 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import shutil
+import tempfile
 from collections.abc import Iterator, Mapping
 from io import BufferedReader
 from typing import IO, Any, cast
@@ -55,16 +57,28 @@ def load(model: nn.Module, path: str | os.PathLike[str]) -> None:
         MurmurationError: If the file is damaged or has other tensors. The model then stays as it is.
     """
     tensors = {each.name: each for each in _stored_tensors(model)}
-    with _coder("load", path) as (_, pipe):
-        if not (line := pipe.readline()):
-            return
-        stored = json.loads(line)
-        _require_same_shapes(tensors, {each["name"]: each["shape"] for each in stored}, path)
+    # Only the end of a file shows that all of it is sound, and a large model would not fit in memory twice.
+    with tempfile.TemporaryFile() as decoded:
+        with _coder("load", path) as (_, pipe):
+            if not (line := pipe.readline()):
+                return
+            stored = json.loads(line)
+            _require_same_shapes(tensors, {each["name"]: each["shape"] for each in stored}, path)
+            _spool(pipe, decoded, path)
+        decoded.seek(0)
         for each in stored:
             for view, staged, raw in _chunks(tensors[each["name"]].data, _DTYPES[each["dtype"]]):
-                if pipe.readinto(raw) < len(raw):
-                    return
+                decoded.readinto(raw)
                 view.copy_(staged)
+
+
+def _spool(pipe: BufferedReader, decoded: IO[bytes], path: object) -> None:
+    try:
+        shutil.copyfileobj(pipe, decoded)
+        decoded.flush()
+    except OSError as error:
+        problem = f"could not decode {path} into {tempfile.gettempdir()} ({error})"
+        raise MurmurationError("STATE_UNUSABLE", f"{problem}; set TMPDIR to a folder with more space") from None
 
 
 def _stored_tensors(model: nn.Module) -> list[ModelTensor]:

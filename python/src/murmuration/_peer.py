@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +18,16 @@ from ._transfer import Transfer
 
 # Time for a sync that is running in the background to end, when the peer leaves.
 SYNC_TIMEOUT_SECONDS = 3
+
+
+@dataclass(frozen=True)
+class BestModel:
+    """A peer's best checkpoint. All peers end with the best of these, or with the final model if that is the latest."""
+
+    loss: float
+    """Its score, of which less is better."""
+    load: Callable[[], None] | None
+    """Loads it into the model. None if the model has not changed since."""
 
 
 class Peer:
@@ -104,23 +115,28 @@ class Peer:
         else:
             self.sidecar.request(op, **fields)
 
-    def close(self) -> None:
+    def close(self, reason: str) -> None:
         """Makes the peer leave the swarm, and waits for it to exit."""
         try:
             if self._stream is not None:
                 self._stream.close(SYNC_TIMEOUT_SECONDS)
         finally:
-            self.sidecar.close()
+            self.sidecar.close(reason)
 
-    def finish(self, steps: int, timeout: float | None, step_size: float | None) -> dict[str, Any]:
+    def finish(
+        self, steps: int, timeout: float | None, step_size: float | None, best: BestModel | None
+    ) -> dict[str, Any]:
         """Waits for the other peers and overwrites the model with the final weights and buffers."""
         model = self._model
         weights = model.named(self._weight_names)
         self.stream.decline()
         changed = model.changed()
         tensors = [each.describe() for each in model.untrained]
-        offered = self.sidecar.request("end", steps=steps, tensors=tensors, changed=changed)["buffers"]
+        candidate = None if best is None else {"loss": best.loss, "hasWeights": best.load is not None}
+        offered = self.sidecar.request("end", steps=steps, tensors=tensors, changed=changed, best=candidate)["buffers"]
         self._transfer.upload("weights", weights, stepSize=step_size)
+        if best is not None and best.load is not None:
+            best.load()
         self._transfer.upload("buffers", model.named(offered))
         result = self.sidecar.request("finish", timeout=timeout)
         if result["hasShared"]:

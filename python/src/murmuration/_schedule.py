@@ -91,6 +91,11 @@ def _counting(scheduler: object) -> Any:
     return inner if isinstance(inner, LRScheduler) and not isinstance(inner, ReduceLROnPlateau) else None
 
 
+def is_counting(scheduler: object) -> bool:
+    """Returns whether a scheduler counts steps, so that its state records the swarm's progress."""
+    return _counting(scheduler) is not None
+
+
 def count_of(scheduler: Any, default: int = 0) -> int:
     """Returns the number of steps that a scheduler has taken, or `default` if it does not count them."""
     if (scheduler := _counting(scheduler)) is None:

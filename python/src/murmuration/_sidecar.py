@@ -17,7 +17,7 @@ from ._errors import MurmurationError
 from ._logging import info, warn
 from ._node import start_script
 
-PROTOCOL_VERSION = 5
+PROTOCOL_VERSION = 6
 # Time for the peer to deliver its last updates and write a checkpoint. Slurm allows a canceled job 30 seconds.
 EXIT_TIMEOUT_SECONDS = 25
 QUOTED_LINES = 10
@@ -66,11 +66,12 @@ class Sidecar:
         self.send(op, **fields)
         return self.receive()
 
-    def close(self) -> None:
+    def close(self, reason: str) -> None:
         """Makes the peer leave the swarm and waits for it to exit. A timeout or a second Ctrl-C kills it."""
         with self._closing:
             if self in _running:
                 _running.remove(self)
+                self.send("leave", reason=reason)
                 self._wait_for_exit()
 
     def _wait_for_exit(self) -> None:
@@ -109,7 +110,7 @@ class Sidecar:
                     warn(self._last_lines[-1])
 
     def _exit_error(self) -> MurmurationError:
-        self.close()
+        self.close("its output has ended")
         status = self._process.returncode
         message = f"the peer process exited with status {status}"
         if status < 0:

@@ -15,6 +15,7 @@ import torch
 from torch.optim import Optimizer
 from torch.optim.optimizer import register_optimizer_step_post_hook, register_optimizer_step_pre_hook
 
+from . import _departures
 from ._logging import warn
 from ._model import parameters_of
 from ._step_size import StepSize
@@ -42,7 +43,7 @@ class StepCounter:
         """Calls `on_optimizer` after each step that updates the model, and then `on_steps` if the step counts."""
         self.is_manual = False
         """Whether the loop counts its steps itself."""
-        self.has_counted = False
+        self.has_started = self.has_counted = False
         self.step_size = StepSize(model)
         self._model = model
         self._given = optimizers
@@ -59,6 +60,7 @@ class StepCounter:
         for optimizer in self._given:
             _add_hook_to_wrapper(optimizer)
         _listeners.append(self)
+        self.has_started = True
 
     def stop(self) -> None:
         if self in _listeners:
@@ -124,13 +126,14 @@ def _remove_hook_from_wrapper(optimizer: Any) -> None:
 
 
 def _step_with_hook(optimizer: Any, *args: Any, **kwargs: Any) -> Any:
-    _dispatch_before()
+    _dispatch_before(optimizer)
     result = type(optimizer).step(optimizer, *args, **kwargs)
     _dispatch(optimizer)
     return result
 
 
-def _dispatch_before(*_: object) -> None:
+def _dispatch_before(optimizer: Optimizer, *_: object) -> None:
+    _departures.before_step(optimizer)
     if _listeners and not _is_nested() and not _is_capturing():
         for listener in tuple(_listeners):
             listener.step_size.before_step()

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 
 import torch
 from torch import Tensor
-from torch.optim import Optimizer
 
-from ._model import ModelTensor, is_optimizer
+from ._model import ModelTensor
 from ._samples import SAMPLED_VALUES, positions, spread
 from ._tracked_model import TrackedModel
 
@@ -16,7 +15,6 @@ from ._tracked_model import TrackedModel
 MIN_WEIGHT_SCALE = 0.01
 # A bad batch reaches nearly all tensors, and each one costs two small kernels per step.
 MEASURED_TENSORS = 4
-MOMENTUM_KEYS = ("momentum_buffer", "exp_avg")
 
 
 class StepSize:
@@ -50,19 +48,9 @@ class StepSize:
         if self._trainable is not self._model.trainable:
             self._trainable = self._model.trainable
             tensors = [each for each in self._trainable if each.tensor.numel() > 0]
-            # A bias hardly reacts to the scale of the inputs.
-            self._chosen = spread([each for each in tensors if each.tensor.dim() > 1] or tensors, MEASURED_TENSORS)
+            # A bias hardly reacts to the scale of the inputs, and a rare row of an embedding takes rare, large steps.
+            layers = [each for each in tensors if each.output_axis is not None]
+            matrices = [each for each in tensors if each.tensor.dim() > 1]
+            self._chosen = spread(layers or matrices or tensors, MEASURED_TENSORS)
         parts = [data.take(positions(data.numel(), data.device)) for data in (each.data for each in self._chosen)]
         return torch.stack([part.to(parts[0].device, torch.float32) for part in parts])
-
-
-def clear_momentum(optimizers: Iterable[Optimizer]) -> None:
-    """Keeps a discarded step from being repeated by the next ones."""
-    for optimizer in optimizers:
-        for state in getattr(optimizer, "state", {}).values():
-            for key, value in state.items() if isinstance(state, dict) else ():
-                if isinstance(value, Tensor) and value.is_floating_point():
-                    value.nan_to_num_(0, 0, 0)
-                    if key in MOMENTUM_KEYS:
-                        value.zero_()
-        clear_momentum(each for each in vars(optimizer).values() if is_optimizer(each) and each is not optimizer)

@@ -16,18 +16,21 @@ from torch import nn
 from torch.optim import Optimizer
 from torch.utils.data import DataLoader, Dataset
 
-from . import _live_swarms, _model_file
+from . import _departures, _live_swarms, _model_file
 from ._arguments import checked, score_batches
+from ._departures import Departure
 from ._errors import MurmurationError
 from ._group import Group
+from ._interrupts import deferred_interrupt
 from ._logging import warn
 from ._loss_probe import LossProbe
+from ._momentum import clear_momentum
 from ._overwrite_check import OverwriteCheck
-from ._peer import Peer
+from ._peer import BestModel, Peer
+from ._private_noise import PrivateNoise, shared_noise_error
 from ._schedule import Schedule
 from ._split import split
 from ._step_counter import StepCounter
-from ._step_size import clear_momentum
 from ._tracked_model import TrackedModel
 from ._uncounted_steps import watch_for_uncounted_steps
 from ._weight_copies import WeightCopies
@@ -54,6 +57,8 @@ class Summary(TypedDict):
     bytes_received: int
     blocked_seconds: float
     """The total time for which syncs blocked the loop."""
+    unpublished: float
+    """The fraction of this replica's change since the start that the final model lacks. Above 0.15, it warns."""
     warnings: list[str]
     """The codes of the warnings that the peer has given, such as `SAME_BATCHES`."""
 
@@ -88,7 +93,8 @@ class Swarm:
         self._model = TrackedModel(model, optimizers, broadcast_buffers)
         self._copies = WeightCopies(self._model, optimizers)
         self._overwrites = OverwriteCheck(self._model)
-        self._counter = StepCounter(self._model, optimizers, self._copies.watch, self._count)
+        self._noise = PrivateNoise(optimizers)
+        self._counter = StepCounter(self._model, optimizers, self._after_optimizer, self._count)
         self._schedule = Schedule(options.get("maxSteps"))
         self._group = Group()
         self._peer: Peer | None = None
@@ -98,7 +104,10 @@ class Swarm:
         self._steps_after_done = 0
         # The steps of a streamed sync whose response has not been read.
         self._streaming_steps = 0
-        self._is_busy = self._is_stop_pending = self._has_left = False
+        self._is_busy = self._is_stop_pending = False
+        self._departure: Departure | None = None
+        # The score of the best checkpoint of all peers, if they have offered any.
+        self._best_loss: float | None = None
         self._ended = threading.Event()
         # Runs when the peer has left. The callbacks release their output folders with it.
         self._cleanup = contextlib.ExitStack()
@@ -154,7 +163,7 @@ class Swarm:
         if self._peer is None:
             return
         batches = list(score_batches(values))
-        with self._requesting():
+        with deferred_interrupt(), self._requesting():
             for scores in batches:
                 self._peer.post("log", steps=self._unsynced_steps, values=scores)
 
@@ -175,7 +184,7 @@ class Swarm:
             timeout: Seconds to wait. After that, the peer leaves, the model stays as it is, and `complete` is false.
         """
         summary = self._finish(None if timeout is None else checked("timeout", timeout))
-        self.leave()
+        self._leave("the run has finished")
         return summary
 
     def save(self, path: str | os.PathLike[str]) -> None:
@@ -188,12 +197,9 @@ class Swarm:
 
     def leave(self) -> None:
         """Leaves the swarm without waiting for the others, which keep training. The model stays as it is."""
-        self._has_left = True
-        self._end_training()
-        if self._peer is not None:
-            self._peer.close()
-        self._cleanup.close()
-        _live_swarms.unregister(self)
+        self._leave("the script called leave")
+        assert self._departure is not None
+        self._departure.is_acknowledged = True
 
     def __enter__(self) -> Swarm:
         return self
@@ -203,9 +209,38 @@ class Swarm:
     ) -> None:
         if kind is None and not self._has_left:
             self.finish()
-        else:
-            self.leave()
+        elif error is not None:
+            self._leave_after(error, is_acknowledged=True)
 
+    @property
+    def _has_left(self) -> bool:
+        return self._departure is not None
+
+    def _leave(self, reason: str, is_acknowledged: bool = True) -> None:
+        if self._departure is not None:
+            return
+        self._departure = Departure(reason, is_acknowledged)
+        if self._summary is None and self._counter.has_started:
+            _departures.watch((each.tensor for each in self._model.trainable), self._departure)
+        try:
+            self._end_training()
+            if self._peer is not None:
+                self._peer.close(reason)
+        finally:
+            self._cleanup.close()
+            _live_swarms.unregister(self)
+
+    def _leave_after(self, error: BaseException, is_acknowledged: bool) -> None:
+        message = str(error).partition("\n")[0]
+        self._leave(f"of {type(error).__name__}" + (f" ({message})" if message else ""), is_acknowledged)
+
+    def _after_optimizer(self, optimizer: Optimizer) -> None:
+        self._copies.watch(optimizer)
+        if self.peers > 1 and self._noise.is_shared(optimizer):
+            with self._requesting():
+                raise shared_noise_error()
+
+    @deferred_interrupt()
     def _count(self, steps: int) -> None:
         self.steps += steps
         self._unsynced_steps += steps
@@ -261,7 +296,7 @@ class Swarm:
         self._schedule.synced(response["progress"])
         self.done = self.done or response["done"]
 
-    def _finish(self, timeout: float | None) -> Summary:
+    def _finish(self, timeout: float | None, best: BestModel | None = None) -> Summary:
         """Like `finish`, but the peer still accepts scores until it leaves."""
         if self._summary is not None:
             return self._summary
@@ -272,11 +307,12 @@ class Swarm:
             self._overwrites.check()
             step_size = self._counter.step_size.take()
             with self._copies.averaged(), self._copies.following():
-                result = self._lead(lambda peer: peer.finish(self._unsynced_steps, timeout, step_size))
+                result = self._lead(lambda peer: peer.finish(self._unsynced_steps, timeout, step_size, best))
                 self._group.broadcast([*self._model.trainable, *self._model.named(result["buffers"])])
         self._unsynced_steps = 0
         self.is_main = result["isMain"] and self._group.is_leader
         summary, self._grids = result["summary"], result["grids"]
+        self._best_loss = result["bestLoss"]
         self._summary = Summary(
             fingerprint=summary["fingerprint"],
             replica_fingerprint=summary["replicaFingerprint"],
@@ -286,6 +322,7 @@ class Swarm:
             bytes_sent=summary["bytesSent"],
             bytes_received=summary["bytesReceived"],
             blocked_seconds=summary["blockedSeconds"],
+            unpublished=summary["unpublished"],
             warnings=summary["warnings"],
         )
         return self._summary
@@ -296,12 +333,12 @@ class Swarm:
         self._ended.set()
 
     def _require_member(self) -> None:
-        if self._has_left:
-            raise MurmurationError("CONFIG_INVALID", "swarm: this peer has left the swarm; join again to continue")
+        if self._departure is not None:
+            raise self._departure.error()
 
     @contextlib.contextmanager
     def _requesting(self) -> Iterator[None]:
-        """Encloses every use of the peer process. Any exception, even Ctrl-C, makes the peer leave."""
+        """Encloses every use of the peer process. Any exception makes the peer leave."""
         self._require_member()
         self._is_busy = True
         try:
@@ -309,8 +346,9 @@ class Swarm:
             if self._is_stop_pending and self._peer is not None:
                 self._is_stop_pending = False
                 self._peer.post("stop")
-        except BaseException:
-            self.leave()
+        except BaseException as error:
+            # A script that catches an exception of its own, such as Ctrl-C, does not expect the peer to have left.
+            self._leave_after(error, is_acknowledged=isinstance(error, MurmurationError))
             raise
         finally:
             self._is_busy = False

@@ -50,9 +50,26 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
     """
 
     _loaded_progress: int | None = None
+    _loaded_position: tuple[int, int] | None = None
+    _limits: _Limits | None = None
+
+    def on_load_checkpoint(self, trainer: Any, module: Any, checkpoint: dict[str, Any]) -> None:
+        self._loaded_position = checkpoint.get("epoch", 0), checkpoint.get("global_step", 0)
+
+    def on_fit_start(self, trainer: Any, module: Any) -> None:
+        self._limits = None if self._max_steps is None else _Limits(trainer)
+        # A fast peer may have saved its checkpoint past the limits.
+        if self._limits is not None and self._loaded_position is not None:
+            epoch, step = self._loaded_position
+            self._limits.extend(epoch + 1, step)
+        self._loaded_position = None
+
+    def on_fit_end(self, trainer: Any, module: Any) -> None:
+        self._restore_limits()
 
     def on_train_start(self, trainer: Any, module: Any) -> None:
         _require_supported(trainer)
+        self._restore_limits()
         self._global_step = trainer.global_step
         # With several optimizers, `global_step` counts the steps of each.
         step = trainer.global_step // max(1, len(trainer.optimizers))
@@ -67,8 +84,7 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
         self._last_step = trainer.estimated_stepping_batches if self._missed_steps > 0 and not is_shared else -1
         if self._missed_steps > 0 or is_shared:
             _add_schedulers(trainer, swarm)
-        if is_shared:
-            _lift_limits(trainer, swarm)
+        self._extend_limits(trainer)
         self._split_loaders: weakref.WeakSet[DataLoader[Any]] = weakref.WeakSet()
         self._split_new_loaders(trainer, swarm)
         self._folders: dict[str, OutputFolder] = {}
@@ -82,23 +98,23 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
         if self.swarm is not None and trainer.reload_dataloaders_every_n_epochs:
             self._split_new_loaders(trainer, self.swarm)
 
+    def on_train_batch_start(self, trainer: Any, module: Any, *_: object) -> None:
+        self._restore_limits()
+
     def on_train_batch_end(self, trainer: Any, module: Any, *_: object) -> None:
-        swarm = self.swarm
-        if swarm is None or trainer.global_step == self._global_step:
-            return
-        self._global_step = trainer.global_step
-        swarm.step()
-        if trainer.log_every_n_steps and swarm.steps % trainer.log_every_n_steps == 0:
-            swarm.log(**trainer.callback_metrics)
-        if swarm.done or 0 <= self._last_step <= swarm.steps:
-            trainer.should_stop = True
-            trainer.fit_loop.min_epochs = trainer.fit_loop.epoch_loop.min_steps = 0
+        if self.swarm is not None and trainer.global_step != self._global_step:
+            self._count_step(trainer, self.swarm)
+        self._extend_limits(trainer)
+
+    def on_train_epoch_end(self, trainer: Any, module: Any) -> None:
+        self._extend_limits(trainer, is_epoch_over=True)
 
     def on_validation_end(self, trainer: Any, module: Any) -> None:
         if self.swarm is not None and self.summary is None and trainer.state.fn == "fit":
             self.swarm.log(**trainer.callback_metrics)
 
     def on_train_end(self, trainer: Any, module: Any) -> None:
+        self._restore_limits()
         if self.swarm is None:
             return
         self.swarm.log(**trainer.callback_metrics)
@@ -128,13 +144,31 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
 
     def on_exception(self, trainer: Any, module: Any, exception: BaseException) -> None:
         vars(trainer.strategy).pop("on_train_end", None)
+        self._restore_limits()
         if self.swarm is not None:
-            self.swarm.leave()
+            self.swarm._leave_after(exception, is_acknowledged=True)
+
+    def _count_step(self, trainer: Any, swarm: Swarm) -> None:
+        self._global_step = trainer.global_step
+        swarm.step()
+        if trainer.log_every_n_steps and swarm.steps % trainer.log_every_n_steps == 0:
+            swarm.log(**trainer.callback_metrics)
+        if swarm.done or 0 <= self._last_step <= swarm.steps:
+            trainer.should_stop = True
+            trainer.fit_loop.min_epochs = trainer.fit_loop.epoch_loop.min_steps = 0
+
+    def _extend_limits(self, trainer: Any, is_epoch_over: bool = False) -> None:
+        if self._limits is not None and not trainer.should_stop:
+            self._limits.extend(trainer.current_epoch + is_epoch_over, trainer.global_step)
+
+    def _restore_limits(self) -> None:
+        if self._limits is not None:
+            self._limits.restore()
 
     def _finish(self, trainer: Any, swarm: Swarm) -> None:
         self.summary = swarm._finish(None)
         _rewrite_last_checkpoints(trainer)
-        swarm.leave()
+        swarm._leave("the run has finished")
         for folder in self._folders.values():
             folder.wait_for_owner()
 
@@ -182,11 +216,22 @@ def _add_schedulers(trainer: Any, swarm: Swarm) -> None:
         swarm._schedule.add(config.scheduler, config.frequency * (1 if config.interval == "step" else steps_per_epoch))
 
 
-def _lift_limits(trainer: Any, swarm: Swarm) -> None:
-    """Lets a fast peer pass the trainer's own limits, until it leaves the swarm."""
-    for loop, limit in ((trainer.fit_loop, "max_epochs"), (trainer.fit_loop.epoch_loop, "max_steps")):
-        swarm._cleanup.callback(setattr, loop, limit, getattr(loop, limit))
-        setattr(loop, limit, -1)
+class _Limits:
+    """Lets a fast peer pass the trainer's own limits. They are raised only between its steps, and only when reached."""
+
+    def __init__(self, trainer: Any) -> None:
+        self._loop = trainer.fit_loop
+        self._epochs, self._steps = trainer.max_epochs, trainer.max_steps
+
+    def extend(self, epochs: int, steps: int) -> None:
+        """Makes room for one more than this many epochs and steps."""
+        if self._epochs not in (None, -1):
+            self._loop.max_epochs = max(self._epochs, epochs + 1)
+        if self._steps != -1:
+            self._loop.epoch_loop.max_steps = max(self._steps, steps + 1)
+
+    def restore(self) -> None:
+        self._loop.max_epochs, self._loop.epoch_loop.max_steps = self._epochs, self._steps
 
 
 def _batch_size_of(trainer: Any) -> int | None:
